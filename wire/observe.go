@@ -45,8 +45,8 @@ type MetadataLog interface {
 	// Truncate removes the batches behind this offset, and those of later epochs. The leader does
 	// not have them.
 	Truncate(offset int64, epoch int32) error
-	// Committed gets the end of the committed log after each response. If done is true, Follow
-	// returns.
+	// Committed gets the end of the committed log after each response, except after Truncate. It is
+	// negative if the leader does not tell it. If done is true, Follow returns.
 	Committed(highWatermark int64) (done bool, err error)
 }
 
@@ -217,6 +217,9 @@ func (f *follower) follow(ctx context.Context, at leader) error {
 			err = f.replace(ctx, conn, at, p.SnapshotID.EndOffset, p.SnapshotID.Epoch)
 		case p.DivergingEpoch.Epoch >= 0:
 			err = f.log.Truncate(p.DivergingEpoch.EndOffset, p.DivergingEpoch.Epoch)
+			if err == nil {
+				continue // the rest of the log may differ too
+			}
 		case len(p.RecordBatches) > 0:
 			err = f.log.Append(p.RecordBatches)
 		}

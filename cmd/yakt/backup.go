@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +27,7 @@ type backupCmd struct {
 func (c *backupCmd) Run() error { return c.run(context.Background(), os.Stdout) }
 
 func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
-	dir := c.File + ".copy" // the next backup continues it if this process is killed
+	dir := migrate.CopyBeside(c.File) // the next backup continues it if this process is killed
 	var b migrate.Backup
 	var img *image.Image
 	err := copyRunning(ctx, followFlags{c.Server, c.Timeout, c.clientFlags}, dir, stdout)
@@ -48,41 +47,21 @@ func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
 
 // pack writes the file, after a replay of the whole log.
 func (c *backupCmd) pack(dir string, stdout io.Writer) (b migrate.Backup, img *image.Image, err error) {
-	a, err := migrate.OpenApache(dir)
+	progress := newProgress(stdout)
+	a, err := openApache(dir, progress)
 	if err != nil {
 		return b, nil, err
 	}
 	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err = replayApache(a)
+	img, err = replayApache(a, progress)
 	if err != nil {
 		return b, nil, err
 	}
 	if img.InTransaction() { // a large change of Apache's controllers
 		return b, nil, errors.New("the cluster is in the middle of a large change; run the command again")
 	}
-	progress := newProgress(stdout)
 	b, err = a.Pack(c.File, time.Now(), func(bytes int64) { progress.show("wrote or checked %d MiB", bytes>>20) })
 	return b, img, err
-}
-
-// replayApache returns the image at the end of a log in Apache's layout.
-func replayApache(a *migrate.Apache) (*image.Image, error) {
-	base := new(image.Image)
-	if a.Checkpoint != nil {
-		file, err := a.OpenCheckpoint()
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		if base, err = image.ReadCheckpoint(*a.Checkpoint, bufio.NewReaderSize(file, 64<<10)); err != nil {
-			return nil, err
-		}
-	}
-	img, err := replay(base, a.Batches())
-	if err != nil {
-		return nil, fmt.Errorf("YAKt cannot read this log: %w", err)
-	}
-	return img, nil
 }
 
 func describeBackup(b migrate.Backup, img *image.Image) string {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"iter"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
+	"yakt/raftlog/migrate"
 	"yakt/records"
 )
 
@@ -128,6 +130,41 @@ func TestLossWithoutABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkRestored(t, first.DataDir, first.DataDir)
+}
+
+// TestBackupAndRestoreLeaveOtherFiles has files whose names are near those of the results. It also
+// has the rest of a killed backup, with records that the restored cluster lacks.
+func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
+	n, addr := runNode(t, settingsIn(t.TempDir()))
+	makeChanges(t, n.controller, 0, 0)
+	dir := filepath.Join(t.TempDir(), "yakt")
+	backup := &backupCmd{File: dir + ".backup", Server: addr, Timeout: time.Minute}
+	if err := os.WriteFile(backup.File+".copy", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := backup.run(t.Context(), io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	makeChanges(t, n.controller, 1, 0)
+	if err := copyRunning(t.Context(), fromNode(addr), migrate.CopyBeside(backup.File), io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	stopNode(t, n)
+	if err := (&restoreCmd{File: backup.File, DataDir: dir, Yes: true}).run(io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{backup.File, backup.File + ".copy"} {
+		if _, err := os.Stat(file); err != nil {
+			t.Error(err)
+		}
+	}
+	n, backup.Server = runNode(t, settingsIn(dir))
+	defer stopNode(t, n)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := backup.run(ctx, io.Discard); err != nil {
+		t.Error(err)
+	}
 }
 
 // checkRestored compares a restored directory with that of a lost node, and starts a node on it.

@@ -65,12 +65,16 @@ type runningCopy struct {
 	*migrate.Copy // nil until the cluster's id is known
 	dir           string
 	goal          int64 // the first high watermark; -1: not known yet
+	continued     int64 // the end of an earlier copy
 	progress      *progress
 }
 
 // Begin implements wire.MetadataLog.
 func (c *runningCopy) Begin(clusterID string) (err error) {
 	c.Copy, err = migrate.OpenCopy(c.dir, clusterID)
+	if err == nil {
+		c.continued, _ = c.End()
+	}
 	return err
 }
 
@@ -87,6 +91,11 @@ func (c *runningCopy) Committed(highWatermark int64) (done bool, err error) {
 		c.goal = highWatermark
 	}
 	end, _ := c.End()
+	if highWatermark < 0 && end == c.continued && end > 0 {
+		// The cluster may have been restored since that copy. Its leader lets such logs wait.
+		c.continued = 0
+		return false, c.Truncate(0, 0)
+	}
 	c.progress.show("copied up to offset %d of %d", end, highWatermark)
 	if highWatermark < 0 || highWatermark < c.goal || end < highWatermark {
 		return false, nil
@@ -96,19 +105,4 @@ func (c *runningCopy) Committed(highWatermark int64) (done bool, err error) {
 		end, _ = c.End()
 	}
 	return end == highWatermark, err
-}
-
-// progress prints a line per second, beginning after one second.
-type progress struct {
-	to    io.Writer
-	shown time.Time
-}
-
-func newProgress(to io.Writer) *progress { return &progress{to, time.Now()} }
-
-func (p *progress) show(format string, args ...any) {
-	if time.Since(p.shown) >= time.Second {
-		p.shown = time.Now()
-		fmt.Fprintf(p.to, format+"\n", args...)
-	}
 }

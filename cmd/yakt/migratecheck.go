@@ -103,7 +103,8 @@ func (c *migrateCheckCmd) describe(ctx context.Context) (q *quorum, err error) {
 
 // move runs the steps of `yakt migrate in` in a temporary directory.
 func (r *rehearsal) move(copied, to string, stdout io.Writer) (err error) {
-	old, err := migrate.OpenApache(copied)
+	progress := newProgress(stdout)
+	old, err := openApache(copied, progress)
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,6 @@ func (r *rehearsal) move(copied, to string, stdout io.Writer) (err error) {
 		return err
 	}
 	start := time.Now()
-	progress := newProgress(stdout)
 	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
 		progress.show("rehearsed up to offset %d of %d", offset, old.End)
 	})
@@ -139,6 +139,7 @@ func (r *rehearsal) move(copied, to string, stdout io.Writer) (err error) {
 	if old.Checkpoint == nil {
 		return nil
 	}
+	defer progress.during("comparing the checkpoint")()
 	r.compared, err = compareCheckpoint(old, base)
 	return err
 }

@@ -102,7 +102,7 @@ func (c *migrateInCmd) move(old *migrate.Apache, stdout io.Writer) error {
 	var err error
 	if old.Follows() {
 		var img *image.Image
-		if img, err = replayApache(old); err != nil {
+		if img, err = replayApache(old, progress); err != nil {
 			return err
 		}
 		err = old.Restore(c.DataDir, *c.NodeID, c.Advertise, img.AfterLoss(time.Now()), copied)

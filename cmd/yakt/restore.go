@@ -34,18 +34,18 @@ func (c *restoreCmd) run(stdout io.Writer) (err error) {
 		return cmp.Or(err, fmt.Errorf("%s already exists; choose another directory", c.DataDir))
 	}
 	progress := newProgress(stdout)
-	dir := strings.TrimRight(c.DataDir, string(filepath.Separator)) + ".backup"
+	dir := strings.TrimRight(c.DataDir, string(filepath.Separator)) + ".yakt-restore"
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	b, err := migrate.Unpack(c.File, dir, func(bytes int64) { progress.show("read %d MiB of the backup", bytes>>20) })
 	if err != nil {
 		return err
 	}
-	a, err := migrate.OpenApache(dir)
+	a, err := openApache(dir, progress)
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err := replayApache(a)
+	img, err := replayApache(a, progress)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/raftlog"
+	"yakt/raftlog/migrate"
 	"yakt/raftlog/offline"
 	"yakt/records"
 )
@@ -112,4 +113,32 @@ func readSnapshot(s *offline.Directory, id records.SnapshotID) (*image.Image, er
 	}
 	defer file.Close()
 	return image.ReadCheckpoint(id, bufio.NewReaderSize(file, 64<<10))
+}
+
+// openApache opens the log directory of a stopped Apache process, or a copy in that layout.
+func openApache(dir string, progress *progress) (*migrate.Apache, error) {
+	defer progress.during("reading " + dir)()
+	a, err := migrate.OpenApache(dir)
+	return a, stopFirst(err)
+}
+
+// replayApache returns the image at the end of a log in Apache's layout.
+func replayApache(a *migrate.Apache, progress *progress) (*image.Image, error) {
+	defer progress.during("checking the records")()
+	base := new(image.Image)
+	if a.Checkpoint != nil {
+		file, err := a.OpenCheckpoint()
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		if base, err = image.ReadCheckpoint(*a.Checkpoint, bufio.NewReaderSize(file, 64<<10)); err != nil {
+			return nil, err
+		}
+	}
+	img, err := replay(base, a.Batches())
+	if err != nil {
+		return nil, fmt.Errorf("YAKt cannot read this log: %w", err)
+	}
+	return img, nil
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -38,6 +39,10 @@ type Copy struct {
 	end   int64
 	epoch int32 // of the last batch, or of the checkpoint
 }
+
+// CopyBeside returns the directory for the copy from which a file or a directory is written.
+// Commands remove it, so its name is none that an operator would choose.
+func CopyBeside(path string) string { return strings.TrimRight(path, "/\\") + ".yakt-copy" }
 
 // OpenCopy begins a copy for a cluster, or continues it. It refuses a directory that has anything
 // else in it. A damaged copy begins anew.
