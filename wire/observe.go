@@ -29,11 +29,20 @@ const (
 // metadataTopicID is the fixed id of the metadata log.
 var metadataTopicID = [16]byte{15: 1}
 
+// Quorum is a leader with its voters.
+type Quorum struct {
+	Leader int32            `json:"leader"`
+	Epoch  int32            `json:"epoch"`
+	Voters map[int32]string `json:"voters"` // HOST:PORT by id, on the listener that the observer uses
+}
+
 // MetadataLog receives the log that an Observer reads. All calls come from one goroutine. After an
 // error, Follow returns that error.
 type MetadataLog interface {
 	// Begin gets the id of the cluster, before the first of the other calls.
 	Begin(clusterID string) error
+	// Leader gets the quorum after each new connection to a leader.
+	Leader(Quorum) error
 	// End returns the offset after the last record, and the epoch of the last batch or checkpoint.
 	// Both are 0 if the log is empty.
 	End() (offset int64, epoch int32)
@@ -195,7 +204,7 @@ func (f *follower) follow(ctx context.Context, at leader) error {
 			return err
 		}
 	}
-	if err := f.chooseID(ctx, conn); err != nil {
+	if err := f.chooseID(ctx, conn, at); err != nil {
 		return err
 	}
 	for {
@@ -252,7 +261,7 @@ func (f *follower) learnCluster(ctx context.Context, conn net.Conn) error {
 
 // chooseID takes the highest id that no voter and no other observer uses, and learns the addresses
 // of the voters.
-func (f *follower) chooseID(ctx context.Context, conn net.Conn) error {
+func (f *follower) chooseID(ctx context.Context, conn net.Conn, at leader) error {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -283,15 +292,38 @@ func (f *follower) chooseID(ctx context.Context, conn net.Conn) error {
 	}
 	for f.id = math.MaxInt32; used[f.id]; f.id-- {
 	}
-	for _, node := range resp.Nodes {
+	voters := addressesLike(at.addr, resp.Nodes)
+	for _, addr := range voters {
+		if !slices.Contains(f.servers, addr) {
+			f.servers = append(f.servers, addr)
+		}
+	}
+	return f.log.Leader(Quorum{at.id, at.epoch, voters})
+}
+
+// addressesLike returns the address of each node on the same listener as a known address. A node
+// without that listener has its first one.
+func addressesLike(known string, nodes []kmsg.DescribeQuorumResponseNode) map[int32]string {
+	address := func(l kmsg.DescribeQuorumResponseNodeListener) string {
+		return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+	}
+	name := ""
+	for _, node := range nodes {
 		for _, l := range node.Listeners {
-			addr := net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
-			if !slices.Contains(f.servers, addr) {
-				f.servers = append(f.servers, addr)
+			if address(l) == known {
+				name = l.Name
 			}
 		}
 	}
-	return nil
+	all := map[int32]string{}
+	for _, node := range nodes {
+		for i, l := range node.Listeners {
+			if i == 0 || l.Name == name {
+				all[node.NodeID] = address(l)
+			}
+		}
+	}
+	return all
 }
 
 // fetchRequest returns a request for the batches from an offset on.

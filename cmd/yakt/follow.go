@@ -78,6 +78,9 @@ func (c *runningCopy) Begin(clusterID string) (err error) {
 	return err
 }
 
+// Leader implements wire.MetadataLog.
+func (c *runningCopy) Leader(wire.Quorum) error { return nil }
+
 // Replace implements wire.MetadataLog.
 func (c *runningCopy) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	return c.Copy.Replace(offset, epoch, size, &migrate.Counter{Reader: file, Progress: func(read int64) {

@@ -7,7 +7,7 @@ var longHelp = kong.Vars{
 	"dump_file_help":      "Log segments (.log), snapshots (.checkpoint) or a stopped controller's data directory.",
 	"quorum_server_help":  "Any running controller (default: 127.0.0.1:5010).",
 	"command_config_help": "Properties file with the keys for TLS and SASL, the same as for Kafka's tools.",
-	"follow_from_help":    "Running controllers, one is enough. The command reads their log and changes nothing.",
+	"follow_from_help":    "Running controllers, one is enough. The command copies their log as a broker does.",
 	"quorum_remove_help":  "The controller to remove. Add its directory id if two controllers have the same id.",
 	"recover_dir_help": "The data directory of a stopped controller. Choose the one with the highest last epoch, " +
 		"then the highest offset.",

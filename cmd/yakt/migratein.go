@@ -1,110 +1,174 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
+	"yakt/wire"
 )
 
 // migrateInCmd writes a data directory that continues the log of an Apache controller. Without
 // --yes it only reports.
+//
+//	migratechoose.go  chooses the log to continue
+//	migratefollow.go  with --from, prepares the directory while the old controllers run
+//	migratewatch.go   notices when they stop
 type migrateInCmd struct {
-	Dir       string `arg:"" help:"${migrate_dir_help}"`
-	DataDir   string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must not exist."`
-	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of the old controller)."`
-	Advertise string `short:"a" placeholder:"HOST:PORT" help:"${migrate_addr_help}"`
-	Yes       bool   `help:"Write the new directory and seal the old one."`
-	Undo      bool   `help:"Remove the new directory, and let the old controller start again."`
+	Dir    string   `arg:"" optional:"" help:"${migrate_dir_help}"`
+	Others []string `arg:"" optional:"" help:"Those of other controllers. The newest log counts, and all are sealed."`
+
+	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must not exist."`
+	NodeID     *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of the first directory)."`
+	Advertise  string `short:"a" placeholder:"HOST:PORT" help:"${migrate_addr_help}"`
+	Yes        bool   `help:"Write the new directory and seal the old one."`
+	Undo       bool   `help:"Remove the new directory, and let the old controller start again."`
+	AcceptLoss bool   `help:"Continue although acknowledged changes may be missing."`
+
+	followFlags
 }
 
 // Run implements the command for kong.
 func (c *migrateInCmd) Run() error { return c.run(os.Stdout) }
 
 func (c *migrateInCmd) run(stdout io.Writer) (err error) {
-	if c.Undo {
-		return c.undo(stdout)
+	switch {
+	case c.Dir == "" && (c.From == "" || c.Undo):
+		return errors.New("the log directory of the old controller is missing; add it after `migrate in`")
+	case c.Undo:
+		err = c.undo(stdout)
+	case c.From != "":
+		err = c.followAndMove(stdout)
+	default:
+		err = c.moveStopped(nil, stdout)
 	}
-	old, err := migrate.OpenApache(c.Dir)
-	if err != nil {
-		return stopFirst(err)
-	}
-	defer func() { err = errors.Join(err, old.Close()) }()
-	if err := c.complete(old); err != nil {
+	if err != nil || !c.Yes && !c.Undo {
 		return err
 	}
-	c.describe(old, stdout)
+	return os.RemoveAll(migrate.CopyBeside(c.DataDir))
+}
+
+func (c *migrateInCmd) dirs() []string {
+	if c.Dir == "" {
+		return nil
+	}
+	return append([]string{c.Dir}, c.Others...)
+}
+
+// followAndMove reports mistakes while the old controllers still run. Then it waits for their stop.
+func (c *migrateInCmd) followAndMove(stdout io.Writer) (err error) {
+	copied := &runningCopy{dir: migrate.CopyBeside(c.DataDir), goal: -1, progress: newProgress(stdout)}
+	p := &preparation{runningCopy: copied, cmd: c, stdout: stdout}
+	var readable []string
+	for _, dir := range c.dirs() {
+		id, _, err := migrate.ReadIdentity(dir)
+		if err != nil && !c.AcceptLoss {
+			return fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss", err)
+		}
+		if err == nil {
+			readable = append(readable, dir)
+			p.cluster, c.NodeID = id.Cluster, cmp.Or(c.NodeID, &id.Node)
+		}
+	}
+	if err := migrate.CheckMove(readable, c.DataDir); err != nil {
+		return err
+	}
+	if len(readable) == 0 {
+		fmt.Fprintln(stdout, "Only the directory of an old controller tells where the log ends, and none is named.")
+	}
+	if !c.Yes {
+		fmt.Fprintln(stdout, "Without --yes, this command only copies and reports.")
+	}
+	defer func() { err = errors.Join(err, p.close()) }()
+	if err := p.follow(context.Background()); err != nil {
+		return err
+	}
+	if err := c.completeFrom(p.known.Quorum); err != nil {
+		return err
+	}
+	return c.moveStopped(p, stdout)
+}
+
+// moveStopped continues the newest log of stopped controllers. Without --from, p is nil.
+func (c *migrateInCmd) moveStopped(p *preparation, stdout io.Writer) (err error) {
+	logs, err := c.openOld(stdout)
+	defer func() { err = errors.Join(err, logs.close()) }()
+	if err != nil {
+		return err
+	}
+	var old *migrate.Apache
+	var lossy bool
+	if p != nil {
+		old, lossy, err = p.choose(logs)
+	} else {
+		old, err = logs.newest(), c.complete(logs[0])
+		lossy = old.Follows() || c.AcceptLoss
+	}
+	if err != nil {
+		return err
+	}
 	if !c.Yes {
 		_, err := io.WriteString(stdout, chooseNewest)
 		return err
 	}
-	if err := c.move(old, stdout); err != nil {
+	img, err := p.addRest(old)
+	if err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, `
-%s continues the log, and %s is sealed.
-FILE is the properties file of the old controller. Start the node now:
-  yakt server -i %d -a %s -d %s --config FILE
-On each of the other controllers:
-  yakt migrate seal OLD-DIR
-  yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %d/%s --config FILE
-`, c.DataDir, c.Dir, *c.NodeID, c.Advertise, c.DataDir, *c.NodeID, c.Advertise)
-	if old.Follows() {
-		fmt.Fprintf(stdout, "Once the node runs, let the broker start again:\n  yakt migrate seal %s --undo\n"+
-			"The node logs each broker that must be restarted.\n", c.Dir)
+	old.Replaces(logs)
+	if err := c.write(old, img, lossy, newProgress(stdout)); err != nil {
+		return err
 	}
+	c.printSteps(logs, lossy, stdout)
 	return nil
 }
 
 // complete takes the id and the address of the old controller, unless the flags have others.
 func (c *migrateInCmd) complete(old *migrate.Apache) error {
+	if c.NodeID == nil && old.Follows() {
+		return fmt.Errorf("node %d is no controller, so %s is the copy of a broker; "+
+			"choose an id for the new controller with -i", old.Node, c.Dir)
+	}
+	c.NodeID = cmp.Or(c.NodeID, &old.Node)
 	addr, _ := old.Voters.Address(old.Node)
-	if c.NodeID == nil {
-		if old.Follows() {
-			return fmt.Errorf("node %d is no controller, so %s is the copy of a broker; "+
-				"choose an id for the new controller with -i", old.Node, c.Dir)
-		}
-		c.NodeID = &old.Node
-	}
-	if c.Advertise == "" {
-		c.Advertise = addr
-	}
+	return c.completeAddress(addr)
+}
+
+// completeFrom is complete for a running quorum. Without a directory, the node replaces the leader.
+func (c *migrateInCmd) completeFrom(q wire.Quorum) error {
+	c.NodeID = cmp.Or(c.NodeID, &q.Leader)
+	return c.completeAddress(q.Voters[*c.NodeID])
+}
+
+func (c *migrateInCmd) completeAddress(old string) error {
+	c.Advertise = cmp.Or(c.Advertise, old)
 	if c.Advertise == "" {
 		return errors.New("the log has no address of this controller; add it with -a, as brokers know it")
 	}
-	_, _, err := net.SplitHostPort(c.Advertise)
+	_, _, err := splitAddr(c.Advertise, false)
 	return err
 }
 
-func (c *migrateInCmd) describe(old *migrate.Apache, stdout io.Writer) {
-	fmt.Fprintf(stdout, "node %d of cluster %s: epoch %d, end %d\n", old.Node, old.Cluster, old.LastEpoch, old.End)
-	if old.Checkpoint != nil && old.Checkpoint.EndOffset > 0 { // a new cluster begins with an empty one
-		fmt.Fprintf(stdout, "checkpoint up to offset %d, and %d records after it\n",
-			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
-	}
-	if old.Sealed {
-		fmt.Fprintln(stdout, "The directory is sealed. An earlier move was interrupted, or is complete.")
-	}
-	if old.Follows() {
-		fmt.Fprintln(stdout, "This is the copy of a broker. It may lack the last changes.")
-	}
-}
-
-// move writes the new directory, and checks all of it before the old one is sealed.
-func (c *migrateInCmd) move(old *migrate.Apache, stdout io.Writer) error {
-	progress := newProgress(stdout)
-	copied := func(offset int64) { progress.show("copied up to offset %d of %d", offset, old.End) }
-	var err error
-	if old.Follows() {
-		var img *image.Image
+// write checks every record, writes the new directory, and seals the old ones. img is the state at
+// the end of the log, or nil if that is not known yet.
+func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, progress *progress) (err error) {
+	if img == nil {
 		if img, err = replayApache(old, progress); err != nil {
 			return err
 		}
+	}
+	if err := checkNoBroker(img, *c.NodeID); err != nil {
+		return err
+	}
+	copied := func(offset int64) { progress.show("copied up to offset %d of %d", offset, old.End) }
+	if lossy {
 		err = old.Restore(c.DataDir, *c.NodeID, c.Advertise, img.AfterLoss(time.Now()), copied)
 	} else {
 		err = old.In(c.DataDir, *c.NodeID, c.Advertise, copied)
@@ -112,24 +176,7 @@ func (c *migrateInCmd) move(old *migrate.Apache, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkCopy(progress); err != nil {
-		return err
-	}
 	return old.Finish(c.DataDir)
-}
-
-// checkCopy replays the copied log. The new node must not have the id of a broker.
-func (c *migrateInCmd) checkCopy(progress *progress) (err error) {
-	s, err := openStopped(migrate.Unfinished(c.DataDir))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	img, err := replayLog(s, progress)
-	if err != nil {
-		return fmt.Errorf("YAKt cannot continue this log: %w", err)
-	}
-	return checkNoBroker(img, *c.NodeID)
 }
 
 // checkNoBroker refuses the id of a broker for a new controller.
@@ -140,11 +187,34 @@ func checkNoBroker(img *image.Image, id int32) error {
 	return nil
 }
 
+func (c *migrateInCmd) printSteps(sealed oldLogs, lossy bool, stdout io.Writer) {
+	fmt.Fprintf(stdout, "\n%s continues the log", c.DataDir)
+	for _, old := range sealed {
+		fmt.Fprintf(stdout, ", and %s is sealed", old.Dir())
+	}
+	fmt.Fprintf(stdout, `.
+FILE is the properties file of the old controller. Start the node now:
+  yakt server -i %d -a %s -d %s --config FILE
+On each of the other controllers:
+  yakt migrate seal OLD-DIR
+  yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
+`, *c.NodeID, c.Advertise, c.DataDir)
+	for _, old := range sealed {
+		if old.Follows() {
+			fmt.Fprintf(stdout, "Once the node runs, let the broker start again:\n  yakt migrate seal %s --undo\n",
+				old.Dir())
+		}
+	}
+	if lossy {
+		fmt.Fprintln(stdout, "The node logs each broker that must be restarted.")
+	}
+}
+
 // undo gives the old side back, unless the new one has ever led.
 func (c *migrateInCmd) undo(stdout io.Writer) error {
-	if err := migrate.Undo(c.Dir, c.DataDir); err != nil {
+	if err := migrate.Undo(c.dirs(), c.DataDir); err != nil {
 		return stopFirst(err)
 	}
-	_, err := fmt.Fprintf(stdout, "The old controller can start on %s again.\n", c.Dir)
+	_, err := fmt.Fprintf(stdout, "The old controller can start on %s again.\n", strings.Join(c.dirs(), ", "))
 	return err
 }

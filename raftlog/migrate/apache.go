@@ -2,6 +2,7 @@
 //
 //	apache.go   reads the directory of a stopped Apache process
 //	in.go       writes a directory from which YAKt continues that log
+//	draft.go    that directory while its log grows
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
 //	export.go   writes the files of Apache's log
 //	move.go     replaces one side by the other, so that both can never start
@@ -9,6 +10,7 @@
 //	backup.go   writes such a directory into one file; unpack.go reads it
 //	broker.go   lets a node that was broker and controller start as a broker
 //	copy.go     copies the log of a running quorum to a directory like Apache's
+//	notes.go    small files that a move leaves for later
 //
 // Both sides have the same batches at the same offsets, because brokers know them. The new side
 // starts in a much higher epoch, so that no broker follows an old controller any more.
@@ -49,6 +51,10 @@ type Apache struct {
 	root  string
 	dir   string    // the part of root with the log
 	lock  io.Closer // nil: another part of the program has locked it
+
+	openCopy bool     // see Copy.Read
+	others   []string // see Replaces
+	draft    *Draft   // see Adopt
 }
 
 const (
@@ -170,32 +176,39 @@ func (a *Apache) OpenCheckpoint() (io.ReadCloser, error) {
 
 // Batches yields the batches after the checkpoint, in order. A batch that is cut short is the end
 // of the log: the process ended while it wrote it. Any other error ends the sequence.
-func (a *Apache) Batches() iter.Seq2[records.Batch, error] {
+func (a *Apache) Batches() iter.Seq2[records.Batch, error] { return a.batchesAfter(a.start()) }
+
+// start returns the offset after the checkpoint.
+func (a *Apache) start() int64 {
+	if a.Checkpoint == nil {
+		return 0
+	}
+	return a.Checkpoint.EndOffset
+}
+
+// batchesAfter is Batches for those that end behind an offset.
+func (a *Apache) batchesAfter(from int64) iter.Seq2[records.Batch, error] {
 	return func(yield func(records.Batch, error) bool) {
-		segments, err := a.segments()
+		segments, err := a.segments(from)
 		if err != nil {
 			yield(nil, err)
 			return
 		}
 		for i, name := range segments {
-			if !a.batchesOf(name, i == len(segments)-1, yield) {
+			if !a.batchesOf(name, from, i == len(segments)-1, yield) {
 				return
 			}
 		}
 	}
 }
 
-// segments returns the names of the log's files, without those that end before the checkpoint.
-func (a *Apache) segments() ([]string, error) {
+// segments returns the names of the log's files, without those that end before an offset.
+func (a *Apache) segments(from int64) ([]string, error) {
 	names, err := a.fs.List(a.dir)
 	if err != nil {
 		return nil, err
 	}
 	all := segmentsOf(names)
-	var from int64
-	if a.Checkpoint != nil {
-		from = a.Checkpoint.EndOffset
-	}
 	var needed []string
 	for i, s := range all {
 		if i+1 == len(all) || all[i+1].base > from {
@@ -225,7 +238,7 @@ func segmentsOf(names []string) (all []segment) {
 }
 
 // batchesOf yields the batches of one file. It returns false when the iteration has ended.
-func (a *Apache) batchesOf(name string, last bool, yield func(records.Batch, error) bool) bool {
+func (a *Apache) batchesOf(name string, from int64, last bool, yield func(records.Batch, error) bool) bool {
 	file, err := a.fs.Open(a.fs.PathJoin(a.dir, name), vfs.SequentialReadsOption)
 	if err != nil {
 		yield(nil, err)
@@ -242,7 +255,7 @@ func (a *Apache) batchesOf(name string, last bool, yield func(records.Batch, err
 		case err != nil:
 			yield(nil, fmt.Errorf("%s is damaged: %w; use the directory of another controller", name, err))
 			return false
-		case a.Checkpoint != nil && b.EndOffset() <= a.Checkpoint.EndOffset:
+		case b.EndOffset() <= from:
 			continue
 		}
 		if !yield(b, nil) {
@@ -277,11 +290,23 @@ func (a *Apache) readQuorumState() error {
 	return nil
 }
 
+// Dir returns the directory with meta.properties.
+func (a *Apache) Dir() string { return a.root }
+
+// VoterIDs returns the ids of the controllers in ascending order, or none if they are not known.
+func (a *Apache) VoterIDs() (ids []int32) {
+	if a.Voters == nil {
+		return slices.Sorted(slices.Values(a.fixed))
+	}
+	for _, v := range a.Voters.Voters {
+		ids = append(ids, v.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // Follows reports whether the directory is that of a broker. Its copy may lack the newest records.
 func (a *Apache) Follows() bool {
-	if a.Voters != nil {
-		_, votes := a.Voters.Address(a.Node)
-		return !votes
-	}
-	return len(a.fixed) > 0 && !slices.Contains(a.fixed, a.Node)
+	ids := a.VoterIDs()
+	return a.Node == copyNode || len(ids) > 0 && !slices.Contains(ids, a.Node)
 }

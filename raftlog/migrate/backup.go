@@ -76,7 +76,7 @@ func (a *Apache) writeBackup(to io.Writer, b Backup, progress func(int64)) error
 	if err := w.addText(backupInfo, string(info)+"\n"); err != nil {
 		return err
 	}
-	names, err := a.segments()
+	names, err := a.segments(a.start())
 	if err != nil {
 		return err
 	}

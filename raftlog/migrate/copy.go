@@ -112,6 +112,15 @@ func (c *Copy) Close() error {
 	return errors.Join(c.log.close(), store.SyncDir(c.fs, c.dir), c.lock.Close())
 }
 
+// Read returns the log as it is now. The result is valid until the copy changes.
+func (c *Copy) Read() (*Apache, error) {
+	a, err := readApache(c.fs, c.root)
+	if err == nil {
+		a.openCopy = true
+	}
+	return a, err
+}
+
 // End returns the offset after the last record, and the epoch of the last batch.
 func (c *Copy) End() (offset int64, epoch int32) { return c.end, c.epoch }
 

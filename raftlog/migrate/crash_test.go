@@ -30,7 +30,7 @@ var (
 		old:       "old",
 		new:       "yakt",
 		move:      func(fs vfs.FS) error { return moveIn(fs, "old", "yakt") },
-		undo:      func(fs vfs.FS) error { return undo(fs, "old", "yakt") },
+		undo:      func(fs vfs.FS) error { return undo(fs, "yakt", "old") },
 		checkDone: checkYakt,
 	}
 	toApache = direction{
@@ -220,6 +220,40 @@ func checkCrash(t *testing.T, d direction, at string, crashed func() *vfs.MemFS)
 	}
 }
 
+// TestCrashWithADraftNeverLeavesTwoSides finishes a draft, and seals two directories.
+func TestCrashWithADraftNeverLeavesTwoSides(t *testing.T) {
+	disk := newApache(t, "")
+	if _, err := vfs.Clone(disk, disk, "old", "second", vfs.CloneSync); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.SyncDir(disk, "."); err != nil {
+		t.Fatal(err)
+	}
+	d := toYakt
+	d.undo = func(fs vfs.FS) error { return undo(fs, "yakt", "old", "second") }
+	d.move = func(fs vfs.FS) error {
+		a, draft := readOld(t, fs, "old"), draftOf(t, fs, 2)
+		defer draft.Close()
+		if rest, ok, err := a.Adopt(draft); !ok || len(rest) != 1 {
+			t.Error(rest, ok, err)
+		}
+		a.Replaces([]*Apache{a, readOld(t, fs, "second")})
+		if err := a.In("yakt", 1, "node:9093", func(int64) {}); err != nil {
+			return err
+		}
+		return a.Finish("yakt")
+	}
+	crashEverywhere(t, disk, d.move, func(at string, crashed func() *vfs.MemFS) {
+		checkCrash(t, d, at, crashed)
+		if fs := crashed(); starts(fs, "second") && starts(fs, "yakt") {
+			t.Errorf("crash at %s: the second controller starts beside YAKt", at)
+		}
+	})
+	if starts(disk, "second") || !starts(after(t, disk, d.undo), "second") {
+		t.Error("the second directory was not sealed, or not given back")
+	}
+}
+
 // TestInterruptedSealCanBeRepeated also interrupts the opposite.
 func TestInterruptedSealCanBeRepeated(t *testing.T) {
 	for _, first := range []func(vfs.FS, string) error{seal, unseal} {
@@ -294,7 +328,7 @@ func TestUndoNeedsAnUnusedDirectory(t *testing.T) {
 	}
 	check(toYakt.undo(disk), "nothing to undo")
 	after(t, disk, toYakt.move)
-	check(undo(disk, "old", "other"), "moved to")
+	check(undo(disk, "other", "old"), "moved to")
 	check(moveIn(disk, "old", "other"), "moved to")
 	after(t, disk, toApache.move)
 	check(toYakt.undo(disk), "is sealed")
@@ -340,7 +374,7 @@ func TestAbandonedCopyIsNoMove(t *testing.T) {
 	if err := store.MakeDir(disk, Unfinished("other")); err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range []error{undo(disk, "old", "other"), moveIn(disk, "old", "other")} {
+	for _, err := range []error{undo(disk, "other", "old"), moveIn(disk, "old", "other")} {
 		if err == nil || !strings.Contains(err.Error(), "moved to") {
 			t.Error(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"yakt/raftlog/store"
 )
 
-// A move replaces the directory old of one side by the directory new of the other side:
+// A move replaces the directories old of one side by the directory new of the other side:
 //
 //  1. begin removes the rest of an interrupted attempt, and notes the name of new in old.
 //  2. The caller writes new under its Unfinished name.
@@ -24,8 +24,9 @@ import (
 //
 // The caller has locked old.
 type move struct {
-	fs       vfs.FS
-	old, new string
+	fs  vfs.FS
+	old []string
+	new string
 }
 
 // Unfinished returns the name of a new directory until it is complete.
@@ -33,27 +34,78 @@ func Unfinished(dir string) string { return strings.TrimRight(dir, "/\\") + ".pa
 
 func (m move) part() string { return Unfinished(m.new) }
 
-func (m move) begin() error {
-	to, isSealed, err := sealedFor(m.fs, m.old)
-	if err != nil {
-		return err
-	}
-	_, missing := m.fs.Stat(m.new)
-	_, neverWritten := m.fs.Stat(m.part())
-	switch {
-	case isSealed && (to != absolute(m.new) || neverWritten != nil || missing == nil):
-		return &MovedError{m.old, to}
-	case !errors.Is(missing, os.ErrNotExist):
-		return errors.Join(missing, fmt.Errorf("%s already exists; choose another directory", m.new))
-	case isSealed:
-		if err := unseal(m.fs, m.old); err != nil {
+// each calls f for one directory after the other, until it fails.
+func each(dirs []string, f func(dir string) error) error {
+	for _, dir := range dirs {
+		if err := f(dir); err != nil {
 			return err
 		}
 	}
-	if err := m.fs.RemoveAll(m.part()); err != nil {
+	return nil
+}
+
+// moveState is the result of earlier attempts.
+type moveState struct {
+	sealed          []string // the old directories that are sealed for the new one
+	hasNew, hasPart bool
+}
+
+// state returns a MovedError if an old directory is sealed for another move.
+func (m move) state() (s moveState, err error) {
+	for _, old := range m.old {
+		to, isSealed, err := sealedFor(m.fs, old)
+		switch {
+		case err != nil:
+			return s, err
+		case isSealed && to != absolute(m.new):
+			return s, &MovedError{old, to}
+		case isSealed:
+			s.sealed = append(s.sealed, old)
+		}
+	}
+	if s.hasNew, err = store.Exists(m.fs, m.new); err != nil {
+		return s, err
+	}
+	s.hasPart, err = store.Exists(m.fs, m.part())
+	return s, err
+}
+
+// CheckMove returns the error with which a move would begin. The old controllers may still run.
+func CheckMove(old []string, new string) error {
+	_, err := move{vfs.Default, old, new}.check()
+	return err
+}
+
+func (m move) check() (moveState, error) {
+	s, err := m.state()
+	switch {
+	case err != nil:
+		return s, err
+	case len(s.sealed) > 0 && (s.hasNew || !s.hasPart):
+		return s, &MovedError{s.sealed[0], absolute(m.new)}
+	case s.hasNew:
+		return s, fmt.Errorf("%s already exists; choose another directory", m.new)
+	}
+	return s, nil
+}
+
+func (m move) begin() error {
+	s, err := m.check()
+	if err != nil {
 		return err
 	}
-	return noteMove(m.fs, m.old, m.new)
+	if err := m.giveBack(s); err != nil {
+		return err
+	}
+	return each(m.old, func(old string) error { return noteMove(m.fs, old, m.new) })
+}
+
+// giveBack lets the old side start again, and removes the unfinished directory.
+func (m move) giveBack(s moveState) error {
+	if err := each(s.sealed, func(old string) error { return unseal(m.fs, old) }); err != nil {
+		return err
+	}
+	return m.fs.RemoveAll(m.part())
 }
 
 // write calls f, which writes the new directory. After an error the disk may be full, so write
@@ -66,7 +118,7 @@ func (m move) write(f func(part string) error) error {
 }
 
 func (m move) finish() error {
-	err := rename(m.fs, m.old, store.MetaFile, store.SealedFile)
+	err := each(m.old, func(old string) error { return rename(m.fs, old, store.MetaFile, store.SealedFile) })
 	if err == nil {
 		err = m.fs.Rename(m.part(), m.new)
 	}
@@ -81,18 +133,15 @@ func (m move) finish() error {
 
 // undo gives old back and removes new, if checkUnused returns nil.
 func (m move) undo(checkUnused func() error) error {
-	to, isSealed, err := sealedFor(m.fs, m.old)
+	s, err := m.state()
 	if err != nil {
 		return err
 	}
-	_, missing := m.fs.Stat(m.new)
-	_, neverWritten := m.fs.Stat(m.part())
-	switch {
-	case isSealed && to != absolute(m.new):
-		return &MovedError{m.old, to}
-	case !isSealed && neverWritten != nil, missing != nil && neverWritten != nil:
-		return fmt.Errorf("%s was not moved to %s, so there is nothing to undo", m.old, m.new)
-	case isSealed && missing == nil:
+	complete := len(s.sealed) > 0 && s.hasNew
+	if !complete && !s.hasPart {
+		return fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
+	}
+	if complete {
 		err := checkUnused()
 		if err == nil {
 			err = m.fs.RemoveAll(m.part())
@@ -107,12 +156,7 @@ func (m move) undo(checkUnused func() error) error {
 			return err
 		}
 	}
-	if isSealed {
-		if err := unseal(m.fs, m.old); err != nil {
-			return err
-		}
-	}
-	return m.fs.RemoveAll(m.part())
+	return m.giveBack(s)
 }
 
 // A MovedError means that another directory continues the log of Dir.

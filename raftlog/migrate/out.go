@@ -35,7 +35,7 @@ func Out(
 func out(
 	fs vfs.FS, old, new, listener string, controllers []Controller, progress func(folder string, offset int64),
 ) (err error) {
-	m := move{fs, old, new}
+	m := move{fs, []string{old}, new}
 	if err := locked(fs, old, func(vfs.FS, string) error { return m.begin() }); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func UndoOut(old, new string) error { return undoOut(vfs.Default, old, new) }
 
 func undoOut(fs vfs.FS, old, new string) error {
 	return locked(fs, old, func(vfs.FS, string) error {
-		return move{fs, old, new}.undo(func() error { return checkNeverStarted(fs, new) })
+		return move{fs, []string{old}, new}.undo(func() error { return checkNeverStarted(fs, new) })
 	})
 }
 

@@ -118,7 +118,11 @@ func rename(fs vfs.FS, dir, from, to string) error {
 	return nil
 }
 
-// readIdentity reads meta.properties, also of a sealed directory.
+// ReadIdentity reads meta.properties, also of a sealed directory or a running process.
+func ReadIdentity(dir string) (id store.Identity, isSealed bool, err error) {
+	return readIdentity(vfs.Default, dir)
+}
+
 func readIdentity(fs vfs.FS, dir string) (id store.Identity, isSealed bool, err error) {
 	id, err = store.ReadIdentity(fs, dir)
 	if !errors.Is(err, os.ErrNotExist) {

@@ -181,6 +181,10 @@ func (d *Directory) Alone() bool {
 	return voters == 1 && d.Self().Voter
 }
 
+// Unused reports whether no node has run on a copied log. As its only voter, the node would have
+// elected itself.
+func (d *Directory) Unused() bool { return d.Alone() && d.store.Unused() }
+
 // Term returns the highest term that the node has stored.
 func (d *Directory) Term() int32 { return int32(d.store.Term()) }
 

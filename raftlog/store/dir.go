@@ -40,7 +40,7 @@ func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
 // an error, because the node must not vote again under its old name.
 func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 	// A new node creates the snapshot directory after its first term is durable.
-	hadLog, err := exists(fs, fs.PathJoin(dir, MetadataDir))
+	hadLog, err := Exists(fs, fs.PathJoin(dir, MetadataDir))
 	if err != nil {
 		return false, fmt.Errorf("raftlog: %w", err)
 	}
@@ -53,7 +53,7 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 
 // CheckSealed returns an error if another directory continues the log of dir.
 func CheckSealed(fs vfs.FS, dir string) error {
-	isSealed, err := exists(fs, fs.PathJoin(dir, SealedFile))
+	isSealed, err := Exists(fs, fs.PathJoin(dir, SealedFile))
 	if isSealed {
 		return fmt.Errorf("raftlog: %s is sealed, because `yakt migrate` has moved its log. "+
 			"Use the new directory, or repeat an interrupted command with --yes or --undo", dir)
@@ -61,9 +61,9 @@ func CheckSealed(fs vfs.FS, dir string) error {
 	return err
 }
 
-// exists reports whether a path exists. A path that cannot be read is an error, so that no node
+// Exists reports whether a path exists. A path that cannot be read is an error, so that no node
 // mistakes a failing disk for an empty directory.
-func exists(fs vfs.FS, path string) (bool, error) {
+func Exists(fs vfs.FS, path string) (bool, error) {
 	_, err := fs.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
@@ -74,7 +74,7 @@ func exists(fs vfs.FS, path string) (bool, error) {
 // MakeDir creates dir and its parents durably. Only the owner may read them, because they will hold
 // password hashes and tokens.
 func MakeDir(fs vfs.FS, dir string) error {
-	found, err := exists(fs, dir)
+	found, err := Exists(fs, dir)
 	if found || err != nil {
 		return err
 	}

@@ -138,6 +138,13 @@ func (s *Store) Vote(term uint64) []byte {
 	return candidate
 }
 
+// Unused reports whether this node has never voted, and was never recovered.
+func (s *Store) Unused() bool {
+	_, noVote := s.Value([]byte(voteTerm))
+	former, err := s.identityRow([]byte(keyFormer))
+	return noVote == ErrNotFound && err == nil && former == ""
+}
+
 // Value returns a stable value, or ErrNotFound. Any goroutine may call it.
 func (s *Store) Value(key []byte) ([]byte, error) {
 	done, err := s.use()

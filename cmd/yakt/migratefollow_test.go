@@ -1,0 +1,191 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+)
+
+// followedQuorum is three nodes in the role of Apache's controllers, and a command that follows
+// them. Node 1 leads. The tests in integration/apache have real controllers.
+type followedQuorum struct {
+	nodes []*node
+	dirs  []string // in Apache's layout, see save
+	cmd   migrateInCmd
+	ended chan error
+
+	mu     sync.Mutex
+	screen strings.Builder
+}
+
+// followQuorum starts the command with the directories of some nodes. Then the metadata changes.
+func followQuorum(t *testing.T, ids ...int) *followedQuorum {
+	t.Helper()
+	first := settingsIn(t.TempDir())
+	first.MaxIdleInterval = 0
+	nodes, addr := runQuorum(t, first)
+	harness.Eventually(t, time.Minute, "all controllers have registered", func() error {
+		for id := range int32(3) {
+			if _, ok := nodes[0].controller.Image().Controller(id + 1); !ok {
+				return fmt.Errorf("node %d has not", id+1)
+			}
+		}
+		return nil
+	})
+	q := &followedQuorum{nodes: nodes, dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}}
+	q.cmd = migrateInCmd{DataDir: filepath.Join(t.TempDir(), "new"), Yes: true, followFlags: fromNode(addr)}
+	for i, id := range ids {
+		q.save(t, id)
+		if i == 0 {
+			q.cmd.Dir = q.dirs[id-1]
+		} else {
+			q.cmd.Others = append(q.cmd.Others, q.dirs[id-1])
+		}
+	}
+	q.ended = make(chan error, 1)
+	go func() { q.ended <- q.run() }()
+	q.waitFor(t, "Stop Apache's controllers now, node 1 last")
+	makeChanges(t, nodes[0].controller, 0, 0)
+	return q
+}
+
+// run runs the command as a new process would.
+func (q *followedQuorum) run() error {
+	cmd := q.cmd
+	return cmd.run(q)
+}
+
+// Write implements io.Writer.
+func (q *followedQuorum) Write(b []byte) (int, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.screen.Write(b)
+}
+
+func (q *followedQuorum) waitFor(t *testing.T, text string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "the command prints "+text, func() error {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if !strings.Contains(q.screen.String(), text) {
+			return fmt.Errorf("it has printed %q", q.screen.String())
+		}
+		return nil
+	})
+}
+
+// save writes the present log to the directory of a node.
+func (q *followedQuorum) save(t *testing.T, id int) {
+	t.Helper()
+	dir := q.dirs[id-1]
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := copyRunning(t.Context(), q.cmd.followFlags, dir, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	log := q.nodes[id-1].log
+	text := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%v\n",
+		log.ClusterID(), id, log.DirectoryID())
+	if err := os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// stop stops the leader last, and returns the result of the command.
+func (q *followedQuorum) stop(t *testing.T) error {
+	t.Helper()
+	stopNode(t, q.nodes[1])
+	stopNode(t, q.nodes[2])
+	q.waitFor(t, "Only node 1 is left")
+	stopNode(t, q.nodes[0])
+	return <-q.ended
+}
+
+// checkMoved compares the new directory with the leader's log.
+func (q *followedQuorum) checkMoved(t *testing.T) {
+	t.Helper()
+	want := q.nodes[0].controller.Image()
+	if got := imageAt(t, q.cmd.DataDir, want.EndOffset()); got.NumTopics() != want.NumTopics() {
+		t.Errorf("%d topics instead of %d", got.NumTopics(), want.NumTopics())
+	}
+	for _, dir := range q.cmd.dirs() {
+		if _, sealed, err := migrate.ReadIdentity(dir); !sealed {
+			t.Errorf("%s is not sealed: %v", dir, err)
+		}
+	}
+	if names, err := os.ReadDir(filepath.Dir(q.cmd.DataDir)); err != nil || len(names) != 1 {
+		t.Error("other files are left:", names, err)
+	}
+}
+
+func TestFollowingMoveTakesACompleteLog(t *testing.T) {
+	for name, ids := range map[string][]int{"the last leader": {1}, "the newer one of a majority": {2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			q := followQuorum(t, ids...)
+			checkRefused(t, q.run(), "another process copies")
+			q.save(t, ids[len(ids)-1])
+			if err := q.stop(t); err != nil {
+				t.Fatal(err)
+			}
+			q.waitFor(t, "records left to copy")
+			q.waitFor(t, fmt.Sprintf("yakt server -i %d ", ids[0]))
+			q.checkMoved(t)
+			checkRefused(t, q.run(), "was moved to")
+			q.cmd.Undo = true
+			if err := q.run(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// TestOperatorChoosesAmongDoubtfulLogs has only the directory of a standby.
+func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
+	q := followQuorum(t, 2)
+	q.save(t, 2)
+	checkRefused(t, q.stop(t), "may be missing", "[1 3] may have a newer log")
+	checkRefused(t, q.run(), "may be missing")
+	q.cmd.From = ""
+	if err := q.run(); err != nil {
+		t.Fatal(err)
+	}
+	q.checkMoved(t)
+}
+
+func TestLeaderThatStopsFirstIsNotTrusted(t *testing.T) {
+	q := followQuorum(t, 1)
+	q.save(t, 1)
+	for _, n := range q.nodes {
+		stopNode(t, n)
+	}
+	checkRefused(t, <-q.ended, "may be missing")
+}
+
+func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
+	for reason, ids := range map[string][]int{"no directory": nil, "had committed up to": {1}} {
+		t.Run(reason, func(t *testing.T) {
+			q := followQuorum(t, ids...)
+			checkRefused(t, q.stop(t), "acknowledged changes may be missing", reason, "--accept-loss")
+			checkRefused(t, q.run(), reason)
+			q.cmd.AcceptLoss = true
+			if err := q.run(); err != nil {
+				t.Fatal(err)
+			}
+			n := runFixedNode(t, q.cmd.DataDir)
+			defer stopNode(t, n)
+			if img := n.controller.Image(); img.NumTopics() == 0 || img.Epoch() < records.RestoredGap {
+				t.Errorf("%d topics in epoch %d", img.NumTopics(), img.Epoch())
+			}
+		})
+	}
+}
