@@ -143,7 +143,7 @@ func (o *observers) fetch(ctx context.Context, from access.Caller, req *kmsg.Fet
 		p := &partitions[0]
 		if immediate || expired {
 			if p.HighWatermark >= 0 {
-				o.note(replica, asked)
+				o.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
 			}
 			o.complete(from, req.Version, resp, partitions)
 			return resp, o.deposed(p.ErrorCode, p.CurrentLeader.LeaderID)
@@ -176,6 +176,7 @@ func (o *observers) read(
 	}
 	if o.knowsLostRecords(asked) {
 		o.reportLostRecords(replica, from, asked)
+		o.note(replica, asked.ReplicaDirectoryID, -1)
 		return partitions, false
 	}
 	end := o.c.log.EndOffset()
@@ -323,15 +324,15 @@ func (o *observers) readSnapshot(
 	return 0
 }
 
-// note keeps the position of an observer.
-func (o *observers) note(id int32, asked *kmsg.FetchRequestTopicPartition) {
+// note keeps the position of an observer. The offset is -1 if its records are not in this log.
+func (o *observers) note(id int32, directory records.UUID, offset int64) {
 	if id < 0 {
 		return
 	}
 	now, end := o.c.clock(), o.c.log.EndOffset()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	key := replicaKey{id, asked.ReplicaDirectoryID}
+	key := replicaKey{id, directory}
 	e := o.by[key]
 	if e == nil {
 		if len(o.by) >= maxObservers {
@@ -345,12 +346,12 @@ func (o *observers) note(id int32, asked *kmsg.FetchRequestTopicPartition) {
 	}
 	// It has everything now, or everything that existed at its last fetch.
 	switch {
-	case asked.FetchOffset >= end:
+	case offset >= end:
 		e.lastCaught = now
-	case e.fetchedOnce && asked.FetchOffset >= e.endAtLast:
+	case e.fetchedOnce && offset >= e.endAtLast:
 		e.lastCaught = e.lastFetch
 	}
-	e.end, e.lastFetch, e.endAtLast, e.fetchedOnce = asked.FetchOffset, now, end, true
+	e.end, e.lastFetch, e.endAtLast, e.fetchedOnce = offset, now, end, true
 }
 
 // expire removes the observers that no longer fetch. The caller holds mu.

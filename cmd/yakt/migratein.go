@@ -206,7 +206,7 @@ On each of the other controllers:
 		}
 	}
 	if lossy {
-		fmt.Fprintln(stdout, "The node logs each broker that must be restarted.")
+		fmt.Fprintln(stdout, "`yakt quorum status` then names each broker that must be restarted.")
 	}
 }
 

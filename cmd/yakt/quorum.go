@@ -47,6 +47,7 @@ type member struct {
 	Endpoints  []string `json:"endpoints"`
 	SafeToStop bool     `json:"mayStop"`
 	StopReason string   `json:"why"`
+	Lost       bool     `json:"knowsLostRecords"` // a broker that waits after a restore
 	Plaintext  *bool    `json:"acceptsPlaintext"` // null: unknown, or no controller
 
 	directory records.UUID

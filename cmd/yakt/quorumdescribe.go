@@ -121,7 +121,9 @@ func (q *quorum) fill(resp *kmsg.DescribeQuorumResponse) error {
 		q.Members = append(q.Members, m)
 	}
 	for _, replica := range p.Observers {
-		q.Members = append(q.Members, q.newMember(replica, now))
+		m := q.newMember(replica, now)
+		m.Lost = m.End < 0 && m.HeardAgo >= 0 // it fetches, but has no position in this log
+		q.Members = append(q.Members, m)
 	}
 	slices.SortFunc(q.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	q.checkStops()

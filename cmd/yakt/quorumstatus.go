@@ -50,6 +50,10 @@ func (q *quorum) print(w io.Writer) error {
 			safe = "no"
 			reasons = append(reasons, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
 		}
+		if m.Lost {
+			reasons = append(reasons, fmt.Sprintf("broker %d knows records that are lost: "+
+				"stop it, delete only its %s directory, and start it again", m.ID, metadataDir))
+		}
 		fmt.Fprintln(table, strings.Join([]string{
 			strconv.Itoa(int(m.ID)), m.role(), count(m.End), count(m.Lag), age(m.CaughtAgo), safe, m.Directory,
 			strings.Join(m.Endpoints, " "),

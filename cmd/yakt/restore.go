@@ -64,7 +64,8 @@ func (c *restoreCmd) run(stdout io.Writer) (err error) {
   yakt server -i %d -a %s -d %[1]s --config FILE
 On each other controller, with an empty directory:
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
-Never start an old controller again. The new one logs each broker that must be restarted.
+Never start an old controller again. This command names each broker that must be restarted:
+  yakt quorum status --server %[3]s
 `, c.DataDir, *c.NodeID, c.Advertise)
 	return nil
 }
@@ -118,7 +119,7 @@ The backup lacks all changes since its time:
 - A partition can lose its newest messages if its in-sync replicas were others then.
 - Deleted users and permissions are valid again.
 
-Afterwards, the new controller logs each broker that knows newer records. That broker waits and keeps
+Afterwards, "yakt quorum status" names each broker that knows newer records. That broker waits and keeps
 serving clients. Stop it, delete %s in its log directory, and start it again. Do not delete more.
 Brokers in the backup: %s. Later ones may exist too.
 

@@ -45,6 +45,14 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 		t.Fatal(err)
 	}
 	produce(t, ctx, client, "later", 100)
+	checkNamed := func(want bool) {
+		t.Helper()
+		status := runYakt(t, "quorum", "status", "--server", y.Addr)
+		if strings.Contains(status, "broker 101 knows records that are lost: stop it") != want {
+			t.Error(status)
+		}
+	}
+	checkNamed(true)
 	b.CheckUp(t)
 
 	b.Stop(t)
@@ -54,6 +62,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	}
 	b.Start(t)
 	b.WaitRunning(t)
+	checkNamed(false)
 	consume(t, ctx, b.Client(t, kgo.ConsumeTopics("earlier")), 100)
 	kept, err := filepath.Glob(filepath.Join(data, "later-0.*-stray", "*.log"))
 	if err != nil || len(kept) != 1 {
