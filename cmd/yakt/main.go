@@ -20,6 +20,7 @@
 //	registrar.go     registration of this controller with the cluster
 //	metrics.go       the page /metrics, with metrics….go
 //	backup.go        saves a running cluster in one file; restore.go starts from it
+//	oldcontrollers.go  warns of controllers that run again after a move
 //	gc.go            the pace of the garbage collector
 //
 // It is the only package that knows all others.

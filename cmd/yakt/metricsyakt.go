@@ -33,6 +33,8 @@ func (s *scrape) addYakt() {
 	if free := s.log.FreeBytes; free != nil {
 		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.", float64(*free))
 	}
+	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
+		float64(s.node.oldControllers.Load()))
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
 }
 

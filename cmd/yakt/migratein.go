@@ -176,6 +176,9 @@ func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, 
 	if err != nil {
 		return err
 	}
+	if err := noteOldControllers(migrate.Unfinished(c.DataDir), img); err != nil {
+		return err
+	}
 	return old.Finish(c.DataDir)
 }
 

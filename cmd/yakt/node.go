@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -44,7 +45,9 @@ type node struct {
 	web          *httpapi.Server
 	failed       chan error // receives the result of each Serve
 
-	background     sync.WaitGroup // registration and the check of metadata.version
+	oldControllers atomic.Int64 // see watchOldControllers
+
+	background     sync.WaitGroup // see startBackground
 	stopBackground context.CancelFunc
 }
 
@@ -227,13 +230,14 @@ func (n *node) serveHealth(l net.Listener) {
 	go func() { n.failed <- n.web.ServeHealth(l) }()
 }
 
-// startBackground registers this controller with the cluster and keeps it registered.
+// startBackground keeps this controller registered, and starts the checks that warn the operator.
 func (n *node) startBackground(
 	ctx context.Context, s Settings, registration *kmsg.ControllerRegistrationRequest, logger *slog.Logger,
 ) {
 	ctx, n.stopBackground = context.WithCancel(ctx)
 	r := registrar{controller: n.controller, log: n.log, request: registration, dial: s.security.dial, logger: logger}
 	n.background.Go(func() { r.run(ctx) })
+	n.background.Go(func() { n.watchOldControllers(ctx, s, logger) })
 	if s.MetadataVersionSet || len(s.firstUsers) > 0 {
 		n.background.Go(func() { n.logIgnoredFlags(ctx, s, logger) })
 	}

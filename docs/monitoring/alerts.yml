@@ -84,3 +84,10 @@ groups:
         annotations:
           summary: The disk of controller {{ $labels.instance }} is nearly full
           description: The node refuses changes when less than 64 MiB are free.
+      - alert: YaktOldControllerRuns
+        expr: yakt_old_controllers > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: One of Apache's controllers runs again after the migration
+          description: The log of {{ $labels.instance }} has its address. Stop it and seal its directory.
