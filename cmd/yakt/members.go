@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"yakt/raftlog"
+	"yakt/raftlog/migrate"
 )
 
 // peer is a controller of the quorum.
@@ -93,6 +94,9 @@ func (s *Settings) checkFirstStart() error {
 	if s.missingUsers != nil {
 		return s.missingUsers
 	}
+	if err := s.checkNotMoved(); err != nil {
+		return err
+	}
 	if s.ownEntryAt != "" {
 		if !sameAddr(s.ownEntryAt, s.ownAddr()) {
 			return s.addressMismatch("-e", s.ownEntryAt)
@@ -113,6 +117,20 @@ func (s *Settings) checkFirstStart() error {
 	if len(s.Voters) > 0 {
 		return fmt.Errorf("controller.quorum.voters does not list this node; add %d@%s in the files of all nodes",
 			s.NodeID, s.ownAddr())
+	}
+	return nil
+}
+
+// checkNotMoved refuses to start a new cluster with the properties file of one that has moved. A
+// typing error in -d would otherwise put an empty cluster at the address that brokers know.
+func (s *Settings) checkNotMoved() error {
+	old := s.listedDataDir()
+	if old == "" || len(s.Peers) > 0 {
+		return nil
+	}
+	if to := migrate.MovedTo(old); to != "" {
+		return fmt.Errorf("%s has no log, and `yakt migrate` has moved that of %s to %s; "+
+			"correct -d, or join the other controllers with -e", s.DataDir, old, to)
 	}
 	return nil
 }

@@ -52,6 +52,9 @@ func TestMoveOutAndIn(t *testing.T) {
 	again := *in
 	again.DataDir += "2"
 	checkRefused(t, again.run(io.Discard), "was moved to "+in.DataDir)
+	mistyped := settingsIn(again.DataDir)
+	mistyped.Properties["log.dirs"] = apache
+	checkRefused(t, mistyped.checkFirstStart(), in.DataDir+"; correct -d")
 
 	s, err := openStopped(in.DataDir)
 	if err != nil {

@@ -148,7 +148,7 @@ func (s *Settings) load(file string) error {
 	}
 	add(s.loadListeners())
 	add(s.loadAuthorizer())
-	s.loadDataDir()
+	s.DataDir = s.listedDataDir()
 	return errors.Join(problems...)
 }
 
@@ -224,16 +224,16 @@ func (s *Settings) loadAuthorizer() error {
 	return nil
 }
 
-// loadDataDir takes the first directory that is set. Kafka also keeps the metadata log in the first
-// of log.dirs.
-func (s *Settings) loadDataDir() {
+// listedDataDir returns the first directory in the properties, or "". Kafka also keeps the metadata
+// log in the first of log.dirs.
+func (s *Settings) listedDataDir() string {
 	for _, key := range dirKeys {
 		dirs := splitList(s.Properties[key])
 		if len(dirs) > 0 {
-			s.DataDir = dirs[0]
-			return
+			return dirs[0]
 		}
 	}
+	return ""
 }
 
 // rejection returns why a key prevents the start, or an empty string.

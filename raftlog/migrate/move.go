@@ -183,6 +183,12 @@ func absolute(dir string) string {
 	return path
 }
 
+// MovedTo returns the directory that continues the log of dir, or "" if it knows of none.
+func MovedTo(dir string) string {
+	to, _, _ := sealedFor(vfs.Default, dir)
+	return to
+}
+
 // sealedFor reports whether a directory is sealed, and for which new one.
 func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
 	_, err = fs.Stat(fs.PathJoin(dir, store.MetaFile))
