@@ -252,8 +252,12 @@ func (f *follower) learnCluster(ctx context.Context, conn net.Conn) error {
 	}
 	id := resp.(*kmsg.DescribeClusterResponse).ClusterID
 	if id == "" {
-		return fmt.Errorf("%s does not tell the id of its cluster: %w",
-			conn.RemoteAddr(), kerr.ErrorForCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode))
+		refusal := kerr.ErrorForCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode)
+		err := fmt.Errorf("%s does not tell the id of its cluster: %w", conn.RemoteAddr(), refusal)
+		if refusal == kerr.UnsupportedVersion { // Apache's leader may not have read its log yet
+			return lostLeader{fmt.Errorf("%w; raise metadata.version to 3.7 or more", err)}
+		}
+		return err
 	}
 	f.cluster = id
 	return f.log.Begin(id)

@@ -38,6 +38,7 @@ type rehearsal struct {
 	took     time.Duration
 	compared string // the result of the comparison, or empty
 	settings *oldSettings
+	login    string // the flag that further commands need, after a space
 
 	problems []string // each one prevents the move
 	notes    []string // untested cases and things to do
@@ -60,6 +61,9 @@ func (c *migrateCheckCmd) Run() error {
 
 func (c *migrateCheckCmd) run(ctx context.Context, stdout io.Writer) (err error) {
 	r := &rehearsal{}
+	if c.CommandConfig != "" {
+		r.login = " --command-config " + c.CommandConfig
+	}
 	if c.Config != "" {
 		if r.settings, err = readOldSettings(c.Config); err != nil {
 			return err

@@ -27,8 +27,7 @@ func (r *rehearsal) checkNodes() {
 	}
 	for _, m := range r.quorum.voters() {
 		if _, isBroker := r.image.Broker(m.ID); isBroker {
-			r.problem("node %d is controller and broker in one; a controller of YAKt needs an id that no broker has",
-				m.ID)
+			r.problem("node %d is controller and broker in one; follow docs/migration-combined.md", m.ID)
 		}
 	}
 	for name, level := range r.image.Features() {

@@ -37,6 +37,8 @@ func (r *rehearsal) print(w io.Writer) {
 	printList(w, r.notes)
 	if r.compared != "" {
 		fmt.Fprintf(w, "\n%s\n", r.compared)
+	} else if len(r.problems) == 0 {
+		fmt.Fprintln(w, "\nYAKt has read all records. Apache has written no checkpoint yet to compare with.")
 	}
 	if s := r.settings; s != nil && s.refused == nil {
 		fmt.Fprintf(w, "\nYAKt takes these settings from %s:\n", s.file)
@@ -87,4 +89,7 @@ func (r *rehearsal) printSteps(w io.Writer) {
 	}
 	fmt.Fprintf(w, "3. Choose the highest epoch, and among equals the highest end.\n"+
 		"   Repeat the command there with --yes. It prints the remaining commands.\n")
+	fmt.Fprintf(w, "For a shorter pause, run this on node %d instead. It tells you when to stop the controllers:\n"+
+		"     yakt migrate in %s --from %s -d /var/lib/yakt --yes%s\n",
+		r.quorum.Leader, dir, r.quorum.leaderAddr, r.login)
 }
