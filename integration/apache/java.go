@@ -20,6 +20,7 @@ const toolTimeout = 2 * time.Minute
 // The classes behind Kafka's scripts.
 const (
 	topicsTool      = "org.apache.kafka.tools.TopicCommand"
+	featuresTool    = "org.apache.kafka.tools.FeatureCommand"
 	producerTool    = "org.apache.kafka.tools.ConsoleProducer"
 	consumerTool    = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	perfProducer    = "org.apache.kafka.tools.ProducerPerformance"

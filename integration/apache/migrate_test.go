@@ -21,6 +21,7 @@ var migrations = []migration{
 	{name: "Kafka40Dynamic", version: "4.0.2", brokers: 3, dynamic: true, checkpoints: true},
 	{name: "Level39", version: "4.0.2", release: "3.9-IV0", brokers: 3},
 	{name: "Level39Dynamic", version: Current, release: "3.9-IV0", brokers: 3, dynamic: true},
+	{name: "Kafka39", version: "3.9.1", brokers: 3},
 	{name: "LargeLog", version: Current, brokers: 1, large: true},
 }
 
@@ -37,6 +38,9 @@ func TestClusterMovesToYaktAndBack(t *testing.T) {
 		} else if chosen == "" {
 			t.Logf("to test %s too, set YAKT_MIGRATE=all", m.name)
 		}
+	}
+	if chosen == "all" || chosen == "Combined" {
+		t.Run("Combined", moveCombined)
 	}
 }
 
@@ -62,7 +66,7 @@ func (m migration) run(t *testing.T) {
 			way = "to Apache's controllers"
 			c.out(t)
 		} else {
-			c.in(t)
+			c.in(t, round == 0)
 		}
 		c.topics.waitFor(t, 10)
 		c.steady.waitFor(t, aFew)

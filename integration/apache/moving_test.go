@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,6 +37,8 @@ type movingCluster struct {
 	nodes        []*harness.Yakt // the same, since the latest move
 	log          []byte          // up to the latest move
 	contents     contents
+	properties   []string // of the brokers
+	asAdmin      []string // flags of commands
 }
 
 // start starts the controllers, the brokers and the clients.
@@ -43,6 +46,7 @@ func (m migration) start(t *testing.T) *movingCluster {
 	t.Helper()
 	quorum := Apache{Version: m.version, Dynamic: m.dynamic, JVM: []string{shortLivedFlags}}
 	var properties []string // of the brokers
+	var asAdmin []string
 	if m.release != "" {
 		quorum.Format = []string{"--release-version", m.release}
 	}
@@ -55,6 +59,7 @@ func (m migration) start(t *testing.T) *movingCluster {
 	if m.secured {
 		s := harness.NewSecured(t, "scram")
 		quorum.Login = s.Login(t, "admin")
+		asAdmin = []string{"--command-config", s.File("admin")}
 		quorum.Format = append(quorum.Format, s.AddUsers()...)
 		quorum.Properties = append(quorum.Properties, lines(t, s.File("controller"))...)
 		quorum.Properties = append(quorum.Properties, tokenKey,
@@ -67,6 +72,7 @@ func (m migration) start(t *testing.T) *movingCluster {
 	}
 	harness.Binary(t) // builds it now, not during the move
 	c := &movingCluster{Controllers: quorum.Start(t), killed: m.killed, work: harness.TempDir(t)}
+	c.properties, c.asAdmin = properties, asAdmin
 	c.WaitInSync(t)
 	for i := range m.brokers {
 		c.brokers = append(c.brokers, c.StartBroker(t, int32(101+i), properties...))
@@ -164,20 +170,54 @@ func (c *movingCluster) fillLog(t *testing.T) {
 	}
 }
 
-// in moves the cluster to YAKt, as docs/migration.md tells it.
-func (c *movingCluster) in(t *testing.T) {
+// fileOf returns the properties file of Apache's controller i+1.
+func (c *movingCluster) fileOf(i int) string {
+	return filepath.Join(filepath.Dir(c.Dirs[i]), "controller.properties")
+}
+
+// waitOutput waits until a process has printed a text.
+func waitOutput(t *testing.T, p *harness.Process, text string) {
 	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := p.Output().WaitFor(ctx, func(out string) bool { return strings.Contains(out, text) }); err != nil {
+		t.Fatalf("wait for %q: %v", text, err)
+	}
+}
+
+// startCommand starts a command of yakt that connects to controllers.
+func (c *movingCluster) startCommand(t *testing.T, args ...string) *harness.Process {
+	t.Helper()
+	return harness.StartProcess(t, "yakt "+args[0], exec.Command(harness.Binary(t), append(args, c.asAdmin...)...))
+}
+
+// in moves the cluster to YAKt, as docs/migration.md tells it. With follows, it takes the way of
+// the shorter pause.
+func (c *movingCluster) in(t *testing.T, follows bool) {
+	t.Helper()
+	page := runYakt(t, append([]string{"migrate", "check", "--from", c.Addrs[0], "--config", c.fileOf(0)},
+		c.asAdmin...)...)
+	t.Log(page)
+	if !strings.Contains(page, "READY. YAKt can take over this cluster.") {
+		t.Error("the cluster is not ready")
+	}
 	leader := c.WaitInSync(t)
-	if c.Login.TLS == nil {
-		page := runYakt(t, "migrate", "check", "--from", c.Addrs[0],
-			"--config", filepath.Join(filepath.Dir(c.Dirs[0]), "controller.properties"))
-		if !strings.Contains(page, "READY. YAKt can take over this cluster.") {
-			t.Errorf("yakt migrate check: %s", page)
-		}
+	c.moves++
+	work := filepath.Join(c.work, strconv.Itoa(c.moves))
+	c.dirs = []string{filepath.Join(work, "1"), filepath.Join(work, "2"), filepath.Join(work, "3")}
+	var follower *harness.Process
+	if follows {
+		follower = c.startCommand(t,
+			"migrate", "in", c.Dirs[leader], "--from", c.Addrs[0], "-d", c.dirs[leader], "--yes")
+		waitOutput(t, follower, "Stop Apache's controllers now")
+		c.topics.waitFor(t, 10)
 	}
 	began := time.Now()
 	for i := range 2 {
 		_ = c.Process((leader + 1 + i) % 3).Stop(time.Minute) // a JVM always reports the signal as an error
+	}
+	if follows {
+		waitOutput(t, follower, "is left. Stop it now.")
 	}
 	if c.killed {
 		c.Process(leader).Kill()
@@ -185,18 +225,21 @@ func (c *movingCluster) in(t *testing.T) {
 		_ = c.Process(leader).Stop(time.Minute)
 	}
 	t.Logf("%.1f s: Apache's controllers have ended", time.Since(began).Seconds())
-	c.moves++
-	work := filepath.Join(c.work, strconv.Itoa(c.moves))
-	c.dirs = []string{filepath.Join(work, "1"), filepath.Join(work, "2"), filepath.Join(work, "3")}
-	move := func(i int) []string { return []string{"in", c.Dirs[i], "-a", c.Addrs[i], "-d", c.dirs[i]} }
-	source := furthest(t, c.Dirs, move)
-	moving := time.Now()
-	runYakt(t, append(append([]string{"migrate"}, move(source)...), "--yes")...)
-	t.Logf("`yakt migrate in` took %.1f s", time.Since(moving).Seconds())
+	source, moving := leader, time.Now()
+	if follows {
+		if err := follower.Wait(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		waitOutput(t, follower, "records left to copy")
+	} else {
+		move := func(i int) []string { return []string{"in", c.Dirs[i], "-a", c.Addrs[i], "-d", c.dirs[i]} }
+		source = furthest(t, c.Dirs, move)
+		runYakt(t, append(append([]string{"migrate"}, move(source)...), "--yes")...)
+	}
+	t.Logf("`yakt migrate in` took %.1f s of the pause; with --from: %t", time.Since(moving).Seconds(), follows)
 	c.nodes = make([]*harness.Yakt, 3)
 	start := func(i int, args ...string) {
-		file := filepath.Join(filepath.Dir(c.Dirs[i]), "controller.properties")
-		args = append(args, "-i", strconv.Itoa(i+1), "-a", c.Addrs[i], "-d", c.dirs[i], "--config", file)
+		args = append(args, "-i", strconv.Itoa(i+1), "-a", c.Addrs[i], "-d", c.dirs[i], "--config", c.fileOf(i))
 		c.nodes[i] = c.Login.Attach(t, harness.StartServer(t, args...), c.Addrs[i], c.dirs[i])
 	}
 	start(source)

@@ -62,7 +62,7 @@ func TestBrokerOutlivesTheLeader(t *testing.T) {
 			t.Errorf("kafka-cluster list-endpoints does not list the controller at %s:\n%s", addr, out)
 		}
 	}
-	out = Tool(t, Current, "org.apache.kafka.tools.FeatureCommand", "--bootstrap-controller", addrs[2], "describe")
+	out = Tool(t, Current, featuresTool, "--bootstrap-controller", addrs[2], "describe")
 	if !strings.Contains(out, "metadata.version") || !strings.Contains(out, "4.3-IV0") {
 		t.Errorf("kafka-features describe does not print metadata.version 4.3-IV0:\n%s", out)
 	}

@@ -10,7 +10,7 @@ var toolClasses = map[string]string{
 	"kafka-console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
 	"kafka-consumer-groups":        "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 	"kafka-delete-records":         "org.apache.kafka.tools.DeleteRecordsCommand",
-	"kafka-features":               "org.apache.kafka.tools.FeatureCommand",
+	"kafka-features":               featuresTool,
 	"kafka-get-offsets":            "org.apache.kafka.tools.GetOffsetShell",
 	"kafka-groups":                 "org.apache.kafka.tools.GroupsCommand",
 	"kafka-leader-election":        electionTool,

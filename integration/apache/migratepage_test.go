@@ -1,4 +1,4 @@
-package quorum
+package apache
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 
 // recordedApache has the log directories of three controllers of Kafka 4.4.0. The third one lacks
 // the last record.
-const recordedApache = "testdata/apache"
+const recordedApache = "testdata/controllers"
 
 // machine is one of those in docs/migration.md. Its files are below root.
 type machine struct {
@@ -25,47 +25,68 @@ type machine struct {
 	name   string
 	root   string
 	addr   string
-	apache bool // its Apache controller runs
+	apache *harness.Process
 	yakt   *harness.Yakt
+	job    *harness.Process // a command that ends with &
+	seen   int              // bytes of its output that the document has shown
 }
 
 // network has the machines by name, and the real address for each one in the document.
 type network struct {
 	machines  map[string]*machine
 	addresses map[string]string
+	quorum    Controllers
 }
 
-// TestMigrationPageWorks runs docs/migration.md line by line, with recorded directories of Apache's
-// controllers. After each way back it repeats the step.
+// TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After each
+// way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
+	blocks := readPage(t, "../../docs/migration.md")
+	commands := 0
+	runSections := func(n *network, names ...string) {
+		for len(blocks) > 0 && slices.Contains(names, blocks[0].section) {
+			step := blocks[0]
+			blocks = blocks[1:]
+			commands += len(step.commands)
+			n.run(t, step)
+			if len(blocks) > 0 && blocks[0].wayBack {
+				n.run(t, blocks[0])
+				n.run(t, step)
+				blocks = blocks[1:]
+			}
+		}
+	}
+	n := startNetwork(t)
+	runSections(n, "Rehearse the move", "To YAKt", "Back to Apache's controllers")
+	n.quorum.WaitInSync(t)
+	for _, m := range n.machines { // as before the first move
+		if err := os.RemoveAll(m.path("/var/lib/yakt")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runSections(n, "A shorter pause", "When addresses change")
+	if commands < 35 || len(blocks) > 0 {
+		t.Errorf("%d commands have run, and these blocks have not: %+v", commands, blocks)
+	}
+}
+
+// startNetwork returns when Apache's controllers run on three machines.
+func startNetwork(t *testing.T) *network {
+	t.Helper()
 	n := &network{machines: map[string]*machine{}, addresses: map[string]string{}}
 	for i := range 3 {
-		m := &machine{network: n, name: fmt.Sprintf("c%d", i+1), addr: harness.FreeAddr(t), apache: true}
-		m.root = harness.TempDir(t)
+		m := &machine{network: n, name: fmt.Sprintf("c%d", i+1), addr: harness.FreeAddr(t), root: harness.TempDir(t)}
 		n.machines[m.name] = m
+		n.quorum.Addrs = append(n.quorum.Addrs, m.addr)
 		n.addresses[fmt.Sprintf("10.0.0.%d:9093", i+1)] = m.addr
 		n.addresses[fmt.Sprintf("10.0.1.%d:9093", i+1)] = harness.FreeAddr(t) // no controller is there
 	}
 	for _, m := range n.machines {
 		m.install(t)
+		m.startApache(t)
 	}
-	blocks := readPage(t, "../../docs/migration.md")
-	commands := 0
-	for i, b := range blocks {
-		commands += len(b.commands)
-		n.run(t, b)
-		if b.wayBack {
-			n.run(t, blocks[i-1])
-		}
-	}
-	if commands < 30 {
-		t.Errorf("found only %d commands", commands)
-	}
-	for _, m := range n.machines {
-		if !m.apache || m.yakt.Ready() == nil {
-			t.Errorf("%s: at the end, Apache's controller does not run, or YAKt does", m.name)
-		}
-	}
+	n.quorum.WaitInSync(t)
+	return n
 }
 
 func (n *network) run(t *testing.T, b pageBlock) {
@@ -96,12 +117,21 @@ func (m *machine) install(t *testing.T) {
 		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\nlog.dirs=%s\n",
 		m.name[1:], m.addr, m.machines["c1"].addr, m.machines["c2"].addr, m.machines["c3"].addr,
 		m.path("/var/lib/kafka"))
+	if m.name != "c1" { // so c1 leads, as in the document
+		text += "controller.quorum.fetch.timeout.ms=60000\ncontroller.quorum.election.timeout.ms=60000\n"
+	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func (m *machine) startApache(t *testing.T) {
+	t.Helper()
+	m.apache = harness.StartProcess(t, "Apache's controller on "+m.name, java(t, Current, brokerHeap, toolLogLevel,
+		logToStdout, shortLivedFlags, brokerMain, m.path("/etc/kafka/controller.properties")))
 }
 
 // path returns the place of a file that the document names. It can begin with a machine.
@@ -138,13 +168,18 @@ func (m *machine) run(t *testing.T, c pageCommand) (output string, err error) {
 		dir := args[slices.Index(args, "-d")+1]
 		m.yakt = harness.Attach(t, harness.StartServer(t, args[2:]...), m.addr, dir)
 		return m.yakt.Process().Output().String(), nil
-	case strings.HasPrefix(line, "yakt signpost "):
-		p := harness.StartProcess(t, "signpost", exec.Command(harness.Binary(t), args[1:]...))
+	case args[0] == "yakt" && strings.HasSuffix(line, " &"):
+		m.job = harness.StartProcess(t, line, exec.Command(harness.Binary(t), args[1:len(args)-1]...))
 		complete := func(text string) bool { return compareText(c.shown, m.asShown(text)) == nil }
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_ = p.Output().WaitFor(ctx, complete) // the caller reports another text
-		return p.Output().String(), p.Stop(time.Minute)
+		_ = m.job.Output().WaitFor(ctx, complete) // the caller reports another text
+		output = m.job.Output().String()
+		m.seen = len(output)
+		return output, nil
+	case line == "wait":
+		err := m.job.Wait(time.Minute)
+		return m.job.Output().Since(m.seen), err
 	case args[0] == "yakt":
 		return harness.RunYakt(t, args[1:]...)
 	case args[0] == "mv":
@@ -155,10 +190,10 @@ func (m *machine) run(t *testing.T, c pageCommand) (output string, err error) {
 		m.yakt.Stop(t)
 		return "", nil
 	case line == "systemctl disable --now kafka-controller":
-		m.apache = false
+		_ = m.apache.Stop(time.Minute) // a JVM always reports the signal as an error
 		return "", nil
 	case line == "systemctl enable --now kafka-controller":
-		m.apache = true
+		defer m.startApache(t)
 		return "", m.checkApache()
 	}
 	return "", fmt.Errorf("the test does not know this command")

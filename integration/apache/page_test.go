@@ -1,4 +1,4 @@
-package quorum
+package apache
 
 import (
 	"fmt"
@@ -21,6 +21,7 @@ type pageCommand struct {
 type pageBlock struct {
 	commands []pageCommand
 	wayBack  bool
+	section  string // the heading of the second level above it
 }
 
 var prompt = regexp.MustCompile(`^([a-z]+[0-9]+)# (.+)$`)
@@ -32,16 +33,19 @@ func readPage(t *testing.T, file string) (blocks []pageBlock) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wayBack, inside := false, false
+	wayBack, inside, section := false, false, ""
 	for i, line := range strings.Split(string(text), "\n") {
 		switch {
 		case line == "```console":
 			inside = true
-			blocks = append(blocks, pageBlock{wayBack: wayBack})
+			blocks = append(blocks, pageBlock{wayBack: wayBack, section: section})
 		case line == "```":
 			inside = false
 		case !inside && strings.HasPrefix(line, "#"):
 			wayBack = false
+			if heading, ok := strings.CutPrefix(line, "## "); ok {
+				section = heading
+			}
 		case !inside && strings.HasPrefix(line, "**Way back:**"):
 			wayBack = true
 		case inside:
@@ -65,13 +69,17 @@ const omission = "…"
 // variable matches the parts of a text that differ in each run: cluster ids and numbers.
 var variable = regexp.MustCompile(`cluster [\w-]{22}|\d+`)
 
+// incidental matches log lines, and the progress that commands show on a slow machine.
+var incidental = regexp.MustCompile(`^(time=|waiting until |(folder \d+: )?(copied|prepared|rehearsed|checked) )` +
+	`|: \d+ s\n`)
+
 // compareText returns an error if a program printed other lines than the document shows. Log lines
-// do not count.
+// and progress do not count.
 func compareText(shown []string, printed string) error {
 	plain := func(line string) string { return variable.ReplaceAllString(strings.TrimRight(line, " "), "N") }
 	var lines []string
 	for line := range strings.Lines(printed) {
-		if !strings.HasPrefix(line, "time=") {
+		if !incidental.MatchString(line) {
 			lines = append(lines, strings.TrimRight(line, "\n"))
 		}
 	}
