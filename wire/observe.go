@@ -141,14 +141,33 @@ func (f *follower) findLeader(ctx context.Context) (leader, error) {
 	return leader{}, errors.Join(failed...)
 }
 
-// askForLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
-// the id of a client, because the ids of the voters are not known yet.
+// askForLeader returns the leader that a controller names, unless a later one is known.
 func (f *follower) askForLeader(ctx context.Context, addr string) (leader, error) {
 	conn, err := f.dial(ctx, addr)
 	if err != nil {
 		return leader{}, err
 	}
 	defer conn.Close()
+	at, err := f.namedLeader(ctx, conn)
+	if err != nil {
+		return leader{}, err
+	}
+	if at.id < 0 || at.addr == "" || at.epoch < f.epoch {
+		return leader{}, lostLeader{fmt.Errorf("the controller at %s knows no leader", addr)}
+	}
+	f.epoch = at.epoch
+	return at, nil
+}
+
+// AskLeader returns the epoch of a controller, and the leader that it knows there, or -1.
+func AskLeader(ctx context.Context, conn net.Conn) (id, epoch int32, err error) {
+	at, err := new(follower).namedLeader(ctx, conn)
+	return at.id, at.epoch, err
+}
+
+// namedLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
+// the id of a client, because the ids of the voters are not known yet.
+func (f *follower) namedLeader(ctx context.Context, conn net.Conn) (leader, error) {
 	resp, err := f.ask(ctx, conn, f.fetchRequest(-1, 0, 0, 0))
 	if err != nil {
 		return leader{}, err
@@ -164,10 +183,6 @@ func (f *follower) askForLeader(ctx context.Context, addr string) (leader, error
 			at.addr = net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
 		}
 	}
-	if at.id < 0 || at.addr == "" || at.epoch < f.epoch {
-		return leader{}, lostLeader{fmt.Errorf("the controller at %s knows no leader", addr)}
-	}
-	f.epoch = at.epoch
 	return at, nil
 }
 

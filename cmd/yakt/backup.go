@@ -37,7 +37,7 @@ func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
 	if err == nil {
 		b, img, err = c.pack(dir, stdout)
 	}
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+	if err := errors.Join(err, migrate.RemoveCopy(dir)); err != nil {
 		return err
 	}
 	fmt.Fprintf(stdout, "%s: %s\nIt contains password hashes, so only you can read it. Keep it on another machine.\n",

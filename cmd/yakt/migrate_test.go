@@ -25,6 +25,7 @@ func TestMoveOutAndIn(t *testing.T) {
 	if _, err := os.Stat(out.To); !os.IsNotExist(err) {
 		t.Fatal("without --yes, the command has written files")
 	}
+	checkRefused(t, (&migrateInCmd{Dir: left.dir, DataDir: out.To, Yes: true}).run(io.Discard), "belongs to YAKt")
 	out.Yes = true
 	if err := out.run(&printed); err != nil {
 		t.Fatal(err)
@@ -41,6 +42,14 @@ func TestMoveOutAndIn(t *testing.T) {
 
 	apache := filepath.Join(out.To, "1")
 	in := &migrateInCmd{Dir: apache, DataDir: filepath.Join(work, "new"), Yes: true}
+	for reason, wrong := range map[string]migrateInCmd{
+		"is no name":            {Dir: apache, DataDir: in.DataDir + "/."},
+		"new overlap":           {Dir: apache, DataDir: filepath.Join(apache, "new")},
+		"1 overlap":             {Dir: apache, Others: []string{apache}, DataDir: in.DataDir},
+		"or a new folder in it": {Dir: apache, DataDir: t.TempDir()},
+	} {
+		checkRefused(t, wrong.run(io.Discard), reason)
+	}
 	printed.Reset()
 	if err := in.run(&printed); err != nil {
 		t.Fatal(err)

@@ -28,13 +28,14 @@ func (c *migrateBrokerCmd) run(ctx context.Context, stdout io.Writer) error {
 	if err := migrate.Seal(c.Dir); err != nil {
 		return stopFirst(err)
 	}
-	if err := copyRunning(ctx, c.followFlags, migrate.BrokerCopy(c.Dir), stdout); err != nil {
-		return err
+	err := copyRunning(ctx, c.followFlags, migrate.BrokerCopy(c.Dir), stdout)
+	if err == nil {
+		err = migrate.ToBroker(c.Dir)
 	}
-	if err := migrate.ToBroker(c.Dir); err != nil {
-		return err
+	if err != nil {
+		return fmt.Errorf("%w\n%s stays sealed until this command succeeds", err, c.Dir)
 	}
-	_, err := fmt.Fprintf(stdout,
+	_, err = fmt.Fprintf(stdout,
 		"%s has the log of the new controllers. The node can start with process.roles=broker.\n", c.Dir)
 	return err
 }

@@ -40,7 +40,8 @@ type preparation struct {
 	*runningCopy
 	cmd     *migrateInCmd
 	stdout  io.Writer
-	cluster string // of the old directories; empty: none can be read
+	cluster string  // of the old directories; empty: none can be read
+	named   []int32 // the nodes of those directories
 
 	draft   *migrate.Draft // nil until the copy has caught up
 	image   *image.Image
@@ -52,13 +53,20 @@ type preparation struct {
 	ready bool // the operator may stop the controllers
 }
 
-// follow returns when no old controller answers any more. The caller closes p, also after an error.
+// follow returns when the old controllers have stopped, or without --yes when the copy has caught
+// up. The caller closes p, also after an error.
 func (p *preparation) follow(ctx context.Context) error {
-	err := migrate.ReadNote(filepath.Join(p.dir, followedFile), &p.known)
+	client, err := p.cmd.client()
+	if err != nil {
+		return err
+	}
+	voters := &voterProbes{client: client, conns: map[string]net.Conn{}}
+	defer voters.close()
+	err = migrate.ReadNote(filepath.Join(p.dir, followedFile), &p.known)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err == nil && probeVoters(ctx, p.known.Quorum).running == 0 {
+	if err == nil && voters.probe(ctx, p.known.Quorum).running == 0 {
 		id, _, err := migrate.ReadIdentity(p.dir)
 		if err != nil {
 			return err
@@ -69,7 +77,7 @@ func (p *preparation) follow(ctx context.Context) error {
 	from.From = strings.Join(slices.AppendSeq([]string{from.From}, maps.Values(p.known.Voters)), ",")
 	ctx, stop := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { stop(p.watch(ctx)) })
+	watching.Go(func() { stop(p.watch(ctx, voters)) })
 	from.Timeout = never // the last controller has no majority, and the operator may be slow
 	err = from.follow(ctx, p)
 	stop(nil)
@@ -150,12 +158,18 @@ func (p *preparation) Replace(offset int64, epoch int32, size int64, file io.Rea
 // Committed implements wire.MetadataLog.
 func (p *preparation) Committed(highWatermark int64) (done bool, err error) {
 	p.mu.Lock()
+	risen := highWatermark > p.known.Committed
 	p.known.Committed = max(p.known.Committed, highWatermark)
 	p.mu.Unlock()
+	if risen {
+		if err := p.save(); err != nil {
+			return false, err
+		}
+	}
 	if p.draft == nil {
 		caughtUp, err := p.runningCopy.Committed(highWatermark)
-		if err != nil || !caughtUp {
-			return false, err
+		if err != nil || !caughtUp || !p.cmd.Yes {
+			return caughtUp, err
 		}
 		return false, p.beginDraft()
 	}

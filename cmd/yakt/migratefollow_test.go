@@ -51,9 +51,14 @@ func followQuorum(t *testing.T, ids ...int) *followedQuorum {
 			q.cmd.Others = append(q.cmd.Others, q.dirs[id-1])
 		}
 	}
+	report := q.cmd
+	report.Yes = false
+	if err := report.run(io.Discard); err != nil { // it ends although the nodes run
+		t.Fatal(err)
+	}
 	q.ended = make(chan error, 1)
 	go func() { q.ended <- q.run() }()
-	q.waitFor(t, "Stop Apache's controllers now, node 1 last")
+	q.waitFor(t, "The copy follows the log")
 	makeChanges(t, nodes[0].controller, 0, 0)
 	return q
 }
@@ -152,6 +157,7 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 // TestOperatorChoosesAmongDoubtfulLogs has only the directory of a standby.
 func TestOperatorChoosesAmongDoubtfulLogs(t *testing.T) {
 	q := followQuorum(t, 2)
+	q.waitFor(t, "lacks the directory of node 1")
 	q.save(t, 2)
 	checkRefused(t, q.stop(t), "may be missing", "[1 3] may have a newer log")
 	checkRefused(t, q.run(), "may be missing")
@@ -175,6 +181,14 @@ func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
 	for reason, ids := range map[string][]int{"no directory": nil, "had committed up to": {1}} {
 		t.Run(reason, func(t *testing.T) {
 			q := followQuorum(t, ids...)
+			harness.Eventually(t, time.Minute, "a kill would leave the committed offset", func() error {
+				var known followed
+				err := migrate.ReadNote(filepath.Join(migrate.CopyBeside(q.cmd.DataDir), followedFile), &known)
+				if known.Committed < q.nodes[0].log.EndOffset() {
+					return fmt.Errorf("%+v, %v", known, err)
+				}
+				return nil
+			})
 			checkRefused(t, q.stop(t), "acknowledged changes may be missing", reason, "--accept-loss")
 			checkRefused(t, q.run(), reason)
 			q.cmd.AcceptLoss = true

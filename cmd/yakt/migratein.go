@@ -42,17 +42,22 @@ func (c *migrateInCmd) run(stdout io.Writer) (err error) {
 	switch {
 	case c.Dir == "" && (c.From == "" || c.Undo):
 		return errors.New("the log directory of the old controller is missing; add it after `migrate in`")
+	case c.NodeID != nil && *c.NodeID < 0:
+		return errors.New("the id is negative; set -i to 0 or more")
 	case c.Undo:
 		err = c.undo(stdout)
 	case c.From != "":
 		err = c.followAndMove(stdout)
 	default:
-		err = c.moveStopped(nil, stdout)
+		err = migrate.CheckMove(c.dirs(), c.DataDir)
+		if err == nil || !c.Yes && errors.As(err, new(*migrate.MovedError)) { // the report tells of the seal
+			err = c.moveStopped(nil, stdout)
+		}
 	}
 	if err != nil || !c.Yes && !c.Undo {
 		return err
 	}
-	return os.RemoveAll(migrate.CopyBeside(c.DataDir))
+	return migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
 }
 
 func (c *migrateInCmd) dirs() []string {
@@ -69,25 +74,26 @@ func (c *migrateInCmd) followAndMove(stdout io.Writer) (err error) {
 	var readable []string
 	for _, dir := range c.dirs() {
 		id, _, err := migrate.ReadIdentity(dir)
+		err = cmp.Or(err, migrate.CheckApache(dir))
 		if err != nil && !c.AcceptLoss {
 			return fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss", err)
 		}
 		if err == nil {
-			readable = append(readable, dir)
+			readable, p.named = append(readable, dir), append(p.named, id.Node)
 			p.cluster, c.NodeID = id.Cluster, cmp.Or(c.NodeID, &id.Node)
 		}
 	}
 	if err := migrate.CheckMove(readable, c.DataDir); err != nil {
 		return err
 	}
-	if len(readable) == 0 {
-		fmt.Fprintln(stdout, "Only the directory of an old controller tells where the log ends, and none is named.")
-	}
-	if !c.Yes {
-		fmt.Fprintln(stdout, "Without --yes, this command only copies and reports.")
-	}
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err := p.follow(context.Background()); err != nil {
+		return err
+	}
+	if !c.Yes && p.live {
+		_, err := fmt.Fprintf(stdout, "%s has the log up to offset %d. Nothing else has changed.\n"+
+			"With --yes, the command keeps following, and tells you when to stop the controllers.\n",
+			p.dir, p.known.Committed)
 		return err
 	}
 	if err := c.completeFrom(p.known.Quorum); err != nil {

@@ -82,7 +82,7 @@ func (n *node) watchOldControllers(ctx context.Context, s Settings, logger *slog
 // findsApache reports whether one of Apache's controllers answers at an address. Only they serve
 // Vote.
 func (s security) findsApache(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, oldControllersPace/2)
 	defer cancel()
 	conn, err := connect(ctx, addr, s.tls)
 	if err != nil {

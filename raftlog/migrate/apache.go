@@ -19,11 +19,13 @@
 package migrate
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -68,6 +70,9 @@ const (
 func OpenApache(dir string) (*Apache, error) { return openApache(vfs.Default, dir) }
 
 func openApache(fs vfs.FS, dir string) (*Apache, error) {
+	if err := checkLayout(fs, dir); err != nil {
+		return nil, err
+	}
 	lock, err := lockApache(fs, dir)
 	if err != nil {
 		return nil, err
@@ -78,6 +83,23 @@ func openApache(fs vfs.FS, dir string) (*Apache, error) {
 	}
 	a.lock = lock
 	return a, nil
+}
+
+// CheckApache returns an error unless a directory has the layout of Apache Kafka. Its process may
+// still run.
+func CheckApache(dir string) error { return checkLayout(vfs.Default, dir) }
+
+func checkLayout(fs vfs.FS, dir string) error {
+	if _, _, err := readIdentity(fs, dir); err != nil {
+		return err
+	}
+	if _, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir)); err == nil { // its checkpoints look like a log
+		return fmt.Errorf("%s belongs to YAKt; name a directory of Apache Kafka, or use `yakt migrate out`", dir)
+	}
+	if _, err := fs.List(fs.PathJoin(dir, store.MetadataDir)); err != nil {
+		return fmt.Errorf("%w; name the log directory of a controller, with %s in it", err, store.MetadataDir)
+	}
+	return nil
 }
 
 // Close unlocks the directory.
@@ -135,7 +157,7 @@ func (a *Apache) survey() error {
 func (a *Apache) findCheckpoint() error {
 	names, err := a.fs.List(a.dir)
 	if err != nil {
-		return fmt.Errorf("%w; name the log directory of a controller, with %s in it", err, store.MetadataDir)
+		return err
 	}
 	slices.Sort(names)
 	for _, name := range slices.Backward(names) {
@@ -246,11 +268,12 @@ func (a *Apache) batchesOf(name string, from int64, last bool, yield func(record
 	}
 	defer file.Close()
 	for r := records.NewBatchReader(file); ; {
+		at := r.Position()
 		b, err := r.Next()
 		switch {
 		case err == io.EOF:
 			return true
-		case last && errors.Is(err, io.ErrUnexpectedEOF):
+		case last && errors.Is(err, io.ErrUnexpectedEOF) && isCutShort(file, at):
 			return false
 		case err != nil:
 			yield(nil, fmt.Errorf("%s is damaged: %w; use the directory of another controller", name, err))
@@ -262,6 +285,23 @@ func (a *Apache) batchesOf(name string, from int64, last bool, yield func(record
 			return false
 		}
 	}
+}
+
+// isCutShort reports whether a file ends with the beginning of one batch. A batch with a damaged
+// length looks the same at first, because no checksum covers the length.
+func isCutShort(file vfs.File, at int64) bool {
+	const lengthAt, lengthEnd = 8, 12
+	rest, err := io.ReadAll(io.NewSectionReader(file, at, math.MaxInt32))
+	if err != nil || len(rest) < lengthEnd {
+		return err == nil
+	}
+	binary.BigEndian.PutUint32(rest[lengthAt:], uint32(len(rest)-lengthEnd)) // the batch may be the last one
+	for i := range rest {
+		if _, _, err := records.ParseBatch(rest[i:]); err == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // readQuorumState takes the highest epoch that the process has heard of, and the static voters.
@@ -281,7 +321,7 @@ func (a *Apache) readQuorumState() error {
 		CurrentVoters []struct{ VoterID int32 }
 	}
 	if err := json.NewDecoder(io.LimitReader(file, 64<<10)).Decode(&state); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s is damaged: %w; delete this file, which has no records", path, err)
 	}
 	a.Epoch = max(a.Epoch, state.LeaderEpoch)
 	for _, v := range state.CurrentVoters {

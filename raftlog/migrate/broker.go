@@ -28,7 +28,7 @@ func toBroker(fs vfs.FS, dir, copied string) error {
 		return err
 	}
 	if err := checkNewQuorum(fs, copied, id); err != nil {
-		return err
+		return errors.Join(err, removeCopy(fs, copied))
 	}
 	log := fs.PathJoin(dir, store.MetadataDir)
 	if err := fs.RemoveAll(log); err != nil {
@@ -41,16 +41,6 @@ func toBroker(fs vfs.FS, dir, copied string) error {
 		return err
 	}
 	return errors.Join(removeCopy(fs, copied), unseal(fs, dir))
-}
-
-// removeCopy removes the rest of a copy. After an interruption, OpenCopy accepts the directory.
-func removeCopy(fs vfs.FS, dir string) error {
-	for _, name := range []string{lockFile, store.MetaFile} {
-		if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
-			return err
-		}
-	}
-	return fs.RemoveAll(dir)
 }
 
 // checkNewQuorum refuses the log of another cluster, and that of a quorum in which the node votes.

@@ -63,6 +63,24 @@ func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
 	return c, nil
 }
 
+// RemoveCopy removes a directory if it is a copy. After an interruption, OpenCopy accepts the rest.
+func RemoveCopy(dir string) error { return removeCopy(vfs.Default, dir) }
+
+func removeCopy(fs vfs.FS, dir string) error {
+	if id, _, err := readIdentity(fs, dir); err != nil || id.Node != copyNode {
+		return nil
+	}
+	names, err := fs.List(dir)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == store.MetaFile })
+	if err := each(names, func(name string) error { return fs.RemoveAll(fs.PathJoin(dir, name)) }); err != nil {
+		return err
+	}
+	return fs.RemoveAll(dir)
+}
+
 // claim writes the identity of a new copy, or checks that of an old one.
 func (c *Copy) claim(cluster string) error {
 	id, err := store.ReadIdentity(c.fs, c.root)

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -199,7 +200,7 @@ func (d *Draft) finish(to store.Takeover, dir string) error {
 	last, _ := d.log.LastIndex()
 	to.Members, to.Index = d.alone, last+1
 	err := d.try(func() error { return d.log.TakeOver(to) })
-	if err := errors.Join(err, d.Close()); err != nil || dir == d.dir {
+	if err := cmp.Or(err, d.Close()); err != nil || dir == d.dir {
 		return err
 	}
 	if err := d.fs.Rename(d.dir, dir); err != nil {

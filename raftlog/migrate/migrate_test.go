@@ -58,10 +58,12 @@ func TestCutOffBatchIsTheEnd(t *testing.T) {
 	}
 	whole := string(b.Batch())
 	for further, want := range map[string]string{
-		whole[:10]:                         "",
-		whole[:len(whole)-1]:               "",
-		whole[:len(whole)-1] + "x" + whole: "damaged",
-		strings.Repeat("x", 100):           "damaged",
+		whole[:10]:                              "",
+		whole[:len(whole)-1]:                    "",
+		whole[:len(whole)-1] + "x" + whole:      "damaged",
+		whole[:9] + "\x10" + whole[10:]:         "damaged", // in the length
+		whole[:9] + "\x10" + whole[10:] + whole: "damaged",
+		strings.Repeat("x", 100):                "damaged",
 	} {
 		a, err := openApache(newApache(t, further), "old")
 		switch {

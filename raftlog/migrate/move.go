@@ -30,7 +30,7 @@ type move struct {
 }
 
 // Unfinished returns the name of a new directory until it is complete.
-func Unfinished(dir string) string { return strings.TrimRight(dir, "/\\") + ".part" }
+func Unfinished(dir string) string { return strings.TrimRight(dir, "/\\") + ".yakt-part" }
 
 func (m move) part() string { return Unfinished(m.new) }
 
@@ -52,6 +52,9 @@ type moveState struct {
 
 // state returns a MovedError if an old directory is sealed for another move.
 func (m move) state() (s moveState, err error) {
+	if err := m.checkNames(); err != nil {
+		return s, err
+	}
 	for _, old := range m.old {
 		to, isSealed, err := sealedFor(m.fs, old)
 		switch {
@@ -70,6 +73,25 @@ func (m move) state() (s moveState, err error) {
 	return s, err
 }
 
+// checkNames refuses directories that overlap, because the move removes and renames some.
+func (m move) checkNames() error {
+	if name := filepath.Base(m.new); name == "." || name == ".." {
+		return fmt.Errorf("%q is no name for a new directory; choose another one", m.new)
+	}
+	within := func(inner, outer string) bool {
+		path, err := filepath.Rel(absolute(outer), absolute(inner))
+		return err == nil && filepath.IsLocal(path)
+	}
+	for i, old := range m.old {
+		for _, other := range append([]string{m.new, m.part()}, m.old[:i]...) {
+			if within(old, other) || within(other, old) {
+				return fmt.Errorf("%s and %s overlap; name separate directories", old, other)
+			}
+		}
+	}
+	return nil
+}
+
 // CheckMove returns the error with which a move would begin. The old controllers may still run.
 func CheckMove(old []string, new string) error {
 	_, err := move{vfs.Default, old, new}.check()
@@ -84,7 +106,7 @@ func (m move) check() (moveState, error) {
 	case len(s.sealed) > 0 && (s.hasNew || !s.hasPart):
 		return s, &MovedError{s.sealed[0], absolute(m.new)}
 	case s.hasNew:
-		return s, fmt.Errorf("%s already exists; choose another directory", m.new)
+		return s, fmt.Errorf("%s already exists; choose another directory, or a new folder in it", m.new)
 	}
 	return s, nil
 }
@@ -138,6 +160,10 @@ func (m move) undo(checkUnused func() error) error {
 		return err
 	}
 	complete := len(s.sealed) > 0 && s.hasNew
+	if len(s.sealed) > 0 && !s.hasNew && !s.hasPart {
+		return fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
+			m.new, strings.Join(s.sealed, " "))
+	}
 	if !complete && !s.hasPart {
 		return fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
 	}
