@@ -19,6 +19,7 @@ import (
 // moveCombined follows docs/migration-combined.md with three nodes and static voters. Each node
 // restarts once. Meanwhile clients create topics and produce.
 func moveCombined(t *testing.T) {
+	harness.Binary(t) // builds it now, not during the move
 	c, nodes := startCombined(t)
 	steady := startSteadyProducer(t, nodes[0], partitionsEach, 3)
 	topics := runCreator(t, &creator{addrs: c.Addrs, pace: time.Second, timeout: creatorTimeout}, "combined")
