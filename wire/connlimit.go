@@ -74,6 +74,19 @@ func (l *connLimit) add(nc net.Conn, evict func()) *limitedConn {
 	return c
 }
 
+// manyConns is more connections than a broker or a client opens at once.
+const manyConns = 16
+
+// floods reports whether more than half of the allowed connections are open, and many of them are
+// from the host of this one.
+func (c *limitedConn) floods() bool {
+	l := c.limit
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	conns := l.hosts[c.host]
+	return l.open > l.most/2 && conns != nil && len(*conns) > manyConns
+}
+
 // NetworkOf returns the address by which connections are counted. An IPv6 host may use every
 // address of its /64 network.
 func NetworkOf(a net.Addr) string {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
 	"yakt/wire/shares"
 )
@@ -11,6 +12,13 @@ import (
 // maxHandshakeBytes limits the bytes from a peer during a TLS handshake. Java allows 32 KiB for one
 // message, and the largest one has the certificates.
 const maxHandshakeBytes = 64 << 10
+
+// After each step for a host that floods the port, the processor rests floodRest times as long. An
+// unbroken series of handshakes would keep Go's scheduler from looking at other connections.
+const (
+	floodRest = 4
+	maxRest   = 10 * time.Millisecond
+)
 
 // newHandshakes returns the limit of the handshakes that compute at the same time. A flood of new
 // connections leaves half of the processors to the others. Hosts take turns.
@@ -30,7 +38,9 @@ type handshakeConn struct {
 	ctx        context.Context
 	processors *shares.Shares
 	host       string
-	held       int64 // processors
+	floods     func() bool
+	held       int64     // processors
+	since      time.Time // it holds them
 	received   int
 	done       bool
 }
@@ -50,14 +60,22 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 		return n, malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
 	}
 	c.held, err = c.processors.Claim(c.ctx, c.host, 1)
+	c.since = time.Now()
 	return n, err
 }
 
 func (c *handshakeConn) release() {
-	if c.held > 0 {
-		c.processors.Release(c.host, c.held)
-		c.held = 0
+	held := c.held
+	if held == 0 {
+		return
 	}
+	c.held = 0
+	release := func() { c.processors.Release(c.host, held) }
+	if !c.floods() {
+		release()
+		return
+	}
+	time.AfterFunc(min(floodRest*time.Since(c.since), maxRest), release)
 }
 
 // end makes the connection transparent.

@@ -229,6 +229,29 @@ func TestHandshakesLeaveProcessorsToOthers(t *testing.T) {
 	})
 }
 
+func TestProcessorRestsOnlyForAFlood(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := newConnLimit("new", 100, nil)
+		restAfter := func(host string, opened int) time.Duration {
+			var last *limitedConn
+			for range opened {
+				last = limit.add(from{host: host}, nil)
+			}
+			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.floods, since: time.Now()}
+			c.held, _ = c.processors.Claim(t.Context(), host, 1)
+			time.Sleep(time.Millisecond) // virtual
+			c.end()
+			ended := time.Now()
+			_, _ = c.processors.Claim(t.Context(), "other", 1)
+			return time.Since(ended)
+		}
+		burst, flood, other := restAfter("10.0.0.1", 40), restAfter("10.0.0.1", 40), restAfter("10.0.0.2", 3)
+		if burst != 0 || flood != floodRest*time.Millisecond || other != 0 {
+			t.Errorf("rests: %v for a burst, %v for a flood, %v for another host", burst, flood, other)
+		}
+	})
+}
+
 func TestHandshakesHaveLimitedBytes(t *testing.T) {
 	var log logBuffer
 	l := listen(t)

@@ -53,21 +53,49 @@ func visitAsStrangers(addr string) {
 // and then beside strangers: 10,000 slow connections and 100,000 short ones. It reports the
 // response times, and the memory of the node.
 //
-// Before that, the same strangers visit another node. That shows which part of the delay comes from
-// the shared machine and its network stack.
+// In a quorum, the strangers visit the leader. Each second, two more clients connect: one from an
+// address of the strangers, and one from another.
 func BenchmarkStrangers(b *testing.B) {
 	ca := harness.NewCA(b)
-	start := func() *harness.Yakt {
-		y := ca.Yakt(b, "controller",
-			"listener.security.protocol.map=CONTROLLER:SASL_SSL",
-			"sasl.enabled.mechanisms=PLAIN",
-			"listener.name.controller.plain.sasl.jaas.config="+
-				`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";`)
+	properties := []string{
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL",
+		"sasl.enabled.mechanisms=PLAIN",
+		"listener.name.controller.plain.sasl.jaas.config=" +
+			`org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret";`,
+	}
+	b.Run("quorum", func(b *testing.B) {
+		q := harness.StartSASLQuorum(b, ca, properties...)
+		measureStrangers(b, ca, q.Nodes[q.Leader(b)])
+	})
+	b.Run("single", func(b *testing.B) {
+		y := ca.Yakt(b, "controller", properties...)
 		y.TLS = ca.Client(b, "controller")
 		y.Start(b)
-		return y
+		measureStrangers(b, ca, y)
+	})
+}
+
+// handshakes returns the percentage of TLS handshakes from a host that succeed, until ctx ends.
+func handshakes(ctx context.Context, from net.IP, addr string) float64 {
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: from}, Timeout: 5 * time.Second}
+	var tried, succeeded float64
+	for ; pause(ctx, time.Second); tried++ {
+		conn, err := tls.DialWithDialer(dialer, "tcp", addr, trustful)
+		if err != nil {
+			continue
+		}
+		// The client ends its handshake before the server. Only a response proves the rest.
+		conn.SetDeadline(time.Now().Add(dialer.Timeout))
+		_, _ = io.WriteString(conn, "GET /livez HTTP/1.0\r\n\r\n")
+		if _, err := conn.Read(make([]byte, 1)); err == nil {
+			succeeded++
+		}
+		conn.Close()
 	}
-	y, other := start(), start()
+	return 100 * succeeded / tried
+}
+
+func measureStrangers(b *testing.B, ca *harness.CA, y *harness.Yakt) {
 	registerBrokers(b, y)
 	y.TLS = ca.Client(b, "")
 	conn, err := y.Dial(b.Context(), "changes")
@@ -99,7 +127,6 @@ func BenchmarkStrangers(b *testing.B) {
 		quiet, stop := context.WithTimeout(b.Context(), 2**windowFlag)
 		alone := changes(quiet.Done())
 		stop()
-		elsewhere, _ := besideStrangers(b, other.Addr, changes)
 		before, err := y.Process().ResidentBytes()
 		if err != nil {
 			b.Skipf("cannot read the memory of a process: %v", err)
@@ -109,7 +136,14 @@ func BenchmarkStrangers(b *testing.B) {
 			b.Fatal(err)
 		}
 		began := time.Now()
+		attack, stop := context.WithCancel(b.Context())
+		var newcomers sync.WaitGroup
+		var own, shared float64
+		newcomers.Go(func() { own = handshakes(attack, net.IPv4(127, 0, 0, 1), y.Addr) })
+		newcomers.Go(func() { shared = handshakes(attack, net.IPv4(127, 0, 1, 1), y.Addr) })
 		beside, failed := besideStrangers(b, y.Addr, changes)
+		stop()
+		newcomers.Wait()
 		used, err := y.Process().CPUTime()
 		if err != nil {
 			b.Fatal(err)
@@ -120,7 +154,8 @@ func BenchmarkStrangers(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.ReportMetric(float64(alone.p99().Microseconds())/1000, "ms-p99-alone")
-		b.ReportMetric(float64(elsewhere.p99().Microseconds())/1000, "ms-p99-elsewhere")
+		b.ReportMetric(own, "%-connected")
+		b.ReportMetric(shared, "%-connected-shared")
 		b.ReportMetric(float64(beside.p99().Microseconds())/1000, "ms-p99")
 		b.ReportMetric(float64(len(beside)), "changes")
 		b.ReportMetric(float64(before)/(1<<20), "MiB-before")
@@ -208,7 +243,7 @@ func (s strangers) run(ctx context.Context) (failed int) {
 	pace := rate.NewLimiter(visitsPerSec, visitsPerSec/200)
 	errs := make(chan error, shortVisits)
 	var short errgroup.Group
-	short.SetLimit(1000)
+	short.SetLimit(4000) // more than the node lets wait, so that it cannot slow the visits down
 	for i := range shortVisits {
 		if pace.Wait(ctx) != nil {
 			break
