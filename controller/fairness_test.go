@@ -54,7 +54,7 @@ func TestSlowClientDelaysOnlyItself(t *testing.T) {
 		} {
 			began := time.Now()
 			request()
-			if d := time.Since(began); d > 50*time.Millisecond {
+			if d := time.Since(began); d > 16*time.Millisecond { // one round
 				t.Errorf("%s waits for %v", name, d)
 			}
 		}

@@ -45,6 +45,8 @@ type operation struct {
 	unwritable *plan.Refusal // if the records could not be written
 	ahead      int           // steps that have not settled, without the latest one
 	failed     error         // of the first step that failed
+
+	slow bool // the latest plan for its client or connection was slow, see mustWait
 }
 
 // decide plans the next step.

@@ -63,6 +63,7 @@ type lane struct {
 	now    time.Duration // time that a lane in line would have used with an equal part
 	entry  int64         // decides between lanes that have used the same time
 	inLine bool          // waits for a turn of its parent, or has it
+	slow   bool          // its latest turn took slowPlan or more
 }
 
 // laneKey identifies a client in a share, or a connection. If a broker forwards the requests of
@@ -195,6 +196,7 @@ func (q *queue) next(spent time.Duration) *operation {
 		return nil
 	}
 	q.serving = l
+	op.slow = op.share == shareClients && (l.slow || op.client.slow)
 	l.first, op.next = op.next, nil
 	op.client.waiting--
 	q.shares[op.share].waiting--
@@ -212,6 +214,7 @@ func (q *queue) endTurn(spent time.Duration) {
 	client := conn.parent
 	for l := conn; l.parent != nil; l = l.parent {
 		l.used += spent
+		l.slow = spent >= slowPlan
 		l.parent.now += spent / time.Duration(len(l.parent.line)+1)
 		l.inLine = false
 	}

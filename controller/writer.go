@@ -38,6 +38,7 @@ const (
 type flight struct {
 	operations []*operation
 	batch      bool
+	quick      bool // it has a batch, and an operation that took less than slowPlan
 	settled    bool
 	err        error
 	planned    time.Time
@@ -78,7 +79,7 @@ type writer struct {
 	term       int32 // of the present leadership or takeover; 0 on a standby
 	head       *image.Image
 	abandoning bool          // the head was abandoned, and flights have not settled
-	postponed  *operation    // did not fit into the last round, and is the first of the next one
+	postponed  *operation    // did not fit or had to wait, and is the first of the next round
 	spent      time.Duration // on the latest operation
 	pieces     []piece       // of a metadata transaction, still to append
 	stamp      int64         // the latest timestamp of a proposed batch, whether it was lost or not
@@ -212,10 +213,14 @@ type round struct {
 }
 
 // round plans waiting operations until a batch is full or the time is over, and appends the batch.
-// It returns false if no operation is waiting.
+// It returns false if it can plan no operation now.
 func (w *writer) round() bool {
 	op := w.next()
 	if op == nil {
+		return false
+	}
+	if w.mustWait(op, nil) {
+		w.postponed = op
 		return false
 	}
 	now := w.clock()
@@ -226,8 +231,15 @@ func (w *writer) round() bool {
 		},
 	}
 	for latest := now; op != nil; op = w.next() {
+		if w.mustWait(op, r.flight) {
+			w.postponed = op
+			break
+		}
 		more := w.plan(r, op)
 		end := w.clock()
+		if r.batch != nil && end.Sub(latest) < slowPlan {
+			r.flight.quick = true
+		}
 		w.spent, latest = w.spent+end.Sub(latest), end // a postponed operation is planned twice
 		if !more || end.Sub(now) >= maxRound {
 			break

@@ -69,7 +69,11 @@ func (a attack) run(ctx context.Context, addr string) {
 	for i, req := range a.requests {
 		data = formatter.AppendRequest(data, req, int32(i))
 	}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: time.Second}
+	from := net.IPv4(127, 0, 0, 2)
+	if a.connections > 4096 { // or the node would close those of the other attacks for them
+		from = net.IPv4(127, 0, 0, 3)
+	}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}, Timeout: time.Second}
 	for ctx.Err() == nil {
 		var all sync.WaitGroup
 		round, end := context.WithTimeout(ctx, a.open)
