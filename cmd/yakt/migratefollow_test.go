@@ -33,14 +33,6 @@ func followQuorum(t *testing.T, ids ...int) *followedQuorum {
 	first := settingsIn(t.TempDir())
 	first.MaxIdleInterval = 0
 	nodes, addr := runQuorum(t, first)
-	harness.Eventually(t, time.Minute, "all controllers have registered", func() error {
-		for id := range int32(3) {
-			if _, ok := nodes[0].controller.Image().Controller(id + 1); !ok {
-				return fmt.Errorf("node %d has not", id+1)
-			}
-		}
-		return nil
-	})
 	q := &followedQuorum{nodes: nodes, dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}}
 	q.cmd = migrateInCmd{DataDir: filepath.Join(t.TempDir(), "new"), Yes: true, followFlags: fromNode(addr)}
 	for i, id := range ids {

@@ -26,6 +26,14 @@ func runQuorum(t *testing.T, first Settings) (nodes []*node, addr string) {
 		n, _ := runNode(t, s)
 		nodes = append(nodes, n)
 	}
+	harness.Eventually(t, time.Minute, "all nodes vote and have registered", func() error {
+		for id := range int32(3) {
+			if _, ok := nodes[0].controller.Image().Controller(id + 1); !ok {
+				return fmt.Errorf("node %d has not", id+1)
+			}
+		}
+		return nil
+	})
 	return nodes, addr
 }
 
