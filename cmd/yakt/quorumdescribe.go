@@ -73,6 +73,10 @@ func (f quorumFlags) findLeader(ctx context.Context, addr string) (q *quorum, co
 	}
 	cluster := resp.(*kmsg.DescribeClusterResponse)
 	err = kerr.ErrorForCode(cluster.ErrorCode)
+	if err == kerr.UnsupportedVersion { // the answer of Apache's controller until it has read its log
+		return nil, nil, fmt.Errorf("%w; the controller at %s is starting, or metadata.version is below 3.7",
+			errNoLeader, addr)
+	}
 	if err != nil && err != kerr.NotController { // NOT_CONTROLLER comes with a list of controllers
 		return nil, nil, fmt.Errorf("controller at %s: %w", addr, err)
 	}

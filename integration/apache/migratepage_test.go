@@ -16,7 +16,7 @@ import (
 )
 
 // recordedApache has the log directories of three controllers of Kafka 4.4.0. The third one lacks
-// the last record.
+// the last record. They have no file quorum-state, because a leader that restarts lets another win.
 const recordedApache = "testdata/controllers"
 
 // machine is one of those in docs/migration.md. Its files are below root.
@@ -58,7 +58,7 @@ func TestMigrationPageWorks(t *testing.T) {
 	}
 	n := startNetwork(t)
 	runSections(n, "Rehearse the move", "To YAKt", "Back to Apache's controllers")
-	n.quorum.WaitInSync(t)
+	n.waitForLeader(t)
 	for _, m := range n.machines { // as before the first move
 		if err := os.RemoveAll(m.path("/var/lib/yakt")); err != nil {
 			t.Fatal(err)
@@ -85,8 +85,16 @@ func startNetwork(t *testing.T) *network {
 		m.install(t)
 		m.startApache(t)
 	}
-	n.quorum.WaitInSync(t)
+	n.waitForLeader(t)
 	return n
+}
+
+// waitForLeader returns when c1 leads, as in the document.
+func (n *network) waitForLeader(t *testing.T) {
+	t.Helper()
+	if i := n.quorum.WaitInSync(t); i != 0 {
+		t.Fatalf("c%d leads, although it has the longer election timeout", i+1)
+	}
 }
 
 func (n *network) run(t *testing.T, b pageBlock) {
@@ -117,8 +125,9 @@ func (m *machine) install(t *testing.T) {
 		"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\nlog.dirs=%s\n",
 		m.name[1:], m.addr, m.machines["c1"].addr, m.machines["c2"].addr, m.machines["c3"].addr,
 		m.path("/var/lib/kafka"))
-	if m.name != "c1" { // so c1 leads, as in the document
-		text += "controller.quorum.fetch.timeout.ms=60000\ncontroller.quorum.election.timeout.ms=60000\n"
+	text += "controller.quorum.fetch.timeout.ms=120000\n" // the leader stays on a slow machine
+	if m.name != "c1" {
+		text += "controller.quorum.election.timeout.ms=120000\n"
 	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		t.Fatal(err)
