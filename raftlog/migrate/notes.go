@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 
@@ -21,19 +20,11 @@ type note struct {
 
 // WriteNote replaces a file by a value as JSON. After a crash, it has the old value or the new one.
 func WriteNote(path string, value any) error {
-	fs := vfs.Default
-	file, err := create(fs, path+partSuffix)
+	text, err := json.Marshal(note{noteVersion, value})
 	if err != nil {
 		return err
 	}
-	err = json.NewEncoder(file).Encode(note{noteVersion, value})
-	if err := errors.Join(err, file.close()); err != nil {
-		return err
-	}
-	if err := fs.Rename(path+partSuffix, path); err != nil {
-		return err
-	}
-	return store.SyncDir(fs, fs.PathDir(path))
+	return store.ReplaceFile(vfs.Default, path, string(text)+"\n")
 }
 
 // ReadNote reads a file of WriteNote into a pointer. Without the file, the error is os.ErrNotExist.

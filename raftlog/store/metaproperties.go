@@ -113,13 +113,17 @@ func ReadIdentityFile(fs vfs.FS, path string) (Identity, error) {
 
 // Write replaces meta.properties in dir. After a crash, the file is either the old or the new one.
 func (id Identity) Write(fs vfs.FS, dir string) error {
-	path := fs.PathJoin(dir, MetaFile)
-	err := writeFile(fs, path+".tmp", id.file())
+	return ReplaceFile(fs, fs.PathJoin(dir, MetaFile), id.file())
+}
+
+// ReplaceFile writes a small file. After a crash, it has the old text or the new one.
+func ReplaceFile(fs vfs.FS, path, text string) error {
+	err := writeFile(fs, path+".tmp", text)
 	if err == nil {
 		err = fs.Rename(path+".tmp", path)
 	}
 	if err == nil {
-		err = SyncDir(fs, dir)
+		err = SyncDir(fs, fs.PathDir(path))
 	}
 	if err != nil {
 		return fmt.Errorf("raftlog: write %s: %w", path, err)
