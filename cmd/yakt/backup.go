@@ -27,6 +27,9 @@ type backupCmd struct {
 func (c *backupCmd) Run() error { return c.run(context.Background(), os.Stdout) }
 
 func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
+	if err := migrate.CheckBackupName(c.File); err != nil {
+		return err
+	}
 	dir := migrate.CopyBeside(c.File) // the next backup continues it if this process is killed
 	var b migrate.Backup
 	var img *image.Image

@@ -139,8 +139,12 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 	makeChanges(t, n.controller, 0, 0)
 	dir := filepath.Join(t.TempDir(), "yakt")
 	backup := &backupCmd{File: dir + ".backup", Server: addr, Timeout: time.Minute}
-	if err := os.WriteFile(backup.File+".copy", nil, 0o600); err != nil {
+	if err := os.WriteFile(backup.File+".copy", []byte("node.id=1\n"), 0o600); err != nil {
 		t.Fatal(err)
+	}
+	for _, taken := range []string{backup.File + ".copy", filepath.Dir(dir)} {
+		mistyped := &backupCmd{File: taken, Server: addr, Timeout: time.Minute}
+		checkRefused(t, mistyped.run(t.Context(), io.Discard), "is no backup")
 	}
 	if err := backup.run(t.Context(), io.Discard); err != nil {
 		t.Fatal(err)

@@ -31,6 +31,32 @@ type Backup struct {
 	Time    time.Time `json:"time"`      // of the backup
 }
 
+// CheckBackupName returns an error if a backup would replace anything but an older one or an empty
+// file. The older one may be damaged behind its first bytes.
+func CheckBackupName(path string) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	taken := fmt.Errorf("%s exists and is no backup; choose another name", path)
+	if !info.Mode().IsRegular() {
+		return taken
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	first, err := tar.NewReader(file).Next()
+	if info.Size() > 0 && (err != nil || first.Name != backupInfo) {
+		return taken
+	}
+	return nil
+}
+
 // Pack writes the log into one file, reads that file back, and gives it its name. An existing file
 // is replaced then. Only the owner may read it. progress gets the bytes that have been read so far,
 // first from the log, and then from the new file.
