@@ -50,6 +50,12 @@ func TestMoveOutAndIn(t *testing.T) {
 	} {
 		checkRefused(t, wrong.run(io.Discard), reason)
 	}
+	// A folder in the way stops root too, unlike a missing right.
+	if err := os.MkdirAll(filepath.Join(out.To, "2", "migrated.to.part", "x"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	unwritable := migrateInCmd{Dir: filepath.Join(out.To, "2"), DataDir: in.DataDir, followFlags: fromNode("none")}
+	checkRefused(t, unwritable.run(io.Discard), "cannot seal")
 	printed.Reset()
 	if err := in.run(&printed); err != nil {
 		t.Fatal(err)

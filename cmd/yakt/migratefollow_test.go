@@ -129,7 +129,9 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 	for name, ids := range map[string][]int{"the last leader": {1}, "the newer one of a majority": {2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			q := followQuorum(t, ids...)
-			checkRefused(t, q.run(), "another process copies")
+			report := q.cmd
+			report.Yes = false
+			checkRefused(t, report.run(io.Discard), "another process copies")
 			q.save(t, ids[len(ids)-1])
 			if err := q.stop(t); err != nil {
 				t.Fatal(err)
@@ -194,4 +196,22 @@ func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnlyOneCommandWritesADirectory(t *testing.T) {
+	q := followQuorum(t, 1, 2)
+	q.save(t, 3)
+	for _, second := range []func(io.Writer) error{
+		(&migrateInCmd{Dir: q.dirs[2], DataDir: q.cmd.DataDir + "/", Yes: true}).run,
+		(&migrateOutCmd{To: q.cmd.DataDir, Controllers: "1@node.example:5010", Yes: true}).run,
+		(&restoreCmd{DataDir: q.cmd.DataDir}).run,
+	} {
+		checkRefused(t, second(io.Discard), "another command writes")
+	}
+	q.save(t, 1)
+	q.save(t, 2)
+	if err := q.stop(t); err != nil {
+		t.Fatal(err)
+	}
+	q.checkMoved(t)
 }

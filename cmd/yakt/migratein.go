@@ -38,7 +38,14 @@ type migrateInCmd struct {
 // Run implements the command for kong.
 func (c *migrateInCmd) Run() error { return c.run(os.Stdout) }
 
-func (c *migrateInCmd) run(stdout io.Writer) (err error) {
+func (c *migrateInCmd) run(stdout io.Writer) error {
+	if !c.Yes || c.Undo {
+		return c.move(stdout)
+	}
+	return migrate.Reserve(c.DataDir, func() error { return c.move(stdout) })
+}
+
+func (c *migrateInCmd) move(stdout io.Writer) (err error) {
 	switch {
 	case c.Dir == "" && (c.From == "" || c.Undo):
 		return errors.New("the log directory of the old controller is missing; add it after `migrate in`")
@@ -85,6 +92,11 @@ func (c *migrateInCmd) followAndMove(stdout io.Writer) (err error) {
 	}
 	if err := migrate.CheckMove(readable, c.DataDir); err != nil {
 		return err
+	}
+	for _, dir := range readable {
+		if err := migrate.CheckSeal(dir); err != nil {
+			return err
+		}
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
 	if err := p.follow(context.Background()); err != nil {

@@ -42,9 +42,8 @@ func (c *migrateOutCmd) run(stdout io.Writer) error {
 		return c.report(stdout)
 	}
 	progress := newProgress(stdout)
-	err = migrate.Out(c.Dir, c.To, c.ListenerName, controllers, func(folder string, offset int64) {
-		progress.show("folder %s: copied up to offset %d", folder, offset)
-	})
+	copied := func(folder string, offset int64) { progress.show("folder %s: copied up to offset %d", folder, offset) }
+	err = migrate.Reserve(c.To, func() error { return migrate.Out(c.Dir, c.To, c.ListenerName, controllers, copied) })
 	if err != nil {
 		return stopFirst(err)
 	}

@@ -29,7 +29,11 @@ type restoreCmd struct {
 // Run implements the command for kong.
 func (c *restoreCmd) Run() error { return c.run(os.Stdout) }
 
-func (c *restoreCmd) run(stdout io.Writer) (err error) {
+func (c *restoreCmd) run(stdout io.Writer) error {
+	return migrate.Reserve(c.DataDir, func() error { return c.restore(stdout) })
+}
+
+func (c *restoreCmd) restore(stdout io.Writer) (err error) {
 	if _, err := os.Lstat(c.DataDir); !errors.Is(err, os.ErrNotExist) {
 		return cmp.Or(err, fmt.Errorf("%s already exists; choose another directory", c.DataDir))
 	}

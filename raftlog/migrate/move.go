@@ -92,6 +92,26 @@ func (m move) checkNames() error {
 	return nil
 }
 
+// Reserve calls write, while no other command can write a new directory of this name. Otherwise one
+// command could complete its move with the unfinished files of another.
+func Reserve(dir string, write func() error) error {
+	fs := vfs.Default
+	file := absolute(dir) + ".yakt-lock"
+	if err := store.MakeDir(fs, fs.PathDir(file)); err != nil {
+		return err
+	}
+	lock, err := fs.Lock(file)
+	if errors.As(err, new(*os.PathError)) {
+		return fmt.Errorf("cannot write beside %s: %w; choose another directory", dir, err)
+	}
+	if err != nil {
+		return fmt.Errorf("another command writes %s; wait for its end", dir)
+	}
+	err = write()
+	_ = fs.Remove(file) // an empty file does no harm
+	return errors.Join(err, lock.Close())
+}
+
 // CheckMove returns the error with which a move would begin. The old controllers may still run.
 func CheckMove(old []string, new string) error {
 	_, err := move{vfs.Default, old, new}.check()

@@ -30,6 +30,17 @@ func seal(fs vfs.FS, dir string) error {
 	return rename(fs, dir, store.MetaFile, store.SealedFile)
 }
 
+// CheckSeal returns an error if this user could not seal a directory. Its process may still run.
+func CheckSeal(dir string) error {
+	fs := vfs.Default
+	probe := fs.PathJoin(dir, movedFile+partSuffix) // Kafka ignores unknown files here
+	file, err := fs.Create(probe, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return fmt.Errorf("cannot seal %s: %w; run the command with the right to write there", dir, err)
+	}
+	return errors.Join(file.Close(), fs.Remove(probe))
+}
+
 // Unseal is the opposite of Seal.
 func Unseal(dir string) error { return locked(vfs.Default, dir, unseal) }
 
