@@ -35,7 +35,7 @@ func main() {
 
 	output := map[test]*strings.Builder{} // of running tests
 	passed, failed, packages := 0, false, 0
-	var skipped []string
+	var skipped, reasons []string
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
@@ -63,6 +63,7 @@ func main() {
 			failed = true
 			if e.Test != "" {
 				show(output[id])
+				reasons = append(reasons, e.Test+": "+reason(output[id]))
 			} else { // output of the tests that still ran
 				for id, o := range output {
 					if id.pkg == e.Package {
@@ -89,6 +90,7 @@ func main() {
 	switch {
 	case failed:
 		fmt.Println("there were failures")
+		fmt.Println(strings.Join(reasons, "\n"))
 	case packages == 0:
 		fmt.Println("no package had tests")
 		failed = true
@@ -107,4 +109,16 @@ func show(output *strings.Builder) {
 	if output != nil {
 		fmt.Print(output.String())
 	}
+}
+
+// reason returns the last lines that a failed test has printed before the logs of its processes.
+// Those are long, and would hide the error.
+func reason(output *strings.Builder) string {
+	if output == nil {
+		return ""
+	}
+	own, _, _ := strings.Cut(output.String(), ": last lines of ")
+	lines := strings.Split(own, "\n")
+	end := len(lines) - 1 // the last line is empty or cut
+	return strings.Join(lines[max(0, end-8):end], "\n")
 }
