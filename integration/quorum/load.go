@@ -22,6 +22,11 @@ const (
 	loadWorkers    = 4
 	changeInterval = 5 * time.Millisecond // of each worker, when the quorum is that fast
 	topicsKept     = 10                   // by each worker, which deletes the older ones
+
+	// A worker slows down in a long step. A node replays the log when it starts, so at full speed
+	// each restart would make the next one longer.
+	quickTopics  = 50
+	slowInterval = 40 * time.Millisecond
 )
 
 // load creates and deletes topics with several workers and remembers every acknowledged change.
@@ -79,6 +84,9 @@ func (l *load) work(ctx context.Context, prefix string) (changes int, err error)
 				return changes, err
 			}
 			changes++
+		}
+		if i == quickTopics {
+			tick.Reset(slowInterval)
 		}
 		<-tick.C
 	}
