@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -27,6 +28,8 @@ const (
 	visitsPerSec  = 2_000
 	strangerHosts = 8 // their addresses have enough source ports for all connections
 )
+
+var restFlag = flag.Duration("rest", 0, "in BenchmarkStrangers, the client's time between two changes")
 
 // strangersAt is the environment variable with the address that this program visits as strangers.
 // It is another process with the lowest priority then, because strangers have their own machines.
@@ -116,6 +119,9 @@ func measureStrangers(b *testing.B, ca *harness.CA, y *harness.Yakt) {
 				b.Fatal(err)
 			}
 			taken.add(time.Since(sent))
+			if *restFlag > 0 {
+				pause(b.Context(), *restFlag)
+			}
 			select {
 			case <-done:
 				return taken.take()
