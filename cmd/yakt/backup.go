@@ -10,7 +10,6 @@ import (
 
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
-	"yakt/raftlog/store"
 )
 
 // backupCmd saves the metadata of a running quorum in one file. The controllers may be Apache's or
@@ -30,13 +29,14 @@ func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
 	if err := migrate.CheckBackupName(c.File); err != nil {
 		return err
 	}
+	return migrate.Reserve(c.File, func() error { return c.write(ctx, stdout) })
+}
+
+func (c *backupCmd) write(ctx context.Context, stdout io.Writer) error {
 	dir := migrate.CopyBeside(c.File) // the next backup continues it if this process is killed
 	var b migrate.Backup
 	var img *image.Image
 	err := copyRunning(ctx, followFlags{c.Server, c.Timeout, c.clientFlags}, dir, stdout)
-	if errors.Is(err, store.ErrInUse) {
-		return err // another backup needs its copy
-	}
 	if err == nil {
 		b, img, err = c.pack(dir, stdout)
 	}

@@ -129,9 +129,7 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 	for name, ids := range map[string][]int{"the last leader": {1}, "the newer one of a majority": {2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			q := followQuorum(t, ids...)
-			report := q.cmd
-			report.Yes = false
-			checkRefused(t, report.run(io.Discard), "another process copies")
+			checkRefused(t, q.run(), "another command writes")
 			q.save(t, ids[len(ids)-1])
 			if err := q.stop(t); err != nil {
 				t.Fatal(err)
@@ -204,7 +202,10 @@ func TestOnlyOneCommandWritesADirectory(t *testing.T) {
 	for _, second := range []func(io.Writer) error{
 		(&migrateInCmd{Dir: q.dirs[2], DataDir: q.cmd.DataDir + "/", Yes: true}).run,
 		(&migrateOutCmd{To: q.cmd.DataDir, Controllers: "1@node.example:5010", Yes: true}).run,
+		(&migrateInCmd{Dir: q.dirs[2], DataDir: q.cmd.DataDir, Undo: true}).run,
+		(&migrateOutCmd{To: q.cmd.DataDir, Undo: true}).run,
 		(&restoreCmd{DataDir: q.cmd.DataDir}).run,
+		func(w io.Writer) error { return (&backupCmd{File: q.cmd.DataDir}).run(t.Context(), w) },
 	} {
 		checkRefused(t, second(io.Discard), "another command writes")
 	}

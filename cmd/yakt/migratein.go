@@ -39,7 +39,7 @@ type migrateInCmd struct {
 func (c *migrateInCmd) Run() error { return c.run(os.Stdout) }
 
 func (c *migrateInCmd) run(stdout io.Writer) error {
-	if !c.Yes || c.Undo {
+	if !c.Yes && !c.Undo && c.From == "" { // it only reads
 		return c.move(stdout)
 	}
 	return migrate.Reserve(c.DataDir, func() error { return c.move(stdout) })

@@ -28,7 +28,7 @@ func (c *migrateOutCmd) Run() error { return c.run(os.Stdout) }
 
 func (c *migrateOutCmd) run(stdout io.Writer) error {
 	if c.Undo {
-		if err := migrate.UndoOut(c.Dir, c.To); err != nil {
+		if err := migrate.Reserve(c.To, func() error { return migrate.UndoOut(c.Dir, c.To) }); err != nil {
 			return stopFirst(err)
 		}
 		_, err := fmt.Fprintf(stdout, "The node can start on %s again.\n", c.Dir)

@@ -7,6 +7,7 @@
 //	export.go   writes the files of Apache's log
 //	move.go     replaces one side by the other, so that both can never start
 //	seal.go     prevents that a process starts on the old directory
+//	lock.go     keeps other processes away from both directories meanwhile
 //	backup.go   writes such a directory into one file; unpack.go reads it
 //	broker.go   lets a node that was broker and controller start as a broker
 //	copy.go     copies the log of a running quorum to a directory like Apache's

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -34,14 +35,17 @@ type Backup struct {
 // CheckBackupName returns an error if a backup would replace anything but an older one or an empty
 // file. The older one may be damaged behind its first bytes.
 func CheckBackupName(path string) error {
-	info, err := os.Stat(path)
+	if _, name := filepath.Split(path); name == "" {
+		return fmt.Errorf("%q names no file; add the name of the backup", path)
+	}
+	info, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	taken := fmt.Errorf("%s exists and is no backup; choose another name", path)
+	taken := fmt.Errorf("%s exists and is no backup file; choose another name", path)
 	if !info.Mode().IsRegular() {
 		return taken
 	}

@@ -78,8 +78,11 @@ func (m move) checkNames() error {
 	if name := filepath.Base(m.new); name == "." || name == ".." {
 		return fmt.Errorf("%q is no name for a new directory; choose another one", m.new)
 	}
+	if _, err := os.Readlink(absolute(m.new)); err == nil {
+		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.new)
+	}
 	within := func(inner, outer string) bool {
-		path, err := filepath.Rel(absolute(outer), absolute(inner))
+		path, err := filepath.Rel(resolved(outer), resolved(inner))
 		return err == nil && filepath.IsLocal(path)
 	}
 	for i, old := range m.old {
@@ -90,26 +93,6 @@ func (m move) checkNames() error {
 		}
 	}
 	return nil
-}
-
-// Reserve calls write, while no other command can write a new directory of this name. Otherwise one
-// command could complete its move with the unfinished files of another.
-func Reserve(dir string, write func() error) error {
-	fs := vfs.Default
-	file := absolute(dir) + ".yakt-lock"
-	if err := store.MakeDir(fs, fs.PathDir(file)); err != nil {
-		return err
-	}
-	lock, err := fs.Lock(file)
-	if errors.As(err, new(*os.PathError)) {
-		return fmt.Errorf("cannot write beside %s: %w; choose another directory", dir, err)
-	}
-	if err != nil {
-		return fmt.Errorf("another command writes %s; wait for its end", dir)
-	}
-	err = write()
-	_ = fs.Remove(file) // an empty file does no harm
-	return errors.Join(err, lock.Close())
 }
 
 // CheckMove returns the error with which a move would begin. The old controllers may still run.
@@ -227,6 +210,18 @@ func absolute(dir string) string {
 		return dir
 	}
 	return path
+}
+
+// resolved returns an absolute path without symbolic links. Its last parts need not exist.
+func resolved(path string) string {
+	path = absolute(path)
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if filepath.Dir(path) == path {
+		return path
+	}
+	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }
 
 // MovedTo returns the directory that continues the log of dir, or "" if it knows of none.

@@ -3,7 +3,6 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -33,6 +32,9 @@ func seal(fs vfs.FS, dir string) error {
 // CheckSeal returns an error if this user could not seal a directory. Its process may still run.
 func CheckSeal(dir string) error {
 	fs := vfs.Default
+	if err := checkLock(fs.PathJoin(dir, lockFile)); err != nil {
+		return err
+	}
 	probe := fs.PathJoin(dir, movedFile+partSuffix) // Kafka ignores unknown files here
 	file, err := fs.Create(probe, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -58,56 +60,6 @@ func removeNote(fs vfs.FS, dir string) error {
 		return nil
 	}
 	return errors.Join(err, store.SyncDir(fs, dir))
-}
-
-// locked calls f while no process of either side can use the directory.
-func locked(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
-	lock, err := lockDir(fs, dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f(fs, dir), lock.Close())
-}
-
-func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
-	if _, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir)); err == nil {
-		return store.Lock(fs, dir)
-	}
-	return lockApache(fs, dir)
-}
-
-// lockApache locks a directory of Apache Kafka. Like Kafka, it removes the file afterwards. A
-// directory that is read-only needs no lock.
-func lockApache(fs vfs.FS, dir string) (io.Closer, error) {
-	file := fs.PathJoin(dir, lockFile)
-	_, missing := fs.Stat(file)
-	lock, err := fs.Lock(file)
-	if _, stillMissing := fs.Stat(file); err != nil && stillMissing != nil {
-		return apacheLock{}, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: a Kafka process or another command uses %s", store.ErrInUse, dir)
-	}
-	if missing == nil { // it is the file of a process that was killed, and may have another owner
-		return apacheLock{lock: lock}, nil
-	}
-	return apacheLock{lock, func() { _ = fs.Remove(file) }}, nil // an empty file does no harm
-}
-
-type apacheLock struct {
-	lock   io.Closer // nil: the directory needs none
-	remove func()    // nil: the file stays
-}
-
-// Close implements io.Closer.
-func (l apacheLock) Close() error {
-	if l.remove != nil {
-		l.remove()
-	}
-	if l.lock == nil {
-		return nil
-	}
-	return l.lock.Close()
 }
 
 // rename gives a file of dir another name, unless it has that name already.

@@ -1,0 +1,136 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/raftlog/store"
+)
+
+// Reserve calls write, while no other command can write a file or directory of this name. Otherwise
+// one command could remove the unfinished files of another, or complete its move with them.
+func Reserve(path string, write func() error) error {
+	file := absolute(path) + ".yakt-lock"
+	return withDir(filepath.Dir(file), func() error {
+		lock, err := lockPath(vfs.Default, file)
+		if errors.Is(err, store.ErrInUse) {
+			return fmt.Errorf("another command writes %s; wait for its end", path)
+		}
+		if err != nil {
+			return err
+		}
+		lock.keep = false // a killed command has left it
+		return errors.Join(write(), lock.Close())
+	})
+}
+
+// withDir calls f while a directory exists. Afterwards it removes the new folders that are empty.
+func withDir(dir string, f func() error) error {
+	if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) || filepath.Dir(dir) == dir {
+		return f()
+	}
+	return withDir(filepath.Dir(dir), func() error {
+		if err := store.MakeDir(vfs.Default, dir); err != nil {
+			return err
+		}
+		defer os.Remove(dir)
+		return f()
+	})
+}
+
+// locked calls f while no process of either side can use the directory.
+func locked(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
+	lock, err := lockDir(fs, dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f(fs, dir), lock.Close())
+}
+
+func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
+	if _, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir)); err == nil {
+		return store.Lock(fs, dir)
+	}
+	return lockApache(fs, dir)
+}
+
+// lockApache locks a directory of Apache Kafka.
+func lockApache(fs vfs.FS, dir string) (io.Closer, error) {
+	lock, err := lockPath(fs, fs.PathJoin(dir, lockFile))
+	if errors.Is(err, store.ErrInUse) {
+		return nil, fmt.Errorf("%w: a Kafka process or another command uses %s", err, dir)
+	}
+	return lock, err
+}
+
+// fileLock is the lock of an empty file. Like Kafka, it removes the file afterwards.
+type fileLock struct {
+	fs   vfs.FS
+	path string
+	lock io.Closer // nil: the file cannot be created, so no process holds it
+	keep bool      // the file existed before, and may have another owner
+}
+
+// lockPath returns store.ErrInUse if another process holds the lock. It succeeds on a disk that is
+// read-only or full.
+func lockPath(fs vfs.FS, path string) (fileLock, error) {
+	if err := checkEmpty(path); err != nil {
+		return fileLock{}, err
+	}
+	_, missing := fs.Stat(path)
+	lock, err := fs.Lock(path)
+	if err == nil {
+		return fileLock{fs, path, lock, missing == nil}, nil
+	}
+	if _, stillMissing := fs.Stat(path); stillMissing != nil {
+		return fileLock{}, nil
+	}
+	if errors.As(err, new(*os.PathError)) { // from opening the file, not from locking it
+		return fileLock{}, cannotLock(err)
+	}
+	return fileLock{}, store.ErrInUse
+}
+
+// Close implements io.Closer.
+func (l fileLock) Close() error {
+	if l.lock == nil {
+		return nil
+	}
+	if !l.keep {
+		_ = l.fs.Remove(l.path) // an empty file does no harm
+	}
+	return l.lock.Close()
+}
+
+// checkEmpty refuses a link or a file with content, because locking a file empties it.
+func checkEmpty(path string) error {
+	info, err := os.Lstat(path)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {
+		return fmt.Errorf("%s is no lock file; move it away", path)
+	}
+	return nil
+}
+
+// checkLock returns an error if this user could not take a lock that another process holds now.
+func checkLock(path string) error {
+	if err := checkEmpty(path); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return cannotLock(err)
+	}
+	return file.Close()
+}
+
+func cannotLock(err error) error {
+	return fmt.Errorf("cannot take the lock: %w; run the command as the owner of that file", err)
+}

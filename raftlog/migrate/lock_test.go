@@ -1,0 +1,60 @@
+package migrate
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestLinksAreRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("old", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile("precious", []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for link, target := range map[string]string{
+		"new.yakt-lock": "precious", "old/.lock": "../precious", "alias": "old", "dangling": "gone",
+	} {
+		if err := os.Symlink(target, link); err != nil {
+			t.Skip(err)
+		}
+	}
+	for i, c := range []struct {
+		err  error
+		want string
+	}{
+		{Reserve("new", func() error { return nil }), "is no lock file"},
+		{Seal("old"), "is no lock file"},
+		{CheckSeal("old"), "is no lock file"},
+		{CheckMove([]string{"old"}, "alias/a/new"), "overlap"},
+		{CheckMove([]string{"old", "alias"}, "new"), "overlap"},
+		{CheckMove([]string{"old"}, "dangling"), "is a symbolic link"},
+		{CheckBackupName("dangling"), "is no backup file"},
+		{CheckBackupName("dangling/"), "names no file"},
+	} {
+		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
+			t.Errorf("case %d: got %v, want %q", i, c.err, c.want)
+		}
+	}
+	if text, err := os.ReadFile("precious"); string(text) != "text" {
+		t.Errorf("the file behind the links has %q: %v", text, err)
+	}
+}
+
+func TestReserveLeavesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("killed.yakt-lock", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"a/b/new", "killed"} {
+		err := Reserve(path, func() error { return Reserve(path, func() error { return nil }) })
+		if err == nil || !strings.Contains(err.Error(), "another command writes") {
+			t.Errorf("%s is reserved twice: %v", path, err)
+		}
+	}
+	if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
+		t.Error("left:", left, err)
+	}
+}
