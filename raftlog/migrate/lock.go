@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -87,7 +88,8 @@ func lockPath(fs vfs.FS, path string) (fileLock, error) {
 	if err == nil {
 		return fileLock{fs, path, lock, missing == nil}, nil
 	}
-	if _, stillMissing := fs.Stat(path); stillMissing != nil {
+	held := errors.Is(err, syscall.EAGAIN) // its holder may have removed the file since
+	if _, stillMissing := fs.Stat(path); stillMissing != nil && !held {
 		return fileLock{}, nil
 	}
 	if errors.As(err, new(*os.PathError)) { // from opening the file, not from locking it
