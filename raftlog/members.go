@@ -141,9 +141,12 @@ func (l *Log) RemoveVoter(ctx context.Context, id int32, directory records.UUID)
 	return l.quorum.Remove(ctx, records.ReplicaKey{ID: id, DirectoryID: directory})
 }
 
-// Resign lets another voter lead, if one can. It returns when the next leader is known, or after a
-// second or two. Close does it too; a server calls it before it stops serving requests.
-func (l *Log) Resign() { l.quorum.Resign() }
+// Resign lets another voter lead, if one can. It returns when the next leader is known, or the
+// transfer has failed. Close does it too; a server calls it before it stops serving requests.
+func (l *Log) Resign() {
+	defer time.AfterFunc(stopTimeout, l.giveUpAlone).Stop()
+	l.quorum.Resign()
+}
 
 func splitHostPort(address string) (host string, port uint16, err error) {
 	host, text, err := net.SplitHostPort(address)
@@ -321,6 +324,8 @@ func (n local) Transfer(to records.ReplicaKey) error {
 	}
 	select {
 	case <-announced:
+	case <-n.l.dead:
+		return ErrClosed
 	case <-time.After(n.l.config.LeaderTimeout):
 		return errors.New("raftlog: too few voters answer for a transfer of leadership; try again")
 	}

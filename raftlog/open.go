@@ -296,11 +296,28 @@ func (l *Log) learn(id store.Identity) (store.Identity, error) {
 // fail is told of the first failed write or damaged entry, once. raft gets no further.
 func (l *Log) fail(err error) {
 	l.logger.Error("raftlog: the log has failed", "err", err)
-	l.deadOnce.Do(func() { close(l.dead) })
+	l.stopWaiting()
 	l.end(ErrClosed)
 	l.shutdown()
 	go l.config.Fatal(err)
 }
+
+// stopTimeout is how long a leader that stops waits for a silent majority. raft itself waits for
+// LeaderTimeout, which may be minutes.
+const stopTimeout = 5 * time.Second
+
+// giveUpAlone ends the waits of a leader whose majority is silent. A slow disk is no reason.
+func (l *Log) giveUpAlone() {
+	if l.config.LeaderTimeout <= stopTimeout { // raft steps down in time, and answers all futures
+		return
+	}
+	if _, leads := l.Leading(); leads && !l.Confirmed(stopTimeout/2) {
+		l.stopWaiting()
+	}
+}
+
+// stopWaiting ends all present and later waits for raft with ErrClosed.
+func (l *Log) stopWaiting() { l.deadOnce.Do(func() { close(l.dead) }) }
 
 // shutdown stops raft. Only the first call gets a future that waits for it, so it is kept.
 func (l *Log) shutdown() raft.Future {
@@ -324,14 +341,15 @@ func (l *Log) stopped() bool {
 // closes the directory. Call nothing after it.
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
-		l.Resign()
+		defer time.AfterFunc(stopTimeout, l.giveUpAlone).Stop()
+		l.quorum.Resign()
 		// raft forgets its queues when it stops, and a caller would wait for ever. So all proposals
 		// are settled first.
 		l.proposals.close()
 		close(l.closing)
 		l.end(ErrClosed)
 		l.answered()
-		l.deadOnce.Do(func() { close(l.dead) })
+		l.stopWaiting()
 		l.running.Wait()
 		l.advanced()
 		l.closeErr = errors.Join(l.closeRaft(), l.closeDirectory())

@@ -118,3 +118,29 @@ func TestLeadershipTransfersOnRequest(t *testing.T) {
 		c.converge()
 	})
 }
+
+// Operators copy long timeouts from Apache's controllers. The leader stays in office that long.
+func TestLeaderWithoutAMajorityClosesInTime(t *testing.T) {
+	for _, alone := range []time.Duration{0, 3 * time.Second} { // it tries a transfer only at first
+		synctest.Test(t, func(t *testing.T) {
+			c := emptyCluster(t, 2)
+			l, err := c.tryStart(0, func(config *Config) { config.LeaderTimeout = time.Minute })
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.lead()
+			c.join(1, 0)
+			c.awaitVoters(l, 1, 2)
+			l.set("a", "1")
+			c.stop(1)
+			result := make(chan error, 1)
+			l.Barrier(func(err error) { result <- err })
+			time.Sleep(alone)
+			start := time.Now()
+			c.stop(0)
+			if took, err := time.Since(start), <-result; took > stopTimeout+time.Second || err == nil {
+				t.Errorf("Close took %v; the open proposal has the error %v", took, err)
+			}
+		})
+	}
+}

@@ -38,7 +38,7 @@ func (q *Quorum) successor() (best records.ReplicaKey, found bool) {
 }
 
 // Resign transfers leadership before this node stops. It returns when the next leader is known, or
-// after a second or two. It does nothing on another node or without another voter.
+// the transfer has failed. It does nothing on another node or without another voter.
 func (q *Quorum) Resign() {
 	epoch, leads := q.log.Leading()
 	if !leads || q.ctx.Err() != nil || q.OnlyVoter() {
