@@ -36,6 +36,7 @@ func TestCloseAnswersAllWaitingRequests(t *testing.T) {
 			f := n.raft.VerifyLeader()
 			go func() { outcomes <- n.wait(f) }()
 		}
+		synctest.Wait() // or Close could end before they begin to wait
 		delay.Store(0)
 		if err := n.Close(); err != nil {
 			t.Fatal(err)

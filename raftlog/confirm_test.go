@@ -66,3 +66,21 @@ func TestOldResponsesConfirmNoLeader(t *testing.T) {
 		c.net.closeConnections(address(c.index(l)))
 	})
 }
+
+// TestNonVoterConfirmsNoLeader leaves the leader with a non-voter, whose responses raft counts.
+// Virtual time would stand still if the leader asked it without a pause.
+func TestNonVoterConfirmsNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		l.set("a", "1")
+		c.converge()
+		others := c.others(l)
+		c.stop(others[0])
+		l.raft.DemoteVoter(c.ids[others[1]].ID, 0, 0) // it takes effect before its commit
+		time.Sleep(time.Millisecond)                  // virtual
+		if err := (local{l.Log}).Confirm(); err == nil {
+			t.Error("a non-voter confirms the leader")
+		}
+	})
+}

@@ -93,14 +93,22 @@ func (l *Log) Leading() (term int32, ok bool) {
 // this node's id only after this node has applied its own LeaderChange.
 func (l *Log) Leader() (id int32, epoch int32) { return l.leaders.get() }
 
+// quickAttempts is more attempts than confirm needs while the voters answer.
+const quickAttempts = 4
+
 // confirm returns nil once a majority has confirmed, after the call, that this node leads.
 //
 // raft's VerifyLeader also counts responses to earlier requests. They may have waited here while
 // this process was paused and another node was elected. So confirm repeats it until a majority has
 // answered later requests.
+//
+// VerifyLeader counts non-voters too. While only they answer, pauses keep the loop from spinning.
 func (l *Log) confirm() error {
 	start := time.Now()
-	for {
+	for attempt := 0; ; attempt++ {
+		if attempt >= quickAttempts {
+			<-time.After(time.Millisecond)
+		}
 		if err := l.wait(l.raft.VerifyLeader()); err != nil {
 			return err
 		}
