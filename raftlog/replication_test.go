@@ -194,6 +194,33 @@ func TestDeposedLeaderFollowsAgain(t *testing.T) {
 	})
 }
 
+// TestSnapshotReplacesTheLastEntry lets the tail of a deposed leader end exactly where the next
+// leader's snapshot does.
+func TestSnapshotReplacesTheLastEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		old := c.leader(0, 1, 2)
+		old.set("a", "1")
+		c.converge()
+		away := address(c.index(old))
+		c.net.isolate(away, true)
+		for range 20 {
+			old.Append(old.batch("a", "lost"), nil, func(error) {})
+		}
+		l := c.leader(c.others(old)...)
+		for l.raft.LastIndex() < old.raft.LastIndex() {
+			l.set("b", "1")
+			l.snapshot()
+		}
+		if s, _ := l.snapshots.Newest(); s.Row.Index != old.raft.LastIndex() {
+			t.Fatalf("the tail ends at %d, and the snapshot at %d", old.raft.LastIndex(), s.Row.Index)
+		}
+		l.set("c", "1")
+		c.net.isolate(away, false)
+		c.converge()
+	})
+}
+
 // TestDeposedLeaderSendsNothing stops a follower until raft contacts it only every ten seconds.
 // Then leadership moves, and the old leader snapshots newer entries. The follower returns and
 // cannot reach the next leader. The old leader must not send it that snapshot in the old term: the

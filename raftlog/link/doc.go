@@ -7,7 +7,7 @@
 //	progress.go     knows how far each follower is
 //	transfer.go     which announced change of leader a voter believes
 //	detector.go     replaces a leader at once whose process has ended
-//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go and stalled.go
+//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stalled.go and lastterm.go
 //	logger.go       passes raft's log lines to slog
 //	metrics.go      counts connections, requests and bytes
 //

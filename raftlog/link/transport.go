@@ -73,6 +73,7 @@ type Transport struct {
 	progress  progress
 	reach     reach
 	transfer  transfer
+	installed installed
 
 	rpcs    chan raft.RPC
 	ready   chan struct{} // closed by Start; requests wait until then
@@ -210,6 +211,7 @@ func (t *Transport) pass(rpc raft.RPC) bool {
 	select {
 	case a := <-answer:
 		t.noteLeader(rpc.Command, a.Response)
+		t.installed.note(rpc.Command, a.Response)
 		rpc.RespChan <- a // has room for one
 		return true
 	case <-t.done:
@@ -222,6 +224,7 @@ func (t *Transport) pass(rpc raft.RPC) bool {
 func (t *Transport) inspect(request any) error {
 	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
+		t.installed.admit(req)
 		return t.node.CheckTerm(req.Term)
 	case *raft.InstallSnapshotRequest:
 		return t.node.CheckTerm(req.Term)
