@@ -225,7 +225,7 @@ func (l *fakeLog) StartOffset() int64 {
 func (l *fakeLog) EndOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.sequence.End
+	return min(l.sequence.End, l.machine.Image().EndOffset()) // the real log grows after Apply
 }
 
 func (l *fakeLog) Read(offset int64, maxBytes int) ([]byte, error) {
