@@ -202,7 +202,7 @@ type Log struct {
 
 	unsnapped atomic.Int64              // bytes applied since the last snapshot
 	snappedAt atomic.Pointer[time.Time] // with its monotonic clock
-	snapMu    sync.Mutex                // one snapshot at a time
+	snapping  chan struct{}             // one snapshot at a time; a mutex would stop virtual time
 	unlooked  atomic.Int64              // bytes applied since the last look at the disk
 	diskFull  atomic.Bool
 	freeBytes atomic.Pointer[uint64] // at the last look at the disk; nil: unknown

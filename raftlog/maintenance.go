@@ -90,8 +90,8 @@ func (l *Log) Snapshot() error {
 	if l.stopped() {
 		return ErrClosed
 	}
-	l.snapMu.Lock()
-	defer l.snapMu.Unlock()
+	l.snapping <- struct{}{}
+	defer func() { <-l.snapping }()
 	start, before := time.Now(), l.unsnapped.Load()
 	err := l.wait(l.raft.Snapshot())
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {

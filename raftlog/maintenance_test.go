@@ -115,8 +115,8 @@ func TestImpossibleSnapshotIsTakenLater(t *testing.T) {
 	m.checkpointErr = nil
 	m.mu.Unlock()
 	await("the second attempt")
-	n.snapMu.Lock() // waits for the end of the snapshot
-	defer n.snapMu.Unlock()
+	n.snapping <- struct{}{} // waits for the end of the snapshot
+	defer func() { <-n.snapping }()
 	if _, ok := n.LatestSnapshot(); !ok {
 		t.Error("there is no snapshot")
 	}

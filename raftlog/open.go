@@ -34,7 +34,7 @@ func Open(config Config) (*Log, error) {
 	l := &Log{
 		config: config, logger: config.Logger, machine: config.Machine, offsets: &offsets{}, leaders: leaders{id: -1},
 		woken: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), diskDue: make(chan struct{}, 1),
-		closing: make(chan struct{}), dead: make(chan struct{}),
+		closing: make(chan struct{}), dead: make(chan struct{}), snapping: make(chan struct{}, 1),
 	}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.fsm = &fsm{log: l}
