@@ -162,6 +162,8 @@ func (o *Observer) take(resp *kmsg.FetchResponse) error {
 
 	leader := p.CurrentLeader
 	switch known, ok := o.leaders[leader.LeaderEpoch]; {
+	case leader.LeaderEpoch < o.epoch && leader.LeaderID < 0 && p.ErrorCode == kerr.UnknownLeaderEpoch.Code:
+		return kerr.UnknownLeaderEpoch // from a signpost that knows no leader yet; brokers ask again
 	case leader.LeaderEpoch < o.epoch:
 		return o.violation("epoch %d after epoch %d", leader.LeaderEpoch, o.epoch)
 	case leader.LeaderID >= 0 && ok && known != leader.LeaderID:
