@@ -255,11 +255,13 @@ func TestJoinerMayLeadBeforeItsJoinIsAnswered(t *testing.T) {
 		l := c.nodes[0]
 		c.join(1, 0)
 		c.awaitVoters(l, 1, 2)
+		patience, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
 		joined := make(chan *node, 1)
 		var dials atomic.Int32
 		go func() {
 			n, err := c.open(2, func(config *Config) {
-				config.Peers = peersOf(0)
+				config.Peers, config.Context = peersOf(0), patience
 				dial := config.Dial
 				config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 					if to != address(0) {

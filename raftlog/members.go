@@ -314,20 +314,28 @@ func (n local) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
 	return quorum.Progress{Match: p.Match, Answered: p.Answered}, ok
 }
 
+// announceTimeout is how long a transfer waits for the voters beyond a majority. The successor
+// needs them if it cannot reach a voter of that majority. Writes go on meanwhile.
+const announceTimeout = 50 * time.Millisecond
+
 // Transfer implements quorum.Log. Heartbeats announce the transfer to the other voters first.
 func (n local) Transfer(to records.ReplicaKey) error {
 	id := serverID(to)
-	announced, end := n.l.transport.AnnounceTransfer(id)
+	enough, all, end := n.l.transport.AnnounceTransfer(id)
 	defer end()
 	if err := n.Confirm(); err != nil { // this also sends heartbeats at once
 		return err
 	}
 	select {
-	case <-announced:
+	case <-enough:
 	case <-n.l.dead:
 		return ErrClosed
 	case <-time.After(n.l.config.LeaderTimeout):
 		return errors.New("raftlog: too few voters answer for a transfer of leadership; try again")
+	}
+	select {
+	case <-all:
+	case <-time.After(announceTimeout):
 	}
 	return n.l.wait(n.l.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
 }

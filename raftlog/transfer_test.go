@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // TestEveryVoterLearnsOfATransfer uses five voters. The votes of the old and the new leader are
@@ -143,4 +145,28 @@ func TestLeaderWithoutAMajorityClosesInTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The successor cannot ask the old leader, so it needs the vote of the third node. That node hears
+// of the transfer a little late.
+func TestTransferWaitsForASlowVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l := three(t)
+		c.net.block(address(2), address(0))
+		resume := c.net.pause(address(1))
+		result := make(chan error, 1)
+		go func() { result <- local{l.Log}.Transfer(c.nodes[2].self) }()
+		time.Sleep(10 * time.Millisecond) // virtual
+		if state := c.nodes[2].raft.State(); state != raft.Follower {
+			t.Errorf("the successor is a %v before the third node knows of the transfer", state)
+		}
+		resume()
+		start := time.Now()
+		if next := c.elected(1, 2); next != c.nodes[2] || time.Since(start) > 10*time.Millisecond {
+			t.Errorf("node %d leads after %v", next.config.NodeID, time.Since(start))
+		}
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
 }

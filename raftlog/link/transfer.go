@@ -30,12 +30,15 @@ type announcement struct {
 	unaware map[raft.ServerID]bool // voters that have not answered yet
 	missing int                    // votes
 	enough  chan struct{}          // closed when no vote is missing
+	all     chan struct{}          // closed when no voter is unaware
 }
 
 // newAnnouncement returns the announcement of the leader self. The successor has its own vote and
 // the leader's. It needs the others of a majority.
 func newAnnouncement(to raft.ServerID, term uint64, self raft.ServerID, servers []raft.Server) *announcement {
-	a := &announcement{to: to, term: term, unaware: map[raft.ServerID]bool{}, enough: make(chan struct{})}
+	a := &announcement{
+		to: to, term: term, unaware: map[raft.ServerID]bool{}, enough: make(chan struct{}), all: make(chan struct{}),
+	}
 	voters := 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -50,6 +53,9 @@ func newAnnouncement(to raft.ServerID, term uint64, self raft.ServerID, servers 
 	if a.missing <= 0 {
 		close(a.enough)
 	}
+	if len(a.unaware) == 0 {
+		close(a.all)
+	}
 	return a
 }
 
@@ -63,6 +69,9 @@ func (a *announcement) answered(id raft.ServerID) {
 	delete(a.unaware, id)
 	if a.missing--; a.missing == 0 {
 		close(a.enough)
+	}
+	if len(a.unaware) == 0 {
+		close(a.all)
 	}
 }
 
@@ -92,16 +101,16 @@ func (t *transfer) note(request any) {
 	}
 }
 
-// AnnounceTransfer adds a transfer of leadership to this node's heartbeats. announced is closed
-// when the voters that have answered one are enough to elect the successor. The caller calls end
-// after the transfer.
+// AnnounceTransfer adds a transfer of leadership to this node's heartbeats. enough is closed when
+// the voters that have answered one can elect the successor. all is closed when each voter has
+// answered. The caller calls end after the transfer.
 //
 // raft's VerifyLeader does not prove this. It also counts responses to earlier heartbeats and to
 // entries, which have no announcement.
-func (t *Transport) AnnounceTransfer(to raft.ServerID) (announced <-chan struct{}, end func()) {
+func (t *Transport) AnnounceTransfer(to raft.ServerID) (enough, all <-chan struct{}, end func()) {
 	a := newAnnouncement(to, t.node.Term(), t.node.ID(), t.node.Servers())
 	t.transfer.current.Store(a)
-	return a.enough, func() { t.transfer.current.Store(nil) }
+	return a.enough, a.all, func() { t.transfer.current.Store(nil) }
 }
 
 // leaderLetsGo reports whether the current leader makes room for a candidate.
