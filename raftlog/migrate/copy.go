@@ -54,7 +54,11 @@ func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
 		return nil, err
 	}
 	var err error
-	if c.lock, err = fs.Lock(fs.PathJoin(dir, lockFile)); err != nil {
+	c.lock, err = store.LockFile(fs, fs.PathJoin(dir, lockFile))
+	if errors.As(err, new(*os.PathError)) {
+		return nil, err
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: another process copies to %s: %w", store.ErrInUse, dir, err)
 	}
 	if err := c.load(); err != nil {

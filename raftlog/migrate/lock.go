@@ -84,7 +84,7 @@ func lockPath(fs vfs.FS, path string) (fileLock, error) {
 		return fileLock{}, err
 	}
 	_, missing := fs.Stat(path)
-	lock, err := fs.Lock(path)
+	lock, err := store.LockFile(fs, path)
 	if err == nil {
 		return fileLock{fs, path, lock, missing == nil}, nil
 	}
@@ -109,7 +109,7 @@ func (l fileLock) Close() error {
 	return l.lock.Close()
 }
 
-// checkEmpty refuses a link or a file with content, because locking a file empties it.
+// checkEmpty refuses a link or a file with content, because a lock file may be removed.
 func checkEmpty(path string) error {
 	info, err := os.Lstat(path)
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {

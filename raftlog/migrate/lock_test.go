@@ -1,9 +1,12 @@
 package migrate
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
+
+	"yakt/records"
 )
 
 func TestLinksAreRefused(t *testing.T) {
@@ -14,18 +17,29 @@ func TestLinksAreRefused(t *testing.T) {
 	if err := os.WriteFile("precious", []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	cluster := records.UUID{9}.String()
+	copied, err := OpenCopy("copy", cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(copied.Close(), os.RemoveAll("copy/.lock")); err != nil {
+		t.Fatal(err)
+	}
 	for link, target := range map[string]string{
-		"new.yakt-lock": "precious", "old/.lock": "../precious", "alias": "old", "dangling": "gone",
+		"new.yakt-lock": "precious", "old/.lock": "../precious", "copy/.lock": "../precious",
+		"alias": "old", "dangling": "gone",
 	} {
 		if err := os.Symlink(target, link); err != nil {
 			t.Skip(err)
 		}
 	}
+	_, copyErr := OpenCopy("copy", cluster)
 	for i, c := range []struct {
 		err  error
 		want string
 	}{
 		{Reserve("new", func() error { return nil }), "is no lock file"},
+		{copyErr, "is no lock file"},
 		{Seal("old"), "is no lock file"},
 		{CheckSeal("old"), "is no lock file"},
 		{CheckMove([]string{"old"}, "alias/a/new"), "overlap"},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -19,22 +18,6 @@ const (
 	// directory. No node starts without MetaFile.
 	SealedFile = MetaFile + ".migrated"
 )
-
-// ErrInUse means that another process has locked the data directory.
-var ErrInUse = errors.New("raftlog: in use")
-
-// Lock locks a data directory. The kernel releases the lock when the process ends.
-func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
-	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), fs)
-	var path *os.PathError
-	if errors.As(err, &path) { // the LOCK file cannot be created or opened
-		return nil, fmt.Errorf("raftlog: lock %s: %w", dir, err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: another process is using %s: %w", ErrInUse, dir, err)
-	}
-	return lock, nil
-}
 
 // HadLog reports whether dir has ever held a log. If the database has lost that log, HadLog returns
 // an error, because the node must not vote again under its old name.

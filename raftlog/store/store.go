@@ -23,7 +23,8 @@
 //
 //	identity.go        the cluster and the node that it belongs to
 //	metaproperties.go  reads and writes the identity in Kafka's format
-//	dir.go             locks it; creates directories durably
+//	dir.go             creates directories durably
+//	lock.go            keeps a second process out
 //	term.go            the highest term that is not forged
 //
 // # Failures

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// ErrInUse means that another process has locked the data directory.
+var ErrInUse = errors.New("raftlog: in use")
+
+// Lock locks a data directory. The kernel releases the lock when the process ends.
+func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
+	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), locker{fs})
+	var path *os.PathError
+	if errors.As(err, &path) { // the LOCK file cannot be created or opened
+		return nil, fmt.Errorf("raftlog: lock %s: %w", dir, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: another process is using %s: %w", ErrInUse, dir, err)
+	}
+	return lock, nil
+}
+
+// LockFile locks a file as Pebble and Kafka do, and creates it if necessary. It returns an
+// [os.PathError] if it cannot open the file. Other errors mean that the lock is taken.
+//
+// Pebble's own function follows a link and empties its target. On Unix, this one does neither.
+func LockFile(fs vfs.FS, path string) (io.Closer, error) {
+	if fs != vfs.Default {
+		return fs.Lock(path)
+	}
+	return lockOnDisk(path)
+}
+
+// locker makes Pebble use LockFile.
+type locker struct{ vfs.FS }
+
+// Lock implements vfs.FS.
+func (l locker) Lock(path string) (io.Closer, error) { return LockFile(l.FS, path) }

@@ -1,0 +1,52 @@
+//go:build unix
+
+package store
+
+import (
+	"errors"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+func TestLockEmptiesNoLinkedFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(
+		os.WriteFile("precious", []byte("text"), 0o600),
+		os.MkdirAll("soft/raft", 0o700), os.Symlink("../../precious", "soft/raft/LOCK"),
+		os.MkdirAll("hard/raft", 0o700), os.Link("precious", "hard/raft/LOCK"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Lock(vfs.Default, "soft"); !errors.Is(err, errNoLockFile) {
+		t.Error("a symbolic link:", err)
+	}
+	lock, err := Lock(vfs.Default, "hard")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	if _, err := LockFile(vfs.Default, "precious"); !errors.Is(err, syscall.EAGAIN) {
+		t.Error("the same file under another name:", err)
+	}
+	if text, err := os.ReadFile("precious"); string(text) != "text" {
+		t.Errorf("the file behind the links has %q: %v", text, err)
+	}
+}
+
+func TestRemovedFileIsNoLock(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, err := os.Create("lock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if err := errors.Join(os.Remove("lock"), os.WriteFile("lock", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := lockOpenFile(file); !errors.Is(err, syscall.EAGAIN) {
+		t.Error(err)
+	}
+}
