@@ -241,6 +241,7 @@ func TestRemovedNodeFindsOutWhileOthersHang(t *testing.T) {
 		if err := l.remove(n); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(time.Second) // virtual; the leader's last attempts must not reach the node
 		defer c.net.freeze(address(0))()
 		defer c.net.freeze(address(1))()
 		n = c.start(5)

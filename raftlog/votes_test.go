@@ -159,10 +159,10 @@ func TestLaggingVoterElectsAKnownNonVoter(t *testing.T) {
 		l, lags := c.nodes[0], c.join(1, 0)
 		c.awaitVoters(lags, 1, 2)
 		next := c.startWaiting(2, 0)
-		if err := l.add(next); err != nil {
+		resume := c.net.pause(address(2)) // node 3 cannot catch up yet
+		if err := l.wait(l.raft.AddNonvoter(serverID(next.self), raft.ServerAddress(address(2)), 0, 0)); err != nil {
 			t.Fatal(err)
 		}
-		resume := c.net.pause(address(2)) // node 3 cannot catch up yet
 		if len(memberIDs(l, raft.Nonvoter)) != 1 {
 			t.Fatal("node 3 votes already")
 		}
