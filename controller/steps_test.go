@@ -25,13 +25,23 @@ func inSteps(n int) manualPlan {
 	}
 }
 
+// startTimeless is start with a clock that stands still. On a busy machine, a plan could otherwise
+// count as slow. The next step would then wait for a commit, see writer.mustWait.
+func startTimeless(t *testing.T) (*Controller, *fakeLog) {
+	return startWith(t, func(cfg *Config) { cfg.Clock = new(testClock).now })
+}
+
 // begin starts a manual operation while the log hangs, and returns when the writer can do no more.
-// The log continues after a call of release.
+// The log continues after a call of release. The controller must come from startTimeless.
 func begin(
 	t *testing.T, c *Controller, l *fakeLog, decide manualPlan,
 ) (responses chan plan.ManualResponse, release func()) {
-	block := make(chan struct{})
-	l.work <- func() { <-block }
+	hangs, block := make(chan struct{}), make(chan struct{})
+	l.work <- func() {
+		close(hangs)
+		<-block
+	}
+	<-hangs
 	responses = make(chan plan.ManualResponse, 1)
 	go func() {
 		resp, err := c.manual(t.Context(), alice, "test", decide)
@@ -49,7 +59,7 @@ func begin(
 }
 
 func TestStepsDoNotWaitForEachOther(t *testing.T) {
-	c, l := start(t)
+	c, l := startTimeless(t)
 	before := c.Image().EndOffset()
 	responses, release := begin(t, c, l, inSteps(maxInFlight+2))
 	if end := c.Image().EndOffset(); end != before {
@@ -66,7 +76,7 @@ func TestStepsDoNotWaitForEachOther(t *testing.T) {
 }
 
 func TestOtherOperationsRunBetweenSteps(t *testing.T) {
-	c, l := start(t)
+	c, l := startTimeless(t)
 	before := c.Image().EndOffset()
 	responses, release := begin(t, c, l, inSteps(3*maxInFlight))
 	other := make(chan plan.ManualResponse, 1)
@@ -96,7 +106,7 @@ func TestLostStepsHaveOneResponse(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, l := start(t)
+			c, l := startTimeless(t)
 			responses, release := begin(t, c, l, inSteps(maxInFlight+2))
 			lose(c, l)
 			release()
@@ -156,7 +166,7 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 // TestBusyClientLeavesPlacesForOthers has a client that sends requests while the log hangs, until
 // the queue refuses them. Other clients, brokers and the controller still get in.
 func TestBusyClientLeavesPlacesForOthers(t *testing.T) {
-	c, l := start(t)
+	c, l := startTimeless(t)
 	broker := register(t, c, 101)
 	_, release := begin(t, c, l, inSteps(maxInFlight+1))
 	answered := make(chan kmsg.Response, maxWaiting+2)
