@@ -164,7 +164,9 @@ func TestAppendResultsArriveInOrder(t *testing.T) {
 }
 
 // TestConcurrentAppendsShareASync appends batches during a sync. They share the next one.
-func TestConcurrentAppendsShareASync(t *testing.T) {
+func TestConcurrentAppendsShareASync(t *testing.T) { synctest.Test(t, appendDuringASync) }
+
+func appendDuringASync(t *testing.T) {
 	var hold atomic.Pointer[chan struct{}]
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		switch op.Kind {
@@ -190,11 +192,12 @@ func TestConcurrentAppendsShareASync(t *testing.T) {
 			all.Done()
 		})
 	}
+	synctest.Wait() // all batches are queued in raft
 	hold.Store(nil)
 	close(gate)
 	all.Wait()
 	after := n.Metrics()
-	if got := after.Syncs - before.Syncs; got > 6 || after.Entries-before.Entries != 65 {
+	if got := after.Syncs - before.Syncs; got > 2 || after.Entries-before.Entries != 65 {
 		t.Fatalf("%d syncs for %d entries", got, after.Entries-before.Entries)
 	}
 }
