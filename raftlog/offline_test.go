@@ -239,6 +239,16 @@ func allFiles(t *testing.T, dir string) map[string]string {
 }
 
 // TestOfflineReaderRefusesInvalidDirectories also checks that the reader creates no database.
+func TestMissingLockFileIsNoMissingLog(t *testing.T) {
+	disk := vfs.NewMem()
+	if err := errors.Join(openNode(t, disk, "d").Close(), disk.Remove("d/raft/LOCK")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := offline.OpenFS(disk, "d"); !mentions(err, "lacks its lock file") {
+		t.Error(err)
+	}
+}
+
 func TestOfflineReaderRefusesInvalidDirectories(t *testing.T) {
 	disk := vfs.NewMem()
 	n := openNode(t, disk, "d")

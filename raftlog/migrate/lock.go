@@ -80,7 +80,7 @@ type fileLock struct {
 // lockPath returns store.ErrInUse if another process holds the lock. It succeeds on a disk that is
 // read-only or full.
 func lockPath(fs vfs.FS, path string) (fileLock, error) {
-	if err := checkEmpty(path); err != nil {
+	if err := store.CheckLockFile(path); err != nil {
 		return fileLock{}, err
 	}
 	_, missing := fs.Stat(path)
@@ -109,18 +109,9 @@ func (l fileLock) Close() error {
 	return l.lock.Close()
 }
 
-// checkEmpty refuses a link or a file with content, because a lock file may be removed.
-func checkEmpty(path string) error {
-	info, err := os.Lstat(path)
-	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {
-		return fmt.Errorf("%s is no lock file; move it away", path)
-	}
-	return nil
-}
-
 // checkLock returns an error if this user could not take a lock that another process holds now.
 func checkLock(path string) error {
-	if err := checkEmpty(path); err != nil {
+	if err := store.CheckLockFile(path); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(path, os.O_RDWR, 0)

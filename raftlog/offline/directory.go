@@ -106,6 +106,9 @@ func (d *Directory) open() error {
 func (d *Directory) openStore() error {
 	database := d.fs.PathJoin(d.dir, store.DatabaseDir)
 	if _, err := d.fs.Stat(d.fs.PathJoin(database, "LOCK")); err != nil { // store.Lock would create the file
+		if desc, _ := pebble.Peek(database, d.fs); desc != nil && desc.Exists {
+			return fmt.Errorf("raftlog: %s lacks its lock file; stop the node, and create an empty one: %w", d.dir, err)
+		}
 		return fmt.Errorf("raftlog: %s holds no log: %w", d.dir, err)
 	}
 	var err error

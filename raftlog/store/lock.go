@@ -34,7 +34,22 @@ func LockFile(fs vfs.FS, path string) (io.Closer, error) {
 	if fs != vfs.Default {
 		return fs.Lock(path)
 	}
+	if err := CheckLockFile(path); err != nil {
+		return nil, err
+	}
 	return lockOnDisk(path)
+}
+
+var errNoLockFile = errors.New("it is no lock file; move it away, and create an empty file instead")
+
+// CheckLockFile refuses a link or a file with content. A process loses its lock when it reads the
+// same file under another name, and some holders remove the file.
+func CheckLockFile(path string) error {
+	info, err := os.Lstat(path)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {
+		return &os.PathError{Op: "open", Path: path, Err: errNoLockFile}
+	}
+	return nil
 }
 
 // locker makes Pebble use LockFile.

@@ -17,8 +17,6 @@ var held = struct {
 	files map[*os.File]os.FileInfo
 }{files: map[*os.File]os.FileInfo{}}
 
-var errNoLockFile = errors.New("it is no lock file; move it away")
-
 // diskLock is a POSIX lock of a whole file.
 type diskLock struct{ file *os.File }
 
@@ -26,9 +24,6 @@ func lockOnDisk(path string) (io.Closer, error) {
 	held.Lock()
 	defer held.Unlock()
 	if info, err := os.Lstat(path); err == nil {
-		if !info.Mode().IsRegular() {
-			return nil, &os.PathError{Op: "open", Path: path, Err: errNoLockFile}
-		}
 		for _, other := range held.files {
 			if os.SameFile(info, other) {
 				return nil, syscall.EAGAIN

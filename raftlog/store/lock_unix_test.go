@@ -20,15 +20,17 @@ func TestLockEmptiesNoLinkedFile(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Lock(vfs.Default, "soft"); !errors.Is(err, errNoLockFile) {
-		t.Error("a symbolic link:", err)
+	for _, dir := range []string{"soft", "hard"} {
+		if _, err := Lock(vfs.Default, dir); !errors.Is(err, errNoLockFile) {
+			t.Error(dir, err)
+		}
 	}
-	lock, err := Lock(vfs.Default, "hard")
+	lock, err := lockOnDisk("hard/raft/LOCK") // as if the link had appeared after the check
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	if _, err := LockFile(vfs.Default, "precious"); !errors.Is(err, syscall.EAGAIN) {
+	if _, err := lockOnDisk("precious"); !errors.Is(err, syscall.EAGAIN) {
 		t.Error("the same file under another name:", err)
 	}
 	if text, err := os.ReadFile("precious"); string(text) != "text" {
