@@ -48,6 +48,7 @@ func TestFirstCandidateMayLackTheLastWrite(t *testing.T) {
 		l.set("a", "2")
 		start := time.Now()
 		c.net.endProcess(address(c.index(l)))
+		synctest.Wait() // the paused node has lost the bytes that it had received
 		resume()
 		next := c.elected(c.others(l)...)
 		if c.index(next) == first {
