@@ -238,7 +238,6 @@ func allFiles(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestOfflineReaderRefusesInvalidDirectories also checks that the reader creates no database.
 func TestMissingLockFileIsNoMissingLog(t *testing.T) {
 	disk := vfs.NewMem()
 	if err := errors.Join(openNode(t, disk, "d").Close(), disk.Remove("d/raft/LOCK")); err != nil {
@@ -249,6 +248,7 @@ func TestMissingLockFileIsNoMissingLog(t *testing.T) {
 	}
 }
 
+// TestOfflineReaderRefusesInvalidDirectories also checks that the reader creates no database.
 func TestOfflineReaderRefusesInvalidDirectories(t *testing.T) {
 	disk := vfs.NewMem()
 	n := openNode(t, disk, "d")
