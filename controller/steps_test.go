@@ -82,7 +82,7 @@ func TestOtherOperationsRunBetweenSteps(t *testing.T) {
 	other := make(chan plan.ManualResponse, 1)
 	go func() { other <- registerManually(t, c, 11, 9092) }()
 	for waiting := false; !waiting; {
-		onLoop(c, func() { waiting = c.writer.mail.queue.length == 2 })
+		onLoop(c, func() { waiting = c.writer.mail.waiting() == 2 })
 	}
 	release()
 	short, long := <-other, <-responses
