@@ -90,6 +90,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		f.log.offsets.advance(f.seq.End)
 		f.log.grown(size)
 	}
+	if len(logs) > 0 {
+		f.log.replay.applied.Store(logs[len(logs)-1].Index)
+	}
 	if led != nil {
 		f.log.tookOver(led.LeaderID, f.seq.Epoch)
 	}
@@ -152,6 +155,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 		return err
 	}
 	l.setMembers(of.Row.Configuration, of.Row.ConfigurationIndex)
+	l.replay.applied.Store(of.Row.Index)
 	l.advanced()
 	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", of.Row.Index)
 	return nil

@@ -172,6 +172,7 @@ func (l *Log) notifier() {
 // tookOver publishes this node as the leader once its LeaderChange is applied.
 func (l *Log) tookOver(id, epoch int32) {
 	if term, ok := l.Leading(); ok && term == epoch && id == l.config.NodeID {
+		l.replay.noteCommit(l.replay.applied.Load())
 		l.publish(id, epoch)
 	}
 }

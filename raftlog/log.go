@@ -8,6 +8,7 @@
 //	open.go         start and stop
 //	append.go       append a batch; proposals.go brings it through raft
 //	fsm.go          committed entries: which batches count, and their delivery
+//	replay.go       whether a node has caught up after its start
 //	offsets.go      maps offsets to raft entries and epochs to offsets
 //	leadership.go   which leader and epoch brokers may see
 //	members.go      the members for quorum, link and the controller
@@ -184,6 +185,7 @@ type Log struct {
 	quorum    *quorum.Quorum
 	raft      *raft.Raft
 	leaders   leaders
+	replay    replay
 	proposals *proposals
 
 	woken          chan struct{} // something for the notifier

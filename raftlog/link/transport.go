@@ -42,6 +42,8 @@ type Node interface {
 	// Heard notes that a server at an address leads a term. One goroutine calls it, for each
 	// accepted request.
 	Heard(leader raft.ServerID, address string, term uint64)
+	// Committed notes the commit index in a request of the leader. Heartbeats have 0.
+	Committed(index uint64)
 }
 
 // Transport is raft's transport between the controllers. It wraps raft's network transport and
@@ -245,6 +247,9 @@ func (t *Transport) noteLeader(request, response any) {
 		return
 	}
 	t.transfer.note(request)
+	if req, ok := request.(*raft.AppendEntriesRequest); ok {
+		t.node.Committed(req.LeaderCommitIndex)
+	}
 	_, address, _ := strings.Cut(string(leader.Addr), "@")
 	t.node.Heard(raft.ServerID(leader.ID), address, term)
 }
