@@ -89,6 +89,7 @@ func startNode(
 		return nil, errors.Join(err, n.mux.Close())
 	}
 	n.controller.Start(n.log)
+	s.security.users.log.Store(n.log)
 	n.serve(s, logger)
 	n.startBackground(context.WithoutCancel(ctx), s, registration, logger)
 	return n, nil

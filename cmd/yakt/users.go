@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller"
 	"yakt/controller/image"
+	"yakt/raftlog"
 	"yakt/records"
 	"yakt/wire/sasl"
 )
@@ -18,33 +20,38 @@ import (
 type users struct {
 	controller *controller.Controller
 	tokenKey   image.Secret
+	// log is nil until the controller has started. Logins arrive earlier, because other controllers
+	// need the port while the log opens.
+	log atomic.Pointer[raftlog.Log]
 }
 
 // errUsersUnknown lets a client try again after a failed login, for example at another controller.
-var errUsersUnknown = errors.New("this node has no leader and may lack the newest users")
+var errUsersUnknown = errors.New("this node is starting or has no leader, so it may lack the newest users")
 
 // User implements sasl.Credentials.
 func (u *users) User(_ context.Context, mechanism, name string) (sasl.Credential, bool, error) {
-	c, found := u.controller.Image().ScramCredential(name, scramMechanisms[mechanism].id)
+	img, err := u.image()
+	c, found := img.ScramCredential(name, scramMechanisms[mechanism].id)
 	if !found {
-		return sasl.Credential{}, false, u.outdated()
+		return sasl.Credential{}, false, err
 	}
 	return sasl.Credential{
 		Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int(c.Iterations),
-	}, true, u.outdated()
+	}, true, err
 }
 
 // Token implements sasl.Credentials.
 func (u *users) Token(_ context.Context, id string) (sasl.Token, bool, error) {
-	t, found := u.controller.Image().DelegationToken(id)
+	img, err := u.image()
+	t, found := img.DelegationToken(id)
 	if !found || len(u.tokenKey) == 0 {
-		return sasl.Token{}, false, u.outdated()
+		return sasl.Token{}, false, err
 	}
 	return sasl.Token{
 		Owner:   t.Owner,
 		HMAC:    image.TokenHMAC(u.tokenKey, id),
 		Expires: time.UnixMilli(image.TokenExpiry(t)),
-	}, true, u.outdated()
+	}, true, err
 }
 
 // secret returns the random id of a controller's directory, which all nodes know. It is empty until
@@ -61,10 +68,20 @@ func (u *users) secret() []byte {
 	return first.DirectoryID[:]
 }
 
-// outdated returns an error while the image may lack the newest records.
-func (u *users) outdated() error {
-	if leader, _ := u.controller.Leader(); leader < 0 {
-		return errUsersUnknown
+// image returns the image of this node, and an error if it may lack the newest records. It reads
+// the image last, because the node may catch up at any moment.
+func (u *users) image() (*image.Image, error) {
+	if !u.current() {
+		return u.controller.Image(), errUsersUnknown
 	}
-	return nil
+	return u.controller.Image(), nil
+}
+
+// current reports whether this node has replayed its log and knows a leader.
+func (u *users) current() bool {
+	if log := u.log.Load(); log == nil || !log.Replayed() {
+		return false
+	}
+	leader, _ := u.controller.Leader()
+	return leader >= 0
 }
