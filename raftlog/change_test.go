@@ -121,7 +121,7 @@ func TestRemovedNodeStaysOutUntilAddedAgain(t *testing.T) {
 						n = c.join(2, 0, 1)
 					}
 					time.Sleep(time.Minute)
-					if n.Member() && !n.quorum.Removed() || down && !n.quorum.Removed() {
+					if n.Member() || down && !n.quorum.Removed() {
 						t.Errorf("member %v, removed %v", n.Member(), n.quorum.Removed())
 					}
 					if _, leads := n.Leading(); leads || len(memberIDs(l, raft.Nonvoter)) > 0 {
@@ -170,7 +170,7 @@ func TestRemovedNodeStartsNoElection(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute) // the node receives its removal, or asks for it
-		if n.Member() && !n.quorum.Removed() {
+		if n.Member() {
 			t.Fatal("the node does not know of its removal")
 		}
 		before := n.raft.CurrentTerm()

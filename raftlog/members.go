@@ -60,7 +60,7 @@ func (l *Log) learnVoters(r *records.KRaftVoters) {
 // client finds them. Notify reports changes.
 func (l *Log) Voters() []records.Voter {
 	members, _ := local{l}.Members()
-	if !l.Member() || l.quorum.Removed() {
+	if !l.Member() {
 		members = local{l}.others()
 	}
 	var voters []records.Voter
@@ -101,8 +101,9 @@ func (n local) others() (others []quorum.Member) {
 	return others
 }
 
-// Member reports whether this node is a member by the newest entry in its log.
-func (l *Log) Member() bool { return l.quorum.IsMember(l.self) }
+// Member reports whether this node is a member by the newest entry in its log. It is false if a
+// leader has said that the node was removed, because the node may have missed that entry.
+func (l *Log) Member() bool { return l.quorum.IsMember(l.self) && !l.quorum.Removed() }
 
 // Progress calls f for each member, this node included, while this node leads.
 //
