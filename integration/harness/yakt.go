@@ -225,22 +225,37 @@ func BannerField(text, name string) string {
 	return ""
 }
 
-// FreeAddr returns a free loopback port below the kernel's range for outgoing connections.
-// Otherwise a client could take the port of a server that is down.
+// FreeAddr returns a free loopback port and reserves it until the end of the test, also against
+// other test processes. The reservation is a UDP socket, so servers can still listen with TCP.
+//
+// The port is below the kernel's range for outgoing connections. Otherwise a client could take the
+// port of a server that is down. It is also below the ports of fake brokers and of health checks.
 func FreeAddr(t testing.TB) string {
 	t.Helper()
 	for range 1000 {
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(15000+rand.IntN(17000)))
-		l, err := net.Listen("tcp", addr)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue
+		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(10000+rand.IntN(10000)))
+		err := reserve(t, addr)
+		if err == nil {
+			return addr
 		}
-		if err != nil {
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			t.Fatal(err)
 		}
-		l.Close()
-		return addr
 	}
 	t.Fatal("there is no free port")
 	return ""
+}
+
+// reserve takes the UDP port of an address, and then checks that its TCP port is free.
+func reserve(t testing.TB, addr string) error {
+	reservation, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	t.Cleanup(func() { reservation.Close() })
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }
