@@ -119,7 +119,12 @@ func TestCopyFollowsTheLeader(t *testing.T) {
 	caughtUp(nodes[0])
 	for _, to := range []int32{2, 3} {
 		transfer := &quorumTransferCmd{quorumFlags{Server: addr, Timeout: time.Minute}, to}
-		harness.Eventually(t, time.Minute, "leadership moves", func() error { return transfer.run(ctx, io.Discard) })
+		harness.Eventually(t, time.Minute, "leadership moves", func() error {
+			if _, leads := nodes[to-1].log.Leading(); leads {
+				return nil // the last attempt has succeeded after its time limit
+			}
+			return transfer.run(ctx, io.Discard)
+		})
 		harness.Eventually(t, time.Minute, "the new leader serves requests", nodes[to-1].ready)
 		makeChanges(t, nodes[to-1].controller, int(to), 0)
 		caughtUp(nodes[to-1])

@@ -38,9 +38,9 @@ func TestNumPartitionsAndReplicationFactorAreDefaults(t *testing.T) {
 
 func TestSilentBrokerIsFencedAfterItsSession(t *testing.T) {
 	y := withProperties(t, "broker.session.timeout.ms=700")
+	start := time.Now() // before the last heartbeat
 	broker := harness.StartFakeBroker(t, y, 101)
 	broker.Stop()
-	start := time.Now()
 	harness.Eventually(t, 5*time.Second, "the silent broker fenced (the default session is 9 s)", func() error {
 		m, err := y.Metadata()
 		if err == nil && m.Unfenced(101) {
@@ -48,7 +48,7 @@ func TestSilentBrokerIsFencedAfterItsSession(t *testing.T) {
 		}
 		return err
 	})
-	if took := time.Since(start); took < 300*time.Millisecond {
+	if took := time.Since(start); took < 700*time.Millisecond {
 		t.Errorf("the broker was fenced after %v, too early", took)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"text/tabwriter"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"golang.org/x/sync/errgroup"
 
 	"yakt/httpapi"
 	"yakt/integration/harness"
@@ -167,21 +167,25 @@ func TestEveryPathNeedsItsCredential(t *testing.T) {
 	})
 }
 
-// checkPaths tries all paths of a node at once.
+// checkPaths tries all paths of a node, many at once.
 func checkPaths(t *testing.T, y *harness.Yakt, certificates bool, credentials []credential) {
 	t.Helper()
 	paths := append(append(kafkaPaths(t, y), httpPaths(t)...), path{name: "raft", raft: true, try: tryRaft})
 	results := make([][]result, len(paths))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	var all sync.WaitGroup
+	var all errgroup.Group
+	all.SetLimit(128) // with more TLS handshakes at once, a slow node would let the oldest expire
 	for i, p := range paths {
 		results[i] = make([]result, len(credentials))
 		for j, c := range credentials {
-			all.Go(func() { results[i][j] = p.try(ctx, y, c) })
+			all.Go(func() error {
+				results[i][j] = p.try(ctx, y, c)
+				return nil
+			})
 		}
 	}
-	all.Wait()
+	_ = all.Wait()
 	table := new(bytes.Buffer)
 	w := tabwriter.NewWriter(table, 0, 0, 2, ' ', 0)
 	for _, c := range credentials {

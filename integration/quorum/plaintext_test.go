@@ -41,10 +41,15 @@ func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
 	}
 	accepting := func(want string) {
 		t.Helper()
-		out, err := quorumCommand(t, q.Nodes[0], "status", command)
-		if _, named, _ := strings.Cut(out, "plain text is still accepted by node "); strings.TrimSpace(named) != want {
-			t.Errorf("plain text is accepted by %q, want %q: %v", named, want, err)
-		}
+		// The command waits only a second for each node.
+		harness.Eventually(t, stepTimeout, "the status names the nodes with plain text", func() error {
+			out, err := quorumCommand(t, q.Nodes[0], "status", command)
+			_, named, _ := strings.Cut(out, "plain text is still accepted by node ")
+			if err == nil && strings.TrimSpace(named) != want {
+				err = fmt.Errorf("it names %q, want %q", named, want)
+			}
+			return err
+		})
 	}
 	restart("both", both...)
 	accepting("1, 2, 3")
