@@ -52,10 +52,14 @@ func startNode(t *testing.T, nodeID int32, c *fakeController) (addr string) {
 
 // followerOf returns node 2, which takes node 1 for the leader.
 func followerOf(t *testing.T, leaderAddr string) *Server {
-	return testServer(func(c *Config) {
+	s := testServer(func(c *Config) {
 		c.NodeID = 2
 		c.Controller = &fakeController{standby: true, leader: 1, image: votersAt(t, leaderAddr)}
 	})
+	// A request that times out during the dial leaves an unused connection. The leader's Shutdown
+	// would wait five seconds for it.
+	t.Cleanup(s.toLeader.CloseIdleConnections)
+	return s
 }
 
 // request sends one request over its own connection.
