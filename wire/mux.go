@@ -216,6 +216,8 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 			return
 		case <-sub.done:
 			err = sub.err
+		case <-ctx.Done(): // a node that is starting does not accept all protocols yet
+			err = ctx.Err()
 		}
 	}
 	if !c.waiting.leave() {

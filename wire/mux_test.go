@@ -112,6 +112,18 @@ func TestSilentConnectionsEndAtTheDeadline(t *testing.T) {
 	})
 }
 
+// TestUnacceptedConnectionsEndAtTheDeadline has no server, like a node that waits for its quorum.
+func TestUnacceptedConnectionsEndAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := harness.NewPipeListener()
+		m := NewMux(l, MuxConfig{Deadline: time.Second})
+		defer m.Close()
+		nc := l.Dial()
+		send(t, nc, []byte("G"))
+		expectClosed(t, nc)
+	})
+}
+
 func TestTooManyNewConnectionsCloseTheOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := harness.NewPipeListener()
