@@ -389,7 +389,7 @@ func (c *conn) dispatch(frame []byte) error {
 		c.logIn(call{header: h, timing: t, memory: memory}, req)
 		return nil
 	}
-	finish, ready := s.config.Handler.Begin(c.ctx, c.caller, req)
+	finish, ready := c.begin(req)
 	api, version := s.counters.of(h, req)
 	t.begin(api, version, len(frame))
 	c.handle(call{header: h, timing: t, finish: finish, memory: memory}, ready)

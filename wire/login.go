@@ -30,7 +30,11 @@ var errLogin = errors.New("login refused")
 const loginRefused = "connection closed: login refused"
 
 // refusedLogin reports whether a connection ended because of its login.
-func refusedLogin(err error) bool { return errors.Is(err, errLogin) || errors.Is(err, sasl.ErrRefused) }
+func refusedLogin(err error) bool {
+	return errors.Is(err, errLogin) || errors.Is(err, sasl.ErrRefused) || errors.Is(err, sasl.ErrUnconfirmed)
+}
+
+var errRevoked = fmt.Errorf("%w: the credential has been deleted or changed", sasl.ErrRefused)
 
 // login is the SASL state of one connection. The client sends SaslHandshake with a mechanism
 // (KIP-43), and then its messages in SaslAuthenticate (KIP-152). It may do so again before its
@@ -134,7 +138,8 @@ func (l *login) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequ
 		}
 		return resp, nil
 	}
-	if !errors.Is(err, sasl.ErrRefused) {
+	unconfirmed := errors.Is(err, sasl.ErrUnconfirmed)
+	if !unconfirmed && !errors.Is(err, sasl.ErrRefused) {
 		return nil, err
 	}
 	l.server.Failed(l.network)
@@ -142,6 +147,9 @@ func (l *login) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequ
 	case <-time.After(refusalDelay):
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	}
+	if unconfirmed {
+		return nil, err
 	}
 	resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
 	resp.ErrorMessage = kmsg.StringPtr(err.Error())
@@ -157,6 +165,34 @@ func (l *login) accept(id *sasl.Identity) error {
 	}
 	l.identity, l.since = id, l.mechanism
 	return nil
+}
+
+// begin passes a request to the Handler. It checks a provisional login before and after each part
+// of the work, because the node may catch up while the request waits.
+func (c *conn) begin(req kmsg.Request) (_ func() (kmsg.Response, error), ready bool) {
+	handler := c.server.config.Handler
+	if c.login == nil || c.login.identity == nil || !c.login.identity.Provisional() {
+		return handler.Begin(c.ctx, c.caller, req)
+	}
+	id := c.login.identity
+	refuse := func() (kmsg.Response, error) {
+		c.note(errRevoked)
+		return nil, errRevoked
+	}
+	if id.Revoked(c.ctx) {
+		return refuse, true
+	}
+	finish, ready := handler.Begin(c.ctx, c.caller, req)
+	return func() (kmsg.Response, error) {
+		if id.Revoked(c.ctx) {
+			return refuse()
+		}
+		resp, err := finish()
+		if id.Revoked(c.ctx) {
+			return refuse()
+		}
+		return resp, err
+	}, ready
 }
 
 // login answers the requests of a login that comes before another protocol.

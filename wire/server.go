@@ -92,7 +92,8 @@ type Handler interface {
 	// server then saves time and may call finish before it reads the next request.
 	//
 	// An error closes the connection. If finish also returns a response, the server sends it first.
-	// ctx ends with the connection, or when Shutdown stops waiting; finish must return then.
+	// ctx ends with the connection, or when Shutdown stops waiting; finish must return then. The
+	// server skips finish if the login has been revoked.
 	Begin(ctx context.Context, from Caller, req kmsg.Request) (
 		finish func() (kmsg.Response, error), ready bool)
 }

@@ -54,7 +54,10 @@ func (s security) logIn(ctx context.Context, host string, check func() (sasl.Ide
 		return "", err
 	}
 	id, err := check()
-	if errors.Is(err, sasl.ErrRefused) {
+	switch {
+	case errors.Is(err, sasl.ErrUnconfirmed):
+		s.sasl.Failed(host)
+	case errors.Is(err, sasl.ErrRefused):
 		s.sasl.Failed(host)
 		err = httpapi.WrongCredentials{Err: err}
 	}

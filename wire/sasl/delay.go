@@ -49,7 +49,7 @@ func (s *Server) Delay(ctx context.Context, network string) error {
 	}
 }
 
-// Failed counts a refused login from a network.
+// Failed counts a failed login from a network.
 func (s *Server) Failed(network string) { s.failures.add(network) }
 
 func (f *failures) delay(network string) time.Duration {

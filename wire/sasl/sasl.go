@@ -6,6 +6,7 @@
 //	bearer.go      OAUTHBEARER, with tokens in the form of JWT
 //	keys.go        the public keys for these tokens
 //	password.go    passwords of HTTP requests
+//	outdated.go    logins while a node may lack the newest users
 //	delay.go       slows down clients that guess passwords
 //	properties.go  the keys sasl.* of Kafka
 //	login.go       the client
@@ -53,9 +54,9 @@ type Config struct {
 }
 
 // Credentials finds the users of the cluster. An error means that the result may be outdated, also
-// if it is a credential. A login with it still succeeds. But a failure is then no refusal, so that
-// the client tries again. Users and unknown names must get the same error. Otherwise clients could
-// tell them apart.
+// if it is a credential. A login with it is provisional. A failure is then no refusal, so that the
+// client tries again. Users and unknown names must get the same error. Otherwise clients could tell
+// them apart.
 type Credentials interface {
 	// User returns the credential of a user for one mechanism of SCRAM.
 	User(ctx context.Context, mechanism, name string) (Credential, bool, error)
@@ -81,6 +82,8 @@ type Identity struct {
 	Principal string    // such as User:alice
 	Token     bool      // by a delegation token
 	Expires   time.Time // the end of the session; zero: never
+
+	provisional *provisional // nil: the credential was current
 }
 
 // ErrRefused is wrapped by errors that the client may see. With the same credentials, a new attempt

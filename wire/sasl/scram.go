@@ -29,14 +29,7 @@ type scramLogin struct {
 	conversation *scram.ServerConversation
 	claimed      *Identity // nil: no such user or token
 	doubt        error     // the credential may be outdated
-}
-
-// failure returns the error for a failed login. doubt is an error of Credentials, or nil.
-func failure(doubt error) error {
-	if doubt != nil {
-		return doubt
-	}
-	return errWrong
+	again        lookup    // finds the credential of claimed once more
 }
 
 func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
@@ -47,6 +40,9 @@ func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identit
 	reply, err := l.conversation.Step(string(message))
 	if err != nil || !l.conversation.Valid() || l.claimed == nil {
 		return nil, nil, failure(l.doubt)
+	}
+	if l.doubt != nil {
+		l.claimed.provisional = &provisional{lookup: l.again}
 	}
 	return []byte(reply), l.server.session(l.mechanism, *l.claimed), nil
 }
@@ -88,6 +84,10 @@ func (l *scramLogin) find(ctx context.Context, name string) (c Credential) {
 	c, known, err := l.server.credential(ctx, l.mechanism, name)
 	if known {
 		l.claimed = &Identity{Principal: user(name)}
+		l.again = func(ctx context.Context) (bool, error) {
+			now, known, err := l.server.credential(ctx, l.mechanism, name)
+			return known && hmac.Equal(now.StoredKey, c.StoredKey), err
+		}
 	}
 	l.doubt = err
 	return c
@@ -109,6 +109,10 @@ func (l *scramLogin) findToken(ctx context.Context, id string) Credential {
 		return made
 	}
 	l.claimed = &Identity{Principal: token.Owner, Token: true, Expires: token.Expires}
+	l.again = func(ctx context.Context) (bool, error) {
+		now, known, err := l.server.config.Credentials.Token(ctx, id)
+		return known && !now.Expires.Before(token.Expires), err // the session has the old end
+	}
 	return derived
 }
 
