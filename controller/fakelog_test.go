@@ -43,6 +43,7 @@ type fakeLog struct {
 	silent bool  // no majority has confirmed this leader for a while
 	denied error // of changes of the quorum; nil: they succeed
 	late   bool  // added members do not vote yet
+	behind bool  // this node has not replayed its log
 }
 
 // fakeMember is another member of the quorum, with its progress.
@@ -132,6 +133,13 @@ func (l *fakeLog) sequenced(b records.Batch) ([]records.Batch, error) {
 
 func (l *fakeLog) Barrier(done func(error)) { l.work <- func() { done(nil) } }
 func (l *fakeLog) Verify(done func(error))  { l.work <- func() { done(nil) } }
+
+// Replayed implements Log.
+func (l *fakeLog) Replayed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.behind
+}
 
 // Confirmed implements Log. A majority always confirms the leader, unless a test sets silent.
 func (l *fakeLog) Confirmed(time.Duration) bool {

@@ -39,6 +39,8 @@ type Log interface {
 	Leading() (term int32, ok bool)
 	// Leader returns the leader and its epoch as one pair. The id is -1 while it is unknown.
 	Leader() (id int32, epoch int32)
+	// Replayed reports whether this node has caught up with the committed log since its start.
+	Replayed() bool
 	// Notify sets the function to call after each possible change of Leading, Leader or Voters.
 	// The log also calls it once at the beginning. It must not block.
 	Notify(func())

@@ -12,19 +12,32 @@ import (
 
 // missingRight refuses a request if its API needs a right on the cluster that the caller lacks.
 func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
-	if row.right == 0 || c.writer.settings.Authorizer.Allowed(c.Image(), from, row.right, access.Cluster) {
+	authorizer := c.writer.settings.Authorizer
+	if row.right == 0 || authorizer.Trusts(from) {
+		return nil
+	}
+	// The ACLs of a snapshot may allow too much. DescribeQuorum has to work without a leader.
+	if !c.log.Replayed() && kmsg.Key(row.key) != kmsg.DescribeQuorum {
+		return askTheLeader(row)
+	}
+	if authorizer.Allowed(c.Image(), from, row.right, access.Cluster) {
 		return nil
 	}
 	if leader, _ := c.Leader(); leader != c.nodeID && row.query == nil {
-		// This node may lack the latest ACLs, and a broker halts if its Fetch is denied.
-		if key := kmsg.Key(row.key); key == kmsg.Fetch || key == kmsg.FetchSnapshot {
-			return errNotAvailable
-		}
-		return errNotController
+		return askTheLeader(row)
 	}
 	denial := access.Denial{Operation: row.right, Resource: access.Cluster}
 	logDenial(c.logger, from, kmsg.NameForKey(row.key), denial)
 	return plan.Denied(denial)
+}
+
+// askTheLeader is the refusal of a node that may lack the latest ACLs. It is no denial, because a
+// broker halts if its Fetch is denied.
+func askTheLeader(row *api) *plan.Refusal {
+	if key := kmsg.Key(row.key); key == kmsg.Fetch || key == kmsg.FetchSnapshot {
+		return errNotAvailable
+	}
+	return errNotController
 }
 
 // logDenial logs the first right that the sender of a request lacked, if there is one.

@@ -244,3 +244,37 @@ func TestStandbyHaltsNoBroker(t *testing.T) {
 		t.Errorf("a standby answers with error %d", got)
 	}
 }
+
+// TestOldACLsGiveNoRights has a node that has not replayed its log. Its image has no ACLs yet, so
+// it would allow everything.
+func TestOldACLsGiveNoRights(t *testing.T) {
+	authorizer, err := access.New("User:admin", "true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, l := startWith(t, func(cfg *Config) { cfg.Settings.Authorizer = authorizer })
+	users := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	for _, test := range []struct {
+		behind    bool
+		principal string
+		req       kmsg.Request
+		want      []int16
+	}{
+		{true, "User:eve", fetchRequest(18, 1, 0, 0), []int16{kerr.BrokerNotAvailable.Code}},
+		{true, "User:eve", users, []int16{kerr.NotController.Code}},
+		{true, "User:admin", users, nil},
+		{false, "User:eve", users, nil},
+	} {
+		l.mu.Lock()
+		l.behind = test.behind
+		l.mu.Unlock()
+		resp, err := c.Handle(t.Context(), access.Caller{Principal: test.principal}, test.req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := errorsIn(reflect.ValueOf(resp).Elem())
+		if !slices.Equal(slices.Compact(got), test.want) {
+			t.Errorf("%T of %s, behind %v: errors %v, want %v", test.req, test.principal, test.behind, got, test.want)
+		}
+	}
+}

@@ -50,15 +50,15 @@ func Principals(list string) (all []string, err error) {
 	return all, nil
 }
 
-// trusts reports whether the caller may do everything, in spite of any ACL.
-func (a *Authorizer) trusts(from Caller) bool {
+// Trusts reports whether the caller may do everything, in spite of any ACL.
+func (a *Authorizer) Trusts(from Caller) bool {
 	return a == nil || from.Internal || a.superUsers[from.Principal]
 }
 
 // Allowed reports whether the caller may do this. An ACL that denies it wins over those that allow
 // it. If the resource has no ACL at all, allow.everyone.if.no.acl.found decides.
 func (a *Authorizer) Allowed(i *image.Image, from Caller, op Operation, on Resource) bool {
-	if a.trusts(from) {
+	if a.Trusts(from) {
 		return true
 	}
 	host := NewHost(from.Host)

@@ -330,6 +330,9 @@ func (n *node) Confirmed(within time.Duration) bool {
 	return n.leading && n.majority(func(m *node) bool { return n.w.now-n.lastResponse[m.id] <= within })
 }
 
+// Replayed implements controller.Log. Only ACLs depend on it, and the simulation has none.
+func (n *node) Replayed() bool { return true }
+
 // Leading implements controller.Log.
 func (n *node) Leading() (int32, bool) {
 	if !n.leading {
