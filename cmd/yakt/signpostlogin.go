@@ -79,22 +79,26 @@ func (r *loginRelay) open(ctx context.Context, broker string) error {
 			latest = err
 			continue
 		}
-		r.replace(broker, conn)
-		context.AfterFunc(ctx, func() { r.replace(broker, nil) })
+		if again := r.replace(broker, conn); !again { // each registration needs memory until ctx ends
+			context.AfterFunc(ctx, func() { r.replace(broker, nil) })
+		}
 		return nil
 	}
 	return fmt.Errorf("no new controller can check the login: %w", latest)
 }
 
-// replace closes the connection for a broker, and stores another one unless it is nil.
-func (r *loginRelay) replace(broker string, conn net.Conn) {
+// replace closes the connection for a broker, and stores another one unless it is nil. It reports
+// whether there was one.
+func (r *loginRelay) replace(broker string, conn net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old := r.conns[broker]; old != nil {
+	old := r.conns[broker]
+	if old != nil {
 		old.Close()
 	}
 	delete(r.conns, broker)
 	if conn != nil {
 		r.conns[broker] = conn
 	}
+	return old != nil
 }
