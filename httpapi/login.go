@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
 )
 
 // On a listener with SASL, each request carries its own credentials (RFC 7617, RFC 6750). Only
@@ -45,7 +47,10 @@ const (
 func (s *Server) authenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		logins := senderOf(r).Logins
-		if logins != nil && r.URL.Path != livezPath && r.URL.Path != readyzPath {
+		public := r.URL.Path == livezPath || r.URL.Path == readyzPath
+		// This comes first, because the node may catch up during the login.
+		outdated := !public && s.config.Outdated != nil && s.config.Outdated()
+		if logins != nil && !public {
 			principal, err := s.logIn(r, logins)
 			if err != nil {
 				logins.challenge(w.Header())
@@ -55,9 +60,26 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 			}
 			r = r.WithContext(context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal}))
 		}
+		if outdated && s.needsCurrentRights(r, logins != nil) {
+			writeProblem(w, refuse(http.StatusServiceUnavailable,
+				"This node may lack the newest users and ACLs. Ask another node of the quorum, or retry in a moment."))
+			return
+		}
 		r.Header.Del(authorization)
 		next.ServeHTTP(w, r)
 	})
+}
+
+// needsCurrentRights reports whether an outdated node has to refuse a request. The leader believes
+// the principal of a forwarded change, so a deleted user must not get that far.
+func (s *Server) needsCurrentRights(r *http.Request, loggedIn bool) bool {
+	if r.URL.Path == metricsPath {
+		return false // operators need them most while the quorum has no leader
+	}
+	from := senderOf(r)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return loggedIn && !reads ||
+		!s.config.Authorizer.Trusts(access.Caller{Principal: from.Principal, Internal: from.Controller})
 }
 
 // logIn returns the principal of a request. An error is a problem unless the client may try again.

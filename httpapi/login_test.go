@@ -162,3 +162,38 @@ func TestHealthAddressServesNothingElse(t *testing.T) {
 		t.Errorf("/metrics on the main address: %d", w.Code)
 	}
 }
+
+// TestOutdatedNodeTrustsNoOldRights has an image without ACLs, which would allow everything.
+func TestOutdatedNodeTrustsNoOldRights(t *testing.T) {
+	authorizer, err := access.New("User:alice", "true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	eve, byPassword := Sender{Principal: "User:eve"}, Sender{Logins: someLogins()}
+	for _, test := range []struct {
+		sender       Sender
+		method, path string
+		refused      bool
+	}{
+		{eve, "GET", "/get_metadata", true},
+		{eve, "POST", "/register_producer/101", true},
+		{eve, "GET", "/metrics", false},
+		{eve, "GET", "/livez", false},
+		{byPassword, "GET", "/get_metadata", false},
+		{byPassword, "POST", "/register_producer/101", true},
+		{Sender{Principal: "User:alice"}, "POST", "/register_producer/101", false},
+	} {
+		for _, outdated := range []bool{true, false} {
+			s := testServer(func(c *Config) {
+				c.Authorizer, c.Metrics = authorizer, http.NotFoundHandler()
+				c.Outdated = func() bool { return outdated }
+			})
+			w := httptest.NewRecorder()
+			s.ServeHTTP(w, from(test.sender, test.method, test.path, basic("alice:secret")))
+			refused := w.Code == 503 && strings.Contains(w.Body.String(), "newest users")
+			if refused != (outdated && test.refused) {
+				t.Errorf("%+v, outdated %v: %d %s", test, outdated, w.Code, w.Body)
+			}
+		}
+	}
+}

@@ -72,6 +72,8 @@ type Config struct {
 	Controller Controller
 	// Ready returns nil when this node can serve requests, or the reason why it cannot.
 	Ready func() error
+	// Outdated reports whether the users and ACLs of this node may be long out of date. Nil: never.
+	Outdated func() bool
 	// ReadOnly refuses all changes.
 	ReadOnly bool
 	// Metrics answers GET /metrics. Nil: the route does not exist.

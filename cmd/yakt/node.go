@@ -210,6 +210,7 @@ func (n *node) serve(s Settings, logger *slog.Logger) {
 		ClusterID:  n.log.ClusterID(),
 		Controller: n.controller,
 		Ready:      n.ready,
+		Outdated:   s.security.users.outdated,
 		ReadOnly:   s.HTTP == httpRead,
 		Authorizer: s.Authorizer,
 		Dial:       s.security.dial,
@@ -276,6 +277,8 @@ func (n *node) ready() error {
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing")
 	case leader == n.controller.NodeID() && !n.controller.Active():
 		return errors.New("this node has won the election and is taking over")
+	case !n.log.Replayed():
+		return errors.New("this node is replaying its log")
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type users struct {
 }
 
 // errUsersUnknown lets a client try again after a failed login, for example at another controller.
-var errUsersUnknown = errors.New("this node is starting or has no leader, so it may lack the newest users")
+var errUsersUnknown = errors.New("this node may lack the newest users; /readyz has the reason")
 
 // User implements sasl.Credentials.
 func (u *users) User(_ context.Context, mechanism, name string) (sasl.Credential, bool, error) {
@@ -77,9 +77,15 @@ func (u *users) image() (*image.Image, error) {
 	return u.controller.Image(), nil
 }
 
-// current reports whether this node has replayed its log and knows a leader.
+// outdated reports whether this node has not replayed its log yet, or no longer receives it.
+func (u *users) outdated() bool {
+	log := u.log.Load()
+	return log == nil || !log.Replayed() || !log.Member()
+}
+
+// current reports whether this node has the log and knows a leader.
 func (u *users) current() bool {
-	if log := u.log.Load(); log == nil || !log.Replayed() {
+	if u.outdated() {
 		return false
 	}
 	leader, _ := u.controller.Leader()
