@@ -185,8 +185,7 @@ func (b *Broker) WaitServing(t testing.TB) {
 	ctx, cancel := context.WithTimeout(t.Context(), runningTimeout)
 	defer cancel()
 	topic := fmt.Sprintf("served-by-%d", b.ID)
-	// A busy broker needs a moment to learn of the new topic.
-	client := b.Client(t, kgo.ConsumeTopics(topic), kgo.UnknownTopicRetries(-1))
+	client := b.Client(t, kgo.ConsumeTopics(topic))
 	// A broker opens its port shortly after the controller unfences it.
 	harness.Eventually(t, runningTimeout, fmt.Sprintf("create %s through broker %d", topic, b.ID), func() error {
 		b.CheckUp(t)
@@ -237,7 +236,10 @@ func createOn(ctx context.Context, client *kgo.Client, name string, broker int32
 // the test closes it.
 func (b *Broker) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	defaults := []kgo.Opt{kgo.SeedBrokers(b.Addr), kgo.MetadataMinAge(50 * time.Millisecond)}
+	defaults := []kgo.Opt{
+		kgo.SeedBrokers(b.Addr), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.UnknownTopicRetries(1000), // a busy broker needs a moment to learn of a new topic
+	}
 	client, err := kgo.NewClient(append(append(defaults, b.login.Options()...), options...)...)
 	if err != nil {
 		t.Fatal(err)

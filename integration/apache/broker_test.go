@@ -2,6 +2,7 @@ package apache
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"yakt/integration/harness"
@@ -53,8 +55,9 @@ func TestBrokerServesToolsAndClients(t *testing.T) {
 func TestReplicaSurvivesALostBroker(t *testing.T) {
 	config := propertiesFile(t, "broker.session.timeout.ms=3000")
 	y := harness.StartYakt(t, "--list-controller=false", "--config", config)
-	first := StartBroker(t, Current, 101, y, ByVoters(y))
-	second := StartBroker(t, Current, 102, y, ByBootstrapServers(y), "broker.heartbeat.interval.ms=1000")
+	const heartbeats = "broker.heartbeat.interval.ms=500"
+	first := StartBroker(t, Current, 101, y, ByVoters(y), heartbeats)
+	second := StartBroker(t, Current, 102, y, ByBootstrapServers(y), heartbeats)
 	first.WaitRunning(t)
 	second.WaitRunning(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -145,12 +148,7 @@ func TestOlderBrokersOutliveTheLeader(t *testing.T) {
 			}
 			produce(t, ctx, client, "before", 100)
 			q.Nodes[q.Leader(t)].Kill()
-			harness.Eventually(t, time.Minute, "the broker creates a topic after the kill", func() error {
-				ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-				defer cancel()
-				_, err := admin.CreateTopic(ctx, 3, 1, nil, "after")
-				return err
-			})
+			createEventually(t, ctx, admin, "after", 3, 1)
 			produce(t, ctx, client, "after", 100)
 			consume(t, ctx, client, 200)
 			b.Stop(t)
@@ -320,6 +318,23 @@ func controllerRestart(t *testing.T, y *harness.Yakt, b *Broker) {
 	if _, err := kadm.NewClient(b.Client(t)).CreateTopic(t.Context(), 3, 1, nil, "after-restart"); err != nil {
 		t.Errorf("create through the broker after the restart: %v", err)
 	}
+}
+
+// createEventually creates a topic through a broker that may still search for the active
+// controller. The broker may forward an attempt after its timeout. The next one finds the topic.
+func createEventually(
+	t *testing.T, ctx context.Context, admin *kadm.Client, topic string, partitions int32, replicas int16,
+) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "the broker creates topic "+topic, func() error {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		_, err := admin.CreateTopic(ctx, partitions, replicas, nil, topic)
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+		return err
+	})
 }
 
 // produce sends n numbered records and waits until the brokers have acknowledged all of them.

@@ -2,13 +2,15 @@ package apache
 
 import (
 	"context"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
 )
@@ -18,7 +20,7 @@ import (
 type deployment struct {
 	q       *harness.Quorum
 	brokers []*Broker
-	admins  []*kadm.Client // one for each broker
+	clients []*kgo.Client // one for each broker
 	steady  *steadyProducer
 	creator *creator        // searches for the active controller
 	pinned  []*creator      // each uses one controller only, active or not
@@ -31,7 +33,7 @@ func startDeployment(t *testing.T, q *harness.Quorum, quorum func(i int) string)
 	t.Helper()
 	d := &deployment{q: q, brokers: startThree(t, q.Nodes[0], quorum)}
 	for _, b := range d.brokers {
-		d.admins = append(d.admins, kadm.NewClient(b.Client(t)))
+		d.clients = append(d.clients, b.Client(t))
 	}
 	d.steady = startSteadyProducer(t, d.brokers[0], partitionsEach, 3)
 	return d
@@ -95,18 +97,38 @@ func (d *deployment) waitWorking(t *testing.T) {
 // never learns about it.
 func (d *deployment) waitKnown(t *testing.T, topic string) {
 	t.Helper()
-	for i, admin := range d.admins {
+	for i, client := range d.clients {
 		name := fmt.Sprintf("broker %d knows topic %s", d.brokers[i].ID, topic)
 		harness.Eventually(t, 30*time.Second, name, func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			defer cancel()
-			known, err := admin.ListTopics(ctx, topic)
-			if err == nil {
-				err = known.Error()
+			known, err := topicsOfSeed(t.Context(), client, kmsg.MetadataRequestTopic{Topic: &topic})
+			if err == nil && known[topic] == "" {
+				err = errors.New("it does not")
 			}
 			return err
 		})
 	}
+}
+
+// topicsOfSeed returns the ids of these topics by name, or those of all topics. It asks only the
+// seed broker, because the client itself would choose any broker.
+func topicsOfSeed(
+	ctx context.Context, client *kgo.Client, topics ...kmsg.MetadataRequestTopic,
+) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = topics
+	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return nil, err
+	}
+	ids := map[string]string{}
+	for _, topic := range resp.Topics {
+		if topic.ErrorCode == 0 {
+			ids[*topic.Topic] = base64.RawURLEncoding.EncodeToString(topic.TopicID[:])
+		}
+	}
+	return ids, nil
 }
 
 // pause returns the median and the longest time without an acknowledged create. It covers the

@@ -41,7 +41,11 @@ func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
 	callHTTP(t, y, "POST", "/create_topic", `{"name":"by-hand","configs":{"retention.ms":"86400000"}}`, &created)
 	callHTTP(t, y, "POST", "/create_partition", `{"topicName":"by-hand","partitionId":1,"replicas":[101]}`, nil)
 	harness.Eventually(t, runningTimeout, "the broker shows the new topic", func() error {
-		out := Tool(t, Current, topicsTool, "--bootstrap-server", b.Addr, "--describe", "--topic", "by-hand")
+		out, _, err := runTool(t, Current, "", topicsTool,
+			"--bootstrap-server", b.Addr, "--describe", "--topic", "by-hand")
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
 		for _, want := range []string{
 			"TopicId: " + created.TopicID, "PartitionCount: 2", "retention.ms=86400000", "Partition: 1", "Leader: 101",
 		} {

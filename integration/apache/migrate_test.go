@@ -1,13 +1,10 @@
 package apache
 
 import (
-	"encoding/base64"
 	"fmt"
 	"os"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"yakt/integration/harness"
 )
@@ -83,16 +80,15 @@ func (m migration) run(t *testing.T) {
 // checkTopics compares the topics that a broker knows with those that were acknowledged.
 func checkTopics(t *testing.T, b *Broker, created map[string]string) {
 	t.Helper()
-	admin := kadm.NewClient(b.Client(t))
+	client := b.Client(t)
 	harness.Eventually(t, time.Minute, "the broker knows all topics", func() error {
-		known, err := admin.ListTopics(t.Context())
+		known, err := topicsOfSeed(t.Context(), client)
 		if err != nil {
 			return err
 		}
 		for name, id := range created {
-			got := known[name].ID
-			if base64.RawURLEncoding.EncodeToString(got[:]) != id {
-				return fmt.Errorf("topic %s has id %x", name, got)
+			if known[name] != id {
+				return fmt.Errorf("topic %s has id %q, want %q", name, known[name], id)
 			}
 		}
 		return nil

@@ -33,12 +33,7 @@ func TestBrokerOutlivesTheLeader(t *testing.T) {
 		dead := q.Leader(t)
 		q.Nodes[dead].Kill()
 		killed := time.Now()
-		harness.Eventually(t, time.Minute, "the broker creates topic "+name, func() error {
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			defer cancel()
-			_, err := admin.CreateTopic(ctx, 1, 1, nil, name)
-			return err
-		})
+		createEventually(t, ctx, admin, name, 1, 1)
 		took := time.Since(killed).Round(time.Millisecond)
 		t.Logf("the broker created a topic %v after the kill of node %d", took, dead+1)
 		produce(t, ctx, client, "kept", 1000)
@@ -109,12 +104,7 @@ func TestBrokersFollowMovedControllers(t *testing.T) {
 		})
 		q.WaitVoters(t, 3)
 		name := fmt.Sprintf("moved-%d", i+1)
-		harness.Eventually(t, time.Minute, "the broker creates topic "+name, func() error {
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-			defer cancel()
-			_, err := admin.CreateTopic(ctx, 1, 2, nil, name)
-			return err
-		})
+		createEventually(t, ctx, admin, name, 1, 2)
 		for _, b := range brokers {
 			b.CheckUp(t)
 		}

@@ -22,7 +22,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	y := harness.StartYakt(t)
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
 	b.WaitRunning(t)
-	client := b.Client(t, kgo.UnknownTopicRetries(-1))
+	client := b.Client(t)
 	create := func(topic string) {
 		t.Helper()
 		if err := createOn(ctx, client, topic, b.ID); err != nil {

@@ -30,9 +30,9 @@ func TestRunningClusterChangesToSASL(t *testing.T) {
 	}
 	for _, b := range d.brokers {
 		b.WaitRunning(t)
-		d.admins = append(d.admins, kadm.NewClient(b.Client(t)))
+		d.clients = append(d.clients, b.Client(t))
 	}
-	users, err := d.admins[0].AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
+	users, err := kadm.NewClient(d.clients[0]).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
 		{User: "broker", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "secret"},
 	})
 	if err != nil || users.Error() != nil {

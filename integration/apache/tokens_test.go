@@ -100,7 +100,8 @@ func useToken(t *testing.T, tools *Toolbox, clusterID, controller string) string
 	run(withToken, "Authentication failed", topicsTool, "--list")
 	run(as("alice"), "status 0", tokenTool, "--create --max-life-time-period 1 --owner-principal User:dave")
 
-	// Ids, secrets, times and ports differ from run to run.
-	varying := regexp.MustCompile(`\b[\w-]{22}\b|[\w+/]{86}==|\d{4}-\d\d-\d\dT\d\d:\d\d|` + addr)
+	// Secrets, ids, times and ports differ from run to run. Secrets come first, because the start
+	// of one can look like an id.
+	varying := regexp.MustCompile(`[\w+/]{86}==|\b[\w-]{22}\b|\d{4}-\d\d-\d\dT\d\d:\d\d|` + addr)
 	return varying.ReplaceAllString(outputs.String(), "…")
 }

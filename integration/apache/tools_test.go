@@ -265,11 +265,13 @@ var replacements = []struct {
 
 // normalise replaces the parts of an output that differ from run to run.
 func (r *route) normalise(s step, text string) string {
-	port := func(addr string) string { return addr[strings.LastIndex(addr, ":")+1:] }
-	pairs := []string{r.cluster.id, "CLUSTER", r.cluster.controller, "CONTROLLER", port(r.cluster.controller), "PORT1"}
+	// Tables have the host and the port in two columns. A port alone could match any number.
+	columns := func(addr string) string { return strings.Replace(addr, ":", " ", 1) }
+	controller := r.cluster.controller
+	pairs := []string{r.cluster.id, "CLUSTER", controller, "CONTROLLER", columns(controller), "127.0.0.1 PORT1"}
 	for _, b := range r.cluster.brokers {
 		id := fmt.Sprint(b.ID)
-		pairs = append(pairs, b.Addr, "BROKER"+id, port(b.Addr), "PORT"+id, filepath.Dir(b.file), "DIR"+id)
+		pairs = append(pairs, b.Addr, "BROKER"+id, columns(b.Addr), "127.0.0.1 PORT"+id, filepath.Dir(b.file), "DIR"+id)
 	}
 	text = strings.NewReplacer(pairs...).Replace(text)
 	for _, f := range replacements {

@@ -132,10 +132,10 @@ var bothBrokersUp = []step{
 		"--add-config streams.num.warmup.replicas=3"},
 	{run: "kafka-configs @broker --alter --entity-type groups --entity-name readers " +
 		"--add-config streams.assignor.name=made-up"},
-	{run: "kafka-configs @broker --describe --entity-type groups --entity-name readers", until: "50000"},
+	{run: "kafka-configs @broker --describe --entity-type groups --entity-name readers", until: "replicas=3"},
 	{run: "kafka-configs @broker --describe --all --entity-type groups --entity-name readers",
-		until: "warmup", sorted: true},
-	{run: "kafka-configs @broker --describe --entity-type groups", until: "50000"},
+		until: "warmup.replicas=3", sorted: true},
+	{run: "kafka-configs @broker --describe --entity-type groups", until: "replicas=3"},
 	{run: "kafka-configs @broker --alter --entity-type groups --entity-name readers " +
 		"--delete-config consumer.session.timeout.ms,streams.num.warmup.replicas"},
 	{run: "kafka-client-metrics @broker --alter --name slow --metrics org.apache.kafka --interval 10000"},
@@ -226,7 +226,7 @@ var bothBrokersUp = []step{
 	{run: "kafka-leader-election @broker --election-type preferred --topic orders --partition 0"},
 	{run: "kafka-leader-election @broker --election-type unclean --topic orders --partition 0"},
 	{run: "kafka-leader-election @broker --election-type preferred --topic missing --partition 0"},
-	{run: "kafka-topics @broker --describe --topic orders", until: "Leader: 102"},
+	{run: "kafka-topics @broker --describe --topic orders", until: "Partition: 0\tLeader: 102"},
 
 	{run: "kafka-topics @broker --delete --topic orders"},
 	{run: "kafka-topics @broker --delete --topic one"},

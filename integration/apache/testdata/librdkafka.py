@@ -21,12 +21,13 @@ def check(condition, *message):
         sys.exit("%s: %s" % (name, " ".join(map(str, message))))
 
 
-def done(request, repeated=None):
+def done(request, repeated=None, passing=None):
     """Send an admin request and return its results by resource.
 
     After an election, librdkafka may ask the former leader. When a broker answers its question for
     metadata, it drops its connection to the controller, and reports requests there as failed. The
     next attempt then fails with the error "repeated", because the first one was carried out.
+    The error "passing" also causes another attempt.
     """
     for tries in range(timeout * 10):
         try:
@@ -35,7 +36,7 @@ def done(request, repeated=None):
             error = e.args[0].name()
             if tries > 0 and error == repeated:
                 return None
-            if error not in ("NOT_CONTROLLER", "_DESTROY_BROKER") or tries == timeout * 10 - 1:
+            if error not in ("NOT_CONTROLLER", "_DESTROY_BROKER", passing) or tries == timeout * 10 - 1:
                 raise
             admin.poll(0.1)
 
@@ -46,6 +47,7 @@ cluster = admin.describe_cluster(request_timeout=timeout).result(timeout)
 check({101, 102} <= {node.id for node in cluster.nodes}, "nodes", [node.id for node in cluster.nodes])
 check(cluster.controller is not None, "the cluster has no controller")
 
+done(lambda: admin.create_topics([adm.NewTopic(name + "-records", 4, 1)]), "TOPIC_ALREADY_EXISTS")
 topic = name + "-topic"
 done(lambda: admin.create_topics([adm.NewTopic(topic, 3, 1, config={"retention.ms": "7777777"})]), "TOPIC_ALREADY_EXISTS")
 try:
@@ -63,7 +65,7 @@ done(lambda: admin.incremental_alter_configs([adm.ConfigResource(adm.ResourceTyp
 # librdkafka asks any broker, and a broker may not have the latest metadata yet.
 for _ in range(timeout * 10):
     partitions = admin.list_topics(topic, timeout=timeout).topics[topic].partitions
-    configs = done(lambda: admin.describe_configs([resource]))[resource]
+    configs = done(lambda: admin.describe_configs([resource]), passing="UNKNOWN_TOPIC_OR_PART")[resource]
     all_led = len(partitions) == 4 and all(p.leader > 0 for p in partitions.values())
     if all_led and configs["segment.ms"].value == "8888888":
         break
@@ -71,6 +73,10 @@ for _ in range(timeout * 10):
 check(len(partitions) == 4, "partitions", partitions)
 check(configs["segment.ms"].value == "8888888", "segment.ms", configs["segment.ms"])
 check(configs["retention.ms"].value == "604800000", "retention.ms", configs["retention.ms"])
+
+# Records go to a topic that has never grown. Another broker may still lack the fourth partition.
+done(lambda: admin.delete_topics([topic]), "UNKNOWN_TOPIC_OR_PART")
+topic = name + "-records"
 
 failed = []
 producer = Producer({**common, "enable.idempotence": True})
@@ -83,8 +89,9 @@ for tries in range(timeout * 10):
     try:
         offsets = done(lambda: admin.list_offsets({TopicPartition(topic, p): adm.OffsetSpec.latest() for p in range(4)}))
         break
-    except KafkaException as e:  # the broker does not know the fourth partition yet
-        check(e.args[0].name() == "_UNKNOWN_PARTITION" and tries < timeout * 10 - 1, e)
+    except KafkaException as e:  # the broker does not know the topic yet
+        check(e.args[0].name() in ("_UNKNOWN_PARTITION", "_UNKNOWN_TOPIC", "UNKNOWN_TOPIC_OR_PART")
+              and tries < timeout * 10 - 1, e)
         admin.poll(0.1)
 check(sum(o.offset for o in offsets.values()) == records, "offsets", offsets)
 
