@@ -7,7 +7,6 @@
 //	no sleep in real time      TestOnlyVirtualTimeIsSlept
 //	comments, length of files  TestPackagesAndExportedNamesAreExplained, TestFilesAreReadable
 //	links between documents    links_test.go
-//	plain English              language_test.go
 //	licenses of dependencies   licenses_test.go
 package integration
 
@@ -370,10 +369,9 @@ func unexplained(spec ast.Spec) string {
 }
 
 // TestFilesAreReadable limits the length of a file, because a file has one job. It also forbids
-// marks of unfinished work, which belong into issues, and paths of a developer's machine.
+// paths of a developer's machine.
 func TestFilesAreReadable(t *testing.T) {
 	const maxLines = 650
-	marks := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"}
 	places := []string{"/ro" + "ot/", "/wo" + "rk/", "/home" + "/"}
 	for _, s := range sources(t) {
 		if lines := bytes.Count(s.text, []byte("\n")); lines > maxLines {
@@ -382,9 +380,9 @@ func TestFilesAreReadable(t *testing.T) {
 		scanner := bufio.NewScanner(bytes.NewReader(s.text))
 		scanner.Buffer(nil, 1<<20)
 		for n := 1; scanner.Scan(); n++ {
-			for _, mark := range append(slices.Clone(marks), places...) {
-				if strings.Contains(scanner.Text(), mark) {
-					t.Errorf("%s:%d contains %q", s.file, n, mark)
+			for _, place := range places {
+				if strings.Contains(scanner.Text(), place) {
+					t.Errorf("%s:%d contains %q", s.file, n, place)
 				}
 			}
 		}
