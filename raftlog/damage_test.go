@@ -20,7 +20,7 @@ import (
 // editDatabase changes the database of a closed node.
 func editDatabase(t *testing.T, fs vfs.FS, dir string, f func(*pebble.DB)) {
 	t.Helper()
-	options := &pebble.Options{FS: fs, FormatMajorVersion: pebble.FormatNewest, Logger: quietLogger{}}
+	options := &pebble.Options{FS: fs, FormatMajorVersion: pebble.FormatValueSeparation, Logger: quietLogger{}}
 	db, err := pebble.Open(dir+"/"+store.DatabaseDir, options)
 	if err != nil {
 		t.Fatal(err)

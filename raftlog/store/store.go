@@ -10,6 +10,7 @@
 // [Store] is raft's LogStore and StableStore:
 //
 //	store.go         opens and closes the database; makes synced writes
+//	format.go        the version of Pebble's files
 //	log.go           appends, truncates and compacts raft's log
 //	read.go          reads entries; entry.go has their bytes
 //	stable.go        the term, the vote and a few other values
@@ -136,7 +137,7 @@ func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.L
 	opts := &pebble.Options{
 		FS:                 fs,
 		Lock:               lock,
-		FormatMajorVersion: pebble.FormatNewest,
+		FormatMajorVersion: pebbleFormat,
 		Logger:             pebbleLogger{logger, s},
 		EventListener:      s.listener(dir, logger),
 

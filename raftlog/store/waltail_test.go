@@ -103,7 +103,7 @@ func TestDamageBeforeTheLastWriteIsRefused(t *testing.T) {
 func TestUpgradeDropsNoDamagedLog(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	logger := pebbleLogger{to: slog.New(slog.DiscardHandler)}
-	opts := &pebble.Options{FS: disk, FormatMajorVersion: pebble.FormatNewest - 1, Logger: logger}
+	opts := &pebble.Options{FS: disk, FormatMajorVersion: pebbleFormat - 1, Logger: logger}
 	db, err := pebble.Open("raft", opts)
 	if err != nil {
 		t.Fatal(err)
