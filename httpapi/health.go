@@ -40,6 +40,22 @@ func (s *Server) addHealth(r chi.Router) {
 	r.Get(readyzPath, s.readyz)
 }
 
+// started passes on only health checks and metrics while the node is starting.
+func (s *Server) started(next http.Handler) http.Handler {
+	if s.config.Starting == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		err := s.config.Starting()
+		if path := r.URL.Path; err == nil || path == livezPath || path == readyzPath || path == metricsPath {
+			next.ServeHTTP(w, r)
+			return
+		}
+		writeProblem(w, refuse(http.StatusServiceUnavailable,
+			"This node has not started yet: %v. Ask another node of the quorum, or retry in a moment.", err))
+	})
+}
+
 // livez always answers 200. It ignores the quorum, because a restart would not bring the quorum
 // back.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { writeOK(w) }

@@ -72,6 +72,9 @@ type Config struct {
 	Controller Controller
 	// Ready returns nil when this node can serve requests, or the reason why it cannot.
 	Ready func() error
+	// Starting returns the reason why this node has no log yet, and nil from then on. Until then only
+	// health checks and metrics are served. Nil: the node has started.
+	Starting func() error
 	// Outdated reports whether the users and ACLs of this node may be long out of date. Nil: never.
 	Outdated func() bool
 	// ReadOnly refuses all changes.
@@ -162,6 +165,9 @@ func New(config Config) *Server {
 	return s
 }
 
+// SetClusterID sets the id of the cluster. Call it only while Config.Starting returns an error.
+func (s *Server) SetClusterID(id string) { s.config.ClusterID = id }
+
 // server returns an HTTP server that Shutdown stops.
 func (s *Server) server(h http.Handler) http.Server {
 	return http.Server{
@@ -236,7 +242,7 @@ func (s *Server) Routes() (all []string) {
 
 func (s *Server) routes() chi.Router {
 	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.namedByBrowsers, s.authenticated, middleware.GetHead)
+	r.Use(s.counters.measured, s.namedByBrowsers, s.started, s.authenticated, middleware.GetHead)
 	r.NotFound(notFound)
 	r.MethodNotAllowed(methodNotAllowed)
 

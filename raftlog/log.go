@@ -100,6 +100,8 @@ type Config struct {
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
 	// Context ends Open while it waits for Peers or Voters. Default: no end.
 	Context context.Context
+	// Awaits is told which nodes Open waits for, and an empty reason when that wait is over. Optional.
+	Awaits func(reason string)
 
 	// LeaderTimeout is how long a follower waits for a silent leader; it stands for election after
 	// one to two times as long. A leader without a majority steps down after it. Default: 2 s, like

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -71,6 +72,8 @@ type Settings struct {
 
 	firstUsers   []firstUser // from --add-scram
 	missingUsers error       // the file of --add-scram does not exist
+
+	healthPort net.Listener // from listenHealth; nil: none
 
 	quorum     quorumProperties
 	ownEntryAt string // the address of this node in -e; empty: -e does not list this node

@@ -53,7 +53,7 @@ func newExporter(n *node) *exporter {
 	e := &exporter{node: n, runtime: prometheus.NewRegistry()}
 	e.runtime.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	e.earlier = []sample{e.measure(0)}
+	e.earlier = []sample{{at: time.Now()}} // nothing is counted yet
 	return e
 }
 
@@ -75,16 +75,26 @@ func (e *exporter) Gather() ([]*dto.MetricFamily, error) {
 			cpu = f.GetMetric()[0].GetCounter().GetValue()
 		}
 	}
-	s := scrape{page: newPage(), node: e.node, sample: e.measure(cpu)}
+	s := scrape{page: newPage(), node: e.node}
+	if e.node.starting() != nil {
+		s.addStarting()
+	} else {
+		e.addAll(&s, cpu)
+	}
+	families = append(families, s.all()...)
+	slices.SortFunc(families, byName)
+	return families, err
+}
+
+// addAll adds the metrics of a node that has started.
+func (e *exporter) addAll(s *scrape, cpu float64) {
+	s.sample = e.measure(cpu)
 	s.recent, s.long = e.before(s.at, sampleInterval), e.before(s.at, quantileWindow)
 	s.seconds = s.at.Sub(s.recent.at).Seconds()
 	s.addKafka()
 	s.addRequests()
 	s.addYakt()
 	e.keep(s.sample)
-	families = append(families, s.all()...)
-	slices.SortFunc(families, byName)
-	return families, err
 }
 
 // before returns the newest sample that has at least an age, or else the oldest sample.

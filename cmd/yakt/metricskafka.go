@@ -35,8 +35,7 @@ func (s *scrape) addQueue() {
 	s.summary(manager+"eventqueueprocessingtimems",
 		"Time from the start of a change until a majority of the controllers has it on disk, in ms.",
 		c.Processed, c.Processed.Since(s.long.controller.Processed), milliseconds)
-	s.flag(kc+"activecontrollercount", "1 if this node is the active controller. The sum over all nodes must be 1.",
-		c.Active)
+	s.addActive()
 	s.gauge(kc+"eventqueueoperationsstartedcount", "Changes that this node has planned as the active controller.",
 		float64(c.Queued.Count))
 	s.gauge(kc+"eventqueueoperationstimedoutcount", "Changes that this node refused because too many were waiting.",
@@ -48,6 +47,11 @@ func (s *scrape) addQueue() {
 	s.flag(kc+"ignoredstaticvoters",
 		"1 if this node was started with a list of voters. It only counts when a quorum starts for the first time.",
 		s.node.listedVoters)
+}
+
+func (s *scrape) addActive() {
+	s.flag("kafka_controller_kafkacontroller_activecontrollercount",
+		"1 if this node is the active controller. The sum over all nodes must be 1.", s.controller.Active)
 }
 
 // addMetadata adds the state of the metadata. Every controller reports it from its own copy.

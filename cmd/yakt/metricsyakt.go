@@ -35,6 +35,12 @@ func (s *scrape) addYakt() {
 	}
 	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
 		float64(s.node.oldControllers.Load()))
+	s.addProcess()
+}
+
+// addProcess adds the metrics that need no log.
+func (s *scrape) addProcess() {
+	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.ready() == nil)
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
 }
 

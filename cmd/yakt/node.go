@@ -45,14 +45,16 @@ type node struct {
 	web          *httpapi.Server
 	failed       chan error // receives the result of each Serve
 
-	oldControllers atomic.Int64 // see watchOldControllers
+	obstacle       atomic.Pointer[error] // see starting
+	oldControllers atomic.Int64          // see watchOldControllers
 
 	background     sync.WaitGroup // see startBackground
 	stopBackground context.CancelFunc
 }
 
 // startNode starts a controller on l and the ports of openFurther. It returns when the controller
-// accepts requests, with or without a known leader. Until then, ctx can end the wait for a quorum.
+// accepts requests, with or without a known leader. Until then it answers health checks, and ctx
+// can end the wait for a quorum.
 func startNode(
 	ctx context.Context, s Settings, l net.Listener, advertise string, logger *slog.Logger,
 ) (*node, error) {
@@ -75,7 +77,10 @@ func startNode(
 			Name: l.ListenerName, TLS: l.security.tls, SASL: l.security.sasl, Cleartext: s.CleartextPasswords,
 		})
 	}
+	n.awaits("")
+	n.serveHTTP(s, logger)
 	config := s.logConfig(advertise, logger)
+	config.Awaits = n.awaits
 	config.Context = ctx
 	config.Listener = n.mux.Raft()
 	config.Sender = n.quorumSender(s)
@@ -86,11 +91,16 @@ func startNode(
 	}
 	n.log, err = raftlog.Open(config)
 	if err != nil {
-		return nil, errors.Join(err, n.mux.Close())
+		deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		return nil, errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)), n.mux.Close())
 	}
 	n.controller.Start(n.log)
 	s.security.users.log.Store(n.log)
-	n.serve(s, logger)
+	n.kafka = wire.NewServer(s.kafkaConfig(handler{n.controller}, logger))
+	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
+	n.web.SetClusterID(n.log.ClusterID())
+	n.obstacle.Store(nil)
 	n.startBackground(context.WithoutCancel(ctx), s, registration, logger)
 	return n, nil
 }
@@ -202,14 +212,13 @@ func raftPeers(all []peer) []raftlog.Peer {
 	return peers
 }
 
-// serve starts the servers for Kafka's protocol and HTTP.
-func (n *node) serve(s Settings, logger *slog.Logger) {
-	n.kafka = wire.NewServer(s.kafkaConfig(handler{n.controller}, logger))
+// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
+func (n *node) serveHTTP(s Settings, logger *slog.Logger) {
 	n.web = httpapi.New(httpapi.Config{
 		NodeID:     s.NodeID,
-		ClusterID:  n.log.ClusterID(),
 		Controller: n.controller,
 		Ready:      n.ready,
+		Starting:   n.starting,
 		Outdated:   s.security.users.outdated,
 		ReadOnly:   s.HTTP == httpRead,
 		Authorizer: s.Authorizer,
@@ -218,18 +227,15 @@ func (n *node) serve(s Settings, logger *slog.Logger) {
 		Metrics:    promhttp.HandlerFor(newExporter(n), promhttp.HandlerOpts{CoalesceGather: true}),
 		Logger:     logger,
 	})
-	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
+	if s.healthPort != nil {
+		go func() { n.failed <- n.web.ServeHealth(s.healthPort) }()
+	}
 	if s.HTTP == httpOff {
 		n.mux.HTTP().Close() // the mux then closes all HTTP connections
 		return
 	}
 	web := wire.LimitConnections(n.mux.HTTP(), "HTTP", s.MaxConnections, logger)
 	go func() { n.failed <- n.web.Serve(web) }()
-}
-
-// serveHealth serves health checks at an address of their own, until the node stops.
-func (n *node) serveHealth(l net.Listener) {
-	go func() { n.failed <- n.web.ServeHealth(l) }()
 }
 
 // startBackground keeps this controller registered, and starts the checks that warn the operator.
@@ -267,6 +273,9 @@ func (n *node) logIgnoredFlags(ctx context.Context, s Settings, logger *slog.Log
 
 // ready returns nil if this node can serve requests, or the reason for /readyz.
 func (n *node) ready() error {
+	if err := n.starting(); err != nil {
+		return err
+	}
 	leader, _ := n.controller.Leader()
 	switch {
 	case n.log.Full():
@@ -274,7 +283,8 @@ func (n *node) ready() error {
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
 	case leader < 0:
-		return errors.New("no leader is known; an election is running or a majority of the voters is missing")
+		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
+			n.otherVoters())
 	case leader == n.controller.NodeID() && !n.controller.Active():
 		return errors.New("this node has won the election and is taking over")
 	case !n.log.Replayed():

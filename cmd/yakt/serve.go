@@ -74,7 +74,7 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 	if err := s.openFurther(); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	health, err := s.listenHealth(l.Addr(), logger)
+	s.healthPort, err = s.listenHealth(l.Addr(), logger)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -89,9 +89,8 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 		return err
 	}
 	healthAddr := ""
-	if health != nil {
-		n.serveHealth(health)
-		healthAddr = health.Addr().String()
+	if s.healthPort != nil {
+		healthAddr = s.healthPort.Addr().String()
 	}
 	err = banner{
 		nodeID:       s.NodeID,

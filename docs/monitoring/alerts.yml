@@ -70,6 +70,13 @@ groups:
         annotations:
           summary: The next failure of a controller stops all changes
           description: A controller is down or does not answer. Bring it back or replace it.
+      - alert: YaktNotReady
+        expr: yakt_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Controller {{ $labels.instance }} runs but is not ready
+          description: Its /readyz has the reason, such as the peers that it waits for.
       - alert: YaktSlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(yakt_log_sync_seconds_bucket[5m]))) > 0.5
         for: 5m

@@ -172,12 +172,14 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	}
 	check := time.NewTicker(promotionTick)
 	defer check.Stop()
+	defer q.awaits("")
 	for logged := time.Now(); ; {
 		missing := q.notVoting(listed)
 		if 2*len(missing) < len(listed) {
 			q.logger.Info("raftlog: a majority of the listed voters votes", "missing", missing)
 			return q.log.SetMark(Bootstrapped)
 		}
+		q.awaits(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))
 		if time.Since(logged) > reminder {
 			logged = time.Now()
 			q.logger.Warn("raftlog: waiting for a majority of the listed voters", "listed", listed, "missing", missing)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -78,6 +80,8 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(q.ctx, func() { cancel(context.Cause(q.ctx)) })()
+	q.awaits(q.awaited(nil))
+	defer q.awaits("")
 	var logged time.Time
 	for pause := askPause / 16; ; pause = min(2*pause, askPause) {
 		if kind == Join && q.log.LastIndex() > 0 {
@@ -109,6 +113,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 			}
 			errs = append(errs, err)
 		}
+		q.awaits(q.awaited(errs))
 		if ctx.Err() == nil && time.Since(logged) > reminder {
 			logged = time.Now()
 			q.logger.Warn("raftlog: not in the quorum yet; asking again", "err", errors.Join(errs...))
@@ -119,6 +124,33 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 			return "", false, fmt.Errorf("raftlog: stopped before the quorum was joined: %w", context.Cause(ctx))
 		}
 	}
+}
+
+// awaited names the peers that this node waits for after a round of replies. A peer that has agreed
+// to a new quorum is not among them.
+func (q *Quorum) awaited(replies []error) string {
+	peers := slices.Clone(q.config.Peers)
+	for _, err := range replies {
+		var w errWaiting
+		if errors.As(err, &w) {
+			peers = slices.DeleteFunc(peers, func(p Peer) bool { return p == w.peer })
+		}
+	}
+	if len(q.config.Voters) == 0 {
+		return "this node waits to join the quorum of " + peerList(q.config.Peers) + "; its log has the details"
+	}
+	if len(peers) == 0 { // all agree, and the first one starts the quorum
+		peers = q.config.Voters[:1]
+	}
+	return "this node waits for the voters " + peerList(peers) + "; its log has the details"
+}
+
+func peerList(peers []Peer) string {
+	var names []string
+	for _, p := range peers {
+		names = append(names, p.String())
+	}
+	return strings.Join(names, ", ")
 }
 
 // askLeader asks one peer, and the leader if the peer names one. It returns the node that answered

@@ -129,6 +129,7 @@ type Config struct {
 	Voters    []Peer // instead of Peers: all voters of a new quorum
 	Wait      bool   // an empty directory waits until an operator adds this node
 	InUse     func(id int32) bool
+	Awaits    func(reason string) // see awaits; optional
 	Logger    *slog.Logger
 }
 
@@ -191,6 +192,14 @@ func (q *Quorum) IsMember(server records.ReplicaKey) bool {
 }
 
 func (q *Quorum) key() records.ReplicaKey { return q.self.Load().ReplicaKey }
+
+// awaits reports which nodes the start waits for. An empty reason ends the wait. Anyone can read the
+// reason in a health check, so the answers of the nodes go only to the log.
+func (q *Quorum) awaits(reason string) {
+	if q.config.Awaits != nil {
+		q.config.Awaits(reason)
+	}
+}
 
 // pause waits. It returns false when Run's context has ended.
 func (q *Quorum) pause(d time.Duration) bool {
