@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"yakt/raftlog/migrate"
 )
@@ -41,6 +42,10 @@ func (c *migrateSealCmd) Run() error { return c.run(os.Stdout) }
 func (c *migrateSealCmd) run(stdout io.Writer) error {
 	for _, dir := range c.Dirs {
 		change, state := migrate.Seal, "sealed; no controller starts on it"
+		if _, err := os.Stat(filepath.Join(dir, metadataDir)); os.IsNotExist(err) {
+			state = "sealed, but it has no metadata log, so Kafka can start without it; " +
+				"seal metadata.log.dir, or else the first of log.dirs"
+		}
 		if c.Undo {
 			change, state = migrate.Unseal, "a controller can start on it again"
 		}

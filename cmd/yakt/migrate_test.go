@@ -120,8 +120,8 @@ func TestMovedLogLeads(t *testing.T) {
 		if err := undo.run(io.Discard); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := os.Stat(filepath.Join(in.Dir, "meta.properties")); err != nil {
-			t.Error(err)
+		if _, err := os.Stat(filepath.Join(in.Dir, "meta.properties.migrated")); err == nil {
+			t.Error("the old directory is still sealed")
 		}
 	}
 	if err := in.run(io.Discard); err != nil {

@@ -79,7 +79,7 @@ func TestControllerStaysSealed(t *testing.T) {
 	defer stopNode(t, n)
 	toBroker := &migrateBrokerCmd{Dir: in.Dir, followFlags: fromNode(addr)}
 	checkRefused(t, toBroker.run(t.Context(), io.Discard), "node 1 is a controller of this quorum")
-	if _, err := os.Stat(filepath.Join(in.Dir, "meta.properties")); err == nil {
+	if _, sealed, _ := migrate.ReadIdentity(in.Dir); !sealed {
 		t.Error("the old controller can start again")
 	}
 }

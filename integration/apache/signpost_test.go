@@ -28,6 +28,11 @@ func TestBrokersStayWithTheNewQuorum(t *testing.T) {
 	}
 	addr, dir := harness.FreeAddr(t), filepath.Join(c.work, "new")
 	runYakt(t, append([]string{"migrate", "in", "-i", "11", "-a", addr, "-d", dir, "--yes"}, c.Dirs...)...)
+	_, refusal, err := runTool(t, Current, "", storageTool,
+		"format", "--ignore-formatted", "--standalone", "-t", c.ClusterID, "-c", c.fileOf(0))
+	if err == nil || !strings.Contains(refusal, "No available log directories") {
+		t.Errorf("the format of a sealed directory: %v\n%s", err, refusal)
+	}
 	c.start(0)
 	waitOutput(t, c.Process(0), "No readable meta.properties files found")
 	c.Process(0).Kill()

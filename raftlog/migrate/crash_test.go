@@ -61,11 +61,17 @@ func moveIn(fs vfs.FS, old, new string) error {
 // starts reports whether a process can start on a directory, or on a folder in it.
 func starts(fs vfs.FS, dir string) bool {
 	for _, folder := range []string{"", "1", "2", "3"} {
-		if _, err := fs.Stat(fs.PathJoin(dir, folder, store.MetaFile)); err == nil {
+		if _, err := store.ReadIdentity(fs, fs.PathJoin(dir, folder)); err == nil {
 			return true
 		}
 	}
 	return false
+}
+
+// formats reports whether `kafka-storage format` takes a directory for empty.
+func formats(fs vfs.FS, dir string) bool {
+	_, err := fs.Stat(fs.PathJoin(dir, store.MetaFile))
+	return err != nil
 }
 
 func checkYakt(t *testing.T, fs vfs.FS) {
@@ -200,6 +206,9 @@ func checkCrash(t *testing.T, d direction, at string, crashed func() *vfs.MemFS)
 		if starts(fs, d.old) && starts(fs, d.new) {
 			t.Errorf("crash at %s: both sides start", at)
 		}
+		if starts(fs, d.new) && formats(fs, d.old) {
+			t.Errorf("crash at %s: both sides start after a format", at)
+		}
 		command := d.move
 		if wanted == d.old {
 			command = d.undo
@@ -264,7 +273,7 @@ func TestInterruptedSealCanBeRepeated(t *testing.T) {
 		command := func(fs vfs.FS) error { return locked(fs, "old", first) }
 		crashEverywhere(t, disk, command, func(at string, crashed func() *vfs.MemFS) {
 			fs := crashed()
-			if err := locked(fs, "old", seal); err != nil || starts(fs, "old") {
+			if err := locked(fs, "old", seal); err != nil || starts(fs, "old") || formats(fs, "old") {
 				t.Errorf("crash at %s: the sealed directory starts: %v", at, err)
 			}
 			if to, _, err := sealedFor(fs, "old"); to != "" {
@@ -310,8 +319,13 @@ func TestFullDiskGivesTheOldSideBack(t *testing.T) {
 			if !starts(disk, d.old) || starts(disk, d.new) {
 				t.Errorf("%s, write %d: the old side does not start, or the new one does", d.new, writes)
 			}
-			next := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 2))})
-			if err := d.move(next); err != nil { // in another process
+			next := func() vfs.FS { // for another process
+				return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 2))})
+			}
+			if err := d.undo(errorfs.Wrap(next(), full)); err != nil {
+				t.Errorf("%s, write %d: undo on the full disk: %v", d.new, writes, err)
+			}
+			if err := d.move(next()); err != nil {
 				t.Errorf("%s, after a full disk: %v", d.new, err)
 			}
 		}

@@ -3,9 +3,9 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -115,19 +115,18 @@ func (m move) check() (moveState, error) {
 }
 
 func (m move) begin() error {
-	s, err := m.check()
-	if err != nil {
+	if _, err := m.check(); err != nil {
 		return err
 	}
-	if err := m.giveBack(s); err != nil {
+	if err := m.giveBack(); err != nil {
 		return err
 	}
 	return each(m.old, func(old string) error { return noteMove(m.fs, old, m.new) })
 }
 
 // giveBack lets the old side start again, and removes the unfinished directory.
-func (m move) giveBack(s moveState) error {
-	if err := each(s.sealed, func(old string) error { return unseal(m.fs, old) }); err != nil {
+func (m move) giveBack() error {
+	if err := each(m.old, func(old string) error { return unseal(m.fs, old) }); err != nil {
 		return err
 	}
 	return m.fs.RemoveAll(m.part())
@@ -143,7 +142,10 @@ func (m move) write(f func(part string) error) error {
 }
 
 func (m move) finish() error {
-	err := each(m.old, func(old string) error { return rename(m.fs, old, store.MetaFile, store.SealedFile) })
+	if err := each(m.old, func(old string) error { return prepareSeal(m.fs, old) }); err != nil {
+		return errors.Join(err, m.fs.RemoveAll(m.part()))
+	}
+	err := each(m.old, func(old string) error { return applySeal(m.fs, old) })
 	if err == nil {
 		err = m.fs.Rename(m.part(), m.new)
 	}
@@ -167,7 +169,8 @@ func (m move) undo(checkUnused func() error) error {
 		return fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
 			m.new, strings.Join(s.sealed, " "))
 	}
-	if !complete && !s.hasPart {
+	tried := !s.hasNew && slices.ContainsFunc(m.old, func(old string) bool { return triedMove(m.fs, old, m.new) })
+	if !complete && !s.hasPart && !tried {
 		return fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
 	}
 	if complete {
@@ -185,7 +188,7 @@ func (m move) undo(checkUnused func() error) error {
 			return err
 		}
 	}
-	return m.giveBack(s)
+	return m.giveBack()
 }
 
 // A MovedError means that another directory continues the log of Dir.
@@ -222,40 +225,4 @@ func resolved(path string) string {
 		return path
 	}
 	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
-}
-
-// MovedTo returns the directory that continues the log of dir, or "" if it knows of none.
-func MovedTo(dir string) string {
-	to, _, _ := sealedFor(vfs.Default, dir)
-	return to
-}
-
-// sealedFor reports whether a directory is sealed, and for which new one.
-func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
-	_, err = fs.Stat(fs.PathJoin(dir, store.MetaFile))
-	if !errors.Is(err, os.ErrNotExist) {
-		return "", false, err
-	}
-	if _, err := fs.Stat(fs.PathJoin(dir, store.SealedFile)); err != nil {
-		return "", false, fmt.Errorf("%s has no %s; name the directory of a controller", dir, store.MetaFile)
-	}
-	file, err := fs.Open(fs.PathJoin(dir, movedFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return "", true, nil
-	}
-	if err != nil {
-		return "", true, err
-	}
-	text, err := io.ReadAll(io.LimitReader(file, 64<<10))
-	return strings.TrimSpace(string(text)), true, errors.Join(err, file.Close())
-}
-
-// noteMove writes the name of the new directory, which counts as soon as the old one is sealed.
-func noteMove(fs vfs.FS, old, new string) error {
-	file, err := create(fs, fs.PathJoin(old, movedFile))
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(absolute(new) + "\n")
-	return errors.Join(err, file.close(), store.SyncDir(fs, old))
 }

@@ -1,9 +1,12 @@
 package migrate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -13,20 +16,58 @@ import (
 // movedFile is the file of a sealed directory with the name of the new one.
 const movedFile = "migrated.to"
 
-// Seal prevents that a process starts on a directory. To seal it again changes nothing.
+// marker is meta.properties in a sealed directory. Kafka takes a directory without that file for
+// empty, and containers format those before each start. It takes one with an unknown version for
+// unreadable, which it neither formats nor accepts for the metadata log.
+const marker = "# Sealed by `yakt migrate`. The original is " + store.SealedFile + ".\nversion=99\n"
+
+// markerPart is the name of the marker until the directory is sealed.
+const markerPart = store.MetaFile + partSuffix
+
+// Seal prevents a process from starting on a directory. Sealing it again completes a seal that
+// lacks the marker, and changes nothing else.
 //
 // The error is store.ErrInUse if a process is running there.
 func Seal(dir string) error { return locked(vfs.Default, dir, seal) }
 
 func seal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
-	if isSealed || err != nil {
+	if err != nil {
 		return err
 	}
-	if err := removeNote(fs, dir); err != nil {
+	if text, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)); isSealed && text == marker {
+		return nil
+	}
+	if !isSealed {
+		if err := removeNote(fs, dir); err != nil {
+			return err
+		}
+	}
+	if err := prepareSeal(fs, dir); err != nil {
 		return err
 	}
-	return rename(fs, dir, store.MetaFile, store.SealedFile)
+	return applySeal(fs, dir)
+}
+
+// prepareSeal is the part of a seal that needs disk space. It has no effect yet.
+func prepareSeal(fs vfs.FS, dir string) error {
+	path := fs.PathJoin(dir, markerPart)
+	if err := writeText(fs, path, marker); err != nil {
+		return errors.Join(fmt.Errorf("cannot seal %s: %w", dir, err), fs.RemoveAll(path))
+	}
+	return nil
+}
+
+// applySeal renames the original, so that unseal restores its owner and mode too.
+func applySeal(fs vfs.FS, dir string) error {
+	isSealed, err := store.Sealed(fs, dir)
+	if err == nil && !isSealed {
+		err = rename(fs, dir, store.MetaFile, store.SealedFile)
+	}
+	if err != nil {
+		return err
+	}
+	return rename(fs, dir, markerPart, store.MetaFile)
 }
 
 // CheckSeal returns an error if this user could not seal a directory. Its process may still run.
@@ -47,10 +88,14 @@ func CheckSeal(dir string) error {
 func Unseal(dir string) error { return locked(vfs.Default, dir, unseal) }
 
 func unseal(fs vfs.FS, dir string) error {
-	if err := rename(fs, dir, store.SealedFile, store.MetaFile); err != nil {
+	_, isSealed, err := sealedFor(fs, dir)
+	if err == nil && isSealed {
+		err = rename(fs, dir, store.SealedFile, store.MetaFile)
+	}
+	if err != nil {
 		return err
 	}
-	return removeNote(fs, dir)
+	return errors.Join(fs.RemoveAll(fs.PathJoin(dir, markerPart)), removeNote(fs, dir))
 }
 
 // removeNote removes the name of a new directory, which only counts in a sealed one.
@@ -62,16 +107,9 @@ func removeNote(fs vfs.FS, dir string) error {
 	return errors.Join(err, store.SyncDir(fs, dir))
 }
 
-// rename gives a file of dir another name, unless it has that name already.
+// rename durably gives a file of dir another name.
 func rename(fs vfs.FS, dir, from, to string) error {
-	_, err := fs.Stat(fs.PathJoin(dir, from))
-	if errors.Is(err, os.ErrNotExist) {
-		_, err = fs.Stat(fs.PathJoin(dir, to))
-		return err
-	}
-	if err == nil {
-		err = fs.Rename(fs.PathJoin(dir, from), fs.PathJoin(dir, to))
-	}
+	err := fs.Rename(fs.PathJoin(dir, from), fs.PathJoin(dir, to))
 	if err == nil {
 		err = store.SyncDir(fs, dir)
 	}
@@ -87,13 +125,70 @@ func ReadIdentity(dir string) (id store.Identity, isSealed bool, err error) {
 }
 
 func readIdentity(fs vfs.FS, dir string) (id store.Identity, isSealed bool, err error) {
-	id, err = store.ReadIdentity(fs, dir)
-	if !errors.Is(err, os.ErrNotExist) {
+	if _, isSealed, err = sealedFor(fs, dir); err != nil {
 		return id, false, err
 	}
-	id, err = store.ReadIdentityFile(fs, fs.PathJoin(dir, store.SealedFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return id, false, fmt.Errorf("%s has no %s; name the log directory of a controller", dir, store.MetaFile)
+	name := store.MetaFile
+	if isSealed {
+		name = store.SealedFile
 	}
-	return id, true, err
+	id, err = store.ReadIdentityFile(fs, fs.PathJoin(dir, name))
+	return id, isSealed, err
+}
+
+// MovedTo returns the directory that continues the log of dir, or "" if it knows of none.
+func MovedTo(dir string) string {
+	to, _, _ := sealedFor(vfs.Default, dir)
+	return to
+}
+
+// sealedFor reports whether a directory is sealed, and for which new one.
+func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
+	if isSealed, err = store.Sealed(fs, dir); err != nil {
+		return "", false, err
+	}
+	if !isSealed {
+		_, err := fs.Stat(fs.PathJoin(dir, store.MetaFile))
+		if errors.Is(err, os.ErrNotExist) {
+			err = fmt.Errorf("%s has no %s; name the log directory of a controller", dir, store.MetaFile)
+		}
+		return "", false, err
+	}
+	text, err := readText(fs, fs.PathJoin(dir, movedFile))
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	return strings.TrimSpace(text), true, err
+}
+
+// noteMove writes the name of the new directory, which counts as soon as the old one is sealed.
+func noteMove(fs vfs.FS, old, new string) error {
+	return writeText(fs, fs.PathJoin(old, movedFile), absolute(new)+"\n")
+}
+
+// triedMove reports whether a move from old to new has begun. A full disk may have cut its note
+// short.
+func triedMove(fs vfs.FS, old, new string) bool {
+	text, err := readText(fs, fs.PathJoin(old, movedFile))
+	return err == nil && strings.HasPrefix(absolute(new)+"\n", text)
+}
+
+// readText reads a small file.
+func readText(fs vfs.FS, path string) (string, error) {
+	file, err := fs.Open(path)
+	if err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(io.LimitReader(file, 64<<10))
+	return string(text), errors.Join(err, file.Close())
+}
+
+// writeText writes a small file durably.
+func writeText(fs vfs.FS, path, text string) error {
+	file, err := create(fs, path)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(text)
+	return cmp.Or(err, file.close(), store.SyncDir(fs, fs.PathDir(path)))
 }

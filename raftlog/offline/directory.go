@@ -69,12 +69,12 @@ func OpenFS(fs vfs.FS, dir string) (*Directory, error) {
 }
 
 func (d *Directory) open() error {
-	var err error
+	err := store.CheckSealed(d.fs, d.dir)
+	if err != nil {
+		return err
+	}
 	d.identity, err = store.ReadIdentity(d.fs, d.dir)
 	if errors.Is(err, os.ErrNotExist) {
-		if err := store.CheckSealed(d.fs, d.dir); err != nil {
-			return err
-		}
 		return fmt.Errorf("raftlog: %s is not the data directory of a node: it has no %s", d.dir, store.MetaFile)
 	}
 	if err != nil {

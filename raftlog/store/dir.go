@@ -15,7 +15,7 @@ const (
 	MetadataDir = "__cluster_metadata-0" // the snapshots, under Kafka's names
 
 	// SealedFile is the name of MetaFile after `yakt migrate` has moved the log to another
-	// directory. No node starts without MetaFile.
+	// directory. A marker that no program accepts takes its place.
 	SealedFile = MetaFile + ".migrated"
 )
 
@@ -34,9 +34,25 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 	return hadLog, nil
 }
 
+// Sealed reports whether another directory continues the log of dir. A valid MetaFile does not
+// prove the opposite, because `kafka-storage format` writes one where the marker is missing. Only
+// one of another cluster or node does: the directory has been reused.
+func Sealed(fs vfs.FS, dir string) (bool, error) {
+	path := fs.PathJoin(dir, SealedFile)
+	if found, err := Exists(fs, path); !found {
+		return false, err
+	}
+	now, err := ReadIdentity(fs, dir)
+	if errors.As(err, new(*os.PathError)) && !errors.Is(err, os.ErrNotExist) {
+		return false, err
+	}
+	was, wasErr := ReadIdentityFile(fs, path)
+	return err != nil || wasErr != nil || now.Cluster == was.Cluster && now.Node == was.Node, nil
+}
+
 // CheckSealed returns an error if another directory continues the log of dir.
 func CheckSealed(fs vfs.FS, dir string) error {
-	isSealed, err := Exists(fs, fs.PathJoin(dir, SealedFile))
+	isSealed, err := Sealed(fs, dir)
 	if isSealed {
 		return fmt.Errorf("raftlog: %s is sealed, because `yakt migrate` has moved its log. "+
 			"Use the new directory, or repeat an interrupted command with --yes or --undo", dir)

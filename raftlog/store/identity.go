@@ -43,6 +43,9 @@ func NewIdentity(cluster string, node int32) Identity {
 func OpenIdentity(
 	fs vfs.FS, dir, cluster string, node int32, learn func(Identity) (Identity, error),
 ) (id Identity, isNew bool, err error) {
+	if err := CheckSealed(fs, dir); err != nil {
+		return id, false, err
+	}
 	id, err = ReadIdentity(fs, dir)
 	if err == nil {
 		return id, false, id.check(dir, cluster, node)
@@ -79,9 +82,6 @@ func (id Identity) check(dir, cluster string, node int32) error {
 
 // checkEmpty returns an error if a directory without meta.properties contains a log or snapshots.
 func checkEmpty(fs vfs.FS, dir string) error {
-	if err := CheckSealed(fs, dir); err != nil {
-		return err
-	}
 	for _, name := range []string{DatabaseDir, MetadataDir} {
 		names, err := fs.List(fs.PathJoin(dir, name))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
