@@ -220,7 +220,7 @@ func createOn(ctx context.Context, client *kgo.Client, name string, broker int32
 		{Partition: 0, Replicas: []int32{broker}},
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = 10_000
+	req.TimeoutMillis = 60_000
 	req.Topics = append(req.Topics, topic)
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {

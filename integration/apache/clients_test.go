@@ -98,12 +98,6 @@ func librdkafka(t *testing.T, python, bootstrap, name string, login ...string) {
 // it into a virtual environment, which stays in the same cache as Kafka.
 func pythonWithLibrdkafka(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("python3"); err != nil {
-		if os.Getenv("YAKT_REQUIRE_APACHE") == "1" {
-			t.Fatalf("YAKT_REQUIRE_APACHE=1, but python3 is missing: %v", err)
-		}
-		t.Skip("python3 is missing; install it to test librdkafka")
-	}
 	cache, err := cacheDir()
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +123,8 @@ func pythonWithLibrdkafka(t *testing.T) string {
 			"--only-binary", ":all:", "confluent-kafka==" + librdkafkaVersion},
 	} {
 		if output, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, output)
+			unavailable(t, "librdkafka needs python3 with venv and pip: %s: %v\n%s",
+				strings.Join(args, " "), err, output)
 		}
 	}
 	return python

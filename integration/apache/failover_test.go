@@ -11,7 +11,8 @@ import (
 // Meanwhile three brokers serve a producer, and another client creates topics. No broker may end or
 // log a fault. No acknowledged record or topic may be lost, and each topic must keep its id.
 func TestThreeBrokersOutliveTheirControllers(t *testing.T) {
-	kills := kills(t) * 3 / 5
+	kills := max(1, kills(t)*3/5)
+	needJava(t)
 	q := harness.StartQuorum(t)
 	d := startDeployment(t, q, func(i int) string {
 		if i == 1 {

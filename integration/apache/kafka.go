@@ -7,8 +7,11 @@
 //	controller.go  starts Apache's own controller, for comparisons
 //	controllers.go starts three controllers of YAKt or Apache, for benchmarks
 //
-// The tests need java and mvn, those of librdkafka also python3. Without these programs the tests
-// are skipped with a message. With YAKT_REQUIRE_APACHE=1 they fail instead.
+// Every test that starts a JVM belongs to the long suites (YAKT_LONG=1), except quickTest.
+//
+// The tests need Java 17, and mvn for the download. Those of librdkafka also need python3 with venv
+// and pip. A test that lacks something is skipped with a message. With YAKT_REQUIRE_APACHE=1 it
+// fails instead.
 //
 // Kafka and librdkafka stay in the directory YAKT_KAFKA_CACHE, by default in the user's cache
 // directory. pip installs librdkafka there, into a virtual environment.
@@ -22,6 +25,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -44,28 +49,70 @@ var olderBrokers = []struct{ version, level string }{
 	{"4.0.2", "4.0-IV3"},
 }
 
-// fetchTimeout allows a download of 60 MB over a slow connection.
-const fetchTimeout = 15 * time.Minute
+// quickTest is the one test with a JVM that runs without YAKT_LONG=1.
+const quickTest = "TestBrokerServesToolsAndClients"
+
+// selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
+// that a command with a selector never passes by skipping its test.
+var selectors = []string{"YAKT_MIGRATE", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES"}
+
+// minJava is the oldest version of Java that runs Kafka's brokers.
+const minJava = 17
+
+// fetchTimeout limits a download of 60 MB. It ends before the default timeout of `go test`. Maven
+// keeps the jars that it got, so the next attempt continues.
+const fetchTimeout = 5 * time.Minute
 
 // installs remembers the result of fetch for each version, so that a process calls it only once.
 var installs sync.Map // version → func() (string, error)
 
-// classpath returns Kafka's classpath and downloads Kafka if necessary. Without java or mvn it
-// skips the test, or fails it if YAKT_REQUIRE_APACHE is 1.
+// needJava skips a test that must not or cannot start a JVM. Each start of a JVM calls it. A test
+// calls it earlier if much happens before that.
+func needJava(t testing.TB) {
+	t.Helper()
+	_, benchmark := t.(*testing.B)
+	top, _, _ := strings.Cut(t.Name(), "/")
+	selected := slices.ContainsFunc(selectors, func(name string) bool { return os.Getenv(name) != "" })
+	if !benchmark && !selected && top != quickTest {
+		harness.Long(t)
+	}
+	if err := checkJava(); err != nil {
+		unavailable(t, "install Java %d or later to test with Apache Kafka: %v", minJava, err)
+	}
+}
+
+// checkJava returns an error unless java runs and is recent enough.
+var checkJava = sync.OnceValue(func() error {
+	output, err := exec.Command("java", "-version").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("java -version: %w", err)
+	}
+	_, version, _ := strings.Cut(string(output), ` version "`)
+	var major int // Java 8 calls itself 1.8
+	if _, err := fmt.Sscanf(version, "%d", &major); err != nil || major < minJava {
+		return fmt.Errorf("java -version prints %q", output)
+	}
+	return nil
+})
+
+// unavailable skips a test for which this machine lacks something, or fails it if
+// YAKT_REQUIRE_APACHE is 1.
+func unavailable(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("YAKT_REQUIRE_APACHE") == "1" {
+		t.Fatalf("YAKT_REQUIRE_APACHE=1: "+format, args...)
+	}
+	t.Skipf(format, args...)
+}
+
+// classpath returns Kafka's classpath and downloads Kafka if necessary.
 func classpath(t testing.TB, version string) string {
 	t.Helper()
-	for _, program := range []string{"java", "mvn"} {
-		if _, err := exec.LookPath(program); err != nil {
-			if os.Getenv("YAKT_REQUIRE_APACHE") == "1" {
-				t.Fatalf("YAKT_REQUIRE_APACHE=1, but %s is missing: %v", program, err)
-			}
-			t.Skipf("%s is missing; install it to test with Apache Kafka", program)
-		}
-	}
+	needJava(t)
 	install, _ := installs.LoadOrStore(version, sync.OnceValues(func() (string, error) { return fetch(version) }))
 	libs, err := install.(func() (string, error))()
 	if err != nil {
-		t.Fatalf("Apache Kafka %s: %v", version, err)
+		unavailable(t, "the download of Apache Kafka %s needs Maven and its repository: %v", version, err)
 	}
 	return filepath.Join(libs, "*")
 }
@@ -108,7 +155,7 @@ func fetch(version string) (libs string, err error) {
 	defer cancel()
 	mvn := exec.CommandContext(ctx, "mvn", "-q", "-B", "dependency:copy-dependencies",
 		"-DoutputDirectory="+filepath.Join(work, "libs"))
-	mvn.Dir = work
+	mvn.Dir, mvn.WaitDelay = work, time.Second
 	if output, err := mvn.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn dependency:copy-dependencies: %w\n%s", err, output)
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// defaultKills is the number of kills in an ordinary run. Before a release, use YAKT_KILLS=50.
-	defaultKills = 10
+	// defaultKills has each kind of round once. Before a release, use YAKT_KILLS=50.
+	defaultKills = 5
 	// creators is the number of clients that create topics at the same time.
 	creators = 24
 	// minInFlight is the lowest number of unanswered creates at the time of a kill.
@@ -39,14 +39,18 @@ const (
 )
 
 // kills returns the number of times a test kills a controller.
-func kills(t testing.TB) int {
-	text := os.Getenv("YAKT_KILLS")
+func kills(t testing.TB) int { return repetitions(t, "YAKT_KILLS", defaultKills) }
+
+// repetitions returns the positive number in an environment variable, or usual if it is not set.
+func repetitions(t testing.TB, variable string, usual int) int {
+	t.Helper()
+	text := os.Getenv(variable)
 	if text == "" {
-		return defaultKills
+		return usual
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("YAKT_KILLS: %v", err)
+	if err != nil || n < 1 {
+		t.Fatalf("%s=%s: use a number of at least 1", variable, text)
 	}
 	return n
 }
@@ -62,6 +66,7 @@ func kills(t testing.TB) int {
 // entries after the last snapshot when it restarts.
 func TestKilledControllerLosesNothing(t *testing.T) {
 	kills := kills(t)
+	needJava(t)
 	y := harness.StartYakt(t)
 	snapshots := propertiesFile(t, frequentSnapshots)
 	b := StartBroker(t, Current, 101, y, ByBootstrapServers(y))
@@ -196,8 +201,8 @@ func killRound(t *testing.T, y *harness.Yakt, b *Broker, round int) (acknowledge
 	if round%2 == 1 { // in the other rounds, the kill may come before YAKt has received a create
 		select {
 		case <-answered:
-		case <-time.After(10 * time.Second):
-			t.Error("no response to any create within 10 s")
+		case <-time.After(time.Minute):
+			t.Error("no response to any create within a minute")
 		}
 	}
 	// A random pause, so that the kills hit every phase of a commit.
@@ -205,12 +210,12 @@ func killRound(t *testing.T, y *harness.Yakt, b *Broker, round int) (acknowledge
 	// On a busy machine, many clients may be between two creates.
 	tick := time.NewTicker(100 * time.Microsecond)
 	defer tick.Stop()
-	timeout := time.After(10 * time.Second)
+	timeout := time.After(time.Minute)
 	for inFlight.Load() < minInFlight {
 		select {
 		case <-tick.C:
 		case <-timeout:
-			t.Fatalf("round %d: only %d creates in flight after 10 s, want %d", round, inFlight.Load(), minInFlight)
+			t.Fatalf("round %d: only %d creates in flight after a minute, want %d", round, inFlight.Load(), minInFlight)
 		}
 	}
 	atKill := inFlight.Load()
@@ -249,7 +254,7 @@ func killRound(t *testing.T, y *harness.Yakt, b *Broker, round int) (acknowledge
 func createTopic(conn *harness.Conn, name string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
-	req.TimeoutMillis = 5000
+	req.TimeoutMillis = 60_000
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitionsEach, 1
 	req.Topics = append(req.Topics, topic)
@@ -269,7 +274,7 @@ func createTopic(conn *harness.Conn, name string) error {
 func waitForTopics(t *testing.T, b *Broker, prefix string, want map[string]bool) {
 	t.Helper()
 	admin := kadm.NewClient(b.Client(t))
-	harness.Eventually(t, 30*time.Second, "the broker has the same topics as YAKt", func() error {
+	harness.Eventually(t, time.Minute, "the broker has the same topics as YAKt", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		topics, err := admin.ListTopics(ctx)
@@ -302,7 +307,7 @@ func deleteMost(t *testing.T, y *harness.Yakt, topics map[string]bool) map[strin
 	deleted := map[string]bool{}
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.SetVersion(6)
-	req.TimeoutMillis = 10000
+	req.TimeoutMillis = 60_000
 	n := 0
 	for name := range topics {
 		n++

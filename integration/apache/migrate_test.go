@@ -1,8 +1,11 @@
 package apache
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +14,7 @@ import (
 
 // migrations are the clusters that move. Without YAKT_MIGRATE, only the first one does.
 var migrations = []migration{
-	{name: "Plain", version: Current, brokers: 1, killed: true},
+	{name: "Plain", version: Current, brokers: 1, killed: true, patient: true},
 	{name: "Secured", version: "4.3.2", brokers: 3, secured: true},
 	{name: "SecuredDynamic", version: Current, brokers: 3, secured: true, dynamic: true, checkpoints: true},
 	{name: "Kafka40", version: "4.0.2", brokers: 3},
@@ -28,16 +31,20 @@ var migrations = []migration{
 //
 // YAKT_MIGRATE=all also moves the other clusters of the table, and YAKT_MIGRATE=NAME a single one.
 func TestClusterMovesToYaktAndBack(t *testing.T) {
-	chosen := os.Getenv("YAKT_MIGRATE")
-	for i, m := range migrations {
-		if chosen == "all" || chosen == m.name || chosen == "" && i == 0 {
-			t.Run(m.name, m.run)
-		} else if chosen == "" {
-			t.Logf("to test %s too, set YAKT_MIGRATE=all", m.name)
+	chosen := cmp.Or(os.Getenv("YAKT_MIGRATE"), migrations[0].name)
+	names := []string{"all"}
+	run := func(name string, test func(*testing.T)) {
+		names = append(names, name)
+		if chosen == "all" || chosen == name {
+			t.Run(name, test)
 		}
 	}
-	if chosen == "all" || chosen == "Combined" {
-		t.Run("Combined", moveCombined)
+	for _, m := range migrations {
+		run(m.name, m.run)
+	}
+	run("Combined", moveCombined)
+	if !slices.Contains(names, chosen) {
+		t.Errorf("YAKT_MIGRATE=%s matches no cluster; use one of %s", chosen, strings.Join(names, ", "))
 	}
 }
 
@@ -52,9 +59,11 @@ type migration struct {
 	checkpoints bool // the log starts with a checkpoint
 	large       bool // 200 MiB of log
 	killed      bool // the active controller ends by SIGKILL, which is quicker
+	patient     bool // the controllers keep their leader while the machine stalls
 }
 
 func (m migration) run(t *testing.T) {
+	needJava(t)
 	c := m.start(t)
 	for round := range 3 {
 		began := time.Now()

@@ -50,6 +50,9 @@ func (m migration) start(t *testing.T) *movingCluster {
 	if m.release != "" {
 		quorum.Format = []string{"--release-version", m.release}
 	}
+	if m.patient {
+		quorum.Properties = append(quorum.Properties, "controller.quorum.fetch.timeout.ms=30000")
+	}
 	if m.checkpoints {
 		quorum.Properties = append(quorum.Properties, "metadata.log.max.record.bytes.between.snapshots=20000")
 	}

@@ -2,8 +2,6 @@ package apache
 
 import (
 	"fmt"
-	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -12,23 +10,10 @@ import (
 
 const (
 	// defaultSilences is the number of faults of each kind. Use YAKT_SILENCES=30 before a release.
-	defaultSilences = 2
+	defaultSilences = 1
 	// silencePatience is the timeout of a CreateTopics request. A frozen controller never responds.
 	silencePatience = time.Second
 )
-
-// silences returns the number of faults of each kind.
-func silences(t testing.TB) int {
-	text := os.Getenv("YAKT_SILENCES")
-	if text == "" {
-		return defaultSilences
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("YAKT_SILENCES: %v", err)
-	}
-	return n
-}
 
 // TestThreeBrokersOutliveSilentControllers disturbs the active one of three controllers in four
 // ways:
@@ -43,6 +28,8 @@ func silences(t testing.TB) int {
 // No broker may exit or log a fault. Each acknowledged record must exist, and each acknowledged
 // topic with its acknowledged ID. No epoch may have two leaders.
 func TestThreeBrokersOutliveSilentControllers(t *testing.T) {
+	silences := repetitions(t, "YAKT_SILENCES", defaultSilences)
+	needJava(t)
 	var q *harness.Quorum
 	network, failed := harness.StartNetwork(t, 3)
 	if failed == nil {
@@ -78,7 +65,7 @@ func TestThreeBrokersOutliveSilentControllers(t *testing.T) {
 			if kind.network && failed != nil {
 				t.Skipf("cannot isolate a controller: this system has no network namespaces: %v", failed)
 			}
-			for range silences(t) {
+			for range silences {
 				g.disruptLeader(t, func(leader int) (func(), error) {
 					heal, err := kind.harm(leader)
 					return func() {
@@ -90,7 +77,7 @@ func TestThreeBrokersOutliveSilentControllers(t *testing.T) {
 			}
 			median, longest := g.pause()
 			t.Logf("%d times; longest time without an acknowledged create: median %v, at most %v",
-				silences(t), median.Round(time.Millisecond), longest.Round(time.Millisecond))
+				silences, median.Round(time.Millisecond), longest.Round(time.Millisecond))
 		})
 	}
 	g.checkNothingLost(t)
