@@ -162,6 +162,7 @@ var mayImport = map[string][]string{
 		"records", "controller", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"integration/harness", "integration/linear/model",
 	},
+	"integration/promises":     {"records", "controller/image", "integration/harness"},
 	"integration/linear/model": {},
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 }
