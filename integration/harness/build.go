@@ -62,10 +62,28 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
-// BinaryOf builds the program of an earlier commit and returns its path. It skips the test if the
-// repository lacks the commit. With YAKT_REQUIRE_APACHE=1 the test fails instead, except in a
-// shallow clone.
+// BinaryOf builds the program of an earlier commit, once in a test process, and returns its path.
+// See [SourceOf] for a repository that lacks the commit.
 func BinaryOf(t testing.TB, commit string) string {
+	t.Helper()
+	program := Binary(t) + "-" + commit // Main removes that directory
+	buildingEarlier.Lock()
+	defer buildingEarlier.Unlock()
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	// -trimpath lets the next build, in another directory, use Go's build cache.
+	if out, err := runIn(t, SourceOf(t, commit), "go", "build", "-trimpath", "-o", program, "./cmd/yakt"); err != nil {
+		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
+	}
+	return program
+}
+
+var buildingEarlier sync.Mutex
+
+// SourceOf unpacks an earlier commit and returns its directory. It skips the test if the repository
+// lacks the commit. With YAKT_REQUIRE_APACHE=1 the test fails instead, except in a shallow clone.
+func SourceOf(t testing.TB, commit string) string {
 	t.Helper()
 	root, err := moduleRoot()
 	if err != nil {
@@ -74,7 +92,6 @@ func BinaryOf(t testing.TB, commit string) string {
 	dir := TempDir(t)
 	archive := filepath.Join(dir, "source.tar")
 	source := filepath.Join(dir, "source")
-	program := filepath.Join(dir, "yakt")
 	if out, err := runIn(t, root, "git", "archive", "--output", archive, commit); err != nil {
 		shallow, _ := runIn(t, root, "git", "rev-parse", "--is-shallow-repository")
 		if os.Getenv("YAKT_REQUIRE_APACHE") == "1" && strings.TrimSpace(shallow) != "true" {
@@ -88,11 +105,7 @@ func BinaryOf(t testing.TB, commit string) string {
 	if out, err := runIn(t, source, "tar", "-xf", archive); err != nil {
 		t.Fatalf("unpack commit %s: %v\n%s", commit, err, out)
 	}
-	// -trimpath lets the next build, in another directory, use Go's build cache.
-	if out, err := runIn(t, source, "go", "build", "-trimpath", "-o", program, "./cmd/yakt"); err != nil {
-		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
-	}
-	return program
+	return source
 }
 
 func runIn(t testing.TB, dir, program string, args ...string) (string, error) {

@@ -1,0 +1,119 @@
+package promises
+
+import (
+	"bytes"
+	"encoding/json"
+	"go/importer"
+	"go/token"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/exp/apidiff"
+
+	"yakt/integration/harness"
+)
+
+func TestReleasedGoAPIStillCompiles(t *testing.T) {
+	long(t)
+	old := exportedAPI(t, harness.SourceOf(t, released), "./...")
+	if len(old.Packages) != 20 {
+		t.Fatalf("found %d importable packages in commit %s, want 20", len(old.Packages), released)
+	}
+	for _, change := range breaks(old, exportedAPI(t, today, "./...")) {
+		t.Errorf("breaks programs written for commit %s: %s", released, change)
+	}
+}
+
+func TestBreaksOfAnAPIAreFound(t *testing.T) {
+	module := func(files map[string]string) *apidiff.Module {
+		dir := t.TempDir()
+		files["go.mod"] = "module yakt\n\ngo 1.26"
+		for name, text := range files {
+			must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		}
+		return exportedAPI(t, dir, "./...")
+	}
+	old := module(map[string]string{
+		"a/a.go":            "package a; const C = 1; func F() {}; func G() {}; type I interface{ M() }; type T int",
+		"b/b.go":            "package b",
+		"a/internal/c/c.go": "package c",
+		"integration/d.go":  "package d",
+		"cmd/e.go":          "package main; func main() {}",
+	})
+	changed := module(map[string]string{
+		"a/a.go": "package a; const C = 2; func G(int) {}; type I interface{ M(); N() }; type T = U; type U int",
+	})
+	want := []string{
+		"./a.C: value changed from 1 to 2", "./a.F: removed", "./a.G: changed from func() to func(int)",
+		"./a.I.N: added", "package yakt/b: removed",
+	}
+	if found := breaks(old, changed); !slices.Equal(found, want) {
+		t.Errorf("found %q\nwant %q", found, want)
+	}
+}
+
+// breaks returns the changes that can keep an importing program from compiling, sorted.
+func breaks(old, changed *apidiff.Module) []string {
+	var found []string
+	for _, change := range apidiff.ModuleChanges(old, changed).Changes {
+		if !change.Compatible {
+			found = append(found, change.Message)
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// exportedAPI returns the packages in dir that match a pattern and that other modules may import.
+func exportedAPI(t *testing.T, dir, pattern string) *apidiff.Module {
+	t.Helper()
+	var paths []string
+	for _, p := range goList(t, dir, "-json=ImportPath,Name", pattern) {
+		path := p.ImportPath + "/"
+		if p.Name != "main" && !strings.Contains(path, "/internal/") && !strings.HasPrefix(path, "yakt/integration/") {
+			paths = append(paths, p.ImportPath)
+		}
+	}
+	args := []string{"-json=ImportPath,Export", "-export", "-deps"}
+	if dir != today {
+		args = append(args, "-trimpath") // so that Go's build cache serves each temporary copy
+	}
+	compiled := map[string]string{}
+	for _, p := range goList(t, dir, append(args, paths...)...) {
+		compiled[p.ImportPath] = p.Export
+	}
+	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(compiled[path])
+	})
+	module := &apidiff.Module{Path: "yakt"}
+	for _, path := range paths {
+		p, err := imports.Import(path)
+		must(t, err)
+		module.Packages = append(module.Packages, p)
+	}
+	return module
+}
+
+// listed is a package in the output of `go list`. Export is the file with its compiled API.
+type listed struct{ ImportPath, Name, Export string }
+
+func goList(t *testing.T, dir string, args ...string) []listed {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...)
+	cmd.Dir, cmd.Stderr = dir, t.Output()
+	out, err := cmd.Output()
+	must(t, err)
+	var packages []listed
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listed
+		must(t, decoder.Decode(&p))
+		packages = append(packages, p)
+	}
+	return packages
+}

@@ -1,0 +1,44 @@
+// Package promises checks today's code against the released commits, which it takes from git. See
+// docs/compatibility.md for what is promised.
+package promises
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+const (
+	// released has the promised interfaces, backups, seals and migration notes.
+	released = "4080192"
+	// firstReleased has the promised data directory and package records.
+	firstReleased = "6af455c"
+)
+
+// today is the root of the module.
+const today = "../.."
+
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+
+// long begins a test that builds a released commit. It also lists the folders of the module: Go
+// repeats a cached result unless something has changed that the test process itself has read.
+func long(t *testing.T) {
+	t.Helper()
+	harness.Long(t)
+	must(t, filepath.WalkDir(today, func(_ string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && entry.Name() == ".git" {
+			return filepath.SkipDir
+		}
+		return err
+	}))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
