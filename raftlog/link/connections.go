@@ -166,6 +166,9 @@ func (s *Connections) Connect(ctx context.Context, id raft.ServerID, address str
 		c.Close()
 		return nil, fmt.Errorf("raftlog: node %s at %s: %w", id, address, err)
 	}
+	s.mu.Lock()
+	c.target = id
+	s.mu.Unlock()
 	return c, nil
 }
 
@@ -180,11 +183,15 @@ func (s *Connections) Accept() (net.Conn, error) {
 }
 
 // openedBy returns the raft connections that a server has opened to this node.
-func (s *Connections) openedBy(id raft.ServerID) (all []*conn) {
+func (s *Connections) openedBy(id raft.ServerID) []*conn {
+	return s.matching(func(c *conn) bool { return c.peer == id })
+}
+
+func (s *Connections) matching(match func(*conn) bool) (all []*conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.open {
-		if c.peer == id {
+		if match(c) {
 			all = append(all, c)
 		}
 	}
@@ -244,6 +251,7 @@ type conn struct {
 	from   *Connections
 	dialed bool          // by this node
 	peer   raft.ServerID // opened it and speaks raft on it; empty for others. Guarded by from.mu
+	target raft.ServerID // this node opened it to speak raft with that server. Guarded by from.mu
 }
 
 // Close implements net.Conn. raft closes a connection that another node opened only after a read

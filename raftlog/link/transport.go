@@ -56,6 +56,7 @@ type Node interface {
 //   - A leader sends nothing while its disk hangs, so that another node can win.
 //   - A deposed leader sends nothing. raft may wait ten seconds before its replication to an
 //     unreachable follower ends. It would then send the next leader's entries in the old term.
+//   - A stale connection in raft's pool loses no request, see stale.go.
 //   - It forwards RequestPreVote. For a transport without that method raft silently disables
 //     pre-vote.
 //
@@ -112,7 +113,7 @@ func NewTransport(conns *Connections, address string, node Node, patience time.D
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: layer{conns, t}, ServerAddressProvider: t,
-		MaxPool: 3, Timeout: 10 * time.Second, Logger: NewRaftLogger(logger), MsgpackUseNewTimeFormat: true,
+		MaxPool: maxPool, Timeout: 10 * time.Second, Logger: NewRaftLogger(logger), MsgpackUseNewTimeFormat: true,
 	})
 	t.stopped.Go(t.pump)
 	return t
@@ -135,7 +136,7 @@ func (l layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	select {
 	case <-l.t.ready:
 	default:
-		return nil, errNotStarted
+		return nil, dialError{errNotStarted}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -144,7 +145,7 @@ func (l layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	c, err := l.Connect(ctx, server, address)
 	if err != nil {
 		l.t.addresses.failed(server, address)
-		return nil, err
+		return nil, dialError{err}
 	}
 	l.t.Learn(server, address)
 	return c, nil
@@ -325,7 +326,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 		return err
 	}
 	start := time.Now()
-	err = t.inner.AppendEntries(id, address, sent, resp)
+	err = t.deliver(id, func() error { return t.inner.AppendEntries(id, address, sent, resp) })
 	t.reach.note(id, req, err)
 	if err == nil {
 		t.progress.answered(id, start, req, resp)
@@ -353,7 +354,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, address raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
-	if err := t.inner.RequestVote(id, address, req, resp); err != nil {
+	if err := t.canvass(id, func() error { return t.inner.RequestVote(id, address, req, resp) }); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -367,7 +368,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 		resp.Term, resp.Granted = req.Term, false
 		return nil
 	}
-	if err := t.inner.RequestPreVote(id, address, req, resp); err != nil {
+	if err := t.canvass(id, func() error { return t.inner.RequestPreVote(id, address, req, resp) }); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -385,7 +386,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, address raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse) error {
-	return t.inner.TimeoutNow(id, address, req, resp)
+	return t.deliver(id, func() error { return t.inner.TimeoutNow(id, address, req, resp) })
 }
 
 // Close ends all connections. raft calls it too, when it has shut down.
