@@ -34,6 +34,7 @@ type security struct {
 	controllers []string     // principals of other controllers
 	users       *users
 	plaintext   bool // accepted beside TLS, and used if another controller has no TLS yet
+	mayLessen   bool // than the data directory expects, see protection.go
 }
 
 // loadSecurity applies the protocols of the listeners and the keys for TLS and SASL. It runs after
