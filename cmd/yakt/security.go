@@ -92,6 +92,9 @@ func (s *Settings) loadTLS(l *Listener, keys map[string]string) (err error) {
 	}
 	maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
 	l.security.tls, err = ssl.New(keys, side)
+	if err == nil && l == &s.Listener {
+		l.security.tls.HasPeers = s.security.users.hasPeers
+	}
 	return err
 }
 

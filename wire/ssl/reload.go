@@ -3,98 +3,179 @@ package ssl
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"time"
 )
 
-// checkInterval is how often handshakes look for changed files. Checking them is simpler than a
-// watcher, and also works with mounted secrets, whose files are links.
-const checkInterval = time.Second
+const (
+	// checkInterval is how often handshakes look for changed files. Checking them is simpler than a
+	// watcher, and also works with mounted secrets, whose files are links.
+	checkInterval = time.Second
+	// repeatWarning is how often the same refusal is logged.
+	repeatWarning = time.Minute
+)
 
 // stores are the contents of the key store and the trust store.
 type stores struct {
-	certificate *tls.Certificate // nil: a client without a key store
-	trusted     *x509.CertPool   // nil: the CAs of the system
-	files       []os.FileInfo    // as they were before the stores were read
+	ownKey
+	authorities
 }
 
-func (s *settings) load() (*stores, error) {
-	loaded := new(stores)
-	var err error
-	if loaded.files, err = s.files(); err != nil {
-		return nil, err
+// Each file is described as it was before it was read. It is nil for text in the properties.
+type (
+	ownKey struct {
+		certificate *tls.Certificate // nil: a client without a key store
+		keyFile     os.FileInfo
 	}
-	if s.keys.given() {
-		if loaded.certificate, err = s.keys.certificate(); err != nil {
-			return nil, err
+	authorities struct {
+		trusted   *x509.CertPool // nil: the CAs of the system
+		trustFile os.FileInfo
+	}
+)
+
+// load reads the stores whose files have changed. A store that cannot be read stays as it was.
+func (s *settings) load(before stores) (stores, error) {
+	after := before
+	keysErr := s.keys.ifChanged(before.keyFile, before.certificate != nil, func(file os.FileInfo) error {
+		certificate, err := s.keys.certificate()
+		if err == nil {
+			after.ownKey = ownKey{certificate, file}
 		}
-	}
-	if s.trust.given() {
-		if loaded.trusted, err = s.trust.trusted(); err != nil {
-			return nil, err
+		return err
+	})
+	trustErr := s.trust.ifChanged(before.trustFile, before.trusted != nil, func(file os.FileInfo) error {
+		trusted, err := s.trust.trusted()
+		if err == nil {
+			after.authorities = authorities{trusted, file}
 		}
-	}
-	return loaded, nil
+		return err
+	})
+	return after, errors.Join(keysErr, trustErr)
 }
 
-// files describes the files of the stores.
-func (s *settings) files() (files []os.FileInfo, err error) {
-	for _, one := range []*store{&s.keys, &s.trust} {
-		if one.location == "" {
-			continue
+// ifChanged calls read if the store has not been loaded yet, or its file has changed.
+func (s *store) ifChanged(was os.FileInfo, loaded bool, read func(os.FileInfo) error) error {
+	if s.location == "" {
+		if loaded || !s.given() {
+			return nil
 		}
-		info, err := os.Stat(one.location)
-		if err != nil {
-			return nil, one.wrap(err)
-		}
-		files = append(files, info)
+		return read(nil)
 	}
-	return files, nil
-}
-
-func sameFile(a, b os.FileInfo) bool {
-	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
+	is, err := os.Stat(s.location)
+	if err != nil {
+		return s.wrap(err)
+	}
+	if loaded && os.SameFile(was, is) && was.ModTime().Equal(is.ModTime()) && was.Size() == is.Size() {
+		return nil
+	}
+	s.replaced = loaded
+	return read(is)
 }
 
 // current returns the latest usable stores. It loads changed files, at most once in each
-// checkInterval. After a failure, the stores before stay in use.
-func (t *TLS) current() *stores {
+// checkInterval. Refused files are tried again, because time or the other file can make them fit.
+func (t *TLS) current() stores {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if time.Since(t.checked) < checkInterval {
 		return t.stores
 	}
 	t.checked = time.Now()
-	files, err := t.settings.files()
-	if err == nil && slices.EqualFunc(files, t.stores.files, sameFile) {
-		return t.stores
+	before := t.stores
+	after, err := t.settings.load(before)
+	// A mistake in one file must not hold back the other one.
+	for i, next := range []stores{after, {before.ownKey, after.authorities}, {after.ownKey, before.authorities}} {
+		if next == before {
+			continue
+		}
+		refusal := t.checkChange(before, next)
+		if refusal == nil {
+			t.stores = next
+			t.log().Info("changed certificates loaded")
+			break
+		}
+		if i == 0 {
+			err = errors.Join(err, refusal)
+		}
 	}
-	var next *stores
 	if err == nil {
-		next, err = t.settings.load()
-	}
-	if err == nil {
-		err = t.settings.compatible(t.stores.certificate, next.certificate)
-	}
-	if err != nil {
+		t.refusal = ""
+	} else if err.Error() != t.refusal || time.Since(t.warned) >= repeatWarning {
+		t.refusal, t.warned = err.Error(), time.Now()
 		t.log().Warn("changed certificates refused; the previous ones stay in use", "err", err)
-		return t.stores
 	}
-	t.log().Info("changed certificates loaded")
-	t.stores = next
-	return next
+	return t.stores
+}
+
+// checkChange returns an error if connections that work with some stores would fail with others.
+func (t *TLS) checkChange(before, after stores) error {
+	if after.certificate == nil {
+		return nil
+	}
+	if after.ownKey != before.ownKey {
+		err := t.settings.compatible(before.certificate, after.certificate)
+		if err := errors.Join(checkDates(after.certificate.Leaf), err); err != nil {
+			return t.settings.keys.wrap(err)
+		}
+	}
+	if t.side == Client {
+		return nil
+	}
+	hasPeers := t.HasPeers != nil && t.HasPeers()
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	if hasPeers && t.Authenticates() {
+		usages = append(usages, x509.ExtKeyUsageClientAuth)
+	}
+	for _, usage := range usages {
+		if before.accept(before.ownKey, usage) != nil {
+			continue // the trust store is for clients only, and says nothing about this certificate
+		}
+		if err := after.accept(after.ownKey, usage); err != nil {
+			return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
+				"correct the files, keep both CAs in the trust store while you replace one, or restart", err)
+		}
+		// The peers are taken to have stores like those before. An expired node has nothing to lose.
+		if hasPeers && checkDates(before.certificate.Leaf) == nil &&
+			after.accept(before.ownKey, usage) != nil && before.accept(after.ownKey, usage) != nil {
+			return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
+				"first put both CAs into the trust stores of all nodes, or restart all of them")
+		}
+	}
+	return nil
+}
+
+func checkDates(c *x509.Certificate) error {
+	switch now := time.Now(); {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("the certificate expired at %s; renew it", c.NotAfter.Format(time.RFC3339))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("the certificate is not valid before %s; wait, or correct the clock",
+			c.NotBefore.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// accept verifies a certificate of this node, as of its last moment if it has expired.
+func (a authorities) accept(own ownKey, usage x509.ExtKeyUsage) error {
+	chain, err := x509.ParseCertificates(slices.Concat(own.certificate.Certificate...))
+	if err != nil {
+		return err
+	}
+	at := time.Now()
+	if at.After(chain[0].NotAfter) {
+		at = chain[0].NotAfter
+	}
+	return verifyChainAt(at, chain, a.trusted, usage)
 }
 
 // compatible returns an error if Kafka would refuse a new certificate in place of another.
 func (s *settings) compatible(before, after *tls.Certificate) error {
-	if before == nil || after == nil {
-		return nil
-	}
 	was, is := subject(before.Leaf), subject(after.Leaf)
 	if was != is && !s.dnChanges {
-		return fmt.Errorf("the subject has changed from %s to %s; restart, or set ssl.allow.dn.changes=true", was, is)
+		return fmt.Errorf("the subject has changed from %q to %q; restart, or set ssl.allow.dn.changes=true", was, is)
 	}
 	names := alternativeNames(after.Leaf)
 	for _, name := range alternativeNames(before.Leaf) {

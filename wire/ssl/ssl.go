@@ -3,7 +3,7 @@
 //	ssl.go         TLS: one set of properties, for both ends of a connection
 //	properties.go  the properties, and the refusal of unknown ones
 //	stores.go      reads key and trust stores: PEM, PKCS12 and JKS
-//	reload.go      loads changed stores
+//	reload.go      loads changed stores, unless connections would fail with them
 //	principals.go  from the subject of a certificate to a principal
 //	subject.go     the text of a subject, as Java writes it
 //
@@ -41,12 +41,17 @@ const (
 type TLS struct {
 	// Logger gets a line for each reload. Set it before the first connection. Nil discards.
 	Logger *slog.Logger
+	// HasPeers reports whether other nodes connect with stores like these. A reload then cannot
+	// replace the CA in one step. Set it before the first connection. Nil means false.
+	HasPeers func() bool
 
 	side     Side
 	settings settings
 	mu       sync.Mutex
 	checked  time.Time // when the files were last compared
-	stores   *stores
+	stores   stores
+	refusal  string    // of the changed files; empty: there is none
+	warned   time.Time // when it was last logged
 }
 
 // New loads the stores that the properties name. The keys begin with "ssl.". A server needs a key
@@ -70,7 +75,7 @@ func New(properties map[string]string, side Side) (*TLS, error) {
 		}
 	}
 	t := &TLS{side: side, settings: s, checked: time.Now()}
-	t.stores, err = s.load()
+	t.stores, err = s.load(stores{})
 	if err != nil {
 		return nil, err
 	}
@@ -210,17 +215,31 @@ const maxChain = 10
 
 // verifyChain checks a certificate without its name.
 func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
+	return verifyChainAt(time.Now(), chain, trusted, usage)
+}
+
+func verifyChainAt(at time.Time, chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
 	if len(chain) > maxChain {
 		return fmt.Errorf("the peer sent %d certificates; at most %d are allowed", len(chain), maxChain)
 	}
 	options := x509.VerifyOptions{
-		Roots: trusted, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage},
+		Roots: trusted, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at,
 	}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
 	_, err := chain[0].Verify(options)
 	return err
+}
+
+// Expiry returns when this side's own certificate expires, or the zero time without one. Like a
+// handshake, it first loads changed files.
+func (t *TLS) Expiry() time.Time {
+	own := t.current().certificate
+	if own == nil {
+		return time.Time{}
+	}
+	return own.Leaf.NotAfter
 }
 
 // Self returns the principal of this side's own certificate, or an empty string without one.

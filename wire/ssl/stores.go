@@ -25,6 +25,7 @@ type store struct {
 	keyPassword  string // empty: as password
 	key          string // PEM text
 	certificates string // PEM text
+	replaced     bool   // the file takes the place of one in use, and may still be being written
 }
 
 const (
@@ -66,7 +67,24 @@ func (s *store) content() ([]byte, error) {
 	if s.inline() {
 		return []byte(s.key + "\n" + s.certificates), nil
 	}
-	return os.ReadFile(s.location)
+	content, err := os.ReadFile(s.location)
+	if err == nil && s.replaced && s.kind == kindPEM {
+		err = checkWhole(content)
+	}
+	return content, err
+}
+
+// checkWhole returns an error for an incomplete PEM block, which pemBlocks would skip.
+func checkWhole(content []byte) error {
+	begun := bytes.Count(content, []byte("-----BEGIN"))
+	err := pemBlocks(content, func(*pem.Block) error {
+		begun--
+		return nil
+	})
+	if begun > 0 {
+		return errors.New("a PEM block is cut off or damaged; write the whole file")
+	}
+	return err
 }
 
 func (s *store) wrap(err error) error {
