@@ -173,6 +173,7 @@ func (c *serverCmd) override(s *Settings) error {
 		s.ListController = *c.ListController
 	}
 	s.Wait = c.Wait
+	s.security.mayLessen = c.AllowLessSecurity
 	if c.MetadataVersion == nil {
 		return nil
 	}

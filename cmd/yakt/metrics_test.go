@@ -175,8 +175,10 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 			}
 		}
 	}
+	_, health := runWithTLS(t, secureFile(t, harness.NewCA(t)))
+	withTLS := append(slices.Clone(pages), scrapeNode(t, health))
 	for name, labels := range queriedSeries(t) {
-		if !has(pages, name, labels) {
+		if !has(withTLS, name, labels) {
 			t.Errorf("docs/monitoring asks for %s with the labels %v, and no node has it", name, labels)
 		}
 	}

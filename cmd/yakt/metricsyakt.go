@@ -41,6 +41,10 @@ func (s *scrape) addYakt() {
 // addProcess adds the metrics that need no log.
 func (s *scrape) addProcess() {
 	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.ready() == nil)
+	for _, c := range s.node.certificates {
+		s.gauge("yakt_certificate_expiry_timestamp_seconds", "When the certificate that a listener uses expires.",
+			float64(c.Expiry().Unix()), "listener", c.listener)
+	}
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
 }
 

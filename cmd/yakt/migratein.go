@@ -197,6 +197,10 @@ func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, 
 	if err := noteOldControllers(migrate.Unfinished(c.DataDir), img); err != nil {
 		return err
 	}
+	// Without the note, the first start would have to replay the log once more.
+	if err := protectionOf(img, *c.NodeID).write(migrate.Unfinished(c.DataDir)); err != nil {
+		return err
+	}
 	return old.Finish(c.DataDir)
 }
 

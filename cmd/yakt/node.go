@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,7 @@ type node struct {
 
 	listenerName string
 	listedVoters bool // the settings have a list of voters
+	certificates certificates
 	web          *httpapi.Server
 	failed       chan error // receives the result of each Serve
 
@@ -69,6 +71,7 @@ func startNode(
 
 		listenerName: s.ListenerName,
 		listedVoters: len(s.Voters) > 0,
+		certificates: s.certificates(),
 	}
 	s.security.users.controller = n.controller
 	n.mux = wire.NewMux(l, s.muxConfig(unidentified, logger))
@@ -246,6 +249,10 @@ func (n *node) startBackground(
 	r := registrar{controller: n.controller, log: n.log, request: registration, dial: s.security.dial, logger: logger}
 	n.background.Go(func() { r.run(ctx) })
 	n.background.Go(func() { n.watchOldControllers(ctx, s, logger) })
+	n.background.Go(func() { n.certificates.watch(ctx, logger) })
+	if s.Authorizer == nil {
+		n.background.Go(func() { n.logUnenforcedACLs(ctx, logger) })
+	}
 	if s.MetadataVersionSet || len(s.firstUsers) > 0 {
 		n.background.Go(func() { n.logIgnoredFlags(ctx, s, logger) })
 	}
@@ -273,7 +280,7 @@ func (n *node) logIgnoredFlags(ctx context.Context, s Settings, logger *slog.Log
 
 // ready returns nil if this node can serve requests, or the reason for /readyz.
 func (n *node) ready() error {
-	if err := n.starting(); err != nil {
+	if err := cmp.Or(n.certificates.check(), n.starting()); err != nil {
 		return err
 	}
 	leader, _ := n.controller.Leader()

@@ -51,7 +51,7 @@ func protectionOf(img *image.Image, node int32) protection {
 	p := protection{ACLs: hasACLs(img)}
 	_, registered := img.Controller(node)
 	for c := range img.Controllers() {
-		if registered && c.ID != node {
+		if registered && c.ControllerID != node {
 			continue
 		}
 		for _, e := range c.EndPoints {

@@ -35,6 +35,8 @@ type serverCmd struct {
 	Health          *string  `placeholder:"HOST:PORT|off" help:"${health_help}"`
 	ListController  *bool    `placeholder:"BOOL" help:"${list_controller_help}"`
 	LogLevel        string   `placeholder:"LEVEL" default:"info" enum:"debug,info,warn,error" help:"${log_level_help}"`
+
+	AllowLessSecurity bool `help:"Start although this turns off TLS, authentication or the authorizer of the cluster."`
 }
 
 // Run implements the command for kong.
@@ -61,10 +63,14 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 		return err
 	}
 	if isNew {
-		if err := s.checkFirstStart(); err != nil {
-			return err
-		}
-	} else if s.missingUsers != nil {
+		err = s.checkFirstStart()
+	} else {
+		err = s.checkProtection(logger)
+	}
+	if err != nil {
+		return err
+	}
+	if !isNew && s.missingUsers != nil {
 		logger.Warn("--add-scram ignored; the file is missing", "err", s.missingUsers)
 	}
 	l, err := listen(s.Addr)
@@ -88,6 +94,7 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 	if err != nil {
 		return err
 	}
+	s.rememberProtection(logger)
 	healthAddr := ""
 	if s.healthPort != nil {
 		healthAddr = s.healthPort.Addr().String()

@@ -91,6 +91,13 @@ groups:
         annotations:
           summary: The disk of controller {{ $labels.instance }} is nearly full
           description: The node refuses changes when less than 64 MiB are free.
+      - alert: YaktCertificateExpires
+        expr: yakt_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within a week
+          description: Replace its key store. If you already have, the node's log says why it was refused.
       - alert: YaktOldControllerRuns
         expr: yakt_old_controllers > 0
         for: 1m
