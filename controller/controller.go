@@ -11,6 +11,7 @@
 //	leadership.go   takes over after an election, and stands down
 //	sessions.go     knows which brokers are alive, with heartbeats.go
 //	mutations.go    knows which quotas on metadata changes are used up
+//	leaderless.go   elects leaders as soon as partitions can have one
 //	maintenance.go  does periodic work, such as fencing silent brokers
 //
 // The log's apply goroutine publishes images (commit.go, checkpoint.go). Requests arrive on any
@@ -96,7 +97,6 @@ type Controller struct {
 
 	// The run loop alone uses these.
 	lastTick        time.Time
-	lastElection    time.Time
 	lastBalance     time.Time
 	lastNoOp        time.Time
 	lastTokenCheck  time.Time
@@ -139,6 +139,7 @@ func New(cfg Config) *Controller {
 		sessions:  c.sessions,
 		mutations: newMutationBuckets(),
 		maxBatch:  cfg.MaxBatch,
+		search:    leaderSearch{vacating: map[*operation]bool{}},
 		mail:      mailbox{queue: newQueue(), wake: make(chan struct{}, 1)},
 	}
 	c.committed = newCommitted(func() {

@@ -168,7 +168,7 @@ func (c *Controller) activated() {
 		}
 	}
 	w.sessions.restart(unfenced, now)
-	c.lastTick, c.lastElection, c.lastBalance = now, now, now
+	c.lastTick, c.lastBalance = now, now
 	w.active = true
 	c.activeTerm.Store(w.term)
 	c.logger.Info("now the active controller", "epoch", w.term, "offset", w.head.EndOffset(), "brokers", len(unfenced))

@@ -12,11 +12,6 @@ import (
 // not running, so it may have missed heartbeats.
 const stall = 20 * tickInterval
 
-// electionInterval is the time between two searches for partitions without a leader. A search finds
-// the rest of an election that was too large for one operation. It also finds partitions that may
-// now have an unclean election.
-const electionInterval = 30 * time.Second
-
 // maintain does the periodic work of the active controller.
 func (c *Controller) maintain() {
 	now := c.clock()
@@ -24,14 +19,11 @@ func (c *Controller) maintain() {
 		c.sessions.extend(gap, now)
 	}
 	c.lastTick = now
+	c.writer.search.failed = false
 	if !c.writer.active {
 		return
 	}
 	c.fenceSilent(now)
-	if now.Sub(c.lastElection) >= electionInterval {
-		c.lastElection = now
-		c.schedule("ElectLeaderless", plan.ElectLeaderless, nil)
-	}
 	if every := c.writer.settings.LeaderImbalanceInterval; every > 0 && now.Sub(c.lastBalance) >= every {
 		c.lastBalance = now
 		c.schedule("BalanceLeaders", c.balanceLeaders, nil)

@@ -155,8 +155,11 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 		t.Fatalf("the broker leads %d partitions after two steps; another step: %v", led(), r.Rest != nil)
 	}
 	s.touch(1, 1, -1, "", now)
-	if r = step(r.Rest); led() != 5 || r.Rest != nil {
-		t.Errorf("the broker leads %d partitions after its heartbeat; another step: %v", led(), r.Rest != nil)
+	for r.Rest != nil {
+		r = step(r.Rest)
+	}
+	if led() != 5 {
+		t.Errorf("the broker leads %d partitions after its heartbeat", led())
 	}
 	if r = step(whileSilent(1, 0, fence, false)); len(r.Records) != 0 {
 		t.Error("the end of an earlier session fences the broker")

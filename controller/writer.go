@@ -84,6 +84,7 @@ type writer struct {
 	pieces     []piece       // of a metadata transaction, still to append
 	stamp      int64         // the latest timestamp of a proposed batch, whether it was lost or not
 	flights    []*flight
+	search     leaderSearch
 }
 
 // mailbox passes work from other goroutines to the writer.
@@ -171,6 +172,9 @@ func (w *writer) step() bool {
 	if !w.active {
 		w.refuseWaiting()
 		return len(events) > 0
+	}
+	if !w.abandoning {
+		w.searchLeaders()
 	}
 	ready := !w.abandoning && w.gathered(w.mail.waiting())
 	return ready && w.proceed() || len(events) > 0
@@ -265,6 +269,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 		f.operations = append(f.operations, op)
 		return false
 	}
+	leaderless := r.edit.View().NumLeaderless()
 	result := w.decide(r, op)
 	err := w.take(r, op, result)
 	if errors.Is(err, records.ErrBatchFull) {
@@ -274,6 +279,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 		}
 		err = w.transact(op, result, r.now)
 		if err == nil {
+			w.search.note(op, result, leaderless, w.head)
 			w.queueRest(op, result)
 			return false
 		}
@@ -283,6 +289,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 			"operation", op, "records", len(result.Records), "err", err)
 		op.unwritable = unwritable(err)
 	}
+	w.search.note(op, result, leaderless, r.edit.View())
 	w.queueRest(op, result)
 	op.end = r.edit.View().EndOffset()
 	f.operations = append(f.operations, op)
@@ -503,6 +510,7 @@ func (w *writer) abandon() {
 	w.abandoning = len(w.flights) > 0
 	w.commit.abandon()
 	w.resetHead()
+	w.search.wanted = true // elections may be among the lost records, or those of the previous leader
 }
 
 // resetHead lets the head continue from the applied image. On a standby the head is empty, because
@@ -516,6 +524,7 @@ func (w *writer) resetHead() {
 
 // refuseWaiting refuses all waiting operations.
 func (w *writer) refuseWaiting() {
+	clear(w.search.vacating)
 	if w.postponed != nil {
 		w.postponed.finish(errNotActive)
 		w.postponed = nil

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"unicode/utf8"
 
@@ -41,9 +42,14 @@ func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
 // It need not wait if the previous process is fenced and stopped cleanly.
 //
 // A new process first leaves the ISRs that its predecessor was in. After an unclean stop (v3,
-// KIP-966) it leaves the ELRs too. If that takes more than 10,000 records, the plan writes as many
-// and answers DUPLICATE_BROKER_REGISTRATION. Brokers then register again.
+// KIP-966) it leaves the ELRs too. If that takes more than 10,000 records, the plan takes several
+// steps, and the last one registers the process.
 func RegisterBroker(v *View, req *kmsg.BrokerRegistrationRequest) Result {
+	return registerBroker(v, req, image.Place{})
+}
+
+// registerBroker plans a step of RegisterBroker. Its search for partitions begins at from.
+func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Place) Result {
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	old, known := v.Image.Broker(req.BrokerID)
 	if err := v.checkRegistration(req, old); err != nil {
@@ -60,14 +66,9 @@ func RegisterBroker(v *View, req *kmsg.BrokerRegistrationRequest) Result {
 		reg.InControlledShutdown = old.InControlledShutdown
 	} else {
 		clean := known && stoppedCleanly(req, old)
-		var done bool
-		recs, done = v.forgetIncarnation(req.BrokerID, clean)
-		if !done {
-			err := refuse(kerr.DuplicateBrokerRegistration,
-				"The controller is still removing the previous process of broker %d from its partitions; "+
-					"register again in a moment.", req.BrokerID)
-			resp.ErrorCode = err.Err.Code
-			return Result{Response: resp, Records: recs, Refusal: err}
+		var left *image.Place
+		if recs, left = v.forgetIncarnation(req.BrokerID, clean, from); left != nil {
+			return Result{Records: recs, Rest: func(v *View) Result { return registerBroker(v, req, *left) }}
 		}
 		if known {
 			session = endSession(old)
@@ -110,17 +111,22 @@ func stoppedCleanly(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool
 	return req.Version >= 3 && req.PreviousBrokerEpoch == old.Epoch
 }
 
-// forgetIncarnation removes the previous process of a broker from ISRs and, if need be, ELRs. done
-// reports whether that is complete and leaves room for the registration.
-func (v *View) forgetIncarnation(broker int32, clean bool) (recs []records.Record, done bool) {
+// forgetIncarnation removes the previous process of a broker from ISRs and, if need be, ELRs. left
+// is the place to continue, or nil if that is complete and leaves room for the registration.
+func (v *View) forgetIncarnation(
+	broker int32, clean bool, from image.Place,
+) (recs []records.Record, left *image.Place) {
 	moving := leaving(broker)
 	which := inSync(broker)
 	if v.Image.ELREnabled() && !clean {
 		moving = lost(broker)
 		which = inSyncOrEligible(broker)
 	}
-	recs, left := v.moveLeaders(nil, maxRecords, moving, v.partitionsOf(broker, which))
-	return recs, left == nil && len(recs) < maxRecords
+	recs, left = v.moveLeaders(nil, maxRecords, moving, v.partitionsFrom(from, broker, which))
+	if len(recs) == maxRecords {
+		left = cmp.Or(left, &from)
+	}
+	return recs, left
 }
 
 // checkRegistration refuses an invalid registration. old is the present registration or nil.

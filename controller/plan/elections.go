@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -424,11 +425,41 @@ func (v *View) moveLeaders(
 // ElectLeaderless elects leaders for partitions that have none but could have one.
 //
 // Such partitions remain when an unfenced broker leads more of them than one operation may change.
-// They also appear when a topic begins to allow unclean elections. The plan elects at most 10,000
-// leaders. Call it again if it returns that many records.
-func ElectLeaderless(v *View) Result {
-	recs, _ := v.moveLeaders(nil, maxRecords, noTransition, v.Image.EachLeaderless)
-	return Result{Records: recs}
+// They also appear when a topic begins to allow unclean elections. The plan passes over the
+// partitions once, in steps.
+func ElectLeaderless(v *View) Result { return electLeaderlessFrom(v, image.Place{}) }
+
+func electLeaderlessFrom(v *View, from image.Place) Result {
+	recs, left := v.electSome(nil, noTransition, from)
+	if left == nil {
+		return Result{Records: recs}
+	}
+	return Result{Records: recs, Rest: func(v *View) Result { return electLeaderlessFrom(v, *left) }}
+}
+
+// electSome appends one step of elections for the partitions without a leader, from a place on.
+// left is the place of the next step, or nil after the last partition. Partitions that stay without
+// a leader count too, so a step is short even if a million of them are offline.
+func (v *View) electSome(
+	recs []records.Record, moving transition, from image.Place,
+) (_ []records.Record, left *image.Place) {
+	room := v.stepRecords() - len(recs)
+	each := func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		visit := func(t *image.Topic, id int32, p *image.Partition) bool {
+			switch {
+			case t.Name < from.Topic || t.Name == from.Topic && id < from.Partition:
+				return false // the iteration has wrapped around
+			case room <= 0:
+				left = &image.Place{Topic: t.Name, Partition: id}
+				return false
+			}
+			room--
+			return yield(t, id, p)
+		}
+		v.Image.EachPartitionOfBrokerFrom(from, records.NoLeader, visit)
+	}
+	recs, _ = v.moveLeaders(recs, math.MaxInt, moving, each)
+	return recs, left
 }
 
 // without returns the list without these ids, in the same order. It never writes to the list.

@@ -39,8 +39,9 @@ const (
 //
 // In all other cases the state stays. A controlled shutdown cannot be cancelled.
 //
-// A broker may stop or be fenced in several steps of 10,000 records. The response leaves after the
-// last step. Brokers wait two seconds between heartbeats, so these must not be the steps.
+// A broker may stop, be fenced or lose a directory in several steps of 10,000 records. The response
+// leaves after the last step. Brokers wait two seconds between heartbeats, so these must not be the
+// steps.
 func Heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) Result {
 	return heartbeat(v, req, image.Place{})
 }
@@ -70,12 +71,12 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 	default:
 		recs, left = v.fence(b, from)
 	}
+	if gone := v.failedDirectories(b, req); gone != nil && left == nil {
+		recs, left = v.takeOffline(recs, b, gone, from)
+	}
 	if left != nil {
 		rest := func(v *View) Result { return heartbeat(v, req, *left) }
 		return Result{Response: heartbeatResponse(b, req, state), Records: recs, Session: session, Rest: rest}
-	}
-	if gone := v.failedDirectories(b, req); gone != nil {
-		recs = v.takeOffline(recs, b, gone)
 	}
 	if v.changesCordon(b, req) && len(recs) < maxRecords { // otherwise the next heartbeat does it
 		recs = append(recs, &records.BrokerRegistrationChange{
@@ -193,7 +194,7 @@ func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, 
 // may now lead. [ElectLeaderless] does those that do not fit into the operation.
 func (v *View) unfence(b *image.Broker) []records.Record {
 	recs := []records.Record{&records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}}
-	recs, _ = v.moveLeaders(recs, maxRecords, returning(b.ID), v.Image.EachLeaderless)
+	recs, _ = v.electSome(recs, returning(b.ID), image.Place{})
 	return recs
 }
 
@@ -247,22 +248,24 @@ func (v *View) failedDirectories(b *image.Broker, req *kmsg.BrokerHeartbeatReque
 // Replicas in them leave the ISRs, then the broker loses the directories.
 //
 // It reads the image that includes recs, because a leader elected there may be in a failed
-// directory. If the operation is full, only some partitions change. The broker reports its failed
-// directories in every heartbeat, so the next one continues.
-func (v *View) takeOffline(recs []records.Record, b *image.Broker, gone map[records.UUID]bool) []records.Record {
+// directory. If the operation is full, only some partitions change, and left is the place to
+// continue.
+func (v *View) takeOffline(
+	recs []records.Record, b *image.Broker, gone map[records.UUID]bool, from image.Place,
+) (_ []records.Record, left *image.Place) {
 	v = v.after(recs)
 	failed := func(p *image.Partition) bool {
 		dir, ok := p.Directory(b.ID)
 		return ok && gone[dir]
 	}
-	recs, left := v.moveLeaders(recs, maxRecords, leaving(b.ID), v.partitionsOf(b.ID, failed))
-	if left != nil || len(recs) == maxRecords {
-		return recs
+	recs, left = v.moveLeaders(recs, maxRecords, leaving(b.ID), v.partitionsFrom(from, b.ID, failed))
+	if left != nil || len(recs) >= maxRecords {
+		return recs, cmp.Or(left, &from)
 	}
 	// Readers take an empty list for "unchanged". Apache Kafka also writes one when the last
 	// directory fails, because that broker is about to stop.
 	remaining := slices.DeleteFunc(slices.Clone(b.LogDirs), func(dir records.UUID) bool { return gone[dir] })
-	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: remaining})
+	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: remaining}), nil
 }
 
 // changesCordon reports whether a heartbeat names other cordoned directories than the registration.

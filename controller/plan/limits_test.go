@@ -178,24 +178,23 @@ func TestUnfencingLeavesTheRestToElectLeaderless(t *testing.T) {
 	}
 }
 
-func TestRegistrationAfterACrashTakesSeveralRequests(t *testing.T) {
+func TestRegistrationAfterACrashTakesSteps(t *testing.T) {
 	s := largeTopic(t, maxRecords, 2)
 	s.sessions.forget(1)
 	req := s.registration(1)
 	req.IncarnationID = incarnation("second")
 	r := request(s, RegisterBroker, req)
-	code := r.Response.(*kmsg.BrokerRegistrationResponse).ErrorCode
-	if code != kerr.DuplicateBrokerRegistration.Code || len(r.Records) != maxRecords {
-		t.Fatalf("first request: %s", s.result(r))
+	if r.Rest == nil || len(r.Records) != maxRecords || !onlyPartitionChanges(r.Records) {
+		t.Fatalf("first step: %s", s.result(r))
 	}
-	r = request(s, RegisterBroker, req)
-	code = r.Response.(*kmsg.BrokerRegistrationResponse).ErrorCode
+	r = s.do(r.Rest)
+	code := r.Response.(*kmsg.BrokerRegistrationResponse).ErrorCode
 	if code != 0 || len(r.Records) != 1 || s.ledBy(1) != 0 {
-		t.Fatalf("second request: %s", s.result(r))
+		t.Fatalf("second step: %s", s.result(r))
 	}
 }
 
-func TestFailedDirectoryOfManyPartitionsTakesSeveralHeartbeats(t *testing.T) {
+func TestFailedDirectoryOfManyPartitionsTakesSteps(t *testing.T) {
 	s := largeTopic(t, maxRecords, 2)
 	s.write(&records.BrokerRegistrationChange{
 		BrokerID: 1, BrokerEpoch: s.epoch(1), LogDirs: []records.UUID{dirID("d1"), dirID("other")},
@@ -204,11 +203,12 @@ func TestFailedDirectoryOfManyPartitionsTakesSeveralHeartbeats(t *testing.T) {
 		r.OfflineLogDirs = [][16]byte{dirID("d1")}
 		r.CordonedLogDirs = [][16]byte{}
 	}
-	if r := s.do(s.heartbeat(1, fail)); len(r.Records) != maxRecords || !onlyPartitionChanges(r.Records) {
-		t.Fatalf("first heartbeat: %s", s.result(r))
+	r := s.do(s.heartbeat(1, fail))
+	if len(r.Records) != maxRecords || !onlyPartitionChanges(r.Records) || r.Rest == nil {
+		t.Fatalf("first step: %s", s.result(r))
 	}
-	if r := s.do(s.heartbeat(1, fail)); len(r.Records) != 2 || s.ledBy(1) != 0 {
-		t.Fatalf("second heartbeat: %s", s.result(r))
+	if r = s.do(r.Rest); len(r.Records) != 2 || s.ledBy(1) != 0 || r.Rest != nil {
+		t.Fatalf("second step: %s", s.result(r))
 	}
 }
 

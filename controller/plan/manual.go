@@ -195,9 +195,9 @@ func RegisterManually(v *View, m ManualBroker) (ManualResponse, Result) {
 	}
 	var result Result
 	if known {
-		var done bool
-		result.Records, done = v.forgetIncarnation(m.BrokerID, old.Manual())
-		if !done {
+		var left *image.Place
+		result.Records, left = v.forgetIncarnation(m.BrokerID, old.Manual(), image.Place{})
+		if left != nil {
 			rest := func(v *View) (ManualResponse, Result) { return RegisterManually(v, m) }
 			return ManualResponse{Rest: rest}, result
 		}
@@ -424,7 +424,6 @@ func (c *RegistrationChange) changeDirectories(v *View, b *image.Broker) (recs [
 // electLeaderless appends elections for partitions that can have a leader once recs are written.
 // [ElectLeaderless] does those that do not fit.
 func (v *View) electLeaderless(recs []records.Record) []records.Record {
-	w := v.after(recs)
-	recs, _ = w.moveLeaders(recs, maxRecords, noTransition, w.Image.EachLeaderless)
+	recs, _ = v.after(recs).electSome(recs, noTransition, image.Place{})
 	return recs
 }

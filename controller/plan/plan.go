@@ -95,8 +95,8 @@ type Settings struct {
 	TokenExpiry        time.Duration // delegation.token.expiry.time.ms
 	TokenCheckInterval time.Duration // delegation.token.expiry.check.interval.ms; 0: never
 
-	// StepRecords is the number of partitions that one step of fencing a broker changes, by default
-	// 10,000. The simulator sets it, because its clusters are small.
+	// StepRecords is the number of partitions that one step of fencing or of elections changes, by
+	// default 10,000. The simulator sets it, because its clusters are small.
 	StepRecords int
 
 	// Self is the request that registers this node as a controller. Nil means that it does not

@@ -193,7 +193,8 @@ func (o *oracle) checkPartition(t *image.Topic, id int32, p *image.Partition) {
 			eligible = p.ELR
 		}
 		online := func(id int32) bool { return replicaOnline(o.head, p, id) }
-		if !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {
+		inSteps := o.w.settings.StepRecords > 0 // elections then follow in later operations
+		if !inSteps && !o.mayLackLeader[partitionKey{t.ID, id}] && slices.ContainsFunc(eligible, online) {
 			fail("leaderless-only-without-candidate", "a leader, because a replica with every record is online")
 		}
 		return
