@@ -7,12 +7,14 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"yakt/controller/query"
 )
 
 // testQuorum returns a quorum with node 1 as the leader and a broker. Each voter had the whole log
 // the given number of milliseconds ago.
 func testQuorum(caughtUpAgo ...int64) *quorum {
-	q := &quorum{Cluster: someClusterID, Leader: 1, Epoch: 3, End: 100}
+	q := &quorum{Cluster: someClusterID, Leader: 1, Epoch: 3, End: 100, brokers: []query.StopRisk{{Broker: 101}}}
 	for i, ago := range caughtUpAgo {
 		q.Members = append(q.Members, member{
 			ID:        int32(i + 1),
@@ -25,6 +27,7 @@ func testQuorum(caughtUpAgo ...int64) *quorum {
 		})
 	}
 	q.Members = append(q.Members, member{ID: 101, End: 90, Lag: 10, CaughtAgo: 60_000})
+	q.addBrokers()
 	q.checkStops()
 	return q
 }
@@ -66,8 +69,8 @@ func TestStatusPrintsATable(t *testing.T) {
 	}
 	for _, want := range []string{
 		"cluster " + someClusterID + ", leader 1, epoch 3, high watermark 100\n",
-		"1     leader    100      0    0s ago     no            d          CONTROLLER://k:1\n",
-		"3     voter     100      0    never      yes           d          CONTROLLER://k:1\n",
+		"1     leader    100      0    0s ago     no            d          CONTROLLER://k:1  ok\n",
+		"3     voter     100      0    never      yes           d          CONTROLLER://k:1  ok\n",
 		"101   observer  90       10   1m0s ago   yes",
 		"\nnot safe to stop node 1: without it, 1 of 3 voters have caught up; a majority is 2\n",
 	} {

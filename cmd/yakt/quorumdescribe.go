@@ -19,9 +19,10 @@ import (
 var errNoLeader = errors.New("no leader is known")
 
 // describe returns the state of the quorum from its leader. It waits while there is no leader.
-func (f quorumFlags) describe(ctx context.Context) (*quorum, error) {
+// The request has the given tagged fields, without values.
+func (f quorumFlags) describe(ctx context.Context, tags ...uint32) (*quorum, error) {
 	for {
-		q, err := f.describeOnce(ctx)
+		q, err := f.describeOnce(ctx, tags...)
 		if err == nil || !errors.Is(err, errNoLeader) {
 			return q, err
 		}
@@ -31,7 +32,7 @@ func (f quorumFlags) describe(ctx context.Context) (*quorum, error) {
 	}
 }
 
-func (f quorumFlags) describeOnce(ctx context.Context) (*quorum, error) {
+func (f quorumFlags) describeOnce(ctx context.Context, tags ...uint32) (*quorum, error) {
 	q, controllers, err := f.findLeader(ctx, f.Server)
 	if err != nil {
 		return nil, f.unreachable(err)
@@ -50,6 +51,9 @@ func (f quorumFlags) describeOnce(ctx context.Context) (*quorum, error) {
 	}
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
+	for _, tag := range tags {
+		req.UnknownTags.Set(tag, nil)
+	}
 	topic := kmsg.NewDescribeQuorumRequestTopic()
 	topic.Topic = image.MetadataTopic
 	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
@@ -126,9 +130,13 @@ func (q *quorum) fill(resp *kmsg.DescribeQuorumResponse) error {
 	}
 	for _, replica := range p.Observers {
 		m := q.newMember(replica, now)
-		m.Lost = m.End < 0 && m.HeardAgo >= 0 // it fetches, but has no position in this log
+		m.Lost = m.End < 0 && !m.silent() // it fetches, but has no position in this log
 		q.Members = append(q.Members, m)
 	}
+	if err := q.readRisks(resp); err != nil {
+		return fmt.Errorf("the response to DescribeQuorum has an invalid list of brokers: %w", err)
+	}
+	q.addBrokers()
 	slices.SortFunc(q.Members, func(a, b member) int { return cmp.Compare(a.ID, b.ID) })
 	q.checkStops()
 	return nil
@@ -158,7 +166,7 @@ func (q *quorum) newMember(replica kmsg.DescribeQuorumResponseTopicPartitionRepl
 		HeardAgo:  since(replica.LastFetchTimestamp, now),
 		CaughtAgo: since(replica.LastCaughtUpTimestamp, now),
 	}
-	if m.End >= 0 {
+	if m.End >= 0 && !m.silent() {
 		m.Lag = max(q.End-m.End, 0)
 	}
 	return m

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"yakt/controller/query"
 )
 
 // quorumStatusCmd prints the state of the quorum.
@@ -21,7 +24,7 @@ type quorumStatusCmd struct {
 func (c *quorumStatusCmd) Run() error { return c.runWithTimeout(c.run) }
 
 func (c *quorumStatusCmd) run(ctx context.Context, stdout io.Writer) error {
-	q, err := c.describe(ctx)
+	q, err := c.describe(ctx, query.StopRisksTag)
 	if err != nil {
 		return err
 	}
@@ -42,22 +45,26 @@ func (c *quorumStatusCmd) run(ctx context.Context, stdout io.Writer) error {
 func (q *quorum) print(w io.Writer) error {
 	fmt.Fprintf(w, "cluster %s, leader %d, epoch %d, high watermark %d\n\n", q.Cluster, q.Leader, q.Epoch, q.End)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NODE\tROLE\tLOG END\tLAG\tCAUGHT UP\tSAFE TO STOP\tDIRECTORY\tENDPOINTS")
+	fmt.Fprintln(table, "NODE\tROLE\tLOG END\tLAG\tCAUGHT UP\tSAFE TO STOP\tDIRECTORY\tENDPOINTS\tSTATE")
 	var reasons []string
 	for _, m := range q.Members {
-		safe := "yes"
-		if !m.SafeToStop {
-			safe = "no"
+		switch m.stop {
+		case harmful:
 			reasons = append(reasons, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
+		case uncertain:
+			reasons = append(reasons, fmt.Sprintf("perhaps not safe to stop node %d: %s", m.ID, m.StopReason))
 		}
 		if m.Lost {
 			reasons = append(reasons, fmt.Sprintf("broker %d knows records that are lost: "+
-				"stop it, delete only its %s directory, and start it again", m.ID, metadataDir))
+				"stop it only as the log of node %d advises; it is waiting and gets no metadata", m.ID, q.Leader))
 		}
 		fmt.Fprintln(table, strings.Join([]string{
-			strconv.Itoa(int(m.ID)), m.role(), count(m.End), count(m.Lag), age(m.CaughtAgo), safe, m.Directory,
-			strings.Join(m.Endpoints, " "),
+			strconv.Itoa(int(m.ID)), m.role(), count(m.End), count(m.Lag), age(m.CaughtAgo), string(m.stop),
+			m.Directory, cmp.Or(strings.Join(m.Endpoints, " "), "-"), m.State,
 		}, "\t"))
+	}
+	if q.brokers == nil {
+		reasons = append(reasons, "if a voter is also a broker, SAFE TO STOP does not cover its partitions")
 	}
 	if open := q.plaintext(); len(open) > 0 {
 		reasons = append(reasons, "plain text is still accepted by node "+strings.Join(open, ", "))

@@ -1,0 +1,67 @@
+package query
+
+import (
+	"slices"
+	"testing"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+func TestStopRisksCountThePartitionsThatWouldSuffer(t *testing.T) {
+	minISR := func(kind int8, name, value string) records.Record {
+		return &records.Config{ResourceType: kind, ResourceName: name, Name: configs.MinISR, Value: &value}
+	}
+	cluster := func(value string) []records.Record { return []records.Record{minISR(image.ConfigBroker, "", value)} }
+	broker := func(id int32, fenced, stopping bool) records.Record {
+		return &records.RegisterBroker{
+			BrokerID: id, IncarnationID: records.UUID{1}, Fenced: fenced, InControlledShutdown: stopping,
+		}
+	}
+	all := []int32{1, 2, 3}
+	for name, test := range map[string]struct {
+		replicas, isr, elr []int32
+		more               []records.Record
+		gone               map[int32]bool
+		want               string // for brokers 1 to 3: offline, below, unknown, or a dash
+	}{
+		"spare replicas":     {all, all, nil, cluster("2"), nil, "---"},
+		"one replica":        {all[:1], all[:1], nil, cluster("2"), nil, "o--"},
+		"last in sync":       {all, all[:1], nil, cluster("1"), nil, "o--"},
+		"at the minimum":     {all, all[:2], nil, cluster("2"), nil, "bb-"},
+		"below the minimum":  {all, all[:2], nil, cluster("3"), nil, "bb-"},
+		"the topic's own":    {all, all, nil, append(cluster("1"), minISR(image.ConfigTopic, "t", "3")), nil, "bbb"},
+		"the topic's lower":  {all, all, nil, append(cluster("3"), minISR(image.ConfigTopic, "t", "1")), nil, "---"},
+		"a broker's own":     {all, all, nil, append(cluster("1"), minISR(image.ConfigBroker, "2", "3")), nil, "bbb"},
+		"only in files":      {all, all[:2], nil, nil, nil, "uu-"},
+		"dead but in sync":   {all, all, nil, cluster("2"), map[int32]bool{3: true}, "bb-"},
+		"another is leaving": {all, all, nil, append(cluster("2"), broker(3, false, true)), nil, "bb-"},
+		"offline, eligible":  {all, nil, all[1:2], append(cluster("2"), broker(2, true, false)), nil, "-o-"},
+	} {
+		leader := int32(-1)
+		if len(test.isr) > 0 {
+			leader = test.isr[0]
+		}
+		edit := new(image.Image).Edit()
+		for offset, r := range slices.Concat([]records.Record{
+			broker(1, false, false), broker(2, false, false), broker(3, false, false),
+			&records.Topic{Name: "t", TopicID: records.UUID{7}},
+			&records.Partition{
+				TopicID: records.UUID{7}, Replicas: test.replicas, ISR: test.isr, Leader: leader,
+				EligibleLeaderReplicas: test.elr,
+			},
+		}, test.more) {
+			edit.Replay(r, int64(offset))
+		}
+		got := ""
+		for _, r := range StopRisks(edit.Image(), test.gone) {
+			got += map[[3]int]string{{}: "-", {1, 0, 0}: "o", {0, 1, 0}: "b", {0, 0, 1}: "u"}[[3]int{
+				r.Offline, r.BelowMinISR, r.Unknown,
+			}]
+		}
+		if got != test.want {
+			t.Errorf("%s: %s, want %s", name, got, test.want)
+		}
+	}
+}
