@@ -15,7 +15,7 @@ var longHelp = kong.Vars{
 	"migrate_config_help": "Properties file of an old controller, to compare the settings that no log has.",
 	"migrate_dir_help": "The log directory of a stopped Apache controller, with meta.properties in it. " +
 		"If all of them are lost, use a broker's.",
-	"migrate_to_help":   "The directory to write. It must not exist. It gets one folder for each controller.",
+	"migrate_to_help":   "The directory to write: a new or empty one. It gets one folder for each controller.",
 	"migrate_addr_help": "Address of the new node for brokers and other controllers (default: that of the old one).",
 
 	"signpost_config_help": "Properties file of the old controller, if it has TLS or SASL for brokers.",

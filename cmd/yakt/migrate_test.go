@@ -46,7 +46,7 @@ func TestMoveOutAndIn(t *testing.T) {
 		"is no name":            {Dir: apache, DataDir: in.DataDir + "/."},
 		"new overlap":           {Dir: apache, DataDir: filepath.Join(apache, "new")},
 		"1 overlap":             {Dir: apache, Others: []string{apache}, DataDir: in.DataDir},
-		"or a new folder in it": {Dir: apache, DataDir: t.TempDir()},
+		"or a new folder in it": {Dir: apache, DataDir: left.dir},
 	} {
 		checkRefused(t, wrong.run(io.Discard), reason)
 	}

@@ -25,7 +25,7 @@ type migrateInCmd struct {
 	Dir    string   `arg:"" optional:"" help:"${migrate_dir_help}"`
 	Others []string `arg:"" optional:"" help:"Those of other controllers. The newest log counts, and all are sealed."`
 
-	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must not exist."`
+	DataDir    string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
 	NodeID     *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of the first directory)."`
 	Advertise  string `short:"a" placeholder:"HOST:PORT" help:"${migrate_addr_help}"`
 	Yes        bool   `help:"Write the new directory and seal the old one."`

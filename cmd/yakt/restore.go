@@ -1,15 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -20,7 +17,7 @@ import (
 // it. Without --yes the command only reports.
 type restoreCmd struct {
 	File      string `arg:"" help:"A file that yakt backup has written."`
-	DataDir   string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write. It must not exist."`
+	DataDir   string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
 	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of an old controller)."`
 	Advertise string `short:"a" placeholder:"HOST:PORT" help:"${restore_addr_help}"`
 	Yes       bool   `help:"Write the new directory."`
@@ -34,11 +31,11 @@ func (c *restoreCmd) run(stdout io.Writer) error {
 }
 
 func (c *restoreCmd) restore(stdout io.Writer) (err error) {
-	if _, err := os.Lstat(c.DataDir); !errors.Is(err, os.ErrNotExist) {
-		return cmp.Or(err, fmt.Errorf("%s already exists; choose another directory", c.DataDir))
+	if err := migrate.CheckMove(nil, c.DataDir); err != nil {
+		return err
 	}
 	progress := newProgress(stdout)
-	dir := strings.TrimRight(c.DataDir, string(filepath.Separator)) + ".yakt-restore"
+	dir := migrate.UnpackDir(c.DataDir)
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	b, err := migrate.Unpack(c.File, dir, func(bytes int64) { progress.show("read %d MiB of the backup", bytes>>20) })
 	if err != nil {

@@ -6,6 +6,7 @@
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
 //	export.go   writes the files of Apache's log
 //	move.go     replaces one side by the other, so that both can never start
+//	place.go    gives the new directory its name, also in a mount point
 //	seal.go     prevents that a process starts on the old directory
 //	lock.go     keeps other processes away from both directories meanwhile
 //	backup.go   writes such a directory into one file; unpack.go reads it
@@ -94,7 +95,7 @@ func checkLayout(fs vfs.FS, dir string) error {
 	if _, _, err := readIdentity(fs, dir); err != nil {
 		return err
 	}
-	if _, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir)); err == nil { // its checkpoints look like a log
+	if belongsToYakt(fs, dir) { // its checkpoints look like a log
 		return fmt.Errorf("%s belongs to YAKt; name a directory of Apache Kafka, or use `yakt migrate out`", dir)
 	}
 	if _, err := fs.List(fs.PathJoin(dir, store.MetadataDir)); err != nil {
@@ -274,6 +275,9 @@ func (a *Apache) batchesOf(name string, from int64, last bool, yield func(record
 		switch {
 		case err == io.EOF:
 			return true
+		case isIOError(err):
+			yield(nil, err)
+			return false
 		case last && errors.Is(err, io.ErrUnexpectedEOF) && isCutShort(file, at):
 			return false
 		case err != nil:
@@ -309,19 +313,18 @@ func isCutShort(file vfs.File, at int64) bool {
 func (a *Apache) readQuorumState() error {
 	a.Epoch = a.LastEpoch
 	path := a.fs.PathJoin(a.dir, quorumState)
-	file, err := a.fs.Open(path)
+	text, err := readText(a.fs, path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer file.Close()
 	var state struct {
 		LeaderEpoch   int32
 		CurrentVoters []struct{ VoterID int32 }
 	}
-	if err := json.NewDecoder(io.LimitReader(file, 64<<10)).Decode(&state); err != nil {
+	if err := json.NewDecoder(strings.NewReader(text)).Decode(&state); err != nil {
 		return fmt.Errorf("%s is damaged: %w; delete this file, which has no records", path, err)
 	}
 	a.Epoch = max(a.Epoch, state.LeaderEpoch)

@@ -33,7 +33,7 @@ type Backup struct {
 }
 
 // CheckBackupName returns an error if a backup would replace anything but an older one or an empty
-// file. The older one may be damaged behind its first bytes.
+// file outside of a data directory. The older one may be damaged behind its first bytes.
 func CheckBackupName(path string) error {
 	if _, name := filepath.Split(path); name == "" {
 		return fmt.Errorf("%q names no file; add the name of the backup", path)
@@ -49,13 +49,21 @@ func CheckBackupName(path string) error {
 	if !info.Mode().IsRegular() {
 		return taken
 	}
+	if info.Size() == 0 { // of mktemp, unless it is a lock or a segment
+		for _, dir := range []string{filepath.Dir(absolute(path)), filepath.Dir(filepath.Dir(absolute(path)))} {
+			if _, err := os.Stat(filepath.Join(dir, store.MetaFile)); err == nil {
+				return taken
+			}
+		}
+		return nil
+	}
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	first, err := tar.NewReader(file).Next()
-	if info.Size() > 0 && (err != nil || first.Name != backupInfo) {
+	if err != nil || first.Name != backupInfo {
 		return taken
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -42,7 +42,7 @@ type Copy struct {
 
 // CopyBeside returns the directory for the copy from which a file or a directory is written.
 // Commands remove it, so its name is none that an operator would choose.
-func CopyBeside(path string) string { return strings.TrimRight(path, "/\\") + ".yakt-copy" }
+func CopyBeside(path string) string { return workPath(vfs.Default, path, workPrefix+"copy") }
 
 // OpenCopy begins a copy for a cluster, or continues it. It refuses a directory that has anything
 // else in it. A damaged copy begins anew.
@@ -116,12 +116,14 @@ func (c *Copy) claim(cluster string) error {
 	return store.MakeDir(c.fs, c.dir)
 }
 
-// load finds the end of the log, and removes a batch that is cut short. Without a readable log, the
-// copy begins anew.
+// load finds the end of the log, and removes a batch that is cut short. If the log is empty or
+// damaged, the copy begins anew.
 func (c *Copy) load() error {
 	c.log = &segmentWriter{fs: c.fs, dir: c.dir, limit: copySegment}
 	a := &Apache{fs: c.fs, root: c.root, dir: c.dir}
-	if a.survey() != nil {
+	if err := a.survey(); isIOError(err) {
+		return err
+	} else if err != nil {
 		c.end, c.epoch = 0, 0
 		return c.clear()
 	}
@@ -268,6 +270,9 @@ func (c *Copy) shortenSegment(name string, offset int64, epoch int32) (kept int6
 	defer func() { err = errors.Join(err, file.Close()) }()
 	for r := records.NewBatchReader(file); ; kept = r.Position() {
 		b, err := r.Next()
+		if isIOError(err) {
+			return 0, err
+		}
 		if err != nil || b.EndOffset() > offset || b.LeaderEpoch() > epoch {
 			break
 		}
@@ -289,3 +294,7 @@ func (c *Copy) shortenSegment(name string, offset int64, epoch int32) (kept int6
 	}
 	return kept, c.fs.Rename(path+partSuffix, path)
 }
+
+// isIOError reports whether the system has refused an operation. That says nothing about the bytes
+// of a file.
+func isIOError(err error) bool { return errors.As(err, new(syscall.Errno)) }

@@ -125,12 +125,16 @@ func TestCrashNeverLeavesTwoSides(t *testing.T) {
 		undo  bool // the command is the way back
 		least int  // number of crashes
 	}{
-		"in":        {toYakt, func(t *testing.T) *vfs.MemFS { return newApache(t, "") }, false, 40},
-		"in undo":   {toYakt, newYakt, true, 5},
-		"out":       {toApache, newYakt, false, 40},
-		"out undo":  {toApache, func(t *testing.T) *vfs.MemFS { return after(t, newYakt(t), toApache.move) }, true, 5},
-		"in again":  {toYakt, func(t *testing.T) *vfs.MemFS { return halfway(t, newApache(t, ""), toYakt) }, false, 40},
-		"out again": {toApache, func(t *testing.T) *vfs.MemFS { return halfway(t, newYakt(t), toApache) }, false, 40},
+		"in":             {toYakt, newOld, false, 40},
+		"in undo":        {toYakt, newYakt, true, 5},
+		"out":            {toApache, newYakt, false, 40},
+		"out undo":       {toApache, moved(newYakt, toApache), true, 5},
+		"in mount":       {toYakt, mounted(newOld, toYakt), false, 40},
+		"in mount undo":  {toYakt, moved(mounted(newOld, toYakt), toYakt), true, 10},
+		"out mount":      {toApache, mounted(newYakt, toApache), false, 40},
+		"out mount undo": {toApache, moved(mounted(newYakt, toApache), toApache), true, 10},
+		"in again":       {toYakt, func(t *testing.T) *vfs.MemFS { return halfway(t, newApache(t, ""), toYakt) }, false, 40},
+		"out again":      {toApache, func(t *testing.T) *vfs.MemFS { return halfway(t, newYakt(t), toApache) }, false, 40},
 	} {
 		t.Run(name, func(t *testing.T) {
 			command := test.move
@@ -139,12 +143,28 @@ func TestCrashNeverLeavesTwoSides(t *testing.T) {
 			}
 			crashes := crashEverywhere(t, test.disk(t), command, func(at string, crashed func() *vfs.MemFS) {
 				checkCrash(t, test.direction, at, crashed)
+				if _, err := crashed().Stat(test.new + "/" + lostFound); strings.Contains(name, "mount") && err != nil {
+					t.Errorf("crash at %s: %v", at, err)
+				}
 			})
 			if crashes < test.least {
 				t.Errorf("only %d crashes", crashes)
 			}
 		})
 	}
+}
+
+func newOld(t *testing.T) *vfs.MemFS { return newApache(t, "") }
+
+// mounted adds the new directory to a disk, as an empty volume.
+func mounted(disk func(*testing.T) *vfs.MemFS, d direction) func(*testing.T) *vfs.MemFS {
+	return func(t *testing.T) *vfs.MemFS {
+		return after(t, disk(t), func(fs vfs.FS) error { return store.MakeDir(fs, d.new+"/"+lostFound) })
+	}
+}
+
+func moved(disk func(*testing.T) *vfs.MemFS, d direction) func(*testing.T) *vfs.MemFS {
+	return func(t *testing.T) *vfs.MemFS { return after(t, disk(t), d.move) }
 }
 
 func after(t *testing.T, disk *vfs.MemFS, command func(vfs.FS) error) *vfs.MemFS {
@@ -213,7 +233,7 @@ func checkCrash(t *testing.T, d direction, at string, crashed func() *vfs.MemFS)
 		if wanted == d.old {
 			command = d.undo
 		}
-		if starts(fs, wanted) {
+		if rest, _ := content(fs, d.new+"/"+workWhole); starts(fs, wanted) && len(rest) == 0 {
 			command = func(vfs.FS) error { return nil }
 		}
 		if err := command(fs); err != nil {

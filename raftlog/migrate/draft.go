@@ -203,10 +203,7 @@ func (d *Draft) finish(to store.Takeover, dir string) error {
 	if err := cmp.Or(err, d.Close()); err != nil || dir == d.dir {
 		return err
 	}
-	if err := d.fs.Rename(d.dir, dir); err != nil {
-		return err
-	}
-	return errors.Join(store.SyncDir(d.fs, d.fs.PathDir(d.dir)), store.SyncDir(d.fs, d.fs.PathDir(dir)))
+	return renamePath(d.fs, d.dir, dir)
 }
 
 // Close closes the database. A second call does nothing.

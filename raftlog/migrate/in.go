@@ -16,7 +16,7 @@ import (
 const epochGap = 1000
 
 // In writes the directory of a node with this id and address, which will lead alone. The directory
-// must not exist. It has its Unfinished name until Finish. progress gets the next offset after each
+// must be new or empty. It has its Unfinished name until Finish. progress gets the next offset after each
 // synced write.
 func (a *Apache) In(dir string, node int32, address string, progress func(offset int64)) error {
 	return a.in(dir, node, address, store.Takeover{Term: uint64(a.Epoch) + epochGap}, progress)

@@ -16,7 +16,10 @@ import (
 // Reserve calls write, while no other command can write a file or directory of this name. Otherwise
 // one command could remove the unfinished files of another, or complete its move with them.
 func Reserve(path string, write func() error) error {
-	file := absolute(path) + ".yakt-lock"
+	file := beside(absolute(path), workLock)
+	if info, err := os.Stat(path); err == nil && info.IsDir() { // its parent may not be writable
+		file = filepath.Join(absolute(path), workLock)
+	}
 	return withDir(filepath.Dir(file), func() error {
 		lock, err := lockPath(vfs.Default, file)
 		if errors.Is(err, store.ErrInUse) {
@@ -54,10 +57,18 @@ func locked(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
 }
 
 func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
-	if _, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir)); err == nil {
+	if belongsToYakt(fs, dir) {
 		return store.Lock(fs, dir)
 	}
 	return lockApache(fs, dir)
+}
+
+// belongsToYakt reports whether a directory has a database, and no segments. A mistaken start may
+// have left an empty database in a directory of Apache Kafka.
+func belongsToYakt(fs vfs.FS, dir string) bool {
+	_, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir))
+	names, _ := fs.List(fs.PathJoin(dir, store.MetadataDir))
+	return err == nil && len(segmentsOf(names)) == 0
 }
 
 // lockApache locks a directory of Apache Kafka.
@@ -89,10 +100,10 @@ func lockPath(fs vfs.FS, path string) (fileLock, error) {
 		return fileLock{fs, path, lock, missing == nil}, nil
 	}
 	held := errors.Is(err, syscall.EAGAIN) // its holder may have removed the file since
-	if _, stillMissing := fs.Stat(path); stillMissing != nil && !held {
+	if _, stillMissing := fs.Stat(path); errors.Is(stillMissing, os.ErrNotExist) && !held {
 		return fileLock{}, nil
 	}
-	if errors.As(err, new(*os.PathError)) { // from opening the file, not from locking it
+	if errors.As(err, new(*os.PathError)) {
 		return fileLock{}, cannotLock(err)
 	}
 	return fileLock{}, store.ErrInUse
@@ -124,6 +135,4 @@ func checkLock(path string) error {
 	return file.Close()
 }
 
-func cannotLock(err error) error {
-	return fmt.Errorf("cannot take the lock: %w; run the command as the owner of that file", err)
-}
+func cannotLock(err error) error { return fmt.Errorf("cannot take the lock: %w", err) }

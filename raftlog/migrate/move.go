@@ -17,7 +17,7 @@ import (
 //
 //  1. begin removes the rest of an interrupted attempt, and notes the name of new in old.
 //  2. The caller writes new under its Unfinished name.
-//  3. finish seals old, and then gives new its name.
+//  3. finish seals old, and then gives new its name (place.go).
 //
 // So both sides can never start. If the process ends within step 3, neither can. The next attempt
 // then gives old back and begins anew, because it may have other settings.
@@ -28,11 +28,6 @@ type move struct {
 	old []string
 	new string
 }
-
-// Unfinished returns the name of a new directory until it is complete.
-func Unfinished(dir string) string { return strings.TrimRight(dir, "/\\") + ".yakt-part" }
-
-func (m move) part() string { return Unfinished(m.new) }
 
 // each calls f for one directory after the other, until it fails.
 func each(dirs []string, f func(dir string) error) error {
@@ -48,6 +43,7 @@ func each(dirs []string, f func(dir string) error) error {
 type moveState struct {
 	sealed          []string // the old directories that are sealed for the new one
 	hasNew, hasPart bool
+	split           bool // a command ended while it moved the entries of the new one
 }
 
 // state returns a MovedError if an old directory is sealed for another move.
@@ -66,9 +62,15 @@ func (m move) state() (s moveState, err error) {
 			s.sealed = append(s.sealed, old)
 		}
 	}
-	if s.hasNew, err = store.Exists(m.fs, m.new); err != nil {
+	names, err := content(m.fs, m.new)
+	if err != nil {
 		return s, err
 	}
+	rest, err := content(m.fs, m.whole())
+	if err != nil {
+		return s, err
+	}
+	s.hasNew, s.split = len(names) > 0, len(rest) > 0
 	s.hasPart, err = store.Exists(m.fs, m.part())
 	return s, err
 }
@@ -86,6 +88,9 @@ func (m move) checkNames() error {
 		return err == nil && filepath.IsLocal(path)
 	}
 	for i, old := range m.old {
+		if isWork(filepath.Base(old)) { // an unpacked backup
+			continue
+		}
 		for _, other := range append([]string{m.new, m.part()}, m.old[:i]...) {
 			if within(old, other) || within(other, old) {
 				return fmt.Errorf("%s and %s overlap; name separate directories", old, other)
@@ -106,16 +111,22 @@ func (m move) check() (moveState, error) {
 	switch {
 	case err != nil:
 		return s, err
+	case s.split:
 	case len(s.sealed) > 0 && (s.hasNew || !s.hasPart):
 		return s, &MovedError{s.sealed[0], absolute(m.new)}
 	case s.hasNew:
-		return s, fmt.Errorf("%s already exists; choose another directory, or a new folder in it", m.new)
+		return s, fmt.Errorf("%s already exists and is not empty; choose another directory, or a new folder in it",
+			m.new)
 	}
 	return s, nil
 }
 
 func (m move) begin() error {
-	if _, err := m.check(); err != nil {
+	s, err := m.check()
+	if err == nil && s.split {
+		err = m.withdrawSplit()
+	}
+	if err != nil {
 		return err
 	}
 	if err := m.giveBack(); err != nil {
@@ -124,33 +135,45 @@ func (m move) begin() error {
 	return each(m.old, func(old string) error { return noteMove(m.fs, old, m.new) })
 }
 
+// withdrawSplit is withdraw after an interruption. Apache's controllers have a folder each, so one
+// may have started although the others are missing.
+func (m move) withdrawSplit() error {
+	isYakt, err := store.Exists(m.fs, m.fs.PathJoin(m.whole(), store.MetaFile))
+	if err == nil && !isYakt {
+		if err = m.moveUp(); err == nil {
+			err = checkNeverStarted(m.fs, m.new)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return m.withdraw()
+}
+
 // giveBack lets the old side start again, and removes the unfinished directory.
 func (m move) giveBack() error {
 	if err := each(m.old, func(old string) error { return unseal(m.fs, old) }); err != nil {
 		return err
 	}
-	return m.fs.RemoveAll(m.part())
+	return m.removePart()
 }
 
 // write calls f, which writes the new directory. After an error the disk may be full, so write
 // leaves no part of that directory.
 func (m move) write(f func(part string) error) error {
 	if err := f(m.part()); err != nil {
-		return errors.Join(err, m.fs.RemoveAll(m.part()))
+		return errors.Join(err, m.removePart())
 	}
 	return nil
 }
 
 func (m move) finish() error {
 	if err := each(m.old, func(old string) error { return prepareSeal(m.fs, old) }); err != nil {
-		return errors.Join(err, m.fs.RemoveAll(m.part()))
+		return errors.Join(err, m.removePart())
 	}
 	err := each(m.old, func(old string) error { return applySeal(m.fs, old) })
 	if err == nil {
-		err = m.fs.Rename(m.part(), m.new)
-	}
-	if err == nil {
-		err = store.SyncDir(m.fs, m.fs.PathDir(m.new))
+		err = m.publish()
 	}
 	if err != nil {
 		return fmt.Errorf("the move is not complete; repeat the command, or add --undo: %w", err)
@@ -164,29 +187,23 @@ func (m move) undo(checkUnused func() error) error {
 	if err != nil {
 		return err
 	}
-	complete := len(s.sealed) > 0 && s.hasNew
-	if len(s.sealed) > 0 && !s.hasNew && !s.hasPart {
-		return fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
+	tried := slices.ContainsFunc(m.old, func(old string) bool { return triedMove(m.fs, old, m.new) })
+	switch {
+	case s.split:
+		err = m.withdrawSplit()
+	case len(s.sealed) > 0 && s.hasNew:
+		if err = checkUnused(); err == nil {
+			err = m.withdraw()
+		}
+	case s.hasPart:
+	case len(s.sealed) > 0:
+		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
 			m.new, strings.Join(s.sealed, " "))
+	case s.hasNew || !tried:
+		err = fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
 	}
-	tried := !s.hasNew && slices.ContainsFunc(m.old, func(old string) bool { return triedMove(m.fs, old, m.new) })
-	if !complete && !s.hasPart && !tried {
-		return fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
-	}
-	if complete {
-		err := checkUnused()
-		if err == nil {
-			err = m.fs.RemoveAll(m.part())
-		}
-		if err == nil {
-			err = m.fs.Rename(m.new, m.part())
-		}
-		if err == nil {
-			err = store.SyncDir(m.fs, m.fs.PathDir(m.new))
-		}
-		if err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	return m.giveBack()
 }

@@ -35,7 +35,9 @@ func ReadNote(path string, value any) error {
 	}
 	defer file.Close()
 	n := note{Content: value}
-	if err := json.NewDecoder(io.LimitReader(file, 1<<20)).Decode(&n); err != nil {
+	if err := json.NewDecoder(io.LimitReader(file, 1<<20)).Decode(&n); isIOError(err) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%s is damaged: %w; delete it", path, err)
 	}
 	if n.Version != noteVersion {

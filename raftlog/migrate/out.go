@@ -121,7 +121,7 @@ func undoOut(fs vfs.FS, old, new string) error {
 // checkNeverStarted looks for files that Apache Kafka creates at its start. The voters in the log
 // tell which folders there must be.
 func checkNeverStarted(fs vfs.FS, dir string) error {
-	folders, err := fs.List(dir)
+	folders, err := content(fs, dir)
 	if err != nil {
 		return err
 	}

@@ -109,14 +109,7 @@ func removeNote(fs vfs.FS, dir string) error {
 
 // rename durably gives a file of dir another name.
 func rename(fs vfs.FS, dir, from, to string) error {
-	err := fs.Rename(fs.PathJoin(dir, from), fs.PathJoin(dir, to))
-	if err == nil {
-		err = store.SyncDir(fs, dir)
-	}
-	if err != nil {
-		return fmt.Errorf("rename %s in %s: %w", from, dir, err)
-	}
-	return nil
+	return renamePath(fs, fs.PathJoin(dir, from), fs.PathJoin(dir, to))
 }
 
 // ReadIdentity reads meta.properties, also of a sealed directory or a running process.

@@ -57,8 +57,8 @@ func readBackup(
 	for !r.complete && err == nil {
 		err = r.next()
 	}
-	if err == nil {
-		return r.backup, nil
+	if err == nil || isIOError(err) {
+		return r.backup, err
 	}
 	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("its end is missing")

@@ -105,13 +105,13 @@ func (d *Directory) open() error {
 // openStore locks the directory and opens the database. It creates no file.
 func (d *Directory) openStore() error {
 	database := d.fs.PathJoin(d.dir, store.DatabaseDir)
-	if _, err := d.fs.Stat(d.fs.PathJoin(database, "LOCK")); err != nil { // store.Lock would create the file
+	_, err := d.fs.Stat(d.fs.PathJoin(database, "LOCK"))
+	if errors.Is(err, os.ErrNotExist) { // store.Lock would create the file
 		if desc, _ := pebble.Peek(database, d.fs); desc != nil && desc.Exists {
 			return fmt.Errorf("raftlog: %s lacks its lock file; stop the node, and create an empty one: %w", d.dir, err)
 		}
 		return fmt.Errorf("raftlog: %s holds no log: %w", d.dir, err)
 	}
-	var err error
 	d.lock, err = store.Lock(d.fs, d.dir)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ var ErrInUse = errors.New("raftlog: in use")
 func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), locker{fs})
 	var path *os.PathError
-	if errors.As(err, &path) { // the LOCK file cannot be created or opened
+	if errors.As(err, &path) { // the LOCK file cannot be opened, or the file system has no locks
 		return nil, fmt.Errorf("raftlog: lock %s: %w", dir, err)
 	}
 	if err != nil {
@@ -27,7 +27,8 @@ func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
 }
 
 // LockFile locks a file as Pebble and Kafka do, and creates it if necessary. It returns an
-// [os.PathError] if it cannot open the file. Other errors mean that the lock is taken.
+// [os.PathError] if the system fails. Other errors mean that the lock is taken. In a directory that
+// this process cannot write, the lock is shared with other readers.
 //
 // Pebble's own function follows a link and empties its target. On Unix, this one does neither.
 func LockFile(fs vfs.FS, path string) (io.Closer, error) {

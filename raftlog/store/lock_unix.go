@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"sync"
 	"syscall"
 )
@@ -30,7 +31,7 @@ func lockOnDisk(path string) (io.Closer, error) {
 			}
 		}
 	}
-	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o666)
+	file, err := openLockFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +43,31 @@ func lockOnDisk(path string) (io.Closer, error) {
 	return diskLock{file}, nil
 }
 
+// openLockFile opens the file for reading if this process cannot write the directory, as on a
+// read-only mount. Such a process only has to keep writers out.
+func openLockFile(path string) (*os.File, error) {
+	const writable = 2 // W_OK
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o666)
+	if err != nil && syscall.Access(filepath.Dir(path), writable) != nil {
+		if file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW, 0); err == nil {
+			return file, nil
+		}
+	}
+	return file, err
+}
+
 // lockOpenFile also fails if the last holder has just removed the file. A third process could lock
 // a new file of that name.
 func lockOpenFile(file *os.File) (os.FileInfo, error) {
-	if err := syscall.FcntlFlock(file.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK}); err != nil {
-		return nil, err
+	err := syscall.FcntlFlock(file.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK})
+	if err == syscall.EBADF { // it is open for reading
+		err = syscall.FcntlFlock(file.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_RDLCK})
+	}
+	if err == syscall.EAGAIN || err == syscall.EACCES { // POSIX allows both for a lock that is taken
+		return nil, syscall.EAGAIN
+	}
+	if err != nil {
+		return nil, &os.PathError{Op: "lock", Path: file.Name(), Err: err}
 	}
 	info, err := file.Stat()
 	if err != nil {

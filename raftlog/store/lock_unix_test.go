@@ -52,3 +52,13 @@ func TestRemovedFileIsNoLock(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFailedLockIsNotInUse(t *testing.T) {
+	file, err := os.Create(t.TempDir() + "/lock")
+	if err := errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := lockOpenFile(file); !errors.As(err, new(*os.PathError)) || !errors.Is(err, syscall.EBADF) {
+		t.Error(err)
+	}
+}
