@@ -13,7 +13,7 @@ import (
 	"yakt/records"
 )
 
-// A batch's timestamp is always later than that of the previous batch. So a timestamp names a
+// A batch's timestamp is later than that of the previous batch. So a timestamp names a
 // position in the log: the one behind the last batch that is not later. A client that has replayed
 // the log up to a timestamp asks for the changes since then. It needs no offsets, which another
 // cluster could also have.
@@ -23,6 +23,9 @@ import (
 //	           log start: 998  │    since 1007: returns 1008; the next request has 1008
 //	           since 500: whole image        │
 //	                    since 1000: 1001, 1007, 1008
+//
+// Only a wrong clock makes timestamps go back. A client whose time has become ambiguous by that
+// gets the whole image (timeline.go).
 //
 // The records of a metadata transaction (KIP-868) count from its end on. They are returned
 // together, in order, at the end of the transaction. The records of an aborted one are never
@@ -39,7 +42,7 @@ type Change struct {
 
 // Changes are the committed changes since a time, in order.
 type Changes struct {
-	// Image is the whole state. It replaces All if the time was 0 or before the start of the log.
+	// Image is the whole state. It replaces All if the time was 0 or names no position in the log.
 	// Otherwise it is nil.
 	Image *image.Image
 	// All yields the changes. It reads them from the log meanwhile, because a thousand slow clients
@@ -76,14 +79,11 @@ func (c *Controller) ChangesSince(ctx context.Context, timestampMs int64, maxRec
 	}
 	for {
 		img := c.Image()
-		switch {
-		case timestampMs <= 0:
+		if timestampMs <= 0 {
 			return Changes{Image: img, All: noChanges, Next: img.Timestamp()}, nil
-		case timestampMs >= img.Timestamp():
-			return Changes{All: noChanges, Next: img.Timestamp()}, nil
 		}
 		start := c.log.StartOffset()
-		changes, err := c.changesBetween(ctx, img.EndOffset(), timestampMs, maxRecords)
+		changes, err := c.changesBetween(ctx, img, timestampMs, maxRecords)
 		switch {
 		case err == nil:
 			return changes, nil
@@ -95,15 +95,21 @@ func (c *Controller) ChangesSince(ctx context.Context, timestampMs int64, maxRec
 	}
 }
 
-// changesBetween returns the changes after a time and below the offset end.
-func (c *Controller) changesBetween(ctx context.Context, end, after int64, maxRecords int) (Changes, error) {
+// changesBetween returns the changes after a time and up to an image.
+func (c *Controller) changesBetween(
+	ctx context.Context, img *image.Image, after int64, maxRecords int,
+) (Changes, error) {
+	end := img.EndOffset()
 	// The image is published a moment before the log returns its batches.
 	if err := c.WaitFor(ctx, end); err != nil {
 		return Changes{}, err
 	}
-	from, err := c.firstAfter(after, end)
-	if err != nil {
+	from, err := c.firstAfter(ctx, after, img)
+	switch {
+	case err != nil:
 		return Changes{}, err
+	case from == end:
+		return Changes{All: noChanges, Next: img.Timestamp()}, nil
 	}
 	found := extent{maxRecords: maxRecords, from: from, until: from, next: after}
 	for from < end && !found.more {
@@ -128,25 +134,22 @@ func (c *Controller) changesBetween(ctx context.Context, end, after int64, maxRe
 	return Changes{All: c.changesIn(&found), Since: after, Next: found.next, More: found.more}, nil
 }
 
-// firstAfter returns the offset of the first batch after a time, or end if there is none below it.
-// It returns ErrCompacted if the log may have lost earlier ones.
-func (c *Controller) firstAfter(timestampMs, end int64) (int64, error) {
-	start := c.log.StartOffset()
-	low, high := start, end
-	for low < high {
-		raw, err := c.shared.read(c.log, low+(high-low)/2, 1)
-		if err != nil {
-			return 0, err
-		}
-		b, _, err := records.ParseBatch(raw)
-		if err != nil {
-			return 0, err
-		}
-		if b.Timestamp() > timestampMs {
-			high = b.BaseOffset()
-		} else {
-			low = b.EndOffset()
-		}
+// firstAfter returns the offset of the first batch after a time, or the end of the image if it has
+// none. It returns ErrCompacted if the log may have lost earlier ones.
+func (c *Controller) firstAfter(ctx context.Context, timestampMs int64, img *image.Image) (int64, error) {
+	start, end := c.log.StartOffset(), img.EndOffset()
+	steps, err := c.stepsBack(ctx, end)
+	switch {
+	case err != nil:
+		return 0, err
+	case len(steps) > 0:
+		return c.position(timestampMs, steps, end)
+	case timestampMs >= img.Timestamp():
+		return end, nil
+	}
+	low, _, err := c.search(timestampMs, start, end)
+	if err != nil {
+		return 0, err
 	}
 	if low > start || start == 0 {
 		return low, nil

@@ -8,6 +8,7 @@
 //	queue.go        lets clients take turns, with senders.go
 //	operation.go    one operation, from the queue to its response
 //	transactions.go splits an operation that is too large for one batch
+//	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down
 //	sessions.go     knows which brokers are alive, with heartbeats.go
 //	mutations.go    knows which quotas on metadata changes are used up
@@ -28,7 +29,7 @@
 //	producerids.go  InitProducerId
 //	envelope.go     requests that a broker forwards
 //	manual.go       changes over HTTP that Kafka has no request for
-//	changes.go      the committed changes since a time
+//	changes.go      the committed changes since a time, with timeline.go
 //	tokens.go       the search for delegation tokens
 //	encoded.go      topics as bytes, which responses share
 //	shared.go       the same for parts of the log and of snapshots
@@ -82,6 +83,7 @@ type Controller struct {
 	clock        func() time.Time
 	log          Log
 	shared       sharedLog
+	timeline     timeline
 	building     turns // for large responses
 	committed    *committed
 	encoded      atomic.Pointer[encodedTopics]

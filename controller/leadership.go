@@ -169,6 +169,7 @@ func (c *Controller) activated() {
 	}
 	w.sessions.restart(unfenced, now)
 	c.lastTick, c.lastBalance = now, now
+	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
 	w.active = true
 	c.activeTerm.Store(w.term)
 	c.logger.Info("now the active controller", "epoch", w.term, "offset", w.head.EndOffset(), "brokers", len(unfenced))

@@ -24,20 +24,26 @@ func (c *Controller) maintain() {
 		return
 	}
 	c.fenceSilent(now)
-	if every := c.writer.settings.LeaderImbalanceInterval; every > 0 && now.Sub(c.lastBalance) >= every {
+	if every := c.writer.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
 		c.lastBalance = now
 		c.schedule("BalanceLeaders", c.balanceLeaders, nil)
 	}
-	if every := c.writer.settings.MaxIdleInterval; every > 0 && now.Sub(c.lastNoOp) >= every && c.idleFor(every, now) {
+	if every := c.writer.settings.MaxIdleInterval; due(c.lastNoOp, every, now) && c.idleFor(every, now) {
 		c.lastNoOp = now
 		c.schedule("NoOp", noOp, nil)
 	}
-	if every := c.writer.settings.TokenCheckInterval; every > 0 && now.Sub(c.lastTokenCheck) >= every {
+	if every := c.writer.settings.TokenCheckInterval; due(c.lastTokenCheck, every, now) {
 		c.lastTokenCheck = now
 		if c.hasExpiredToken(now) {
 			c.schedule("DelegationTokenExpiry", plan.RemoveExpiredTokens, nil)
 		}
 	}
+}
+
+// due reports whether an interval has passed. One of 0 never passes. The system's clock measures
+// intervals monotonically, but Config.Clock may go back, and that ends the interval.
+func due(last time.Time, every time.Duration, now time.Time) bool {
+	return every > 0 && (now.Sub(last) >= every || now.Before(last))
 }
 
 // noOp writes a record without effect. The brokers' metrics show the age of the last record, so an
@@ -48,11 +54,10 @@ func noOp(*plan.View) plan.Result {
 
 // idleFor reports whether the log has got no record for a time and a broker follows it.
 func (c *Controller) idleFor(interval time.Duration, now time.Time) bool {
-	head := c.writer.head
-	if now.Sub(time.UnixMilli(head.Timestamp())) < interval {
+	if !due(c.writer.proposed, interval, now) {
 		return false
 	}
-	for b := range head.Brokers() {
+	for b := range c.writer.head.Brokers() {
 		if !b.Fenced && !b.Manual() {
 			return true
 		}

@@ -56,7 +56,12 @@ func (c *counters) settled(f *flight, now time.Time) {
 // elected counts the elections between two images. It ignores batches from before the start, which
 // a restarted node reads again.
 func (c *counters) elected(then, now image.Elections, batches []records.Batch, start time.Time) {
-	if then == now || len(batches) == 0 || batches[len(batches)-1].Timestamp() < start.UnixMilli() {
+	if then == now || len(batches) == 0 {
+		return
+	}
+	present := time.Now()
+	start = present.Add(-present.Sub(start)) // by the present clock, which may have jumped since
+	if batches[len(batches)-1].Timestamp() < start.UnixMilli() {
 		return
 	}
 	c.unclean.Add(now.Unclean - then.Unclean)

@@ -82,7 +82,8 @@ type writer struct {
 	postponed  *operation    // did not fit or had to wait, and is the first of the next round
 	spent      time.Duration // on the latest operation
 	pieces     []piece       // of a metadata transaction, still to append
-	stamp      int64         // the latest timestamp of a proposed batch, whether it was lost or not
+	stamps     stamps
+	proposed   time.Time // of the latest batch
 	flights    []*flight
 	search     leaderSearch
 }
@@ -223,11 +224,11 @@ func (w *writer) round() bool {
 	if op == nil {
 		return false
 	}
-	if w.mustWait(op, nil) {
+	now := w.clock()
+	if w.mustWait(op, nil) || len(w.flights) > 0 && w.clockIsBehind(now) {
 		w.postponed = op
 		return false
 	}
-	now := w.clock()
 	r := &round{
 		now: now, edit: w.head.Edit(), flight: &flight{planned: now},
 		view: plan.View{
@@ -428,14 +429,6 @@ func (w *writer) controlBatch(now time.Time, rs []records.ControlRecord) *record
 	return b
 }
 
-// newBatch returns the builder of the next batch. Its timestamp is later than that of the previous
-// batch, because timestamps name positions. It is also later than that of any lost batch. Otherwise
-// the parts of two attempts could look like one transaction (records.Sequence).
-func (w *writer) newBatch(now time.Time) *records.BatchBuilder {
-	timestamp := max(now.UnixMilli(), w.head.Timestamp()+1, w.stamp+1)
-	return records.NewBatchBuilder(w.head.EndOffset(), w.term, timestamp)
-}
-
 // append proposes a batch that was planned on parent. The head already has its records, unless they
 // are control records.
 func (w *writer) append(b records.Batch, parent *image.Image, authors []byte, done func(error)) {
@@ -451,7 +444,8 @@ func (w *writer) append(b records.Batch, parent *image.Image, authors []byte, do
 
 // propose passes a batch to the log.
 func (w *writer) propose(b records.Batch, parent, result *image.Image, authors []byte, done func(error)) {
-	w.stamp = b.Timestamp()
+	w.stamped(b.Timestamp())
+	w.proposed = w.clock()
 	w.commit.propose(proposal{
 		base: b.BaseOffset(), epoch: b.LeaderEpoch(), length: len(b), crc: b.CRC(), parent: parent, result: result,
 	})

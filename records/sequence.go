@@ -41,8 +41,8 @@ type held struct {
 //   - It begins with the LeaderChange that opens the term, or a batch of the same term precedes it.
 //
 // A batch can instead continue the transaction that is held back. Then it has the same term, the
-// next offset and the next timestamp. A leader never uses a timestamp twice, even if it repeats a
-// transaction. So the parts of two attempts never form one transaction.
+// next offset and the next timestamp. A leader's timestamps increase while a part may be held back,
+// even if it repeats a transaction. So the parts of two attempts never form one transaction.
 func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 	continues := s.continuesHeld(b, term)
 	switch {

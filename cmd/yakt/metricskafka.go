@@ -85,12 +85,11 @@ func (s *scrape) addMetadata(img *image.Image) {
 // on a node that waits for its admission to a quorum. A member that has applied no record since its
 // start is cut off at least since then.
 func (s *scrape) lag(img *image.Image, member bool) float64 {
-	last := time.UnixMilli(img.Timestamp())
-	if s.log.UpToDate.After(last) {
-		last = s.log.UpToDate
-	}
-	switch {
-	case last.UnixMilli() != 0:
+	last := s.log.UpToDate
+	switch written := time.UnixMilli(img.Timestamp()); {
+	case !last.IsZero(): // unlike a timestamp, it does not depend on any clock being right
+	case img.Timestamp() != 0 && !written.After(s.at):
+		last = written
 	case member:
 		last = started
 	default:

@@ -70,6 +70,10 @@ func TestLagIsThatOfAMember(t *testing.T) {
 	if lag := s.lag(edit.Image(), true); lag != 1000 {
 		t.Errorf("the lag is %v ms, want 1000", lag)
 	}
+	edit.Advance(2, 1, started.Add(24*time.Hour).UnixMilli())
+	if cutOff, lag := alone.lag(edit.Image(), true), s.lag(edit.Image(), true); cutOff != 60_000 || lag != 1000 {
+		t.Errorf("with a record from the future the lags are %v and %v ms, want 60000 and 1000", cutOff, lag)
+	}
 }
 
 func TestFetchHasTheNameForFollowersToo(t *testing.T) {

@@ -107,7 +107,8 @@ func (o *oracle) replayBatch(e *entry) {
 		violate("epochs-monotonic", "the batch at %d has epoch %d, expected its term %d and at least %d",
 			b.BaseOffset(), b.LeaderEpoch(), e.term, before.Epoch())
 	}
-	if b.Timestamp() <= before.Timestamp() {
+	// Timestamps return to the clock if they are more than ten seconds ahead of it.
+	if back := before.Timestamp() - b.Timestamp(); back >= 0 && back <= 10_000 {
 		violate("timestamps-increase", "the batch at %d has timestamp %d, expected more than %d",
 			b.BaseOffset(), b.Timestamp(), before.Timestamp())
 	}

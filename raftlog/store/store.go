@@ -74,9 +74,9 @@ type Store struct {
 	// Slow is a test hook around each write that raft's main goroutine waits for.
 	Slow func()
 
-	failure      atomic.Pointer[error] // the first failure
-	running      atomic.Bool           // set by ReportFailures
-	blockedSince atomic.Int64          // when raft's main goroutine began to wait for the disk, in Unix ns, or 0
+	failure      atomic.Pointer[error]     // the first failure
+	running      atomic.Bool               // set by ReportFailures
+	blockedSince atomic.Pointer[time.Time] // when raft's main goroutine began to wait for the disk, or nil
 
 	writing sync.Mutex // held during one synced write
 
@@ -250,7 +250,8 @@ func must(err error) {
 // waitForDisk marks the beginning of a write on raft's main goroutine. The caller calls done after
 // it.
 func (s *Store) waitForDisk() (done func()) {
-	s.blockedSince.Store(time.Now().UnixNano())
+	now := time.Now()
+	s.blockedSince.Store(&now)
 	if s.Slow != nil {
 		s.Slow()
 	}
@@ -258,15 +259,15 @@ func (s *Store) waitForDisk() (done func()) {
 		if s.Slow != nil {
 			s.Slow()
 		}
-		s.blockedSince.Store(0)
+		s.blockedSince.Store(nil)
 	}
 }
 
 // Blocked returns how long raft's main goroutine has waited for its current write, or 0.
 func (s *Store) Blocked() time.Duration {
 	since := s.blockedSince.Load()
-	if since == 0 {
+	if since == nil {
 		return 0
 	}
-	return time.Since(time.Unix(0, since))
+	return time.Since(*since)
 }
