@@ -55,7 +55,7 @@ func (q *Quorum) admit(ctx context.Context, server records.ReplicaKey, req Reque
 	if q.IsMember(server) { // committed or not
 		return Reply{Outcome: Done}
 	}
-	return refuse("%s is not a member of the quorum", server)
+	return refuse("%s"+notAMember, server)
 }
 
 // startChange waits for the change of members that is under way. The caller calls end after its

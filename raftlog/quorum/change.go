@@ -70,7 +70,7 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 		if err := q.TransferToBest(); err != nil {
 			return err
 		}
-		q.awaitLeaderAfter(epoch)
+		q.awaitLeaderAfter(epoch, recentAnswer)
 		return errNotLeading
 	}
 	q.logger.Info("raftlog: removing a member", "node", server.String())

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -12,6 +13,11 @@ const (
 	// and how often it asks.
 	lonelyAfter = 10 * time.Second
 )
+
+// notAMember ends the leader's reply to a node that was removed. The outcome alone does not tell:
+// any node refuses a caller whose principal is not a controller's. Nodes of all versions send this
+// text, so it must not change.
+const notAMember = " is not a member of the quorum"
 
 // watchRemoval logs once when this node is no longer a member.
 func (q *Quorum) watchRemoval() {
@@ -52,9 +58,12 @@ func (q *Quorum) toldRemoved() bool {
 		case err != nil:
 		case reply.Outcome == Done:
 			return false
-		case reply.Outcome == Refused:
+		case reply.Outcome != Refused:
+		case strings.HasSuffix(reply.Why, notAMember):
 			q.logger.Info("raftlog: no longer a member", "says", by.String(), "why", reply.Why)
 			return true
+		default:
+			q.logger.Warn("raftlog: another controller refuses this node", "says", by.String(), "why", reply.Why)
 		}
 	}
 	return false

@@ -12,6 +12,10 @@ import (
 // A leader transfers leadership before it stops, when its disk is nearly full, before it is
 // removed, and on request. Meanwhile the log refuses new entries.
 
+// electionPatience is how long a request waits for the next leader. A slow disk or a split vote can
+// take several seconds. The reply must leave within AskTimeout.
+const electionPatience = AskTimeout * 2 / 3
+
 var errNoSuccessor = errors.New("raftlog: no other voter answers; start one first")
 
 // TransferToBest transfers leadership to the voter with the most entries that has just answered.
@@ -49,12 +53,12 @@ func (q *Quorum) Resign() {
 		return
 	}
 	// The next leader may need this node's vote, so it stays until that leader is heard.
-	q.awaitLeaderAfter(epoch)
+	q.awaitLeaderAfter(epoch, recentAnswer)
 }
 
-// awaitLeaderAfter waits for the leader of a later epoch, for a second at most.
-func (q *Quorum) awaitLeaderAfter(epoch int32) (heard bool) {
-	for start := time.Now(); time.Since(start) < recentAnswer; {
+// awaitLeaderAfter waits for the leader of a later epoch.
+func (q *Quorum) awaitLeaderAfter(epoch int32, patience time.Duration) (heard bool) {
+	for start := time.Now(); time.Since(start) < patience; {
 		if id, now := q.log.Leader(); id >= 0 && now > epoch {
 			return true
 		}
@@ -96,11 +100,15 @@ func (q *Quorum) answerTransfer(ctx context.Context, to string) Reply {
 	if err := q.log.Transfer(next); err != nil {
 		return notNow("%v", err)
 	}
-	if !q.awaitLeaderAfter(epoch) {
-		return notNow("this node no longer leads, and the next leader is not known yet")
+	if !q.awaitLeaderAfter(epoch, electionPatience) {
+		return notNow("this node no longer leads, and the next leader is not known yet; see `yakt quorum status`")
 	}
+	if _, leads := q.log.Leading(); leads {
+		return notNow("node %d lost the election, and this node was elected again", next.ID)
+	}
+	// If a third node has won, the caller asks that one for the leader that it wants.
 	reply := q.nameLeader()
-	if reply.Outcome == AskLeader {
+	if reply.Outcome == AskLeader && (to == "" || reply.Leader == next) {
 		reply.Outcome = Done
 	}
 	return reply
