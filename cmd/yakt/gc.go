@@ -1,10 +1,16 @@
 package main
 
 import (
+	"io/fs"
+	"math"
 	"os"
+	"path"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
+	"strconv"
+	"strings"
 )
 
 // heapRoom is how much the heap grows between two garbage collections, at least. Each collection
@@ -13,16 +19,20 @@ import (
 // and take a quarter of the processor time.
 const heapRoom = 64 << 20
 
-// maxPercent keeps small heaps below heapRoom. Go never collects a heap that is smaller than 4 MiB
-// multiplied by the percentage, even if little of it is live.
-const maxPercent = 100 * heapRoom / (4 << 20)
+// noLimit is the memory limit of a process without one, as in debug.SetMemoryLimit.
+const noLimit = math.MaxInt64
 
-// keepHeapFloor delays garbage collection until the heap has grown by heapRoom. Larger heaps are
-// collected at Go's default pace, when they have doubled. If the operator has set GOGC,
-// keepHeapFloor does nothing.
+// keepHeapFloor delays garbage collection until the heap has grown by heapRoom, or by less under a
+// memory limit. Larger heaps are collected at Go's default pace, when they have doubled, and sooner
+// near the limit. The operator's GOGC and GOMEMLIMIT each replace their part of this.
 //
 // The pace is adjusted after each collection, by the finalizer of an unreachable object.
 func keepHeapFloor() {
+	container := containerLimit(os.DirFS("/"))
+	room := roomWithin(min(container, debug.SetMemoryLimit(-1)))
+	if container != noLimit && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(container / 5 * 4) // the rest is for the program, Pebble and sockets
+	}
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -32,7 +42,7 @@ func keepHeapFloor() {
 	current := 0
 	adjust = func(*sentinel) {
 		metrics.Read(sample)
-		percent := gcPercent(sample[0].Value.Uint64())
+		percent := gcPercent(sample[0].Value.Uint64(), room)
 		if percent != current {
 			current = percent
 			debug.SetGCPercent(percent)
@@ -42,7 +52,40 @@ func keepHeapFloor() {
 	adjust(nil)
 }
 
-// gcPercent returns the value of GOGC for a live heap of this size.
-func gcPercent(live uint64) int {
-	return int(min(maxPercent, max(100, heapRoom*100/max(live, 1))))
+// roomWithin returns how much garbage a process with a memory limit may keep.
+func roomWithin(limit int64) uint64 { return uint64(min(heapRoom, limit/8)) }
+
+// gcPercent returns the value of GOGC that lets a live heap of this size grow by room. Go never
+// collects a heap below 4 MiB multiplied by the percentage, so smaller heaps count as 4 MiB.
+func gcPercent(live, room uint64) int { return int(max(100, room*100/max(live, 4<<20))) }
+
+// containerLimit returns the lowest memory limit of this process's control group and its parents.
+// root is the root of the file system. A container may see its own group as the topmost one, under
+// any name in /proc; the walk upwards then finds it last.
+func containerLimit(root fs.FS) int64 {
+	limit := int64(noLimit)
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // only Linux has it
+	for line := range strings.Lines(string(groups)) {
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		controllers, group, _ := strings.Cut(line, ":")
+		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"} // version 2
+		if slices.Contains(strings.Split(controllers, ","), "memory") {
+			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
+		} else if controllers != "" {
+			continue
+		}
+		for group = path.Join("/", group); ; group = path.Dir(group) {
+			for _, file := range files {
+				text, _ := fs.ReadFile(root, path.Join(mount, group, file))
+				n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+				if err == nil && n > 0 && n < 1<<62 { // version 1 writes a huge number for "max"
+					limit = min(limit, n)
+				}
+			}
+			if group == "/" {
+				break
+			}
+		}
+	}
+	return limit
 }
