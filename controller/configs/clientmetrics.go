@@ -2,7 +2,6 @@ package configs
 
 import (
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -36,21 +35,20 @@ var clientAttributes = []string{
 	"client_source_address", "client_source_port",
 }
 
-// notJava matches regular expressions that Go accepts, but Java in the brokers does not.
-var notJava = regexp.MustCompile(`\(\?P|(^|[^\\pPx])\{(\D|$)`)
-
 // CheckMatch checks one selector of a subscription, which has the form name=pattern. It returns a
 // sentence that explains why the selector is not allowed, or "" if it is.
 func CheckMatch(selector string) string {
 	name, pattern, ok := strings.Cut(selector, "=")
 	name = trim(name)
 	switch {
-	case !ok || pattern == "" || strings.Contains(pattern, "="):
+	case strings.Contains(pattern, "="): // brokers split a selector at each =
+		return Quote(selector) + ` has a second =, which brokers refuse: write \x3D for it, and (?!(?!X)) for (?=X).`
+	case !ok || pattern == "":
 		return Quote(selector) + " is not a selector: use a name, = and a regular expression."
 	case !slices.Contains(clientAttributes, name):
 		return Quote(name) + " selects no clients: it must be one of " + strings.Join(clientAttributes, ", ") + "."
 	}
-	if _, err := regexp.Compile(trim(pattern)); err != nil || notJava.MatchString(pattern) {
+	if !isJavaRegexp(trim(pattern)) {
 		return Quote(trim(pattern)) + " is not a regular expression that Java reads."
 	}
 	return ""
