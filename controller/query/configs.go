@@ -131,9 +131,29 @@ func (q *configDescriber) inheriting(
 	if all, known := q.unset[kind]; known && len(set) == 0 {
 		return all
 	}
-	all := q.withoutSynonyms(build(set))
+	all := q.withoutSynonyms(withUnknown(build(set), set, kind))
 	if len(set) == 0 {
 		q.unset[kind] = all
+	}
+	return all
+}
+
+// ownSources has the source of a config that is set for a resource, by the type of the resource.
+var ownSources = map[int8]kmsg.ConfigSource{
+	image.ConfigTopic:         kmsg.ConfigSourceDynamicTopicConfig,
+	image.ConfigGroup:         kmsg.ConfigSourceGroupConfig,
+	image.ConfigClientMetrics: kmsg.ConfigSourceClientMetricsConfig,
+}
+
+// withUnknown adds the configs of a set that Kafka does not have any more, so that users can find
+// and delete them. Their values stay hidden, like those of all unknown configs.
+func withUnknown(all []described, set map[string]string, kind int8) []described {
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		if !slices.ContainsFunc(all, func(c described) bool { return c.Name == name }) {
+			c := newDescribed(name, nil, ownSources[kind], 0)
+			c.IsSensitive, c.ConfigSynonyms = true, []synonym{newSynonym(name, nil, c.Source)}
+			all = append(all, c)
+		}
 	}
 	return all
 }

@@ -170,3 +170,17 @@ func TestRepeatedResourcesAreDescribedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedConfigsAreListedSoThatUsersCanDeleteThem(t *testing.T) {
+	q := configured()
+	names := map[int8]string{image.ConfigTopic: "orders", image.ConfigGroup: "g", image.ConfigClientMetrics: "m"}
+	for kind, name := range names {
+		e := q.Image.Edit()
+		e.Replay(set(kind, name, "message.format.version", "2.8"), q.Image.EndOffset())
+		q.Image = e.Image()
+		want := fmt.Sprintf("message.format.version=null %d type 0 sensitive", ownSources[kind])
+		if got := describe(t, q, kind, name); !strings.Contains(got, want) {
+			t.Errorf("%s has no line %q:\n%s", name, want, got)
+		}
+	}
+}
