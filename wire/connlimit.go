@@ -22,10 +22,10 @@ import (
 // Any goroutine may call the methods.
 type connLimit struct {
 	kind string // for the log
-	most int
 	log  *slog.Logger
 
 	mu      sync.Mutex
+	most    int
 	open    int
 	hosts   map[string]*byUse
 	brokers map[int32]*limitedConn // the marked connections
@@ -58,7 +58,8 @@ func (l *connLimit) add(nc net.Conn, evict func()) *limitedConn {
 	c.use()
 	var evicted *limitedConn
 	l.mu.Lock()
-	if l.open >= l.most {
+	most := l.most
+	if l.open >= most {
 		evicted = l.longestIdle()
 		l.remove(evicted)
 	}
@@ -68,7 +69,7 @@ func (l *connLimit) add(nc net.Conn, evict func()) *limitedConn {
 	if evicted != nil {
 		l.closed.Add(1)
 		l.log.Warn("too many connections; closed the longest idle",
-			"kind", l.kind, "peer", evicted.RemoteAddr(), "limit", l.most)
+			"kind", l.kind, "peer", evicted.RemoteAddr(), "limit", most)
 		evicted.evict()
 	}
 	return c

@@ -9,6 +9,7 @@
 //	server.go      Server: its configuration, its connections, shutdown
 //	conn.go        one connection: requests in, responses out
 //	connlimit.go   which connection closes when there are too many
+//	limits.go      the limits of connections that change at run time
 //	frame.go       lengths and headers
 //	decode.go      from a frame to a kmsg request, within a memory limit
 //	versions.go    the served APIs and versions
@@ -169,6 +170,8 @@ type Server struct {
 	counters *counters
 	log      *slog.Logger
 
+	admission admission
+
 	ctx    context.Context // parent of each request's context; ends when Shutdown stops waiting
 	cancel context.CancelFunc
 	ended  sync.WaitGroup // connections
@@ -227,6 +230,9 @@ func (s *Server) Serve(l net.Listener) error {
 
 // start serves an accepted connection in its own goroutines.
 func (s *Server) start(nc net.Conn) {
+	if !s.admit(nc) {
+		return
+	}
 	c := newConn(s, nc)
 	s.mu.Lock()
 	if s.closed {
@@ -244,6 +250,7 @@ func (s *Server) start(nc net.Conn) {
 		defer s.ended.Done()
 		c.serve()
 		c.leave()
+		s.admission.leave(c.caller.Host)
 		s.counters.open.Add(-1)
 		s.mu.Lock()
 		delete(s.conns, c)

@@ -86,6 +86,7 @@ func (c *migrateCheckCmd) run(ctx context.Context, stdout io.Writer) (err error)
 	}
 	r.checkNodes()
 	r.checkSettings()
+	r.checkDynamicConfigs()
 	r.print(stdout)
 	if len(r.problems) > 0 {
 		return errors.New("this cluster cannot move to YAKt yet; see above")

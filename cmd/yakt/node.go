@@ -253,6 +253,7 @@ func (n *node) startBackground(
 	if s.Authorizer == nil {
 		n.background.Go(func() { n.logUnenforcedACLs(ctx, logger) })
 	}
+	n.background.Go(func() { n.followConfigs(ctx, s, logger) })
 	if s.MetadataVersionSet || len(s.firstUsers) > 0 {
 		n.background.Go(func() { n.logIgnoredFlags(ctx, s, logger) })
 	}

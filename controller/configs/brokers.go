@@ -6,10 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Like Apache's controller, plans store broker configs without a check of their values. Each broker
-// checks its own. Queries need the types to describe configs, and plans need them to append to
-// lists.
-
 // brokerTypes lists the documented broker configs of Apache Kafka 4.4.0 by type.
 var brokerTypes = parseTypes(map[kmsg.ConfigType]string{
 	boolean: `

@@ -178,7 +178,7 @@ func (v *View) alterResource(
 			})
 		}
 	}
-	if refused := v.checkResourceConfigs(r, set, was); refused != nil {
+	if refused := v.checkResourceConfigs(r, asked, set, was); refused != nil {
 		return nil, refused
 	}
 	return recs, nil
@@ -329,16 +329,45 @@ func (v *View) clearELR(altered []records.Record) []records.Record {
 }
 
 // checkResourceConfigs refuses an invalid set of configs for a resource. was is the previous set.
-func (v *View) checkResourceConfigs(r configResource, set, was map[string]string) *Refusal {
+func (v *View) checkResourceConfigs(r configResource, asked []configChange, set, was map[string]string) *Refusal {
+	// The log can hold configs that Kafka has removed, or values that an older release allowed. They
+	// must not block other changes, so they count only if the request changes them.
+	maps.DeleteFunc(set, func(key, value string) bool {
+		old, found := was[key]
+		return found && old == value && !validAlone(r.kind, key, value)
+	})
 	switch r.kind {
 	case image.ConfigTopic:
 		return v.checkTopic(r.name, set, was)
 	case image.ConfigBroker:
-		return v.checkNode(r.name)
+		return v.checkNodeConfigs(r.name, asked, was)
 	case image.ConfigGroup:
-		return v.checkGroup(r.name, set)
+		return v.checkGroup(r.name, set, was)
 	}
-	return checkClientMetrics(r.name, set)
+	return checkClientMetrics(r.name, set, was)
+}
+
+// validAlone reports whether a config of a topic or group is known, and has a value in its range.
+// Rules between configs need such values. Other resources have no such rules.
+func validAlone(kind int8, key, value string) bool {
+	find := configs.Topic
+	switch kind {
+	case image.ConfigTopic:
+	case image.ConfigGroup:
+		find = configs.Group
+	default:
+		return true
+	}
+	d, ok := find(key)
+	return ok && d.Check(value) == ""
+}
+
+// changedKeys returns the keys of a set that are new or have another value, in order.
+func changedKeys(set, was map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(key string) bool {
+		old, found := was[key]
+		return found && old == set[key]
+	})
 }
 
 func (v *View) checkTopic(name string, set, was map[string]string) *Refusal {
@@ -358,32 +387,13 @@ func (v *View) checkTopic(name string, set, was map[string]string) *Refusal {
 	return nil
 }
 
-// checkNode refuses a name that is not the id of a node. An empty name stands for all brokers.
-func (v *View) checkNode(name string) *Refusal {
-	if name == "" {
-		return nil
-	}
-	id, err := strconv.ParseInt(name, 10, 32)
-	switch {
-	case err != nil:
-		return refuse(kerr.InvalidRequest, "%s is not a broker id; use a whole number, or no name for all brokers.",
-			configs.Quote(name))
-	case id < 0:
-		return refuse(kerr.InvalidRequest, "%d is not a broker id; use 0 or more.", id)
-	}
-	if _, ok := v.Image.Broker(int32(id)); !ok && !v.isController(int32(id)) {
-		return refuse(kerr.BrokerIDNotRegistered, "Node %d is not registered; check the id.", id)
-	}
-	return nil
-}
-
 // checkGroup refuses invalid configs of a group. Their limits are properties of this controller.
-func (v *View) checkGroup(name string, set map[string]string) *Refusal {
+func (v *View) checkGroup(name string, set, was map[string]string) *Refusal {
 	if name == "" {
 		return refuse(kerr.InvalidRequest,
 			"The request names no group; for all groups, set a group.* config of all brokers.")
 	}
-	for _, key := range slices.Sorted(maps.Keys(set)) {
+	for _, key := range changedKeys(set, was) {
 		d, ok := configs.Group(key)
 		if !ok {
 			return refuse(kerr.InvalidConfig,
@@ -456,11 +466,11 @@ func (v *View) propertyNumber(name string, defaultValue int64) int64 {
 }
 
 // checkClientMetrics refuses an invalid subscription to client metrics (KIP-714).
-func checkClientMetrics(name string, set map[string]string) *Refusal {
+func checkClientMetrics(name string, set, was map[string]string) *Refusal {
 	if name == "" {
 		return refuse(kerr.InvalidRequest, "The client metrics subscription has no name; add one.")
 	}
-	for _, key := range slices.Sorted(maps.Keys(set)) {
+	for _, key := range changedKeys(set, was) {
 		d, ok := configs.ClientMetrics(key)
 		if !ok {
 			return refuse(kerr.InvalidRequest,

@@ -1,17 +1,28 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/records"
 )
 
 func init() {
 	storyCommands["alter-configs"] = (*story).cmdAlterConfigs
 	storyCommands["replace-configs"] = (*story).cmdReplaceConfigs
+	storyCommands["stored-configs"] = (*story).cmdStoredConfigs
+}
+
+// stored-configs, then config lines with the operation set: writes them without any check.
+func (s *story) cmdStoredConfigs(d *datadriven.TestData) string {
+	for _, l := range slices.Concat(s.configLines(d)...) {
+		s.write(&records.Config{ResourceType: l.kind, ResourceName: l.name, Name: l.key, Value: l.value})
+	}
+	return ""
 }
 
 // configLine is a line "kind name operation key=value" of a story. The name "-" stands for an empty
@@ -65,8 +76,8 @@ func (s *story) configLines(d *datadriven.TestData) [][]configLine {
 
 var configOps = map[string]kmsg.IncrementalAlterConfigOp{"set": 0, "delete": 1, "append": 2, "subtract": 3, "bend": 9}
 
-// alter-configs [validate-only], then config lines: sends IncrementalAlterConfigs. The operation
-// bend does not exist in Kafka.
+// alter-configs [validate-only] [forwarded], then config lines: sends IncrementalAlterConfigs. The
+// operation bend does not exist in Kafka.
 func (s *story) cmdAlterConfigs(d *datadriven.TestData) string {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.ValidateOnly = 1, d.HasArg("validate-only")
@@ -82,7 +93,12 @@ func (s *story) cmdAlterConfigs(d *datadriven.TestData) string {
 		}
 		req.Resources = append(req.Resources, r)
 	}
-	r := request(s, IncrementalAlterConfigs, req)
+	r := s.do(func(v *View) Result {
+		if d.HasArg("forwarded") {
+			v.Caller.Forwarder = "10.0.0.1"
+		}
+		return IncrementalAlterConfigs(v, req)
+	})
 	var out string
 	for _, a := range r.Response.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		out += line(a.ResourceName, a.ErrorCode, a.ErrorMessage)

@@ -77,8 +77,7 @@ type topicRules struct {
 	unclean bool
 }
 
-// topicRules returns the rules of a topic. Its own configs come first, then those of all brokers,
-// then the controller's settings.
+// topicRules returns the rules of a topic. Dynamic configs come before the controller's settings.
 func (v *View) topicRules(t *image.Topic) topicRules {
 	rules := topicRules{minISR: int(v.Settings.MinISR), unclean: v.Settings.UncleanElection}
 	if s, ok := v.topicConfig(t.Name, configs.MinISR); ok {
@@ -97,10 +96,15 @@ func (v *View) topicRules(t *image.Topic) topicRules {
 	return rules
 }
 
-// topicConfig returns a config of the topic, or else of all brokers.
+// topicConfig returns a config of the topic, or else of this controller, or else of all brokers.
 func (v *View) topicConfig(topic, key string) (string, bool) {
 	if s, ok := v.Image.Config(image.ConfigTopic, topic, key); ok {
 		return s, true
+	}
+	if self := v.Settings.Self; self != nil {
+		if s, ok := v.Image.Config(image.ConfigBroker, strconv.Itoa(int(self.ControllerID)), key); ok {
+			return s, true
+		}
 	}
 	return v.Image.Config(image.ConfigBroker, "", key)
 }

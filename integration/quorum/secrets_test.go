@@ -59,8 +59,14 @@ func plant(t *testing.T, admin *kadm.Client) secretValues {
 	password, plugin := "planted-store-password", "planted-plugin-token"
 	altered, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
 		{Name: "listener.name.internal.ssl.keystore.password", Value: &password},
-		{Name: "my.plugin.token", Value: &plugin},
 	}, 1)
+	if err != nil || altered[0].Err == nil || strings.Contains(altered[0].ErrMessage, password) {
+		t.Fatal("a controller must refuse a store's password, and not repeat it:", err, altered)
+	}
+	altered, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+		{Name: "my.plugin.ssl.keystore.password", Value: &password},
+		{Name: "my.plugin.token", Value: &plugin},
+	})
 	if err != nil || altered[0].Err != nil {
 		t.Fatal(err, altered)
 	}

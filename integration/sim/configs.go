@@ -49,7 +49,7 @@ func (a *admin) randomSettings(kind int8) []setting {
 		case uncleanElection:
 			v = strconv.FormatBool(w.chance(0.3))
 		default:
-			v = strconv.Itoa(w.rand.IntN(5) * 3_600_000)
+			v = strconv.Itoa((1 + w.rand.IntN(5)) * 3_600_000)
 			if kind == image.ConfigTopic && w.chance(0.1) {
 				v = invalidRetention
 			}
