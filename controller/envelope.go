@@ -123,14 +123,14 @@ var errPrincipal = errors.New("the principal does not have the form of Apache's 
 
 // decodePrincipal decodes a principal as Apache's default principal builder encodes it: version 0
 // (int16), type, name, a flag for delegation tokens, tags. The flag tells that the client logged in
-// with a token.
+// with a token. A certificate without a subject gives an empty name.
 func decodePrincipal(b []byte) (principal string, token bool, err error) {
 	r := kbin.Reader{Src: b}
 	version := r.Int16()
 	kind, name := r.CompactString(), r.CompactString()
 	token = r.Bool()
 	kmsg.SkipTags(&r)
-	if err := r.Complete(); err != nil || version != 0 || kind == "" || name == "" {
+	if err := r.Complete(); err != nil || version != 0 || kind == "" {
 		return "", false, errPrincipal
 	}
 	return kind + ":" + name, token, nil

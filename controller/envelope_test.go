@@ -123,3 +123,17 @@ func TestEnvelopeRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestEnvelopeMayHaveAPrincipalWithoutAName(t *testing.T) {
+	c, _ := start(t)
+	register(t, c, 101)
+	env := forward(unregisterRequest(101))
+	env.RequestPrincipal = append(append([]byte{0, 0, 5}, "User\x01"...), 0, 0)
+	if principal, _, err := decodePrincipal(env.RequestPrincipal); principal != "User:" || err != nil {
+		t.Errorf("%q, %v", principal, err)
+	}
+	resp := send(t, c, env)
+	if _, registered := c.Image().Broker(101); resp.ErrorCode != 0 || registered {
+		t.Errorf("%+v; the broker is still registered: %v", resp, registered)
+	}
+}

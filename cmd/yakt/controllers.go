@@ -39,14 +39,18 @@ func (s security) recognizesControllers() bool {
 
 // ofController reports whether a certificate with this principal is that of a controller. If
 // controllers log in with a password, brokers often have the same certificate. Its principal then
-// only counts if it is listed.
+// only counts if it is listed. With SASL the same goes for an empty subject, which some CAs give to
+// everyone. It would let clients skip their login.
 func (s security) ofController(principal string) bool {
 	if slices.Contains(s.controllers, principal) {
 		return true
 	}
 	self, err := s.tls.Self()
-	return s.login == nil && err == nil && principal == self
+	return s.login == nil && err == nil && principal == self && (s.sasl == nil || self != nameless)
 }
+
+// nameless is the principal of a certificate with an empty subject.
+const nameless = "User:"
 
 // checkController returns an error if only controllers may do something, and the other end is none.
 // Brokers and users have certificates of the same CA. While plain text is accepted, controllers

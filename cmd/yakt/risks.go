@@ -35,6 +35,10 @@ func (s *Settings) risks(addr net.Addr) (found []risk) {
 		found = append(found, risk{"a client's certificate is enough to ask this node for the password of controllers",
 			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates"})
 	}
+	if authenticates && s.security.tls != nil && s.security.ofController(nameless) {
+		found = append(found, risk{"every certificate with an empty subject counts as a controller's",
+			"give the certificates of controllers a subject"})
+	}
 	if s.Authorizer != nil && !authenticates {
 		found = append(found, risk{"authorization without authentication; every direct caller is User:ANONYMOUS",
 			"limit ACLs for User:ANONYMOUS to the hosts of brokers and controllers"})

@@ -1,12 +1,21 @@
 package main
 
 import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/integration/harness"
 	"yakt/wire"
@@ -181,4 +190,53 @@ func TestControllersMustRecognizeEachOther(t *testing.T) {
 		"sasl.mechanism.controller.protocol=PLAIN\nlistener.name.controller.plain.sasl.jaas.config="+
 		"org.apache.kafka.common.security.plain.PlainLoginModule required "+
 		`username="k" password="p" user_k="p";`+voters)
+}
+
+// namelessStore writes a self-signed certificate with an empty subject, and its key.
+func namelessStore(t *testing.T) string {
+	public, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, public, key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	file := filepath.Join(t.TempDir(), "nameless.pem")
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})...)
+	if err := errors.Join(certErr, keyErr, os.WriteFile(file, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
+	store := namelessStore(t)
+	stores := fmt.Sprintf("ssl.keystore.type=PEM\nssl.keystore.location=%s\n"+
+		"ssl.truststore.type=PEM\nssl.truststore.location=%[1]s\n", store)
+	s := mustSettings(t, stores+"listener.security.protocol.map=CONTROLLER:SSL\nssl.client.auth=required\n"+
+		withAuthorizer+"super.users=User:", "-d", t.TempDir())
+	n, addr := runNode(t, s)
+	defer stopNode(t, n)
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return connect(ctx, addr, s.security.tls)
+		},
+	}}
+	resp, err := client.Get("http://" + addr + "/get_metadata")
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	if risks := s.risks(&net.TCPAddr{}); resp.StatusCode != http.StatusOK || len(risks) != 1 {
+		t.Errorf("status %d, risks %q", resp.StatusCode, risks)
+	}
+
+	withSASL := stores + "listener.security.protocol.map=CONTROLLER:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\n"
+	for file, want := range map[string]bool{withSASL: false, withSASL + controllersKey + "=User:": true} {
+		if got := mustSettings(t, file).security.isController(wire.Peer{Certificate: nameless}); got != want {
+			t.Errorf("a client without a login is a controller: %v, want %v", got, want)
+		}
+	}
 }

@@ -2,7 +2,6 @@ package ssl
 
 import (
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -99,7 +98,7 @@ func number(digits string) int {
 	return n
 }
 
-// principal returns the principal of a certificate.
+// principal returns the principal of a certificate. As in Kafka, its name may be empty.
 func (all rules) principal(c *x509.Certificate) (string, error) {
 	name := subject(c)
 	for _, r := range all {
@@ -107,13 +106,13 @@ func (all rules) principal(c *x509.Certificate) (string, error) {
 		if !ok {
 			continue
 		}
-		if mapped == "" || mapped == "*" { // ACLs use the asterisk for all users
+		if mapped == "*" { // ACLs use the asterisk for all users
 			return "", fmt.Errorf("the subject %s gives the reserved name %q; correct ssl.principal.mapping.rules",
 				name, mapped)
 		}
 		return "User:" + mapped, nil
 	}
-	return "", errors.New("no entry of ssl.principal.mapping.rules matches the subject " + name + "; add DEFAULT")
+	return "", fmt.Errorf("no entry of ssl.principal.mapping.rules matches the subject %q; add DEFAULT", name)
 }
 
 // apply returns the name for a subject, or false if the rule does not match it.

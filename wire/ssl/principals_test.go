@@ -1,6 +1,7 @@
 package ssl
 
 import (
+	"crypto/x509"
 	"strings"
 	"testing"
 
@@ -69,5 +70,18 @@ func TestReservedNamesAreRefused(t *testing.T) {
 	c, _ := ca.Pair(t, "alice")
 	if p, err := parsed.principal(c); p != "User:alice" || err != nil {
 		t.Errorf("CN=alice is %s, %v", p, err)
+	}
+}
+
+func TestEmptySubjectIsAUserWithoutAName(t *testing.T) {
+	empty := &x509.Certificate{RawSubject: []byte{0x30, 0}}
+	for _, text := range []string{"DEFAULT", byCommonName + ",DEFAULT"} {
+		parsed, err := parseRules(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p, err := parsed.principal(empty); p != "User:" || err != nil {
+			t.Errorf("%s: %q, %v", text, p, err)
+		}
 	}
 }
