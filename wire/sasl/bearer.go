@@ -93,6 +93,7 @@ func (b *Bearer) check(ctx context.Context, text string) (Identity, error) {
 	if standard.Expiry == nil || standard.IssuedAt == nil {
 		return Identity{}, refuse("the token lacks the time of issue or expiry")
 	}
+	standard.IssuedAt = nil // as in Kafka, it may lie in the future
 	expected := jwt.Expected{Issuer: b.issuer, AnyAudience: b.audience}
 	if err := standard.ValidateWithLeeway(expected, b.skew); err != nil {
 		return Identity{}, refuse("the token is expired, not valid yet, or of another issuer or audience")

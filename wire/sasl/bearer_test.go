@@ -154,7 +154,7 @@ func TestTokensNeedTheExpectedClaims(t *testing.T) {
 		{map[string]any{"exp": now - 40}, false},
 		{map[string]any{"exp": nil}, false},
 		{map[string]any{"iat": nil}, false},
-		{map[string]any{"iat": now + 60}, false},
+		{map[string]any{"iat": now + 60}, true},
 		{map[string]any{"nbf": now + 60}, false},
 		{map[string]any{"iss": "https://j"}, false},
 		{map[string]any{"iss": nil}, false},

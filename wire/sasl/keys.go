@@ -3,7 +3,6 @@ package sasl
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,8 +19,8 @@ import (
 )
 
 const (
-	fetchTimeout  = 5 * time.Second
-	maxKeySetSize = 1 << 20
+	fetchTimeout    = 5 * time.Second
+	maxResponseSize = 1 << 20
 )
 
 // keySet has the public keys of an issuer (JWKS, RFC 7517). It loads them again when they are old,
@@ -109,22 +108,7 @@ func (s *keySet) load(ctx context.Context) ([]jose.JSONWebKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load the keys for tokens: %w", err)
 	}
-	var set struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("the keys for tokens are no JWKS: %w", err)
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if json.Unmarshal(raw, &key) != nil || !key.IsPublic() || key.Use == "enc" {
-			continue // of a kind for other purposes
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 {
-		return nil, errors.New("the keys for tokens have no public key for signatures")
-	}
-	return keys, nil
+	return parseKeys(text)
 }
 
 // readFile returns a reader of a local file.
@@ -163,7 +147,7 @@ func readURL(url string, client *http.Client) func(context.Context) ([]byte, err
 		if response.StatusCode != http.StatusOK {
 			return nil, fmt.Errorf("%s answers %s", url, response.Status)
 		}
-		return io.ReadAll(io.LimitReader(response.Body, maxKeySetSize))
+		return io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
 	}
 }
 

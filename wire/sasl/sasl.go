@@ -5,11 +5,13 @@
 //	scram.go       SCRAM-SHA-256 and SCRAM-SHA-512, for users and delegation tokens
 //	bearer.go      OAUTHBEARER, with tokens in the form of JWT
 //	keys.go        the public keys for these tokens
+//	jwks.go        their format
 //	password.go    passwords of HTTP requests
 //	outdated.go    logins while a node may lack the newest users
 //	delay.go       slows down clients that guess passwords
 //	properties.go  the keys sasl.* of Kafka
 //	login.go       the client
+//	token.go       its token for OAUTHBEARER
 //	jaas.go        the login modules of sasl.jaas.config
 //
 // It starts no goroutines. Its only connections fetch the public keys for tokens.

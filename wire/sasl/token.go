@@ -1,16 +1,19 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 
 	franz "github.com/twmb/franz-go/pkg/sasl/oauth"
-	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/clientcredentials"
 )
 
 // The keys for a client's token. The login module has the same values in older files.
@@ -19,6 +22,7 @@ const (
 	clientID     = "sasl.oauthbearer.client.credentials.client.id"
 	clientSecret = "sasl.oauthbearer.client.credentials.client.secret"
 	tokenScope   = "sasl.oauthbearer.scope"
+	urlEncode    = "sasl.oauthbearer.header.urlencode"
 )
 
 // NewLogin returns the login that the sasl.* properties of a Kafka client describe.
@@ -67,17 +71,22 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 		if properties[key] != "" {
 			return properties[key]
 		}
-		return m.options[option]
+		return strings.TrimSpace(m.options[option])
 	}
-	config := clientcredentials.Config{
-		ClientID:     either(clientID, "clientId"),
-		ClientSecret: either(clientSecret, "clientSecret"),
-		TokenURL:     source.String(),
-		Scopes:       strings.Fields(either(tokenScope, "scope")),
-		AuthStyle:    oauth2.AuthStyleInHeader,
-	}
-	if config.ClientID == "" || config.ClientSecret == "" {
+	id, secret, scope := either(clientID, "clientId"), either(clientSecret, "clientSecret"), either(tokenScope, "scope")
+	if id == "" || secret == "" {
 		return nil, fmt.Errorf("the client has no id or secret; set %s and %s", clientID, clientSecret)
+	}
+	switch value := properties[urlEncode]; strings.ToLower(value) {
+	case "true":
+		id, secret, scope = url.QueryEscape(id), url.QueryEscape(secret), url.QueryEscape(scope)
+	case "false", "": // against the RFC, but Kafka's default
+	default:
+		return nil, fmt.Errorf("%s: %q is not a boolean; use true or false", urlEncode, value)
+	}
+	form := "grant_type=client_credentials"
+	if scope != "" {
+		form += "&scope=" + scope
 	}
 	secure, err := issuerTLS(m.options)
 	if err != nil {
@@ -87,12 +96,43 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 	return func(ctx context.Context) (string, error) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
-		token, err := config.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, source.String(), strings.NewReader(form))
 		if err != nil {
 			return "", err
 		}
-		return token.AccessToken, nil
+		request.SetBasicAuth(id, secret)
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request.Header.Set("Accept", "application/json")
+		return requestToken(client, request)
 	}, nil
+}
+
+// requestToken returns the access token of the issuer's response, or else its ID token, as Kafka
+// does.
+func requestToken(client *http.Client, request *http.Request) (string, error) {
+	response, err := client.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	var body struct {
+		Access      string `json:"access_token"`
+		ID          string `json:"id_token"`
+		Error       string `json:"error"`
+		Description string `json:"error_description"`
+	}
+	err = json.NewDecoder(io.LimitReader(response.Body, maxResponseSize)).Decode(&body)
+	token := strings.TrimSpace(cmp.Or(body.Access, body.ID))
+	switch {
+	case response.StatusCode/100 != 2 || body.Error != "":
+		return "", fmt.Errorf("the issuer answers %s %q; check the client's id, secret and scope, and %s",
+			response.Status, strings.TrimSpace(body.Error+" "+body.Description), urlEncode)
+	case err != nil:
+		return "", fmt.Errorf("read the issuer's response: %w", err)
+	case token == "":
+		return "", errors.New("the issuer's response has no token; check the URL")
+	}
+	return token, nil
 }
 
 // allowedURL returns the URL of a key: a file, or a host with https. A file must be in the list of

@@ -17,7 +17,7 @@ import (
 func TestClientGetsItsToken(t *testing.T) {
 	issuer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()
-		if id != "yakt" || secret != "client-secret" || r.FormValue("grant_type") != "client_credentials" {
+		if id != "yakt" || secret != "client-secret" && secret != "a%2Bb" || r.FormValue("grant_type") != "client_credentials" {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
@@ -45,6 +45,15 @@ func TestClientGetsItsToken(t *testing.T) {
 		}, "n,,\x01auth=Bearer of-kafka\x01\x01", ""},
 		{"options", trust + ` clientId="yakt" clientSecret="client-secret" scope="old"`,
 			map[string]string{tokenURL: issuer.URL}, "n,,\x01auth=Bearer of-old\x01\x01", ""},
+		{"secret as it is", trust, map[string]string{
+			tokenURL: issuer.URL, clientID: "yakt", clientSecret: "a%2Bb", tokenScope: "a b",
+		}, "n,,\x01auth=Bearer of-a b\x01\x01", ""},
+		{"encoded secret", trust, map[string]string{
+			tokenURL: issuer.URL, clientID: "yakt", clientSecret: "a+b", tokenScope: "a&b", urlEncode: "true",
+		}, "n,,\x01auth=Bearer of-a&b\x01\x01", ""},
+		{"encoding turned off", trust, map[string]string{
+			tokenURL: issuer.URL, clientID: "yakt", clientSecret: "a+b", urlEncode: "false",
+		}, "", "401"},
 		{"wrong secret", trust, map[string]string{tokenURL: issuer.URL, clientID: "yakt", clientSecret: "guess"},
 			"", "401"},
 		{"another CA", "", map[string]string{tokenURL: issuer.URL, clientID: "yakt", clientSecret: "client-secret"},
