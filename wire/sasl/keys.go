@@ -24,8 +24,9 @@ const (
 )
 
 // keySet has the public keys of an issuer (JWKS, RFC 7517). It loads them again when they are old,
-// or when a token names an unknown key. The login that notices this waits for the new keys.
+// or when a token names an unknown key. A login that notices this before KeepKeys waits for them.
 type keySet struct {
+	url     string // empty: a local file
 	read    func(context.Context) ([]byte, error)
 	refresh time.Duration // between two loads
 	pause   time.Duration // before the next load after a failure, or because of an unknown key
@@ -37,6 +38,7 @@ type keySet struct {
 // loadedKeys is the result of the last load. It is immutable.
 type loadedKeys struct {
 	keys    []jose.JSONWebKey
+	text    []byte    // of the keys
 	started time.Time // of the last attempt
 	err     error     // of the last attempt; the keys are then those before it
 }
@@ -66,7 +68,7 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	}
 	defer s.loading.Unlock()
 	if s.due(id) {
-		s.reload(ctx)
+		s.reload(context.WithoutCancel(ctx)) // one client that gives up must not fail the others
 	}
 	last := s.known.Load()
 	keys = last.matching(id)
@@ -93,22 +95,22 @@ func (s *keySet) due(id string) bool {
 func (s *keySet) reload(ctx context.Context) {
 	known := s.known.Load()
 	next := &loadedKeys{started: time.Now()}
-	next.keys, next.err = s.load(ctx)
+	next.keys, next.text, next.err = s.load(ctx)
 	if next.err != nil && known != nil {
-		next.keys = known.keys
+		next.keys, next.text = known.keys, known.text
 	}
 	s.known.Store(next)
 }
 
-func (s *keySet) load(ctx context.Context) ([]jose.JSONWebKey, error) {
-	// One client that gives up must not fail the others.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
+func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	text, err := s.read(ctx)
+	text, err = s.read(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("load the keys for tokens: %w", err)
+		return nil, nil, fmt.Errorf("load the keys for tokens: %w", err)
 	}
-	return parseKeys(text)
+	keys, err = parseKeys(text)
+	return keys, text, err
 }
 
 // readFile returns a reader of a local file.

@@ -173,7 +173,7 @@ func (s *keySet) open(properties map[string]string, jaas string) error {
 		}
 	}
 	secure, err := issuerTLS(m.options)
-	s.read = readURL(source.String(), issuerClient(secure))
+	s.url, s.read = source.String(), readURL(source.String(), issuerClient(secure))
 	return err
 }
 
