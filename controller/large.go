@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/query"
+	"yakt/wire/shares"
 )
 
 // smallResponse is the size up to which the response to a query is built at once.
@@ -61,6 +62,10 @@ func (l *largeResponse) AppendTo(dst []byte) []byte {
 		return nil
 	}
 	defer l.turns.end()
+	if shares.TakeProcessor(l.ctx) != nil {
+		return nil
+	}
+	defer shares.ReturnProcessor()
 	resp := l.build()
 	resp.SetVersion(l.GetVersion())
 	if own, ok := resp.(interface{ EachErrorCode(func(int16)) }); ok && l.countError != nil {
@@ -69,9 +74,8 @@ func (l *largeResponse) AppendTo(dst []byte) []byte {
 	return resp.AppendTo(dst)
 }
 
-// turns lets few goroutines work at the same time, so that half of the processors remain for other
-// requests. Addresses take turns: a client waits for one request of each other address, and not for
-// all of them. Any goroutine may use it.
+// turns is the queue of large responses before shares.TakeProcessor. Addresses take turns: a client
+// waits for one request of each other address, and not for all of them. Any goroutine may use it.
 type turns struct {
 	mu      sync.Mutex
 	working int

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/records"
+	"yakt/wire/shares"
 )
 
 func TestAddressesTakeTurns(t *testing.T) {
@@ -93,11 +95,35 @@ func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	if got := resp.AppendTo(nil); len(got) > len(want)/100 {
 		t.Errorf("%d bytes from an old image, which a waiting response must not keep in memory", len(got))
 	}
-	for range runtime.GOMAXPROCS(0) {
-		c.building.working++ // all turns are taken
-	}
 	cancel()
 	if got := resp.AppendTo(nil); got != nil {
 		t.Errorf("%d bytes for a closed connection", len(got))
 	}
+}
+
+func TestLargeResponseWaitsForOtherKindsOfWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := shares.Processors().Limit()
+		for range limit {
+			if err := shares.TakeProcessor(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var built atomic.Bool
+		empty := kmsg.NewPtrMetadataResponse()
+		large := &largeResponse{Response: empty, ctx: t.Context(), turns: new(turns), build: func() kmsg.Response {
+			built.Store(true)
+			return empty
+		}}
+		go large.AppendTo(nil)
+		synctest.Wait()
+		early := built.Load()
+		for range limit {
+			shares.ReturnProcessor()
+		}
+		synctest.Wait()
+		if early || !built.Load() {
+			t.Errorf("built without a free processor: %v, with one: %v", early, built.Load())
+		}
+	})
 }

@@ -3,11 +3,16 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"iter"
 	"net/http"
-	"runtime"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"yakt/wire/shares"
 )
 
 // streamBuffer is small, because thousands of clients may read their responses slowly.
@@ -18,9 +23,10 @@ const streamBuffer = 16 << 10
 // take a part for the whole response.
 func stream(w http.ResponseWriter, write streamed) {
 	header(w, "application/json")
-	encoding <- struct{}{}
-	defer func() { <-encoding }()
-	out := bufio.NewWriterSize(pausing{w}, streamBuffer)
+	turns := &turnWriter{Writer: w}
+	turns.begin()
+	defer turns.end()
+	out := bufio.NewWriterSize(turns, streamBuffer)
 	o := objectWriter{w: out, values: newValues(), separator: ",\n"}
 	write(&o)
 	o.end()
@@ -33,17 +39,46 @@ func stream(w http.ResponseWriter, write streamed) {
 	}
 }
 
-// encoding holds an element for each response that is being encoded. Half of the processors remain
-// for other requests. A change passes a dozen goroutines, and would wait for a processor each time.
-var encoding = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// encoding is the queue of responses before shares.TakeProcessor.
+var encoding = semaphore.NewWeighted(shares.Processors().Limit())
 
-// pausing lets another response be encoded while one waits for the network.
-type pausing struct{ io.Writer }
+// blockedWrite is the time after which a write is taken to wait for the client.
+const blockedWrite = time.Millisecond
 
-func (p pausing) Write(b []byte) (int, error) {
-	<-encoding
-	defer func() { encoding <- struct{}{} }()
-	return p.Writer.Write(b)
+// turnWriter encodes a response in turns. A turn ends at a write, so that other work can go on
+// while this response waits for the network.
+type turnWriter struct {
+	io.Writer
+	// until keeps a turn going for as long as it has waited for other kinds of work. Their turns
+	// can take seconds, and one buffer after each of them would never finish a long response.
+	until time.Time
+}
+
+func (w *turnWriter) begin() {
+	_ = encoding.Acquire(context.Background(), 1) // only a context can fail these calls
+	asked := time.Now()
+	_ = shares.TakeProcessor(context.Background())
+	w.until = time.Now().Add(time.Since(asked))
+}
+
+func (*turnWriter) end() {
+	shares.ReturnProcessor()
+	encoding.Release(1)
+}
+
+func (w *turnWriter) Write(b []byte) (int, error) {
+	if time.Now().Before(w.until) {
+		blocked := time.AfterFunc(blockedWrite, w.end)
+		defer func() {
+			if !blocked.Stop() {
+				w.begin()
+			}
+		}()
+	} else {
+		w.end()
+		defer w.begin()
+	}
+	return w.Writer.Write(b)
 }
 
 // streamed writes the fields of an object.

@@ -20,6 +20,10 @@ const (
 	maxRest   = 10 * time.Millisecond
 )
 
+// handshakePatience is how long a step waits for the processors that it shares with other work. A
+// large response holds one for seconds, and an election may depend on the handshake.
+const handshakePatience = 10 * time.Millisecond
+
 // newHandshakes returns the limit of the handshakes that compute at the same time. A flood of new
 // connections leaves half of the processors to the others. Hosts take turns.
 //
@@ -40,6 +44,7 @@ type handshakeConn struct {
 	host       string
 	floods     func() bool
 	held       int64     // processors
+	computing  bool      // it has taken a processor of the whole process too
 	since      time.Time // it holds them
 	received   int
 	done       bool
@@ -60,11 +65,32 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 		return n, malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
 	}
 	c.held, err = c.processors.Claim(c.ctx, c.host, 1)
+	if err == nil {
+		ctx, cancel := context.WithTimeout(c.ctx, handshakePatience)
+		defer cancel()
+		c.computing = shares.TakeProcessor(ctx) == nil
+	}
 	c.since = time.Now()
 	return n, err
 }
 
+// Write implements net.Conn. A peer that reads nothing must not hold up other kinds of work.
+func (c *handshakeConn) Write(p []byte) (int, error) {
+	if !c.done {
+		c.returnProcessor()
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *handshakeConn) returnProcessor() {
+	if c.computing {
+		c.computing = false
+		shares.ReturnProcessor()
+	}
+}
+
 func (c *handshakeConn) release() {
+	c.returnProcessor()
 	held := c.held
 	if held == 0 {
 		return

@@ -3,6 +3,9 @@ package main
 import (
 	"log/slog"
 	"net"
+	"slices"
+
+	"yakt/wire/sasl"
 )
 
 // risk is a setting that lets strangers in. Each start logs it.
@@ -29,6 +32,12 @@ func (s *Settings) risks(addr net.Addr) (found []risk) {
 		if at, ok := l.port.Addr().(*net.TCPAddr); !l.security.authenticates() && !(ok && at.IP.IsLoopback()) {
 			found = append(found, risk{"listener " + l.ListenerName + " without authentication; any host can use it",
 				"set listener.security.protocol.map=" + l.ListenerName + ":SSL and ssl.client.auth=required"})
+		}
+	}
+	for _, l := range s.all() {
+		if !l.uses("SSL") && l.uses("SASL") && slices.Contains(l.security.sasl.Mechanisms(), sasl.OAuthBearer) {
+			found = append(found, risk{"bearer tokens without TLS; whoever reads one on the network can use it",
+				"set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"})
 		}
 	}
 	if s.security.login != nil && s.security.tls != nil && s.security.tls.AcceptsAnyHost() {

@@ -151,6 +151,8 @@ func TestRisksAreNamedAtEachStart(t *testing.T) {
 	const password = "listener.security.protocol.map=CONTROLLER:SASL_SSL,SECURE:SSL\nsasl.enabled.mechanisms=PLAIN\n" +
 		"sasl.mechanism.controller.protocol=PLAIN\nlistener.name.controller.plain.sasl.jaas.config=" +
 		`org.apache.kafka.common.security.plain.PlainLoginModule required username="k" password="p" user_k="p";` + "\n"
+	const bearer = "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://i.example/\n" +
+		"sasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.expected.audience=kafka\n"
 	const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
 	for _, test := range []struct{ file, host, want string }{
 		{"", "127.0.0.1", ""},
@@ -164,6 +166,8 @@ func TestRisksAreNamedAtEachStart(t *testing.T) {
 		{secureFile(t, ca) + password, "0.0.0.0", ""},
 		{secureFile(t, ca) + password + "ssl.endpoint.identification.algorithm=", "0.0.0.0",
 			"a client's certificate is enough to ask this node for the password of controllers; "},
+		{bearer + "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "0.0.0.0", "bearer tokens without TLS; "},
+		{secureFile(t, ca) + bearer + "listener.security.protocol.map=CONTROLLER:SASL_SSL", "0.0.0.0", ""},
 		{"delegation.token.secret.key=x", "127.0.0.1", "delegation tokens without authorization; "},
 	} {
 		s := mustSettings(t, test.file)

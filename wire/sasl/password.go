@@ -17,8 +17,8 @@ import (
 const maxRemembered = 1024
 
 // passwords checks passwords against SCRAM credentials. Each check derives keys, which takes
-// milliseconds. Therefore it remembers passwords that were right, and uses at most half of the
-// cores. A flood of wrong passwords delays new ones of the same host, but nothing else.
+// milliseconds. Therefore it remembers passwords that were right, and takes turns for a
+// processor. A flood of wrong passwords delays new ones of the same host, but nothing else.
 type passwords struct {
 	secret []byte
 	slots  *shares.Shares // for running derivations
@@ -90,6 +90,10 @@ func (p *passwords) derive(ctx context.Context, host, mechanism, password string
 		return Credential{}, err
 	}
 	defer p.slots.Release(host, slots)
+	if err := shares.TakeProcessor(ctx); err != nil {
+		return Credential{}, err
+	}
+	defer shares.ReturnProcessor()
 	client, err := hashes[mechanism].NewClientUnprepped("", password, "") // Kafka does not use SASLprep
 	if err != nil {
 		return Credential{}, err

@@ -3,7 +3,6 @@ package shares
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"sync"
 )
@@ -40,9 +39,6 @@ type claim struct {
 func New(limit int64) *Shares {
 	return &Shares{limit: limit, free: limit, held: map[string]int64{}}
 }
-
-// Processors returns half of the processors as units, but at least one.
-func Processors() *Shares { return New(int64(max(1, runtime.GOMAXPROCS(0)/2))) }
 
 // Claim waits until the host may have n more units, or all of them if n exceeds the limit. The
 // caller returns the number that it got with Release.
