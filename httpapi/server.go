@@ -120,8 +120,9 @@ func (c Config) withDefaults() Config {
 }
 
 const (
-	idleTimeout    = time.Minute
-	maxHeaderBytes = 16 << 10
+	idleTimeout = time.Minute
+	// maxHeaderBytes admits the tokens that a login over Kafka's protocol admits.
+	maxHeaderBytes = 64 << 10
 )
 
 // Server serves HTTP. Any goroutine may call its methods.

@@ -164,13 +164,26 @@ func TestSlowHeaderClosesTheConnection(t *testing.T) {
 
 func TestEndlessHeaderIsRefused(t *testing.T) {
 	conn := dialTo(t, serving(t, testServer(nil)), "GET /livez HTTP/1.1\r\nHost: x\r\nX-Filler: ")
-	go conn.Write(bytes.Repeat([]byte{'x'}, 64<<10)) // fails when the server closes the connection
+	go conn.Write(bytes.Repeat([]byte{'x'}, 2*maxHeaderBytes)) // fails when the server closes the connection
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	response.Body.Close()
 	if response.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
+		t.Errorf("status %d", response.StatusCode)
+	}
+}
+
+func TestLongTokenFitsIntoTheHeader(t *testing.T) {
+	token := strings.Repeat("x", 60_000)
+	request := "GET /livez HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + token + "\r\n\r\n"
+	response, err := http.ReadResponse(bufio.NewReader(dialTo(t, serving(t, testServer(nil)), request)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	if response.StatusCode != http.StatusOK {
 		t.Errorf("status %d", response.StatusCode)
 	}
 }

@@ -139,10 +139,12 @@ var mayImport = map[string][]string{
 	"controller/query":   {"records", "controller/access", "controller/configs", "controller/image"},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
+		"wire/shares",
 	},
 	"httpapi": {
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/query",
+		"wire/shares",
 	},
 	"cmd/yakt": {
 		"records/histogram", "records", "controller", "controller/access", "controller/configs", "controller/image",

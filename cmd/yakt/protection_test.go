@@ -99,7 +99,8 @@ func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 
 func TestMigratedLogCallsForItsSecurity(t *testing.T) {
 	controller := func(id int32, protocol int16) records.Record {
-		return &records.RegisterController{ControllerID: id, EndPoints: []records.Endpoint{{SecurityProtocol: protocol}}}
+		endpoints := []records.Endpoint{{SecurityProtocol: protocol}}
+		return &records.RegisterController{ControllerID: id, EndPoints: endpoints}
 	}
 	const plaintext, saslPlaintext, saslSSL = 0, 2, 3
 	acl := &records.AccessControlEntry{ID: records.UUID{1}, ResourceType: 2, ResourceName: "t", PatternType: 3}

@@ -20,7 +20,9 @@ func TestKeysAreReadAsLenientlyAsByKafka(t *testing.T) {
 	for name, encode := range map[string]func([]byte) string{
 		"padding":         base64.URLEncoding.EncodeToString,
 		"standard base64": base64.StdEncoding.EncodeToString,
-		"sign byte":       func(b []byte) string { return base64.RawURLEncoding.EncodeToString(append([]byte{0}, b...)) },
+		"sign byte": func(b []byte) string {
+			return base64.RawURLEncoding.EncodeToString(append([]byte{0}, b...))
+		},
 	} {
 		s := bearerServer(t, fileProperties(t, fmt.Appendf(nil, `{"keys": [
 			{"kty": "RSA", "kid": "rsa", "n": %q, "e": "AQAB", "x5t": "c2hvcnQ="},

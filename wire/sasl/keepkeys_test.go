@@ -17,7 +17,9 @@ func TestKeysOutlastAnOutageOfTheIssuer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var published atomic.Int32 // keys; 0: the issuer is down
 		start := func(url string) *Server {
-			s := bearerServer(t, map[string]string{keysURL: url, expectedIssuer: "https://i", expectedAudience: "kafka"})
+			s := bearerServer(t, map[string]string{
+				keysURL: url, expectedIssuer: "https://i", expectedAudience: "kafka",
+			})
 			s.config.Bearer.keys.read = func(context.Context) ([]byte, error) {
 				if count := published.Load(); count > 0 {
 					return i.published(t, int(count)), nil

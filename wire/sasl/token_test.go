@@ -17,7 +17,8 @@ import (
 func TestClientGetsItsToken(t *testing.T) {
 	issuer := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()
-		if id != "yakt" || secret != "client-secret" && secret != "a%2Bb" || r.FormValue("grant_type") != "client_credentials" {
+		known := secret == "client-secret" || secret == "a%2Bb"
+		if id != "yakt" || !known || r.FormValue("grant_type") != "client_credentials" {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
