@@ -1,123 +1,134 @@
 // Command report turns the output of `go test -json` into readable text, with the output of failed
-// tests only. It also counts the tests of one package that ran. Tests that are skipped, or that no
-// longer exist, pass silently in `go test`. Here they are a failure.
+// tests only. Tests that are skipped, or that no longer exist, pass silently in `go test`. Here they
+// are a failure if a file lists them.
 //
-//	go test -json ./... | go run .ci/report.go -expect yakt/integration/apache=15
+//	go test -json ./... | go run ./.ci -want FILE
 package main
 
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 )
+
+const module = "yakt"
 
 // event is a line of test2json.
 type event struct {
 	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
 }
 
 // test identifies a test of a package.
 type test struct{ pkg, name string }
 
-func main() {
-	expect := flag.String("expect", "", "PACKAGE=N: N tests of a package must pass, with subtests, none skipped")
-	flag.Parse()
-	wanted, text, _ := strings.Cut(*expect, "=")
-	least, err := strconv.Atoi(text)
-	if *expect != "" && err != nil {
-		fmt.Fprintf(os.Stderr, "-expect %s: %v\n", *expect, err)
-		os.Exit(2)
-	}
+// report collects the results of a run.
+type report struct {
+	out      io.Writer
+	wanted   map[test]bool // top-level tests; true once they have ended
+	maySkip  string
+	output   map[test]string // of running tests
+	problems []string
+}
 
-	output := map[test]*strings.Builder{} // of running tests
-	passed, failed, packages := 0, false, 0
-	var skipped, reasons []string
-	lines := bufio.NewScanner(os.Stdin)
-	lines.Buffer(nil, 64<<20)
-	for lines.Scan() {
-		var e event
-		if json.Unmarshal(lines.Bytes(), &e) != nil {
-			fmt.Println(lines.Text()) // output of the go command itself
-			continue
-		}
-		id := test{e.Package, e.Test}
-		switch e.Action {
-		case "build-output":
-			fmt.Print(e.Output)
-		case "output":
-			if e.Test == "" {
-				if e.Output != "PASS\n" {
-					fmt.Print(e.Output)
-				}
-				break
-			}
-			if output[id] == nil {
-				output[id] = new(strings.Builder)
-			}
-			output[id].WriteString(e.Output)
-		case "fail", "build-fail":
-			failed = true
-			if e.Test != "" {
-				show(output[id])
-				reasons = append(reasons, e.Test+": "+reason(output[id]))
-			} else { // output of the tests that still ran
-				for id, o := range output {
-					if id.pkg == e.Package {
-						show(o)
-					}
-				}
-			}
-			delete(output, id)
-		case "pass", "skip":
-			delete(output, id)
-			if e.Test == "" {
-				packages++
-			} else if e.Package == wanted && e.Action == "pass" {
-				passed++
-			} else if e.Package == wanted {
-				skipped = append(skipped, e.Test)
-			}
-		}
+func main() {
+	want := flag.String("want", "", "`file` with a folder, a tab and a test in each line; these tests must pass")
+	maySkip := flag.String("may-skip", "", "accept a skipped test whose message contains this `text`")
+	flag.Parse()
+	list, err := os.ReadFile(*want)
+	if err == nil {
+		err = run(os.Stdin, os.Stdout, string(list), *maySkip)
 	}
-	if err := lines.Err(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		failed = true
-	}
-	switch {
-	case failed:
-		fmt.Println("there were failures")
-		fmt.Println(strings.Join(reasons, "\n"))
-	case packages == 0:
-		fmt.Println("no package had tests")
-		failed = true
-	case wanted != "" && (passed < least || len(skipped) > 0):
-		fmt.Printf("%s: %d tests passed, want %d; skipped: %q\n", wanted, passed, least, skipped)
-		failed = true
-	case wanted != "":
-		fmt.Printf("%s: %d tests ran and passed\n", wanted, passed)
-	}
-	if failed {
+	if err != nil {
+		fmt.Println(err)
 		os.Exit(1)
 	}
 }
 
-func show(output *strings.Builder) {
-	if output != nil {
-		fmt.Print(output.String())
+// run reads the events. It returns an error unless all tests pass and the listed ones have run.
+func run(events io.Reader, out io.Writer, list, maySkip string) error {
+	r := report{out: out, wanted: map[test]bool{}, maySkip: maySkip, output: map[test]string{}}
+	for line := range strings.Lines(list) {
+		dir, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		r.wanted[test{module + "/" + dir, name}] = false
+	}
+	if len(r.wanted) == 0 {
+		return errors.New("the list has no tests")
+	}
+	lines := bufio.NewScanner(events)
+	lines.Buffer(nil, 64<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			fmt.Fprintln(out, lines.Text()) // output of the go command itself
+			continue
+		}
+		r.add(e)
+	}
+	if err := lines.Err(); err != nil {
+		return err
+	}
+	var missing []string
+	for id, ended := range r.wanted {
+		if !ended {
+			missing = append(missing, fmt.Sprintf("%s of %s did not run to its end", id.name, id.pkg))
+		}
+	}
+	slices.Sort(missing)
+	if all := append(missing, r.problems...); len(all) > 0 {
+		return errors.New("there were failures\n" + strings.Join(all, "\n"))
+	}
+	fmt.Fprintf(out, "all %d listed tests have run\n", len(r.wanted))
+	return nil
+}
+
+func (r *report) add(e event) {
+	id := test{e.Package, e.Test}
+	top, _, isSubtest := strings.Cut(e.Test, "/")
+	_, wanted := r.wanted[test{e.Package, top}]
+	switch {
+	case e.Action == "build-output", e.Action == "output" && e.Test == "":
+		if e.Output != "PASS\n" {
+			fmt.Fprint(r.out, e.Output)
+		}
+		return
+	case e.Action == "output":
+		r.output[id] += e.Output
+		return
+	case e.Action == "fail" && e.Test == "":
+		for running, output := range r.output {
+			if running.pkg == e.Package {
+				fmt.Fprint(r.out, output)
+			}
+		}
+		r.problems = append(r.problems, e.Package+" failed")
+	case e.Action == "fail":
+		fmt.Fprint(r.out, r.output[id])
+		r.problems = append(r.problems, e.Test+": "+reason(r.output[id]))
+	case e.Action == "skip":
+		if wanted && (r.maySkip == "" || !strings.Contains(r.output[id], r.maySkip)) {
+			r.problems = append(r.problems, e.Test+" was skipped: "+reason(r.output[id]))
+		}
+	case e.Action != "pass":
+		return
+	}
+	delete(r.output, id)
+	if wanted && !isSubtest {
+		r.wanted[id] = true
+		fmt.Fprintf(r.out, "%s %4.0f s  %s\n", e.Action, e.Elapsed, e.Test)
 	}
 }
 
-// reason returns the last lines that a failed test has printed before the logs of its processes.
-// Those are long, and would hide the error.
-func reason(output *strings.Builder) string {
-	if output == nil {
-		return ""
-	}
-	own, _, _ := strings.Cut(output.String(), ": last lines of ")
+// reason returns the last lines that a test has printed before the logs of its processes. Those are
+// long, and would hide the error.
+func reason(output string) string {
+	own, _, _ := strings.Cut(output, ": last lines of ")
 	lines := strings.Split(own, "\n")
 	end := len(lines) - 1 // the last line is empty or cut
 	return strings.Join(lines[max(0, end-8):end], "\n")

@@ -4,18 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 )
 
-// Long skips a test of the long suites unless YAKT_LONG is 1.
+// Long skips a test of the long suites unless YAKT_LONG is 1. Call it outside of synctest.Test.
 //
-// If YAKT_LONG_LIST names a file, Long adds a line to it for each test that it skips: the package's
-// directory, a tab, and the name of the top-level test. So .ci/run learns what it has yet to run.
+// .ci/run sets two more variables:
+//   - YAKT_LONG_LIST names a file. Long adds a line for each test that it skips: the package's
+//     directory, a tab, and the name of the top-level test.
+//   - YAKT_LONG_LIMIT is a timeout for each test. That of `go test` counts for a whole package.
 func Long(t testing.TB) {
 	t.Helper()
 	switch value := os.Getenv("YAKT_LONG"); value {
 	case "1":
+		limit(t)
 		return
 	case "", "0":
 	default:
@@ -27,6 +32,24 @@ func Long(t testing.TB) {
 		}
 	}
 	t.Skip("part of the long suites; run them with YAKT_LONG=1")
+}
+
+// limit ends the process with the stacks of all goroutines if the test outlasts YAKT_LONG_LIMIT.
+func limit(t testing.TB) {
+	t.Helper()
+	text := os.Getenv("YAKT_LONG_LIMIT")
+	if text == "" {
+		return
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		t.Fatalf("YAKT_LONG_LIMIT: %v", err)
+	}
+	timer := time.AfterFunc(d, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("%s has not ended after %v", t.Name(), d))
+	})
+	t.Cleanup(func() { timer.Stop() })
 }
 
 // packageDir is the directory of the package under test, even after a test has left it.

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestListedTestsMustRunAndPass(t *testing.T) {
+	const pkg = module + "/long"
+	passed := event{Action: "pass", Package: pkg, Test: "TestA"}
+	skipped := func(name, why string) []event {
+		return []event{
+			{Action: "output", Package: pkg, Test: name, Output: why + "\n"},
+			{Action: "skip", Package: pkg, Test: name},
+		}
+	}
+	for name, c := range map[string]struct {
+		events []event
+		want   string // in the error
+	}{
+		"passed":              {[]event{passed}, ""},
+		"vanished":            {[]event{{Action: "pass", Package: pkg}}, "TestA of yakt/long did not run"},
+		"in another package":  {[]event{{Action: "pass", Package: module, Test: "TestA"}}, "did not run"},
+		"skipped":             {skipped("TestA", "no Java"), "TestA was skipped: no Java"},
+		"subtest skipped":     {append(skipped("TestA/b", "no Java"), passed), "TestA/b was skipped"},
+		"skipped with reason": {skipped("TestA", "no namespaces"), ""},
+		"other test skipped":  {append(skipped("TestB", "no Java"), passed), ""},
+		"other test failed":   {[]event{passed, {Action: "fail", Package: pkg, Test: "TestB"}}, "TestB"},
+		"package failed":      {[]event{passed, {Action: "fail", Package: pkg}}, "yakt/long failed"},
+	} {
+		var events bytes.Buffer
+		for _, e := range c.events {
+			if err := json.NewEncoder(&events).Encode(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := run(&events, io.Discard, "long\tTestA\n", "namespaces")
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
