@@ -78,6 +78,7 @@ func newBroker(t testing.TB, version string, id int32, quorum string, properties
 	dir := harness.TempDir(t)
 	file := filepath.Join(dir, "broker.properties")
 	b := &Broker{ID: id, Addr: harness.FreeAddr(t), file: file, version: version, life: t}
+	b.jvm = []string{shortLivedFlags}
 	lines := append([]string{
 		"process.roles=broker",
 		fmt.Sprintf("node.id=%d", id),

@@ -53,8 +53,7 @@ func TestBrokerServesToolsAndClients(t *testing.T) {
 // other must serve all records. One broker has a list of voters, the other a list of bootstrap
 // servers.
 func TestReplicaSurvivesALostBroker(t *testing.T) {
-	config := propertiesFile(t, "broker.session.timeout.ms=3000")
-	y := harness.StartYakt(t, "--list-controller=false", "--config", config)
+	y := harness.StartYakt(t, "--list-controller=false")
 	const heartbeats = "broker.heartbeat.interval.ms=500"
 	first := StartBroker(t, Current, 101, y, ByVoters(y), heartbeats)
 	second := StartBroker(t, Current, 102, y, ByBootstrapServers(y), heartbeats)
@@ -133,9 +132,20 @@ func propertiesFile(t *testing.T, lines ...string) string {
 
 // TestOlderBrokersOutliveTheLeader kills the active controller while a broker of an earlier version
 // runs. The cluster has the highest metadata.version that the broker supports.
+//
+// It tests the oldest version. YAKT_BROKERS=all tests each, and YAKT_BROKERS=VERSION a single one.
 func TestOlderBrokersOutliveTheLeader(t *testing.T) {
+	var versions []string
 	for _, old := range olderBrokers {
+		versions = append(versions, old.version)
+	}
+	chosen := selection(t, "YAKT_BROKERS", versions)
+	for _, old := range olderBrokers {
+		if !slices.Contains(chosen, old.version) {
+			continue
+		}
 		t.Run(old.version, func(t *testing.T) {
+			needJava(t)
 			q := harness.StartQuorum(t, "--metadata-version", old.level)
 			b := StartBroker(t, old.version, 101, q.Nodes[0], ByBootstrapServers(q.Nodes...))
 			b.WaitRunning(t)

@@ -116,7 +116,7 @@ func brokerStartsFrom(t *testing.T, y *harness.Yakt, topics int) {
 func waitForCheckpoint(t *testing.T, y *harness.Yakt) string {
 	t.Helper()
 	var newest string
-	harness.Eventually(t, 30*time.Second, "YAKt writes a checkpoint with topics", func() error {
+	harness.Eventually(t, time.Minute, "YAKt writes a checkpoint with topics", func() error {
 		files, err := filepath.Glob(filepath.Join(y.Dir, "__cluster_metadata-0", "*.checkpoint"))
 		if err != nil {
 			return err

@@ -28,7 +28,7 @@ func StartController(t testing.TB, tools *Toolbox, clusterID string, properties 
 		t.Fatal(err)
 	}
 	tools.MustRun(t, storageTool, "format", "--standalone", "-t", clusterID, "-c", file)
-	cmd := java(t, Current, brokerHeap, brokerLogLevel, logToStdout, brokerMain, file)
+	cmd := java(t, Current, brokerHeap, brokerLogLevel, logToStdout, shortLivedFlags, brokerMain, file)
 	process := harness.StartProcess(t, "Apache's controller", cmd)
 	waitStarted(t, process)
 	return addr

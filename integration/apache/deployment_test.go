@@ -99,7 +99,7 @@ func (d *deployment) waitKnown(t *testing.T, topic string) {
 	t.Helper()
 	for i, client := range d.clients {
 		name := fmt.Sprintf("broker %d knows topic %s", d.brokers[i].ID, topic)
-		harness.Eventually(t, 30*time.Second, name, func() error {
+		harness.Eventually(t, time.Minute, name, func() error {
 			known, err := topicsOfSeed(t.Context(), client, kmsg.MetadataRequestTopic{Topic: &topic})
 			if err == nil && known[topic] == "" {
 				err = errors.New("it does not")

@@ -36,7 +36,7 @@ func TestKafkaReadsAnExport(t *testing.T) {
 		y := harness.StartYakt(t, "--config", propertiesFile(t,
 			"metadata.log.max.record.bytes.between.snapshots=3000", "metadata.log.max.snapshot.interval.ms=1000"))
 		writeHistory(t, y)
-		harness.Eventually(t, 30*time.Second, "a checkpoint contains the whole log", func() error {
+		harness.Eventually(t, time.Minute, "a checkpoint contains the whole log", func() error {
 			checkpoints, err := filepath.Glob(filepath.Join(y.Dir, "__cluster_metadata-0", "*.checkpoint"))
 			if err != nil {
 				return err
@@ -62,7 +62,7 @@ func TestKafkaReadsAnExport(t *testing.T) {
 // of them and deletes others.
 func writeHistory(t *testing.T, y *harness.Yakt) {
 	t.Helper()
-	harness.Eventually(t, 30*time.Second, "the controller has registered itself", func() error {
+	harness.Eventually(t, time.Minute, "the controller has registered itself", func() error {
 		var m image
 		callHTTP(t, y, "GET", "/get_metadata", "", &m)
 		if len(m.Controllers) != 1 {

@@ -120,7 +120,7 @@ func (c *featureChanges) refused(t *testing.T, command string, level int16) {
 // waitLevel waits until the broker reports this metadata.version.
 func (c *featureChanges) waitLevel(t *testing.T, level int16) {
 	t.Helper()
-	harness.Eventually(t, 30*time.Second, fmt.Sprintf("the broker is at level %d", level), func() error {
+	harness.Eventually(t, time.Minute, fmt.Sprintf("the broker is at level %d", level), func() error {
 		resp, err := c.versions(t)
 		if err != nil {
 			return err

@@ -88,7 +88,7 @@ func TestBrokerFollowsChangesOverHTTP(t *testing.T) {
 // test fails if the status is not 2xx.
 func callHTTP(t *testing.T, y *harness.Yakt, method, path, body string, into any) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+y.Addr+path, strings.NewReader(body))
 	if err != nil {

@@ -34,7 +34,7 @@ const (
 	toolHeap        = "-Xmx256m"
 	brokerLogLevel  = "info"
 	toolLogLevel    = "warn"
-	shortLivedFlags = "-XX:TieredStopAtLevel=1" // a tool ends before the optimizing compiler would help
+	shortLivedFlags = "-XX:TieredStopAtLevel=1" // a test ends before the optimizing compiler would help
 )
 
 // logConfig is a Log4j configuration with verbs for the stream and the log level. Without one,

@@ -45,8 +45,8 @@ const latestLevel = "4.4-IV2"
 // olderBrokers lists further versions whose brokers work with YAKt, and the highest
 // metadata.version of each. Earlier versions lack features that YAKt requires.
 var olderBrokers = []struct{ version, level string }{
-	{"4.3.2", "4.3-IV0"},
 	{"4.0.2", "4.0-IV3"},
+	{"4.3.2", "4.3-IV0"},
 }
 
 // quickTest is the one test with a JVM that runs without YAKT_LONG=1.
@@ -54,7 +54,7 @@ const quickTest = "TestBrokerServesToolsAndClients"
 
 // selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
 // that a command with a selector never passes by skipping its test.
-var selectors = []string{"YAKT_MIGRATE", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES"}
+var selectors = []string{"YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES"}
 
 // minJava is the oldest version of Java that runs Kafka's brokers.
 const minJava = 17

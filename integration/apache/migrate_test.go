@@ -31,21 +31,29 @@ var migrations = []migration{
 //
 // YAKT_MIGRATE=all also moves the other clusters of the table, and YAKT_MIGRATE=NAME a single one.
 func TestClusterMovesToYaktAndBack(t *testing.T) {
-	chosen := cmp.Or(os.Getenv("YAKT_MIGRATE"), migrations[0].name)
-	names := []string{"all"}
-	run := func(name string, test func(*testing.T)) {
-		names = append(names, name)
-		if chosen == "all" || chosen == name {
-			t.Run(name, test)
-		}
-	}
+	var names []string
+	tests := map[string]func(*testing.T){"Combined": moveCombined}
 	for _, m := range migrations {
-		run(m.name, m.run)
+		names = append(names, m.name)
+		tests[m.name] = m.run
 	}
-	run("Combined", moveCombined)
+	for _, name := range selection(t, "YAKT_MIGRATE", append(names, "Combined")) {
+		t.Run(name, tests[name])
+	}
+}
+
+// selection returns the names that an environment variable selects: "all", or one of them. The
+// default is the first.
+func selection(t *testing.T, variable string, names []string) []string {
+	t.Helper()
+	chosen := cmp.Or(os.Getenv(variable), names[0])
+	if chosen == "all" {
+		return names
+	}
 	if !slices.Contains(names, chosen) {
-		t.Errorf("YAKT_MIGRATE=%s matches no cluster; use one of %s", chosen, strings.Join(names, ", "))
+		t.Fatalf("%s=%s matches nothing; use all, or one of %s", variable, chosen, strings.Join(names, ", "))
 	}
+	return []string{chosen}
 }
 
 // migration describes a cluster.

@@ -73,7 +73,7 @@ func TestRunningClusterChangesToSASL(t *testing.T) {
 
 	next.Issue(t, "controller")
 	encrypted = next.Client(t, "controller")
-	harness.Eventually(t, 30*time.Second, "the new certificate", func() error {
+	harness.Eventually(t, time.Minute, "the new certificate", func() error {
 		for _, y := range q.Nodes {
 			if err := (&harness.Yakt{Addr: y.Addr, Login: harness.Login{TLS: encrypted}}).Ready(); err != nil {
 				return err

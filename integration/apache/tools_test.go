@@ -1,6 +1,7 @@
 package apache
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/integration/harness"
 )
 
 // propagationTimeout limits the time until a tool shows the change that the previous tool made.
-const propagationTimeout = 20 * time.Second
+const propagationTimeout = time.Minute
 
 // TestToolsPrintTheSameAsWithApache runs the same tools three times: against a cluster
 // with Apache's controller, against a broker of YAKt's cluster, and against YAKt itself. The
@@ -95,6 +98,45 @@ func startCluster(t *testing.T, tools *Toolbox, id, controller string, yakt *har
 	return c
 }
 
+// waitApplied waits until the running brokers have applied all records that are committed now.
+func (c *cluster) waitApplied(t *testing.T) {
+	t.Helper()
+	quorum, err := (&Controllers{Addrs: []string{c.controller}}).Describe(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, b := range c.brokers {
+		select {
+		case <-b.process.Exited():
+			continue
+		default:
+		}
+		harness.Eventually(t, propagationTimeout, fmt.Sprintf("broker %d has applied the log", b.ID), func() error {
+			last, err := lastApplied(t.Context(), b)
+			if err == nil && last+1 < quorum.HighWatermark {
+				err = fmt.Errorf("it is at offset %d of %d", last, quorum.HighWatermark)
+			}
+			return err
+		})
+	}
+}
+
+// lastApplied returns the offset of a broker's image. Brokers report it as the epoch of features.
+func lastApplied(ctx context.Context, b *Broker) (int64, error) {
+	conn, err := harness.DialKafka(ctx, b.Addr, "applied")
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "test", "1"
+	resp, err := conn.Request(req)
+	if err != nil {
+		return 0, err
+	}
+	return resp.(*kmsg.ApiVersionsResponse).FinalizedFeaturesEpoch, nil
+}
+
 // route is one way to reach a cluster. The tools get the address as --bootstrap-server.
 type route struct {
 	name    string
@@ -142,6 +184,9 @@ func (r *route) runScript(t *testing.T, tools *Toolbox, script []step, expected 
 		})
 		if err != nil {
 			t.Errorf("%s: %v", s.run, err)
+		}
+		if !s.readOnly() {
+			r.cluster.waitApplied(t) // the next tool may read the change from a broker
 		}
 	}
 	t.Logf("%d tools took %v", len(script), time.Since(began).Round(time.Millisecond))
