@@ -167,7 +167,7 @@ func changeAtOnce(t rapid.TB, c *Controller, all []change) {
 }
 
 func (x change) make(c *Controller) (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	switch x.kind {
 	case "register":

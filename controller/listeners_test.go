@@ -80,7 +80,7 @@ func TestClientsGetTheEndpointsOfTheirListener(t *testing.T) {
 // awaitVoters waits until the log has these voters and endpoints.
 func awaitVoters(t *testing.T, c *Controller, l *fakeLog, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for {
 		leader, epoch := l.Leader()

@@ -54,7 +54,7 @@ func startWith(t testing.TB, change func(*Config)) (*Controller, *fakeLog) {
 // awaitActive waits until the controller accepts changes.
 func awaitActive(t rapid.TB, c *Controller, l *fakeLog) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for end := int64(-1); !c.Active(); {
 		leader, epoch := l.Leader()
@@ -365,7 +365,7 @@ func TestVotersAreReportedAndDescribed(t *testing.T) {
 	}
 	await := func(want ...int32) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for ctx.Err() == nil {
 			leader, epoch := l.Leader()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -200,7 +201,7 @@ func dialTo(t *testing.T, addr, text string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(conn, text); err != nil {
@@ -210,26 +211,27 @@ func dialTo(t *testing.T, addr, text string) net.Conn {
 }
 
 func TestSlowBodyTimesOut(t *testing.T) {
-	addr := serving(t, testServer(func(c *Config) {
-		c.HeaderTimeout = 20 * time.Millisecond
-		c.BodyTimeout = time.Millisecond
-	}))
-	for _, route := range routes {
-		start := route.method + " " + route.path + " HTTP/1.1\r\nHost: x\r\nContent-Length: 30\r\n\r\n{\"brok"
-		r := bufio.NewReader(dialTo(t, addr, start))
-		response, err := http.ReadResponse(r, nil)
-		if err != nil {
-			t.Fatalf("%s: %v", route.path, err)
+	synctest.Test(t, func(t *testing.T) {
+		p := serveInBubble(t, testServer(nil))
+		for _, route := range routes {
+			conn := p.dial()
+			defer conn.Close()
+			fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: x\r\nContent-Length: 30\r\n\r\n{\"brok", route.method, route.path)
+			r := bufio.NewReader(conn)
+			response, err := http.ReadResponse(r, nil)
+			if err != nil {
+				t.Fatalf("%s: %v", route.path, err)
+			}
+			var got problem
+			err = json.NewDecoder(response.Body).Decode(&got)
+			if err != nil || got.Status != 408 || response.StatusCode != 408 {
+				t.Errorf("%s: %d %+v %v", route.path, response.StatusCode, got, err)
+			}
+			if _, err := r.ReadByte(); err != io.EOF {
+				t.Errorf("%s: the connection is still open: %v", route.path, err)
+			}
 		}
-		var p problem
-		err = json.NewDecoder(response.Body).Decode(&p)
-		if err != nil || p.Status != 408 || response.StatusCode != 408 {
-			t.Errorf("%s: %d %+v %v", route.path, response.StatusCode, p, err)
-		}
-		if _, err := r.ReadByte(); err != io.EOF {
-			t.Errorf("%s: the connection is still open: %v", route.path, err)
-		}
-	}
+	})
 }
 
 func TestEndlessBodyIsRefused(t *testing.T) {
@@ -255,24 +257,23 @@ func TestEndlessBodyIsRefused(t *testing.T) {
 
 // The timeouts for the request must not end a connection that waits for a commit.
 func TestSlowCommitKeepsTheConnection(t *testing.T) {
-	const commitTimeout = 300 * time.Millisecond
-	addr := serving(t, testServer(func(c *Config) {
-		c.Controller = &fakeController{block: true}
-		c.HeaderTimeout = 50 * time.Millisecond
-		c.BodyTimeout = time.Millisecond
-		c.CommitTimeout = commitTimeout
-	}))
-	for _, route := range changing {
-		conn := dialTo(t, addr, fmt.Sprintf("%s %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s",
-			route.method, route.path, len(route.body), route.body))
-		began := time.Now()
-		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		s := serverOf(&fakeController{block: true})
+		p := serveInBubble(t, s)
+		for _, route := range changing {
+			conn := p.dial()
+			defer conn.Close()
+			fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s",
+				route.method, route.path, len(route.body), route.body)
+			began := time.Now() // virtual
+			response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			response.Body.Close()
+			if waited := time.Since(began); response.StatusCode != 504 || waited != s.config.CommitTimeout {
+				t.Errorf("%s: status %d after %v", route.path, response.StatusCode, waited)
+			}
 		}
-		response.Body.Close()
-		if waited := time.Since(began); response.StatusCode != 504 || waited < commitTimeout-20*time.Millisecond {
-			t.Errorf("%s: status %d after %v", route.path, response.StatusCode, waited)
-		}
-	}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +19,12 @@ import (
 
 // startLogins serves a port on which alice and bob log in with PLAIN. from receives the callers.
 func startLogins(t *testing.T, session time.Duration) (addr string, from chan Caller) {
+	t.Helper()
+	l := listen(t)
+	return l.Addr().String(), startLoginsOn(t, l, session)
+}
+
+func startLoginsOn(t *testing.T, l net.Listener, session time.Duration) (from chan Caller) {
 	t.Helper()
 	logins, err := sasl.New(sasl.Config{
 		Mechanisms: []string{sasl.Plain},
@@ -37,7 +44,6 @@ func startLogins(t *testing.T, session time.Duration) (addr string, from chan Ca
 		}
 		return answer(ctx, caller, req)
 	}
-	l := listen(t)
 	m := NewMux(l, MuxConfig{SASL: logins})
 	s := NewServer(Config{Handler: h})
 	served := make(chan error)
@@ -48,7 +54,7 @@ func startLogins(t *testing.T, session time.Duration) (addr string, from chan Ca
 			t.Error(err)
 		}
 	})
-	return l.Addr().String(), from
+	return from
 }
 
 func loginOf(t *testing.T, user string) sasl.Login {
@@ -122,9 +128,13 @@ func TestRefusedLoginsHaveAReason(t *testing.T) {
 }
 
 // TestSessionsEnd logs in again as another user and as the same one, and then lets the session end.
-func TestSessionsEnd(t *testing.T) {
-	addr, from := startLogins(t, time.Second)
-	nc := dial(t, addr)
+func TestSessionsEnd(t *testing.T) { synctest.Test(t, sessionsEnd) }
+
+func sessionsEnd(t *testing.T) {
+	const session = time.Minute
+	l := newHosts()
+	from := startLoginsOn(t, l, session)
+	nc := l.dial("127.0.0.1")
 	defer nc.Close()
 	alice := loginOf(t, "alice")
 	for range 2 {
@@ -138,7 +148,8 @@ func TestSessionsEnd(t *testing.T) {
 			t.Errorf("%+v", caller)
 		}
 	}
-	other := dial(t, addr)
+	other := l.dial("127.0.0.1")
+	defer other.Close()
 	if err := LogIn(t.Context(), other, "test", alice); err != nil {
 		t.Fatal(err)
 	}
@@ -147,13 +158,13 @@ func TestSessionsEnd(t *testing.T) {
 	}
 	expectClosed(t, other)
 
-	for end := time.Now().Add(10 * time.Second); ; {
-		if _, err := Ask(t.Context(), nc, "test", fetchRequest()); err != nil {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the session does not end")
-		}
+	time.Sleep(session / 2) // virtual
+	if _, err := Ask(t.Context(), nc, "test", fetchRequest()); err != nil {
+		t.Errorf("during the session: %v", err)
+	}
+	time.Sleep(session) // virtual
+	if _, err := Ask(t.Context(), nc, "test", fetchRequest()); err == nil {
+		t.Error("the session does not end")
 	}
 }
 
@@ -242,7 +253,7 @@ func TestRefusedLoginsAreLogged(t *testing.T) {
 // TestHTTPConnectionsOutliveNoSession logs in before the first bytes of HTTP. Only controllers may,
 // because nothing would end such a session.
 func TestHTTPConnectionsOutliveNoSession(t *testing.T) {
-	addr, _ := startLogins(t, time.Second)
+	addr, _ := startLogins(t, time.Hour)
 	nc := dial(t, addr)
 	send(t, nc, []byte(LoginMagic))
 	if err := LogIn(t.Context(), nc, "test", loginOf(t, "alice")); err != nil {

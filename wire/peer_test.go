@@ -112,7 +112,7 @@ func TestInsecureConnectionsAreClosedWithAReason(t *testing.T) {
 // expectLine waits for the only line of a log.
 func expectLine(t *testing.T, log *logBuffer, part string) {
 	t.Helper()
-	harness.Eventually(t, 10*time.Second, "a line with "+part, func() error {
+	harness.Eventually(t, time.Minute, "a line with "+part, func() error {
 		if got := log.String(); !strings.Contains(got, part) || strings.Count(got, "\n") != 1 {
 			return fmt.Errorf("logged %q", got)
 		}

@@ -80,7 +80,7 @@ func TestRemovedNodeDoesNotRegister(t *testing.T) {
 	s.Peers = []peer{{1, addr}}
 	second, _ := runNode(t, s)
 	defer stopNode(t, second)
-	harness.Eventually(t, 10*time.Second, "node 2 knows that it is a voter", func() error {
+	harness.Eventually(t, time.Minute, "node 2 knows that it is a voter", func() error {
 		voters := second.controller.Image().Voters()
 		if voters == nil || len(voters.Voters) != 2 {
 			return fmt.Errorf("voters %+v", voters)
@@ -88,11 +88,11 @@ func TestRemovedNodeDoesNotRegister(t *testing.T) {
 		return nil
 	})
 
-	remove := &quorumRemoveCmd{quorumFlags{Server: addr, Timeout: 10 * time.Second}, "2"}
+	remove := &quorumRemoveCmd{quorumFlags{Server: addr, Timeout: time.Minute}, "2"}
 	if err := remove.run(t.Context(), io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	harness.Eventually(t, 10*time.Second, "node 2 knows that it was removed", func() error {
+	harness.Eventually(t, time.Minute, "node 2 knows that it was removed", func() error {
 		if second.log.Member() {
 			return errors.New("it is a member")
 		}

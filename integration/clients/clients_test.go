@@ -15,7 +15,7 @@ import (
 )
 
 // clientTimeout limits a step of a client, with its retries.
-const clientTimeout = 30 * time.Second
+const clientTimeout = time.Minute
 
 // admin connects an admin client to YAKt's own address, with the login of y.
 func admin(t *testing.T, y *harness.Yakt) (*kadm.Client, context.Context) {
@@ -146,7 +146,7 @@ func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
 // TestTopicsOutliveTheirBrokers describes and deletes topics after all brokers have died and YAKt
 // has restarted.
 func TestTopicsOutliveTheirBrokers(t *testing.T) {
-	y := harness.StartYakt(t, "--config", propertiesFile(t, "broker.session.timeout.ms=1000"))
+	y := harness.StartYakt(t)
 	broker := harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
 	for _, name := range []string{"kept", "removed"} {
@@ -156,6 +156,7 @@ func TestTopicsOutliveTheirBrokers(t *testing.T) {
 	}
 	broker.Stop()
 	y.Kill()
+	y.Args = []string{"--config", propertiesFile(t, "broker.session.timeout.ms=1000")}
 	y.Start(t)
 	harness.Eventually(t, clientTimeout, "the silent broker fenced", func() error {
 		m, err := y.Metadata()

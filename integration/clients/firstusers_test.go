@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"yakt/integration/harness"
 )
@@ -30,7 +29,7 @@ func TestNewClusterHasTheFirstUsers(t *testing.T) {
 		"broker SCRAM-SHA-256=iterations=4096"
 	for _, y := range q.Nodes {
 		client, ctx := admin(t, y)
-		harness.Eventually(t, 10*time.Second, "the users are on "+y.Addr, func() error {
+		harness.Eventually(t, clientTimeout, "the users are on "+y.Addr, func() error {
 			described, err := client.DescribeUserSCRAMs(ctx)
 			if err != nil {
 				return err

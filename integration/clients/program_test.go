@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"yakt/integration/harness"
 )
@@ -34,7 +33,7 @@ func expectRefusal(t *testing.T, fragments []string, args ...string) {
 func expectExit(t *testing.T, status int, fragments []string, args ...string) {
 	t.Helper()
 	p := harness.StartServer(t, args...)
-	if err := p.Wait(20 * time.Second); err == nil || err.Error() != fmt.Sprintf("exit status %d", status) {
+	if err := p.Wait(clientTimeout); err == nil || err.Error() != fmt.Sprintf("exit status %d", status) {
 		t.Errorf("the server exited with %v", err)
 	}
 	for _, fragment := range fragments {
@@ -96,7 +95,7 @@ func TestSIGINTStopsCleanly(t *testing.T) {
 	if err := y.Process().Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}
-	if err := y.Process().Wait(15 * time.Second); err != nil {
+	if err := y.Process().Wait(clientTimeout); err != nil {
 		t.Error(err)
 	}
 }

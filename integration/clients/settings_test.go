@@ -36,20 +36,22 @@ func TestNumPartitionsAndReplicationFactorAreDefaults(t *testing.T) {
 	}
 }
 
+// TestSilentBrokerIsFencedAfterItsSession has two clusters. The broker with the longer session falls
+// silent first, so it would also be fenced first if the property had no effect.
 func TestSilentBrokerIsFencedAfterItsSession(t *testing.T) {
+	patient := withProperties(t, "broker.session.timeout.ms=3600000")
+	harness.StartFakeBroker(t, patient, 101).Stop()
 	y := withProperties(t, "broker.session.timeout.ms=700")
-	start := time.Now() // before the last heartbeat
-	broker := harness.StartFakeBroker(t, y, 101)
-	broker.Stop()
-	harness.Eventually(t, 5*time.Second, "the silent broker fenced (the default session is 9 s)", func() error {
+	harness.StartFakeBroker(t, y, 101).Stop()
+	harness.Eventually(t, clientTimeout, "the broker with the short session is fenced", func() error {
 		m, err := y.Metadata()
 		if err == nil && m.Unfenced(101) {
 			err = errors.New("it is unfenced")
 		}
 		return err
 	})
-	if took := time.Since(start); took < 700*time.Millisecond {
-		t.Errorf("the broker was fenced after %v, too early", took)
+	if !patient.MustMetadata(t).Unfenced(101) {
+		t.Error("the broker with the long session is fenced too")
 	}
 }
 
@@ -106,10 +108,11 @@ func waitForSnapshot(t *testing.T, y *harness.Yakt) {
 	})
 }
 
-// closedByPeer reads until the server closes the connection.
+// closedByPeer reads until the server closes the connection. It gives up before the server would
+// close it for an incomplete request.
 func closedByPeer(t *testing.T, conn net.Conn) {
 	t.Helper()
-	if err := conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(25 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	var timeout net.Error
@@ -161,10 +164,12 @@ func TestConnectionAboveTheLimitReplacesAnIdleOne(t *testing.T) {
 
 func TestIdleConnectionIsClosed(t *testing.T) {
 	y := withProperties(t, "connections.max.idle.ms=200")
-	conn := dial(t, y)
-	if _, err := conn.Request(apiVersions()); err != nil {
-		t.Fatal(err)
-	}
+	var conn *harness.Conn
+	harness.Eventually(t, clientTimeout, "a request before the connection is idle", func() error {
+		conn = dial(t, y)
+		_, err := conn.Request(apiVersions())
+		return err
+	})
 	closedByPeer(t, conn)
 }
 

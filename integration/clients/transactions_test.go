@@ -38,6 +38,7 @@ func TestLargeTopicAppearsAtOnce(t *testing.T) {
 // TestKilledLargeTopicIsWholeOrAbsent kills the controller during such creations. Observers may
 // never read a part of a transaction that did not end.
 func TestKilledLargeTopicIsWholeOrAbsent(t *testing.T) {
+	harness.Long(t)
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)
 	observer := harness.StartObserver(t, y, 300)

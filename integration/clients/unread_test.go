@@ -22,8 +22,12 @@ import (
 // it has as many clients as the controller admits, and a larger cluster.
 func TestUnreadResponsesTakeBoundedMemory(t *testing.T) {
 	topics, kafka, web, limit := 5, 120, 60, int64(300<<20)
-	if os.Getenv("YAKT_UNREAD") == "full" {
+	switch size := os.Getenv("YAKT_UNREAD"); size {
+	case "":
+	case "full":
 		topics, kafka, web, limit = 25, 4096, 600, 1<<30
+	default:
+		t.Fatalf("YAKT_UNREAD=%s matches no size; use full", size)
 	}
 	y := withProperties(t, "max.connections=4200")
 	if _, err := y.Process().PeakResidentBytes(); errors.Is(err, os.ErrNotExist) {

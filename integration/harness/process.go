@@ -211,14 +211,15 @@ func Eventually(t testing.TB, within time.Duration, name string, f func() error)
 	}
 }
 
-// Poll is Eventually for goroutines other than the test's. It returns the last error of f.
+// Poll is Eventually for goroutines other than the test's. It returns the last error of f. The last
+// call of f begins after the timeout, so that a stall of the machine during a call fails no test.
 func Poll(within time.Duration, f func() error) error {
 	deadline := time.Now().Add(within)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		err := f()
-		if err == nil || time.Now().After(deadline) {
+		last := time.Now().After(deadline)
+		if err := f(); err == nil || last {
 			return err
 		}
 		<-tick.C

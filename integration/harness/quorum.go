@@ -22,6 +22,20 @@ type Quorum struct {
 	Nodes []*Yakt
 }
 
+// SteadyLeader is a property for tests that count on the leader staying. With the default, a stall
+// of the machine for two seconds causes an election.
+const SteadyLeader = "controller.quorum.fetch.timeout.ms=30000"
+
+// StartSteadyQuorum is StartQuorum with SteadyLeader.
+func StartSteadyQuorum(t testing.TB) *Quorum {
+	t.Helper()
+	file := filepath.Join(TempDir(t), "controller.properties")
+	if err := os.WriteFile(file, []byte(SteadyLeader), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return StartQuorum(t, "--config", file)
+}
+
 // StartQuorum runs the three commands of the README, with further arguments for all nodes. It
 // returns when all three vote.
 func StartQuorum(t testing.TB, args ...string) *Quorum {

@@ -21,7 +21,7 @@ import (
 )
 
 // startTimeout is generous, because the machine may be building and running other things.
-const startTimeout = 30 * time.Second
+const startTimeout = time.Minute
 
 // Yakt is one controller: a data directory, an address and usually a process. A test may change the
 // exported fields between two starts.
@@ -154,7 +154,7 @@ func (y *Yakt) Kill() { y.process.Kill() }
 // Stop ends the server with SIGTERM. The test fails unless the exit status is 0.
 func (y *Yakt) Stop(t testing.TB) {
 	t.Helper()
-	if err := y.process.Stop(15 * time.Second); err != nil {
+	if err := y.process.Stop(startTimeout); err != nil {
 		t.Fatalf("yakt after SIGTERM: %v\n%s", err, lastLines(y.process.Output().String(), 20))
 	}
 }
@@ -206,7 +206,7 @@ func (y *Yakt) Do(method, path string, body io.Reader) (*http.Response, error) {
 	}
 	// A restarted server needs a new connection.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: y.TLS}
-	client := http.Client{Timeout: 10 * time.Second, Transport: transport}
+	client := http.Client{Timeout: requestTimeout, Transport: transport}
 	return client.Do(request)
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // webTimeout limits one request. It is long because the machine may be busy.
-const webTimeout = 30 * time.Second
+const webTimeout = time.Minute
 
 // answer is an HTTP response.
 type answer struct {

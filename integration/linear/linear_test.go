@@ -239,9 +239,7 @@ func list(counts map[string]int) string {
 // leader. Readers of that leader see changes that never happen. That is not certain to happen in
 // each run, so there are several attempts.
 func TestDefectIsCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than ten seconds")
-	}
+	harness.Long(t)
 	if _, err := harness.StartNetwork(t, 1); err != nil {
 		t.Skipf("cannot isolate a leader, because there are no network namespaces: %v", err)
 	}

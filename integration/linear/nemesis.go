@@ -65,7 +65,7 @@ var faults = []fault{
 		return n.launcher(0, 1, 2), nil
 	}},
 	{name: "shut the leader down", tolerated: true, start: func(n *nemesis, leader int) (func() error, error) {
-		err := n.quorum.Nodes[leader].Process().Stop(15 * time.Second)
+		err := n.quorum.Nodes[leader].Process().Stop(time.Minute)
 		n.noteExit(leader)
 		return n.launcher(leader), err
 	}},
@@ -129,6 +129,9 @@ func (n *nemesis) run(until time.Duration) {
 	for n.now() < until {
 		if len(next) == 0 {
 			next = slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !n.possible(f) })
+			if len(next) == 0 {
+				n.t.Fatalf("-faults %q matches no fault that is possible on this machine", n.only)
+			}
 			n.rand.Shuffle(len(next), func(i, j int) { next[i], next[j] = next[j], next[i] })
 		}
 		f := next[0]

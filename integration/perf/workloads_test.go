@@ -79,6 +79,9 @@ func BenchmarkWorkloads(b *testing.B) {
 		b.Fatal(err)
 	}
 	rows := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return !only.MatchString(w.name) })
+	if len(rows) == 0 || *runsFlag < 1 {
+		b.Fatalf("-only %q and -runs %d select nothing to measure", *onlyFlag, *runsFlag)
+	}
 	results := map[string][]result{} // by system and row
 	for range *runsFlag {
 		for _, s := range systems {

@@ -35,7 +35,7 @@ import (
 )
 
 // stepTimeout limits each step of a test. It allows for a busy machine.
-const stepTimeout = 30 * time.Second
+const stepTimeout = time.Minute
 
 // newClient returns an admin client that knows the addresses of all nodes, and more.
 func newClient(t testing.TB, q *harness.Quorum, more ...string) *kadm.Client {

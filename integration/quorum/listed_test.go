@@ -58,6 +58,7 @@ func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
 // TestBootstrapSurvivesKills kills all nodes at each step that one of them logs, and starts them
 // again.
 func TestBootstrapSurvivesKills(t *testing.T) {
+	harness.Long(t)
 	for step, at := range map[string]int{
 		"all voters agree; starting the quorum": 0,
 		"elected":                               0,

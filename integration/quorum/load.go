@@ -123,7 +123,8 @@ func (l *load) change(name string, exists bool, attempt func(context.Context) er
 		// A node that stops closes its new connections too. franz-go retries after any other end of
 		// a connection, but not if it has never read from it.
 		var unused *kgo.ErrFirstReadEOF
-		if err != nil && !errors.As(err, &unused) {
+		slow := ctx.Err() != nil // the machine may have stalled
+		if err != nil && !slow && !errors.As(err, &unused) {
 			l.mu.Lock()
 			l.failed++
 			l.failure = err

@@ -8,9 +8,9 @@ import (
 )
 
 // TestMemberMovesWithoutAnElection moves each follower of three to another address under load. The
-// leader stays, and no request fails. Then the two followers trade addresses.
+// leader stays, and no request fails.
 func TestMemberMovesWithoutAnElection(t *testing.T) {
-	q := harness.StartQuorum(t)
+	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
 	register(t, q, leader, 101)
 	addrs := []string{harness.FreeAddr(t), harness.FreeAddr(t)}
@@ -35,8 +35,15 @@ func TestMemberMovesWithoutAnElection(t *testing.T) {
 			before.LeaderEpoch, after.LeaderEpoch, u.load.failed, u.load.failure)
 	}
 	u.load.check(t, q)
+}
 
-	// No majority runs while both addresses are free.
+// TestFollowersTradeAddresses has no majority while both addresses are free.
+func TestFollowersTradeAddresses(t *testing.T) {
+	q := harness.StartQuorum(t)
+	leader := q.Leader(t)
+	register(t, q, leader, 101)
+	u := &upgrade{Quorum: q, t: t, load: &load{client: newClient(t, q), topics: map[string]bool{}}}
+	first, second := (leader+1)%3, (leader+2)%3
 	u.step("the followers trade addresses", func() {
 		q.Nodes[first].Stop(t)
 		q.Nodes[second].Stop(t)

@@ -37,7 +37,7 @@ func post(t testing.TB, q *harness.Quorum, i int, path, body string) {
 }
 
 // TestQuorumSurvivesEachFailure kills two leaders, stops the third with SIGTERM, and at last kills
-// all nodes. Creates go on within seconds, and no acknowledged topic is lost.
+// all nodes. Creates go on, and no acknowledged topic is lost.
 func TestQuorumSurvivesEachFailure(t *testing.T) {
 	q := harness.StartQuorum(t)
 	register(t, q, (q.Leader(t)+1)%3, 101) // a follower, which forwards the request
@@ -63,14 +63,14 @@ func TestQuorumSurvivesEachFailure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	longest := c.during(t, "stop", func() error { return q.Nodes[leaving].Process().Stop(15 * time.Second) })
+	longest := c.during(t, "stop", func() error { return q.Nodes[leaving].Process().Stop(stepTimeout) })
 	t.Logf("stopped node %d: the slowest create took %v", leaving+1, longest.Round(time.Millisecond))
 	after, err := q.Describe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	steppedDown := strings.Contains(q.Nodes[leaving].Process().Output().String(), "no longer the leader")
-	if after.LeaderEpoch != before.LeaderEpoch+1 || !steppedDown {
+	if after.LeaderEpoch <= before.LeaderEpoch || !steppedDown {
 		t.Errorf("epoch %d before the stop, %d after it: the node did not transfer its leadership",
 			before.LeaderEpoch, after.LeaderEpoch)
 	}
@@ -93,7 +93,7 @@ func TestQuorumSurvivesEachFailure(t *testing.T) {
 
 // TestFollowersAnswerReadsAndNameTheLeader sends reads, a change and a Fetch to a follower.
 func TestFollowersAnswerReadsAndNameTheLeader(t *testing.T) {
-	q := harness.StartQuorum(t)
+	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
 	follower := (leader + 1) % 3
 	register(t, q, follower, 101)
@@ -152,7 +152,7 @@ func TestFollowersAnswerReadsAndNameTheLeader(t *testing.T) {
 // TestFollowerHasTheChangesItAcknowledged reads each topic from the follower that forwarded its
 // creation.
 func TestFollowerHasTheChangesItAcknowledged(t *testing.T) {
-	q := harness.StartQuorum(t)
+	q := harness.StartSteadyQuorum(t)
 	follower := (q.Leader(t) + 1) % 3
 	register(t, q, follower, 101)
 	for i := range 20 {

@@ -35,7 +35,7 @@ func TestSignpostLeadsToTheMovedController(t *testing.T) {
 	}
 	waitOutput(t, signpost, `"all redirected brokers follow the new controllers" brokers=101`)
 	checkOnlyRedirects(t, old.Addr)
-	if err := signpost.Stop(10 * time.Second); err != nil {
+	if err := signpost.Stop(stepTimeout); err != nil {
 		t.Error(err)
 	}
 }

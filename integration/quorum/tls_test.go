@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"yakt/integration/harness"
 )
@@ -111,7 +110,7 @@ func TestCommandsAndHTTPUseCertificates(t *testing.T) {
 		}{{"alice", 403}, {"admin", 200}} {
 			y.TLS = ca.Client(t, test.name)
 			var got string
-			harness.Eventually(t, 10*time.Second, "a response of the leader", func() error {
+			harness.Eventually(t, stepTimeout, "a response of the leader", func() error {
 				resp, err := y.Do("POST", "/register_broker", strings.NewReader(body))
 				if err != nil {
 					return err
@@ -136,7 +135,7 @@ func TestCommandsAndHTTPUseCertificates(t *testing.T) {
 func TestCAIsReplacedUnderLoad(t *testing.T) {
 	ca, next := harness.NewCA(t), harness.NewCA(t)
 	next.Dir = ca.Dir
-	q := harness.StartSecureQuorum(t, ca)
+	q := harness.StartSecureQuorum(t, ca, harness.SteadyLeader)
 	register(t, q, 0, 101)
 	c := &creator{client: newClient(t, q)}
 	before, err := q.Describe(t.Context())

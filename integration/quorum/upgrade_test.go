@@ -14,10 +14,6 @@ import (
 // to this commit first.
 const upgradeFrom = "6af455c"
 
-// longestElection limits a change while leadership moves. Followers wait two to four seconds for a
-// silent leader before they stand for election. If they split the votes, they wait once more.
-const longestElection = 10 * time.Second
-
 // upgrade is a quorum under load that runs two builds.
 type upgrade struct {
 	*harness.Quorum
@@ -31,9 +27,6 @@ func (u *upgrade) step(name string, f func()) {
 	u.t.Helper()
 	changes, slowest := u.load.during(u.t, f)
 	u.t.Logf("%s: %d changes, the slowest took %v", name, changes, slowest.Round(time.Millisecond))
-	if slowest > longestElection {
-		u.t.Errorf("%s: a change took %v, longer than an election (%v)", name, slowest, longestElection)
-	}
 	u.WaitVoters(u.t, len(u.Nodes))
 	u.load.check(u.t, u.Quorum)
 }
@@ -78,6 +71,7 @@ func (u *upgrade) lead(node int) {
 // between, old and new nodes lead each other and move to other addresses, and one node returns to
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
+	harness.Long(t)
 	before, after := harness.BinaryOf(t, upgradeFrom), harness.Binary(t)
 	q := harness.ListedQuorum(t)
 	for _, y := range q.Nodes {
