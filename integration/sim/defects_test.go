@@ -77,9 +77,7 @@ func TestDefectsMatchTheSources(t *testing.T) {
 // TestDefectsAreCaught builds the simulator with one defect at a time. Each run must fail and name
 // the invariant.
 func TestDefectsAreCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds nine programs")
-	}
+	harness.Long(t)
 	named := regexp.MustCompile(`seed \d+, step \d+: invariant ([a-z-]+) is broken`)
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) {
