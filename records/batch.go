@@ -363,7 +363,7 @@ func (b Batch) check() error {
 		}
 		size += len(canonical)
 		if b.Control() {
-			if _, err := readControlStrict(raw.Key, raw.Value); err != nil {
+			if _, err := ReadControlStrict(raw.Key, raw.Value); err != nil {
 				return fmt.Errorf("has a record at offset %d: %w", raw.Offset, err)
 			}
 		}

@@ -62,7 +62,7 @@ func (b *BatchBuilder) AddControl(r ControlRecord) error {
 		return err
 	}
 	var key [controlKeySize]byte
-	return b.add(true, appendControlKey(key[:0], r.ControlType()), b.value.buf)
+	return b.add(true, AppendControlKey(key[:0], r.ControlType()), b.value.buf)
 }
 
 func (b *BatchBuilder) add(control bool, key, value []byte) error {

@@ -237,9 +237,9 @@ func (r *CheckpointReader) batch() (Batch, error) {
 	return b, nil
 }
 
-// nextBatch returns the next data batch. After the last one, it checks that the file ends with the
+// NextBatch returns the next data batch. After the last one, it checks that the file ends with the
 // footer and returns io.EOF. Without a footer it returns io.ErrUnexpectedEOF.
-func (r *CheckpointReader) nextBatch() (Batch, error) {
+func (r *CheckpointReader) NextBatch() (Batch, error) {
 	if r.done {
 		return nil, io.EOF
 	}
@@ -268,7 +268,7 @@ func (r *CheckpointReader) nextBatch() (Batch, error) {
 // Next returns the records of the next data batch. After the last one it returns io.EOF if the
 // checkpoint is complete, and io.ErrUnexpectedEOF if it has no footer.
 func (r *CheckpointReader) Next() ([]Record, error) {
-	b, err := r.nextBatch()
+	b, err := r.NextBatch()
 	if err != nil {
 		return nil, err
 	}

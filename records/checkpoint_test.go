@@ -148,7 +148,7 @@ func TestCheckpointWriterSplitsBatchesBetweenGroups(t *testing.T) {
 		var counts []int
 		next := 0
 		for {
-			b, err := cr.nextBatch()
+			b, err := cr.NextBatch()
 			if err == io.EOF {
 				break
 			}

@@ -1,13 +1,14 @@
 package records
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/bits"
 	"sync"
 )
 
-// A codec reads, writes or prints a struct by walking its list of fields. All three use the same
-// list, so they cannot disagree. The mode selects the operation.
+// A codec reads, writes, prints or parses a struct by walking its list of fields. All four use the
+// same list, so they cannot disagree. The mode selects the operation.
 //
 //	struct   = untagged fields in schema order, tagged section
 //	section  = uvarint(count), then count × ( uvarint(tag) uvarint(size) value ), tags ascending
@@ -30,6 +31,8 @@ type codec struct {
 
 	hasMember bool // printing: the current object already has a member
 
+	object map[string]json.RawMessage // parsing: the members of the current object that are left
+
 	pending uint32 // writing: set of the tags whose value differs from the default
 	tag     uint32 // writingTags: the tag to write; readingTags: the tag that was read
 	size    uint32 // readingTags: its declared size
@@ -47,6 +50,7 @@ const (
 	readingTags             // the tagged section from bytes
 	listingTags             // collect the tags of the schema
 	printing                // all fields to JSON
+	parsing                 // all fields from JSON
 )
 
 // noTag is a tag number that no schema uses.
@@ -134,6 +138,9 @@ func (c *codec) tagged(tag uint32, since int16, name string, set bool, size int)
 		c.pending |= 1 << tag
 	case printing:
 		return set && c.since(since, name, true)
+	case parsing:
+		_, ok := c.object[name]
+		return ok && c.version >= since // otherwise parse fails on the member that is left
 	}
 	return false
 }

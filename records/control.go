@@ -219,7 +219,7 @@ func (c *codec) voterIDs(name string, p *[]int32) {
 		refs = append(refs, voterRef{id})
 	}
 	structs(c, name, &refs)
-	if c.mode == reading {
+	if c.mode == reading || c.mode == parsing {
 		*p = nil
 		for _, v := range refs {
 			*p = append(*p, v.id)
@@ -239,9 +239,9 @@ func (c *codec) bodyVersion() {
 // controlKeySize is the size of a control record's key: int16 version 0, int16 type.
 const controlKeySize = 4
 
-// parseControlKey returns the type in a control record's key. Like Apache's reader, it accepts
+// ParseControlKey returns the type in a control record's key. Like Apache's reader, it accepts
 // later versions of the key and ignores bytes after it.
-func parseControlKey(key []byte) (ControlType, error) {
+func ParseControlKey(key []byte) (ControlType, error) {
 	if len(key) < controlKeySize {
 		return 0, fmt.Errorf("records: a control record's key has %d bytes, not %d", len(key), controlKeySize)
 	}
@@ -251,12 +251,13 @@ func parseControlKey(key []byte) (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
 }
 
-func appendControlKey(dst []byte, t ControlType) []byte {
+// AppendControlKey appends the key of a control record.
+func AppendControlKey(dst []byte, t ControlType) []byte {
 	return binary.BigEndian.AppendUint16(append(dst, 0, 0), uint16(t))
 }
 
-// appendControl appends the value of a control record. Unlike a metadata record, it has no frame.
-func appendControl(dst []byte, r ControlRecord) ([]byte, error) {
+// AppendControl appends the value of a control record. Unlike a metadata record, it has no frame.
+func AppendControl(dst []byte, r ControlRecord) ([]byte, error) {
 	c := newCodec()
 	defer c.free()
 	c.buf = dst
@@ -282,7 +283,7 @@ func (c *codec) appendControl(r ControlRecord) error {
 // ReadControl reads a control record from its key and value, like Apache's raft reader. It fails
 // for types that the metadata log does not have, and ignores bytes after the value.
 func ReadControl(key, value []byte) (ControlRecord, error) {
-	t, err := parseControlKey(key)
+	t, err := ParseControlKey(key)
 	if err != nil {
 		return nil, err
 	}
@@ -301,8 +302,8 @@ func ReadControl(key, value []byte) (ControlRecord, error) {
 	return r, nil
 }
 
-// readControlStrict reads a control record. It fails if appendControl would write it differently.
-func readControlStrict(key, value []byte) (ControlRecord, error) {
+// ReadControlStrict reads a control record. It fails if AppendControl would write it differently.
+func ReadControlStrict(key, value []byte) (ControlRecord, error) {
 	r, err := ReadControl(key, value)
 	if err != nil {
 		return nil, err
@@ -310,11 +311,11 @@ func readControlStrict(key, value []byte) (ControlRecord, error) {
 	if lc, ok := r.(*LeaderChange); ok && lc.version != 0 {
 		return nil, fmt.Errorf("records: LEADER_CHANGE has version %d, not 0", lc.version)
 	}
-	again, err := appendControl(nil, r)
+	again, err := AppendControl(nil, r)
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(again, value) || !bytes.Equal(appendControlKey(nil, r.ControlType()), key) {
+	if !bytes.Equal(again, value) || !bytes.Equal(AppendControlKey(nil, r.ControlType()), key) {
 		return nil, fmt.Errorf("records: %v: %w", r.ControlType(), errNotCanonical)
 	}
 	return r, nil

@@ -3,7 +3,7 @@
 //
 //	record.go, codec.go        one framed record; the codec, which walks a type's list of fields
 //	values.go, lists.go        the kinds of fields
-//	json.go                    records as JSON, in the format of Apache's tools
+//	json.go, parse.go          records to and from JSON, in the format of Apache's tools
 //	version.go                 the record versions of each metadata.version
 //	batch.go, builder.go       read, check and build v2 record batches
 //	reader.go                  read batches from a stream

@@ -38,11 +38,15 @@ func (r *ZkMigrationState) fields(c *codec) {
 	c.unknownTags(&r.Unknown)
 }
 
-// Names of features with rules in the controller.
+// The features of Kafka 4.4.0.
 const (
-	FeatureMetadataVersion = "metadata.version"
-	FeatureKRaftVersion    = "kraft.version" // in control records, never in a FeatureLevel
-	FeatureELRVersion      = "eligible.leader.replicas.version"
+	FeatureMetadataVersion    = "metadata.version"
+	FeatureKRaftVersion       = "kraft.version" // in control records, never in a FeatureLevel
+	FeatureELRVersion         = "eligible.leader.replicas.version"
+	FeatureGroupVersion       = "group.version"
+	FeatureShareVersion       = "share.version"
+	FeatureStreamsVersion     = "streams.version"
+	FeatureTransactionVersion = "transaction.version"
 )
 
 // featureTable lists the features of Kafka 4.4.0 by name, except metadata.version and
@@ -54,10 +58,10 @@ var featureTable = [...]struct {
 	defaults []MetadataVersion
 }{
 	{FeatureELRVersion, []MetadataVersion{26}},
-	{"group.version", []MetadataVersion{22}},
-	{"share.version", []MetadataVersion{28, 31}},
-	{"streams.version", []MetadataVersion{29}},
-	{"transaction.version", []MetadataVersion{24, 24}},
+	{FeatureGroupVersion, []MetadataVersion{22}},
+	{FeatureShareVersion, []MetadataVersion{28, 31}},
+	{FeatureStreamsVersion, []MetadataVersion{29}},
+	{FeatureTransactionVersion, []MetadataVersion{24, 24}},
 }
 
 // SupportedFeatures returns the features in the registration of a Kafka 4.4.0 node, by name.

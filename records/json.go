@@ -7,6 +7,12 @@ import (
 	"unicode/utf8"
 )
 
+// MarshalJSON returns what AppendJSON appends.
+func MarshalJSON(r Record, version int16) ([]byte, error) { return AppendJSON(nil, r, version) }
+
+// MarshalControlJSON returns what AppendControlJSON appends.
+func MarshalControlJSON(r ControlRecord) ([]byte, error) { return AppendControlJSON(nil, r) }
+
 // AppendJSON appends the record as Apache's JSON converter prints it for the version. The members
 // are in the schema's order, and tagged fields appear only if they differ from their default.
 // Unknown tagged fields do not appear. Readers must not use floats, because integers can exceed
@@ -17,7 +23,7 @@ func AppendJSON(dst []byte, r Record, version int16) ([]byte, error) {
 	if !ok {
 		return dst, fmt.Errorf("records: %T is not a metadata record", r)
 	}
-	if version > highestVersion(k) {
+	if version > HighestVersion(k) {
 		return dst, errNoVersion(k, int32(version))
 	}
 	return appendJSON(dst, f, k, version)

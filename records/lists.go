@@ -47,6 +47,8 @@ func (c *codec) int32List(name string, p *[]int32, nullable bool) {
 		*p = s
 	case printing:
 		printList(c, name, *p, nullable, func(v *int32) { c.buf = strconv.AppendInt(c.buf, int64(*v), 10) })
+	case parsing:
+		*p = parseList(c, name, nullable, parseInt[int32])
 	}
 }
 
@@ -103,6 +105,8 @@ func (c *codec) uuidList(name string, p *[]UUID, nullable bool) {
 		*p = s
 	case printing:
 		printList(c, name, *p, nullable, func(v *UUID) { c.buf = appendJSONUUID(c.buf, *v) })
+	case parsing:
+		*p = parseList(c, name, nullable, (*codec).parseUUID)
 	}
 }
 
@@ -117,6 +121,8 @@ func (c *codec) strings(name string, p *[]string) {
 		*p = readList(c, name, leastString, (*codec).readString)
 	case printing:
 		printList(c, name, *p, false, func(v *string) { c.buf = appendJSONString(c.buf, *v) })
+	case parsing:
+		*p = parseList(c, name, false, (*codec).parseString)
 	}
 }
 
@@ -135,6 +141,11 @@ func structs[T any, P interface {
 		*p = readList(c, name, leastStruct, func(c *codec, _ string, v *T) { c.read(P(v)) })
 	case printing:
 		printList(c, name, *p, false, func(v *T) { c.print(P(v)) })
+	case parsing:
+		*p = parseList(c, name, false, func(c *codec, name string, text []byte) (v T) {
+			c.parse(name, text, P(&v))
+			return v
+		})
 	}
 }
 
@@ -148,6 +159,8 @@ func (c *codec) inner(name string, r fielder) {
 	case printing:
 		c.printName(name)
 		c.print(r)
+	case parsing:
+		c.parse(name, c.member(name), r)
 	}
 }
 

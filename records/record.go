@@ -103,6 +103,27 @@ func (k Key) String() string {
 	return recordTypes[k].name
 }
 
+// Keys returns the keys of all record types, in ascending order.
+func Keys() []Key {
+	var keys []Key
+	for k := range Key(len(recordTypes)) {
+		if k.known() {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// ParseKey returns the key of a record type by Apache's name, such as RegisterBrokerRecord.
+func ParseKey(name string) (Key, bool) {
+	for k := range Key(len(recordTypes)) {
+		if k.known() && recordTypes[k].name == name {
+			return k, true
+		}
+	}
+	return 0, false
+}
+
 // NewRecord returns an empty record of the type. An empty PartitionChange changes nothing.
 func NewRecord(k Key) (Record, bool) {
 	if !k.known() {
@@ -111,8 +132,8 @@ func NewRecord(k Key) (Record, bool) {
 	return recordTypes[k].new(), true
 }
 
-// highestVersion returns the highest version of the type in Kafka 4.4.0, or -1 for an unknown key.
-func highestVersion(k Key) int16 {
+// HighestVersion returns the highest version of the type in Kafka 4.4.0, or -1 for an unknown key.
+func HighestVersion(k Key) int16 {
 	if !k.known() {
 		return -1
 	}
@@ -160,7 +181,7 @@ func (c *codec) appendRecord(r Record, version int16) error {
 }
 
 func errNoVersion(k Key, version int32) error {
-	return fmt.Errorf("records: %v has no version %d; the highest known is %d", k, version, highestVersion(k))
+	return fmt.Errorf("records: %v has no version %d; the highest known is %d", k, version, HighestVersion(k))
 }
 
 // ReadRecord reads one record value as Apache's reader does, and returns the record and its
@@ -205,6 +226,21 @@ func (c *codec) readRecord(value []byte) (Record, int16, error) {
 
 // UnknownTags returns the record's own unknown tagged fields, without those of structs inside it.
 func UnknownTags(r Record) []UnknownTag {
+	if p := unknownTagsOf(r); p != nil {
+		return *p
+	}
+	return nil
+}
+
+// SetUnknownTags replaces the record's own unknown tagged fields. The record can only be written if
+// their tags ascend and its schema has none of them.
+func SetUnknownTags(r Record, tags []UnknownTag) {
+	if p := unknownTagsOf(r); p != nil {
+		*p = tags
+	}
+}
+
+func unknownTagsOf(r Record) *[]UnknownTag {
 	f, ok := r.(fielder)
 	if !ok {
 		return nil
@@ -212,8 +248,5 @@ func UnknownTags(r Record) []UnknownTag {
 	// A walk for a tag that no field has reaches the end of the list and does nothing else.
 	c := codec{mode: writingTags, tag: noTag}
 	f.fields(&c)
-	if c.unknown == nil {
-		return nil
-	}
-	return *c.unknown
+	return c.unknown
 }

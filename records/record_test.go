@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"reflect"
 	"strings"
@@ -27,7 +28,7 @@ func TestWriterRefusesValuesThatTheVersionHasNoFieldFor(t *testing.T) {
 		{&BrokerRegistrationChange{LogDirs: make([]UUID, 1)}, 2},
 		{&BrokerRegistrationChange{CordonedLogDirs: []UUID{}}, 3},
 	} {
-		highest := highestVersion(c.r.APIKey())
+		highest := HighestVersion(c.r.APIKey())
 		for v := range highest + 2 {
 			dst := []byte("kept")
 			got, err := AppendRecord(dst, c.r, v)
@@ -134,30 +135,27 @@ func TestWritingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// allKeys returns the keys of all record types.
-func allKeys() []Key {
-	var keys []Key
-	for k := range Key(len(recordTypes)) {
-		if k.known() {
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
-
 func TestKeysAndNames(t *testing.T) {
-	if len(allKeys()) != 27 {
-		t.Errorf("%d types", len(allKeys()))
+	if len(Keys()) != 27 {
+		t.Errorf("%d types", len(Keys()))
 	}
-	for _, k := range allKeys() {
+	for _, k := range Keys() {
 		r, ok := NewRecord(k)
 		if !ok || r.APIKey() != k || !strings.HasSuffix(k.String(), "Record") {
 			t.Errorf("%v: %v", k, r)
 		}
+		if back, ok := ParseKey(k.String()); !ok || back != k {
+			t.Errorf("%v is parsed as %v", k, back)
+		}
 	}
 	for _, k := range []Key{6, 13, 16, 30, 65535} {
-		if r, ok := NewRecord(k); ok || r != nil || highestVersion(k) != -1 {
+		if r, ok := NewRecord(k); ok || r != nil || HighestVersion(k) != -1 {
 			t.Errorf("%d: %v", k, r)
+		}
+	}
+	for _, name := range []string{"", "Key(6)", "Topic"} {
+		if k, ok := ParseKey(name); ok {
+			t.Errorf("%q is parsed as %v", name, k)
 		}
 	}
 	if r, _ := NewRecord(KeyPartitionChange); !reflect.DeepEqual(r, NewPartitionChange(ZeroUUID, 0)) {
@@ -178,12 +176,13 @@ func TestOnlyTypesOfThisPackageAreRecords(t *testing.T) {
 	if _, err := AppendJSON(nil, foreign{}, 0); err == nil {
 		t.Error("printed")
 	}
-	if _, err := appendControl(nil, foreign{}); err == nil {
+	if _, err := AppendControl(nil, foreign{}); err == nil {
 		t.Error("written as control record")
 	}
 	if _, err := AppendControlJSON(nil, foreign{}); err == nil {
 		t.Error("printed as control record")
 	}
+	SetUnknownTags(foreign{}, []UnknownTag{{Tag: 9}})
 	if UnknownTags(foreign{}) != nil {
 		t.Error("has unknown tags")
 	}
@@ -238,6 +237,25 @@ func TestRandomUUIDsAreUsable(t *testing.T) {
 		// Reserved ids have 0 in these bits, so the version also excludes them.
 		if u.String()[0] == '-' || u[6]>>4 != 4 || u[8]>>6 != 2 {
 			t.Fatal(u)
+		}
+	}
+}
+
+func TestFirstHundredUUIDsAreReserved(t *testing.T) {
+	for u, want := range map[UUID]bool{{}: true, {15: 99}: true, {15: 100}: false, {8: 0x80}: false, {0: 1}: false} {
+		if u.Reserved() != want {
+			t.Errorf("%v: want %v", u, want)
+		}
+	}
+}
+
+func TestUUIDsCompareAsSignedHalves(t *testing.T) {
+	ordered := []UUID{{0: 0x80}, {0: 0xff}, {8: 0x80}, {8: 0xff}, {}, {15: 1}, {7: 1, 8: 0x80}, {7: 1}, {0: 0x7f}}
+	for i, a := range ordered {
+		for j, b := range ordered {
+			if got := a.Compare(b); got != cmp.Compare(i, j) {
+				t.Errorf("%x and %x: %d", a[:], b[:], got)
+			}
 		}
 	}
 }

@@ -31,6 +31,21 @@ type held struct {
 	end, timestamp int64
 }
 
+// NextIn is Next for the data of a raft entry, which must be exactly one batch. It also returns the
+// batch, whether it counts or not. Bytes after the batch cause ErrNotNext. Any other error means
+// that the data is not a batch.
+func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err error) {
+	b, rest, err := ParseBatch(data)
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case len(rest) > 0:
+		return b, 0, fmt.Errorf("%w: %d bytes follow it", ErrNotNext, len(rest))
+	}
+	counts, err = s.Next(b, term)
+	return b, counts, err
+}
+
 // Next takes the next batch that raft committed, and the term of its raft entry. It returns how
 // many batches count from now on: the batch and those held back before it. It returns 0 if it holds
 // the batch back too. After ErrNotNext the Sequence is unchanged.
@@ -150,7 +165,7 @@ func (b Batch) opensEpoch() bool {
 		if err != nil {
 			return false
 		}
-		t, err := parseControlKey(raw.Key)
+		t, err := ParseControlKey(raw.Key)
 		return err == nil && t == ControlLeaderChange
 	}
 	return false

@@ -156,3 +156,24 @@ func TestSequenceHoldsBackATransactionUntilItsEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestSequenceTakesExactlyOneBatchFromAnEntry(t *testing.T) {
+	good := controlBatch(t, 0, 1, &LeaderChange{LeaderID: 1})
+	var s Sequence
+	got, n, err := s.NextIn(append(slices.Clone(good), 0), 1)
+	if !errors.Is(err, ErrNotNext) || n != 0 || !bytes.Equal(got, good) {
+		t.Error("with a byte after it:", got, n, err)
+	}
+	if _, n, err := s.NextIn(good[:len(good)-1], 1); err == nil || errors.Is(err, ErrNotNext) || n != 0 {
+		t.Error("without its last byte:", n, err)
+	}
+	if s != (Sequence{}) {
+		t.Error("moved to", s)
+	}
+	if got, n, err := s.NextIn(good, 1); err != nil || n != 1 || !bytes.Equal(got, good) {
+		t.Error(got, n, err)
+	}
+	if got, _, err := s.NextIn(good, 1); !errors.Is(err, ErrNotNext) || !bytes.Equal(got, good) {
+		t.Error("once more:", got, err)
+	}
+}

@@ -77,7 +77,7 @@ func TestStrictReaderRefusesUnknownNumbers(t *testing.T) {
 		&AccessControlEntry{ResourceType: 2, PatternType: 3, Operation: 16, PermissionType: 2},
 		&AccessControlEntry{ResourceType: 2, PatternType: 3, Operation: 2, PermissionType: 1},
 	} {
-		value, err := AppendRecord(nil, r, highestVersion(r.APIKey()))
+		value, err := AppendRecord(nil, r, HighestVersion(r.APIKey()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,9 @@
 package records
 
 import (
+	"cmp"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"io"
 )
@@ -71,4 +73,22 @@ func RandomUUID(r io.Reader) UUID {
 			return u
 		}
 	}
+}
+
+// Reserved reports whether the id is one of the first hundred, which Kafka keeps for directories
+// with a special meaning.
+func (u UUID) Reserved() bool {
+	high, low := u.halves()
+	return high == 0 && uint64(low) < 100
+}
+
+// Compare returns -1, 0 or 1 by Kafka's order of ids: as two signed numbers of 64 bits.
+func (u UUID) Compare(v UUID) int {
+	uHigh, uLow := u.halves()
+	vHigh, vLow := v.halves()
+	return cmp.Or(cmp.Compare(uHigh, vHigh), cmp.Compare(uLow, vLow))
+}
+
+func (u UUID) halves() (high, low int64) {
+	return int64(binary.BigEndian.Uint64(u[:8])), int64(binary.BigEndian.Uint64(u[8:]))
 }

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// This file has the fields that hold one value; lists.go has the others. Each method reads, writes
-// or prints one field, as the codec's mode says. A tag method handles the tag and then calls the
-// plain method. The byte modes come first because they need speed. A null value is a nil pointer.
+// This file has the fields that hold one value; lists.go has the others. Each method reads, writes,
+// prints or parses one field, as the codec's mode says. A tag method handles the tag and then calls
+// the plain method. The byte modes come first because they need speed. Null is a nil pointer.
 
 // maxString is the longest string in bytes that Kafka's flexible encoding can hold.
 const maxString = math.MaxInt16
@@ -30,6 +30,8 @@ func (c *codec) bool(name string, p *bool) {
 	case printing:
 		c.printName(name)
 		c.buf = strconv.AppendBool(c.buf, *p)
+	case parsing:
+		*p = c.parseBool(name, c.member(name))
 	}
 }
 
@@ -49,6 +51,8 @@ func (c *codec) int8(name string, p *int8) {
 		}
 	case printing:
 		c.printInt(name, int64(*p))
+	case parsing:
+		*p = parseInt[int8](c, name, c.member(name))
 	}
 }
 
@@ -56,7 +60,7 @@ func (c *codec) tagInt8(tag uint32, since int16, name string, p *int8, def int8)
 	if c.skips(tag, *p != def) {
 		return
 	}
-	if c.mode == reading {
+	if c.mode == reading || c.mode == parsing {
 		*p = def
 	}
 	if c.tagged(tag, since, name, *p != def, 1) {
@@ -75,6 +79,8 @@ func (c *codec) int16(name string, p *int16) {
 		}
 	case printing:
 		c.printInt(name, int64(*p))
+	case parsing:
+		*p = parseInt[int16](c, name, c.member(name))
 	}
 }
 
@@ -88,6 +94,8 @@ func (c *codec) uint16(name string, p *uint16) {
 		}
 	case printing:
 		c.printInt(name, int64(*p))
+	case parsing:
+		*p = parseInt[uint16](c, name, c.member(name))
 	}
 }
 
@@ -101,6 +109,8 @@ func (c *codec) int32(name string, p *int32) {
 		}
 	case printing:
 		c.printInt(name, int64(*p))
+	case parsing:
+		*p = parseInt[int32](c, name, c.member(name))
 	}
 }
 
@@ -108,7 +118,7 @@ func (c *codec) tagInt32(tag uint32, since int16, name string, p *int32, def int
 	if c.skips(tag, *p != def) {
 		return
 	}
-	if c.mode == reading {
+	if c.mode == reading || c.mode == parsing {
 		*p = def
 	}
 	if c.tagged(tag, since, name, *p != def, 4) {
@@ -127,6 +137,8 @@ func (c *codec) int64(name string, p *int64) {
 		}
 	case printing:
 		c.printInt(name, *p)
+	case parsing:
+		*p = parseInt[int64](c, name, c.member(name))
 	}
 }
 
@@ -146,6 +158,8 @@ func (c *codec) float64(name string, p *float64) {
 	case printing:
 		c.printName(name)
 		c.buf = appendDouble(c.buf, *p)
+	case parsing:
+		*p = c.parseDouble(name, c.member(name))
 	}
 }
 
@@ -158,6 +172,8 @@ func (c *codec) uuid(name string, p *UUID) {
 	case printing:
 		c.printName(name)
 		c.buf = appendJSONUUID(c.buf, *p)
+	case parsing:
+		*p = c.parseUUID(name, c.member(name))
 	}
 }
 
@@ -170,6 +186,8 @@ func (c *codec) string(name string, p *string) {
 	case printing:
 		c.printName(name)
 		c.buf = appendJSONString(c.buf, *p)
+	case parsing:
+		*p = c.parseString(name, c.member(name))
 	}
 }
 
@@ -193,6 +211,10 @@ func (c *codec) stringOrNull(name string, p **string) {
 			c.buf = append(c.buf, "null"...)
 		} else {
 			c.buf = appendJSONString(c.buf, **p)
+		}
+	case parsing:
+		if text := c.member(name); !isNull(text) {
+			*p = new(c.parseString(name, text))
 		}
 	}
 }
@@ -256,6 +278,8 @@ func (c *codec) bytes(name string, p *[]byte) {
 		c.buf = append(c.buf, '"')
 		c.buf = base64.StdEncoding.AppendEncode(c.buf, *p)
 		c.buf = append(c.buf, '"')
+	case parsing:
+		*p = c.parseBytes(name, c.member(name))
 	}
 }
 

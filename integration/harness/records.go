@@ -5,30 +5,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"yakt/records"
-)
-
-// goNames replaces the names of JSON members that differ from the names of the Go fields.
-var goNames = strings.NewReplacer(
-	`"entityName":`, `"Name":`,
-	`"entityType":`, `"Type":`,
-	`"featureLevel":`, `"Level":`,
-	`"maxSupportedVersion":`, `"Max":`,
-	`"minSupportedVersion":`, `"Min":`,
-	`"zkMigrationState":`, `"State":`,
 )
 
 // ParseRecord returns the record that HTTP or `yakt dump` has printed as JSON. The type is Apache's
 // name, such as TopicRecord. ParseRecord fails unless the record prints as the same JSON again.
 func ParseRecord(typeName string, version int16, data []byte) (records.Record, error) {
-	r := newRecord(typeName)
-	if r == nil {
+	key, ok := records.ParseKey(typeName)
+	if !ok {
 		return nil, fmt.Errorf("there is no record type %s", typeName)
 	}
-	if err := json.Unmarshal([]byte(goNames.Replace(string(data))), r); err != nil {
-		return nil, fmt.Errorf("%s: %w", typeName, err)
+	r, err := records.UnmarshalJSON(key, version, data)
+	if err != nil {
+		return nil, err
 	}
 	printed, err := records.AppendJSON(nil, r, version)
 	if err != nil {
@@ -38,15 +28,6 @@ func ParseRecord(typeName string, version int16, data []byte) (records.Record, e
 		return nil, fmt.Errorf("%s is %s, but prints as %s", typeName, data, printed)
 	}
 	return r, nil
-}
-
-func newRecord(typeName string) records.Record {
-	for key := range records.Key(100) {
-		if r, ok := records.NewRecord(key); ok && key.String() == typeName {
-			return r
-		}
-	}
-	return nil
 }
 
 // sameJSON compares JSON values. Numbers are equal only if their text is.

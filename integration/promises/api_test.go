@@ -29,6 +29,18 @@ func TestReleasedGoAPIStillCompiles(t *testing.T) {
 	}
 }
 
+func TestFirstRecordsAPIStillCompiles(t *testing.T) {
+	long(t)
+	old := exportedAPI(t, harness.SourceOf(t, firstReleased), "./records")
+	// The later release gave these names another meaning, and that one counts.
+	replaced := []string{"./records.(*Voter).Endpoint", "./records.LatestMetadataVersion"}
+	for _, change := range breaks(old, exportedAPI(t, today, "./records")) {
+		if name, _, _ := strings.Cut(change, ":"); !slices.Contains(replaced, name) {
+			t.Errorf("breaks programs written for commit %s: %s", firstReleased, change)
+		}
+	}
+}
+
 func TestBreaksOfAnAPIAreFound(t *testing.T) {
 	module := func(files map[string]string) *apidiff.Module {
 		dir := t.TempDir()
