@@ -34,13 +34,16 @@ func (c *backupCmd) run(ctx context.Context, stdout io.Writer) error {
 
 func (c *backupCmd) write(ctx context.Context, stdout io.Writer) error {
 	dir := migrate.CopyBeside(c.File) // the next backup continues it if this process is killed
+	remove := temporary(func() error {
+		return errors.Join(migrate.RemoveCopy(dir), os.RemoveAll(migrate.Unfinished(c.File)))
+	})
 	var b migrate.Backup
 	var img *image.Image
 	err := copyRunning(ctx, followFlags{c.Server, c.Timeout, c.clientFlags}, dir, stdout)
 	if err == nil {
 		b, img, err = c.pack(dir, stdout)
 	}
-	if err := errors.Join(err, migrate.RemoveCopy(dir)); err != nil {
+	if err := errors.Join(err, remove()); err != nil {
 		return err
 	}
 	fmt.Fprintf(stdout, "%s: %s\nIt contains password hashes, so only you can read it. Keep it on another machine.\n",

@@ -55,14 +55,14 @@ func exportTo(dir string, s *offline.Directory, segmentBytes int64) (names []str
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return nil, err
 	}
-	temporary, err := os.MkdirTemp(parent, filepath.Base(dir)+".part-")
+	part, remove, err := temporaryDir(parent, filepath.Base(dir)+".part-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(temporary) // after the rename it does not exist
-	names, err = migrate.Export(s, temporary, segmentBytes)
+	defer remove() // after the rename it does not exist
+	names, err = migrate.Export(s, part, segmentBytes)
 	if err != nil {
 		return nil, err
 	}
-	return names, os.Rename(temporary, dir)
+	return names, os.Rename(part, dir)
 }

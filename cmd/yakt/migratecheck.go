@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"time"
 
@@ -53,11 +52,7 @@ func (r *rehearsal) note(format string, args ...any) {
 }
 
 // Run implements the command for kong.
-func (c *migrateCheckCmd) Run() error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	return c.run(ctx, os.Stdout)
-}
+func (c *migrateCheckCmd) Run() error { return c.run(context.Background(), os.Stdout) }
 
 func (c *migrateCheckCmd) run(ctx context.Context, stdout io.Writer) (err error) {
 	r := &rehearsal{}
@@ -69,11 +64,11 @@ func (c *migrateCheckCmd) run(ctx context.Context, stdout io.Writer) (err error)
 			return err
 		}
 	}
-	dir, err := os.MkdirTemp("", "yakt-check-")
+	dir, remove, err := temporaryDir(os.TempDir(), "yakt-check-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, remove()) }()
 	copied := filepath.Join(dir, "copy")
 	if err := copyRunning(ctx, c.followFlags, copied, stdout); err != nil {
 		return err

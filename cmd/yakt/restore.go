@@ -36,7 +36,8 @@ func (c *restoreCmd) restore(stdout io.Writer) (err error) {
 	}
 	progress := newProgress(stdout)
 	dir := migrate.UnpackDir(c.DataDir)
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	remove := temporary(func() error { return os.RemoveAll(dir) })
+	defer func() { err = errors.Join(err, remove()) }()
 	b, err := migrate.Unpack(c.File, dir, func(bytes int64) { progress.show("read %d MiB of the backup", bytes>>20) })
 	if err != nil {
 		return err
