@@ -78,10 +78,15 @@ func (l *Log) untilDue() time.Duration {
 
 func (l *Log) snapshotNow(why string) bool {
 	err := l.Snapshot()
-	if err != nil && !errors.Is(err, ErrClosed) {
-		l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
+	if err == nil || errors.Is(err, ErrClosed) {
+		l.counters.failedSnapshots = 0
+		return err == nil
 	}
-	return err == nil
+	l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
+	if l.counters.failedSnapshots++; l.counters.failedSnapshots == 3 { // one may meet a transaction
+		l.logger.Error("raftlog: snapshots keep failing; the log grows until one succeeds", "err", err)
+	}
+	return false
 }
 
 // Snapshot takes a snapshot of the applied state. It deletes the log below the older one of the two

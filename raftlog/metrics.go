@@ -50,6 +50,7 @@ type Metrics struct {
 type counters struct {
 	appended, followed atomic.Uint64
 	commits, applies   histogram.Histogram
+	failedSnapshots    int    // in a row; only for the maintenance
 	old                uint64 // last raft entry before Open
 }
 

@@ -256,6 +256,7 @@ func queriedSeries(t *testing.T) map[string]map[string]string {
 			}
 		})
 	}
+	delete(found, "up") // Prometheus's own
 	if len(found) < 30 {
 		t.Fatalf("found only %d series in docs/monitoring", len(found))
 	}

@@ -63,8 +63,8 @@ func (s *scrape) addMetadata(img *image.Image) {
 		"Every controller reports them, so use the maximum instead of the sum.", float64(img.NumLeaderless()))
 	s.gauge(kc+"preferredreplicaimbalancecount", "Partitions that their preferred broker does not lead.",
 		float64(img.NumUnpreferred()))
-	s.gauge(kc+"metadataerrorcount", "Metadata records that this node could not apply. "+
-		"It is always 0, because a node stops at such a record.", 0)
+	s.gauge(kc+"metadataerrorcount", "Errors that this node has logged since its start, "+
+		"such as a damaged snapshot or a change that cannot be written.", float64(loggedErrors.Load()))
 	s.gauge(kc+"lastappliedrecordoffset", "Offset of the last metadata record that this node has applied.",
 		float64(img.EndOffset()-1))
 	s.gauge(kc+"lastcommittedrecordoffset", "Offset of the last metadata record that this node knows as committed.",

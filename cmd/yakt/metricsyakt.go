@@ -30,6 +30,9 @@ func (s *scrape) addYakt() {
 		s.gauge("yakt_quorum_spare_controllers", "Controllers that may fail before no change is possible. "+
 			"Only the active controller knows it.", float64(s.log.Available-s.log.Voters/2-1))
 	}
+	s.gauge("yakt_quorum_expected_voters", "Controllers that the quorum is meant to have: "+
+		"its members, or those in this node's settings if they are more.",
+		float64(max(s.log.Voters+s.log.Learners, s.node.namedVoters)))
 	if free := s.log.FreeBytes; free != nil {
 		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.", float64(*free))
 	}
@@ -46,6 +49,15 @@ func (s *scrape) addProcess() {
 			float64(c.Expiry().Unix()), "listener", c.listener)
 	}
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
+}
+
+// namedVoters returns how many controllers the settings name. A single peer tells nothing: this
+// node may have replaced it.
+func (s Settings) namedVoters() int {
+	if s.ownEntryAt != "" {
+		return len(s.Peers) + 1
+	}
+	return max(len(s.Voters), len(s.Peers))
 }
 
 // buildLabels returns the labels that describe the program.

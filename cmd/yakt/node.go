@@ -43,6 +43,7 @@ type node struct {
 
 	listenerName string
 	listedVoters bool // the settings have a list of voters
+	namedVoters  int  // the number of controllers in the settings
 	certificates certificates
 	web          *httpapi.Server
 	failed       chan error // receives the result of each Serve
@@ -71,6 +72,7 @@ func startNode(
 
 		listenerName: s.ListenerName,
 		listedVoters: len(s.Voters) > 0,
+		namedVoters:  s.namedVoters(),
 		certificates: s.certificates(),
 	}
 	s.security.users.controller = n.controller

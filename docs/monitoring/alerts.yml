@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. docs/monitoring.md explains each alert.
-# All controllers of one cluster must have the same job.
+# All controllers of one cluster must have the same job, and no other target may have it.
 groups:
   - name: kafka-controllers # these work with Apache's controllers too, under the names of both schemes
     rules:
@@ -34,10 +34,13 @@ groups:
           summary: "{{ $value }} brokers are fenced"
           description: They send no heartbeats. The next failure can take partitions offline.
       - alert: KafkaMetadataErrors
-        expr: max by (job, instance) (kafka_controller_kafkacontroller_metadataerrorcount) > 0
+        expr: >
+          kafka_controller_kafkacontroller_metadataerrorcount > 0
+          unless kafka_controller_kafkacontroller_metadataerrorcount
+          == kafka_controller_kafkacontroller_metadataerrorcount offset 1h
         labels: {severity: warning}
         annotations:
-          summary: Controller {{ $labels.instance }} could not apply a metadata record
+          summary: Controller {{ $labels.instance }} has logged an error in the last hour
           description: Read its log before you restart anything.
       - alert: KafkaUncleanElections
         expr: >
@@ -64,12 +67,12 @@ groups:
       - alert: YaktNoSpareController
         expr: >
           max by (job) (yakt_quorum_spare_controllers) < 1
-          and max by (job) (kafka_server_raft_metrics_number_of_voters) > 2
+          and (max by (job) (yakt_quorum_expected_voters) > 1 or count by (job) (up) > 1)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The next failure of a controller stops all changes
-          description: A controller is down or does not answer. Bring it back or replace it.
+          description: A controller is down or missing from the quorum. See yakt quorum status.
       - alert: YaktNotReady
         expr: yakt_ready == 0
         for: 5m

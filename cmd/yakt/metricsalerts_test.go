@@ -1,0 +1,33 @@
+package main
+
+import (
+	"io"
+	"testing"
+)
+
+func TestMetadataErrorsCountLoggedErrors(t *testing.T) {
+	n, addr := runNode(t, settingsIn(t.TempDir()))
+	defer stopNode(t, n)
+	const name = "kafka_controller_kafkacontroller_metadataerrorcount"
+	before, logger := scrapeNode(t, addr).one(t, name), newLogger(io.Discard, "error")
+	logger.With("node", 1).Error("a snapshot is damaged")
+	logger.Warn("a client misbehaves")
+	if added := scrapeNode(t, addr).one(t, name) - before; added != 1 {
+		t.Errorf("one error and one warning count as %v errors", added)
+	}
+}
+
+// The node leads alone, as after `yakt quorum recover`. Only its settings tell of the others.
+func TestSingleVoterKnowsHowManyWereMeant(t *testing.T) {
+	s := settingsIn(t.TempDir())
+	for _, want := range []float64{1, 3} {
+		n, addr := runNode(t, s)
+		page := scrapeNode(t, addr)
+		stopNode(t, n)
+		spare, expected := page.one(t, "yakt_quorum_spare_controllers"), page.one(t, "yakt_quorum_expected_voters")
+		if spare != 0 || expected != want {
+			t.Errorf("%v spare controllers and %v expected voters, want 0 and %v", spare, expected, want)
+		}
+		s.Voters = []peer{{1, addr}, {2, "127.0.0.1:1"}, {3, "127.0.0.1:2"}}
+	}
+}
