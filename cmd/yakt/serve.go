@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -114,10 +113,9 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 		further:      s.Further,
 	}.write(stdout)
 	if err != nil {
-		err = fmt.Errorf("cannot write to standard output: %w", err)
-	} else {
-		err = n.wait(ctx)
+		logger.Warn("cannot write to standard output", "err", err)
 	}
+	err = n.wait(ctx)
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	err = errors.Join(err, n.stop(deadline))
@@ -138,27 +136,4 @@ func listen(addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("%w; choose another address with -a", err)
 	}
 	return l, nil
-}
-
-// repeatedSignal is the period in which further signals count as the first one. Some supervisors
-// signal the process and then its process group.
-const repeatedSignal = 500 * time.Millisecond
-
-// untilSignal returns a context that ends at the first SIGTERM or SIGINT. A later signal ends the
-// process at once. That loses no data, because each acknowledged change is on disk.
-func untilSignal(logger *slog.Logger) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.Background())
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
-	go func() {
-		s := <-signals
-		logger.Info("stopping", "signal", s.String())
-		cancel()
-		for first := time.Now(); time.Since(first) < repeatedSignal; {
-			s = <-signals
-		}
-		logger.Warn("second signal; exiting at once", "signal", s.String())
-		os.Exit(1)
-	}()
-	return ctx, cancel
 }

@@ -17,6 +17,50 @@ import (
 	"yakt/integration/harness"
 )
 
+// startUnread starts yakt with an output that nobody reads any more.
+func startUnread(t *testing.T, args ...string) *harness.Process {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close()
+	defer w.Close()
+	cmd := exec.Command("sh", append([]string{"-c", `exec "$@" >&3 2>&3`, "sh", harness.Binary(t)}, args...)...)
+	cmd.ExtraFiles = []*os.File{w}
+	return harness.StartProcess(t, "yakt", cmd)
+}
+
+func TestServersOutliveTheirTerminal(t *testing.T) {
+	node, signpost := &harness.Yakt{Addr: harness.FreeAddr(t)}, harness.FreeAddr(t)
+	processes := []*harness.Process{
+		startUnread(t, "server", "-a", node.Addr, "-d", t.TempDir()),
+		startUnread(t, "signpost", "-a", signpost, "--to", node.Addr),
+	}
+	serving := func() error {
+		conn, err := net.Dial("tcp", signpost)
+		if err != nil {
+			return err
+		}
+		conn.Close()
+		return node.Ready()
+	}
+	harness.Eventually(t, time.Minute, "both serve", serving)
+	for _, p := range processes {
+		if err := p.Signal(syscall.SIGHUP); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := serving(); err != nil {
+		t.Error(err)
+	}
+	for _, p := range processes {
+		if err := p.Stop(time.Minute); err != nil {
+			t.Errorf("no clean stop: %v", err)
+		}
+	}
+}
+
 func TestSignalsRemoveTemporaryCopies(t *testing.T) {
 	// The commands wait for a controller that does not answer, or for a backup that nobody writes.
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
