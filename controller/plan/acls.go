@@ -12,9 +12,16 @@ import (
 	"yakt/records"
 )
 
-// maxACLsRead is the number of ACLs that the filters of one request may read. That takes a tenth of
-// a second, and the writer plans nothing else in this time.
-const maxACLsRead = 2_000_000
+// The writer plans nothing else while it searches for the ACLs of a DeleteAcls request.
+const (
+	// indexAfter is the number of ACLs that filters read one by one. Then an aclIndex is worth its
+	// pass over all ACLs.
+	indexAfter = 10_000
+	// maxACLsListed limits the response, in which an ACL is listed for each filter that it matches.
+	maxACLsListed = 200_000
+	// maxACLsMissed limits the ACLs that are read in vain. With the index, only MATCH filters do that.
+	maxACLsMissed = 20_000_000
+)
 
 // noAuthorizer refuses changes of ACLs that nothing would check.
 func noAuthorizer() *Refusal {
@@ -180,7 +187,7 @@ func (s *aclSet) add(acl aclContent) bool {
 // too large.
 func DeleteACLs(v *View, req *kmsg.DeleteACLsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
-	d := aclDeletion{image: v.Image, removed: map[records.UUID]bool{}}
+	d := aclDeletion{image: v.Image, filters: req.Filters, removed: map[records.UUID]bool{}}
 	for i := range req.Filters {
 		f := (*access.Filter)(&req.Filters[i])
 		out := kmsg.NewDeleteACLsResponseResult()
@@ -218,6 +225,8 @@ func (v *View) checkFilter(f *access.Filter) *Refusal {
 // aclDeletion holds the removed ACLs of one request.
 type aclDeletion struct {
 	image   *image.Image
+	filters []kmsg.DeleteACLsRequestFilter
+	index   *aclIndex // nil until the filters have read many ACLs
 	removed map[records.UUID]bool
 	recs    []records.Record
 	read    int // ACLs that the filters were compared with
@@ -228,21 +237,30 @@ type aclDeletion struct {
 // request. Its error code is that of Apache Kafka.
 func (d *aclDeletion) remove(f *access.Filter) ([]kmsg.DeleteACLsResponseResultMatchingACL, *Refusal) {
 	var matching []kmsg.DeleteACLsResponseResultMatchingACL
-	for acl := range f.Candidates(d.image) {
-		if d.read++; d.read > maxACLsRead {
+	candidates := f.Candidates(d.image)
+	if d.read >= indexAfter {
+		if d.index == nil {
+			d.index = newACLIndex(d.image, d.filters)
+		}
+		candidates = d.index.candidates(f)
+	}
+	for acl := range candidates {
+		d.read++
+		if d.listed > maxACLsListed || d.read-d.listed > maxACLsMissed {
 			return nil, refuse(kerr.InvalidRequest, "There are too many ACLs for so many filters; send fewer filters.")
 		}
 		if !f.Matches(acl) {
 			continue
 		}
-		if d.listed++; d.listed > maxRecords {
-			return nil, refuse(kerr.InvalidRequest,
-				"The filters match more than %d ACLs; delete those of one principal or resource at a time.", maxRecords)
-		}
+		d.listed++
 		matching = append(matching, matchingACL(acl))
 		if !d.removed[acl.ID] {
 			d.removed[acl.ID] = true
 			d.recs = append(d.recs, &records.RemoveAccessControlEntry{ID: acl.ID})
+		}
+		if len(d.recs) > maxRecords {
+			return nil, refuse(kerr.InvalidRequest,
+				"The filters match more than %d ACLs; delete those of one principal or resource at a time.", maxRecords)
 		}
 	}
 	return matching, nil
