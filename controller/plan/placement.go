@@ -18,8 +18,8 @@ import (
 //   - Fenced brokers get replicas only if no other broker can take them.
 //   - Leaders and replicas are spread evenly over the brokers, from a random start.
 //
-// Apache balances leaders by rack. This placement balances them by broker, so that the leaders of a
-// large topic use all brokers, in racks of any size.
+// Apache balances leaders by rack. This placement balances them by broker, so that every broker
+// leads as many partitions, in racks and topics of any size.
 //
 // Brokers that are shutting down get nothing. Neither do those with only cordoned directories
 // (KIP-1066). After a shutdown, a registration keeps its shutdown flag until the broker registers
@@ -52,6 +52,10 @@ type placer struct {
 	leaders []*placeable // the unfenced brokers, in the order in which they lead
 	turn    int          // index in leaders of the next partition's leader
 	inRack  []int        // replicas of the current partition by rack
+	size    []int        // unfenced brokers by rack
+	uneven  bool         // these sizes differ
+	ring    []int        // the racks in a random order
+	drawn   []int        // replicas that the current partition should have by rack, if they are uneven
 }
 
 // placeable is a broker that can take replicas.
@@ -59,9 +63,10 @@ type placeable struct {
 	id       int32
 	rack     int // number of the rack; brokers without a rack share one
 	fenced   bool
-	replicas int  // placed so far
-	turn     int  // index in leaders; meaningless for a fenced broker
-	chosen   bool // has a replica of the current partition
+	replicas int     // placed so far
+	turn     int     // index in leaders; meaningless for a fenced broker
+	angle    float64 // place on the circle of shuffle, from 0 to 1
+	chosen   bool    // has a replica of the current partition
 }
 
 func newPlacer(i *image.Image, rand *rand.Rand) *placer {
@@ -84,36 +89,68 @@ func newPlacer(i *image.Image, rand *rand.Rand) *placer {
 			p.leaders = append(p.leaders, one)
 		}
 	}
-	p.inRack = make([]int, len(racks))
+	p.inRack, p.size, p.drawn = make([]int, len(racks)), make([]int, len(racks)), make([]int, len(racks))
+	for _, b := range p.leaders {
+		p.size[b.rack]++
+	}
+	p.uneven = slices.ContainsFunc(p.size, func(n int) bool { return n != p.size[0] })
 	p.shuffle()
 	return p
 }
 
-// shuffle draws a new order of leaders, in which racks alternate as long as they have brokers.
+// shuffle draws a new order of leaders. Each rack's brokers are spaced evenly around a circle, so
+// racks alternate as far as their sizes allow. Every broker is equally likely to be the first.
 //
 // A new order after each round keeps the counts even. It also gives each broker different partners
 // in each round, so that many brokers share the work of a failed one.
 func (p *placer) shuffle() {
 	p.rand.Shuffle(len(p.brokers), func(i, j int) { p.brokers[i], p.brokers[j] = p.brokers[j], p.brokers[i] })
-	round := make([]int, len(p.inRack)) // round in which each rack's next broker leads
-	first := p.rand.Perm(len(p.inRack)) // order of the racks within a round
+	p.ring = p.rand.Perm(len(p.inRack))
+	next := make([]float64, len(p.ring)) // angle of each rack's next broker, in units of its spacing
+	for rack, place := range p.ring {
+		next[rack] = (float64(place) + 0.5) / float64(len(p.ring))
+	}
 	for _, b := range p.brokers {
-		b.turn = round[b.rack]*len(first) + first[b.rack]
 		if !b.fenced {
-			round[b.rack]++
+			b.angle = next[b.rack] / float64(p.size[b.rack])
+			next[b.rack]++
 		}
 	}
-	slices.SortFunc(p.leaders, func(a, b *placeable) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortFunc(p.leaders, func(a, b *placeable) int { return cmp.Compare(a.angle, b.angle) })
+	if p.uneven { // the circle begins with the largest rack
+		first := p.rand.IntN(len(p.leaders))
+		p.leaders = slices.Concat(p.leaders[first:], p.leaders[:first])
+	}
 	for i, b := range p.leaders {
 		b.turn = i
 	}
 	p.turn = 0
 }
 
+// drawRacks draws the racks that the replicas of a partition should use, each with a chance in
+// proportion to its size. The racks are arcs of a circle, and the replicas are evenly spaced points
+// on it, the first one in the leader's rack.
+func (p *placer) drawRacks(leader *placeable, replicas int) {
+	clear(p.drawn)
+	i := slices.Index(p.ring, leader.rack)
+	at := p.rand.Float64() * float64(p.size[leader.rack]) // from the start of the arc of ring[i]
+	for range replicas {
+		for at >= float64(p.size[p.ring[i]]) {
+			at -= float64(p.size[p.ring[i]])
+			i = (i + 1) % len(p.ring)
+		}
+		p.drawn[p.ring[i]]++
+		at += float64(len(p.leaders)) / float64(replicas)
+	}
+}
+
 // next chooses the replicas of one partition.
 func (p *placer) next(replicas int) []int32 {
 	if p.turn == len(p.leaders) {
 		p.shuffle()
+	}
+	if p.uneven {
+		p.drawRacks(p.leaders[p.turn], replicas)
 	}
 	out := make([]int32, 0, replicas)
 	for b := p.leaders[p.turn]; ; b = p.follower() {
@@ -154,9 +191,14 @@ func (p *placer) better(a, b *placeable) bool {
 		return b.fenced
 	case a.replicas != b.replicas:
 		return a.replicas < b.replicas
+	case p.lacks(a.rack) != p.lacks(b.rack):
+		return p.lacks(a.rack)
 	}
 	return p.sinceTurn(a) < p.sinceTurn(b)
 }
+
+// lacks reports whether the rack has fewer replicas of the current partition than it has drawn.
+func (p *placer) lacks(rack int) bool { return p.inRack[rack] < p.drawn[rack] }
 
 // sinceTurn returns the number of partitions since the broker led.
 func (p *placer) sinceTurn(b *placeable) int {

@@ -159,3 +159,50 @@ func BenchmarkPlace(b *testing.B) {
 		})
 	}
 }
+
+// TestSmallTopicsSpreadOverUnevenRacks compares the racks by their replicas and leaders for each
+// broker. No rack has so many brokers that one replica of every partition is too little for it. The
+// first rack of "some without" has no name. Added partitions are placed like a new topic.
+func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
+	for name, test := range map[string]struct {
+		sizes                            []int
+		topics, partitions, factor, runs int
+		leaders                          float64 // allowed ratio; there are fewer than replicas
+	}{
+		"one broker more":  {[]int{20, 20, 20, 20, 21}, 2000, 1, 3, 8, 1.35},
+		"one broker less":  {[]int{7, 7, 7, 6}, 4000, 1, 3, 1, 1.2},
+		"all differ":       {[]int{6, 5, 4, 3, 2}, 8000, 1, 3, 1, 1.2},
+		"a new rack":       {[]int{5, 5, 5, 1}, 8000, 1, 3, 1, 1.2},
+		"two replicas":     {[]int{8, 5, 4}, 4000, 1, 2, 1, 1.2},
+		"more than racks":  {[]int{6, 8}, 4000, 1, 3, 1, 1.2},
+		"some without":     {[]int{2, 6, 6, 6}, 4000, 1, 3, 1, 1.2},
+		"a few partitions": {[]int{6, 5, 4, 3, 2}, 2000, 4, 3, 1, 1.2},
+		"many partitions":  {[]int{6, 5, 4, 3, 2}, 40, 50, 3, 1, 1.2},
+	} {
+		var racks []string
+		var rackOf []int
+		for rack, size := range test.sizes {
+			label := only(name != "some without" || rack > 0, fmt.Sprint("r", rack))
+			racks = append(racks, slices.Repeat([]string{label}, size)...)
+			rackOf = append(rackOf, slices.Repeat([]int{rack}, size)...)
+		}
+		for seed := range uint64(test.runs) {
+			v := &View{Image: clusterOf(racks, nil), Rand: rand.New(rand.NewPCG(seed, 1))}
+			replicas, leaders := make([]float64, len(test.sizes)), make([]float64, len(test.sizes))
+			for range test.topics {
+				placed, _ := v.place(test.partitions, test.factor)
+				for _, p := range placed {
+					for i, id := range p {
+						rack := rackOf[id]
+						replicas[rack] += 1 / float64(test.sizes[rack])
+						leaders[rack] += only(i == 0, 1/float64(test.sizes[rack]))
+					}
+				}
+			}
+			ratio := func(counts []float64) float64 { return slices.Max(counts) / slices.Min(counts) }
+			if !(ratio(replicas) <= 1.15 && ratio(leaders) <= test.leaders) {
+				t.Errorf("%s, seed %d: a broker has %.0f replicas and leads %.0f", name, seed, replicas, leaders)
+			}
+		}
+	}
+}
