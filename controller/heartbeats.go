@@ -27,6 +27,9 @@ func (c *Controller) steadyHeartbeat(
 		return nil
 	}
 	held := c.sessions.touch(b.ID, b.Epoch, req.CurrentMetadataOffset, host, now)
+	if len(req.OfflineLogDirs) > 0 {
+		c.sessions.noteFailed(b.ID, b.Epoch, req.OfflineLogDirs)
+	}
 	if held || !c.log.Confirmed(c.sessions.timeout/confirmations) || !c.leads(term) {
 		return nil
 	}

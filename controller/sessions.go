@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"yakt/controller/plan"
+	"yakt/records"
 )
 
 // sessions knows for each broker when it last sent a heartbeat, how far it has followed the log,
@@ -23,10 +25,11 @@ type sessions struct {
 
 type session struct {
 	epoch          int64
-	contact        time.Time // of the latest heartbeat
-	host           string    // IP address that sent it
-	metadataOffset int64     // -1: unknown
-	shutdownOffset int64     // -1: no controlled shutdown
+	contact        time.Time  // of the latest heartbeat
+	host           string     // IP address that sent it
+	metadataOffset int64      // -1: unknown
+	shutdownOffset int64      // -1: no controlled shutdown
+	failedDirs     [][16]byte // of the latest heartbeat
 }
 
 func newSessions(timeout time.Duration) *sessions {
@@ -56,6 +59,21 @@ func (s *sessions) touch(id int32, epoch, metadataOffset int64, host string, now
 		e.metadataOffset = metadataOffset
 	}
 	return s.held[id] > 0
+}
+
+// noteFailed notes the failed log directories that a heartbeat names.
+func (s *sessions) noteFailed(id int32, epoch int64, dirs [][16]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.get(id, epoch).failedDirs = dirs
+}
+
+// directoryFailed is plan.View.DirectoryFailed.
+func (s *sessions) directoryFailed(id int32, epoch int64, dir records.UUID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.by[id]
+	return e != nil && e.epoch == epoch && slices.Contains(e.failedDirs, [16]byte(dir))
 }
 
 // hold notes an operation that may change the state of a broker. All heartbeats of the broker wait

@@ -233,6 +233,7 @@ func (w *writer) round() bool {
 		now: now, edit: w.head.Edit(), flight: &flight{planned: now},
 		view: plan.View{
 			Now: now, Sessions: w.sessions, Mutations: w.mutations.byKey, Rand: w.rand, Settings: w.settings,
+			DirectoryFailed: w.sessions.directoryFailed,
 		},
 	}
 	for latest := now; op != nil; op = w.next() {

@@ -14,8 +14,11 @@ const maxAssignments = maxRecords / 2
 
 // AssignReplicasToDirs (v0, KIP-858) records which log directories hold a broker's replicas.
 //
-// Only brokers with several directories send it. A directory that the broker has not registered
-// counts as failed. The broker then leads none of the partitions there and leaves their ISRs.
+// If a directory has failed, the broker leads none of the partitions there and leaves their ISRs.
+//
+// The epoch does not prove who sent this request: a process takes it from the metadata log, even if
+// its own registration was refused. So the request may name only directories of the registered
+// process. A broker repeats a refused request, and its heartbeats report its failed directories.
 func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AssignReplicasToDirsResponse)
 	b, err := v.checkDirAssignment(req)
@@ -45,6 +48,12 @@ func (v *View) checkDirAssignment(req *kmsg.AssignReplicasToDirsRequest) (*image
 	}
 	total := 0
 	for _, d := range req.Directories {
+		failed := d.ID == records.DirectoryLost || v.DirectoryFailed != nil && v.DirectoryFailed(b.ID, b.Epoch, d.ID)
+		if !failed && !b.HasOnlineDir(d.ID) {
+			return nil, refuse(kerr.LogDirNotFound,
+				"Broker %d has no log directory %v; if a second process has this node.id, stop it or change its id.",
+				b.ID, records.UUID(d.ID))
+		}
 		for _, t := range d.Topics {
 			total += len(t.Partitions)
 		}

@@ -57,6 +57,10 @@ type View struct {
 	Rand       *rand.Rand
 	Settings   *Settings
 
+	// DirectoryFailed reports whether a broker's latest heartbeat in this epoch named a log
+	// directory as failed. Nil means that none did.
+	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
+
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 }

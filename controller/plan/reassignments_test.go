@@ -135,7 +135,7 @@ func TestTooManyDirectoryAssignmentsAreRefusedWhole(t *testing.T) {
 		req.BrokerID = 1
 		req.BrokerEpoch = s.epoch(1)
 		req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{
-			{ID: dirID("failed"), Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{rt}},
+			{ID: records.DirectoryLost, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{rt}},
 		}
 		r := request(s, AssignReplicasToDirs, req)
 		return r, r.Response.(*kmsg.AssignReplicasToDirsResponse).ErrorCode

@@ -219,6 +219,7 @@ func (s *story) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) f
 	}
 	if b, ok := s.image.Broker(id); ok && b.Epoch == req.BrokerEpoch {
 		s.sessions.touch(id, b.Epoch, req.CurrentMetadataOffset)
+		s.sessions.failed[id] = req.OfflineLogDirs
 	}
 	return func(v *View) Result {
 		steady := SteadyHeartbeat(v, req)

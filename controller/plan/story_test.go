@@ -39,10 +39,18 @@ type storySessions struct {
 	alive    map[int32]int64 // id → epoch
 	offsets  map[int32]int64
 	shutdown map[int32]int64
+	failed   map[int32][][16]byte
 }
 
 func newStorySessions() *storySessions {
-	return &storySessions{alive: map[int32]int64{}, offsets: map[int32]int64{}, shutdown: map[int32]int64{}}
+	return &storySessions{
+		alive: map[int32]int64{}, offsets: map[int32]int64{}, shutdown: map[int32]int64{},
+		failed: map[int32][][16]byte{},
+	}
+}
+
+func (s *storySessions) directoryFailed(id int32, epoch int64, dir records.UUID) bool {
+	return s.is(id, epoch) && slices.Contains(s.failed[id], [16]byte(dir))
 }
 
 func (s *storySessions) is(id int32, epoch int64) bool {
@@ -129,7 +137,7 @@ func (s *story) view() *View {
 	return &View{
 		Image: s.image, Now: s.now, NextOffset: s.image.EndOffset(), Sessions: s.sessions,
 		Rand: rand.New(rand.NewPCG(s.seed, 1)), Settings: &s.settings,
-		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image),
+		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image), DirectoryFailed: s.sessions.directoryFailed,
 	}
 }
 

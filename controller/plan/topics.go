@@ -295,11 +295,15 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int) *R
 	}
 	seen := make(map[int32]bool, len(replicas))
 	for _, id := range replicas {
-		if _, ok := v.Image.Broker(id); !ok {
+		switch b, ok := v.Image.Broker(id); {
+		case !ok:
 			return refuse(kerr.InvalidReplicaAssignment,
 				"Broker %d is not registered; assign partition %d to another broker.", id, partition)
-		}
-		if seen[id] {
+		case allCordoned(b): // as in Apache Kafka 4.4, also if the broker has the replica already
+			return refuse(kerr.InvalidReplicaAssignment,
+				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
+					"or change its cordoned.log.dirs.", id, partition)
+		case seen[id]:
 			return refuse(kerr.InvalidReplicaAssignment,
 				"The replicas of partition %d contain broker %d more than once; list each broker once.", partition, id)
 		}

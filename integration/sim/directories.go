@@ -115,6 +115,8 @@ func (b *broker) assignReplicas() {
 	case p < 0.05 && len(b.dirs.failed) > 0:
 		dir = b.dirs.failed[0]
 	case p < 0.1:
+		dir = records.DirectoryLost
+	case p < 0.13: // as from a second process with this id
 		dir = w.uuid()
 	}
 	b.change(2, func() kmsg.Request {

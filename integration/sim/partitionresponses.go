@@ -142,6 +142,12 @@ func (o *oracle) checkDirectories(
 	case kerr.StaleBrokerEpoch.Code:
 		o.checkClaim(k, "the broker epoch is stale", staleEpoch(req.BrokerID, req.BrokerEpoch))
 		return
+	case kerr.LogDirNotFound.Code:
+		o.checkClaim(k, "the directory is not online", func(s state) bool {
+			b, ok := s.Broker(req.BrokerID)
+			return ok && !b.HasOnlineDir(req.Directories[0].ID)
+		})
+		return
 	default:
 		o.unexpectedError(k, resp.ErrorCode)
 	}
@@ -211,7 +217,7 @@ func (o *oracle) checkReassignment(
 			return len(without(p.ISR, p.Adding)) == 0 || len(without(p.Replicas, p.Adding)) == 0
 		}))
 	case code == kerr.InvalidReplicaAssignment.Code:
-		o.checkClaim(k, "a new replica's broker is not registered", anyUnregistered(asked.Replicas))
+		o.checkClaim(k, "a new replica's broker takes no replicas", anyUnassignable(asked.Replicas))
 	case code == kerr.InvalidReplicationFactor.Code && !req.AllowReplicationFactorChange:
 		o.checkClaim(k, "the number of replicas changes", partition.is(func(p *image.Partition) bool {
 			return len(without(p.Replicas, p.Removing)) != len(asked.Replicas)

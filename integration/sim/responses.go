@@ -115,7 +115,7 @@ func (o *oracle) checkCreateTopics(k *call, req *kmsg.CreateTopicsRequest, resp 
 		case kerr.InvalidReplicationFactor.Code:
 			o.checkClaim(k, "there are too few brokers", tooFewBrokers(int(asked.ReplicationFactor)))
 		case kerr.InvalidReplicaAssignment.Code:
-			o.checkClaim(k, "a broker is not registered, or none can lead", invalidAssignment(asked))
+			o.checkClaim(k, "a broker takes no replicas, or none can lead", invalidAssignment(asked))
 		case kerr.InvalidConfig.Code:
 			if !slices.ContainsFunc(asked.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
 				return *c.Value == invalidRetention
@@ -135,8 +135,7 @@ func tooFewBrokers(replicas int) condition {
 	return func(s state) bool {
 		usable, leaders := 0, 0
 		for b := range s.Brokers() {
-			cordoned := len(b.LogDirs) > 0 && len(without(b.LogDirs, b.CordonedLogDirs)) == 0
-			if b.InControlledShutdown || cordoned {
+			if b.InControlledShutdown || cordoned(b) {
 				continue
 			}
 			usable++
@@ -148,13 +147,25 @@ func tooFewBrokers(replicas int) condition {
 	}
 }
 
-// invalidAssignment holds if a partition has an unregistered broker or no active one.
+// invalidAssignment holds if a partition has a broker that takes no replicas, or no active one.
 func invalidAssignment(t *kmsg.CreateTopicsRequestTopic) condition {
 	return func(s state) bool {
 		active := func(id int32) bool { b, _ := s.Broker(id); return b.Active() }
 		return slices.ContainsFunc(t.ReplicaAssignment, func(a kmsg.CreateTopicsRequestTopicReplicaAssignment) bool {
-			return anyUnregistered(a.Replicas)(s) || !slices.ContainsFunc(a.Replicas, active)
+			return anyUnassignable(a.Replicas)(s) || !slices.ContainsFunc(a.Replicas, active)
 		})
+	}
+}
+
+// cordoned reports whether all directories of the broker are cordoned.
+func cordoned(b *image.Broker) bool {
+	return len(b.LogDirs) > 0 && len(without(b.LogDirs, b.CordonedLogDirs)) == 0
+}
+
+// anyUnassignable holds if one of the brokers is not registered or is cordoned.
+func anyUnassignable(brokers []int32) condition {
+	return func(s state) bool {
+		return slices.ContainsFunc(brokers, func(id int32) bool { b, ok := s.Broker(id); return !ok || cordoned(b) })
 	}
 }
 
