@@ -252,6 +252,11 @@ func (n *node) startBackground(
 	n.background.Go(func() { r.run(ctx) })
 	n.background.Go(func() { n.watchOldControllers(ctx, s, logger) })
 	n.background.Go(func() { n.certificates.watch(ctx, logger) })
+	for _, l := range s.all() {
+		if server := l.security.sasl; server != nil {
+			n.background.Go(func() { server.KeepKeys(ctx, s.DataDir, logger) })
+		}
+	}
 	if s.Authorizer == nil {
 		n.background.Go(func() { n.logUnenforcedACLs(ctx, logger) })
 	}

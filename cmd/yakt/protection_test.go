@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/integration/harness"
 	"yakt/records"
@@ -122,5 +125,32 @@ func TestMigratedLogCallsForItsSecurity(t *testing.T) {
 		if got := strings.Join(s.missing(protectionOf(edit.Image(), 1)), " "); got != test.want {
 			t.Errorf("%v with %q lacks %q, want %q", test.log, test.file, got, test.want)
 		}
+	}
+}
+
+// TestOpenControllerWithACLsStartsWithAWarning has a directory without a note. Its node may have
+// run without an authorizer on purpose.
+func TestOpenControllerWithACLsStartsWithAWarning(t *testing.T) {
+	dir := t.TempDir()
+	n, _ := runNode(t, mustSettings(t, withAuthorizer, "-d", dir))
+	req := kmsg.NewPtrCreateACLsRequest()
+	req.Version, req.Creations = 3, []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", Principal: "User:alice", Host: "*",
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationRead,
+		PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}
+	_, err := n.controller.Handle(t.Context(), access.Caller{Internal: true}, req)
+	stopNode(t, n)
+	if err := errors.Join(err, startOnce(t, dir, "")); err != nil {
+		t.Fatal(err)
+	}
+	n, _ = runNode(t, settingsIn(dir))
+	defer stopNode(t, n)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var log strings.Builder
+	n.logUnenforcedACLs(ctx, slog.New(slog.NewTextHandler(&log, nil)))
+	if !strings.Contains(log.String(), "has ACLs, but this node has no authorizer") {
+		t.Errorf("the log has %q", &log)
 	}
 }

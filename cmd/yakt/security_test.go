@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -243,4 +244,35 @@ func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
 			t.Errorf("a client without a login is a controller: %v, want %v", got, want)
 		}
 	}
+}
+
+func TestNodeFetchesTheKeysOfTokensWithoutALogin(t *testing.T) {
+	const keys = `{"keys": [{"kty": "RSA", "n": "3q2-7w", "e": "AQAB"}]}`
+	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, keys)
+	}))
+	defer issuer.Close()
+	dir, ca := t.TempDir(), filepath.Join(t.TempDir(), "ca.pem")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})
+	if err := os.WriteFile(ca, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n, _ := runNode(t, mustSettings(t, fmt.Sprintf(`listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT
+sasl.enabled.mechanisms=OAUTHBEARER
+sasl.oauthbearer.jwks.endpoint.url=%s
+sasl.oauthbearer.expected.issuer=i
+sasl.oauthbearer.expected.audience=kafka
+sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
+  ssl.truststore.type=PEM ssl.truststore.location=%q;`, issuer.URL, ca), "-d", dir))
+	defer stopNode(t, n)
+	harness.Eventually(t, time.Minute, "the data directory has the keys", func() error {
+		files, err := filepath.Glob(filepath.Join(dir, "jwks-*.json"))
+		if len(files) != 1 {
+			return fmt.Errorf("copies %q, %v", files, err)
+		}
+		if saved, err := os.ReadFile(files[0]); string(saved) != keys {
+			return fmt.Errorf("the copy has %q, %v", saved, err)
+		}
+		return nil
+	})
 }
