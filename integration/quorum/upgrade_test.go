@@ -9,10 +9,8 @@ import (
 	"yakt/integration/harness"
 )
 
-// upgradeFrom is the last commit from which a running quorum can be upgraded node by node. It is
-// the last one before controllers began to exchange addresses in a new form. Upgrade older builds
-// to this commit first.
-const upgradeFrom = "6af455c"
+// upgradeFrom lists the released commits. A running quorum of each can be upgraded node by node.
+var upgradeFrom = []string{"6af455c", "4080192"}
 
 // upgrade is a quorum under load that runs two builds.
 type upgrade struct {
@@ -72,7 +70,12 @@ func (u *upgrade) lead(node int) {
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
 	harness.Long(t)
-	before, after := harness.BinaryOf(t, upgradeFrom), harness.Binary(t)
+	for _, commit := range upgradeFrom {
+		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })
+	}
+}
+
+func upgradeNodeByNode(t *testing.T, before, after string) {
 	q := harness.ListedQuorum(t)
 	for _, y := range q.Nodes {
 		y.Program = before
