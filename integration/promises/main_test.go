@@ -1,5 +1,14 @@
 // Package promises checks today's code against the released commits, which it takes from git. See
 // docs/compatibility.md for what is promised.
+//
+//	api_test.go         exported Go names
+//	commands_test.go    commands and flags
+//	properties_test.go  keys of the properties file
+//	http_test.go        routes, JSON fields and metrics
+//	data_test.go        data directories and backups
+//	migration_test.go   seals and the notes of a migration
+//	program_test.go     runs a build of yakt; finds names in the source of a release
+//	cluster_test.go     fills a cluster with records of each kind
 package promises
 
 import (

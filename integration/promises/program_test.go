@@ -1,0 +1,149 @@
+package promises
+
+import (
+	"bytes"
+	"context"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+// patience only guards against hangs.
+const patience = 2 * time.Minute
+
+// program is the path of a build of yakt.
+type program string
+
+func programOf(t *testing.T, commit string) program { return program(harness.BinaryOf(t, commit)) }
+
+func todaysProgram(t *testing.T) program { return program(harness.Binary(t)) }
+
+// try runs a command to its end and returns what it has printed.
+func (p program) try(t *testing.T, args ...string) (stdout, stderr string, err error) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var out, errs bytes.Buffer
+	cmd := exec.Command(string(p), args...)
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	err = harness.RunProcess(ctx, cmd)
+	return out.String(), errs.String(), err
+}
+
+// run is try for a command that must succeed. It returns the standard output.
+func (p program) run(t *testing.T, args ...string) string {
+	t.Helper()
+	stdout, stderr, err := p.try(t, args...)
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s%s", filepath.Base(string(p)), strings.Join(args, " "), err, stdout, stderr)
+	}
+	return stdout
+}
+
+// launch starts a server and does not wait for it.
+func (p program) launch(t *testing.T, args ...string) *harness.Process {
+	cmd := exec.Command(string(p), append([]string{"server"}, args...)...)
+	return harness.StartProcess(t, filepath.Base(string(p)), cmd)
+}
+
+// serve starts a node on a directory and a free port, and returns when it is ready. The node
+// changes no metadata by itself: sessions last long, and leaders stay where they are.
+func (p program) serve(t *testing.T, dir string, properties ...string) *harness.Yakt {
+	t.Helper()
+	addr := harness.FreeAddr(t)
+	file := writeProperties(t, append(properties,
+		"broker.session.timeout.ms=3600000", "auto.leader.rebalance.enable=false"))
+	return harness.Attach(t, p.launch(t, "-a", addr, "-d", dir, "--config", file), addr, dir)
+}
+
+func writeProperties(t *testing.T, lines []string) string {
+	file := filepath.Join(t.TempDir(), "yakt.properties")
+	must(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
+	return file
+}
+
+// newDir returns the path of a directory that does not exist yet.
+func newDir(t *testing.T) string { return filepath.Join(harness.TempDir(t), "dir") }
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(path...))
+	must(t, err)
+	return string(text)
+}
+
+// names is a set of things that users rely on.
+type names map[string]bool
+
+// keptIn fails the test for each name that another set lacks.
+func (n names) keptIn(t *testing.T, other names, problem string) {
+	t.Helper()
+	if len(n) == 0 {
+		t.Fatalf("found nothing to check for %q", problem)
+	}
+	for _, name := range slices.Sorted(maps.Keys(n)) {
+		if !other[name] {
+			t.Errorf("%s: %s", problem, name)
+		}
+	}
+}
+
+// sourceFiles returns the Go files that match a pattern, without tests.
+func sourceFiles(t *testing.T, pattern ...string) []string {
+	files, err := filepath.Glob(filepath.Join(pattern...))
+	must(t, err)
+	return slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
+}
+
+// matches returns the first group of each match of an expression in some files.
+func matches(t *testing.T, expression string, files []string) names {
+	found := names{}
+	for _, file := range files {
+		for _, match := range regexp.MustCompile(expression).FindAllStringSubmatch(readFile(t, file), -1) {
+			found[match[1]] = true
+		}
+	}
+	return found
+}
+
+// declared returns the strings in some variables of a package: elements of slices and keys of maps.
+func declared(t *testing.T, dir string, variables ...string) names {
+	values := map[string]ast.Expr{}
+	for _, file := range sourceFiles(t, dir, "*.go") {
+		tree, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+		must(t, err)
+		ast.Inspect(tree, func(n ast.Node) bool {
+			if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
+				values[spec.Names[0].Name] = spec.Values[0]
+			}
+			_, isFunction := n.(*ast.FuncDecl)
+			return !isFunction
+		})
+	}
+	found := names{}
+	for _, variable := range variables {
+		for _, e := range values[variable].(*ast.CompositeLit).Elts {
+			if pair, ok := e.(*ast.KeyValueExpr); ok {
+				e = pair.Key
+			}
+			if constant, ok := e.(*ast.Ident); ok {
+				e = values[constant.Name]
+			}
+			text, err := strconv.Unquote(e.(*ast.BasicLit).Value)
+			must(t, err)
+			found[text] = true
+		}
+	}
+	return found
+}

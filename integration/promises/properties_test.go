@@ -1,0 +1,67 @@
+package promises
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// TestReleasedPropertiesAreNotIgnored starts the server with a value for each key in the tables of
+// the released source. It must neither refuse one, nor warn that it ignores one.
+func TestReleasedPropertiesAreNotIgnored(t *testing.T) {
+	long(t)
+	source := harness.SourceOf(t, released)
+	promised := declared(t, filepath.Join(source, "cmd/yakt"),
+		"supported", "listenerKeys", "authorizerKeys", "dirKeys", "topicDefaults")
+	maps.Copy(promised, declared(t, filepath.Join(source, "wire/ssl"), "setters"))
+	maps.Copy(promised, declared(t, filepath.Join(source, "wire/sasl"), "bearerKeys", "otherKeys"))
+	files := sourceFiles(t, "testdata", "*.properties")
+	promised.keptIn(t, matches(t, `(?m)^(?:listener\.name\.controller\.plain\.)?([a-z0-9.]+)=`, files),
+		"testdata has no value for the key")
+
+	for _, file := range files {
+		for _, p := range []program{programOf(t, released), todaysProgram(t)} {
+			// The warning about this key shows that the test would see one about the others.
+			const unknown = "an.unknown.key"
+			server := p.launch(t, "--config", writeProperties(t, []string{fillIn(t, file), unknown + "=1"}))
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			err := server.Output().WaitFor(ctx, func(text string) bool {
+				return harness.BannerField(text, "cluster id") != ""
+			})
+			cancel()
+			server.Kill()
+			output := server.Output().String()
+			if err != nil {
+				t.Fatalf("%s does not start with %s: %v\n%s", p, file, err, output)
+			}
+			warning := regexp.MustCompile(`(?im)^.*(ignor|no effect).*$`)
+			warnings := strings.Join(warning.FindAllString(output, -1), "\n")
+			if !strings.Contains(warnings, unknown) {
+				t.Errorf("%s does not warn that it ignores %s:\n%s", p, unknown, output)
+			}
+			for _, word := range regexp.MustCompile(`[a-z0-9.]+`).FindAllString(warnings, -1) {
+				if promised[strings.TrimPrefix(word, "listener.name.controller.plain.")] {
+					t.Errorf("%s ignores %s", p, word)
+				}
+			}
+		}
+	}
+}
+
+// fillIn returns a properties file with new keys, a free address and an empty directory.
+func fillIn(t *testing.T, file string) string {
+	ca := harness.NewCA(t)
+	pem := strings.ReplaceAll(readFile(t, ca.Issue(t, "controller")), "\n", `\n`)
+	chain := strings.Index(pem, "-----BEGIN CERTIFICATE")
+	jwks, err := filepath.Abs("testdata/jwks.json")
+	must(t, err)
+	return strings.NewReplacer(
+		"${addr}", harness.FreeAddr(t), "${data}", newDir(t), "${stores}", ca.Dir, "${password}", "secret",
+		"${key}", pem[:chain], "${chain}", pem[chain:], "${jwks}", "file://"+jwks,
+	).Replace(readFile(t, file))
+}
