@@ -47,7 +47,7 @@ func TestRecoveryLowersAForgedTerm(t *testing.T) {
 		}
 		recoverDir(t, c.disks[2])
 		n := c.start(2)
-		if term := n.lead(); term <= led || term > led+3*records.RestoredGap {
+		if term := n.lead(); term <= led || store.CheckTerm(uint64(term), time.Now()) != nil {
 			t.Errorf("the recovered node leads term %d; the last term was %d", term, led)
 		}
 		if got := fmt.Sprint(n.machine.get("a")); got != "1" {

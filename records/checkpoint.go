@@ -73,8 +73,16 @@ type CheckpointWriter struct {
 func NewCheckpointWriter(
 	w io.Writer, id SnapshotID, lastContainedTimestamp, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
 ) *CheckpointWriter {
+	header := SnapshotHeader{LastContainedLogTimestamp: lastContainedTimestamp}
+	return header.NewWriter(w, id, nowMs, kraft, voters)
+}
+
+// NewWriter is NewCheckpointWriter for a checkpoint with this header.
+func (r *SnapshotHeader) NewWriter(
+	w io.Writer, id SnapshotID, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
+) *CheckpointWriter {
 	cw := &CheckpointWriter{w: w, epoch: id.Epoch, timestamp: nowMs, batch: NewBatchBuilder(0, id.Epoch, nowMs)}
-	header := []ControlRecord{&SnapshotHeader{LastContainedLogTimestamp: lastContainedTimestamp}}
+	header := []ControlRecord{r}
 	if kraft != nil {
 		header = append(header, kraft)
 	}

@@ -33,13 +33,15 @@ type LeaderChange struct {
 	LeaderID       int32
 	Voters         []int32
 	GrantingVoters []int32
+	Continues      *Continuation // nil unless this epoch continues the log of other controllers
 
 	version int16 // in the body; writers use 0, but Apache's reader accepts others
 }
 
 // SnapshotHeader is the first record of a checkpoint file.
 type SnapshotHeader struct {
-	LastContainedLogTimestamp int64 // ms since the Unix epoch
+	LastContainedLogTimestamp int64         // ms since the Unix epoch
+	Continues                 *Continuation // the latest one in the log that the checkpoint replaces
 }
 
 // SnapshotFooter is the last record of a checkpoint file.
@@ -161,6 +163,7 @@ func (r *LeaderChange) fields(c *codec) {
 	c.int32("leaderId", &r.LeaderID)
 	c.voterIDs("voters", &r.Voters)
 	c.voterIDs("grantingVoters", &r.GrantingVoters)
+	c.continuations(&r.Continues)
 	if r.version > 1 {
 		c.fail("version", "is %d; the highest known is 1", r.version)
 	}
@@ -169,6 +172,7 @@ func (r *LeaderChange) fields(c *codec) {
 func (r *SnapshotHeader) fields(c *codec) {
 	c.bodyVersion()
 	c.int64("lastContainedLogTimestamp", &r.LastContainedLogTimestamp)
+	c.continuations(&r.Continues)
 }
 
 func (r *SnapshotFooter) fields(c *codec) { c.bodyVersion() }

@@ -2,37 +2,55 @@ package records
 
 import (
 	"iter"
+	"math"
 	"time"
 )
 
-// RestoredGap separates the epochs of a restored log from all that a broker knows. The log may lack
-// records that brokers have. Controllers recognize that place by the gap, because no other event
-// skips so many epochs.
+// RestoredGap is the least distance between the epochs of a restored log and all that a broker
+// knows. In a log without a Continuation, controllers recognize that place by the gap.
 const RestoredGap = 10_000
 
-// restoredSince is the second of epoch 0 in RestoredEpoch. Epochs last until the year 2094.
-var restoredSince = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+// The first epoch after a change of controllers is the time in seconds plus a multiple of epochStep.
+const (
+	epochStep = 10_000_000
+	// leastStep keeps an old controller behind for five months, if it tries an election every 1.5 s.
+	leastStep = 9_000_000
+	// maxSteps allows ten migrations in and out below the highest term that a node accepts. That
+	// term rises with the time too.
+	maxSteps = 20
+)
+
+// epochsSince is the second that the time in an epoch counts from.
+var epochsSince = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // restoredBytes is the size of a batch in a Restoration, as on a busy leader.
 const restoredBytes = 512 << 10
 
-// Restoration begins a new epoch in a log that may lack records which brokers know.
+// Restoration begins the epoch in which other controllers continue a log.
 type Restoration struct {
 	Time    time.Time
 	Level   MetadataVersion
 	Records iter.Seq[Record] // the first ones of the epoch; nil: none
+
+	LastEpoch, Proven int32 // see Continuation
 }
 
-// Epoch returns the new epoch for a log that ends in the epoch last.
+// Epoch returns the new epoch, if the old controllers have reached the epoch last.
 //
-// Brokers may know up to RestoredGap epochs more. Usually the result is the time in seconds. So if
-// the same log is restored twice, the second cluster gets higher epochs than the first one had.
+// The result rises by one each second. So if a migration or a restore is done again, the second
+// cluster gets higher epochs than the first one had, and brokers follow it.
 func (r Restoration) Epoch(last int32) int32 {
-	return max(last+2*RestoredGap, int32(r.Time.Sub(restoredSince)/time.Second))
+	seconds := int64(r.Time.Sub(epochsSince) / time.Second)
+	highest := max(epochStep, seconds+maxSteps*epochStep)
+	epoch := max(0, seconds) + epochStep
+	for epoch < int64(last)+leastStep {
+		epoch += epochStep
+	}
+	return int32(min(max(min(epoch, highest), int64(last)+2*RestoredGap), math.MaxInt32))
 }
 
 // Batches returns the first batches of the epoch, from an offset on. They begin with a LeaderChange
-// to the given node.
+// to the given node, which has the Continuation.
 func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 	var all []Batch
 	b := NewBatchBuilder(offset, epoch, r.Time.UnixMilli())
@@ -42,7 +60,10 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 			b = NewBatchBuilder(batch.EndOffset(), epoch, r.Time.UnixMilli())
 		}
 	}
-	leader := &LeaderChange{LeaderID: node, Voters: []int32{node}, GrantingVoters: []int32{node}}
+	leader := &LeaderChange{
+		LeaderID: node, Voters: []int32{node}, GrantingVoters: []int32{node},
+		Continues: &Continuation{Offset: offset, LastEpoch: r.LastEpoch, Proven: r.Proven, Epoch: epoch},
+	}
 	if err := b.AddControl(leader); err != nil {
 		return nil, err
 	}

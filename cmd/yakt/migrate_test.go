@@ -76,8 +76,8 @@ func TestMoveOutAndIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if s.EndOffset() != left.image.EndOffset()+1 || s.Dropped() != 0 { // one KRaftVoters record more
-		t.Errorf("the log ends at %d instead of %d", s.EndOffset(), left.image.EndOffset()+1)
+	if s.EndOffset() != left.image.EndOffset()+2 || s.Dropped() != 0 { // KRaftVoters and LeaderChange
+		t.Errorf("the log ends at %d instead of %d", s.EndOffset(), left.image.EndOffset()+2)
 	}
 	img, err := replayLog(s, nil)
 	if err != nil {
@@ -86,12 +86,12 @@ func TestMoveOutAndIn(t *testing.T) {
 	if img.NumTopics() != left.image.NumTopics() {
 		t.Errorf("%d topics instead of %d", img.NumTopics(), left.image.NumTopics())
 	}
-	var log []byte // without the batch with the new voters
+	var log []byte // without those two
 	for b, err := range s.Batches() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b.EndOffset() < s.EndOffset() {
+		if b.EndOffset() < s.EndOffset()-1 {
 			log = append(log, b...)
 		}
 	}
@@ -128,7 +128,7 @@ func TestMovedLogLeads(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := runFixedNode(t, in.DataDir)
-	if _, epoch := n.controller.Leader(); epoch < 2000 {
+	if _, epoch := n.controller.Leader(); epoch < 18_000_000 {
 		t.Errorf("the node leads in epoch %d; old controllers could reach it", epoch)
 	}
 	img := n.controller.Image()

@@ -25,7 +25,8 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 	}
 	id := records.SnapshotID{EndOffset: i.endOffset, Epoch: i.epoch}
 	kraft, voters := i.controlRecords()
-	out := records.NewCheckpointWriter(w, id, i.timestamp, nowMs, kraft, voters)
+	header := records.SnapshotHeader{LastContainedLogTimestamp: i.timestamp, Continues: i.quorum.continues}
+	out := header.NewWriter(w, id, nowMs, kraft, voters)
 	var one [1]records.Record
 	n := 0
 	i.walk(true, func(r records.Record) bool {
@@ -68,6 +69,7 @@ func ReadCheckpoint(id records.SnapshotID, r io.Reader) (img *Image, err error) 
 	}
 	e := new(Image).Edit()
 	last := id.EndOffset - 1
+	e.ReplayControl(&in.Header, last)
 	if in.KRaft != nil {
 		e.ReplayControl(in.KRaft, last)
 	}

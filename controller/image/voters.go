@@ -7,6 +7,7 @@ type quorum struct {
 	kraftVersion int16
 	voters       *records.KRaftVoters
 	leader       *records.LeaderChange
+	continues    *records.Continuation // the latest one
 }
 
 // KRaftVersion returns the finalized kraft.version.
@@ -25,6 +26,15 @@ func (i *Image) Leader() (id, epoch int32) {
 	return i.quorum.leader.LeaderID, i.epoch
 }
 
+// ContinuationAfter returns the first place at which other controllers have continued the log after
+// an epoch, or nil if the log knows of none.
+func (i *Image) ContinuationAfter(epoch int32) (first *records.Continuation) {
+	for c := i.quorum.continues; c != nil && c.Epoch > epoch; c = c.Earlier {
+		first = c
+	}
+	return first
+}
+
 // controlRecords returns the control records of a checkpoint. The kraft.version is nil if it is 0,
 // and the voters are nil if there are none.
 func (i *Image) controlRecords() (*records.KRaftVersion, *records.KRaftVoters) {
@@ -41,12 +51,17 @@ func (e *Edit) ReplayControl(c records.ControlRecord, offset int64) {
 	switch c := c.(type) {
 	case *records.LeaderChange:
 		e.head.quorum.leader = c
+		if c.Continues != nil {
+			latest := *c.Continues
+			latest.Earlier = e.head.quorum.continues
+			e.head.quorum.continues = &latest
+		}
 	case *records.KRaftVersion:
 		e.head.quorum.kraftVersion = c.Version
 	case *records.KRaftVoters:
 		e.head.quorum.voters = c
 	case *records.SnapshotHeader:
-		e.head.timestamp = c.LastContainedLogTimestamp
+		e.head.timestamp, e.head.quorum.continues = c.LastContainedLogTimestamp, c.Continues
 	}
 	e.head.endOffset = max(e.head.endOffset, offset+1)
 }

@@ -49,8 +49,10 @@ type Apache struct {
 	End        int64                // the offset after the last record
 	LastEpoch  int32                // of the last batch
 	Voters     *records.KRaftVoters // the last ones in the log; nil in a static quorum
+	// Complete is for the caller to set, if it has proven that the log has all committed records.
+	Complete bool
 
-	fixed []int32 // ids of the voters in a static quorum, if the process has written them
+	fixed []int32 // ids of the voters in a static quorum, from quorum-state or else the last LeaderChange
 	fs    vfs.FS
 	root  string
 	dir   string    // the part of root with the log
@@ -147,6 +149,9 @@ func (a *Apache) survey() error {
 		a.End, a.LastEpoch = b.EndOffset(), b.LeaderEpoch()
 		if v := b.KRaftVoters(); v != nil {
 			a.Voters = v
+		}
+		if c := b.LeaderChange(); c != nil {
+			a.fixed = c.Voters
 		}
 	}
 	if a.End == 0 {
@@ -328,6 +333,9 @@ func (a *Apache) readQuorumState() error {
 		return fmt.Errorf("%s is damaged: %w; delete this file, which has no records", path, err)
 	}
 	a.Epoch = max(a.Epoch, state.LeaderEpoch)
+	if len(state.CurrentVoters) > 0 {
+		a.fixed = nil
+	}
 	for _, v := range state.CurrentVoters {
 		a.fixed = append(a.fixed, v.VoterID)
 	}

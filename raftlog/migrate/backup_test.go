@@ -171,8 +171,8 @@ func TestRestoredLogContinuesInALaterEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	const year = 365 * 24 * 3600
-	if log.EndOffset() != 5 || log.Epoch() != year || log.Term() != year || log.Dropped() != 0 {
+	const epoch = 10_000_000 + 365*24*3600
+	if log.EndOffset() != 5 || log.Epoch() != epoch || log.Term() != epoch || log.Dropped() != 0 {
 		t.Errorf("offset %d, epoch %d, term %d", log.EndOffset(), log.Epoch(), log.Term())
 	}
 	if !log.Alone() || log.Self().NodeID != 7 {

@@ -74,6 +74,9 @@ func formats(fs vfs.FS, dir string) bool {
 	return err != nil
 }
 
+// epochGap is the least distance between the epochs of the two sides.
+const epochGap = 9_000_000
+
 func checkYakt(t *testing.T, fs vfs.FS) {
 	t.Helper()
 	d, err := offline.OpenFS(fs, "yakt")
@@ -82,7 +85,7 @@ func checkYakt(t *testing.T, fs vfs.FS) {
 		return
 	}
 	defer d.Close()
-	if d.EndOffset() != 3 || d.Epoch() != 3 || d.Term() != 3+epochGap || !d.Alone() {
+	if d.EndOffset() != 4 || d.Epoch() < epochGap || d.Term() != d.Epoch() || !d.Alone() {
 		t.Errorf("offset %d of epoch %d, term %d", d.EndOffset(), d.Epoch(), d.Term())
 	}
 }
@@ -96,7 +99,7 @@ func checkApache(t *testing.T, fs vfs.FS) {
 			t.Error(err)
 			continue
 		}
-		if a.End != 4 || a.Epoch != 3+2*epochGap || len(a.Voters.Voters) != 3 {
+		if a.End != 5 || a.Epoch < a.LastEpoch+epochGap || len(a.Voters.Voters) != 3 {
 			t.Errorf("%s: offset %d, epoch %d, voters %+v", folder, a.End, a.Epoch, a.Voters)
 			continue
 		}

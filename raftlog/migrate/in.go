@@ -3,6 +3,7 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -11,30 +12,32 @@ import (
 	"yakt/records"
 )
 
-// epochGap is the distance between the epochs of the two sides. The old side cannot reach the new
-// one if it is started by mistake.
-const epochGap = 1000
-
 // In writes the directory of a node with this id and address, which will lead alone. The directory
 // must be new or empty. It has its Unfinished name until Finish. progress gets the next offset after each
 // synced write.
 func (a *Apache) In(dir string, node int32, address string, progress func(offset int64)) error {
-	return a.in(dir, node, address, store.Takeover{Term: uint64(a.Epoch) + epochGap}, progress)
+	r := records.Restoration{Time: time.Now()}
+	if a.Complete {
+		r.Proven = a.Epoch
+	}
+	return a.Restore(dir, node, address, r, progress)
 }
 
-// Restore is In for a log that may lack records which brokers know.
+// Restore is In for a log that is likely to lack records which brokers know.
 func (a *Apache) Restore(
 	dir string, node int32, address string, r records.Restoration, progress func(offset int64),
 ) error {
 	epoch := r.Epoch(a.Epoch)
+	if err := store.CheckTerm(uint64(epoch), r.Time); err != nil {
+		return fmt.Errorf("the log has reached epoch %d, which is too high for %s; correct the clock of this machine",
+			a.Epoch, r.Time.Format(time.DateOnly))
+	}
+	r.LastEpoch = a.LastEpoch
 	first, err := r.Batches(a.End, epoch, node)
 	if err != nil {
 		return err
 	}
-	return a.in(dir, node, address, store.Takeover{Term: uint64(epoch), Then: first}, progress)
-}
-
-func (a *Apache) in(dir string, node int32, address string, to store.Takeover, progress func(int64)) error {
+	to := store.Takeover{Term: uint64(epoch), Then: first}
 	m := a.moveTo(dir)
 	if err := m.begin(); err != nil {
 		return err
@@ -98,7 +101,8 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	}
 	defer d.Close()
 	if !d.Unused() {
-		return fmt.Errorf("a node has started on %s since the move; go back with `yakt migrate out`", dir)
+		return fmt.Errorf("a node has started on %s since the migration; go back with `yakt migrate out`. "+
+			"If it continues the wrong log, see \"After a migration from the wrong directory\" in docs/migration.md", dir)
 	}
 	return nil
 }
@@ -111,11 +115,8 @@ func (a *Apache) compare(dir string, added []records.Batch) error {
 		return err
 	}
 	defer d.Close()
-	end, epoch := a.End, a.LastEpoch
-	if n := len(added); n > 0 {
-		end, epoch = added[n-1].EndOffset(), added[n-1].LeaderEpoch()
-	}
-	if d.EndOffset() == end && d.Dropped() == 0 && d.Epoch() == epoch {
+	last := added[len(added)-1]
+	if d.EndOffset() == last.EndOffset() && d.Dropped() == 0 && d.Epoch() == last.LeaderEpoch() {
 		return nil
 	}
 	return fmt.Errorf("the log has an unfinished metadata transaction at offset %d; start the old controllers, "+

@@ -95,7 +95,7 @@ func outTo(
 	}
 	// An epoch is then never used twice, even if an old node starts by mistake.
 	state := fmt.Sprintf(`{"leaderId":-1,"leaderEpoch":%d,"votedId":-1,"votedDirectoryId":"%s","data_version":1}`,
-		from.Term()+epochGap, records.UUID{})
+		records.Restoration{Time: time.Now()}.Epoch(from.Term()), records.UUID{})
 	file, err := create(fs, fs.PathJoin(metadata, quorumState))
 	if err != nil {
 		return err

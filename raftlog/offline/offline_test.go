@@ -130,7 +130,7 @@ func TestRecoveredNodeIsTheWholeQuorum(t *testing.T) {
 	if !d.Alone() || len(d.Members()) != 1 || after.Addr != before.Addr || after.DirectoryID == before.DirectoryID {
 		t.Errorf("%+v of %+v", after, d.Members())
 	}
-	if d.Term() != 24*3600 || d.Epoch() != d.Term() || d.EndOffset() != 2 || d.Committed() != 2 {
+	if d.Term() != 10_000_000+24*3600 || d.Epoch() != d.Term() || d.EndOffset() != 2 || d.Committed() != 2 {
 		t.Errorf("term %d, end %d, committed up to %d", d.Term(), d.EndOffset(), d.Committed())
 	}
 	err := d.Recover(records.Restoration{Time: recovered})

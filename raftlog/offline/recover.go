@@ -39,6 +39,7 @@ func (d *Directory) Recover(r records.Restoration) error {
 	if err != nil {
 		return err
 	}
+	r.LastEpoch = d.Epoch()
 	first, err := r.Batches(d.EndOffset(), int32(term), d.identity.Node)
 	if err != nil {
 		return err
