@@ -80,6 +80,7 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		asking(0, 0, query.DescribeUserScramCredentials).needs(access.Describe),
 		changing(0, 0, plan.AlterUserScramCredentials, plan.AlterUserScramCredentialsRefusal).
 			forwarded().needs(access.Alter),
+		serving(0, 2, vote).needs(access.ClusterAction).withoutWaiting(),
 		changing(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction),
 		changing(0, 2, plan.UpdateFeatures, refuseRequest).forwarded().needs(access.Alter),
 		serving(0, 0, envelope).needs(access.ClusterAction),
@@ -103,6 +104,7 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		versions = append(versions, query.APIVersion{Key: row.key, Min: row.min, Max: row.max})
 	}
 	slices.SortFunc(versions, func(a, b query.APIVersion) int { return cmp.Compare(a.Key, b.Key) })
+	versionsWithoutVote = withoutVote(versions)
 }
 
 // changing returns the row of an API that changes metadata.

@@ -22,6 +22,9 @@
 //	rights.go       the rights that whole requests need
 //	heartbeats.go   heartbeats that change nothing
 //	observers.go    Fetch, FetchSnapshot and DescribeQuorum, with fetch.go
+//	restored.go     brokers that know records which the log lacks, with waiting.go
+//	unused.go       notices that a new cluster has taken the place of an older one
+//	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
 //	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
 //	listeners.go    the endpoints of the controllers on each listener
@@ -70,6 +73,9 @@ type Config struct {
 	// MaxBatch limits the bytes of one operation in a batch. A larger operation becomes a metadata
 	// transaction. 0: 8 MiB.
 	MaxBatch int
+	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
+	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
+	OlderCluster func(witness string)
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
@@ -96,6 +102,7 @@ type Controller struct {
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	changing     sync.Mutex   // held during a change of the quorum
 	counters     counters
+	olderCluster func(witness string)
 
 	// The run loop alone uses these.
 	lastTick        time.Time
@@ -132,6 +139,7 @@ func New(cfg Config) *Controller {
 		clock:        cfg.Clock,
 		sessions:     newSessions(cfg.Settings.SessionTimeout),
 		fencing:      map[int32]bool{},
+		olderCluster: cfg.OlderCluster,
 	}
 	c.writer = &writer{
 		logger:    cfg.Logger,
@@ -295,7 +303,7 @@ func (c *Controller) submit(
 		ctx: ctx, caller: from, request: req, row: row, respond: respond, arrived: now,
 		share: c.shareOf(req), sender: c.senderOf(from), port: from.Port,
 	}
-	if c.activeTerm.Load() == 0 {
+	if c.activeTerm.Load() == 0 || c.fromWaitingBroker(req, now) {
 		respond(op.refused(errNotController))
 		return
 	}
@@ -335,6 +343,9 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		return func() (answer, error) { return answer{}, err }, true
 	}
 	if refusal := c.missingRight(row, from); refusal != nil {
+		if c.observers.mayHaveLostPermission(from, req) {
+			refusal = errNotAvailable
+		}
 		refused := answer{response: row.refuse(req, refusal), notController: refusal == errNotController}
 		return func() (answer, error) { return refused, nil }, true
 	}
@@ -392,7 +403,7 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		HideController:   c.hidden,
 		Properties:       c.writer.settings.Properties,
 		TokenKey:         c.writer.settings.TokenKey,
-		Versions:         versions,
+		Versions:         versionsFor(from),
 	}
 }
 

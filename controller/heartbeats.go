@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,10 +24,18 @@ func (c *Controller) steadyHeartbeat(
 ) *kmsg.BrokerHeartbeatResponse {
 	term := c.activeTerm.Load()
 	b, ok := c.Image().Broker(req.BrokerID)
+	waits := term != 0 && c.observers.waiting.has(req.BrokerID, now)
 	if term == 0 || !ok || b.Epoch != req.BrokerEpoch {
+		if waits && req.WantShutdown { // its registration is among the lost records
+			return letStop(req)
+		}
 		return nil
 	}
-	held := c.sessions.touch(b.ID, b.Epoch, req.CurrentMetadataOffset, host, now)
+	offset := req.CurrentMetadataOffset
+	if waits { // it will never see that another broker stops, so that one does not wait for it
+		offset = math.MaxInt64
+	}
+	held := c.sessions.touch(b.ID, b.Epoch, offset, host, now)
 	if len(req.OfflineLogDirs) > 0 {
 		c.sessions.noteFailed(b.ID, b.Epoch, req.OfflineLogDirs)
 	}

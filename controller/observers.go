@@ -29,10 +29,10 @@ type observers struct {
 	c           *Controller
 	checkpoints shared[checkpointPart]
 	self        atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
+	waiting     *waiting
 
-	mu       sync.Mutex
-	by       map[replicaKey]*observer
-	reported map[int32]bool // brokers with a longer history that the log mentions
+	mu sync.Mutex
+	by map[replicaKey]*observer
 }
 
 // checkpointPart is the part of a checkpoint that starts at a multiple of checkpointPiece.
@@ -50,7 +50,7 @@ type observer struct {
 }
 
 func newObservers(c *Controller) *observers {
-	return &observers{c: c, by: map[replicaKey]*observer{}, reported: map[int32]bool{}}
+	return &observers{c: c, by: map[replicaKey]*observer{}, waiting: newWaiting(c.sessions.timeout)}
 }
 
 // leaderEndpoint returns the endpoint of a voter on the listener of a request.
@@ -126,6 +126,10 @@ func describeQuorum(c *Controller, _ context.Context, from access.Caller, req *k
 // For any other partition the error is that of Apache's controller.
 func (o *observers) fetch(ctx context.Context, from access.Caller, req *kmsg.FetchRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	if o.showsOlderCluster(from, req) {
+		resp.ErrorCode = errNotAvailable.Err.Code
+		return resp, nil
+	}
 	resp.ErrorCode = checkFetch(req, o.c.clusterID)
 	if resp.ErrorCode != 0 {
 		return resp, nil
@@ -135,6 +139,11 @@ func (o *observers) fetch(ctx context.Context, from access.Caller, req *kmsg.Fet
 	wait := fetchWait(req)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	if isKafkaNode(from) && o.c.isOldController(replica, asked) {
+		<-ctx.Done() // it would ask again at once
+		resp.ErrorCode = errNotAvailable.Err.Code
+		return resp, nil
+	}
 
 	maxBytes := min(max(int(req.MaxBytes), 1), maxFetchBytes)
 	expired := wait == 0
@@ -144,6 +153,7 @@ func (o *observers) fetch(ctx context.Context, from access.Caller, req *kmsg.Fet
 		if immediate || expired {
 			if p.HighWatermark >= 0 {
 				o.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
+				o.waiting.follow(replica, o.c.clock())
 			}
 			o.complete(from, req.Version, resp, partitions)
 			return resp, o.deposed(p.ErrorCode, p.CurrentLeader.LeaderID)
@@ -170,24 +180,33 @@ func (o *observers) read(
 		return partitions, true
 	}
 	if code := o.check(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
-		o.reportLongerHistory(replica, from, asked, epoch)
 		out.ErrorCode = code
+		switch {
+		case leader != o.c.nodeID && o.mayKnowAnotherLeader(asked, epoch):
+			out.CurrentLeader.LeaderID = -1
+		case asked.CurrentLeaderEpoch > epoch && o.missesLaterEpoch(replica, from):
+			o.keepWaiting(replica, from, asked, position{})
+		}
 		return partitions, true
 	}
-	if o.knowsLostRecords(asked) {
-		o.reportLostRecords(replica, from, asked)
-		o.note(replica, asked.ReplicaDirectoryID, -1)
+	verdict := o.judge(replica, from, asked)
+	if at := positionOf(asked); verdict == waits || o.waiting.stillAt(replica, at) {
+		o.keepWaiting(replica, from, asked, at)
 		return partitions, false
 	}
 	end := o.c.log.EndOffset()
 	out.HighWatermark = end
+	if verdict == rollsBack {
+		// Only with epoch 0 does a broker truncate to exactly this offset.
+		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = 0, asked.HighWatermark
+		return partitions, true
+	}
 	if id, ok := o.snapshotFor(asked); ok {
 		out.SnapshotID.EndOffset, out.SnapshotID.Epoch = id.EndOffset, id.Epoch
 		return partitions, true
 	}
 	if found, limit, ok := o.diverges(asked, end); !ok {
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = found, limit
-		o.reportLongerHistory(replica, from, asked, epoch)
 		return partitions, true
 	}
 	if asked.FetchOffset < end {
@@ -361,33 +380,6 @@ func (o *observers) expire(now time.Time) {
 			delete(o.by, key)
 		}
 	}
-}
-
-// reportLongerHistory logs that a registered broker has more of this cluster's log than its
-// controller. It does so once for each broker. Other clients may send any offset.
-func (o *observers) reportLongerHistory(
-	id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, epoch int32,
-) {
-	end := o.c.log.EndOffset()
-	// A deposed leader that does not know of its successor may be behind, and nothing is wrong.
-	leader, _ := o.c.log.Leader()
-	if leader != o.c.nodeID || !o.c.Active() || asked.CurrentLeaderEpoch <= epoch && asked.FetchOffset <= end {
-		return
-	}
-	if _, registered := o.c.Image().Broker(id); !registered {
-		return
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.reported[id] {
-		return
-	}
-	o.reported[id] = true
-	o.c.logger.Error("this broker has seen a longer history of this cluster; "+
-		"restore this controller's data directory, or stop the broker, remove its __cluster_metadata-0 directory "+
-		"and start it again",
-		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.CurrentLeaderEpoch,
-		"ourOffset", end, "ourEpoch", epoch)
 }
 
 func (o *observers) describeQuorum(_ access.Caller, req *kmsg.DescribeQuorumRequest) answer {

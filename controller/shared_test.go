@@ -117,7 +117,7 @@ func TestLongerHistoryIsReportedOnceForEachBroker(t *testing.T) {
 			t.Errorf("%d lines about %s", n, want)
 		}
 	}
-	if n := strings.Count(text, "longer history"); n != 2 {
+	if n := strings.Count(text, "knows records that are lost"); n != 2 {
 		t.Errorf("%d lines, want 2:\n%s", n, text)
 	}
 }

@@ -78,16 +78,18 @@ func (s *Signpost) Begin(
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		return func() (kmsg.Response, error) { return s.fetch(ctx, from, fetch), nil }, false
 	}
-	resp, err := s.answer(req)
+	resp, err := s.answer(from, req)
 	return func() (kmsg.Response, error) { return resp, err }, true
 }
 
-func (s *Signpost) answer(req kmsg.Request) (kmsg.Response, error) {
+func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, error) {
 	row := apis[req.Key()]
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		req.ClusterID, req.NodeID = nil, -1 // the broker may expect any node here
-		return row.query(&query.Context{Image: new(image.Image), Versions: versions}, req), nil
+		return row.query(&query.Context{Image: new(image.Image), Versions: versionsFor(from)}, req), nil
+	case *kmsg.VoteRequest:
+		return denyVote(req), nil
 	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
 		return row.query(nil, req), nil
 	case *kmsg.EnvelopeRequest:

@@ -98,6 +98,9 @@ type Config struct {
 	Voters []Peer
 	Wait   bool
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
+	// Mistaken is called when a controller takes this node for another member of its quorum, such as
+	// the one whose directory was lost. It gets the id and the host of that controller. Optional.
+	Mistaken func(by int32, host string)
 	// Context ends Open while it waits for Peers or Voters. Default: no end.
 	Context context.Context
 	// Awaits is told which nodes Open waits for, and an empty reason when that wait is over. Optional.

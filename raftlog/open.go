@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"slices"
 	"time"
 
@@ -266,9 +267,19 @@ func (l *Log) openRaft() error {
 func (l *Log) listen(self link.Hello) {
 	if l.conns == nil {
 		l.conns = link.Listen(l.config.Listener, l.config.Dial, self, l.serveRequest, l.config.Sender, l.logger)
+		l.conns.OnMistaken(l.mistaken)
 		return
 	}
 	l.conns.Become(self)
+}
+
+// mistaken passes a controller that expects another node here to Config.Mistaken.
+func (l *Log) mistaken(by raft.ServerID, from net.Addr) {
+	key, err := records.ParseReplicaKey(string(by))
+	if err == nil && l.config.Mistaken != nil {
+		host, _, _ := net.SplitHostPort(from.String())
+		l.config.Mistaken(key.ID, host)
+	}
 }
 
 // learn asks the peers which cluster an empty directory belongs to from now on.

@@ -67,14 +67,15 @@ func startNode(
 	}
 	unidentified := s.limitConnections(openFileLimit(), logger)
 	n := &node{
-		controller: controller.New(s.controllerConfig(registration, logger)),
-		failed:     make(chan error, 3),
-
+		failed:       make(chan error, 4),
 		listenerName: s.ListenerName,
 		listedVoters: len(s.Voters) > 0,
 		namedVoters:  s.namedVoters(),
 		certificates: s.certificates(),
 	}
+	settings := s.controllerConfig(registration, logger)
+	settings.OlderCluster = n.stopForOlderCluster(s.DataDir, logger)
+	n.controller = controller.New(settings)
 	s.security.users.controller = n.controller
 	n.mux = wire.NewMux(l, s.muxConfig(unidentified, logger))
 	for _, l := range s.Further {
@@ -90,6 +91,11 @@ func startNode(
 	config.Listener = n.mux.Raft()
 	config.Sender = n.quorumSender(s)
 	config.Machine = n.controller
+	config.Mistaken = func(by int32, host string) {
+		if n.controller.Unused() {
+			settings.OlderCluster(fmt.Sprintf("controller %d at %s", by, host))
+		}
+	}
 	config.InUse = func(id int32) bool {
 		_, isBroker := n.controller.Image().Broker(id)
 		return isBroker
@@ -304,6 +310,10 @@ func (n *node) ready() error {
 		return errors.New("this node has won the election and is taking over")
 	case !n.log.Replayed():
 		return errors.New("this node is replaying its log")
+	}
+	if ids := n.controller.WaitingBrokers(); len(ids) > 0 {
+		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
+			"`yakt quorum status` names the remedy", ids)
 	}
 	return nil
 }

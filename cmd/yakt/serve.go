@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ func serve(ctx context.Context, s Settings, logger *slog.Logger, stdout io.Write
 	if isNew {
 		err = s.checkFirstStart()
 	} else {
-		err = s.checkProtection(logger)
+		err = cmp.Or(checkNoOlderCluster(s.DataDir), s.checkProtection(logger))
 	}
 	if err != nil {
 		return err

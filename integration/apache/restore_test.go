@@ -39,7 +39,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 	y.Kill()
 	y.Dir = filepath.Join(work, "new")
 	runYakt(t, "restore", file, "-d", y.Dir, "--yes")
-	y.Start(t)
+	y.Launch() // it is not ready while the broker waits
 	named := func(out string) bool { return strings.Contains(out, "broker knows records that are lost") }
 	if err := y.Process().Output().WaitFor(ctx, named); err != nil {
 		t.Fatal(err)

@@ -40,6 +40,7 @@ type Connections struct {
 	sender   func(net.Conn) Sender
 	logger   *slog.Logger
 	self     atomic.Pointer[Hello]
+	mistaken atomic.Pointer[func(by raft.ServerID, from net.Addr)]
 
 	ready   chan net.Conn      // for raft
 	lost    chan raft.ServerID // the other end of a raft connection that has ended
@@ -75,6 +76,9 @@ func Listen(l net.Listener, dial Dialer, self Hello, serve func(context.Context,
 // Become changes how this node introduces itself from now on.
 func (s *Connections) Become(self Hello) { s.self.Store(&self) }
 
+// OnMistaken sets the function to call after a controller has asked for another server than this one.
+func (s *Connections) OnMistaken(f func(by raft.ServerID, from net.Addr)) { s.mistaken.Store(&f) }
+
 // accept ends with the listener, which retries failed attempts itself.
 func (s *Connections) accept() {
 	for {
@@ -91,10 +95,14 @@ func (s *Connections) accept() {
 func (s *Connections) handshake(c *conn) {
 	leave := s.opening.enter(func() { c.Close() })
 	defer leave()
-	peer, err := acceptHandshake(c, *s.self.Load(), s.sender(c.Conn))
+	self := *s.self.Load()
+	peer, err := acceptHandshake(c, self, s.sender(c.Conn))
 	if err != nil {
 		s.logger.Warn("raftlog: refused a connection", "from", c.RemoteAddr(), "peer", string(peer.From), "err", err)
 		c.Close()
+		if tell := s.mistaken.Load(); tell != nil && peer.expectsAnother(self) {
+			(*tell)(peer.From, c.RemoteAddr())
+		}
 		return
 	}
 	if peer.to == "" {

@@ -41,6 +41,12 @@ type Hello struct {
 	Sender  Sender        // of an accepted connection
 }
 
+// expectsAnother reports whether the caller is a controller that wants to speak raft with another
+// server than self.
+func (h Hello) expectsAnother(self Hello) bool {
+	return h.to != "" && h.to != self.From && h.Sender.Stranger == nil && !h.Sender.Unknown
+}
+
 // refused is an error that another attempt cannot mend.
 type refused struct{ reason string }
 

@@ -1,0 +1,76 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/query"
+)
+
+// An Apache controller that was forgotten in a migration keeps asking the addresses of the old
+// voters. Brokers ignore it as long as its epoch is below that of YAKt. So no answer may raise it:
+//
+//   - It begins a new epoch whenever a voter does not support Vote. So YAKt offers that API to
+//     Apache's nodes, and denies each vote.
+//   - It adopts the epoch of any Fetch response. So it gets none with an epoch. That also leaves its
+//     log as it is, in case the migration has to be done again from there.
+
+// versionsFor returns the APIs that are advertised to a caller. Only Apache's nodes see Vote, because
+// tools and other controllers recognize an Apache controller by that API.
+func versionsFor(from access.Caller) []query.APIVersion {
+	if isKafkaNode(from) {
+		return versions
+	}
+	return versionsWithoutVote
+}
+
+var versionsWithoutVote []query.APIVersion
+
+func withoutVote(all []query.APIVersion) []query.APIVersion {
+	return slices.DeleteFunc(slices.Clone(all), func(v query.APIVersion) bool { return v.Key == kmsg.Vote.Int16() })
+}
+
+// vote serves Vote v0–2.
+func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) finish {
+	return func() (answer, error) {
+		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && isKafkaNode(from) {
+			asked := req.Topics[0].Partitions[0]
+			c.logger.Warn("an old Apache controller asks for votes", "controller", asked.CandidateID, "host", from.Host,
+				"step", "stop that controller, and run `yakt migrate seal DIR` there")
+			if asked.LastOffset > 0 {
+				c.reportOlderCluster(fmt.Sprintf("the Apache controller %d at %s", asked.CandidateID, from.Host))
+			}
+		}
+		return answer{response: denyVote(req)}, nil
+	}
+}
+
+// denyVote returns a response that tells the candidate nothing new.
+func denyVote(req *kmsg.VoteRequest) *kmsg.VoteResponse {
+	resp := req.ResponseKind().(*kmsg.VoteResponse)
+	for _, t := range req.Topics {
+		topic := kmsg.VoteResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			denied := kmsg.VoteResponseTopicPartition{Partition: p.Partition, LeaderID: -1, LeaderEpoch: p.CandidateEpoch}
+			topic.Partitions = append(topic.Partitions, denied)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+// isOldController reports whether a Fetch comes from a controller that has not heard of the
+// migration or the restore that has replaced it.
+func (c *Controller) isOldController(id int32, asked *kmsg.FetchRequestTopicPartition) bool {
+	img := c.Image()
+	if asked.FetchOffset == 0 || asked.CurrentLeaderEpoch < 0 || img.ContinuationAfter(asked.CurrentLeaderEpoch) == nil {
+		return false
+	}
+	_, isBroker := img.Broker(id)
+	_, wasController := img.Controller(id)
+	return !isBroker && (wasController || c.isController(id))
+}

@@ -1,0 +1,62 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+)
+
+func voteRequest(epoch int32, lastOffset int64) *kmsg.VoteRequest {
+	asked := kmsg.VoteRequestTopicPartition{CandidateID: 2, CandidateEpoch: epoch, LastOffset: lastOffset, PreVote: true}
+	topic := kmsg.VoteRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.VoteRequestTopicPartition{asked}}
+	return &kmsg.VoteRequest{Version: 2, Topics: []kmsg.VoteRequestTopic{topic}}
+}
+
+// TestNoAnswerRaisesTheEpochOfAnOldController asks a controller and a signpost for a vote.
+func TestNoAnswerRaisesTheEpochOfAnOldController(t *testing.T) {
+	c, l := start(t)
+	end := continueLog(t, c, l, oldEpoch)
+	signpost := NewSignpost(func(int32, access.Caller) {})
+	for name, ask := range map[string]func(access.Caller, kmsg.Request) (kmsg.Response, error){
+		"controller": func(from access.Caller, req kmsg.Request) (kmsg.Response, error) {
+			return c.Handle(t.Context(), from, req)
+		},
+		"signpost": signpost.answer,
+	} {
+		for _, from := range []access.Caller{kafkaNode, {ClientID: "adminclient-1"}} {
+			resp, err := ask(from, kmsg.NewPtrApiVersionsRequest())
+			if err != nil {
+				t.Fatal(err)
+			}
+			isVote := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == 52 && api.MaxVersion == 2 }
+			if got := slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote); got != isKafkaNode(from) {
+				t.Errorf("the %s offers Vote to %s: %v", name, from.ClientID, got)
+			}
+		}
+		resp, err := ask(kafkaNode, voteRequest(oldEpoch, end))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := resp.(*kmsg.VoteResponse).Topics[0].Partitions[0]
+		if p.ErrorCode != 0 || p.VoteGranted || p.LeaderID != -1 || p.LeaderEpoch != oldEpoch {
+			t.Errorf("the vote of the %s: %+v", name, p)
+		}
+	}
+
+	// Node 1 was a controller, and node 103 is a broker.
+	for id, want := range map[int32]*kerr.Error{1: kerr.BrokerNotAvailable, 103: kerr.FencedLeaderEpoch} {
+		req := fetchRequest(18, oldEpoch, end, oldEpoch)
+		req.ReplicaState.ID = id
+		resp, err := c.Handle(t.Context(), kafkaNode, req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := effect(resp.(*kmsg.FetchResponse)); got != want.Message {
+			t.Errorf("the Fetch of node %d: %s, want %s", id, got, want.Message)
+		}
+	}
+}

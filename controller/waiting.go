@@ -1,0 +1,146 @@
+package controller
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+)
+
+// maxUnregistered limits the entries and log lines for other ids, because a client can send any.
+const maxUnregistered = 1000
+
+// waiting knows the brokers that cannot follow the log, because they know records that it lacks.
+// Such a broker learns of no change, and may change nothing but its own state.
+type waiting struct {
+	recent time.Duration // a Fetch counts for this long
+
+	mu       sync.Mutex
+	brokers  map[int32]waitingBroker
+	followed map[int32]time.Time // the last Fetch that was served
+}
+
+type waitingBroker struct {
+	at      position
+	fetched time.Time
+}
+
+// position is the end of an observer's log.
+type position struct {
+	offset int64
+	epoch  int32
+}
+
+func positionOf(asked *kmsg.FetchRequestTopicPartition) position {
+	return position{asked.FetchOffset, asked.LastFetchedEpoch}
+}
+
+func newWaiting(recent time.Duration) *waiting {
+	return &waiting{recent: recent, brokers: map[int32]waitingBroker{}, followed: map[int32]time.Time{}}
+}
+
+// follow notes that a broker was served.
+func (w *waiting) follow(id int32, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.brokers, id)
+	if len(w.followed) >= maxObservers {
+		maps.DeleteFunc(w.followed, func(_ int32, t time.Time) bool { return now.Sub(t) >= w.recent })
+	}
+	if len(w.followed) < maxObservers {
+		w.followed[id] = now
+	}
+}
+
+// add notes a Fetch that was not served. It returns true if the operator has yet to hear of it.
+//
+// Any client can send the id of a broker. So the Fetch does not count while that broker follows.
+func (w *waiting) add(id int32, registered bool, at position, now time.Time) (news bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, known := w.brokers[id]
+	if id < 0 || now.Sub(w.followed[id]) < w.recent || !known && !registered && len(w.brokers) >= maxUnregistered {
+		return false
+	}
+	w.brokers[id] = waitingBroker{at, now}
+	return !known
+}
+
+// stillAt reports whether a broker has waited at this position before. The log may have reached the
+// same offset in the same epoch since then, but with other records.
+func (w *waiting) stillAt(id int32, at position) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	b, ok := w.brokers[id]
+	return ok && b.at == at && at.offset > 0
+}
+
+// get returns the position of a broker that waits now.
+func (w *waiting) get(id int32, now time.Time) (position, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	b, ok := w.brokers[id]
+	return b.at, ok && now.Sub(b.fetched) < w.recent
+}
+
+func (w *waiting) has(id int32, now time.Time) bool {
+	_, ok := w.get(id, now)
+	return ok
+}
+
+// keepWaiting notes an observer that is not served, and logs the remedy once. The position is zero
+// unless the observer is certain to be in another history.
+func (o *observers) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
+	o.note(id, asked.ReplicaDirectoryID, -1)
+	_, registered := o.c.Image().Broker(id)
+	if !o.waiting.add(id, registered, at, o.c.clock()) {
+		return
+	}
+	o.c.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
+		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
+		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
+			"or a copy of this broker's __cluster_metadata-0 (docs/operations.md, \"Brokers that know lost records\")",
+		"otherwise", "give up those records: stop all such brokers together, "+
+			"on each delete only its __cluster_metadata-0 directory, and start them again")
+}
+
+// fromWaitingBroker reports whether a request would change partitions or producer ids for a broker
+// that waits. The operator may still continue from a newer log, which would not know of the change.
+func (c *Controller) fromWaitingBroker(req kmsg.Request, now time.Time) bool {
+	switch req := req.(type) {
+	case *kmsg.AlterPartitionRequest:
+		return c.observers.waiting.has(req.BrokerID, now)
+	case *kmsg.AllocateProducerIDsRequest:
+		return c.observers.waiting.has(req.BrokerID, now)
+	case *kmsg.AssignReplicasToDirsRequest:
+		return c.observers.waiting.has(req.BrokerID, now)
+	}
+	return false
+}
+
+// letStop returns the response that ends the controlled shutdown of a broker at once.
+func letStop(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
+	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
+	resp.IsFenced, resp.ShouldShutdown = true, true
+	return resp
+}
+
+// WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this
+// active controller, because they know records that it lacks.
+func (c *Controller) WaitingBrokers() (ids []int32) {
+	if !c.Active() {
+		return nil
+	}
+	img, now := c.Image(), c.clock()
+	for b := range img.Brokers() {
+		// On a log that nothing has replaced, only heartbeats show that the Fetch came from the broker.
+		at, waits := c.observers.waiting.get(b.ID, now)
+		if waits && !b.Manual() && (!b.Fenced || at.offset > 0 && img.ContinuationAfter(at.epoch) != nil) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
