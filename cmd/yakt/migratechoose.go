@@ -30,6 +30,30 @@ func (logs oldLogs) newest() *migrate.Apache {
 	})
 }
 
+// unread returns the voters whose logs are not among these, if they are a majority. Otherwise each
+// majority includes a log that was read, so the newest one has every acknowledged change.
+func (logs oldLogs) unread(voters []int32) []int32 {
+	unread := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
+		return slices.ContainsFunc(logs, func(old *migrate.Apache) bool { return old.Node == id })
+	})
+	if len(unread) <= len(voters)/2 {
+		return nil
+	}
+	return unread
+}
+
+// doubt returns nil if the directories alone prove that the newest log has every acknowledged change.
+func (logs oldLogs) doubt() error {
+	voters := logs.newest().VoterIDs()
+	if len(voters) == 0 {
+		return errors.New("the log does not name the other controllers, which may have a newer one")
+	}
+	if unread := logs.unread(voters); unread != nil {
+		return fmt.Errorf("the controllers %v may have a newer log", unread)
+	}
+	return nil
+}
+
 // openOld opens the directories and prints where their logs end. The caller closes them, also after
 // an error. With --from, it waits for processes that are ending, and skips unreadable directories.
 func (c *migrateInCmd) openOld(stdout io.Writer) (logs oldLogs, err error) {
@@ -88,10 +112,8 @@ func (p *preparation) checkComplete(logs oldLogs) error {
 	if len(voters) == 0 {
 		voters = watched
 	}
-	unread := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
-		return slices.ContainsFunc(logs, func(old *migrate.Apache) bool { return old.Node == id })
-	})
-	if len(unread) <= len(voters)/2 { // each majority includes a log that was read
+	unread := logs.unread(voters)
+	if unread == nil {
 		return nil
 	}
 	ledLast := slices.ContainsFunc(logs, func(old *migrate.Apache) bool {

@@ -21,6 +21,7 @@ import (
 //	migratechoose.go  chooses the log to continue
 //	migratefollow.go  with --from, prepares the directory while the old controllers run
 //	migratewatch.go   notices when they stop
+//	migraterunning.go without --from, notices those that still run
 type migrateInCmd struct {
 	Dir    string   `arg:"" optional:"" help:"${migrate_dir_help}"`
 	Others []string `arg:"" optional:"" help:"Those of other controllers. The newest log counts, and all are sealed."`
@@ -33,10 +34,18 @@ type migrateInCmd struct {
 	AcceptLoss bool   `help:"Continue although acknowledged changes may be missing."`
 
 	followFlags
+	probe voterProbe
 }
 
 // Run implements the command for kong.
-func (c *migrateInCmd) Run() error { return c.run(os.Stdout) }
+func (c *migrateInCmd) Run() error {
+	client, err := c.client()
+	if err != nil {
+		return err
+	}
+	c.probe = client.probe
+	return c.run(os.Stdout)
+}
 
 func (c *migrateInCmd) run(stdout io.Writer) error {
 	if !c.Yes && !c.Undo && c.From == "" { // it only reads
@@ -123,11 +132,12 @@ func (c *migrateInCmd) moveStopped(p *preparation, stdout io.Writer) (err error)
 	}
 	var old *migrate.Apache
 	var lossy bool
+	var doubt error
 	if p != nil {
 		old, lossy, err = p.choose(logs)
 	} else {
 		old, err = logs.newest(), c.complete(logs[0])
-		lossy = old.Follows() || c.AcceptLoss
+		lossy, doubt = old.Follows() || c.AcceptLoss, logs.doubt()
 	}
 	if err != nil {
 		return err
@@ -140,13 +150,36 @@ func (c *migrateInCmd) moveStopped(p *preparation, stdout io.Writer) (err error)
 	if err != nil {
 		return err
 	}
+	if img == nil {
+		if img, err = replayApache(old, newProgress(stdout)); err != nil {
+			return err
+		}
+	}
+	if p == nil {
+		if err := c.probe.checkStopped(voterAddresses(img, old.VoterIDs()), c.AcceptLoss, stdout); err != nil {
+			return err
+		}
+	}
+	// A single voter commits each record at once. A broker with more of them shows that the directory
+	// is an old copy.
+	old.Complete = doubt == nil && len(old.VoterIDs()) != 1
 	old.Replaces(logs)
 	if err := c.write(old, img, lossy, newProgress(stdout)); err != nil {
 		return err
 	}
 	c.printSteps(logs, lossy, stdout)
+	if doubt != nil && !lossy {
+		fmt.Fprintf(stdout, unprovenIn, doubt)
+	}
 	return nil
 }
+
+const unprovenIn = `
+Warning: this log is not proven complete, because %v.
+Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
+After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
+"After a migration from the wrong directory" in docs/migration.md.
+`
 
 // complete takes the id and the address of the old controller, unless the flags have others.
 func (c *migrateInCmd) complete(old *migrate.Apache) error {
@@ -174,14 +207,8 @@ func (c *migrateInCmd) completeAddress(old string) error {
 	return err
 }
 
-// write checks every record, writes the new directory, and seals the old ones. img is the state at
-// the end of the log, or nil if that is not known yet.
+// write writes the new directory, and seals the old ones. img is the state at the end of the log.
 func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, progress *progress) (err error) {
-	if img == nil {
-		if img, err = replayApache(old, progress); err != nil {
-			return err
-		}
-	}
 	if err := checkNoBroker(img, *c.NodeID); err != nil {
 		return err
 	}
@@ -231,7 +258,7 @@ On each of the other controllers:
 		}
 	}
 	if lossy {
-		fmt.Fprintln(stdout, "`yakt quorum status` then names each broker that must be restarted.")
+		fmt.Fprintln(stdout, "`yakt quorum status` then names each broker that knows newer records.")
 	}
 }
 

@@ -21,10 +21,16 @@ type migrateOutCmd struct {
 	ListenerName string `default:"CONTROLLER" placeholder:"NAME" help:"Name of their listener (default: CONTROLLER)."`
 	Yes          bool   `help:"Write the directories and seal that of the node."`
 	Undo         bool   `help:"Remove the directories, and let the node start again."`
+	AcceptLoss   bool   `help:"Continue although a majority of the other nodes still runs."`
+
+	probe voterProbe
 }
 
 // Run implements the command for kong.
-func (c *migrateOutCmd) Run() error { return c.run(os.Stdout) }
+func (c *migrateOutCmd) Run() error {
+	c.probe = clientSecurity{}.probe
+	return c.run(os.Stdout)
+}
 
 func (c *migrateOutCmd) run(stdout io.Writer) error {
 	if c.Undo {
@@ -42,6 +48,10 @@ func (c *migrateOutCmd) run(stdout io.Writer) error {
 		return c.report(stdout)
 	}
 	progress := newProgress(stdout)
+	warning, err := c.inspect(progress, stdout)
+	if err != nil {
+		return err
+	}
 	copied := func(folder string, offset int64) { progress.show("folder %s: copied up to offset %d", folder, offset) }
 	err = migrate.Reserve(c.To, func() error { return migrate.Out(c.Dir, c.To, c.ListenerName, controllers, copied) })
 	if err != nil {
@@ -52,7 +62,55 @@ func (c *migrateOutCmd) run(stdout io.Writer) error {
 	for _, to := range controllers {
 		fmt.Fprintf(stdout, "  %s\n", filepath.Join(c.To, strconv.Itoa(int(to.ID))))
 	}
-	return nil
+	_, err = io.WriteString(stdout, warning)
+	return err
+}
+
+// Apache's controllers let no broker wait, so these warnings are the last guard.
+const (
+	unprovenOut = `
+Warning: this log is not proven complete, because the nodes %v may have a newer one. Apache's controllers halt
+each broker that knows records which it lacks. Compare epoch and end on those nodes before you start Apache's
+controllers. If theirs is newer, repeat this command with --undo.
+`
+	continuedOut = `
+Warning: this log is not proven complete, because it continues an older one at offset %d. Apache's controllers
+halt each broker that knows more of that one. If "yakt quorum status" has named such a broker, repeat this
+command with --undo, and see "Brokers that know lost records" in docs/operations.md.
+`
+)
+
+// inspect refuses a node whose quorum still runs. It returns a warning unless the log is proven
+// complete.
+func (c *migrateOutCmd) inspect(progress *progress, stdout io.Writer) (warning string, err error) {
+	s, err := openStopped(c.Dir)
+	if err != nil { // migrate.Out explains it, or continues an attempt that has sealed the directory
+		return fmt.Sprintf(unprovenOut, "of this quorum"), nil
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if !s.Alone() {
+		voters, others := map[int32]string{}, []int32{}
+		for _, m := range s.Members() {
+			if m.Voter {
+				voters[m.NodeID] = m.Addr
+			}
+			if m != s.Self() {
+				others = append(others, m.NodeID)
+			}
+		}
+		return fmt.Sprintf(unprovenOut, others), c.probe.checkStopped(voters, c.AcceptLoss, stdout)
+	}
+	img, err := replayLog(s, progress)
+	if err != nil {
+		return "", err
+	}
+	for place := img.ContinuationAfter(0); place != nil; place = img.ContinuationAfter(place.Epoch) {
+		warning = ""
+		if place.Proven == 0 {
+			warning = fmt.Sprintf(continuedOut, place.Offset)
+		}
+	}
+	return warning, nil
 }
 
 func (c *migrateOutCmd) report(stdout io.Writer) error {

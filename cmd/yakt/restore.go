@@ -112,8 +112,9 @@ func (c *restoreCmd) explain(b migrate.Backup, img *image.Image, stdout io.Write
 		}
 	}
 	_, err := fmt.Fprintf(stdout, `
-Each broker has a copy of this log, which may be newer. Stop a broker and look at its copy first:
-  yakt migrate in BROKER-LOG-DIR -d %s -i %d -a %s
+Each broker has a copy of this log, which may be newer. Leave the brokers running. Copy meta.properties
+and %[5]s from the log directory of one into an empty folder, and look at that first:
+  yakt migrate in FOLDER -d %[1]s -i %d -a %s
 If it prints an end above %d, add --yes there, and do not use this backup.
 
 The backup lacks all changes since its time:
@@ -122,7 +123,8 @@ The backup lacks all changes since its time:
 - Deleted users and permissions are valid again.
 
 Afterwards, "yakt quorum status" names each broker that knows newer records. That broker waits and keeps
-serving clients. Stop it, delete %s in its log directory, and start it again. Do not delete more.
+serving clients. Stop all such brokers together, delete %s in their log directories, and
+start them again. Do not delete more. Their partitions are unavailable meanwhile.
 Brokers in the backup: %s. Later ones may exist too.
 
 Nothing has changed. To write %[1]s, add --yes.

@@ -51,7 +51,13 @@ func StartYakt(t testing.TB, args ...string) *Yakt {
 // is up, but serves no requests yet.
 func StartWaiting(t testing.TB, args ...string) *Yakt {
 	t.Helper()
-	y := &Yakt{Addr: FreeAddr(t), Dir: filepath.Join(TempDir(t), "yakt"), Args: args, life: t}
+	return LaunchYakt(t, FreeAddr(t), filepath.Join(TempDir(t), "yakt"), args...)
+}
+
+// LaunchYakt runs `yakt server` at an address and on a directory. It returns when the server is up.
+func LaunchYakt(t testing.TB, addr, dir string, args ...string) *Yakt {
+	t.Helper()
+	y := &Yakt{Addr: addr, Dir: dir, Args: args, life: t}
 	y.Launch()
 	y.WaitUp(t)
 	return y
