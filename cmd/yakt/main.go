@@ -9,6 +9,7 @@
 //	config.go        the settings of a server, from flags, a properties file and defaults
 //	properties.go    the keys of Apache Kafka's server.properties
 //	node.go          start and stop of a controller with its servers
+//	datadir.go       what a start finds in the data directory; diskerrors.go names remedies
 //	listeners.go     the addresses of a node
 //	security.go      TLS and SASL of each listener
 //	controllers.go   the recognition of other controllers, and connections to them
@@ -65,7 +66,7 @@ func main() {
 	command, err := parser.Parse(os.Args[1:])
 	parser.FatalIfErrorf(err)
 	if err := command.Run(); err != nil {
-		printError(os.Stderr, commandName(command.Command()), err)
+		printError(os.Stderr, commandName(command.Command()), withDiskRemedy(err))
 		os.Exit(exitCode(err))
 	}
 }

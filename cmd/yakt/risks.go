@@ -60,6 +60,7 @@ func (s *Settings) risks(addr net.Addr) (found []risk) {
 }
 
 func (s *Settings) logRisks(addr net.Addr, logger *slog.Logger) {
+	warnOfOtherOwner(s.DataDir, logger)
 	for _, r := range s.risks(addr) {
 		logger.Warn(r.warning, "advice", r.advice)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -27,7 +29,8 @@ func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVot
 	base, ok := snapshots.Base(math.MaxUint64)
 	if !ok {
 		return nil, fmt.Errorf("raftlog: the log in %s begins at entry %d, "+
-			"and no good snapshot has the entries before. %s", dir, first, store.DamageAdvice)
+			"and no good snapshot has the entries before. If the files of %s are elsewhere, put them back. "+
+			"If not: %s", dir, first, store.MetadataDir, store.DamageAdvice)
 	}
 	voters, err := snapshots.voters(base)
 	if err != nil {
@@ -50,6 +53,9 @@ func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVot
 		}
 		return nil
 	})
+	if errors.As(err, new(syscall.Errno)) && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("raftlog: read the log in %s: %w", dir, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: the log in %s is damaged at offset %d: %w. %s",
 			dir, sequence.End, err, store.DamageAdvice)

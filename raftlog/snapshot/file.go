@@ -69,7 +69,7 @@ func (s *Store) release(f *file) {
 	}
 }
 
-// Open implements raft.SnapshotStore. It verifies the file first, and removes a corrupt snapshot.
+// Open implements raft.SnapshotStore. It verifies the file first, and gives up a corrupt snapshot.
 func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	id, ok := records.ParseSnapshotFileName(name)
 	if !ok {
@@ -81,7 +81,10 @@ func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	if err := s.verify(f.snapshot); err != nil {
 		f.Close()
-		err = errors.Join(err, s.removeCorrupt(f.of, err))
+		if !isDamage(err) {
+			return nil, nil, fmt.Errorf("raftlog: read snapshot %s: %w", name, err)
+		}
+		err = errors.Join(err, s.giveUpOnce(f.of, err))
 		return nil, nil, fmt.Errorf("raftlog: snapshot %s is bad: %w", name, err)
 	}
 	stream := struct {
@@ -91,8 +94,8 @@ func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return f.snapshot.meta(), stream, nil
 }
 
-// removeCorrupt removes a snapshot, unless another goroutine has just done so.
-func (s *Store) removeCorrupt(f *file, reason error) error {
+// giveUpOnce gives up a snapshot, unless another goroutine has just done so.
+func (s *Store) giveUpOnce(f *file, reason error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.mu.Lock()
@@ -103,5 +106,5 @@ func (s *Store) removeCorrupt(f *file, reason error) error {
 	}
 	s.logger.Error("raftlog: ignoring a corrupt snapshot", "file", f.ID.FileName(), "err", reason)
 	defer s.protectLog()
-	return s.remove(f)
+	return s.giveUp(f)
 }

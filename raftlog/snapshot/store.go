@@ -7,6 +7,7 @@
 //	sink.go     writes a snapshot
 //	file.go     reads a snapshot, even after the store has removed it
 //	stream.go   the form in which raft sends a snapshot to another node
+//	damage.go   tells damage from a failed read, and sets files aside
 //	check.go    compares the log with the snapshots when a node starts
 //
 // The store keeps two snapshots, and the log from the older one on. So a node survives one corrupt
@@ -25,8 +26,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"log/slog"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -50,8 +51,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 //	write <name>-<index>.checkpoint.part → sync → mode 0400 → rename → sync the directory → row
 //
-// At start, the store removes files without a row, which a crash has left. If a file does not match
-// its row, the store ignores the snapshot.
+// A file without a row, which a crash can leave, and a file that does not match its row are set
+// aside.
 type Store struct {
 	fs     vfs.FS
 	dir    string
@@ -94,15 +95,23 @@ func New(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) *Store {
 	return &Store{fs: fs, dir: dir, log: log, logger: logger}
 }
 
-// Open returns the snapshots in dir whose files are intact. It removes all other snapshot files.
+// Open returns the snapshots in dir whose files are intact, and sets all others aside. If the log
+// continues none of them, it changes nothing, so that the operator can put the files back. CheckLog
+// reports that case.
 func Open(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) (*Store, error) {
 	s := New(fs, dir, log, logger)
-	corrupt, err := s.load()
+	damaged, err := s.load()
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range corrupt {
-		if err := s.remove(f); err != nil {
+	if _, ok := s.Base(math.MaxUint64); !ok {
+		return s, nil
+	}
+	if err := store.MakeDir(fs, dir); err != nil {
+		return nil, fmt.Errorf("raftlog: %w", err)
+	}
+	for _, f := range damaged {
+		if err := s.giveUp(f); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +132,7 @@ func OpenReadOnly(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) 
 }
 
 // load reads the rows and compares the files with them.
-func (s *Store) load() (corrupt []*file, err error) {
+func (s *Store) load() (damaged []*file, err error) {
 	err = s.log.SnapshotRows(func(name string, row []byte) error {
 		id, ok := records.ParseSnapshotFileName(name)
 		if !ok {
@@ -133,31 +142,36 @@ func (s *Store) load() (corrupt []*file, err error) {
 		if err := json.Unmarshal(row, &f.Row); err != nil {
 			return fmt.Errorf("the row of snapshot %s is damaged: %w", name, err)
 		}
-		if err := s.verify(f.Snapshot); err != nil {
+		switch err := s.verify(f.Snapshot); {
+		case isDamage(err):
 			s.logger.Error("raftlog: ignoring a corrupt snapshot", "file", name, "err", err)
-			corrupt = append(corrupt, f)
-			return nil
+			damaged = append(damaged, f)
+		case err != nil:
+			return err
+		default:
+			s.kept = append(s.kept, f)
 		}
-		s.kept = append(s.kept, f)
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("raftlog: list snapshots: %w", err)
+		return nil, fmt.Errorf("raftlog: read the snapshots: %w", err)
 	}
 	slices.SortFunc(s.kept, func(a, b *file) int { return cmp.Compare(a.Row.Index, b.Row.Index) })
-	return corrupt, nil
+	return damaged, nil
 }
 
-// removeUnfinished removes the files that a crash has left without a row.
+// removeUnfinished clears the directory of files without a row. A complete one may also be newer
+// than a database that was copied back.
 func (s *Store) removeUnfinished() error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return fmt.Errorf("raftlog: list %s: %w", s.dir, err)
 	}
 	for _, name := range names {
-		id, isSnapshot := records.ParseSnapshotFileName(name)
-		unfinished := strings.HasSuffix(name, partSuffix) || isSnapshot && s.find(id) == nil
-		if !unfinished {
+		if id, isSnapshot := records.ParseSnapshotFileName(name); isSnapshot && s.find(id) == nil {
+			s.setAside(name)
+		}
+		if !strings.HasSuffix(name, partSuffix) {
 			continue
 		}
 		if err := s.fs.Remove(s.fs.PathJoin(s.dir, name)); err != nil {
@@ -207,7 +221,7 @@ func (s *Store) add(added Snapshot) error {
 }
 
 // remove deletes the row of f, and its file once nothing reads it. The caller is one of raft's
-// goroutines and holds writing, or opens the store.
+// goroutines and holds writing.
 func (s *Store) remove(f *file) error {
 	if err := s.log.DeleteSnapshotRow(f.ID.FileName()); err != nil {
 		return err
@@ -220,8 +234,7 @@ func (s *Store) remove(f *file) error {
 	return nil
 }
 
-// removeFiles deletes the files of removed snapshots without readers. The caller holds writing, or
-// opens the store.
+// removeFiles deletes the files of removed snapshots without readers. The caller holds writing.
 func (s *Store) removeFiles() {
 	var names []string
 	s.mu.Lock()
@@ -241,25 +254,6 @@ func (s *Store) removeFiles() {
 			s.logger.Warn("raftlog: cannot remove an old snapshot", "file", name, "err", err)
 		}
 	}
-}
-
-// verify compares a file with its row.
-func (s *Store) verify(c Snapshot) error {
-	f, err := s.fs.Open(s.path(c.ID), vfs.SequentialReadsOption)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	sum := crc32.New(castagnoli)
-	n, err := io.Copy(sum, f)
-	if err != nil {
-		return err
-	}
-	if n != c.Row.Size || sum.Sum32() != c.Row.CRC32C {
-		return fmt.Errorf("it has %d bytes with checksum %08x instead of %d with %08x",
-			n, sum.Sum32(), c.Row.Size, c.Row.CRC32C)
-	}
-	return nil
 }
 
 func (s *Store) path(id records.SnapshotID) string { return s.fs.PathJoin(s.dir, id.FileName()) }

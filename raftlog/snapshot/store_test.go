@@ -168,6 +168,32 @@ func TestUnfinishedFilesAreRemovedAtStart(t *testing.T) {
 	write(t, fs, "00000000000000000020-0000000001.checkpoint", "state") // a crash prevented its row
 	reopen(t, fs, log)
 	checkFiles(t, fs, id)
+	checkSetAside(t, fs, "00000000000000000020-0000000001.checkpoint")
+}
+
+func checkSetAside(t *testing.T, fs vfs.FS, want string) {
+	t.Helper()
+	if names, err := fs.List(asideDir); !slices.Equal(names, []string{want}) {
+		t.Errorf("set aside: %v, %v", names, err)
+	}
+}
+
+// TestFailedReadKeepsTheSnapshot has an error while raft wants to send the file.
+func TestFailedReadKeepsTheSnapshot(t *testing.T) {
+	var failing atomic.Bool
+	s, _ := openTest(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if failing.Load() && op.Kind == errorfs.OpFileRead {
+			return errorfs.ErrInjected
+		}
+		return nil
+	})))
+	id := mustTake(t, s, 10, 10)
+	for _, fails := range []bool{true, false} {
+		failing.Store(fails)
+		if _, _, err := s.Open(id.FileName()); (err != nil) != fails {
+			t.Errorf("the read fails: %t; %v", fails, err)
+		}
+	}
 }
 
 // TestCorruptSnapshotIsReplacedByTheOlderOne covers damage before a start, and damage before raft
@@ -176,6 +202,11 @@ func TestCorruptSnapshotIsReplacedByTheOlderOne(t *testing.T) {
 	for _, restart := range []bool{true, false} {
 		fs := vfs.NewMem()
 		s, log := openTest(t, fs)
+		for index := range uint64(20) {
+			if err := log.StoreLog(&raft.Log{Index: index + 1, Term: 1, Type: raft.LogNoop}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		older := mustTake(t, s, 10, 10)
 		newer := mustTake(t, s, 20, 20)
 		write(t, fs, newer.FileName(), "stale")
@@ -193,6 +224,7 @@ func TestCorruptSnapshotIsReplacedByTheOlderOne(t *testing.T) {
 			t.Errorf("restart %v: the newest is %v", restart, newest.ID)
 		}
 		checkFiles(t, fs, older)
+		checkSetAside(t, fs, newer.FileName())
 	}
 }
 

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -31,7 +34,24 @@ func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
 		return true, fmt.Errorf("raftlog: the log of %s is gone: the database in %s is empty. %s",
 			dir, fs.PathJoin(dir, DatabaseDir), DamageAdvice)
 	}
-	return hadLog, nil
+	last, _ := s.LastIndex()
+	return hadLog || s.Term() > 1 || last > 1, nil // the directory may be lost
+}
+
+// checkManifest refuses files of a database without its manifest. Pebble would begin a new one, and
+// delete them as obsolete.
+func checkManifest(fs vfs.FS, dir string) error {
+	desc, err := pebble.Peek(dir, fs)
+	if err != nil || desc.Exists {
+		return err
+	}
+	names, err := fs.List(dir)
+	isData := func(name string) bool { return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log") }
+	if slices.ContainsFunc(names, isData) {
+		return fmt.Errorf("raftlog: the database in %s lacks its file marker.manifest.*. If that is elsewhere, "+
+			"put it back. If not: %s", dir, DamageAdvice)
+	}
+	return err
 }
 
 // Sealed reports whether another directory continues the log of dir. A valid MetaFile does not

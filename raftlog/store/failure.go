@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -48,16 +49,55 @@ func (s *Store) stop(err error) error {
 // while they start.
 func CatchPanic(f func() error) (err error) {
 	defer func() {
-		if p := recover(); p != nil {
+		switch p := recover().(type) {
+		case nil:
+		case error:
+			err = fmt.Errorf("raftlog: open: %w", p)
+		default:
 			err = fmt.Errorf("raftlog: open: %v", p)
 		}
 	}()
 	return f()
 }
 
+// opened is the result of openDatabase.
+type opened struct {
+	db  *pebble.DB
+	err error
+}
+
+// openDatabase is pebble.Open, except that it returns after a failed flush. Pebble
+// waits for a flush while it opens, and repeats one that fails for ever, as on a full disk. Nothing
+// can cancel that. So the database is abandoned, and holds its lock until the process ends.
+func (s *Store) openDatabase(dir string, opts *pebble.Options) (*pebble.DB, error) {
+	result := make(chan opened, 1)
+	s.opening.Store(&result)
+	go func() {
+		var o opened
+		o.err = CatchPanic(func() (err error) {
+			o.db, err = pebble.Open(dir, opts)
+			return err
+		})
+		s.endOpening(o)
+	}()
+	o := <-result
+	return o.db, o.err
+}
+
+// endOpening reports whether openDatabase was still waiting.
+func (s *Store) endOpening(o opened) bool {
+	result := s.opening.Swap(nil)
+	if result != nil {
+		*result <- o
+	}
+	return result != nil
+}
+
 // listener receives the failures that Pebble meets on its own goroutines.
 func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener {
+	var flushErr atomic.Pointer[error] // of the latest flush; it may also say that there was no data
 	return &pebble.EventListener{
+		FlushEnd: func(info pebble.FlushInfo) { flushErr.Store(&info.Err) },
 		// Pebble would retry a failed flush or compaction at once and for ever. Then writes would
 		// stall.
 		BackgroundError: func(err error) {
@@ -66,6 +106,9 @@ func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener 
 				return
 			}
 			s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
+			if flush := flushErr.Load(); flush != nil && errors.Is(err, *flush) && s.endOpening(opened{err: err}) {
+				select {} // to return would start the next attempt
+			}
 		},
 		// Without this function Pebble calls Fatalf, with a page of stack. The reader gets the
 		// error too.
@@ -95,8 +138,14 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 // Fatalf ends the goroutine. Pebble calls it after a failed write to its log or manifest, and would
 // continue as if the write had succeeded.
 func (l pebbleLogger) Fatalf(format string, args ...any) {
-	err := l.store.fail(fmt.Errorf("raftlog: the database failed: "+format, args...))
-	if !l.store.running.Load() {
+	err := fmt.Errorf("raftlog: the database failed: "+format, args...)
+	for _, arg := range args {
+		if cause, ok := arg.(error); ok {
+			err = &reworded{err.Error(), cause}
+		}
+	}
+	l.store.fail(err)
+	if !l.store.endOpening(opened{err: err}) && !l.store.running.Load() {
 		panic(err) // for CatchPanic
 	}
 	runtime.Goexit()
@@ -108,13 +157,14 @@ func firstLine(err error) error {
 	if !more {
 		return err
 	}
-	return &shortened{text, err}
+	return &reworded{text, err}
 }
 
-type shortened struct {
+// reworded is an error with another text.
+type reworded struct {
 	text string
 	error
 }
 
-func (s *shortened) Error() string { return s.text }
-func (s *shortened) Unwrap() error { return s.error }
+func (s *reworded) Error() string { return s.text }
+func (s *reworded) Unwrap() error { return s.error }

@@ -74,9 +74,10 @@ type Store struct {
 	// Slow is a test hook around each write that raft's main goroutine waits for.
 	Slow func()
 
-	failure      atomic.Pointer[error]     // the first failure
-	running      atomic.Bool               // set by ReportFailures
-	blockedSince atomic.Pointer[time.Time] // when raft's main goroutine began to wait for the disk, or nil
+	failure      atomic.Pointer[error]       // the first failure
+	running      atomic.Bool                 // set by ReportFailures
+	opening      atomic.Pointer[chan opened] // set until openDatabase has its result
+	blockedSince atomic.Pointer[time.Time]   // when raft's main goroutine began to wait for the disk, or nil
 
 	writing sync.Mutex // held during one synced write
 
@@ -158,11 +159,14 @@ func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
 		return nil, err
 	}
 	if !opts.ReadOnly {
-		if err := upgradeFormat(dir, opts); err != nil {
+		if err := checkManifest(opts.FS, dir); err != nil {
+			return nil, err
+		}
+		if err := s.upgradeFormat(dir, opts); err != nil {
 			return nil, fmt.Errorf("raftlog: prepare the database in %s: %w", dir, err)
 		}
 	}
-	db, err := pebble.Open(dir, opts)
+	db, err := s.openDatabase(dir, opts)
 	if pebble.IsCorruptionError(err) {
 		return nil, fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", dir, firstLine(err), DamageAdvice)
 	}

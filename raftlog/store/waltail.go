@@ -179,12 +179,12 @@ func lastOffset(write []byte) int64 {
 
 // upgradeFormat opens and closes a database that is new or has an older format. Pebble creates the
 // write-ahead log before it raises the format, so the first log would have no marks.
-func upgradeFormat(dir string, opts *pebble.Options) error {
+func (s *Store) upgradeFormat(dir string, opts *pebble.Options) error {
 	desc, err := pebble.Peek(dir, opts.FS)
 	if err != nil || desc.Exists && desc.FormatMajorVersion >= opts.FormatMajorVersion {
 		return err
 	}
-	db, err := pebble.Open(dir, opts)
+	db, err := s.openDatabase(dir, opts)
 	if err != nil {
 		return err
 	}
