@@ -15,7 +15,7 @@ import (
 	"yakt/records"
 )
 
-// diskFull rejects all batches that a log rejects while the disk is nearly full.
+// diskFull rejects all batches that a log rejects once the reserve of its disk is used up.
 func diskFull(b records.Batch) error {
 	if b.Control() {
 		return nil

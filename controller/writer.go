@@ -273,6 +273,9 @@ func (w *writer) plan(r *round, op *operation) bool {
 	}
 	leaderless := r.edit.View().NumLeaderless()
 	result := w.decide(r, op)
+	if w.mustSpare(op, result) {
+		op.unwritable, result = errDiskFull, plan.Result{}
+	}
 	err := w.take(r, op, result)
 	if errors.Is(err, records.ErrBatchFull) {
 		if len(f.operations) > 0 {

@@ -16,8 +16,8 @@ var (
 	ErrClosed = store.ErrClosed
 	// ErrInUse means that another process has the directory open.
 	ErrInUse = store.ErrInUse
-	// ErrDiskFull means that a batch was refused because the disk is nearly full. Nothing was
-	// written.
+	// ErrDiskFull means that a batch was refused because the reserve of the disk is used up.
+	// Nothing was written.
 	ErrDiskFull = fmt.Errorf("raftlog: the disk is nearly full: %w", syscall.ENOSPC)
 )
 
@@ -32,7 +32,7 @@ func (l *Log) Append(b records.Batch, author []byte, done func(error)) {
 	p := &proposal{data: b, author: author, done: done, begun: time.Now()}
 	if l.diskFull.Load() && !b.Control() {
 		p.err = fmt.Errorf("%w: %s has less than %d bytes left; nothing is written until there is more room",
-			ErrDiskFull, l.config.Dir, l.config.MinFreeBytes)
+			ErrDiskFull, l.config.Dir, l.floor())
 	} else {
 		l.counters.appended.Add(uint64(b.Count()))
 	}

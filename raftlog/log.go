@@ -113,7 +113,7 @@ type Config struct {
 
 	SnapshotBytes    int64         // default 20 MiB
 	SnapshotInterval time.Duration // default 1 h
-	MinFreeBytes     int64         // refuse writes with less free disk; default 64 MiB, negative: no limit
+	MinFreeBytes     int64         // the reserve, see Full; default 64 MiB, negative: none
 	DiskInterval     time.Duration // between checks of the disk; default 10 s
 
 	slow func() // for tests: runs before and after each write that raft waits for
@@ -207,16 +207,18 @@ type Log struct {
 	closeErr       error
 	running        sync.WaitGroup
 
-	unsnapped atomic.Int64              // bytes applied since the last snapshot
-	snappedAt atomic.Pointer[time.Time] // with its monotonic clock
-	snapping  chan struct{}             // one snapshot at a time; a mutex would stop virtual time
-	unlooked  atomic.Int64              // bytes applied since the last look at the disk
-	diskFull  atomic.Bool
-	freeBytes atomic.Pointer[uint64] // at the last look at the disk; nil: unknown
-	counters  counters
-	asked     atomic.Int64              // raft's futures that have not answered yet
-	silent    atomic.Bool               // a write has blocked for too long
-	confirmed atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it
+	unsnapped  atomic.Int64              // bytes applied since the last snapshot
+	snappedAt  atomic.Pointer[time.Time] // with its monotonic clock
+	snapping   chan struct{}             // one snapshot at a time; a mutex would stop virtual time
+	unlooked   atomic.Int64              // bytes applied since the last look at the disk
+	diskLow    atomic.Bool               // only the reserve is free
+	diskFull   atomic.Bool               // the reserve is used up too
+	handedOver time.Time                 // when a low disk last moved leadership; only checkDisk uses it
+	freeBytes  atomic.Pointer[uint64]    // at the last look at the disk; nil: unknown
+	counters   counters
+	asked      atomic.Int64              // raft's futures that have not answered yet
+	silent     atomic.Bool               // a write has blocked for too long
+	confirmed  atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it
 
 	mu             sync.Mutex
 	notify         func()

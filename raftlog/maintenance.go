@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -15,7 +16,11 @@ func (l *Log) grown(bytes int) {
 	if l.unsnapped.Add(int64(bytes)) >= l.config.SnapshotBytes {
 		signal(l.snapshotDue)
 	}
-	if l.config.MinFreeBytes > 0 && l.unlooked.Add(int64(bytes)) >= l.config.MinFreeBytes/4 {
+	margin := l.config.MinFreeBytes
+	if l.diskLow.Load() {
+		margin = l.floor()
+	}
+	if margin > 0 && l.unlooked.Add(int64(bytes)) >= margin/4 {
 		signal(l.diskDue)
 	}
 }
@@ -77,7 +82,10 @@ func (l *Log) untilDue() time.Duration {
 }
 
 func (l *Log) snapshotNow(why string) bool {
-	err := l.Snapshot()
+	err := l.checkRoomForSnapshot()
+	if err == nil {
+		err = l.Snapshot()
+	}
 	if err == nil || errors.Is(err, ErrClosed) {
 		l.counters.failedSnapshots = 0
 		return err == nil
@@ -114,12 +122,33 @@ func (l *Log) Snapshot() error {
 	return nil
 }
 
-// Full reports whether the disk is nearly full, so that this node refuses writes of clients. See
-// Config.MinFreeBytes.
-func (l *Log) Full() bool { return l.diskFull.Load() }
+// Full reports whether the disk is nearly full: less than Config.MinFreeBytes are free. The caller
+// should keep that reserve for the changes that brokers need. Append refuses batches once the
+// reserve is used up.
+func (l *Log) Full() bool { return l.diskLow.Load() }
 
-// checkDisk refuses writes on a nearly full disk and transfers leadership, as long as the disk
-// still works.
+// floor returns the free bytes below which the reserve counts as used up. The database needs them
+// for its own files, and a failed write would end the process.
+func (l *Log) floor() int64 { return l.config.MinFreeBytes / 16 }
+
+// checkRoomForSnapshot keeps a snapshot from taking the last bytes away from the log.
+func (l *Log) checkRoomForSnapshot() error {
+	need := l.unsnapped.Load()
+	if newest, ok := l.snapshots.Newest(); ok {
+		need = newest.Row.Size
+	}
+	if free := l.freeBytes.Load(); free != nil && *free < uint64(need+l.floor()) {
+		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, need)
+	}
+	return nil
+}
+
+// handOverPause is the time between two transfers of leadership from a nearly full disk. The disks
+// of all voters may be as full, and each new leader renews all sessions. With constant transfers, no
+// dead broker would be fenced.
+const handOverPause = 5 * time.Minute
+
+// checkDisk notices a nearly full disk and transfers leadership, as long as the disk still works.
 func (l *Log) checkDisk() {
 	if l.config.MinFreeBytes <= 0 {
 		return
@@ -132,22 +161,34 @@ func (l *Log) checkDisk() {
 		}
 		return
 	}
-	free, need, was := usage.AvailBytes, uint64(l.config.MinFreeBytes), l.diskFull.Load()
+	free := usage.AvailBytes
 	l.freeBytes.Store(&free)
-	if was {
-		need += need / 8 // avoid frequent changes at the limit
-	}
-	full := free < need
-	l.diskFull.Store(full)
+	low, wasLow := below(&l.diskLow, free, l.config.MinFreeBytes)
+	full, wasFull := below(&l.diskFull, free, l.floor())
+	logger := l.logger.With("dir", l.config.Dir, "free", free)
 	switch {
-	case full && !was:
-		l.logger.Error("raftlog: disk nearly full; refusing writes", "dir", l.config.Dir, "free", free, "need", need)
-	case !full && was:
-		l.logger.Info("raftlog: disk has room again; accepting writes", "dir", l.config.Dir, "free", free)
+	case full && !wasFull:
+		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.floor())
+	case low && !full && (!wasLow || wasFull):
+		logger.Error("raftlog: disk nearly full; refusing the changes of users", "need", l.config.MinFreeBytes)
+	case !low && wasLow:
+		logger.Info("raftlog: disk has room again; accepting all changes")
 	}
-	if _, leads := l.Leading(); full && leads && !l.quorum.OnlyVoter() {
+	due := full || low && time.Since(l.handedOver) >= handOverPause
+	if _, leads := l.Leading(); due && leads && !l.quorum.OnlyVoter() {
 		if err := l.quorum.TransferToBest(); err != nil {
 			l.logger.Warn("raftlog: cannot transfer leadership from a full disk", "err", err)
+			return
 		}
+		l.handedOver = time.Now()
 	}
+}
+
+// below sets flag to whether the free bytes are below a limit, and also returns its former value.
+func below(flag *atomic.Bool, free uint64, limit int64) (is, was bool) {
+	if flag.Load() {
+		limit += limit / 8 // avoid frequent changes at the limit
+	}
+	is = free < uint64(limit)
+	return is, flag.Swap(is)
 }

@@ -72,6 +72,50 @@ func TestNearlyFullDiskRefusesWrites(t *testing.T) {
 	n.set("a", "3")
 }
 
+// TestReserveTakesBatchesButNoLargeSnapshot has less than the reserve left, and then less than the
+// size of a snapshot.
+func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
+	fs := vfs.NewMem()
+	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 80 << 10, TotalBytes: 1 << 40})
+	n := openNode(t, fs, "d", func(c *Config) { c.MinFreeBytes = 1 << 20 })
+	n.lead()
+	n.checkDisk()
+	n.set("a", strings.Repeat("x", 30000))
+	if !n.Full() || n.snapshotNow("test") {
+		t.Errorf("full: %t, or a snapshot takes the rest of the reserve", n.Full())
+	}
+	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 500 << 10, TotalBytes: 1 << 40})
+	for range 3 { // a check of the log itself may still store the former value
+		if n.checkDisk(); n.snapshotNow("test") {
+			return
+		}
+	}
+	t.Error("a snapshot that fits is not taken")
+}
+
+// TestLeaderStaysIfAllDisksAreNearlyFull needs a leader that lasts longer than a broker's session.
+func TestLeaderStaysIfAllDisksAreNearlyFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := emptyCluster(t, 3)
+		var ups []<-chan error
+		for i := range c.nodes {
+			c.disks[i].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
+			ups = append(ups, c.startListed(i, func(config *Config) { config.MinFreeBytes = 1 << 20 }))
+		}
+		c.awaitQuorum(ups...)
+		for _, disk := range c.disks {
+			disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 19, TotalBytes: 1 << 40})
+		}
+		time.Sleep(time.Minute) // virtual
+		l := c.leader(0, 1, 2)
+		before, _ := l.Leading()
+		time.Sleep(30 * time.Second)
+		if after, _ := l.Leading(); after != before {
+			t.Errorf("the leader of epoch %d leads in %d", before, after)
+		}
+	})
+}
+
 func TestSnapshotsAreTakenBySizeAndAge(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"size": func(c *Config) { c.SnapshotBytes = 5000 },
