@@ -32,14 +32,14 @@ type test struct{ pkg, name string }
 type report struct {
 	out      io.Writer
 	wanted   map[test]bool // top-level tests; true once they have ended
-	maySkip  string
+	maySkip  []string
 	output   map[test]string // of running tests
 	problems []string
 }
 
 func main() {
 	want := flag.String("want", "", "`file` with a folder, a tab and a test in each line; these tests must pass")
-	maySkip := flag.String("may-skip", "", "accept a skipped test whose message contains this `text`")
+	maySkip := flag.String("may-skip", "", "accept a skip whose message has one of these `texts`, separated by |")
 	flag.Parse()
 	list, err := os.ReadFile(*want)
 	if err == nil {
@@ -53,7 +53,8 @@ func main() {
 
 // run reads the events. It returns an error unless all tests pass and the listed ones have run.
 func run(events io.Reader, out io.Writer, list, maySkip string) error {
-	r := report{out: out, wanted: map[test]bool{}, maySkip: maySkip, output: map[test]string{}}
+	r := report{out: out, wanted: map[test]bool{}, output: map[test]string{}}
+	r.maySkip = strings.FieldsFunc(maySkip, func(c rune) bool { return c == '|' })
 	for line := range strings.Lines(list) {
 		dir, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		r.wanted[test{module + "/" + dir, name}] = false
@@ -112,7 +113,8 @@ func (r *report) add(e event) {
 		fmt.Fprint(r.out, r.output[id])
 		r.problems = append(r.problems, e.Test+": "+reason(r.output[id]))
 	case e.Action == "skip":
-		if wanted && (r.maySkip == "" || !strings.Contains(r.output[id], r.maySkip)) {
+		excuses := func(text string) bool { return strings.Contains(r.output[id], text) }
+		if wanted && !slices.ContainsFunc(r.maySkip, excuses) {
 			r.problems = append(r.problems, e.Test+" was skipped: "+reason(r.output[id]))
 		}
 	case e.Action != "pass":

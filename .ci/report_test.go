@@ -37,7 +37,7 @@ func TestListedTestsMustRunAndPass(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := run(&events, io.Discard, "long\tTestA\n", "namespaces")
+		err := run(&events, io.Discard, "long\tTestA\n", "full clone|namespaces")
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
