@@ -75,7 +75,12 @@ func opensWhole(t *testing.T, p program, dir, metadata string, mayChange *regexp
 	t.Helper()
 	y := p.serve(t, dir, withSecurity...)
 	_, served := call(t, y, "GET", "/get_metadata", "")
-	values(t, metadata, mayChange).keptIn(t, values(t, served, mayChange), filepath.Base(string(p))+" has lost")
+	before, after := values(t, metadata, mayChange), values(t, served, mayChange)
+	if p == todaysProgram(t) {
+		before.keptIn(t, after, "today's program has lost")
+	} else { // it lacks the fields that were added since
+		after.keptIn(t, before, "only the released program has")
+	}
 	topic := fmt.Sprintf(`{"name":"after-%d"}`, y.MustMetadata(t).Offset)
 	if status, text := call(t, y, "POST", "/create_topic", topic); status >= 300 {
 		t.Errorf("%s accepts no change: %s", p, text)
