@@ -50,7 +50,7 @@ func init() { // a variable's initial value could not refer to envelope, which r
 	for _, row := range []*api{
 		serving(4, 18, fetch).needs(access.ClusterAction),
 		serving(0, 13, metadata).withoutWaiting(),
-		asking(0, 6, query.FindCoordinator),
+		serving(0, 6, findCoordinator).withoutWaiting(),
 		asking(0, 5, query.ListGroups),
 		asking(0, 1, query.SASLHandshake),
 		asking(0, 5, query.APIVersions),

@@ -27,6 +27,7 @@
 //	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
 //	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
+//	referrals.go    gets requests for topics that only brokers create to a broker
 //	listeners.go    the endpoints of the controllers on each listener
 //	voters.go       changes of the quorum
 //	producerids.go  InitProducerId
@@ -76,6 +77,9 @@ type Config struct {
 	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
 	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
 	OlderCluster func(witness string)
+	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
+	// a client. With nil, clients have to turn to a broker themselves.
+	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
@@ -99,6 +103,7 @@ type Controller struct {
 	sessions     *sessions
 	observers    *observers
 	producerIDs  producerIDs
+	referrals    referrals
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	changing     sync.Mutex   // held during a change of the quorum
 	counters     counters
@@ -165,6 +170,7 @@ func New(cfg Config) *Controller {
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c)
+	c.referrals.askBroker, c.referrals.since = cfg.AskBroker, map[<-chan struct{}]time.Time{}
 	if cfg.Settings.ControllerIDs == nil {
 		c.writer.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
 	}

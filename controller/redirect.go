@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -48,8 +49,12 @@ func describeCluster(
 // metadata serves Metadata v0–13.
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) finish {
 	return func() (answer, error) {
-		respond := func(q *query.Context) kmsg.Response { return query.Metadata(q, req) }
-		return answer{response: c.ask(ctx, from, respond)}, c.redirect(false)
+		referred := c.referCreation(ctx, from, req)
+		respond := func(q *query.Context) kmsg.Response {
+			q.HideController = q.HideController || referred.byClient
+			return query.Metadata(q, req)
+		}
+		return answer{response: c.ask(ctx, from, respond)}, cmp.Or(c.redirect(false), referred.err)
 	}
 }
 

@@ -164,6 +164,7 @@ func (s Settings) controllerConfig(
 		NodeID:         s.NodeID,
 		ListenerName:   s.ListenerName,
 		HideController: !s.ListController,
+		AskBroker:      askBroker,
 		Settings: plan.Settings{
 			SessionTimeout:           s.BrokerSessionTimeout,
 			NumPartitions:            s.NumPartitions,

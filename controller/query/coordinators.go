@@ -24,8 +24,8 @@ var coordinatorTopics = map[int8]string{
 // partition. It is the leader of one partition of an internal topic. The hash of the key picks the
 // partition.
 //
-// Version 4 accepts several keys (KIP-699). If the topic or the leader is missing, clients retry
-// with a broker, which creates the topic. Apache's controllers do not support this API.
+// Version 4 accepts several keys (KIP-699). If the topic or the leader is missing, clients retry.
+// Only a broker creates the topic. Apache's controllers do not support this API.
 func FindCoordinator(q *Context, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	kind := req.CoordinatorType
