@@ -170,7 +170,8 @@ func New(cfg Config) *Controller {
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c)
-	c.referrals.askBroker, c.referrals.since = cfg.AskBroker, map[<-chan struct{}]time.Time{}
+	c.referrals.askBroker = cfg.AskBroker
+	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
 	if cfg.Settings.ControllerIDs == nil {
 		c.writer.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
 	}
@@ -359,10 +360,10 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	case row.begin != nil:
 		return row.begin(c, ctx, from, req), row.ready
 	case row.query != nil:
-		return func() (answer, error) {
+		return c.referrals.delayed(ctx, from, req, func() (answer, error) {
 			respond := func(q *query.Context) kmsg.Response { return row.query(q, req) }
 			return answer{response: c.ask(ctx, from, respond)}, nil
-		}, true
+		})
 	}
 	answers := make(chan answer, 1)
 	c.submit(ctx, row, from, req, func(a answer) { answers <- a })

@@ -34,7 +34,10 @@ const (
 	// relayGrace is the same if a broker has the request too, and may be creating the topic.
 	relayGrace = 3 * time.Second
 	// relayMemory is the time after which such a request is probably about another topic.
-	relayMemory  = 30 * time.Second
+	relayMemory = 30 * time.Second
+	// returnDelay is the time for which a client that lost its connection cannot use a new one.
+	// librdkafka reconnects at once, and tries a broker only while it has no usable connection.
+	returnDelay  = 1500 * time.Millisecond
 	relayTimeout = 10 * time.Second
 
 	maxRelays        = 8    // in progress; a client repeats a request that finds no room
@@ -48,7 +51,11 @@ type referrals struct {
 	mu     sync.Mutex
 	since  map[<-chan struct{}]time.Time // of the first such request, by the end of its connection
 	relays int
+	away   map[sentAway]chan struct{} // closed after returnDelay
 }
+
+// sentAway identifies a client across connections, also before it has authenticated.
+type sentAway struct{ host, clientID string }
 
 // referral is the way in which one request gets to a broker.
 type referral struct {
@@ -158,6 +165,7 @@ func (c *Controller) refer(ctx context.Context, img *image.Image, from access.Ca
 	c.logger.Warn("a client keeps asking for a topic that only a broker creates; closing its connection",
 		"client", from.Host, "client.id", from.ClientID,
 		"advice", "if this repeats, create the topic or give the client a broker's address")
+	c.referrals.sendAway(from)
 	return referral{byClient: true, err: errAskAnotherNode}
 }
 
@@ -204,4 +212,44 @@ func (r *referrals) overdue(ctx context.Context, now time.Time, relayed bool) bo
 	}
 	r.since[conn] = now
 	return false
+}
+
+// sendAway delays the next connections of a client.
+func (r *referrals) sendAway(from access.Caller) {
+	client, over := sentAway{from.Host, from.ClientID}, make(chan struct{})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.away[client] != nil {
+		return
+	}
+	r.away[client] = over
+	time.AfterFunc(returnDelay, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.away, client)
+		close(over)
+	})
+}
+
+// delayed returns a finish that waits, if the request opens a new connection of a client that has
+// just been sent away. ready reports that it does not.
+func (r *referrals) delayed(
+	ctx context.Context, from access.Caller, req kmsg.Request, f finish,
+) (_ finish, ready bool) {
+	if req.Key() != kmsg.ApiVersions.Int16() {
+		return f, true
+	}
+	r.mu.Lock()
+	over := r.away[sentAway{from.Host, from.ClientID}]
+	r.mu.Unlock()
+	if over == nil {
+		return f, true
+	}
+	return func() (answer, error) {
+		select {
+		case <-over:
+		case <-ctx.Done():
+		}
+		return f()
+	}, false
 }

@@ -99,6 +99,16 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 				if got := closes(conn); got != tc.closes {
 					t.Errorf("the client keeps asking; its connection ends: %v", got)
 				}
+				greet := func(from access.Caller) (atOnce bool) {
+					finish, ready := c.Begin(t.Context(), from, kmsg.NewPtrApiVersionsRequest())
+					if _, err := finish(); err != nil {
+						t.Error(err)
+					}
+					return ready
+				}
+				if !greet(access.Caller{ClientID: "other"}) || greet(tc.from) == tc.closes || !greet(tc.from) {
+					t.Error("only a client that has just been sent away must wait, and only once")
+				}
 				disconnect()
 				synctest.Wait()
 				if len(c.referrals.since) != 0 {
