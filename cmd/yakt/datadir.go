@@ -128,7 +128,7 @@ func checkReadable(path string) error {
 // warnOfOtherOwner tells root that the next start as the service's user will fail.
 func warnOfOtherOwner(dir string, logger *slog.Logger) {
 	if owner, other := otherOwner(filepath.Join(dir, store.MetaFile)); other && os.Geteuid() == 0 {
-		logger.Warn("running as root on the data directory of another user, who cannot read the new files",
+		logger.Warn("running as root on the data directory of another user, who may be unable to use the new files",
 			"dir", dir, "owner", owner, "advice", "before that user starts the node, run: "+chownCommand(owner, dir))
 	}
 }
