@@ -96,7 +96,9 @@ func (c *Controller) referCoordinator(
 	}
 	for _, key := range keys {
 		if c.writer.settings.Authorizer.Allowed(img, from, access.Describe, access.Resource{Type: kind, Name: key}) {
-			relayed := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: req.CoordinatorType, CoordinatorKey: key}
+			relayed := &kmsg.FindCoordinatorRequest{
+				Version: 3, CoordinatorType: req.CoordinatorType, CoordinatorKey: key,
+			}
 			return c.refer(ctx, img, from, relayed)
 		}
 	}
@@ -147,7 +149,8 @@ func (c *Controller) refer(ctx context.Context, img *image.Image, from access.Ca
 			continue
 		}
 		running = true
-		if i := slices.IndexFunc(b.EndPoints, func(e records.Endpoint) bool { return e.SecurityProtocol == 0 }); i >= 0 {
+		i := slices.IndexFunc(b.EndPoints, func(e records.Endpoint) bool { return e.SecurityProtocol == 0 })
+		if i >= 0 {
 			plain = append(plain, b.EndPoints[i])
 		}
 	}

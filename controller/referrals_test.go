@@ -67,7 +67,8 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 				})
 				epoch := register(t, c, 101).BrokerEpoch
 				handle[kmsg.Response](t, c, &kmsg.BrokerHeartbeatRequest{
-					BrokerID: 101, BrokerEpoch: epoch, CurrentMetadataOffset: c.Image().EndOffset(), WantFence: tc.noBroker,
+					BrokerID: 101, BrokerEpoch: epoch, CurrentMetadataOffset: c.Image().EndOffset(),
+					WantFence: tc.noBroker,
 				})
 				handle[kmsg.Response](t, c, &kmsg.CreateTopicsRequest{
 					Version: 7, TimeoutMillis: 60_000,

@@ -163,7 +163,8 @@ func (r *rehearsal) checkDynamicConfigs() {
 				voter.ID, strings.Join(stores, ", "))
 		}
 		if len(others) > 0 {
-			r.note("These dynamic configs will have no effect on controller %d: %s.", voter.ID, strings.Join(others, ", "))
+			r.note("These dynamic configs will have no effect on controller %d: %s.",
+				voter.ID, strings.Join(others, ", "))
 		}
 	}
 }

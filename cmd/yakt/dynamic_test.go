@@ -26,7 +26,8 @@ func imageWithConfigs(all ...string) *image.Image {
 	e := new(image.Image).Edit()
 	for i, line := range all {
 		w := strings.Split(line, " ")
-		e.Replay(&records.Config{ResourceType: image.ConfigBroker, ResourceName: w[0], Name: w[1], Value: &w[2]}, int64(i))
+		r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: w[0], Name: w[1], Value: &w[2]}
+		e.Replay(r, int64(i))
 	}
 	return e.Image()
 }
@@ -34,13 +35,16 @@ func imageWithConfigs(all ...string) *image.Image {
 func TestDynamicConfigsAreAppliedOrNamed(t *testing.T) {
 	d := dynamicConfigsOf(imageWithConfigs(
 		" max.connections 100", "1 max.connections 50", " max.connections.per.ip many", " num.io.threads 16",
-		" log.retention.ms 5", " listener.name.external.max.connections 9", " listener.name.controller.max.connections 9",
+		" log.retention.ms 5", " listener.name.external.max.connections 9",
+		" listener.name.controller.max.connections 9",
 		"1 "+dynamicStore+" new.p12", "1 listener.name.controller.ssl.keystore.type PKCS12", "2 log.cleaner.threads 2",
 	), 1, []string{"CONTROLLER"}, map[string]string{"ssl.keystore.location": "old.p12", "ssl.keystore.type": "PKCS12"})
 	if want := map[string]string{"max.connections": "50"}; !maps.Equal(d.applied, want) {
 		t.Errorf("applied: %v", d.applied)
 	}
-	want := []string{"listener.name.controller.max.connections", dynamicStore, "max.connections.per.ip", "num.io.threads"}
+	want := []string{
+		"listener.name.controller.max.connections", dynamicStore, "max.connections.per.ip", "num.io.threads",
+	}
 	if got := slices.Sorted(maps.Keys(d.ignored)); !slices.Equal(got, want) {
 		t.Errorf("ignored: %v", got)
 	}

@@ -51,7 +51,8 @@ func TestDynamicConfigsAreCheckedLikeInABroker(t *testing.T) {
 func TestClientMetricsPatternsHaveJavasSyntax(t *testing.T) {
 	for _, pattern := range []string{
 		`app-.*`, `(?!test-).*`, `.*(?<!-canary)`, `a*+b++c?+`, `(?>a|b)c`, `(a)\1`, `(?<n>a)\k<n>`, `a{2000}`,
-		`(?i)a`, `(?x) a # (`, `\Qa(\E+`, `\h\R\Z`, `[a-z&&[^x]]`, `[]a]`, `[\w-.]`, `\p{Alpha}\p{IsLatin}\pL`, `\u00e4`,
+		`(?i)a`, `(?x) a # (`, `\Qa(\E+`, `\h\R\Z`, `[a-z&&[^x]]`, `[]a]`, `[\w-.]`,
+		`\p{Alpha}\p{IsLatin}\pL`, `\u00e4`,
 	} {
 		if wrong := CheckMatch("client_id=" + pattern); wrong != "" {
 			t.Errorf("%s: %s", pattern, wrong)

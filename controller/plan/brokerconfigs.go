@@ -85,7 +85,8 @@ func (v *View) checkControllerChange(id string, c configChange, _ map[string]str
 // checkBrokerChange refuses a change that is invalid, or that a broker must check and has not seen.
 func (v *View) checkBrokerChange(name string, c configChange, was map[string]string) *Refusal {
 	if c.key == cordonedLogDirs && c.value != nil && !v.level().HasCordonedDirectories() {
-		return refuse(kerr.InvalidConfig, "%s needs metadata.version 4.3-IV0; upgrade it with kafka-features.sh.", c.key)
+		return refuse(kerr.InvalidConfig, "%s needs metadata.version 4.3-IV0; upgrade it with kafka-features.sh.",
+			c.key)
 	}
 	if v.Caller.Forwarder != "" {
 		return nil // the broker has checked it
@@ -140,7 +141,8 @@ func (v *View) needsBroker(name string, c configChange) bool {
 // name is empty.
 func (v *View) brokerValues(name, key string) (values []string) {
 	for other := range v.Image.ConfigResources(image.ConfigBroker) {
-		if value, ok := v.Image.Config(image.ConfigBroker, other, key); ok && (name == "" || other == "" || other == name) {
+		value, ok := v.Image.Config(image.ConfigBroker, other, key)
+		if ok && (name == "" || other == "" || other == name) {
 			values = append(values, value)
 		}
 	}
