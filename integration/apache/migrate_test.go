@@ -95,7 +95,7 @@ func (m migration) run(t *testing.T) {
 }
 
 // checkTopics compares the topics that a broker knows with those that were acknowledged.
-func checkTopics(t *testing.T, b *Broker, created map[string]string) {
+func checkTopics(t testing.TB, b *Broker, created map[string]string) {
 	t.Helper()
 	client := b.Client(t)
 	harness.Eventually(t, time.Minute, "the broker knows all topics", func() error {

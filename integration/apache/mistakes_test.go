@@ -102,7 +102,7 @@ func TestMistakesOfAMigrationHaltNoBroker(t *testing.T) {
 }
 
 // createThrough creates a topic through a broker, and returns its id.
-func createThrough(t *testing.T, b *Broker, name string) (id string) {
+func createThrough(t testing.TB, b *Broker, name string) (id string) {
 	t.Helper()
 	client := b.Client(t)
 	harness.Eventually(t, 2*time.Minute, "the broker knows "+name, func() error {

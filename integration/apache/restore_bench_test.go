@@ -1,0 +1,76 @@
+package apache
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+// BenchmarkRestoreOutage restores a backup under three brokers, and restarts them together, as
+// docs/operations.md says. It reports the longest wait of a producer with acks=all, also as a
+// multiple of the time that the brokers need to start.
+func BenchmarkRestoreOutage(b *testing.B) {
+	y := harness.StartYakt(b)
+	var brokers []*Broker
+	for id := range int32(3) {
+		brokers = append(brokers, StartBroker(b, Current, 101+id, y, ByBootstrapServers(y)))
+	}
+	for _, broker := range brokers {
+		broker.WaitRunning(b)
+	}
+	steady := startSteadyProducer(b, brokers[0], 3, 3)
+	must := func(_ string, err error) {
+		b.Helper()
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	for b.Loop() {
+		steady.waitFor(b, aFew)
+		work := harness.TempDir(b)
+		file := filepath.Join(work, "metadata.backup")
+		must(harness.RunYakt(b, "backup", "--server", y.Addr, file))
+		lost := filepath.Base(work)
+		for _, broker := range brokers {
+			checkTopics(b, broker, map[string]string{lost: createThrough(b, brokers[0], lost)})
+		}
+		steady.pause()
+		y.Kill()
+		y.Dir = filepath.Join(work, "new")
+		must(harness.RunYakt(b, "restore", file, "-d", y.Dir, "--yes"))
+		y.Launch()
+		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+		all := func(out string) bool { return strings.Count(out, "knows records that are lost") == len(brokers) }
+		must("", y.Process().Output().WaitFor(ctx, all))
+		cancel()
+
+		stopping := time.Now()
+		for _, broker := range brokers {
+			must("", broker.Process().Signal(syscall.SIGTERM))
+		}
+		for _, broker := range brokers {
+			<-broker.Process().Exited()
+			must("", os.RemoveAll(filepath.Join(filepath.Dir(broker.file), "data", "__cluster_metadata-0")))
+		}
+		starting := time.Now()
+		for _, broker := range brokers {
+			broker.Start(b)
+		}
+		for _, broker := range brokers {
+			broker.WaitUnfenced(b)
+		}
+		start := time.Since(starting)
+		steady.waitFor(b, aFew)
+		outage := steady.pause()
+		b.ReportMetric(starting.Sub(stopping).Seconds(), "stop-s")
+		b.ReportMetric(start.Seconds(), "start-s")
+		b.ReportMetric(outage.Seconds(), "outage-s")
+		b.ReportMetric(outage.Seconds()/start.Seconds(), "outage/start")
+	}
+}
