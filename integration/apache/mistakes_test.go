@@ -2,6 +2,7 @@ package apache
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
 )
@@ -101,15 +102,18 @@ func TestMistakesOfAMigrationHaltNoBroker(t *testing.T) {
 	t.Logf("the producer has waited at most %v for an acknowledgement", steady.pause())
 }
 
-// createThrough creates a topic through a broker, and returns its id.
+// createThrough creates a topic through this very broker, and returns its id. Another one may have
+// forwarded nothing since a migration, and then still sends requests to the old leader.
 func createThrough(t testing.TB, b *Broker, name string) (id string) {
 	t.Helper()
 	client := b.Client(t)
 	harness.Eventually(t, 2*time.Minute, "the broker knows "+name, func() error {
-		_, refused := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, name)
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}
+		resp, refused := req.RequestWith(t.Context(), client.SeedBrokers()[0])
 		known, err := topicsOfSeed(t.Context(), client)
 		if id = known[name]; id == "" {
-			return fmt.Errorf("create: %w; list: %w", refused, err)
+			return errors.Join(fmt.Errorf("the response to the create: %+v", resp), refused, err)
 		}
 		return nil
 	})
