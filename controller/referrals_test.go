@@ -90,7 +90,7 @@ func TestRequestsForTopicsThatOnlyBrokersCreateReachABroker(t *testing.T) {
 					synctest.Wait()
 					return err != nil
 				}
-				if closes(conn) || closes(conn) {
+				if first, second := closes(conn), closes(conn); first || second {
 					t.Error("the connection ends before the client can have read its metadata")
 				}
 				if got := slices.Compact(slices.Clone(relayed)); fmt.Sprint(got) != "["+tc.relayed+"]" {
