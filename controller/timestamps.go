@@ -29,6 +29,9 @@ func (w *writer) clockIsBehind(now time.Time) bool {
 	if w.stamps.term != w.term { // batches of different terms never form a transaction
 		w.stamps = stamps{term: w.term, latest: last, clock: last}
 	}
+	if last > w.stamps.latest { // the batch that went back was lost
+		w.stamps.clock = last
+	}
 	return min(w.stamps.clock, last)-now.UnixMilli() > maxAhead.Milliseconds()
 }
 

@@ -72,19 +72,27 @@ func TestManyBatchesAreNotAWrongClock(t *testing.T) {
 // TestTimestampsGoBackOnlyAfterACommit loses a batch. Until another one is committed, the log may
 // hold back a part of a transaction, whose next timestamp must not be used again.
 func TestTimestampsGoBackOnlyAfterACommit(t *testing.T) {
-	c, l, clock := startClocked(t, func(*Config) {})
-	clock.add(day)
-	registerManually(t, c, 11, 9000)
-	l.hook(func(records.Batch) error { return errors.New("lost") }, nil)
-	if code := create(t, c, "lost"); code == 0 {
-		t.Fatal("the batch was not lost")
-	}
-	l.hook(nil, nil)
-	clock.add(-day)
-	for i, want := range []int64{day + 2, 0} {
-		if registerManually(t, c, 11, uint16(9001+i)); ahead(c) != want {
-			t.Errorf("batch %d is %d ms ahead of the clock, want %d", i, ahead(c), want)
-		}
+	for name, test := range map[string]struct{ before, after, want int64 }{
+		"the lost batch was ahead": {after: -day, want: day + 2},
+		"the lost batch went back": {before: -day, want: day + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, l, clock := startClocked(t, func(*Config) {})
+			clock.add(day)
+			registerManually(t, c, 11, 9000)
+			clock.add(test.before)
+			l.hook(func(records.Batch) error { return errors.New("lost") }, nil)
+			if code := create(t, c, "lost"); code == 0 {
+				t.Fatal("the batch was not lost")
+			}
+			l.hook(nil, nil)
+			clock.add(test.after)
+			for i, want := range []int64{test.want, 0} {
+				if registerManually(t, c, 11, uint16(9001+i)); ahead(c) != want {
+					t.Errorf("batch %d is %d ms ahead of the clock, want %d", i, ahead(c), want)
+				}
+			}
+		})
 	}
 }
 
