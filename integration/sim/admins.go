@@ -58,9 +58,9 @@ func (a *admin) sendRandom() {
 		a.send(a.alterConfigs())
 	case p < 0.9:
 		a.send(a.alterAssignments())
-	case p < 0.97:
+	case p < 0.95:
 		a.send(a.electLeaders(false))
-	case p < 0.975:
+	case p < 0.955:
 		a.readMetadata()
 	case p < 0.98:
 		a.sendOn(a.uncleanConn, a.electLeaders(true))

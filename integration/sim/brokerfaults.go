@@ -13,7 +13,7 @@ var brokerFaults = []fault{
 	{"a heartbeat arrives again", time.Second, func(w *world) {
 		if b := w.randomBroker(); b.state == brokerRunning {
 			req := kmsg.NewBrokerHeartbeatRequest()
-			req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.id, b.epoch, b.follower.offset-1
+			req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.id, b.epoch, b.follower.committed-1
 			req.WantFence = !b.caughtUp
 			if w.chance(0.2) {
 				req.BrokerEpoch -= int64(1 + w.rand.IntN(100))

@@ -16,13 +16,15 @@ import (
 // registers, sends heartbeats, changes the ISRs of the partitions that it leads, and allocates
 // producer ids.
 type broker struct {
-	w  *world
-	id int32
+	w            *world
+	id           int32
+	fetchVersion int16 // 17 like Kafka 4.0, or 18, which has the high watermark
 
 	// On disk.
 	dirs          directories
 	follower      follower
 	previousEpoch int64 // broker epoch of the last clean shutdown, or -1
+	emptyCopy     bool  // the operator deletes the copy of the log before the next start
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -49,6 +51,7 @@ const (
 
 func newBroker(w *world, id int32) *broker {
 	b := &broker{w: w, id: id, dirs: newDirectories(w), previousEpoch: -1, follower: newFollower()}
+	b.fetchVersion = int16(17 + w.rand.IntN(2))
 	b.after(w.between(0, 500*time.Millisecond), b.start)
 	return b
 }
@@ -78,9 +81,16 @@ func (b *broker) start() {
 	b.incarnation++
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
 	b.dirs.mount(w)
+	if b.emptyCopy {
+		b.follower, b.emptyCopy = newFollower(), false
+	}
+	b.follower.highWatermark = -1
 	b.caughtUp, b.fenced, b.stopping, b.busy, b.silentUntil = false, true, false, false, 0
 	b.heartbeats = newConn(w, fmt.Sprintf("broker-%d.%d", b.id, b.incarnation))
 	b.changes = newConn(w, fmt.Sprintf("changes-%d.%d", b.id, b.incarnation))
+	if b.follower.stranded != 0 {
+		b.changes.history--
+	}
 	b.node = int32(1 + w.rand.IntN(3))
 	w.tracef("broker %d: starts, process %x", b.id, b.processID[:4])
 	b.register()
@@ -156,7 +166,7 @@ func (b *broker) heartbeat() {
 		req := kmsg.NewBrokerHeartbeatRequest()
 		req.Version = 2
 		req.BrokerID, req.BrokerEpoch = b.id, b.reportedEpoch()
-		req.CurrentMetadataOffset = b.image().EndOffset() - 1
+		req.CurrentMetadataOffset = b.follower.image.EndOffset() - 1
 		req.WantFence, req.WantShutdown = !b.caughtUp, b.stopping
 		req.OfflineLogDirs = dirIDs(b.dirs.failed)
 		if b.caughtUp {
@@ -232,7 +242,7 @@ type ledPartition struct {
 
 // alterPartition changes the ISR of a partition that the broker leads.
 func (b *broker) alterPartition() {
-	w, img := b.w, b.image()
+	w, img := b.w, b.follower.image
 	var led []ledPartition
 	img.EachPartitionOfBroker(b.id, func(t *image.Topic, id int32, p *image.Partition) bool {
 		if p.Leader == b.id && (len(p.Replicas) > 1 || p.RecoveryState != image.Recovered) {

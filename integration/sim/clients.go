@@ -17,6 +17,7 @@ type conn struct {
 	name        string
 	lastArrival time.Duration
 	sent        int
+	history     uint64 // number of the earliest history that the client may know
 	// lastAnswered has the serial of the last request that each process answered. NOT_CONTROLLER
 	// does not count.
 	lastAnswered map[processKey]int
@@ -28,7 +29,7 @@ type processKey struct {
 }
 
 func newConn(w *world, name string) *conn {
-	return &conn{w: w, name: name, lastAnswered: map[processKey]int{}}
+	return &conn{w: w, name: name, history: w.replaced, lastAnswered: map[processKey]int{}}
 }
 
 // call is a request to one process, and its response.
@@ -37,6 +38,7 @@ type call struct {
 	node       *node
 	serial     int // on its connection
 	request    kmsg.Request
+	sentAt     time.Duration
 	step       int  // of the simulation, when the client sent the request
 	firstState int  // the oracle's state at that time; the response must be true in it or a later one
 	submitting bool // the controller has the request, but its writer does not
@@ -59,7 +61,7 @@ func (c *conn) send(n *node, req kmsg.Request, reply func(kmsg.Response)) *call 
 	c.sent++
 	k := &call{
 		conn: c, node: n, serial: c.sent, request: req, reply: reply,
-		step: w.step, firstState: w.oracle.latestState(), callTime: w.histories.nextTime(),
+		sentAt: w.now, step: w.step, firstState: w.oracle.latestState(), callTime: w.histories.nextTime(),
 	}
 	if !n.up {
 		return k
@@ -108,10 +110,16 @@ func (k *call) respond(resp kmsg.Response) {
 	k.answered, k.response = true, resp
 	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool { return c == k })
 	w.count("responses")
-	if notController(resp) {
+	switch {
+	case refusedWith(resp, kerr.NotController):
 		w.histories.unknown(k)
 		w.count("responses NOT_CONTROLLER")
-	} else {
+	case refusedWith(resp, kerr.KafkaStorageError):
+		w.histories.unknown(k)
+		k.checkStorageError()
+	case k.letsStop(resp):
+		w.histories.omit(k)
+	default:
 		process := processKey{k.node.id, k.node.incarnation}
 		if last := k.conn.lastAnswered[process]; k.serial < last {
 			violate("responses-in-order", "node %d answers %v after request #%d", k.node.id, k, last)
@@ -163,7 +171,7 @@ func (r *retriedCall) run() {
 		if finished {
 			return
 		}
-		if notController(resp) {
+		if refusedWith(resp, kerr.NotController) {
 			retry()
 			return
 		}
@@ -185,7 +193,7 @@ func (r *retriedCall) retry(last *node) {
 	w := r.conn.w
 	*r.node = last.leader.id
 	if last.leader.id < 0 || w.chance(0.3) {
-		*r.node = int32(1 + w.rand.IntN(len(w.nodes)))
+		*r.node = w.randomAddress().id
 	}
 	if r.tries == 1 {
 		r.done(nil)
@@ -197,9 +205,18 @@ func (r *retriedCall) retry(last *node) {
 	w.after(w.between(10*time.Millisecond, 120*time.Millisecond), r.run)
 }
 
-// notController reports whether the response tells the client to find the active controller.
-func notController(resp kmsg.Response) bool {
-	code := kerr.NotController.Code
+// randomAddress draws a node for a client. It seldom tries one that has left the quorum.
+func (w *world) randomAddress() *node {
+	n := w.randomNode()
+	for n.removed && n.impostor == nil && w.chance(0.9) {
+		n = w.randomNode()
+	}
+	return n
+}
+
+// refusedWith reports whether the response refuses the whole request with an error.
+func refusedWith(resp kmsg.Response, err *kerr.Error) bool {
+	code := err.Code
 	switch resp := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		return len(resp.Topics) > 0 && resp.Topics[0].ErrorCode == code

@@ -3,6 +3,7 @@ package sim
 import (
 	"os/exec"
 	"regexp"
+	"strconv"
 	"testing"
 
 	"yakt/integration/harness"
@@ -62,6 +63,48 @@ var defects = []struct {
 		Old:  "const erasedVotes = false",
 		New:  "const erasedVotes = true",
 	}, "acknowledged-survives"},
+	{harness.Defect{
+		Name: "truncate-committed", // a broker with lost records is served as Apache would serve it
+		File: "controller/observers.go",
+		Old:  "verdict := o.judge(replica, from, asked)",
+		New:  "verdict := follows",
+	}, "committed-is-never-truncated"},
+	{harness.Defect{
+		Name: "tell-waiting", // a broker that waits is told the high watermark of another history
+		File: "controller/observers.go",
+		Old:  "o.keepWaiting(replica, from, asked, at)\n",
+		New:  "out.HighWatermark = o.c.log.EndOffset()\n",
+	}, "histories-never-mix"},
+	{harness.Defect{
+		Name: "ignore-proof", // brokers wait after a migration that is proven complete
+		File: "records/continuation.go",
+		Old:  " || epoch <= c.Proven",
+		New:  "",
+	}, "only-lost-records-make-wait"},
+	{harness.Defect{
+		Name: "believe-strangers", // a broker of another cluster stops a quorum that is still empty
+		File: "controller/unused.go",
+		Old:  "len(c.log.Voters()) > 1",
+		New:  "false",
+	}, "only-second-clusters-stop"},
+	{harness.Defect{
+		Name: "skip-search", // no record starts a search for partitions without a leader
+		File: "controller/leaderless.go",
+		Old:  "if !s.wanted && ",
+		New:  "if false && ",
+	}, "elections-need-no-timer"},
+	{harness.Defect{
+		Name: "spare-fencing", // a nearly full disk takes no fencing
+		File: "controller/reserve.go",
+		Old:  `case "NoOp", `,
+		New:  `case "NoOp", "BrokerSessionExpiry", `,
+	}, "reserve-is-for-brokers"},
+	{harness.Defect{
+		Name: "stay-ahead", // the time of a clock that was ahead stays in the log
+		File: "controller/timestamps.go",
+		Old:  "const maxAhead = 10 * time.Second",
+		New:  "const maxAhead = 10_000 * time.Hour",
+	}, "timestamps-return-to-the-clock"},
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
@@ -74,28 +117,34 @@ func TestDefectsMatchTheSources(t *testing.T) {
 	}
 }
 
-// TestDefectsAreCaught builds the simulator with one defect at a time. Each run must fail and name
-// the invariant.
+// TestDefectsAreCaught builds the simulator with one defect at a time. One of the default seeds must
+// break the invariant. Earlier ones may break another.
 func TestDefectsAreCaught(t *testing.T) {
 	harness.Long(t)
-	named := regexp.MustCompile(`seed \d+, step \d+: invariant ([a-z-]+) is broken`)
+	named := regexp.MustCompile(`seed (\d+), step \d+: invariant ([a-z-]+) is broken`)
 	for _, d := range defects {
 		t.Run(d.Name, func(t *testing.T) {
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
 				t.Fatal(err)
 			}
-			out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^TestSeeds$", ".").CombinedOutput()
-			if err == nil {
-				t.Fatalf("the simulator does not notice the defect:\n%s", out)
+			for done := 0; done < defaultSeeds; {
+				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^TestSeeds$", ".",
+					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defaultSeeds-done)).CombinedOutput()
+				if err == nil {
+					break
+				}
+				m := named.FindStringSubmatch(string(out))
+				if m == nil {
+					t.Fatalf("the run fails without the name of an invariant:\n%s", out)
+				}
+				if m[2] == d.invariant {
+					return
+				}
+				t.Log(m[0])
+				done, _ = strconv.Atoi(m[1])
 			}
-			m := named.FindSubmatch(out)
-			if m == nil {
-				t.Fatalf("the run fails without the name of an invariant:\n%s", out)
-			}
-			if string(m[1]) != d.invariant {
-				t.Fatalf("the defect breaks %s, expected %s:\n%s", m[1], d.invariant, m[0])
-			}
+			t.Errorf("no seed breaks %s", d.invariant)
 		})
 	}
 }

@@ -19,11 +19,7 @@ var faults = []fault{
 			return
 		}
 		n.crash()
-		n.w.after(w.between(20*time.Millisecond, 3*time.Second), func() {
-			if !n.up && !n.removed {
-				n.boot()
-			}
-		})
+		n.bootAfter(w.between(20*time.Millisecond, 3*time.Second))
 	}},
 	{"a node pauses", 3 * time.Second, func(w *world) {
 		n := w.randomNode()
@@ -118,6 +114,7 @@ var faults = []fault{
 		w.tracef("node %d: its disk is slow until %v", n.id, n.slowDiskUntil)
 		w.count("slow disks")
 	}},
+	{"disks fill", 12 * time.Second, fillDisks},
 	{"a follower campaigns", 4 * time.Second, func(w *world) {
 		if n := w.randomNode(); n.up && !n.paused() && !n.leading {
 			n.campaign(true)
@@ -128,15 +125,7 @@ var faults = []fault{
 			n.takeCheckpoint()
 		}
 	}},
-	{"a clock jumps", 5 * time.Second, func(w *world) {
-		n := w.randomNode()
-		n.skew += w.between(-time.Second, 5*time.Second)
-		if w.chance(0.3) {
-			n.skew = 0
-		}
-		w.tracef("node %d: its clock is off by %v", n.id, n.skew)
-		w.count("clock jumps")
-	}},
+	{"a clock jumps", 3 * time.Second, setClock},
 	{"a node announces another address", 8 * time.Second, func(w *world) {
 		n := w.randomNode()
 		v := w.voters[n.member()]
@@ -171,7 +160,7 @@ var faults = []fault{
 
 // scheduleFaults schedules each fault at random times until the faults are over.
 func (w *world) scheduleFaults() {
-	for _, f := range slices.Concat(faults, quorumFaults, directoryFaults, brokerFaults) {
+	for _, f := range slices.Concat(faults, quorumFaults, directoryFaults, brokerFaults, mistakes) {
 		var next func()
 		next = func() {
 			pause := float64(w.between(f.every/5, 2*f.every))

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"time"
 
 	"yakt/controller"
@@ -44,7 +45,7 @@ type proposal struct {
 func (n *node) boot() {
 	w := n.w
 	n.incarnation++
-	n.up = true
+	n.up, n.impostor = true, nil
 	n.process = process{pending: map[string]bool{}}
 	n.ctl = controller.New(controller.Config{
 		NodeID:       n.id,
@@ -52,8 +53,9 @@ func (n *node) boot() {
 		Settings:     w.settings,
 		Clock:        n.clock,
 		Rand:         rand.New(rand.NewPCG(w.seed, uint64(n.id)<<32|uint64(n.incarnation))),
-		Logger:       slog.New(traceLog{w, n.id}),
+		Logger:       slog.New(traceLog{n}),
 		MaxBatch:     w.maxBatch,
+		OlderCluster: n.olderCluster,
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))
@@ -64,6 +66,15 @@ func (n *node) boot() {
 	n.ctl.Attach(n)
 	n.stepSoon()
 	n.tickTimer()
+}
+
+// bootAfter starts the process after some time, unless it runs by then or has left the quorum.
+func (n *node) bootAfter(d time.Duration) {
+	n.w.after(d, func() {
+		if !n.up && !n.removed {
+			n.boot()
+		}
+	})
 }
 
 // crash ends the process. The data on disk stays.
@@ -82,8 +93,6 @@ func (n *node) crash() {
 	})
 }
 
-func (n *node) clock() time.Time { return epoch.Add(n.w.now + n.skew) }
-
 // stepSoon schedules steps of the controller's writer.
 func (n *node) stepSoon() {
 	d := n.w.between(0, 2*time.Millisecond)
@@ -96,6 +105,7 @@ func (n *node) stepSoon() {
 			n.noteSessions()
 			n.checkPublished()
 			if !more {
+				n.checkIdle()
 				return
 			}
 		}
@@ -110,6 +120,9 @@ func (n *node) tickTimer() {
 	}
 	n.after(max(d, n.busyUntil-n.w.now), func() {
 		n.ctl.Tick()
+		if n.retry == retryAtTick {
+			n.retry = noRetry
+		}
 		n.noteSessions()
 		n.checkPublished()
 		n.stepSoon()
@@ -118,18 +131,24 @@ func (n *node) tickTimer() {
 }
 
 // ClusterID implements controller.Log.
-func (n *node) ClusterID() string { return clusterID }
+func (n *node) ClusterID() string { return n.w.settings.ClusterID }
 
 // Append implements controller.Log.
 func (n *node) Append(b records.Batch, authors []byte, done func(error)) {
 	n.w.tracef("node %d: appends [%d,%d) of epoch %d, %d bytes",
 		n.id, b.BaseOffset(), b.EndOffset(), b.LeaderEpoch(), len(b))
 	n.checkFencing(b, authors)
+	n.checkReserve(b, authors)
 	p := &proposal{
 		node: n, incarnation: n.incarnation, kind: entryBatch, batch: b, authors: authors,
 		serial: n.w.serial, done: done,
 	}
 	n.unreported = append(n.unreported, p)
+	if n.w.now < n.fullUntil && !b.Control() {
+		n.w.count("batches refused by full disks")
+		n.resolve(p, syscall.ENOSPC)
+		return
+	}
 	n.proposals = append(n.proposals, p)
 	n.proposeSoon(n.w.between(0, 3*time.Millisecond))
 }
@@ -208,6 +227,7 @@ func (n *node) reportSoon() {
 			n.unreported = n.unreported[1:]
 			n.w.tracef("node %d: result of the append at %d of epoch %d: %v",
 				n.id, p.batch.BaseOffset(), p.batch.LeaderEpoch(), p.err)
+			n.noteResult(p.err)
 			p.done(p.err)
 			p.done = nil // releases memory
 			n.stepSoon()
@@ -292,7 +312,13 @@ func (n *node) sequence(e *entry, index int) ([]records.Batch, error) {
 }
 
 // Verify implements controller.Log.
-func (n *node) Verify(done func(error)) {
+func (n *node) Verify(result func(error)) {
+	n.verifying++
+	done := func(err error) {
+		n.verifying--
+		n.noteResult(err)
+		result(err)
+	}
 	if !n.leading {
 		n.after(n.w.between(0, 5*time.Millisecond), func() {
 			done(errNotLeader)

@@ -48,11 +48,11 @@ func (m *membership) quorumSize() int { return len(m.voters)/2 + 1 }
 var founders = &membership{voters: []member{{1, 0}, {2, 0}, {3, 0}}}
 
 // members returns the membership that the node obeys, which is the last one in its log.
-func (n *node) members() *membership {
-	if k := len(n.memberEntries); k > 0 {
-		return n.log[n.memberEntries[k-1]].members
+func (d *disk) members() *membership {
+	if k := len(d.memberEntries); k > 0 {
+		return d.log[d.memberEntries[k-1]].members
 	}
-	return n.initialMembers
+	return d.initialMembers
 }
 
 // appliedMembers returns the last membership that the node has applied.
@@ -156,8 +156,8 @@ func (n *node) membersCommitted(m *membership) {
 const erasedVotes = false
 
 var quorumFaults = []fault{
-	{"the quorum changes", 1200 * time.Millisecond, changeQuorum},
-	{"a directory is erased", 8 * time.Second, func(w *world) {
+	{"the quorum changes", 700 * time.Millisecond, changeQuorum},
+	{"a directory is erased", 5 * time.Second, func(w *world) {
 		n := w.randomNode()
 		if n.removed || !n.up || !erasedVotes && !w.canLoseNode() {
 			return
@@ -169,6 +169,9 @@ var quorumFaults = []fault{
 		if erasedVotes { // only the log is lost
 			n.term, n.voted, n.initialMembers = term, voted, members
 			n.boot()
+		} else if w.chance(0.8) {
+			w.count("wiped nodes started alone")
+			n.startSecondCluster()
 		}
 	}},
 }
@@ -254,6 +257,9 @@ func changeQuorum(w *world) {
 		w.addNode(n, m)
 	case len(m.voters) > 3:
 		gone := m.voters[w.rand.IntN(len(m.voters))]
+		if w.chance(0.4) {
+			gone = n.member()
+		}
 		if n.proposeMembers(&membership{without(m.voters, []member{gone}), m.learners}) {
 			w.count("voters removed")
 			w.nodes[gone.node-1].retire()

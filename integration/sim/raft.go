@@ -39,7 +39,19 @@ type node struct {
 	w  *world
 	id int32
 
-	// On disk.
+	disk
+	space
+
+	up          bool
+	incarnation int
+	skew        time.Duration // of the wall clock
+	impostor    *node         // runs a second cluster at this address, while the node is down
+	lastLedTerm int32
+	process
+}
+
+// disk is the directory of a node.
+type disk struct {
 	directory      int32 // number of directories that the node has lost
 	term           int32
 	voted          int32 // node that got the vote of this term; 0 is none
@@ -49,12 +61,6 @@ type node struct {
 	memberEntries  []int       // indexes of the membership changes in log
 	initialMembers *membership // before the first change
 	removed        bool        // the node is not a member and must not start
-
-	up          bool
-	incarnation int
-	skew        time.Duration // of the clock
-	lastLedTerm int32
-	process
 }
 
 // process is the state that a node loses when its process ends.
@@ -87,6 +93,10 @@ type process struct {
 	unreported []*proposal     // the controller has no result yet, in the order of Append
 	pending    map[string]bool // events scheduled by once
 
+	verifying int // calls of Verify without a result
+	retry     retry
+	reported  []int32 // brokers that know lost records, by the controller's log
+
 	ctl      *controller.Controller
 	notify   func()
 	sessions brokerSessions
@@ -97,7 +107,7 @@ type process struct {
 type leaderAndEpoch struct{ id, epoch int32 }
 
 func newNode(w *world, id int32) *node {
-	n := &node{w: w, id: id, initialMembers: founders}
+	n := &node{w: w, id: id, disk: disk{initialMembers: founders}}
 	n.leader.id = -1
 	n.announce()
 	return n
@@ -324,6 +334,13 @@ func (n *node) appendEntry(e *entry) {
 	n.w.serial++
 	e.serial, e.term = n.w.serial, n.term
 	n.extend(e)
+	if len(n.members().voters) == 1 {
+		n.once("commit", n.w.between(500*time.Microsecond, 3*time.Millisecond), func() {
+			if n.leading {
+				n.advanceCommit()
+			}
+		})
+	}
 	for _, m := range n.peers() {
 		n.replicateSoon(m, n.w.between(500*time.Microsecond, 6*time.Millisecond))
 	}

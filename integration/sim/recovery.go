@@ -14,7 +14,7 @@ import (
 type recovery struct {
 	faultsEnd int   // step of the last fault
 	stage     int   // index of the current stage in recoveryStages
-	sent      bool  // the request of this stage is on its way
+	sent      bool  // this stage has sent its request, or stopped its broker
 	node      int32 // that gets the next request
 	conn      *conn
 }
@@ -27,6 +27,7 @@ var recoveryStages = []struct {
 }{
 	{"earlier requests get their responses", (*world).missingResponse},
 	{"brokers are unfenced", (*world).missingBroker},
+	{"a dead broker is fenced on nearly full disks", (*world).missingFencing},
 	{"a topic is created", func(w *world) string { return w.requestUntil(createLastTopic, w.lastTopicExists) }},
 	{"the topic is deleted", func(w *world) string {
 		return w.requestUntil(deleteLastTopic, func() bool { return !w.lastTopicExists() })
@@ -39,8 +40,9 @@ func (w *world) stopFaults() {
 	w.tracef("the faults are over")
 	w.faultsOver = true
 	w.reconnect()
+	w.keepDisksNearlyFull()
 	for _, n := range w.nodes {
-		n.transferring = false
+		n.transferring, n.skew = false, 0
 		if !n.up && !n.removed {
 			n.boot()
 		}
@@ -109,6 +111,8 @@ func (w *world) missingBroker() string {
 		switch {
 		case b.state != brokerRunning || b.stopping:
 			return fmt.Sprintf("broker %d does not run", b.id)
+		case b.follower.stranded != 0 || !w.oracle.beginsWith(b.follower.log):
+			return fmt.Sprintf("broker %d does not follow the log", b.id)
 		case !ok || registered.Epoch != b.epoch || !registered.Active():
 			return fmt.Sprintf("broker %d with epoch %d is not active: %+v", b.id, b.epoch, registered)
 		}

@@ -21,6 +21,12 @@ type condition func(s state) bool
 
 // checkResponse checks the response to a call.
 func (o *oracle) checkResponse(k *call, resp kmsg.Response) {
+	switch k.request.(type) {
+	case *kmsg.AlterPartitionRequest, *kmsg.AssignReplicasToDirsRequest:
+		if k.conn.history < o.w.replaced {
+			return // the checks take the partitions of a request for committed ones
+		}
+	}
 	switch req := k.request.(type) {
 	case *kmsg.CreateTopicsRequest:
 		o.checkCreateTopics(k, req, resp.(*kmsg.CreateTopicsResponse))

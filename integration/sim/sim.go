@@ -2,7 +2,7 @@
 // one event after another, and one seed decides every choice. So the same seed repeats a failure
 // exactly.
 //
-// The simulated cluster has three to five nodes:
+// The simulated cluster has up to five nodes:
 //
 //	log.go          the metadata log of a node, as raftlog provides it
 //	raft.go         the model of raft below that log
@@ -16,11 +16,14 @@
 //	follower.go     the copy of the metadata log on a broker
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
 //
-// Three files cause faults of raft, processes, disks, networks and brokers:
+// These files cause faults of raft, processes, disks, networks, brokers and operators:
 //
 //	faults.go        faults that happen from time to time
 //	faultpoints.go   faults that can happen at a certain place in the model
 //	brokerfaults.go  brokers that send outdated facts
+//	clocks.go        clocks that jump
+//	reserve.go       disks that are nearly full
+//	mistakes.go      empty and older directories, migrations and recoveries
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
 // against them. Each invariant has a name, see docs/simulation.md:
@@ -28,6 +31,8 @@
 //	oracle.go              replay
 //	invariants.go          records, partitions and images
 //	partitionchanges.go    single changes of partitions
+//	leaderless.go          elections without a timer
+//	waiting.go             brokers that know lost records, and their remedy
 //	transactions.go        operations in several batches
 //	sessions.go            broker sessions
 //	responses.go           responses; partitionresponses.go has those about partitions
@@ -82,7 +87,10 @@ type Failure struct {
 
 func (f *Failure) Error() string { return fmt.Sprintf("invariant %s: %s", f.Invariant, f.Message) }
 
-const clusterID = "simulated-cluster-id-0"
+const (
+	clusterID      = "simulated-cluster-id-0"
+	otherClusterID = "simulated-cluster-id-1"
+)
 
 // epoch is the wall clock time at which every simulation begins.
 var epoch = time.Unix(1_760_000_000, 0).UTC()
@@ -94,6 +102,7 @@ type world struct {
 	settings plan.Settings
 	maxBatch int // bytes of a batch, see controller.Config; 0 is the real limit
 	pace     pace
+	second   bool // this is a cluster that a node has started by mistake, see startSecondCluster
 
 	now           time.Duration
 	events        eventQueue
@@ -112,6 +121,8 @@ type world struct {
 	leaders   map[int32]int32          // term → node that won its election
 	elections []election               // in the order of their terms
 	voters    map[member]records.Voter // as the nodes announce themselves
+	copies    *copies                  // the latest ones of the present history, or nil
+	replaced  uint64                   // number of earlier histories
 
 	oracle    *oracle
 	brokers   []*broker
@@ -155,6 +166,7 @@ func run(o Options) (report Report) {
 	}
 	w.stopFaults()
 	w.recoverWithin(20*w.pace.session, 40_000)
+	w.checkLastTimestamp()
 	w.histories.finish()
 	return
 }
@@ -200,7 +212,7 @@ func newWorld(o Options) *world {
 	}
 	w.settings.UncleanElection = w.chance(0.15)
 	if w.chance(0.5) {
-		w.settings.LeaderImbalanceInterval = w.between(w.pace.session/3, 3*w.pace.session)
+		w.settings.LeaderImbalanceInterval = w.between(w.pace.session/15, w.pace.session/2)
 	}
 	if o.Seed%2 == 0 { // without a draw, so that odd seeds keep the histories they had before this setting
 		w.settings.StepRecords = 1 + int(o.Seed/2%3)

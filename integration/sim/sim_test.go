@@ -15,9 +15,11 @@ import (
 	"time"
 )
 
+const defaultSeeds = 60
+
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run only this simulation and print its result; 0 runs several")
-	seedsFlag = flag.Int("seeds", 60, "number of simulations")
+	seedsFlag = flag.Int("seeds", defaultSeeds, "number of simulations")
 	fromFlag  = flag.Uint64("from", 1, "the first of several seeds")
 	stepsFlag = flag.Int("steps", 5000, "events with faults in each simulation, at the fast pace")
 
@@ -47,7 +49,7 @@ func TestSeeds(t *testing.T) {
 		}
 	}
 	logTotals(t, count, totals, simulated, time.Since(start))
-	if count < 60 {
+	if count < defaultSeeds {
 		return
 	}
 	// The simulator proves nothing about faults that do not happen.
@@ -149,6 +151,13 @@ var mustHappen = []string{
 	"partitions in one direction", "messages late", "slow disks",
 	"reads", "histories checked", "reassignments completed",
 	"transactions", "transactions cut off under their leader", "transactions cut off by the next leader",
+	"clocks set forward", "clocks set back", "idle with offline partitions",
+	"nodes on older directories", "quorums on older directories", "restorations",
+	"migrations from older directories", "proven migrations",
+	"wiped nodes started alone", "second clusters stopped", "fetches of another cluster",
+	"fetches that wait", "waiting brokers restarted", "copies truncated", "copies rolled back",
+	"batches on nearly full disks", "batches refused by full disks", "responses KAFKA_STORAGE_ERROR",
+	"dead brokers fenced on nearly full disks",
 }
 
 // TestTenMinutesAtNormalPace runs a few of the simulations that the flag -minutes runs in great
@@ -164,6 +173,19 @@ func TestTenMinutesAtNormalPace(t *testing.T) {
 		if report.Elapsed < report.Time {
 			t.Errorf("seed %d ends after %v, expected at least %v", seed, report.Elapsed, report.Time)
 		}
+	}
+}
+
+func TestWallClockJumpsAlone(t *testing.T) {
+	n := &node{w: &world{now: time.Second}}
+	before := n.clock()
+	n.w.now, n.skew = 3*time.Second, -time.Hour
+	after := n.clock()
+	if elapsed := after.Sub(before); elapsed != 2*time.Second {
+		t.Errorf("%v have passed, expected 2s", elapsed)
+	}
+	if want := epoch.Add(3*time.Second - time.Hour); !after.Equal(want) {
+		t.Errorf("the wall clock shows %v, expected %v", after, want)
 	}
 }
 

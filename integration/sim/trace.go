@@ -43,22 +43,25 @@ func (w *world) tracef(format string, args ...any) {
 	w.trace.add(fmt.Sprintf("%6d %10.6f ", w.step, w.now.Seconds()) + fmt.Sprintf(format, args...))
 }
 
-// traceLog is a slog handler that writes the log of one node into the trace.
-type traceLog struct {
-	w    *world
-	node int32
-}
+// traceLog is a slog handler that writes the log of one node into the trace. An operator reads the
+// errors that name a broker.
+type traceLog struct{ n *node }
 
-func (l traceLog) Enabled(context.Context, slog.Level) bool { return l.w.trace.on }
+func (l traceLog) Enabled(_ context.Context, level slog.Level) bool {
+	return l.n.w.trace.on || level >= slog.LevelError
+}
 
 func (l traceLog) Handle(_ context.Context, r slog.Record) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "node %d: %s", l.node, r.Message)
+	fmt.Fprintf(&b, "node %d: %s", l.n.id, r.Message)
 	r.Attrs(func(a slog.Attr) bool {
 		fmt.Fprintf(&b, " %s=%v", a.Key, a.Value.Resolve())
+		if r.Level >= slog.LevelError && a.Key == "broker" {
+			l.n.reportWaiting(int32(a.Value.Int64()))
+		}
 		return true
 	})
-	l.w.tracef("%s", b.String())
+	l.n.w.tracef("%s", b.String())
 	return nil
 }
 

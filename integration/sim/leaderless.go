@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+)
+
+// retry follows an error of the log. The controller may wait for a tick before it tries again.
+type retry int8
+
+const (
+	noRetry      retry = iota
+	retryUnknown       // the operation that has failed may still have steps to do
+	retryAtTick        // the writer has been idle since the error
+)
+
+// checkIdle checks a controller whose writer has found nothing to do. If it waits for no result of
+// the log either, only a tick or a request can wake it. So no partition may still need an election.
+func (n *node) checkIdle() {
+	if len(n.unreported) > 0 || n.verifying > 0 {
+		return
+	}
+	if n.retry != noRetry {
+		n.retry = retryAtTick
+		return
+	}
+	img := n.ctl.Image()
+	if !n.ctl.Active() || !n.leading || img.Epoch() != n.term || img.NumLeaderless() == 0 {
+		return
+	}
+	n.w.count("idle with offline partitions")
+	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if p.HasLeader() {
+			return true
+		}
+		all := candidates(img, p, n.w.oracle.rulesOf(img, t.Name))
+		if i := slices.IndexFunc(all, func(id int32) bool { return replicaOnline(img, p, id) }); i >= 0 {
+			violate("elections-need-no-timer", "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
+				n.id, img.EndOffset(), t.Name, id, *p, all[i])
+		}
+		return true
+	})
+}
+
+// noteResult notes a result that the log reports to the controller.
+func (n *node) noteResult(err error) {
+	if err != nil {
+		n.retry = retryUnknown
+	}
+}
+
+// candidates returns the replicas that may lead a partition, if they are online.
+func candidates(img *image.Image, p *image.Partition, rules topicRules) []int32 {
+	switch {
+	case rules.unclean:
+		return p.Replicas
+	case len(p.ISR) > 0:
+		return p.ISR
+	case len(p.ELR) == 0 && len(p.LastKnownELR) == 1 && img.ELREnabled():
+		return p.LastKnownELR
+	}
+	return p.ELR
+}

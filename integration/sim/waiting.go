@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/records"
+)
+
+// After the history was replaced, a broker may know records or epochs that the new one lacks. The
+// controller must let it wait and name it in its log. The operator then applies the remedy.
+
+// stranding says why a broker may have to wait. It is 0 for one that must be served.
+type stranding int8
+
+const (
+	strandedAtContinuation stranding = iota + 1 // the log has the place at which it was continued
+	strandedWithoutTrace                        // the nodes have just started on older directories
+)
+
+// strandBrokers marks the brokers that know more than the new history.
+func (w *world) strandBrokers(how stranding) {
+	for _, b := range w.brokers {
+		f := &b.follower
+		_, elected := w.leaders[f.leader.epoch]
+		if !w.oracle.beginsWith(f.log) || how == strandedWithoutTrace && !elected {
+			w.tracef("broker %d: knows more than the new history", b.id)
+			f.stranded = how
+		}
+	}
+}
+
+// beginsWith reports whether a log is the beginning of the history. All logs share the memory of a
+// batch, so the last one decides.
+func (o *oracle) beginsWith(log []records.Batch) bool {
+	k := len(log)
+	return k == 0 || k <= len(o.batches) && &log[k-1][0] == &o.batches[k-1][0]
+}
+
+// seemsPartOf reports whether the position of the copy is in the log of a node, or before its start.
+func (f *follower) seemsPartOf(n *node) bool {
+	offset, last := f.position()
+	epoch, end, ok := n.EpochEnd(last)
+	return ok && epoch == last && offset <= end || !ok && offset <= n.startOffset
+}
+
+// unrecognizable reports whether a node cannot know that its response would harm the broker. This is
+// a limit of the design. Nodes on older directories use offsets and epochs a second time, and a
+// Fetch shows nothing else of a broker's log.
+func (b *broker) unrecognizable(n *node) bool {
+	f := &b.follower
+	offset, last := f.position()
+	if f.elected.id >= 0 && n.leader.id >= 0 && n.leader.epoch == f.elected.epoch && n.leader.id != f.elected.id {
+		return last != n.leader.epoch || offset <= n.endOffset // it would name a second leader
+	}
+	return f.stranded == strandedWithoutTrace && n.leader.id == n.id && !b.w.oracle.beginsWith(f.log) &&
+		f.seemsPartOf(n) && f.waitedAt != processKey{n.id, n.incarnation}
+}
+
+// waits notes an empty response of the leader.
+func (b *broker) waits(n *node) {
+	if b.follower.stranded == 0 {
+		offset, last := b.follower.position()
+		violate("only-lost-records-make-wait", "node %d lets broker %d wait at %d, epoch %d; expected to serve it",
+			n.id, b.id, offset, last)
+	}
+	b.w.count("fetches that wait")
+	b.follower.waitedAt = processKey{n.id, n.incarnation}
+}
+
+// reportWaiting is called when a node logs that a broker knows lost records. The operator reads that
+// some time later.
+func (n *node) reportWaiting(id int32) {
+	w := n.w
+	i := slices.IndexFunc(w.brokers, func(b *broker) bool { return b.id == id })
+	if i < 0 {
+		return
+	}
+	b := w.brokers[i]
+	n.reported = append(n.reported, id)
+	if b.follower.stranded == 0 { // it has heard of a later term before this leader
+		if b.follower.leader.epoch <= n.term {
+			violate("only-lost-records-make-wait", "node %d reports that broker %d knows lost records", n.id, id)
+		}
+		w.count("healthy brokers reported")
+		return
+	}
+	w.after(w.between(0, w.pace.session), func() {
+		if b.follower.stranded != 0 && !b.emptyCopy {
+			w.count("waiting brokers restarted")
+			b.restartWithEmptyCopy()
+		}
+	})
+}
+
+// letsStop reports whether a response lets a broker stop that waits and whose registration the log
+// lacks. Such a response changes nothing and claims nothing, so it passes the writer's queue.
+func (k *call) letsStop(resp kmsg.Response) bool {
+	h, ok := k.request.(*kmsg.BrokerHeartbeatRequest)
+	return ok && k.submitting && h.WantShutdown && resp.(*kmsg.BrokerHeartbeatResponse).ShouldShutdown &&
+		slices.Contains(k.node.reported, h.BrokerID) &&
+		staleEpoch(h.BrokerID, h.BrokerEpoch)(state{Image: k.node.ctl.Image()})
+}
+
+// restartWithEmptyCopy is the remedy: a controlled shutdown, and a start without the copy of the log.
+func (b *broker) restartWithEmptyCopy() {
+	b.w.tracef("broker %d: the operator stops it to empty its copy of the log", b.id)
+	b.emptyCopy = true
+	switch b.state {
+	case brokerRunning:
+		b.stopping = true
+	case brokerRegistering:
+		b.stop(false, b.w.around(b.w.pace.heartbeat))
+	}
+}
