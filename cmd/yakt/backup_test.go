@@ -77,7 +77,7 @@ func TestRestoreAfterLossOfTheQuorum(t *testing.T) {
 	if err := restore.run(&printed); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"yakt migrate in BROKER-LOG-DIR", "Nothing has changed", "-stray"} {
+	for _, want := range []string{"yakt migrate in FOLDER", "Nothing has changed", "-stray"} {
 		if !strings.Contains(printed.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, printed.String())
 		}
