@@ -184,7 +184,7 @@ func (o *observers) read(
 		switch {
 		case leader != o.c.nodeID && o.mayKnowAnotherLeader(asked, epoch):
 			out.CurrentLeader.LeaderID = -1
-		case asked.CurrentLeaderEpoch > epoch && o.missesLaterEpoch(replica, from):
+		case asked.CurrentLeaderEpoch > epoch && o.missesLaterEpoch(replica, from, epoch):
 			o.keepWaiting(replica, from, asked, position{})
 		}
 		return partitions, true

@@ -73,10 +73,14 @@ func (o *observers) judge(replica int32, from access.Caller, asked *kmsg.FetchRe
 	return waits
 }
 
-// missesLaterEpoch reports whether the later epoch of an observer can only be of another history,
-// because this node still has its majority.
-func (o *observers) missesLaterEpoch(replica int32, from access.Caller) bool {
-	return o.mayBeBroker(replica, from) && o.c.Active() && o.c.log.Confirmed(o.c.sessions.timeout/confirmations)
+// missesLaterEpoch reports whether the later epoch of an observer can only be of another history. A
+// leader that was deposed a moment ago would find no majority after it has heard of that epoch.
+func (o *observers) missesLaterEpoch(replica int32, from access.Caller, epoch int32) bool {
+	if !o.mayBeBroker(replica, from) || !o.c.Active() {
+		return false
+	}
+	known := o.waiting.sinceLaterEpoch(epoch, o.c.clock())
+	return known > 0 && o.c.log.Confirmed(min(known/2, o.c.sessions.timeout/confirmations))
 }
 
 // mayHaveLostPermission reports whether a request is the Fetch of a broker whose ACLs may be among

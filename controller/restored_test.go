@@ -214,6 +214,23 @@ func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 	}
 }
 
+// TestOnlyAConfirmedLeaderNamesABrokerOfALaterEpoch has a leader that may just have been deposed.
+func TestOnlyAConfirmedLeaderNamesABrokerOfALaterEpoch(t *testing.T) {
+	clock := new(testClock)
+	c, l := startWith(t, func(cfg *Config) { cfg.Clock = clock.now })
+	makeUsed(t, c)
+	for i, step := range []struct{ silent, named bool }{{false, false}, {true, false}, {false, true}} {
+		l.mu.Lock()
+		l.silent = step.silent
+		l.mu.Unlock()
+		fetchOnce(t, c, fetchRequest(18, 2, l.EndOffset(), 1))
+		if named := len(c.WaitingBrokers()) > 0; named != step.named {
+			t.Errorf("Fetch %d: the broker is named: %v", i+1, named)
+		}
+		clock.add(100)
+	}
+}
+
 // TestWaitingBrokersCanOnlyStop has two brokers that will never see the records of a shutdown, and
 // one whose registration is lost.
 func TestWaitingBrokersCanOnlyStop(t *testing.T) {

@@ -21,6 +21,8 @@ type waiting struct {
 	mu       sync.Mutex
 	brokers  map[int32]waitingBroker
 	followed map[int32]time.Time // the last Fetch that was served
+	outrun   int32               // the last epoch of this node that a broker was ahead of
+	outrunAt time.Time
 }
 
 type waitingBroker struct {
@@ -67,6 +69,16 @@ func (w *waiting) add(id int32, registered bool, at position, now time.Time) (ne
 	}
 	w.brokers[id] = waitingBroker{at, now}
 	return !known
+}
+
+// sinceLaterEpoch notes that a broker is ahead of an epoch, and returns the time since the first one.
+func (w *waiting) sinceLaterEpoch(epoch int32, now time.Time) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.outrun != epoch {
+		w.outrun, w.outrunAt = epoch, now
+	}
+	return now.Sub(w.outrunAt)
 }
 
 // stillAt reports whether a broker has waited at this position before. The log may have reached the
