@@ -23,6 +23,14 @@ const (
 // epochsSince is the second that the time in an epoch counts from.
 var epochsSince = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
+// Lost records may have given out producer ids, and so may another attempt to continue the same log.
+// A broker would drop the messages of a second owner as duplicates. So each new epoch has a range of
+// its own. The ids stay below 2⁵³, which JSON readers keep exact.
+const (
+	producerIDsPerEpoch = 1 << 22
+	leastSkippedIDs     = 1 << 32
+)
+
 // restoredBytes is the size of a batch in a Restoration, as on a busy leader.
 const restoredBytes = 512 << 10
 
@@ -33,6 +41,8 @@ type Restoration struct {
 	Records iter.Seq[Record] // the first ones of the epoch; nil: none
 
 	LastEpoch, Proven int32 // see Continuation
+	// NextProducerID is that of the old log. The new epoch continues far above it; nil: right there.
+	NextProducerID *int64
 }
 
 // Epoch returns the new epoch, if the old controllers have reached the epoch last.
@@ -68,7 +78,14 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 		return nil, err
 	}
 	finish()
+	if r.NextProducerID != nil {
+		next := max(int64(epoch)*producerIDsPerEpoch, *r.NextProducerID+leastSkippedIDs)
+		if err := b.Add(&ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}, 0); err != nil {
+			return nil, err
+		}
+	}
 	if r.Records == nil {
+		finish()
 		return all, nil
 	}
 	for record := range r.Records {

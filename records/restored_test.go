@@ -46,3 +46,25 @@ func TestContinuationsSurviveInLogAndCheckpoint(t *testing.T) {
 		t.Errorf("the checkpoint has %+v: %v", in, err)
 	}
 }
+
+// TestTwoContinuationsShareNoProducerID continues the same log twice, a second apart.
+func TestTwoContinuationsShareNoProducerID(t *testing.T) {
+	for _, old := range []int64{0, 5000, 1 << 40, 30_000_000 * producerIDsPerEpoch} {
+		last := old
+		for epoch := int32(41_000_000); epoch < 41_000_002; epoch++ {
+			batches, err := Restoration{NextProducerID: &old}.Batches(100, epoch, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all, err := batches[1].Decode()
+			if err != nil {
+				t.Fatal(err)
+			}
+			next := all[0].(*ProducerIDs).NextProducerID
+			if next < last+4_000_000 || next >= 1<<53 {
+				t.Errorf("after %d, epoch %d continues at %d, and the one before at %d", old, epoch, next, last)
+			}
+			last = next
+		}
+	}
+}

@@ -76,8 +76,8 @@ func TestMoveOutAndIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if s.EndOffset() != left.image.EndOffset()+2 || s.Dropped() != 0 { // KRaftVoters and LeaderChange
-		t.Errorf("the log ends at %d instead of %d", s.EndOffset(), left.image.EndOffset()+2)
+	if s.EndOffset() != left.image.EndOffset()+3 || s.Dropped() != 0 { // voters, leader and producer ids
+		t.Errorf("the log ends at %d instead of %d", s.EndOffset(), left.image.EndOffset()+3)
 	}
 	img, err := replayLog(s, nil)
 	if err != nil {
@@ -86,12 +86,12 @@ func TestMoveOutAndIn(t *testing.T) {
 	if img.NumTopics() != left.image.NumTopics() {
 		t.Errorf("%d topics instead of %d", img.NumTopics(), left.image.NumTopics())
 	}
-	var log []byte // without those two
+	var log []byte // without those three
 	for b, err := range s.Batches() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b.EndOffset() < s.EndOffset()-1 {
+		if b.EndOffset() < s.EndOffset()-2 {
 			log = append(log, b...)
 		}
 	}

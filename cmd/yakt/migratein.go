@@ -143,7 +143,11 @@ func (c *migrateInCmd) moveStopped(p *preparation, stdout io.Writer) (err error)
 		return err
 	}
 	if !c.Yes {
-		_, err := io.WriteString(stdout, chooseNewest)
+		advice := chooseNewest
+		if old.Follows() {
+			advice = strings.Replace(advice, "other controllers", "other brokers", 1)
+		}
+		_, err := io.WriteString(stdout, advice)
 		return err
 	}
 	img, err := p.addRest(old)
@@ -162,14 +166,20 @@ func (c *migrateInCmd) moveStopped(p *preparation, stdout io.Writer) (err error)
 	}
 	// A single voter commits each record at once. A broker with more of them shows that the directory
 	// is an old copy.
-	old.Complete = doubt == nil && len(old.VoterIDs()) != 1
+	alone := len(old.VoterIDs()) == 1
+	old.Complete = doubt == nil && !lossy && !alone
 	old.Replaces(logs)
 	if err := c.write(old, img, lossy, newProgress(stdout)); err != nil {
 		return err
 	}
 	c.printSteps(logs, lossy, stdout)
-	if doubt != nil && !lossy {
+	switch {
+	case lossy:
+	case doubt != nil:
 		fmt.Fprintf(stdout, unprovenIn, doubt)
+	case alone:
+		fmt.Fprintf(stdout, "If %s is an older copy of the controller's directory, repeat this command with --undo.\n",
+			old.Dir())
 	}
 	return nil
 }
@@ -208,17 +218,16 @@ func (c *migrateInCmd) completeAddress(old string) error {
 }
 
 // write writes the new directory, and seals the old ones. img is the state at the end of the log.
-func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, progress *progress) (err error) {
+func (c *migrateInCmd) write(old *migrate.Apache, img *image.Image, lossy bool, progress *progress) error {
 	if err := checkNoBroker(img, *c.NodeID); err != nil {
 		return err
 	}
 	copied := func(offset int64) { progress.show("copied up to offset %d of %d", offset, old.End) }
+	first := img.AfterMigration(time.Now())
 	if lossy {
-		err = old.Restore(c.DataDir, *c.NodeID, c.Advertise, img.AfterLoss(time.Now()), copied)
-	} else {
-		err = old.In(c.DataDir, *c.NodeID, c.Advertise, copied)
+		first = img.AfterLoss(first.Time)
 	}
-	if err != nil {
+	if err := old.Restore(c.DataDir, *c.NodeID, c.Advertise, first, copied); err != nil {
 		return err
 	}
 	if err := noteOldControllers(migrate.Unfinished(c.DataDir), img); err != nil {

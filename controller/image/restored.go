@@ -6,29 +6,30 @@ import (
 	"yakt/records"
 )
 
-// Numbers that a cluster does not use up between a backup and its loss.
-const (
-	skippedEpochs      = 1_000_000
-	skippedProducerIDs = 1 << 40
-)
+// skippedEpochs is more epochs than a partition uses up between a backup and the loss of the log.
+const skippedEpochs = 1_000_000
 
-// AfterLoss returns the records that must follow the image if later ones of the log are lost.
-//
-// The lost records may have given out epochs of partitions and producer ids. Brokers would take
-// their second use for the first one. So a replica could keep wrong messages, or a broker could
-// take the messages of a new producer for repeated ones. The new records skip these numbers.
-func (i *Image) AfterLoss(now time.Time) records.Restoration {
-	return records.Restoration{Time: now, Level: i.MetadataVersion(), Records: i.skipNumbers}
+// AfterMigration returns the records with which other controllers continue the image.
+func (i *Image) AfterMigration(now time.Time) records.Restoration {
+	r := records.Restoration{Time: now, Level: i.MetadataVersion()}
+	if r.Level != 0 { // otherwise the cluster has never started
+		next := i.NextProducerID()
+		r.NextProducerID = &next
+	}
+	return r
 }
 
-func (i *Image) skipNumbers(yield func(records.Record) bool) {
-	if i.MetadataVersion() == 0 { // the cluster has never started
-		return
-	}
-	next := i.NextProducerID() + skippedProducerIDs
-	if !yield(&records.ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}) {
-		return
-	}
+// AfterLoss is AfterMigration if later records of the log are lost.
+//
+// The lost records may have given out epochs of partitions. Brokers would take their second use for
+// the first one, so a replica could keep wrong messages. The new records skip these epochs.
+func (i *Image) AfterLoss(now time.Time) records.Restoration {
+	r := i.AfterMigration(now)
+	r.Records = i.skipEpochs
+	return r
+}
+
+func (i *Image) skipEpochs(yield func(records.Record) bool) {
 	i.walk(true, func(r records.Record) bool {
 		p, ok := r.(*records.Partition)
 		if !ok {

@@ -16,14 +16,10 @@ import (
 // must be new or empty. It has its Unfinished name until Finish. progress gets the next offset after each
 // synced write.
 func (a *Apache) In(dir string, node int32, address string, progress func(offset int64)) error {
-	r := records.Restoration{Time: time.Now()}
-	if a.Complete {
-		r.Proven = a.Epoch
-	}
-	return a.Restore(dir, node, address, r, progress)
+	return a.Restore(dir, node, address, records.Restoration{Time: time.Now()}, progress)
 }
 
-// Restore is In for a log that is likely to lack records which brokers know.
+// Restore is In with the records that begin the new epoch.
 func (a *Apache) Restore(
 	dir string, node int32, address string, r records.Restoration, progress func(offset int64),
 ) error {
@@ -33,6 +29,9 @@ func (a *Apache) Restore(
 			a.Epoch, r.Time.Format(time.DateOnly))
 	}
 	r.LastEpoch = a.LastEpoch
+	if a.Complete {
+		r.Proven = a.Epoch
+	}
 	first, err := r.Batches(a.End, epoch, node)
 	if err != nil {
 		return err
