@@ -77,6 +77,10 @@ type Config struct {
 	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
 	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
 	OlderCluster func(witness string)
+	// StoreWaiting gets the ends of the brokers' logs that are of another history, whenever they
+	// change. Waiting is its last argument from before the start. Both are optional.
+	StoreWaiting func(map[int32]records.SnapshotID)
+	Waiting      map[int32]records.SnapshotID
 	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
 	// a client. With nil, clients have to turn to a broker themselves.
 	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
@@ -169,7 +173,7 @@ func New(cfg Config) *Controller {
 	c.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey))
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
-	c.observers = newObservers(c)
+	c.observers = newObservers(c, cfg)
 	c.referrals.askBroker = cfg.AskBroker
 	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
 	if cfg.Settings.ControllerIDs == nil {

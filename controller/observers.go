@@ -49,8 +49,8 @@ type observer struct {
 	fetchedOnce bool
 }
 
-func newObservers(c *Controller) *observers {
-	return &observers{c: c, by: map[replicaKey]*observer{}, waiting: newWaiting(c.sessions.timeout)}
+func newObservers(c *Controller, cfg Config) *observers {
+	return &observers{c: c, by: map[replicaKey]*observer{}, waiting: newWaiting(cfg)}
 }
 
 // leaderEndpoint returns the endpoint of a voter on the listener of a request.

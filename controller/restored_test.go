@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -189,8 +190,13 @@ func makeUsed(t *testing.T, c *Controller) *kmsg.BrokerRegistrationResponse {
 // the broker's, in the same epoch.
 func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 	var out bytes.Buffer
-	c, l := startWith(t, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&out, nil)) })
-	makeUsed(t, c)
+	var stored map[int32]records.SnapshotID
+	c, l := startWith(t, func(cfg *Config) {
+		cfg.Logger = slog.New(slog.NewTextHandler(&out, nil))
+		cfg.StoreWaiting = func(all map[int32]records.SnapshotID) { stored = all }
+		cfg.Settings.SessionTimeout = time.Hour
+	})
+	b := makeUsed(t, c)
 	ahead := l.EndOffset() + 1
 	for id := range int32(3) {
 		if got := effect(fetchAs(t, c, 101, ahead, 1, before18)); got != "waits" {
@@ -201,7 +207,17 @@ func TestBrokerWaitsOnAnOlderDirectory(t *testing.T) {
 	if ids := c.WaitingBrokers(); !slices.Equal(ids, []int32{101}) {
 		t.Errorf("waiting: %v", ids)
 	}
-	if got := effect(fetchAs(t, c, 101, 0, 0, justStarted)); got != "follows" || len(c.WaitingBrokers()) > 0 {
+	ids := &kmsg.AllocateProducerIDsRequest{BrokerID: 101, BrokerEpoch: b.BrokerEpoch}
+	if resp := handle[*kmsg.AllocateProducerIDsResponse](t, c, ids); resp.ErrorCode != kerr.NotController.Code {
+		t.Errorf("producer ids that the lost records may have given out: %+v", resp)
+	}
+	restarted, _ := startWith(t, func(cfg *Config) { cfg.Waiting = stored })
+	makeUsed(t, restarted)
+	register(t, restarted, 200)
+	if got := effect(fetchAs(t, restarted, 101, ahead, 1, before18)); got != "waits" {
+		t.Errorf("after a restart of the controller, the broker %s", got)
+	}
+	if got := effect(fetchAs(t, c, 101, 0, 0, justStarted)); got != "follows" || len(c.WaitingBrokers())+len(stored) > 0 {
 		t.Errorf("with an empty copy the broker %s; waiting: %v", got, c.WaitingBrokers())
 	}
 	// Another client sends the id of the broker that follows.
@@ -231,9 +247,9 @@ func TestOnlyAConfirmedLeaderNamesABrokerOfALaterEpoch(t *testing.T) {
 	}
 }
 
-// TestWaitingBrokersCanOnlyStop has two brokers that will never see the records of a shutdown, and
+// TestWaitingBrokersCanProduceAndStop has two brokers that will never see the records of a shutdown, and
 // one whose registration is lost.
-func TestWaitingBrokersCanOnlyStop(t *testing.T) {
+func TestWaitingBrokersCanProduceAndStop(t *testing.T) {
 	c, l := start(t)
 	brokers := map[int32]*kmsg.BrokerRegistrationResponse{104: {BrokerEpoch: 1000}}
 	heartbeat := func(id int32, offset int64, stop bool) *kmsg.BrokerHeartbeatResponse {
@@ -258,8 +274,12 @@ func TestWaitingBrokersCanOnlyStop(t *testing.T) {
 		heartbeat(id, ahead-1, false)
 	}
 	ids := &kmsg.AllocateProducerIDsRequest{BrokerID: 101, BrokerEpoch: brokers[101].BrokerEpoch}
-	if resp := handle[*kmsg.AllocateProducerIDsResponse](t, c, ids); resp.ErrorCode != kerr.NotController.Code {
+	if resp := handle[*kmsg.AllocateProducerIDsResponse](t, c, ids); resp.ErrorCode != 0 {
 		t.Errorf("producer ids for a broker that waits: %+v", resp)
+	}
+	isr := &kmsg.AlterPartitionRequest{Version: 3, BrokerID: 101, BrokerEpoch: brokers[101].BrokerEpoch}
+	if resp := handle[*kmsg.AlterPartitionResponse](t, c, isr); resp.ErrorCode != kerr.NotController.Code {
+		t.Errorf("AlterPartition of a broker that waits: %+v", resp)
 	}
 	if !heartbeat(104, ahead-1, true).ShouldShutdown {
 		t.Error("the broker without a registration may not stop")

@@ -134,7 +134,8 @@ func (c *Controller) add(ctx context.Context, key replicaKey, address string, wa
 		for _, v := range c.Image().Voters().Voters {
 			if v.ID == key.id {
 				return refuseVoter(kerr.DuplicateVoter,
-					"Node %d is already a voter, with directory %s.", v.ID, v.DirectoryID)
+					"Node %d is already a voter, with directory %s; to add it with another directory, remove it first.",
+					v.ID, v.DirectoryID)
 			}
 		}
 		if err := c.log.AddVoter(ctx, key.id, key.directory, address); err != nil {

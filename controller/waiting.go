@@ -8,15 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/records"
 )
 
 // maxUnregistered limits the entries and log lines for other ids, because a client can send any.
 const maxUnregistered = 1000
 
 // waiting knows the brokers that cannot follow the log, because they know records that it lacks.
-// Such a broker learns of no change, and may change nothing but its own state.
+// Such a broker learns of no change, and may change no partition.
 type waiting struct {
-	recent time.Duration // a Fetch counts for this long
+	recent time.Duration            // a Fetch counts for this long
+	store  func(map[int32]position) // see Config.StoreWaiting
 
 	mu       sync.Mutex
 	brokers  map[int32]waitingBroker
@@ -26,29 +28,53 @@ type waiting struct {
 }
 
 type waitingBroker struct {
-	at      position
-	fetched time.Time
+	at         position
+	fetched    time.Time
+	registered bool
 }
 
 // position is the end of an observer's log.
-type position struct {
-	offset int64
-	epoch  int32
-}
+type position = records.SnapshotID
 
 func positionOf(asked *kmsg.FetchRequestTopicPartition) position {
-	return position{asked.FetchOffset, asked.LastFetchedEpoch}
+	return position{EndOffset: asked.FetchOffset, Epoch: asked.LastFetchedEpoch}
 }
 
-func newWaiting(recent time.Duration) *waiting {
-	return &waiting{recent: recent, brokers: map[int32]waitingBroker{}, followed: map[int32]time.Time{}}
+func newWaiting(cfg Config) *waiting {
+	w := &waiting{
+		recent: cfg.Settings.SessionTimeout, store: cfg.StoreWaiting,
+		brokers: map[int32]waitingBroker{}, followed: map[int32]time.Time{},
+	}
+	for id, at := range cfg.Waiting {
+		w.brokers[id] = waitingBroker{at: at, registered: true}
+	}
+	return w
+}
+
+// save stores the positions of the registered brokers. The caller holds mu.
+func (w *waiting) save() {
+	if w.store == nil {
+		return
+	}
+	all := map[int32]position{}
+	for id, b := range w.brokers {
+		if b.registered && b.at.EndOffset > 0 {
+			all[id] = b.at
+		}
+	}
+	w.store(all)
 }
 
 // follow notes that a broker was served.
 func (w *waiting) follow(id int32, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.brokers, id)
+	if b, waited := w.brokers[id]; waited {
+		delete(w.brokers, id)
+		if b.registered {
+			w.save()
+		}
+	}
 	if len(w.followed) >= maxObservers {
 		maps.DeleteFunc(w.followed, func(_ int32, t time.Time) bool { return now.Sub(t) >= w.recent })
 	}
@@ -63,12 +89,19 @@ func (w *waiting) follow(id int32, now time.Time) {
 func (w *waiting) add(id int32, registered bool, at position, now time.Time) (news bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, known := w.brokers[id]
+	before, known := w.brokers[id]
 	if id < 0 || now.Sub(w.followed[id]) < w.recent || !known && !registered && len(w.brokers) >= maxUnregistered {
 		return false
 	}
-	w.brokers[id] = waitingBroker{at, now}
-	return !known
+	if at.EndOffset == 0 {
+		at = before.at
+	}
+	w.brokers[id] = waitingBroker{at, now, registered}
+	news = !known || registered && now.Sub(before.fetched) >= w.recent
+	if registered && at != before.at && (news || before.at.EndOffset == 0) {
+		w.save()
+	}
+	return news
 }
 
 // sinceLaterEpoch notes that a broker is ahead of an epoch, and returns the time since the first one.
@@ -87,7 +120,7 @@ func (w *waiting) stillAt(id int32, at position) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	b, ok := w.brokers[id]
-	return ok && b.at == at && at.offset > 0
+	return ok && b.at == at && at.EndOffset > 0
 }
 
 // get returns the position of a broker that waits now.
@@ -103,7 +136,7 @@ func (w *waiting) has(id int32, now time.Time) bool {
 	return ok
 }
 
-// keepWaiting notes an observer that is not served, and logs the remedy once. The position is zero
+// keepWaiting notes an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
 func (o *observers) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
 	o.note(id, asked.ReplicaDirectoryID, -1)
@@ -119,18 +152,25 @@ func (o *observers) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchR
 			"on each delete only its __cluster_metadata-0 directory, and start them again")
 }
 
-// fromWaitingBroker reports whether a request would change partitions or producer ids for a broker
-// that waits. The operator may still continue from a newer log, which would not know of the change.
+// fromWaitingBroker reports whether a request would make a change for a broker that waits. The
+// operator may still continue from a newer log, which would not know of it. Producer ids are safe
+// after a continuation, which has a range of its own.
 func (c *Controller) fromWaitingBroker(req kmsg.Request, now time.Time) bool {
 	switch req := req.(type) {
 	case *kmsg.AlterPartitionRequest:
 		return c.observers.waiting.has(req.BrokerID, now)
 	case *kmsg.AllocateProducerIDsRequest:
-		return c.observers.waiting.has(req.BrokerID, now)
+		at, waits := c.observers.waiting.get(req.BrokerID, now)
+		return waits && !c.continuesAfter(at)
 	case *kmsg.AssignReplicasToDirsRequest:
 		return c.observers.waiting.has(req.BrokerID, now)
 	}
 	return false
+}
+
+// continuesAfter reports whether a migration, recovery or restore explains why a broker waits.
+func (c *Controller) continuesAfter(at position) bool {
+	return at.EndOffset > 0 && c.Image().ContinuationAfter(at.Epoch) != nil
 }
 
 // letStop returns the response that ends the controlled shutdown of a broker at once.
@@ -150,7 +190,7 @@ func (c *Controller) WaitingBrokers() (ids []int32) {
 	for b := range img.Brokers() {
 		// On a log that nothing has replaced, only heartbeats show that the Fetch came from the broker.
 		at, waits := c.observers.waiting.get(b.ID, now)
-		if waits && !b.Manual() && (!b.Fenced || at.offset > 0 && img.ContinuationAfter(at.epoch) != nil) {
+		if waits && !b.Manual() && (!b.Fenced || c.continuesAfter(at)) {
 			ids = append(ids, b.ID)
 		}
 	}

@@ -75,6 +75,7 @@ func startNode(
 	}
 	settings := s.controllerConfig(registration, logger)
 	settings.OlderCluster = n.stopForOlderCluster(s.DataDir, logger)
+	rememberWaiting(&settings, s.DataDir, logger)
 	n.controller = controller.New(settings)
 	s.security.users.controller = n.controller
 	n.mux = wire.NewMux(l, s.muxConfig(unidentified, logger))
@@ -314,7 +315,7 @@ func (n *node) ready() error {
 	}
 	if ids := n.controller.WaitingBrokers(); len(ids) > 0 {
 		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
-			"`yakt quorum status` names the remedy", ids)
+			"see \"Brokers that know lost records\" in docs/operations.md", ids)
 	}
 	return nil
 }

@@ -71,7 +71,8 @@ func (f clientFlags) client() (clientSecurity, error) {
 // hint adds the remedy to the error of a plain connection that the controller has closed.
 func (f clientFlags) hint(err error) error {
 	if f.CommandConfig == "" && wire.HungUp(err) {
-		return fmt.Errorf("%w; if the controller uses TLS, add --command-config", err)
+		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
+			"if it is starting or waits for its quorum, its /readyz says why", err)
 	}
 	return err
 }
