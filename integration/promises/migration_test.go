@@ -2,6 +2,7 @@ package promises
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -44,7 +45,19 @@ func (m migration) continues(t *testing.T, apache string) {
 	t.Helper()
 	dir := newDir(t)
 	m.current.run(t, "migrate", "in", apache, "-d", dir, "--yes")
-	opensWhole(t, m.current, dir, m.original.metadata, byMigration)
+	served := opensWhole(t, m.current, dir, m.original.metadata,
+		regexp.MustCompile(byMigration.String()+`|^\.producerIds\.nextProducerId$`))
+	if before, after := nextProducerID(t, m.original.metadata), nextProducerID(t, served); after <= before {
+		t.Errorf("producer ids continue at %d after %d, without a range of their own", after, before)
+	}
+}
+
+func nextProducerID(t *testing.T, metadata string) int64 {
+	var m struct {
+		ProducerIDs struct{ NextProducerID int64 }
+	}
+	must(t, json.Unmarshal([]byte(metadata), &m))
+	return m.ProducerIDs.NextProducerID
 }
 
 func (m migration) sealOfMigrateOut(t *testing.T) {
