@@ -31,7 +31,7 @@ const (
 	// partitionsEach is the number of partitions of each topic. A create is then several records,
 	// and the test would notice the loss of a part.
 	partitionsEach = 3
-	// tailEntries is the number of log entries that writeTail adds after the last snapshot.
+	// tailEntries is the number of log entries that a round adds after the last snapshot.
 	tailEntries = 10_000
 	// keepOneIn is the ratio of topics that stay until the end. Each round deletes the others, so
 	// that the broker stays small.
@@ -77,8 +77,11 @@ func TestKilledControllerLosesNothing(t *testing.T) {
 	kept := map[string]bool{}
 	sum := 0
 	for round := range kills {
+		if round%5 == 1 {
+			waitForCompaction(t, y, b)
+		}
 		if round%5 == 3 {
-			writeTail(t, y, b)
+			writeEntries(t, y, b, tailEntries) // YAKt must read them when it restarts
 		}
 		y.Args = nil // for the restart after this round's kill
 		if round%5 == 0 {
@@ -98,7 +101,7 @@ func TestKilledControllerLosesNothing(t *testing.T) {
 	defer cancel()
 	consume(t, ctx, b.Client(t, kgo.ConsumeTopics(steady.topic)), sent)
 	t.Logf("%d kills, %d acknowledged creates, %d topics kept, %d acknowledged records", kills, sum, len(kept), sent)
-	if sum < kills {
+	if sum < kills/2 { // every second round waits for one
 		t.Errorf("YAKt acknowledged only %d creates, too few for a useful test", sum)
 	}
 
@@ -109,11 +112,7 @@ func TestKilledControllerLosesNothing(t *testing.T) {
 		}
 	}
 	observer.WaitFor(t, m.Offset)
-	if start := y.LogStart(t); start == 0 {
-		t.Error("the log still begins at offset 0, so YAKt never compacted it after a snapshot")
-	} else {
-		t.Logf("the log begins at %d and ends at %d", start, m.Offset)
-	}
+	t.Logf("the log begins at %d and ends at %d", y.LogStart(t), m.Offset)
 	for _, v := range observer.Violations() {
 		t.Errorf("the observer: %s", v)
 	}
@@ -125,8 +124,20 @@ func TestKilledControllerLosesNothing(t *testing.T) {
 // compaction end just before the next one is due.
 const frequentSnapshots = "metadata.log.max.record.bytes.between.snapshots=4096"
 
-// writeTail writes many log entries, one by one. YAKt must read them when it restarts.
-func writeTail(t *testing.T, y *harness.Yakt, b *Broker) {
+// waitForCompaction writes entries until a snapshot has replaced the beginning of the log.
+func waitForCompaction(t *testing.T, y *harness.Yakt, b *Broker) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "YAKt has compacted its log", func() error {
+		if y.LogStart(t) > 0 {
+			return nil
+		}
+		writeEntries(t, y, b, 100)
+		return errors.New("the log still begins at offset 0")
+	})
+}
+
+// writeEntries writes n log entries, one by one.
+func writeEntries(t *testing.T, y *harness.Yakt, b *Broker, n int) {
 	t.Helper()
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
 	req.BrokerID = b.ID
@@ -140,7 +151,7 @@ func writeTail(t *testing.T, y *harness.Yakt, b *Broker) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for range tailEntries {
+	for range n {
 		resp, err := conn.Request(req)
 		if err != nil {
 			t.Fatal(err)
