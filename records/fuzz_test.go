@@ -195,13 +195,18 @@ func FuzzPrintedValues(f *testing.F) {
 	})
 }
 
-// allocated returns how many bytes fn allocates.
+// allocated returns how many bytes fn allocates. The counter includes the runtime's own allocations,
+// such as a new thread, so the least of three calls counts.
 func allocated(fn func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	fn()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
+	least := ^uint64(0)
+	for range 3 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		fn()
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	return least
 }
 
 // hostile returns damaged inputs, including some that declare more than they hold.
