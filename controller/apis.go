@@ -74,7 +74,7 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		changing(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
 			forwarded().needs(access.Alter),
 		asking(0, 0, query.ListPartitionReassignments).forwarded().needs(access.Describe),
-		serving(0, 2, describeQuorumAndRisks).forwarded().needs(access.Describe),
+		serving(0, 2, describeQuorum).forwarded().needs(access.Describe),
 		asking(0, 1, query.DescribeClientQuotas).needs(access.DescribeConfigs),
 		changing(0, 1, plan.AlterClientQuotas, plan.AlterClientQuotasRefusal).forwarded().needs(access.AlterConfigs),
 		asking(0, 0, query.DescribeUserScramCredentials).needs(access.Describe),

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/shared"
 	"yakt/records"
 )
 
@@ -116,7 +117,7 @@ func (c *Controller) changesBetween(
 		if err := ctx.Err(); err != nil {
 			return Changes{}, err
 		}
-		batches, err := c.shared.read(c.log, from, shortRead)
+		batches, err := c.reader.Read(c.log, from, shared.ShortRead)
 		if err != nil {
 			return Changes{}, err
 		}
@@ -247,7 +248,7 @@ func (e *extent) mark(offset int64, key records.Key) error {
 func (c *Controller) changesIn(e *extent) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		for from := e.from; from < e.until; {
-			batches, err := c.shared.read(c.log, from, shortRead)
+			batches, err := c.reader.Read(c.log, from, shared.ShortRead)
 			for err == nil && len(batches) > 0 && from < e.until {
 				var b records.Batch
 				if b, batches, err = records.ParseBatch(batches); err != nil {

@@ -5,7 +5,7 @@
 //
 //	writer.go       plans one operation after another and appends batches
 //	gather.go       delays small batches under load
-//	queue.go        lets clients take turns, with senders.go
+//	senders.go      lets clients take turns, with internal/fair
 //	operation.go    one operation, from the queue to its response
 //	transactions.go splits an operation that is too large for one batch
 //	timestamps.go   gives each batch its timestamp
@@ -21,8 +21,7 @@
 //	apis.go         the table of APIs, with refusals.go
 //	rights.go       the rights that whole requests need
 //	heartbeats.go   heartbeats that change nothing
-//	observers.go    Fetch, FetchSnapshot and DescribeQuorum, with fetch.go
-//	restored.go     brokers that know records which the log lacks, with waiting.go
+//	observers.go    Fetch, FetchSnapshot and DescribeQuorum, which internal/observers answers
 //	unused.go       notices that a new cluster has taken the place of an older one
 //	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
@@ -36,7 +35,6 @@
 //	changes.go      the committed changes since a time, with timeline.go
 //	tokens.go       the search for delegation tokens
 //	encoded.go      topics as bytes, which responses share
-//	shared.go       the same for parts of the log and of snapshots
 //	large.go        builds large responses, a few at a time
 //	metrics.go      values for metrics
 //
@@ -57,6 +55,9 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
+	"yakt/controller/internal/observers"
+	"yakt/controller/internal/shared"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -96,16 +97,16 @@ type Controller struct {
 	logger       *slog.Logger
 	clock        func() time.Time
 	log          Log
-	shared       sharedLog
+	reader       shared.Reader // of the log
 	timeline     timeline
-	building     turns // for large responses
+	building     fair.Gate // for large responses
 	committed    *committed
 	encoded      atomic.Pointer[encodedTopics]
 	tokens       atomic.Pointer[image.TokenIndex]
 	indexing     sync.Mutex // held during an update of tokens
 	writer       *writer
 	sessions     *sessions
-	observers    *observers
+	observers    *observers.Server
 	producerIDs  producerIDs
 	referrals    referrals
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
@@ -159,7 +160,7 @@ func New(cfg Config) *Controller {
 		mutations: newMutationBuckets(),
 		maxBatch:  cfg.MaxBatch,
 		search:    leaderSearch{vacating: map[*operation]bool{}},
-		mail:      mailbox{queue: newQueue(), wake: make(chan struct{}, 1)},
+		mail:      mailbox{queue: fair.NewQueue[operation](numShares), wake: make(chan struct{}, 1)},
 	}
 	c.committed = newCommitted(func() {
 		c.writer.mail.post(func() {
@@ -186,6 +187,7 @@ func New(cfg Config) *Controller {
 func (c *Controller) Attach(log Log) {
 	c.log, c.writer.log = log, log
 	c.clusterID, c.writer.settings.ClusterID = log.ClusterID(), log.ClusterID()
+	c.observers.Attach(log)
 	log.Notify(func() { c.writer.mail.post(c.leadershipChanged) })
 }
 
@@ -312,9 +314,9 @@ func (c *Controller) submit(
 	}
 	op := &operation{
 		ctx: ctx, caller: from, request: req, row: row, respond: respond, arrived: now,
-		share: c.shareOf(req), sender: c.senderOf(from), port: from.Port,
+		source: fair.Source{Share: c.shareOf(req), Client: c.clientOf(from), Port: from.Port},
 	}
-	if c.activeTerm.Load() == 0 || c.fromWaitingBroker(req, now) {
+	if c.activeTerm.Load() == 0 || c.observers.FromWaitingBroker(req, now) {
 		respond(op.refused(errNotController))
 		return
 	}
@@ -354,7 +356,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		return func() (answer, error) { return answer{}, err }, true
 	}
 	if refusal := c.missingRight(row, from); refusal != nil {
-		if c.observers.mayHaveLostPermission(from, req) {
+		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
 		refused := answer{response: row.refuse(req, refusal), notController: refusal == errNotController}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 )
 
@@ -109,7 +110,7 @@ func TestForwardedRequestsCountForTheirClient(t *testing.T) {
 		"": "192.0.2.7", "192.0.2.1": "192.0.2.7", "192.0.2.66": "192.0.2.66",
 	} {
 		client.Forwarder = forwarder
-		if got := c.senderOf(client).host; got != want {
+		if got := c.clientOf(client).Host; got != want {
 			t.Errorf("a request through %q counts for %s, want %s", forwarder, got, want)
 		}
 	}
@@ -118,8 +119,8 @@ func TestForwardedRequestsCountForTheirClient(t *testing.T) {
 func TestNetworkOfAnIPv6HostIsOneClient(t *testing.T) {
 	c, _ := start(t)
 	a, b := access.Caller{Host: "2001:db8::1"}, access.Caller{Host: "2001:db8::2:0:0:7"}
-	if c.senderOf(a) != c.senderOf(b) {
-		t.Errorf("%+v and %+v are two clients", c.senderOf(a), c.senderOf(b))
+	if c.clientOf(a) != c.clientOf(b) {
+		t.Errorf("%+v and %+v are two clients", c.clientOf(a), c.clientOf(b))
 	}
 }
 
@@ -129,7 +130,7 @@ func TestOnlyRegisteredBrokersHaveTheirShare(t *testing.T) {
 	for _, test := range []struct {
 		broker int32
 		epoch  int64
-		want   share
+		want   fair.Share
 	}{{101, epoch, shareBrokers}, {101, epoch - 1, shareJoining}, {102, epoch, shareJoining}} {
 		req := kmsg.NewPtrAlterPartitionRequest()
 		req.BrokerID, req.BrokerEpoch = test.broker, test.epoch

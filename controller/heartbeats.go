@@ -24,7 +24,7 @@ func (c *Controller) steadyHeartbeat(
 ) *kmsg.BrokerHeartbeatResponse {
 	term := c.activeTerm.Load()
 	b, ok := c.Image().Broker(req.BrokerID)
-	waits := term != 0 && c.observers.waiting.has(req.BrokerID, now)
+	waits := term != 0 && c.observers.IsWaiting(req.BrokerID, now)
 	if term == 0 || !ok || b.Epoch != req.BrokerEpoch {
 		if waits && req.WantShutdown { // its registration is among the lost records
 			return letStop(req)
@@ -44,4 +44,11 @@ func (c *Controller) steadyHeartbeat(
 	}
 	// This image is newer than the last operation that held the broker.
 	return plan.SteadyHeartbeat(&plan.View{Image: c.Image(), Sessions: c.sessions}, req)
+}
+
+// letStop returns the response that ends the controlled shutdown of a broker at once.
+func letStop(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
+	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
+	resp.IsFenced, resp.ShouldShutdown = true, true
+	return resp
 }

@@ -2,13 +2,11 @@ package controller
 
 import (
 	"context"
-	"runtime"
-	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 	"yakt/controller/query"
 	"yakt/wire/shares"
 )
@@ -35,7 +33,7 @@ func (c *Controller) ask(
 		Response: empty,
 		ctx:      ctx,
 		host:     networkOf(from.Host),
-		turns:    &c.building,
+		gate:     &c.building,
 		build:    func() kmsg.Response { return respond(c.context(from)) }, // keeps no old image meanwhile
 	}
 }
@@ -45,7 +43,7 @@ type largeResponse struct {
 	kmsg.Response // only has the key and the version
 	ctx           context.Context
 	host          string
-	turns         *turns
+	gate          *fair.Gate // the queue before shares.TakeProcessor
 	build         func() kmsg.Response
 	countError    func(code int16) // nil: errors are not counted
 }
@@ -58,10 +56,10 @@ func (*largeResponse) Deferred() {}
 
 // AppendTo implements kmsg.Response. It returns nil if the context ends first.
 func (l *largeResponse) AppendTo(dst []byte) []byte {
-	if l.turns.begin(l.ctx, l.host) != nil {
+	if l.gate.Enter(l.ctx, l.host) != nil {
 		return nil
 	}
-	defer l.turns.end()
+	defer l.gate.Leave()
 	if shares.TakeProcessor(l.ctx) != nil {
 		return nil
 	}
@@ -72,81 +70,4 @@ func (l *largeResponse) AppendTo(dst []byte) []byte {
 		own.EachErrorCode(l.countError)
 	}
 	return resp.AppendTo(dst)
-}
-
-// turns is the queue of large responses before shares.TakeProcessor. Addresses take turns: a client
-// waits for one request of each other address, and not for all of them. Any goroutine may use it.
-type turns struct {
-	mu      sync.Mutex
-	working int
-	waiting []*waitingHost // one for each address; the first has the next turn
-}
-
-// waitingHost has the goroutines that wait for one address.
-type waitingHost struct {
-	host   string
-	places []chan struct{} // closed when the turn begins
-}
-
-// begin waits for a turn. After nil, the caller must call end.
-func (t *turns) begin(ctx context.Context, host string) error {
-	t.mu.Lock()
-	if t.working < max(1, runtime.GOMAXPROCS(0)/2) {
-		t.working++
-		t.mu.Unlock()
-		return nil
-	}
-	place := make(chan struct{})
-	i := slices.IndexFunc(t.waiting, func(l *waitingHost) bool { return l.host == host })
-	if i < 0 {
-		i = len(t.waiting)
-		t.waiting = append(t.waiting, &waitingHost{host: host})
-	}
-	t.waiting[i].places = append(t.waiting[i].places, place)
-	t.mu.Unlock()
-	select {
-	case <-place:
-		return nil
-	case <-ctx.Done():
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	select {
-	case <-place: // the turn has begun meanwhile
-		t.next()
-	default:
-		t.leave(host, place)
-	}
-	return ctx.Err()
-}
-
-// leave removes a place. The caller holds mu.
-func (t *turns) leave(host string, place chan struct{}) {
-	i := slices.IndexFunc(t.waiting, func(l *waitingHost) bool { return l.host == host })
-	l := t.waiting[i]
-	l.places = slices.DeleteFunc(l.places, func(p chan struct{}) bool { return p == place })
-	if len(l.places) == 0 {
-		t.waiting = slices.Delete(t.waiting, i, i+1)
-	}
-}
-
-// end passes the turn on.
-func (t *turns) end() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.next()
-}
-
-// next gives the caller's turn to the next address. The caller holds mu.
-func (t *turns) next() {
-	if len(t.waiting) == 0 {
-		t.working--
-		return
-	}
-	l := t.waiting[0]
-	t.waiting = t.waiting[1:]
-	close(l.places[0])
-	if l.places = l.places[1:]; len(l.places) > 0 {
-		t.waiting = append(t.waiting, l)
-	}
 }

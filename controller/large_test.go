@@ -4,59 +4,18 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"runtime"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
 	"yakt/records"
 	"yakt/wire/shares"
 )
-
-func TestAddressesTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var order []string
-		var all turns
-		work := func(host string) {
-			if err := all.begin(t.Context(), host); err != nil {
-				t.Error(err)
-			}
-			time.Sleep(time.Second) // virtual time
-			order = append(order, host)
-			all.end()
-		}
-		for range max(1, runtime.GOMAXPROCS(0)/2) - 1 { // one turn remains
-			if err := all.begin(t.Context(), "other"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for _, host := range []string{"a", "a", "a", "a", "b", "c", "c"} {
-			go work(host)
-			synctest.Wait()
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		for _, host := range []string{"b", "d"} {
-			if all.begin(ctx, host) == nil {
-				t.Errorf("%s has a turn after its context ended", host)
-			}
-		}
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
-		if got := strings.Join(order, ""); got != "aabcaca" {
-			t.Errorf("the order is %s, want aabcaca", got)
-		}
-		if len(all.waiting) > 0 {
-			t.Errorf("%d addresses still wait", len(all.waiting))
-		}
-	})
-}
 
 func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	all := []records.Record{&records.FeatureLevel{
@@ -111,7 +70,7 @@ func TestLargeResponseWaitsForOtherKindsOfWork(t *testing.T) {
 		}
 		var built atomic.Bool
 		empty := kmsg.NewPtrMetadataResponse()
-		large := &largeResponse{Response: empty, ctx: t.Context(), turns: new(turns), build: func() kmsg.Response {
+		large := &largeResponse{Response: empty, ctx: t.Context(), gate: new(fair.Gate), build: func() kmsg.Response {
 			built.Store(true)
 			return empty
 		}}

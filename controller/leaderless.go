@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -71,7 +72,7 @@ func (w *writer) searchLeaders() {
 	}
 	s.running = true
 	w.mail.schedule(&operation{
-		share: shareSteps, name: searchName, plan: plan.ElectLeaderless,
+		source: fair.Source{Share: shareSteps}, name: searchName, plan: plan.ElectLeaderless,
 		settled: func(err error) {
 			s.running, s.failed = false, err != nil && w.active
 			s.wanted = s.wanted || err != nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -85,7 +86,7 @@ func (c *Controller) balanceLeaders(v *plan.View) plan.Result {
 
 // schedule queues an operation of the controller itself.
 func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, settled func(error)) {
-	c.writer.mail.schedule(&operation{share: shareSteps, name: name, plan: plan, settled: settled})
+	c.writer.mail.schedule(&operation{source: fair.Source{Share: shareSteps}, name: name, plan: plan, settled: settled})
 }
 
 // fenceSilent fences each broker whose session has ended, with one operation for each. A broker

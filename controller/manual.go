@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 )
 
@@ -83,7 +84,7 @@ func (c *Controller) manual(
 	responses := make(chan plan.ManualResponse, 1)
 	op := &operation{
 		ctx: ctx, caller: from, name: name, plan: step(first), arrived: c.clock(),
-		sender: c.senderOf(from), port: from.Port,
+		source: fair.Source{Share: shareClients, Client: c.clientOf(from), Port: from.Port},
 	}
 	op.settled = func(err error) {
 		if err == errGone {

@@ -74,21 +74,13 @@ func (c *Controller) Metrics() Metrics {
 	m := Metrics{
 		Active: c.Active(), Waiting: c.writer.mail.waiting(), Overloaded: n.overloaded.Load(),
 		Queued: n.queued.Values(), Processed: n.processed.Values(), Busy: time.Duration(n.busy.Load()),
-		Expired: n.expired.Load(), Observers: c.observers.count(), Restored: n.restored.Load(),
+		Expired: n.expired.Load(), Observers: c.observers.Count(), Restored: n.restored.Load(),
 		Elections: image.Elections{Unclean: n.unclean.Load(), FromELR: n.fromELR.Load()},
 	}
 	if m.Active {
 		m.Heartbeats = c.sessions.silences(c.clock())
 	}
 	return m
-}
-
-// count returns the number of observers that still fetch.
-func (o *observers) count() int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.expire(o.c.clock())
-	return len(o.by)
 }
 
 // silences returns the time since the last heartbeat of each broker.

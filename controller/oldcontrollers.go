@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/observers"
 	"yakt/controller/query"
 )
 
@@ -22,7 +23,7 @@ import (
 // versionsFor returns the APIs that are advertised to a caller. Only Apache's nodes see Vote, because
 // tools and other controllers recognize an Apache controller by that API.
 func versionsFor(from access.Caller) []query.APIVersion {
-	if isKafkaNode(from) {
+	if observers.IsKafkaNode(from) {
 		return versions
 	}
 	return versionsWithoutVote
@@ -37,7 +38,7 @@ func withoutVote(all []query.APIVersion) []query.APIVersion {
 // vote serves Vote v0–2.
 func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) finish {
 	return func() (answer, error) {
-		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && isKafkaNode(from) {
+		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && observers.IsKafkaNode(from) {
 			asked := req.Topics[0].Partitions[0]
 			c.logger.Warn("an old Apache controller asks for votes", "controller", asked.CandidateID, "host", from.Host,
 				"step", "stop that controller, and run `yakt migrate seal DIR` there")
@@ -61,16 +62,4 @@ func denyVote(req *kmsg.VoteRequest) *kmsg.VoteResponse {
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp
-}
-
-// isOldController reports whether a Fetch comes from a controller that has not heard of the
-// migration or the restore that has replaced it.
-func (c *Controller) isOldController(id int32, asked *kmsg.FetchRequestTopicPartition) bool {
-	img := c.Image()
-	if asked.FetchOffset == 0 || asked.CurrentLeaderEpoch < 0 || img.ContinuationAfter(asked.CurrentLeaderEpoch) == nil {
-		return false
-	}
-	_, isBroker := img.Broker(id)
-	_, wasController := img.Controller(id)
-	return !isBroker && (wasController || c.isController(id))
 }

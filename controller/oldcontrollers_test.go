@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/observers"
 )
 
 func voteRequest(epoch int32, lastOffset int64) *kmsg.VoteRequest {
@@ -33,7 +34,7 @@ func TestNoAnswerRaisesTheEpochOfAnOldController(t *testing.T) {
 				t.Fatal(err)
 			}
 			isVote := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == 52 && api.MaxVersion == 2 }
-			if got := slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote); got != isKafkaNode(from) {
+			if got := slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote); got != observers.IsKafkaNode(from) {
 				t.Errorf("the %s offers Vote to %s: %v", name, from.ClientID, got)
 			}
 		}

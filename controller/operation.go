@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -32,12 +33,7 @@ type operation struct {
 	settled func(err error) // without a request: called exactly once; may be nil
 	arrived time.Time       // with a request
 
-	// The queue uses these.
-	share  share
-	sender sender
-	port   uint16     // of the sender's connection
-	client *lane      // of the share
-	next   *operation // of the same connection
+	source fair.Source // whose turns it takes in the queue
 
 	response   kmsg.Response
 	begun      bool          // the first step is planned
@@ -55,14 +51,6 @@ func (op *operation) decide(v *plan.View) plan.Result {
 		return op.plan(v)
 	}
 	return op.row.plan(v, op.request)
-}
-
-// clientKey identifies the client in the operation's share.
-func (op *operation) clientKey() laneKey { return laneKey{share: op.share, sender: op.sender} }
-
-// connectionKey identifies the connection.
-func (op *operation) connectionKey() laneKey {
-	return laneKey{share: noShare, sender: op.sender, port: op.port}
 }
 
 // gone reports whether the client left before the writer began with its request. Later steps go on

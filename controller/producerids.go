@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 )
 
@@ -99,7 +100,7 @@ func (c *Controller) fillProducerIDs(from access.Caller) {
 	var block *kmsg.AllocateProducerIDsResponse
 	op := &operation{
 		caller: from,
-		share:  shareBrokers, // as a broker, this node asks for all its clients
+		source: fair.Source{Share: shareBrokers}, // as a broker, this node asks for all its clients
 		name:   "InitProducerId",
 		plan: func(v *plan.View) plan.Result {
 			r := plan.OwnProducerIDs(v, c.nodeID)

@@ -23,7 +23,7 @@ import (
 //   - It ends the connection after a response that names no active controller. A node outside the
 //     quorum, such as a removed one, also does so after a response that lists brokers.
 //   - A leader that has lost its majority ends the connections of brokers that fetch
-//     (observers.go).
+//     (internal/observers).
 
 // maxLeaderWait limits the wait for a leader. An election takes a second or two, and clients give
 // up after thirty.

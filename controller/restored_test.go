@@ -320,3 +320,27 @@ func TestStandbyNamesNoLeaderToABrokerAhead(t *testing.T) {
 		}
 	}
 }
+
+// TestLongerHistoryIsReportedOnceForEachBroker sends offsets beyond the end of the log. Clients
+// that are no brokers may do so without a reason.
+func TestLongerHistoryIsReportedOnceForEachBroker(t *testing.T) {
+	var out bytes.Buffer
+	c, l := startWith(t, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&out, nil)) })
+	register(t, c, 101)
+	register(t, c, 102)
+	for _, id := range []int32{-1, 7, 101, 101, 102} {
+		req := fetchRequest(18, 1, l.EndOffset()+5, 1)
+		req.ReplicaState.ID = id
+		fetchOnce(t, c, req)
+	}
+	c.Close() // ends all writes to the log
+	text := out.String()
+	for _, want := range []string{"broker=101 ", "broker=102 "} {
+		if n := strings.Count(text, want); n != 1 {
+			t.Errorf("%d lines about %s", n, want)
+		}
+	}
+	if n := strings.Count(text, "knows records that are lost"); n != 2 {
+		t.Errorf("%d lines, want 2:\n%s", n, text)
+	}
+}

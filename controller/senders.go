@@ -7,20 +7,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/fair"
 )
 
 // This file decides which turns a request takes. Listeners without authentication cannot tell a
 // broker from any other client, so a request belongs to a broker if it names the broker's epoch.
 
-// senderOf returns the client that a request counts for: a principal at an address.
+// The shares of the writer's time. No kind of work can take the share of another.
+const (
+	shareClients fair.Share = iota // everything else
+	shareBrokers                   // requests of registered brokers
+	shareJoining                   // registrations, and requests of brokers that are not registered
+	shareSteps                     // later steps of the controller's own operations
+	numShares    = iota
+)
+
+// clientOf returns the client that a request counts for: a principal at an address.
 //
 // A forwarded request counts for the client inside the envelope. An attacker could invent such
 // clients, so this holds only if a registered broker has sent heartbeats from the same address.
-func (c *Controller) senderOf(from access.Caller) sender {
+func (c *Controller) clientOf(from access.Caller) fair.Client {
 	if from.Forwarder != "" && !c.sessions.hasHost(from.Forwarder, c.clock()) {
-		return sender{host: networkOf(from.Forwarder)}
+		return fair.Client{Host: networkOf(from.Forwarder)}
 	}
-	return sender{from.Principal, networkOf(from.Host)}
+	return fair.Client{Principal: from.Principal, Host: networkOf(from.Host)}
 }
 
 // networkOf returns an IPv4 address unchanged. An IPv6 host may use every address of its /64
@@ -38,7 +48,7 @@ func networkOf(host string) string {
 }
 
 // shareOf returns the share that a request belongs to.
-func (c *Controller) shareOf(req kmsg.Request) share {
+func (c *Controller) shareOf(req kmsg.Request) fair.Share {
 	var id int32
 	var epoch int64
 	switch r := req.(type) {

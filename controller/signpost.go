@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/observers"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -103,27 +104,20 @@ func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, 
 
 // fetch serves Fetch with the leader, and without records or a high watermark.
 func (s *Signpost) fetch(ctx context.Context, from access.Caller, req *kmsg.FetchRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	var epoch int32 // of the broker
-	if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 {
-		epoch = req.Topics[0].Partitions[0].CurrentLeaderEpoch
+	if asked := observers.OnlyPartition(req); asked != nil {
+		epoch = asked.CurrentLeaderEpoch
 	}
-	ctx, cancel := context.WithTimeout(ctx, fetchWait(req))
+	ctx, cancel := context.WithTimeout(ctx, observers.FetchWait(req))
 	defer cancel()
 	leader := s.await(ctx, epoch)
 	known := leader.ID >= 0
 	if !known && req.ClusterID != nil {
 		leader.ClusterID = *req.ClusterID
 	}
-	resp.ErrorCode = checkFetch(req, leader.ClusterID)
-	if resp.ErrorCode != 0 {
-		return resp
-	}
-	partitions := noRecords(leader.ID, leader.Epoch)
-	partitions[0].ErrorCode = redirectCode(leader.Epoch, epoch)
-	completeFetch(req.Version, resp, partitions, leader.Endpoint, known)
-	if known && leader.Epoch >= epoch {
-		s.redirected(replicaOf(req), from)
+	resp := observers.Redirect(req, leader.ClusterID, leader.ID, leader.Epoch, leader.Endpoint)
+	if resp.ErrorCode == 0 && known && leader.Epoch >= epoch {
+		s.redirected(observers.ReplicaID(req), from)
 	}
 	return resp
 }

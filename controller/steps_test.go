@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -172,13 +173,13 @@ func TestBusyClientLeavesPlacesForOthers(t *testing.T) {
 	c, l := startTimeless(t)
 	broker := register(t, c, 101)
 	_, release := begin(t, c, l, inSteps(maxInFlight+1))
-	answered := make(chan kmsg.Response, maxWaiting+2)
+	answered := make(chan kmsg.Response, fair.Capacity+2)
 	ask := func(from access.Caller, req kmsg.Request) {
 		if err := c.Submit(from, req, func(r kmsg.Response) { answered <- r }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range maxWaiting / 2 {
+	for range fair.Capacity / 2 {
 		ask(access.Caller{}, unregisterRequest(77))
 	}
 	if len(answered) > 0 {
@@ -200,7 +201,7 @@ func TestBusyClientLeavesPlacesForOthers(t *testing.T) {
 		t.Fatalf("another client or a broker is refused: %+v", <-answered)
 	}
 	release()
-	for range maxWaiting/2 + 2 {
+	for range fair.Capacity/2 + 2 {
 		switch r := (<-answered).(type) {
 		case *kmsg.UnregisterBrokerResponse:
 			if r.ErrorCode != kerr.BrokerIDNotRegistered.Code {

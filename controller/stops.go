@@ -10,20 +10,19 @@ import (
 	"yakt/controller/query"
 )
 
-// describeQuorumAndRisks is describeQuorum with the field query.StopRisksTag. A client could not
-// count these risks itself: ACLs may hide topics from it without an error.
-func describeQuorumAndRisks(
-	c *Controller, ctx context.Context, from access.Caller, req *kmsg.DescribeQuorumRequest,
-) finish {
-	describe, asked := describeQuorum(c, ctx, from, req), false
+// describeQuorum serves DescribeQuorum v0–2, with the field query.StopRisksTag if the request has it.
+// A client could not count these risks itself: ACLs may hide topics from it without an error.
+func describeQuorum(c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest) finish {
+	asked := false
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == query.StopRisksTag })
 	return func() (answer, error) {
-		a, err := describe()
-		if err != nil || !asked || a.notController || !c.Active() {
-			return a, err
+		resp, notLeader := c.observers.DescribeQuorum(req)
+		a := answer{response: resp, notController: notLeader}
+		if !asked || notLeader || !c.Active() {
+			return a, nil
 		}
 		risks, err := json.Marshal(query.StopRisks(c.Image(), c.silentBrokers()))
-		a.response.(*kmsg.DescribeQuorumResponse).UnknownTags.Set(query.StopRisksTag, risks)
+		resp.UnknownTags.Set(query.StopRisksTag, risks)
 		return a, err
 	}
 }

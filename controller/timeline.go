@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"yakt/controller/internal/shared"
 	"yakt/records"
 )
 
@@ -41,7 +42,7 @@ func (c *Controller) stepsBack(ctx context.Context, end int64) ([]stepBack, erro
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		batches, err := c.shared.read(c.log, t.end, shortRead)
+		batches, err := c.reader.Read(c.log, t.end, shared.ShortRead)
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +92,7 @@ func (c *Controller) position(timestampMs int64, steps []stepBack, end int64) (i
 // go back, or high if there is none. exact reports whether a batch has this timestamp.
 func (c *Controller) search(timestampMs, low, high int64) (offset int64, exact bool, err error) {
 	for low < high {
-		raw, err := c.shared.read(c.log, low+(high-low)/2, 1)
+		raw, err := c.reader.Read(c.log, low+(high-low)/2, 1)
 		if err != nil {
 			return 0, false, err
 		}

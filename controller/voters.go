@@ -29,23 +29,23 @@ const (
 	removeVoterWait = 15 * time.Second
 )
 
-// replicaKey identifies a voter or observer by its node and directory (KIP-853).
-type replicaKey struct {
+// voterKey identifies a member of the quorum by its node and directory (KIP-853).
+type voterKey struct {
 	id        int32
 	directory records.UUID
 }
 
 // String returns ID:DIRECTORY.
-func (k replicaKey) String() string { return fmt.Sprintf("%d:%s", k.id, k.directory) }
+func (k voterKey) String() string { return fmt.Sprintf("%d:%s", k.id, k.directory) }
 
 // is reports whether v is the voter with this key.
-func (k replicaKey) is(v records.Voter) bool { return k.id == v.ID && k.directory == v.DirectoryID }
+func (k voterKey) is(v records.Voter) bool { return k.id == v.ID && k.directory == v.DirectoryID }
 
 // addVoter serves AddRaftVoter v0–1.
 func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.AddRaftVoterRequest) finish {
 	return func() (answer, error) {
 		resp := req.ResponseKind().(*kmsg.AddRaftVoterResponse)
-		key := replicaKey{req.VoterID, req.VoterDirectoryID}
+		key := voterKey{req.VoterID, req.VoterDirectoryID}
 		ctx, cancel := context.WithTimeout(ctx, min(time.Duration(req.TimeoutMillis)*time.Millisecond, maxVoterWait))
 		defer cancel()
 		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal {
@@ -70,7 +70,7 @@ func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 func removeVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.RemoveRaftVoterRequest) finish {
 	return func() (answer, error) {
 		resp := req.ResponseKind().(*kmsg.RemoveRaftVoterResponse)
-		key := replicaKey{req.VoterID, req.VoterDirectoryID}
+		key := voterKey{req.VoterID, req.VoterDirectoryID}
 		ctx, cancel := context.WithTimeout(ctx, removeVoterWait)
 		defer cancel()
 		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.remove(ctx, key) })
@@ -84,7 +84,7 @@ func removeVoter(c *Controller, ctx context.Context, from access.Caller, req *km
 	}
 }
 
-func (c *Controller) logVoterChange(api string, from access.Caller, key replicaKey, refused *plan.Refusal) {
+func (c *Controller) logVoterChange(api string, from access.Caller, key voterKey, refused *plan.Refusal) {
 	log := c.logger.With("operation", api+" by "+from.Principal, "voter", key.String())
 	if refused != nil {
 		log.Info("request refused", "err", refused)
@@ -98,7 +98,7 @@ func refuseVoter(err *kerr.Error, format string, args ...any) *plan.Refusal {
 }
 
 // changeVoters checks a request, in Apache's order, and makes the change.
-func (c *Controller) changeVoters(clusterID *string, key replicaKey, change func() *plan.Refusal) *plan.Refusal {
+func (c *Controller) changeVoters(clusterID *string, key voterKey, change func() *plan.Refusal) *plan.Refusal {
 	leader, _ := c.log.Leader()
 	switch {
 	case clusterID != nil && *clusterID != c.clusterID:
@@ -129,7 +129,7 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 }
 
 // add adds a voter. It waits until the node votes, if the request wants that.
-func (c *Controller) add(ctx context.Context, key replicaKey, address string, wait bool) *plan.Refusal {
+func (c *Controller) add(ctx context.Context, key voterKey, address string, wait bool) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		for _, v := range c.Image().Voters().Voters {
 			if v.ID == key.id {
@@ -150,11 +150,11 @@ func (c *Controller) add(ctx context.Context, key replicaKey, address string, wa
 }
 
 // remove removes a member, which need not vote.
-func (c *Controller) remove(ctx context.Context, key replicaKey) *plan.Refusal {
+func (c *Controller) remove(ctx context.Context, key voterKey) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		member, others := false, 0
 		c.log.Progress(func(id int32, directory records.UUID, voter bool, _ int64, _, _ time.Time) {
-			is := key == replicaKey{id, directory}
+			is := key == voterKey{id, directory}
 			member = member || is
 			if voter && !is {
 				others++

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -93,7 +94,7 @@ type mailbox struct {
 	gate   sync.Mutex // of submit: the writer never waits for more than one client at mu
 	mu     sync.Mutex
 	events []func()
-	queue  *queue
+	queue  *fair.Queue[operation]
 	wake   chan struct{} // holds one token while there is mail
 }
 
@@ -109,7 +110,7 @@ func (m *mailbox) post(event func()) {
 func (m *mailbox) submit(op *operation) bool {
 	m.gate.Lock()
 	m.mu.Lock()
-	ok := m.queue.push(op)
+	ok := m.queue.Push(op, op.source)
 	m.mu.Unlock()
 	m.gate.Unlock()
 	if ok {
@@ -118,10 +119,11 @@ func (m *mailbox) submit(op *operation) bool {
 	return ok
 }
 
-// schedule queues an operation of the controller itself.
+// schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
+// take turns.
 func (m *mailbox) schedule(op *operation) {
 	m.mu.Lock()
-	m.queue.pushOwn(op)
+	m.queue.PushUrgent(op)
 	m.mu.Unlock()
 	m.signal()
 }
@@ -130,7 +132,7 @@ func (m *mailbox) schedule(op *operation) {
 func (m *mailbox) queueStep(op *operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queue.pushStep(op)
+	m.queue.PushStep(op, op.source)
 }
 
 func (m *mailbox) signal() {
@@ -153,14 +155,18 @@ func (m *mailbox) takeEvents() []func() {
 func (m *mailbox) waiting() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.queue.length
+	return m.queue.Len()
 }
 
-// next is the next operation of the queue, or nil.
+// next removes the next operation of the queue, or nil.
 func (m *mailbox) next(spent time.Duration) *operation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.queue.next(spent)
+	op, lastTurn := m.queue.Next(spent)
+	if op != nil {
+		op.slow = op.source.Share == shareClients && lastTurn >= slowPlan
+	}
+	return op
 }
 
 // step handles all events and appends at most one batch. It returns false if there was nothing to

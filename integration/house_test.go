@@ -139,8 +139,11 @@ var mayImport = map[string][]string{
 	"controller/query":   {"records", "controller/access", "controller/configs", "controller/image"},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
-		"wire/shares",
+		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 	},
+	"controller/internal/fair":      {},
+	"controller/internal/shared":    {"records"},
+	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"httpapi": {
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/query",

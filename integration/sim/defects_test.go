@@ -65,15 +65,15 @@ var defects = []struct {
 	}, "acknowledged-survives"},
 	{harness.Defect{
 		Name: "truncate-committed", // a broker with lost records is served as Apache would serve it
-		File: "controller/observers.go",
-		Old:  "verdict := o.judge(replica, from, asked)",
+		File: "controller/internal/observers/fetch.go",
+		Old:  "verdict := s.judge(replica, from, asked)",
 		New:  "verdict := follows",
 	}, "committed-is-never-truncated"},
 	{harness.Defect{
 		Name: "tell-waiting", // a broker that waits is told the high watermark of another history
-		File: "controller/observers.go",
-		Old:  "o.keepWaiting(replica, from, asked, at)\n",
-		New:  "out.HighWatermark = o.c.log.EndOffset()\n",
+		File: "controller/internal/observers/fetch.go",
+		Old:  "s.keepWaiting(replica, from, asked, at)\n",
+		New:  "out.HighWatermark = s.log.EndOffset()\n",
 	}, "histories-never-mix"},
 	{harness.Defect{
 		Name: "ignore-proof", // brokers wait after a migration that is proven complete

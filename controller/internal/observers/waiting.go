@@ -1,4 +1,4 @@
-package controller
+package observers
 
 import (
 	"maps"
@@ -42,7 +42,7 @@ func positionOf(asked *kmsg.FetchRequestTopicPartition) position {
 
 func newWaiting(cfg Config) *waiting {
 	w := &waiting{
-		recent: cfg.Settings.SessionTimeout, store: cfg.StoreWaiting,
+		recent: cfg.SessionTimeout, store: cfg.StoreWaiting,
 		brokers: map[int32]waitingBroker{}, followed: map[int32]time.Time{},
 	}
 	for id, at := range cfg.Waiting {
@@ -131,20 +131,15 @@ func (w *waiting) get(id int32, now time.Time) (position, bool) {
 	return b.at, ok && now.Sub(b.fetched) < w.recent
 }
 
-func (w *waiting) has(id int32, now time.Time) bool {
-	_, ok := w.get(id, now)
-	return ok
-}
-
 // keepWaiting notes an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
-func (o *observers) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
-	o.note(id, asked.ReplicaDirectoryID, -1)
-	_, registered := o.c.Image().Broker(id)
-	if !o.waiting.add(id, registered, at, o.c.clock()) {
+func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
+	s.note(id, asked.ReplicaDirectoryID, -1)
+	_, registered := s.node.Image().Broker(id)
+	if !s.waiting.add(id, registered, at, s.clock()) {
 		return
 	}
-	o.c.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
+	s.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
 		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
 			"or a copy of this broker's __cluster_metadata-0 (docs/operations.md, \"Brokers that know lost records\")",
@@ -152,45 +147,45 @@ func (o *observers) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchR
 			"on each delete only its __cluster_metadata-0 directory, and start them again")
 }
 
-// fromWaitingBroker reports whether a request would make a change for a broker that waits. The
+// IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has
+// records that the log lacks.
+func (s *Server) IsWaiting(id int32, now time.Time) bool {
+	_, waits := s.waiting.get(id, now)
+	return waits
+}
+
+// FromWaitingBroker reports whether a request would make a change for a broker that waits. The
 // operator may still continue from a newer log, which would not know of it. Producer ids are safe
 // after a continuation, which has a range of its own.
-func (c *Controller) fromWaitingBroker(req kmsg.Request, now time.Time) bool {
+func (s *Server) FromWaitingBroker(req kmsg.Request, now time.Time) bool {
 	switch req := req.(type) {
 	case *kmsg.AlterPartitionRequest:
-		return c.observers.waiting.has(req.BrokerID, now)
+		return s.IsWaiting(req.BrokerID, now)
 	case *kmsg.AllocateProducerIDsRequest:
-		at, waits := c.observers.waiting.get(req.BrokerID, now)
-		return waits && !c.continuesAfter(at)
+		at, waits := s.waiting.get(req.BrokerID, now)
+		return waits && !s.continuesAfter(at)
 	case *kmsg.AssignReplicasToDirsRequest:
-		return c.observers.waiting.has(req.BrokerID, now)
+		return s.IsWaiting(req.BrokerID, now)
 	}
 	return false
 }
 
 // continuesAfter reports whether a migration, recovery or restore explains why a broker waits.
-func (c *Controller) continuesAfter(at position) bool {
-	return at.EndOffset > 0 && c.Image().ContinuationAfter(at.Epoch) != nil
-}
-
-// letStop returns the response that ends the controlled shutdown of a broker at once.
-func letStop(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
-	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.IsFenced, resp.ShouldShutdown = true, true
-	return resp
+func (s *Server) continuesAfter(at position) bool {
+	return at.EndOffset > 0 && s.node.Image().ContinuationAfter(at.Epoch) != nil
 }
 
 // WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this
 // active controller, because they know records that it lacks.
-func (c *Controller) WaitingBrokers() (ids []int32) {
-	if !c.Active() {
+func (s *Server) WaitingBrokers() (ids []int32) {
+	if !s.node.Active() {
 		return nil
 	}
-	img, now := c.Image(), c.clock()
+	img, now := s.node.Image(), s.clock()
 	for b := range img.Brokers() {
 		// On a log that nothing has replaced, only heartbeats show that the Fetch came from the broker.
-		at, waits := c.observers.waiting.get(b.ID, now)
-		if waits && !b.Manual() && (!b.Fenced || c.continuesAfter(at)) {
+		at, waits := s.waiting.get(b.ID, now)
+		if waits && !b.Manual() && (!b.Fenced || s.continuesAfter(at)) {
 			ids = append(ids, b.ID)
 		}
 	}

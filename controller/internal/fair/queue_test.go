@@ -1,4 +1,4 @@
-package controller
+package fair
 
 import (
 	"fmt"
@@ -8,28 +8,41 @@ import (
 	"time"
 )
 
-// lineUp adds operations to a queue, written as "host:port name name …".
-func lineUp(t *testing.T, q *queue, s share, text string) {
+const (
+	shareClients Share = iota
+	shareBrokers
+	shareJoining
+	numShares = iota
+)
+
+type job struct {
+	name   string
+	from   Source
+	number int // on its connection
+}
+
+// lineUp adds jobs to a queue, written as "host:port name name …".
+func lineUp(t *testing.T, q *Queue[job], s Share, text string) {
 	t.Helper()
 	from, names, _ := strings.Cut(text, " ")
 	host, port, _ := strings.Cut(from, ":")
 	for name := range strings.FieldsSeq(names) {
-		op := &operation{name: name, share: s, sender: sender{host: host}}
-		fmt.Sscan(port, &op.port)
-		if !q.push(op) {
+		op := &job{name: name, from: Source{Share: s, Client: Client{Host: host}}}
+		fmt.Sscan(port, &op.from.Port)
+		if !q.Push(op, op.from) {
 			t.Fatalf("the queue refuses %s of %s", name, from)
 		}
 	}
 }
 
-// checkOrder empties the queue and compares the names of the operations, in the order of their
-// turns. An operation takes a millisecond for each character of its name, or no time if the name
+// checkOrder empties the queue and compares the names of the jobs, in the order of their
+// turns. A job takes a millisecond for each character of its name, or no time if the name
 // begins with a capital letter.
-func checkOrder(t *testing.T, q *queue, want string) {
+func checkOrder(t *testing.T, q *Queue[job], want string) {
 	t.Helper()
 	var names []string
 	var spent time.Duration
-	for op := q.next(0); op != nil; op = q.next(spent) {
+	for op, _ := q.Next(0); op != nil; op, _ = q.Next(spent) {
 		names = append(names, op.name)
 		spent = 0
 		if op.name[0] >= 'a' {
@@ -63,7 +76,7 @@ func TestClientsAndConnectionsTakeTurns(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q := newQueue()
+			q := NewQueue[job](numShares)
 			for _, text := range test.waiting {
 				lineUp(t, q, shareClients, text)
 			}
@@ -73,18 +86,18 @@ func TestClientsAndConnectionsTakeTurns(t *testing.T) {
 }
 
 func TestSharesTakeTurns(t *testing.T) {
-	q := newQueue()
+	q := NewQueue[job](numShares)
 	lineUp(t, q, shareClients, "a:1 aaa aaa aaa")
 	lineUp(t, q, shareBrokers, "a:2 b b b b")
 	lineUp(t, q, shareJoining, "c:1 C1")
-	q.pushOwn(&operation{name: "Own", share: shareSteps})
+	q.PushUrgent(&job{name: "Own"})
 	checkOrder(t, q, "Own aaa b C1 b b aaa b aaa")
 }
 
 // TestConnectionKeepsItsOrderAcrossShares has a connection with requests of both kinds. Another
 // client's turns show that each request waits in its own share.
 func TestConnectionKeepsItsOrderAcrossShares(t *testing.T) {
-	q := newQueue()
+	q := NewQueue[job](numShares)
 	lineUp(t, q, shareClients, "b:1 X1 X2 X3 X4")
 	lineUp(t, q, shareBrokers, "a:1 A1 A2")
 	lineUp(t, q, shareClients, "a:1 A3 A4")
@@ -93,19 +106,19 @@ func TestConnectionKeepsItsOrderAcrossShares(t *testing.T) {
 }
 
 func TestNextStepComesFirstOnItsConnection(t *testing.T) {
-	q := newQueue()
+	q := NewQueue[job](numShares)
 	lineUp(t, q, shareClients, "a:1 A1 A2")
 	lineUp(t, q, shareClients, "b:1 B1 B2")
-	first := q.next(0)
+	first, _ := q.Next(0)
 	first.name = "A1-rest"
-	q.pushStep(first)
+	q.PushStep(first, first.from)
 	checkOrder(t, q, "B1 A1-rest B2 A2")
 }
 
 // TestConnectionEntersAnotherShareAfresh has a connection that has used much time in the share of
 // brokers. Its request in another share waits no longer because of that.
 func TestConnectionEntersAnotherShareAfresh(t *testing.T) {
-	q := newQueue()
+	q := NewQueue[job](numShares)
 	lineUp(t, q, shareBrokers, "a:1 aaaaaaaa")
 	lineUp(t, q, shareClients, "a:1 A2")
 	lineUp(t, q, shareClients, "a:2 b b b b b b")
@@ -114,15 +127,15 @@ func TestConnectionEntersAnotherShareAfresh(t *testing.T) {
 
 // TestEachClientFindsRoom fills the share of one client after another.
 func TestEachClientFindsRoom(t *testing.T) {
-	q := newQueue()
-	push := func(s share, host string) bool { return q.push(&operation{share: s, sender: sender{host: host}}) }
-	for i, want := range []int{maxWaiting / 2, maxWaiting / 4, maxWaiting / 8} {
+	q := NewQueue[job](numShares)
+	push := func(s Share, host string) bool { return q.Push(new(job), Source{Share: s, Client: Client{Host: host}}) }
+	for i, want := range []int{Capacity / 2, Capacity / 4, Capacity / 8} {
 		got := 0
 		for push(shareClients, fmt.Sprint(i)) {
 			got++
 		}
 		if got != want {
-			t.Errorf("client %d has room for %d operations, want %d", i, got, want)
+			t.Errorf("client %d has room for %d jobs, want %d", i, got, want)
 		}
 	}
 	if !push(shareBrokers, "0") {
@@ -130,25 +143,25 @@ func TestEachClientFindsRoom(t *testing.T) {
 	}
 }
 
-// TestQueueLosesNothing pushes and removes operations at random.
+// TestQueueLosesNothing pushes and removes jobs at random.
 func TestQueueLosesNothing(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		q := newQueue()
-		pushed, removed := map[laneKey]int{}, map[laneKey]int{}
+		q := NewQueue[job](numShares)
+		pushed, removed := map[Source]int{}, map[Source]int{}
 		remove := func() bool {
-			op := q.next(time.Duration(random.IntN(3)))
+			op, _ := q.Next(time.Duration(random.IntN(3)))
 			if op == nil {
 				return false
 			}
-			if op.end != int64(removed[op.connectionKey()]) {
-				t.Fatalf("seed %d: operation %d of %+v is next, want %d",
-					seed, op.end, op.connectionKey(), removed[op.connectionKey()])
+			if op.number != removed[op.from.connectionKey()] {
+				t.Fatalf("seed %d: job %d of %+v is next, want %d",
+					seed, op.number, op.from.connectionKey(), removed[op.from.connectionKey()])
 			}
 			if random.IntN(4) == 0 {
-				q.pushStep(op)
+				q.PushStep(op, op.from)
 			} else {
-				removed[op.connectionKey()]++
+				removed[op.from.connectionKey()]++
 			}
 			return true
 		}
@@ -157,13 +170,13 @@ func TestQueueLosesNothing(t *testing.T) {
 				remove()
 				continue
 			}
-			op := &operation{
-				share: share(random.IntN(int(numShares))), port: uint16(random.IntN(3)),
-				sender: sender{host: fmt.Sprint(random.IntN(3))},
-			}
-			op.end = int64(pushed[op.connectionKey()]) // its number on the connection
-			pushed[op.connectionKey()]++
-			q.push(op)
+			op := &job{from: Source{
+				Share: Share(random.IntN(numShares)), Port: uint16(random.IntN(3)),
+				Client: Client{Host: fmt.Sprint(random.IntN(3))},
+			}}
+			op.number = pushed[op.from.connectionKey()]
+			pushed[op.from.connectionKey()]++
+			q.Push(op, op.from)
 		}
 		for remove() {
 		}

@@ -1,4 +1,4 @@
-package controller
+package observers
 
 import (
 	"time"
@@ -9,32 +9,51 @@ import (
 	"yakt/records"
 )
 
-// These functions are the parts of a Fetch response that need no log. Controllers and signposts
-// share them.
-
 // maxFetchWait is shorter than the 2 s after which observers give up.
 const maxFetchWait = 1500 * time.Millisecond
 
-// fetchWait returns how long a response may wait for news.
-func fetchWait(req *kmsg.FetchRequest) time.Duration {
+// FetchWait returns how long the response to a Fetch may wait for records or for a new leader.
+func FetchWait(req *kmsg.FetchRequest) time.Duration {
 	return max(0, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+}
+
+// OnlyPartition returns the partition of a Fetch that asks for exactly one, and nil otherwise.
+func OnlyPartition(req *kmsg.FetchRequest) *kmsg.FetchRequestTopicPartition {
+	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
+		return nil
+	}
+	return &req.Topics[0].Partitions[0]
+}
+
+// Redirect answers a Fetch as a node without a log would: it names the leader, and has neither
+// records nor a high watermark. leader is -1 if none is known.
+func Redirect(
+	req *kmsg.FetchRequest, clusterID string, leader, epoch int32, endpoint records.VoterEndpoint,
+) *kmsg.FetchResponse {
+	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	resp.ErrorCode = checkFetch(req, clusterID)
+	if resp.ErrorCode == 0 {
+		partitions := noRecords(leader, epoch)
+		partitions[0].ErrorCode = redirectCode(epoch, OnlyPartition(req).CurrentLeaderEpoch)
+		completeFetch(req.Version, resp, partitions, endpoint, leader >= 0)
+	}
+	return resp
 }
 
 // checkFetch returns the error code for a request that is not for the metadata log of this cluster.
 // The request must name the one partition by topic id (v13).
 func checkFetch(req *kmsg.FetchRequest, cluster string) int16 {
-	switch {
+	switch asked := OnlyPartition(req); {
 	case req.ClusterID != nil && *req.ClusterID != cluster:
 		return kerr.InconsistentClusterID.Code
-	case len(req.Topics) != 1 || req.Topics[0].TopicID != records.MetadataTopicID ||
-		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0:
+	case asked == nil || req.Topics[0].TopicID != records.MetadataTopicID || asked.Partition != 0:
 		return kerr.InvalidRequest.Code
 	}
 	return 0
 }
 
-// replicaOf returns the node id of the sender, or -1 for a consumer.
-func replicaOf(req *kmsg.FetchRequest) int32 {
+// ReplicaID returns the node id of the sender of a Fetch, or -1 for a consumer.
+func ReplicaID(req *kmsg.FetchRequest) int32 {
 	if req.Version >= 15 {
 		return req.ReplicaState.ID
 	}

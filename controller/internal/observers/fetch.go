@@ -1,0 +1,171 @@
+package observers
+
+import (
+	"context"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/records"
+)
+
+// maxFetchBytes limits a response, even if an observer asks for more.
+const maxFetchBytes = 8 << 20
+
+// Fetch serves Fetch v4–18. It waits for new records until the request's time is up or ctx ends. The
+// request must name the one partition of the metadata log by topic id (v13); for anything else the
+// error is that of Apache's controller.
+//
+// disconnect reports that the connection must end after the response, so that the broker asks
+// another node.
+func (s *Server) Fetch(
+	ctx context.Context, from access.Caller, req *kmsg.FetchRequest,
+) (_ *kmsg.FetchResponse, disconnect bool) {
+	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	if s.showsOlderCluster(from, req) {
+		resp.ErrorCode = kerr.BrokerNotAvailable.Code
+		return resp, false
+	}
+	resp.ErrorCode = checkFetch(req, s.clusterID)
+	if resp.ErrorCode != 0 {
+		return resp, false
+	}
+	asked := OnlyPartition(req)
+	replica := ReplicaID(req)
+	wait := FetchWait(req)
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if IsKafkaNode(from) && s.isOldController(replica, asked) {
+		<-ctx.Done() // it would ask again at once
+		resp.ErrorCode = kerr.BrokerNotAvailable.Code
+		return resp, false
+	}
+
+	maxBytes := min(max(int(req.MaxBytes), 1), maxFetchBytes)
+	expired := wait == 0
+	for {
+		partitions, immediate := s.read(replica, from, req.MaxWaitMillis, asked, maxBytes)
+		p := &partitions[0]
+		if immediate || expired {
+			if p.HighWatermark >= 0 {
+				s.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
+				s.waiting.follow(replica, s.clock())
+			}
+			s.complete(from, req.Version, resp, partitions)
+			return resp, s.deposed(p.ErrorCode, p.CurrentLeader.LeaderID)
+		}
+		offset := asked.FetchOffset
+		if p.HighWatermark < 0 { // new records are of no use to this observer
+			offset = math.MaxInt64
+		}
+		expired = s.log.Wait(ctx, offset, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch) != nil
+	}
+}
+
+// read returns the present response for the one partition, and whether to send it without a wait.
+// The slice has one element.
+func (s *Server) read(
+	replica int32, from access.Caller, maxWaitMs int32, asked *kmsg.FetchRequestTopicPartition, maxBytes int,
+) (partitions []kmsg.FetchResponseTopicPartition, immediate bool) {
+	leader, epoch := s.log.Leader()
+	partitions = noRecords(leader, epoch)
+	out := &partitions[0]
+	out.LogStartOffset = s.log.StartOffset()
+	if !validPosition(maxWaitMs, asked) {
+		out.ErrorCode = kerr.InvalidRequest.Code
+		return partitions, true
+	}
+	if code := s.check(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
+		out.ErrorCode = code
+		switch {
+		case leader != s.nodeID && s.mayKnowAnotherLeader(asked, epoch):
+			out.CurrentLeader.LeaderID = -1
+		case asked.CurrentLeaderEpoch > epoch && s.missesLaterEpoch(replica, from, epoch):
+			s.keepWaiting(replica, from, asked, position{})
+		}
+		return partitions, true
+	}
+	verdict := s.judge(replica, from, asked)
+	if at := positionOf(asked); verdict == waits || s.waiting.stillAt(replica, at) {
+		s.keepWaiting(replica, from, asked, at)
+		return partitions, false
+	}
+	end := s.log.EndOffset()
+	out.HighWatermark = end
+	if verdict == rollsBack {
+		// Only with epoch 0 does a broker truncate to exactly this offset.
+		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = 0, asked.HighWatermark
+		return partitions, true
+	}
+	if id, ok := s.snapshotFor(asked); ok {
+		out.SnapshotID.EndOffset, out.SnapshotID.Epoch = id.EndOffset, id.Epoch
+		return partitions, true
+	}
+	if found, limit, ok := s.diverges(asked, end); !ok {
+		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = found, limit
+		return partitions, true
+	}
+	if asked.FetchOffset < end {
+		batches, err := s.reader.Read(s.log, asked.FetchOffset, maxBytes)
+		if err != nil {
+			// The log start has moved past the offset. The next request will get a snapshot.
+			s.logger.Warn("cannot read the metadata log for Fetch", "offset", asked.FetchOffset, "err", err)
+			return partitions, true
+		}
+		// The high watermark must cover a batch that was committed meanwhile.
+		out.RecordBatches, out.HighWatermark = batches, s.log.EndOffset()
+		return partitions, true
+	}
+	return partitions, end > asked.HighWatermark
+}
+
+// snapshotFor returns the checkpoint that an observer must load first; ok is false if the log can
+// serve its position. Apache's controllers begin with a checkpoint at offset 0, which would leave
+// the observer where it is.
+func (s *Server) snapshotFor(asked *kmsg.FetchRequestTopicPartition) (records.SnapshotID, bool) {
+	latest, ok := s.log.LatestSnapshot()
+	if !ok || latest.EndOffset == 0 {
+		return latest, false
+	}
+	start := s.log.StartOffset()
+	oldest, _ := s.log.OldestSnapshot()
+	switch {
+	case asked.FetchOffset == 0, asked.FetchOffset < start:
+		return latest, true
+	case start > 0 && oldest.EndOffset == start &&
+		(asked.FetchOffset == start && asked.LastFetchedEpoch != oldest.Epoch || asked.LastFetchedEpoch < oldest.Epoch):
+		return latest, true
+	}
+	return latest, false
+}
+
+// diverges compares the observer's log with this one. If neither is the beginning of the other, ok
+// is false. Epoch and limit then tell the observer how far to truncate its log.
+func (s *Server) diverges(asked *kmsg.FetchRequestTopicPartition, end int64) (epoch int32, limit int64, ok bool) {
+	if asked.FetchOffset == 0 && asked.LastFetchedEpoch == 0 {
+		return 0, 0, true
+	}
+	oldest, stored := s.log.OldestSnapshot()
+	if stored && asked.FetchOffset == oldest.EndOffset && asked.LastFetchedEpoch == oldest.Epoch &&
+		asked.FetchOffset == s.log.StartOffset() {
+		return 0, 0, true
+	}
+	found, limit, have := s.log.EpochEnd(asked.LastFetchedEpoch)
+	if !have {
+		oldest, _ = s.log.OldestSnapshot() // again, because the log start may have moved
+		return oldest.Epoch, oldest.EndOffset, false
+	}
+	limit = min(limit, end)
+	return found, limit, found == asked.LastFetchedEpoch && asked.FetchOffset <= limit
+}
+
+// complete adds the partition to the response, and the leader's endpoint on the listener of the
+// broker.
+func (s *Server) complete(
+	from access.Caller, version int16, resp *kmsg.FetchResponse, partitions []kmsg.FetchResponseTopicPartition,
+) {
+	e, known := s.node.VoterEndpoint(partitions[0].CurrentLeader.LeaderID, from)
+	completeFetch(version, resp, partitions, e, known)
+}

@@ -1,0 +1,183 @@
+package observers
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const (
+	maxObservers = 10_000
+	observerTTL  = 5 * time.Minute // as in Apache Kafka
+)
+
+// replicaKey identifies a voter or observer by its node and directory (KIP-853).
+type replicaKey struct {
+	id        int32
+	directory records.UUID
+}
+
+// observer is how far an observer has followed the log.
+type observer struct {
+	end         int64 // of its log
+	lastFetch   time.Time
+	lastCaught  time.Time // zero: it has never caught up
+	endAtLast   int64     // the high watermark at its last fetch
+	fetchedOnce bool
+}
+
+// Count returns the number of observers that still fetch.
+func (s *Server) Count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expire(s.clock())
+	return len(s.by)
+}
+
+// note keeps the position of an observer. The offset is -1 if its records are not in this log.
+func (s *Server) note(id int32, directory records.UUID, offset int64) {
+	if id < 0 {
+		return
+	}
+	now, end := s.clock(), s.log.EndOffset()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := replicaKey{id, directory}
+	e := s.by[key]
+	if e == nil {
+		if len(s.by) >= maxObservers {
+			s.expire(now)
+			if len(s.by) >= maxObservers {
+				return
+			}
+		}
+		e = &observer{}
+		s.by[key] = e
+	}
+	// It has everything now, or everything that existed at its last fetch.
+	switch {
+	case offset >= end:
+		e.lastCaught = now
+	case e.fetchedOnce && offset >= e.endAtLast:
+		e.lastCaught = e.lastFetch
+	}
+	e.end, e.lastFetch, e.endAtLast, e.fetchedOnce = offset, now, end, true
+}
+
+// expire removes the observers that no longer fetch. The caller holds mu.
+func (s *Server) expire(now time.Time) {
+	for key, e := range s.by {
+		if now.Sub(e.lastFetch) > observerTTL {
+			delete(s.by, key)
+		}
+	}
+}
+
+// DescribeQuorum serves DescribeQuorum v0–2 (KIP-595, KIP-836): the leader, the voters, the observers
+// and their positions. notLeader reports that it refused because this node does not lead.
+func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.DescribeQuorumResponse, notLeader bool) {
+	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	if len(req.Topics) != 1 || req.Topics[0].Topic != image.MetadataTopic ||
+		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
+		message := kerr.UnknownTopicOrPartition.Description
+		for _, t := range req.Topics {
+			topic := kmsg.NewDescribeQuorumResponseTopic()
+			topic.Topic = t.Topic
+			for _, p := range t.Partitions {
+				out := kmsg.NewDescribeQuorumResponseTopicPartition()
+				out.Partition, out.ErrorCode = p.Partition, kerr.UnknownTopicOrPartition.Code
+				out.ErrorMessage = &message
+				topic.Partitions = append(topic.Partitions, out)
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+		return resp, false
+	}
+	leader, epoch := s.log.Leader()
+	out := kmsg.NewDescribeQuorumResponseTopicPartition()
+	out.LeaderID, out.LeaderEpoch = leader, epoch
+	leads := s.leads(leader, epoch)
+	if !leads {
+		out.ErrorCode = kerr.NotLeaderForPartition.Code
+		out.ErrorMessage = kmsg.StringPtr(kerr.NotLeaderForPartition.Description)
+	} else {
+		s.quorumState(req.Version, resp, &out)
+	}
+	topic := kmsg.NewDescribeQuorumResponseTopic()
+	topic.Topic = image.MetadataTopic
+	topic.Partitions = []kmsg.DescribeQuorumResponseTopicPartition{out}
+	resp.Topics = []kmsg.DescribeQuorumResponseTopic{topic}
+	return resp, !leads
+}
+
+// replicaState returns the state of a replica whose position is unknown.
+func replicaState(id int32, directory records.UUID) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
+	state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
+	state.ReplicaID, state.ReplicaDirectoryID = id, directory
+	state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = -1, -1, -1
+	return state
+}
+
+// quorumState adds all voters and observers to the response.
+func (s *Server) quorumState(
+	version int16, resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition,
+) {
+	now, end := s.clock(), s.log.EndOffset()
+	out.HighWatermark = end
+	members := map[replicaKey]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
+	s.log.Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time) {
+		state := replicaState(id, directory)
+		if !answered.IsZero() {
+			state.LogEndOffset, state.LastFetchTimestamp = end, answered.UnixMilli()
+		}
+		if !caughtUp.IsZero() {
+			state.LastCaughtUpTimestamp = caughtUp.UnixMilli()
+		}
+		members[replicaKey{id, directory}] = state
+		if !voter {
+			out.Observers = append(out.Observers, state)
+		}
+	})
+	for _, v := range s.node.Voters() {
+		state, ok := members[replicaKey{v.ID, v.DirectoryID}]
+		switch {
+		case v.ID == s.nodeID:
+			state = replicaState(v.ID, v.DirectoryID)
+			state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = end, now.UnixMilli(), now.UnixMilli()
+		case !ok:
+			state = replicaState(v.ID, v.DirectoryID)
+		}
+		out.CurrentVoters = append(out.CurrentVoters, state)
+		if version < 2 {
+			continue
+		}
+		node := kmsg.NewDescribeQuorumResponseNode()
+		node.NodeID = v.ID
+		for _, e := range v.Endpoints {
+			l := kmsg.NewDescribeQuorumResponseNodeListener()
+			l.Name, l.Host, l.Port = e.Name, e.Host, e.Port
+			node.Listeners = append(node.Listeners, l)
+		}
+		resp.Nodes = append(resp.Nodes, node)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expire(now)
+	for key, e := range s.by {
+		state := replicaState(key.id, key.directory)
+		state.LogEndOffset, state.LastFetchTimestamp = e.end, e.lastFetch.UnixMilli()
+		if !e.lastCaught.IsZero() {
+			state.LastCaughtUpTimestamp = e.lastCaught.UnixMilli()
+		}
+		out.Observers = append(out.Observers, state)
+	}
+	slices.SortFunc(out.Observers, func(a, b kmsg.DescribeQuorumResponseTopicPartitionReplicaState) int {
+		return cmp.Compare(a.ReplicaID, b.ReplicaID)
+	})
+}

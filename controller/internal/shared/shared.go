@@ -1,0 +1,125 @@
+// Package shared lets many responses use the same bytes of the metadata log and its checkpoints.
+//
+// Thousands of observers may fetch at the same time, and may read the responses slowly. To bound
+// the memory:
+//
+//   - Short batches are copied, up to [ShortRead] bytes at a time.
+//   - A long batch is in memory once, however many responses contain it.
+//   - So is anything else in a [Cache], such as a piece of a checkpoint.
+//
+// All long batches together take at most as much memory as the log has bytes. That is about twice
+// metadata.log.max.record.bytes.between.snapshots.
+package shared
+
+import (
+	"bytes"
+	"sync"
+	"unsafe"
+	"weak"
+
+	"yakt/records"
+)
+
+// ShortRead limits a read of several batches. Only a single batch can be longer.
+const ShortRead = 64 << 10
+
+// Cache keeps byte slices for as long as a response uses them. It holds weak pointers, so the garbage
+// collector frees a slice after the last response. The zero value is ready, and any goroutine may
+// use it.
+type Cache[K comparable] struct {
+	mu sync.Mutex
+	by map[K]weakBytes
+}
+
+type weakBytes struct {
+	first  weak.Pointer[byte]
+	length int
+}
+
+// Get returns the slice of a key. If no response uses it now, Get calls load, for one caller at a
+// time. Nothing may change the slice.
+func (s *Cache[K]) Get(key K, load func() ([]byte, error)) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b := s.known(key); b != nil {
+		return b, nil
+	}
+	b, err := load()
+	if err != nil || len(b) == 0 {
+		return nil, err
+	}
+	s.keep(key, b)
+	return b, nil
+}
+
+// known returns the slice of a key while a response uses it, and nil otherwise. The caller holds
+// mu.
+func (s *Cache[K]) known(key K) []byte {
+	w := s.by[key]
+	if first := w.first.Value(); first != nil {
+		return unsafe.Slice(first, w.length) // the slice that keep received
+	}
+	return nil
+}
+
+// keep remembers a slice, and forgets those that no response uses. The caller holds mu.
+func (s *Cache[K]) keep(key K, b []byte) {
+	if s.by == nil {
+		s.by = map[K]weakBytes{}
+	}
+	for key, w := range s.by {
+		if w.first.Value() == nil {
+			delete(s.by, key)
+		}
+	}
+	s.by[key] = weakBytes{weak.Make(&b[0]), len(b)}
+}
+
+// Log is the part of controller.Log that a Reader needs.
+type Log interface {
+	EndOffset() int64
+	Read(offset int64, maxBytes int) ([]byte, error)
+}
+
+// Reader reads one log for many responses. The zero value is ready, and any goroutine may use it.
+type Reader struct {
+	long Cache[int64] // by base offset
+
+	// latest is the last short read, protected by long.mu. Most observers wait for the same batch
+	// at the end of the log.
+	latest struct {
+		offset, end int64
+		batches     []byte
+	}
+}
+
+// Read returns batches like Log.Read. It returns at least one batch, and more while they fit into
+// both maxBytes and ShortRead. Nothing may change them.
+func (s *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
+	s.long.mu.Lock()
+	defer s.long.mu.Unlock()
+	end, latest := log.EndOffset(), &s.latest
+	if latest.offset == offset && latest.end == end && len(latest.batches) <= maxBytes && latest.batches != nil {
+		return latest.batches, nil
+	}
+	if b := s.long.known(offset); b != nil {
+		return b, nil
+	}
+	b, err := log.Read(offset, min(maxBytes, ShortRead))
+	if err != nil || len(b) == 0 {
+		return nil, err
+	}
+	if len(b) <= ShortRead {
+		latest.offset, latest.end, latest.batches = offset, end, b
+		return b, nil
+	}
+	base := records.Batch(b).BaseOffset()
+	if known := s.long.known(base); known != nil { // offset lies within the batch
+		return known, nil
+	}
+	if cap(b) > len(b)+len(b)/8 {
+		b = bytes.Clone(b)
+	}
+	s.long.keep(base, b)
+	return b, nil
+}
