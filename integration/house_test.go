@@ -117,12 +117,13 @@ func TestTopLevelHoldsOnlyWhatIsKnown(t *testing.T) {
 
 // mayImport lists the packages of this module that each package may import.
 var mayImport = map[string][]string{
-	"records":           {},
-	"records/histogram": {},
-	"wire":              {"records/histogram", "wire/sasl", "wire/shares", "wire/ssl"},
-	"wire/sasl":         {"wire/shares", "wire/ssl"},
-	"wire/shares":       {},
-	"wire/ssl":          {},
+	"records":            {},
+	"records/histogram":  {},
+	"records/properties": {},
+	"wire":               {"records/histogram", "wire/sasl", "wire/shares", "wire/ssl"},
+	"wire/sasl":          {"wire/shares", "wire/ssl"},
+	"wire/shares":        {},
+	"wire/ssl":           {},
 	"raftlog": {
 		"records/histogram", "records", "raftlog/link", "raftlog/quorum", "raftlog/snapshot", "raftlog/store",
 	},
@@ -131,7 +132,7 @@ var mayImport = map[string][]string{
 	"raftlog/migrate":    {"records", "raftlog/offline", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/offline":    {"records", "raftlog/snapshot", "raftlog/store"},
 	"raftlog/snapshot":   {"records", "raftlog/store"},
-	"raftlog/store":      {"records/histogram", "records"},
+	"raftlog/store":      {"records/histogram", "records/properties", "records"},
 	"controller/image":   {"records"},
 	"controller/configs": {},
 	"controller/access":  {"records", "controller/image"},

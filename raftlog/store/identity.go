@@ -146,5 +146,8 @@ func (s *Store) identityRow(key []byte) (string, error) {
 		return "", fmt.Errorf("raftlog: read the identity: %w", err)
 	}
 	text := string(value)
+	if id, err := parseIdentity("", text); err == nil {
+		text = id.text() // a migrated cluster id may be stored with Java's escapes
+	}
 	return text, closer.Close()
 }

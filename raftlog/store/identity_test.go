@@ -104,6 +104,17 @@ func TestDatabaseConfirmsTheIdentity(t *testing.T) {
 	}
 }
 
+func TestMetaPropertiesHasJavasEscapes(t *testing.T) {
+	const text = "version 1\r\ncluster.id=shop\\:a\\\\b\\=\r\nnode.id: 1\r\ndirectory.id=AAAAAAAAAAAAAAAAAAAAEA\r\n"
+	id, err := parseIdentity(MetaFile, text)
+	if err != nil || id.Cluster != `shop:a\b=` || id.Node != 1 {
+		t.Fatal(id, err)
+	}
+	if again, err := parseIdentity(MetaFile, id.file()); err != nil || again != id {
+		t.Fatal(again, err)
+	}
+}
+
 // FuzzMetaProperties checks that no file causes a panic, and that an accepted identity can be
 // written and read again.
 func FuzzMetaProperties(f *testing.F) {

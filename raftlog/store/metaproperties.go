@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yakt/records"
+	"yakt/records/properties"
 )
 
 // Our own keys in meta.properties.
@@ -20,8 +21,12 @@ const (
 
 // text returns the part that the database stores.
 func (id Identity) text() string {
-	return fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", id.Cluster, id.Node, id.Directory)
+	return fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
+		escaper.Replace(id.Cluster), id.Node, id.Directory)
 }
+
+// escaper protects a value of a properties file. Kafka accepts any text as a cluster id.
+var escaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
 
 // file returns the content of meta.properties.
 func (id Identity) file() string {
@@ -57,14 +62,13 @@ func ParseIDs(text string) (ids []int32, err error) {
 }
 
 func parseIdentity(path, text string) (Identity, error) {
+	all, err := properties.Parse([]byte(text), properties.UTF8) // in which Kafka writes this file
+	if err != nil {
+		return Identity{}, fmt.Errorf("raftlog: %s: %w", path, err)
+	}
 	values := map[string]string{}
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		key, value, _ := strings.Cut(line, "=")
-		values[strings.TrimSpace(key)] = strings.TrimSpace(value)
+	for _, p := range all {
+		values[p.Key] = strings.TrimSpace(p.Value)
 	}
 	if v := values["version"]; v != "1" {
 		return Identity{}, fmt.Errorf("raftlog: %s has version %q; this program reads version 1", path, v)
