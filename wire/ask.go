@@ -2,16 +2,15 @@ package wire
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/internal/frame"
 	"yakt/wire/sasl"
 )
 
@@ -42,32 +41,11 @@ func ask(
 		err = fmt.Errorf("%s to %s: %w", kmsg.NameForKey(req.Key()), conn.RemoteAddr(), err)
 	}()
 	const correlation = 1
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, correlation)
-	if _, err := conn.Write(frame); err != nil {
+	out := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, correlation)
+	if _, err := conn.Write(out); err != nil {
 		return nil, err
 	}
-	n, err := readLength(conn, 4, limit)
-	if err != nil {
-		return nil, err
-	}
-	b, err := readFrame(conn, n, func(int) error { return nil })
-	if err != nil {
-		return nil, err
-	}
-	r := kbin.Reader{Src: b}
-	answered := r.Int32()
-	resp = req.ResponseKind()
-	resp.SetVersion(req.GetVersion())
-	if resp.IsFlexible() && req.Key() != keyAPIVersions {
-		kmsg.SkipTags(&r)
-	}
-	if !r.Ok() || answered != correlation {
-		return nil, errors.New("the peer sent no response to this request")
-	}
-	if err := readBody(resp, r.Src); err != nil {
-		return nil, err
-	}
-	return resp, nil
+	return frame.ReadResponse(conn, req, correlation, limit)
 }
 
 // LogIn authenticates a new connection with SASL. The other end is then authenticated too, unless

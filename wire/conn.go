@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/internal/connlimit"
+	"yakt/wire/internal/frame"
 )
 
 const (
@@ -36,12 +39,12 @@ var errNoRoom = errors.New("no room")
 
 // handlerError is an error of the Handler, which ends the connection.
 type handlerError struct {
-	header
+	frame.Header
 	err error
 }
 
 func (e *handlerError) Error() string {
-	return fmt.Sprintf("%s version %d: %v", kmsg.NameForKey(e.key), e.version, e.err)
+	return fmt.Sprintf("%s version %d: %v", kmsg.NameForKey(e.Key), e.Version, e.err)
 }
 
 func (e *handlerError) Unwrap() error { return e.err }
@@ -54,7 +57,7 @@ type conn struct {
 	server *Server
 	nc     net.Conn
 	in     *bufio.Reader
-	place  *limitedConn    // counts the connection; until the login, it is that of the Mux
+	place  *connlimit.Conn // counts the connection; until the login, it is that of the Mux
 	caller Caller          // sends each request; the reader changes it
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
@@ -68,7 +71,7 @@ type conn struct {
 	writer   sync.WaitGroup // the writer goroutine
 	running  atomic.Int32   // requests in progress
 	draining atomic.Bool    // the reader accepts no further request
-	progress atomic.Int64   // when the peer last read a part of a large response, since started
+	progress atomic.Int64   // the Uptime when the peer last read a part of a large response
 
 	// These fields belong to the goroutine that answers a call.
 	toWrite deadline
@@ -81,7 +84,7 @@ type conn struct {
 
 // call is one request in progress.
 type call struct {
-	header
+	frame.Header
 	timing
 	finish func() (kmsg.Response, error) // nil: it has returned resp and err
 	resp   kmsg.Response
@@ -107,7 +110,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	if c.mustLogIn() {
 		c.place = muxConnOf(nc).waiting
-		c.place.onEvict(c.cancel)
+		c.place.OnEvict(c.cancel)
 		c.tooLate = time.AfterFunc(loginTimeout, func() { c.fail(errNoLogin) })
 	} else {
 		c.count()
@@ -117,7 +120,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 
 // count makes the connection one of those that MaxConnections limits.
 func (c *conn) count() {
-	c.place = c.server.limit.add(c.nc, func() {
+	c.place = c.server.limit.Add(c.nc, func() {
 		c.note(errEvicted)
 		c.cancel()
 		abort(c.nc)
@@ -136,7 +139,7 @@ func splitAddr(a net.Addr) (host string, port uint16) {
 // serve returns when the connection has ended.
 func (c *conn) serve() {
 	err := c.readLoop()
-	var m malformed
+	var m frame.Malformed
 	switch {
 	case err == errDrained:
 		// The writer still answers the earlier requests, and may fail.
@@ -152,7 +155,7 @@ func (c *conn) serve() {
 
 // leave ends the count of the connection.
 func (c *conn) leave() {
-	c.place.leave()
+	c.place.Leave()
 	if c.tooLate != nil {
 		c.tooLate.Stop()
 	}
@@ -199,7 +202,7 @@ func (c *conn) drain() {
 func (c *conn) logEnd() {
 	var (
 		s = c.server
-		m malformed
+		m frame.Malformed
 		h *handlerError
 	)
 	switch {
@@ -297,18 +300,18 @@ func (c *conn) takeRequest() error {
 		}
 	}
 	defer c.unreserve()
-	frame, err := c.readFrame()
+	request, err := c.readFrame()
 	switch {
 	case err == nil:
 	case c.draining.Load():
 		return errDrained
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return malformed(fmt.Sprintf("frame has not arrived within %v", c.server.config.FrameTimeout))
+		return frame.Malformed(fmt.Sprintf("frame has not arrived within %v", c.server.config.FrameTimeout))
 	default:
 		return err
 	}
-	c.server.counters.bytesIn.Add(uint64(len(frame) + 4))
-	return c.dispatch(frame)
+	c.server.counters.bytesIn.Add(uint64(len(request) + 4))
+	return c.dispatch(request)
 }
 
 func (c *conn) readFrame() ([]byte, error) {
@@ -316,11 +319,7 @@ func (c *conn) readFrame() ([]byte, error) {
 	if c.tooLate != nil {
 		most = min(most, maxLoginFrame)
 	}
-	n, err := readLength(c.in, minFrame, most)
-	if err != nil {
-		return nil, err
-	}
-	return readFrame(c.in, n, c.reserve)
+	return frame.Read(c.in, frame.MinRequest, most, c.reserve)
 }
 
 // reserve waits until MaxReceiveBytes has room for a frame of n bytes, at most for the
@@ -329,7 +328,7 @@ func (c *conn) reserve(n int) error {
 	timeout := c.server.config.FrameTimeout
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	reserved, err := c.server.receive.Claim(ctx, c.place.host, int64(n))
+	reserved, err := c.server.receive.Claim(ctx, c.place.Host(), int64(n))
 	if err != nil {
 		if c.ctx.Err() == nil {
 			err = fmt.Errorf("%w for a frame of %d bytes within %v", errNoRoom, n, timeout)
@@ -342,57 +341,57 @@ func (c *conn) reserve(n int) error {
 
 func (c *conn) unreserve() {
 	if c.reserved > 0 {
-		c.server.receive.Release(c.place.host, c.reserved)
+		c.server.receive.Release(c.place.Host(), c.reserved)
 		c.reserved = 0
 	}
 }
 
 // dispatch decodes a frame, begins the request, and answers or queues its call.
-func (c *conn) dispatch(frame []byte) error {
+func (c *conn) dispatch(request []byte) error {
 	s, t := c.server, arrive()
-	c.place.used.Store(int64(t.arrived)) // the response may come much later
-	h, rest := parseHeader(frame)
-	served, ok := s.versions[h.key]
+	c.place.UseAt(t.arrived) // the response may come much later
+	h, rest := frame.ParseHeader(request)
+	served, ok := s.versions[h.Key]
 	switch {
 	case !ok:
-		return malformed(fmt.Sprintf("%s is not served", apiName(h.key)))
-	case h.version >= served.Min && h.version <= served.Max:
-	case h.key == keyAPIVersions:
-		h.version = 0 // which every client can read
+		return frame.Malformed(fmt.Sprintf("%s is not served", apiName(h.Key)))
+	case h.Version >= served.Min && h.Version <= served.Max:
+	case h.Key == keyAPIVersions:
+		h.Version = 0 // which every client can read
 		finish := func() (kmsg.Response, error) { return unsupportedVersion(served), nil }
-		c.handle(call{header: h, finish: finish}, true)
+		c.handle(call{Header: h, finish: finish}, true)
 		return nil
 	default:
-		return malformed(fmt.Sprintf("%s version %d is not served, only %d to %d",
-			apiName(h.key), h.version, served.Min, served.Max))
+		return frame.Malformed(fmt.Sprintf("%s version %d is not served, only %d to %d",
+			apiName(h.Key), h.Version, served.Min, served.Max))
 	}
-	if c.mustLogIn() && !belongsToLogin(h.key) {
-		return malformed(apiName(h.key) + " without a login, or after the end of its session")
+	if c.mustLogIn() && !belongsToLogin(h.Key) {
+		return frame.Malformed(apiName(h.Key) + " without a login, or after the end of its session")
 	}
-	if s.pending.part(int64(len(frame))) == s.pending.long && c.running.Load() > 0 {
+	if s.pending.part(int64(len(request))) == s.pending.long && c.running.Load() > 0 {
 		// Such a request can keep those of other clients waiting. So it must not wait itself until
 		// this client has read earlier responses.
 		c.finishCalls()
 	}
-	h.clientID = c.caller.ClientID
-	req, memory, err := s.decode(c.ctx, c.place.host, &h, rest)
+	h.ClientID = c.caller.ClientID
+	req, memory, err := s.decode(c.ctx, c.place.Host(), &h, rest)
 	if err != nil {
 		return err
 	}
 	c.unreserve() // the frame now counts as pending
-	c.caller.ClientID = h.clientID
-	if c.login != nil && isSASL(h.key) {
+	c.caller.ClientID = h.ClientID
+	if c.login != nil && isSASL(h.Key) {
 		if c.tooLate != nil { // the login can take long, and maxLoginFrame limits its memory
 			memory.release()
 			memory = pending{}
 		}
-		c.logIn(call{header: h, timing: t, memory: memory}, req)
+		c.logIn(call{Header: h, timing: t, memory: memory}, req)
 		return nil
 	}
 	finish, ready := c.begin(req)
 	api, version := s.counters.of(h, req)
-	t.begin(api, version, len(frame))
-	c.handle(call{header: h, timing: t, finish: finish, memory: memory}, ready)
+	t.begin(api, version, len(request))
+	c.handle(call{Header: h, timing: t, finish: finish, memory: memory}, ready)
 	return nil
 }
 
@@ -420,7 +419,7 @@ func (c *conn) logIn(next call, req kmsg.Request) {
 	if c.tooLate != nil {
 		c.tooLate.Stop()
 		c.tooLate = nil
-		c.place.leave() // if the limit has just closed the connection, the next read fails
+		c.place.Leave() // if the limit has just closed the connection, the next read fails
 		c.count()
 	}
 }
@@ -464,7 +463,7 @@ func (c *conn) writeLoop() {
 // answer waits for a response and writes it. Calls must not overlap: the reader answers only while
 // no other request is in progress.
 func (c *conn) answer(call *call) {
-	out, last, err := call.respond(c.out[:0])
+	out, last, err := call.respond(c.out)
 	if err == nil {
 		err = c.send(out)
 		call.send()
@@ -475,15 +474,15 @@ func (c *conn) answer(call *call) {
 	if last {
 		c.drain()
 	}
-	if cap(out.head) <= keptBuffer {
-		c.out = out.head
+	if cap(out.Head) <= keptBuffer {
+		c.out = out.Head
 	}
 	c.running.Add(-1)
 }
 
 // respond waits for the response and encodes it, with buf as its head. last reports whether the
 // connection has to end after it.
-func (c *call) respond(buf []byte) (out output, last bool, err error) {
+func (c *call) respond(buf []byte) (out frame.Response, last bool, err error) {
 	defer c.memory.release()
 	resp, err := c.resp, c.err
 	if c.finish != nil {
@@ -493,31 +492,27 @@ func (c *call) respond(buf []byte) (out output, last bool, err error) {
 	case resp != nil:
 		c.answer(resp)
 		last = err != nil
-		long := takeLong(resp)
-		out.head, err = appendResponse(buf, c.header, resp)
-		if long != nil && err == nil {
-			out, err = withLong(out.head, long, resp.IsFlexible())
-		}
+		out, err = frame.EncodeResponse(buf, c.Header, resp)
 	case err == nil:
 		err = errors.New("no response")
 	}
 	if err != nil {
-		return output{}, false, &handlerError{c.header, err}
+		return frame.Response{}, false, &handlerError{c.Header, err}
 	}
 	return out, last, nil
 }
 
 // send writes a response. Only its own memory counts as unread, not the shared field.
-func (c *conn) send(out output) error {
-	if cap(out.head) > keptBuffer {
-		c.server.unread.add(c, cap(out.head))
+func (c *conn) send(out frame.Response) error {
+	if cap(out.Head) > keptBuffer {
+		c.server.unread.add(c, cap(out.Head))
 		defer c.server.unread.remove(c)
 	}
-	err := c.write(out.head)
-	if err == nil && len(out.shared) > 0 {
-		err = c.write(out.shared)
+	err := c.write(out.Head)
+	if err == nil && len(out.Shared) > 0 {
+		err = c.write(out.Shared)
 		if err == nil {
-			err = c.write(out.tail)
+			err = c.write(out.Tail)
 		}
 	}
 	return err
@@ -530,16 +525,17 @@ func (c *conn) write(b []byte) error {
 			return err
 		}
 		n, err := c.nc.Write(b[:min(len(b), writePiece)])
-		c.place.use()
+		c.place.Use()
 		c.server.counters.bytesOut.Add(uint64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return malformed(fmt.Sprintf("peer has read nothing of a response within %v", c.server.config.WriteTimeout))
+			timeout := c.server.config.WriteTimeout
+			return frame.Malformed(fmt.Sprintf("peer has read nothing of a response within %v", timeout))
 		}
 		if err != nil {
 			return err
 		}
 		if b = b[n:]; len(b) > 0 {
-			c.progress.Store(int64(time.Since(started)))
+			c.progress.Store(int64(connlimit.Uptime()))
 		}
 	}
 	return nil

@@ -2,11 +2,11 @@ package wire
 
 import (
 	"context"
-	"fmt"
 	"runtime"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/internal/frame"
 	"yakt/wire/shares"
 )
 
@@ -65,51 +65,18 @@ func (p pending) release() {
 }
 
 // decode returns the request in a frame that starts with h, once the memory limit has room for it.
-func (s *Server) decode(ctx context.Context, host string, h *header, rest []byte) (kmsg.Request, pending, error) {
-	req, body, err := h.request(rest)
+func (s *Server) decode(ctx context.Context, host string, h *frame.Header, rest []byte) (kmsg.Request, pending, error) {
+	req, body, err := h.NewRequest(rest)
 	if err != nil {
 		return nil, pending{}, err
 	}
-	memory, err := s.pending.claim(ctx, host, int64(minFrame+len(rest)))
+	memory, err := s.pending.claim(ctx, host, int64(frame.MinRequest+len(rest)))
 	if err != nil {
 		return nil, pending{}, err
 	}
-	if err := readRequest(req, body); err != nil {
+	if err := frame.DecodeRequest(req, body); err != nil {
 		memory.release()
 		return nil, pending{}, err
 	}
 	return req, memory, nil
 }
-
-// request returns an empty request with the version of the header, and its encoded body.
-func (h *header) request(rest []byte) (req kmsg.Request, body []byte, err error) {
-	req = kmsg.RequestForKey(h.key)
-	req.SetVersion(h.version)
-	body, err = h.parseRest(rest, req.IsFlexible())
-	return req, body, err
-}
-
-// readRequest decodes a body into a request. As in Apache, bytes after the last field have no
-// meaning.
-func readRequest(req kmsg.Request, body []byte) error {
-	if err := readBody(req, body); err != nil {
-		return malformed(fmt.Sprintf("%s version %d %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err))
-	}
-	return nil
-}
-
-// readBody decodes a body. No input is known to make kmsg panic. If one does, only its connection
-// ends.
-func readBody(into interface{ ReadFrom([]byte) error }, body []byte) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("cannot be decoded: %v", r)
-		}
-	}()
-	if into.ReadFrom(body) != nil { // kmsg has only one error
-		return errTooShort
-	}
-	return nil
-}
-
-const errTooShort = malformed("ends early, or contains a wrong length")

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/wire/internal/frame"
 )
 
 // FuzzRequest decodes arbitrary frames. If a frame contains a request, then encoding, decoding and
@@ -28,27 +29,25 @@ func FuzzRequest(f *testing.F) {
 			}
 		}
 	}
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		if len(frame) < minFrame {
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if len(b) < frame.MinRequest {
 			return
 		}
-		h, rest := parseHeader(frame)
-		decoded := kmsg.RequestForKey(h.key)
-		if decoded == nil || h.version < 0 || h.version > decoded.MaxVersion() {
+		h, rest := frame.ParseHeader(b)
+		if known := kmsg.RequestForKey(h.Key); known == nil || h.Version < 0 || h.Version > known.MaxVersion() {
 			return
 		}
-		decoded.SetVersion(h.version)
-		body, err := h.parseRest(rest, decoded.IsFlexible())
-		if err != nil || readBody(decoded, body) != nil {
+		decoded, body, err := h.NewRequest(rest)
+		if err != nil || frame.DecodeRequest(decoded, body) != nil {
 			return
 		}
 		encoded := decoded.AppendTo([]byte{})
 		if encoded == nil { // a string has more than 32,767 bytes
 			return
 		}
-		again := kmsg.RequestForKey(h.key)
-		again.SetVersion(h.version)
-		if err := readBody(again, encoded); err != nil {
+		again := kmsg.RequestForKey(h.Key)
+		again.SetVersion(h.Version)
+		if err := frame.DecodeRequest(again, encoded); err != nil {
 			t.Fatal(err)
 		}
 		if third := again.AppendTo([]byte{}); !bytes.Equal(encoded, third) {

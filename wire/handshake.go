@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"yakt/wire/internal/frame"
 	"yakt/wire/shares"
 )
 
@@ -62,7 +63,7 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	}
 	c.received += n
 	if c.received > maxHandshakeBytes {
-		return n, malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
+		return n, frame.Malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
 	}
 	c.held, err = c.processors.Claim(c.ctx, c.host, 1)
 	if err == nil {

@@ -2,9 +2,12 @@ package wire
 
 import (
 	"cmp"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
+
+	"yakt/wire/internal/connlimit"
 )
 
 // Limits are the limits of connections that can change while a Server runs, like Kafka's dynamic
@@ -31,7 +34,7 @@ func (s *Server) SetLimits(l Limits) {
 	s.admission.mu.Lock()
 	s.admission.limits = l
 	s.admission.mu.Unlock()
-	s.limit.resize(cmp.Or(l.Connections, s.config.MaxConnections))
+	s.limit.Resize(cmp.Or(l.Connections, s.config.MaxConnections))
 }
 
 // admit waits until the rate allows a new connection, and counts it. It closes the connection and
@@ -40,11 +43,11 @@ func (s *Server) admit(nc net.Conn) bool {
 	host, _ := splitAddr(nc.RemoteAddr())
 	wait, ok := s.admission.enter(host, PeerOf(nc).Controller)
 	if !ok {
-		s.limit.closed.Add(1)
+		s.counters.refused.Add(1)
 		s.log.Warn("connection refused; its address has reached max.connections.per.ip", "peer", nc.RemoteAddr())
 		abort(nc)
 		if c := muxConnOf(nc); c != nil && c.waiting != nil {
-			c.waiting.leave()
+			c.waiting.Leave()
 		}
 		return false
 	}
@@ -89,26 +92,27 @@ func (a *admission) leave(host string) {
 	}
 }
 
-// resize changes the limit, and closes the connections beyond it.
-func (l *connLimit) resize(most int) {
-	var evicted []*limitedConn
-	l.mu.Lock()
-	l.most = most
-	for broker, c := range l.brokers {
-		if len(l.brokers) > most/2 {
-			delete(l.brokers, broker)
-			c.mark.Store(-1)
-			l.group(c)
-		}
+// NetworkOf returns the address by which connections are counted. An IPv6 host may use every
+// address of its /64 network.
+func NetworkOf(a net.Addr) string { return connlimit.HostOf(a) }
+
+// limitedListener is a listener with a limit of connections.
+type limitedListener struct {
+	net.Listener
+	limit *connlimit.Limit
+}
+
+// LimitConnections returns a listener with a limit of open connections. One connection too many
+// closes the one that has been idle longest, of the host with the most connections.
+func LimitConnections(l net.Listener, kind string, most int, log *slog.Logger) net.Listener {
+	return &limitedListener{l, connlimit.New(kind, most, log)}
+}
+
+// Accept implements net.Listener.
+func (l *limitedListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
-	for l.open > most {
-		c := l.longestIdle()
-		l.remove(c)
-		evicted = append(evicted, c)
-	}
-	l.mu.Unlock()
-	l.closed.Add(uint64(len(evicted)))
-	for _, c := range evicted {
-		c.evict()
-	}
+	return l.limit.Add(nc, func() { abort(nc) }), nil
 }

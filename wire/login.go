@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/internal/frame"
 	"yakt/wire/sasl"
 )
 
 const (
 	// maxLoginFrame limits requests before the login. So a client without a login never takes a
 	// part of Config.MaxReceiveBytes from others. Kafka allows 512 KiB, because of Kerberos.
-	maxLoginFrame = smallFrame
+	maxLoginFrame = frame.Small
 	// loginTimeout is for all messages of a login, and their responses.
 	loginTimeout = 10 * time.Second
 	// refusalDelay slows down clients that repeat a wrong password, as in Kafka
@@ -199,7 +200,7 @@ func (c *conn) begin(req kmsg.Request) (_ func() (kmsg.Response, error), ready b
 func (c *muxConn) login(ctx context.Context) error {
 	l := newLogin(c.peer)
 	if l == nil || l.identity != nil {
-		return malformed("a login that this listener does not expect")
+		return frame.Malformed("a login that this listener does not expect")
 	}
 	for l.identity == nil {
 		h, req, err := c.readLogin()
@@ -208,9 +209,9 @@ func (c *muxConn) login(ctx context.Context) error {
 		}
 		resp, refused := l.answer(ctx, req)
 		if resp != nil {
-			out, err := appendResponse(nil, h, resp)
+			out, err := frame.EncodeResponse(nil, h, resp)
 			if err == nil {
-				_, err = c.Conn.Write(out)
+				_, err = c.Conn.Write(out.Head) // these responses have no long field
 			}
 			if err != nil {
 				return err
@@ -225,22 +226,18 @@ func (c *muxConn) login(ctx context.Context) error {
 }
 
 // readLogin reads one request of a login, and no byte after it.
-func (c *muxConn) readLogin() (header, kmsg.Request, error) {
-	n, err := readLength(c.Conn, minFrame, maxLoginFrame)
+func (c *muxConn) readLogin() (frame.Header, kmsg.Request, error) {
+	b, err := frame.Read(c.Conn, frame.MinRequest, maxLoginFrame, nil)
 	if err != nil {
-		return header{}, nil, err
+		return frame.Header{}, nil, err
 	}
-	frame, err := readFrame(c.Conn, n, func(int) error { return nil })
-	if err != nil {
-		return header{}, nil, err
+	h, rest := frame.ParseHeader(b)
+	if !isSASL(h.Key) || h.Version < 0 || h.Version > kmsg.RequestForKey(h.Key).MaxVersion() {
+		return h, nil, frame.Malformed(fmt.Sprintf("%s version %d within a login", apiName(h.Key), h.Version))
 	}
-	h, rest := parseHeader(frame)
-	if !isSASL(h.key) || h.version < 0 || h.version > kmsg.RequestForKey(h.key).MaxVersion() {
-		return h, nil, malformed(fmt.Sprintf("%s version %d within a login", apiName(h.key), h.version))
-	}
-	req, body, err := h.request(rest)
+	req, body, err := h.NewRequest(rest)
 	if err == nil {
-		err = readRequest(req, body)
+		err = frame.DecodeRequest(req, body)
 	}
 	return h, req, err
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/records/histogram"
+	"yakt/wire/internal/connlimit"
+	"yakt/wire/internal/frame"
 	"yakt/wire/shares"
 )
 
@@ -48,6 +50,7 @@ const (
 // counters holds the values behind Metrics.
 type counters struct {
 	open                                           atomic.Int64
+	refused                                        atomic.Uint64 // by Limits.PerIP
 	accepted, malformed, failed, bytesIn, bytesOut atomic.Uint64
 	apis                                           map[int16]*apiCounters // one for each served API
 }
@@ -73,32 +76,29 @@ func newCounters(list []APIVersions) *counters {
 
 // of returns the counters for a request, and its version. A request that a broker forwards counts
 // for its own API and not for Envelope, as in Apache.
-func (c *counters) of(h header, req kmsg.Request) (api *apiCounters, version int16) {
+func (c *counters) of(h frame.Header, req kmsg.Request) (api *apiCounters, version int16) {
 	if e, ok := req.(*kmsg.EnvelopeRequest); ok && len(e.RequestData) >= 4 {
 		key, version := binary.BigEndian.Uint16(e.RequestData), binary.BigEndian.Uint16(e.RequestData[2:])
 		if api := c.apis[int16(key)]; api != nil {
 			return api, int16(version)
 		}
 	}
-	return c.apis[h.key], h.version
+	return c.apis[h.Key], h.Version
 }
 
 // timing follows one request through the server. It reads the clock four times, because that costs
 // more than all counters. The zero value belongs to no API and measures nothing.
 type timing struct {
 	api                      *apiCounters
-	arrived, begun, answered time.Duration // since started
+	arrived, begun, answered time.Duration // by connlimit.Uptime
 }
 
-// started is the origin of all timings. A duration since then is cheaper to get than a time.
-var started = time.Now()
-
 // arrive starts to measure a request when its frame is complete.
-func arrive() timing { return timing{arrived: time.Since(started)} }
+func arrive() timing { return timing{arrived: connlimit.Uptime()} }
 
 // begin counts a request that the Handler has begun.
 func (t *timing) begin(api *apiCounters, version int16, bytes int) {
-	t.api, t.begun = api, time.Since(started)
+	t.api, t.begun = api, connlimit.Uptime()
 	api.versions[uint(version)%maxVersions].Add(1)
 	api.bytes.Observe(int64(bytes))
 	api.begun.ObserveTime(t.begun - t.arrived)
@@ -109,7 +109,7 @@ func (t *timing) answer(resp kmsg.Response) {
 	if t.api == nil {
 		return
 	}
-	t.answered = time.Since(started)
+	t.answered = connlimit.Uptime()
 	t.api.answered.ObserveTime(t.answered - t.begun)
 	if f, ok := resp.(interface{ Forwarded() kmsg.Response }); ok {
 		resp = f.Forwarded()
@@ -122,7 +122,7 @@ func (t *timing) send() {
 	if t.api == nil {
 		return
 	}
-	now := time.Since(started)
+	now := connlimit.Uptime()
 	t.api.sent.ObserveTime(now - t.answered)
 	t.api.total.ObserveTime(now - t.arrived)
 }
@@ -131,9 +131,9 @@ func (t *timing) send() {
 func (s *Server) Metrics() Metrics {
 	c := s.counters
 	m := Metrics{
-		Open: c.open.Load(), Accepted: c.accepted.Load(), Refused: s.limit.closed.Load(), Malformed: c.malformed.Load(),
-		Failed: c.failed.Load(), BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(),
-		APIs: map[int16]APIMetrics{},
+		Open: c.open.Load(), Accepted: c.accepted.Load(), Refused: c.refused.Load() + s.limit.Evicted(),
+		Malformed: c.malformed.Load(), Failed: c.failed.Load(), BytesIn: c.bytesIn.Load(),
+		BytesOut: c.bytesOut.Load(), APIs: map[int16]APIMetrics{},
 	}
 	for _, part := range []*shares.Shares{s.receive, s.pending.small, s.pending.medium, s.pending.long} {
 		free := part.Free()

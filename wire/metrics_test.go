@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/internal/frame"
 )
 
 // measured passes a response through the timing of a request.
@@ -41,7 +43,7 @@ func TestForwardedRequestsCountForTheirAPI(t *testing.T) {
 	for _, data := range [][]byte{{0, byte(create.Key()), 0, 7}, {0, 99, 0, 7}, nil} {
 		envelope.RequestData = data
 		timing := arrive()
-		api, version := counters.of(header{key: envelope.Key()}, envelope)
+		api, version := counters.of(frame.Header{Key: envelope.Key()}, envelope)
 		timing.begin(api, version, 100)
 		timing.answer(forwardedResponse{kmsg.NewPtrEnvelopeResponse(), create})
 	}

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"yakt/wire/internal/connlimit"
+	"yakt/wire/internal/frame"
 	"yakt/wire/sasl"
 	"yakt/wire/shares"
 	"yakt/wire/ssl"
@@ -50,8 +52,8 @@ const (
 type Mux struct {
 	listener          net.Listener
 	config            MuxConfig
-	waiting           *connLimit     // the connections that no Accept has returned, or that must log in
-	handshakes        *shares.Shares // the processors for them
+	waiting           *connlimit.Limit // the connections that no Accept has returned, or that must log in
+	handshakes        *shares.Shares   // the processors for them
 	log               *slog.Logger
 	kafka, raft, http *subListener
 	ctx               context.Context
@@ -90,7 +92,7 @@ func NewMux(l net.Listener, config MuxConfig) *Mux {
 	config.Name = cmp.Or(config.Name, defaultListener)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	m := &Mux{listener: l, config: config, log: config.Logger}
-	m.waiting, m.handshakes = newConnLimit("new", config.MaxWaiting, m.log), newHandshakes()
+	m.waiting, m.handshakes = connlimit.New("new", config.MaxWaiting, m.log), newHandshakes()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.kafka, m.raft, m.http = newSubListener(m), newSubListener(m), newSubListener(m)
 	m.open()
@@ -114,7 +116,7 @@ func (m *Mux) Add(l net.Listener, config MuxConfig) {
 }
 
 // errFirstPort closes the connections of raft on other ports.
-const errFirstPort = malformed("raft connects to this port; controllers use the first listener")
+const errFirstPort = frame.Malformed("raft connects to this port; controllers use the first listener")
 
 // open accepts connections until Close.
 func (m *Mux) open() {
@@ -141,7 +143,7 @@ func (m *Mux) Close() error {
 	m.closed = true
 	m.cancel()
 	err := m.listener.Close()
-	m.waiting.closeAll()
+	m.waiting.CloseAll()
 	m.mu.Unlock()
 	m.ended.Wait()
 	for _, other := range m.others {
@@ -192,7 +194,7 @@ func (m *Mux) start(nc net.Conn) {
 		cancel()
 		nc.Close()
 	}
-	c := &muxConn{Conn: nc, raw: nc, waiting: m.waiting.add(nc, evict), peer: m.newPeer(nc.RemoteAddr())}
+	c := &muxConn{Conn: nc, raw: nc, waiting: m.waiting.Add(nc, evict), peer: m.newPeer(nc.RemoteAddr())}
 	m.ended.Go(func() {
 		defer cancel()
 		m.deliver(ctx, c)
@@ -220,11 +222,11 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 			err = ctx.Err()
 		}
 	}
-	if !c.waiting.leave() {
+	if !c.waiting.Leave() {
 		return
 	}
 	c.Close()
-	var unknown malformed
+	var unknown frame.Malformed
 	var insecure handshakeError
 	switch {
 	case errors.As(err, &unknown):
@@ -284,7 +286,7 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 			return sub, nil
 		case err == nil:
 		case errors.Is(err, os.ErrDeadlineExceeded) && len(buf) > 0:
-			return nil, malformed(fmt.Sprintf("only %q within %v", buf, m.config.Deadline))
+			return nil, frame.Malformed(fmt.Sprintf("only %q within %v", buf, m.config.Deadline))
 		case errors.Is(err, io.EOF) && len(buf) > 0:
 			return nil, io.ErrUnexpectedEOF
 		default:
@@ -295,7 +297,7 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 
 // errHTTPLogin closes connections that could outlive their session. The credentials of each request
 // are checked again.
-const errHTTPLogin = malformed("HTTP after a login with SASL; send the credentials with each request")
+const errHTTPLogin = frame.Malformed("HTTP after a login with SASL; send the credentials with each request")
 
 // protocol returns the listener for a connection that starts with b, or nil if more bytes have to
 // decide.
@@ -312,9 +314,9 @@ func (m *Mux) protocol(b []byte) (*subListener, error) {
 	case b[0] >= 'A' && b[0] <= 'Z' && b[0] != RaftMagic[0]: // no HTTP method starts with a Y
 		return m.http, nil
 	case b[0] == tlsHandshake:
-		return nil, malformed("first byte 0x16 starts a TLS handshake, and this port has no TLS")
+		return nil, frame.Malformed("first byte 0x16 starts a TLS handshake, and this port has no TLS")
 	}
-	return nil, malformed(fmt.Sprintf("first bytes %q", b))
+	return nil, frame.Malformed(fmt.Sprintf("first bytes %q", b))
 }
 
 // subListener is the net.Listener of one protocol.
@@ -348,7 +350,7 @@ func (l *subListener) Accept() (net.Conn, error) {
 		select {
 		case c := <-l.conns:
 			// A Kafka client waits until it has logged in, see conn.logIn.
-			if l == l.mux.kafka && c.peer.Principal() == "" || c.waiting.leave() {
+			if l == l.mux.kafka && c.peer.Principal() == "" || c.waiting.Leave() {
 				return c, nil
 			}
 		case <-l.done:
@@ -369,8 +371,8 @@ func (l *subListener) Addr() net.Addr { return l.mux.listener.Addr() }
 // muxConn is a connection whose first bytes can be read again.
 type muxConn struct {
 	net.Conn
-	raw     net.Conn     // below TLS
-	waiting *limitedConn // until Accept returns the connection, or until its login
+	raw     net.Conn        // below TLS
+	waiting *connlimit.Conn // until Accept returns the connection, or until its login
 	first   []byte
 	peer    Peer
 }

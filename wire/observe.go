@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/records"
 )
 
 const (
@@ -25,9 +27,6 @@ const (
 	answerTimeout  = 10 * time.Second       // for one request
 	searchPause    = 100 * time.Millisecond // between two searches for the leader
 )
-
-// metadataTopicID is the fixed id of the metadata log.
-var metadataTopicID = [16]byte{15: 1}
 
 // Quorum is a leader with its voters.
 type Quorum struct {
@@ -358,7 +357,7 @@ func (f *follower) fetchRequest(replica, leaderEpoch int32, offset int64, lastEp
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = leaderEpoch, offset, lastEpoch
 	p.LogStartOffset, p.ReplicaDirectoryID = 0, f.directory
 	topic := kmsg.NewFetchRequestTopic()
-	topic.TopicID = metadataTopicID
+	topic.TopicID = records.MetadataTopicID
 	topic.Partitions = []kmsg.FetchRequestTopicPartition{p}
 	req.Topics = []kmsg.FetchRequestTopic{topic}
 	return req

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 
+	"yakt/wire/internal/connlimit"
 	"yakt/wire/sasl"
 	"yakt/wire/shares"
 	"yakt/wire/ssl"
@@ -71,7 +72,7 @@ func PeerOf(nc net.Conn) Peer {
 func muxConnOf(nc net.Conn) *muxConn {
 	for {
 		switch c := nc.(type) {
-		case *limitedConn:
+		case *connlimit.Conn:
 			nc = c.Conn
 		case *muxConn:
 			return c
@@ -95,7 +96,7 @@ type handshakeError struct{ error }
 // secure does the handshake on the connection below c, and learns the principal.
 func (c *muxConn) secure(ctx context.Context, t *ssl.TLS, processors *shares.Shares) error {
 	below := &handshakeConn{
-		Conn: c.raw, ctx: ctx, processors: processors, host: c.waiting.host, floods: c.waiting.floods,
+		Conn: c.raw, ctx: ctx, processors: processors, host: c.waiting.Host(), floods: c.waiting.Floods,
 	}
 	// Without a cancel function, the handshake needs no second goroutine. Where ctx ends, the
 	// connection closes too.

@@ -8,17 +8,16 @@
 //	login.go       SASL, before or within Kafka's protocol
 //	server.go      Server: its configuration, its connections, shutdown
 //	conn.go        one connection: requests in, responses out
-//	connlimit.go   which connection closes when there are too many
-//	limits.go      the limits of connections that change at run time
-//	frame.go       lengths and headers
+//	limits.go      the limits of connections, some of which change at run time
 //	decode.go      from a frame to a kmsg request, within a memory limit
 //	versions.go    the served APIs and versions
-//	long.go        long fields of responses, without a copy
 //	unread.go      the limit of unread responses
-//	newertags.go   a work-around for kmsg
 //	ask.go         the client: one request to another controller, or a login
 //	observe.go     the client that follows the metadata log of a quorum
 //	metrics.go     counters, with errorcodes.go
+//
+// internal/frame has the lengths and headers, and internal/connlimit decides which connection closes
+// when there are too many.
 //
 // # Rules
 //
@@ -52,6 +51,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/wire/internal/connlimit"
 	"yakt/wire/shares"
 )
 
@@ -68,14 +68,14 @@ type Caller struct {
 	Host       string // the peer's IP address
 	Port       uint16 // the peer's port
 
-	place *limitedConn
+	place *connlimit.Conn
 }
 
 // Keep protects the connection of the request from the limit of connections, as that of a broker.
 // Each broker has one such connection, the latest. Call Keep only if the broker is registered.
 func (c Caller) Keep(brokerID int32) {
 	if c.place != nil {
-		c.place.keep(brokerID)
+		c.place.Keep(brokerID)
 	}
 }
 
@@ -165,7 +165,7 @@ type Server struct {
 	versions map[int16]APIVersions // by API key
 	receive  *shares.Shares        // MaxReceiveBytes
 	pending  pendingBytes          // MaxPendingBytes
-	limit    *connLimit            // MaxConnections
+	limit    *connlimit.Limit      // MaxConnections
 	unread   *unread               // MaxUnreadBytes
 	counters *counters
 	log      *slog.Logger
@@ -192,7 +192,7 @@ func NewServer(config Config) *Server {
 		versions: checkVersions(list),
 		receive:  shares.New(config.MaxReceiveBytes),
 		pending:  newPendingBytes(config.MaxPendingBytes),
-		limit:    newConnLimit("Kafka", config.MaxConnections, config.Logger),
+		limit:    connlimit.New("Kafka", config.MaxConnections, config.Logger),
 		unread:   newUnread(config.MaxUnreadBytes),
 		counters: newCounters(list),
 		log:      config.Logger,

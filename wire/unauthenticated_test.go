@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/wire/internal/connlimit"
 	"yakt/wire/sasl"
 	"yakt/wire/shares"
 )
@@ -231,13 +232,13 @@ func TestHandshakesLeaveProcessorsToOthers(t *testing.T) {
 
 func TestProcessorRestsOnlyForAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := newConnLimit("new", 100, nil)
+		limit := connlimit.New("new", 100, nil)
 		restAfter := func(host string, opened int) time.Duration {
-			var last *limitedConn
+			var last *connlimit.Conn
 			for range opened {
-				last = limit.add(from{host: host}, nil)
+				last = limit.Add(from{host: host}, nil)
 			}
-			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.floods, since: time.Now()}
+			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.Floods, since: time.Now()}
 			c.held, _ = c.processors.Claim(t.Context(), host, 1)
 			time.Sleep(time.Millisecond) // virtual
 			c.end()

@@ -3,7 +3,8 @@ package wire
 import (
 	"errors"
 	"sync"
-	"time"
+
+	"yakt/wire/internal/connlimit"
 )
 
 // errUnread ends a connection whose peer does not read while others need the memory.
@@ -29,7 +30,7 @@ func newUnread(limit int64) *unread {
 
 // add counts the response that c begins to write, and makes room for it.
 func (u *unread) add(c *conn, n int) {
-	c.progress.Store(int64(time.Since(started)))
+	c.progress.Store(int64(connlimit.Uptime()))
 	u.mu.Lock()
 	u.count(c, int64(n))
 	var slowest []*conn
@@ -60,8 +61,8 @@ func (u *unread) count(c *conn, n int64) {
 	if u.conns[c] += n; u.conns[c] == 0 {
 		delete(u.conns, c)
 	}
-	if u.byHost[c.place.host] += n; u.byHost[c.place.host] == 0 {
-		delete(u.byHost, c.place.host)
+	if u.byHost[c.place.Host()] += n; u.byHost[c.place.Host()] == 0 {
+		delete(u.byHost, c.place.Host())
 	}
 }
 
@@ -77,7 +78,7 @@ func (u *unread) slowest(newest *conn) *conn {
 			found = c
 			continue
 		}
-		bytes, most := u.byHost[c.place.host], u.byHost[found.place.host]
+		bytes, most := u.byHost[c.place.Host()], u.byHost[found.place.Host()]
 		if bytes > most || bytes == most && c.progress.Load() < found.progress.Load() {
 			found = c
 		}

@@ -1,4 +1,4 @@
-package wire
+package frame
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 

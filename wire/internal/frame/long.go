@@ -1,4 +1,4 @@
-package wire
+package frame
 
 import (
 	"bytes"
@@ -9,17 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Thousands of brokers may wait for the same batches. So the server never copies long batches, nor
-// long parts of a snapshot. It writes them from the Handler's memory, which responses may share.
-
 // longField is the size from which a field is not copied.
 const longField = 64 << 10
 
 // placeholder stands for the long field while kmsg encodes the rest of the response.
 var placeholder = []byte("the long field goes here")
-
-// output is an encoded response. Most have only a head.
-type output struct{ head, shared, tail []byte }
 
 // takeLong replaces the long field of a response by the placeholder. It returns nil if there is
 // none.
@@ -44,20 +38,20 @@ func takeLong(resp kmsg.Response) []byte {
 }
 
 // withLong puts the long field into a frame that has the placeholder, without a copy.
-func withLong(frame, long []byte, flexible bool) (output, error) {
+func withLong(frame, long []byte, flexible bool) (Response, error) {
 	at := bytes.Index(frame, placeholder)
 	if at < 0 {
-		return output{}, errors.New("response lacks its long field")
+		return Response{}, errors.New("response lacks its long field")
 	}
-	out := output{shared: long, tail: frame[at+len(placeholder):]}
+	out := Response{Shared: long, Tail: frame[at+len(placeholder):]}
 	if flexible { // the length plus one, in one byte for the placeholder
-		out.head = binary.AppendUvarint(frame[:at-1], uint64(len(long)+1))
+		out.Head = binary.AppendUvarint(frame[:at-1], uint64(len(long)+1))
 	} else {
-		out.head = binary.BigEndian.AppendUint32(frame[:at-4], uint32(len(long)))
+		out.Head = binary.BigEndian.AppendUint32(frame[:at-4], uint32(len(long)))
 	}
-	n := len(out.head) + len(long) + len(out.tail) - 4
+	n := len(out.Head) + len(long) + len(out.Tail) - 4
 	if n > math.MaxInt32 {
-		return output{}, errTooLong(n)
+		return Response{}, errTooLong(n)
 	}
 	binary.BigEndian.PutUint32(frame, uint32(n))
 	return out, nil

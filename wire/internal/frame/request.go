@@ -1,0 +1,83 @@
+package frame
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// MinRequest is the length of the fields that start every request header.
+const MinRequest = 2 + 2 + 4
+
+// Header is the header of a request.
+type Header struct {
+	Key, Version int16
+	Correlation  int32
+	ClientID     string
+}
+
+// ParseHeader reads the header up to the correlation id, and returns the rest of the frame. The frame
+// must have at least MinRequest bytes.
+func ParseHeader(frame []byte) (Header, []byte) {
+	return Header{
+		Key:         int16(binary.BigEndian.Uint16(frame)),
+		Version:     int16(binary.BigEndian.Uint16(frame[2:])),
+		Correlation: int32(binary.BigEndian.Uint32(frame[4:])),
+	}, frame[MinRequest:]
+}
+
+// parseRest reads the client id and, if the version is flexible, the tags. Kafka defines no tags
+// for request headers, so parseRest skips them.
+func (h *Header) parseRest(b []byte, flexible bool) (body []byte, err error) {
+	r := kbin.Reader{Src: b}
+	id := r.Span(int(max(r.Int16(), 0))) // -1 stands for null
+	if string(id) != h.ClientID {        // most clients never change it
+		h.ClientID = string(id)
+	}
+	if !r.Ok() {
+		return nil, Malformed("header ends within the client id")
+	}
+	if flexible {
+		kmsg.SkipTags(&r)
+	}
+	if !r.Ok() {
+		return nil, Malformed("header ends within its tags")
+	}
+	return r.Src, nil
+}
+
+// NewRequest reads the rest of the header, and returns an empty request with its encoded body. kmsg
+// must know the key. If ClientID is already that of the request, it is not allocated again.
+func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err error) {
+	req = kmsg.RequestForKey(h.Key)
+	req.SetVersion(h.Version)
+	body, err = h.parseRest(rest, req.IsFlexible())
+	return req, body, err
+}
+
+// DecodeRequest decodes a body into a request. As in Apache, bytes after the last field have no
+// meaning.
+func DecodeRequest(req kmsg.Request, body []byte) error {
+	if err := decodeBody(req, body); err != nil {
+		return Malformed(fmt.Sprintf("%s version %d %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err))
+	}
+	return nil
+}
+
+// decodeBody decodes a body. No input is known to make kmsg panic. If one does, only its connection
+// ends.
+func decodeBody(into interface{ ReadFrom([]byte) error }, body []byte) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("cannot be decoded: %v", r)
+		}
+	}()
+	if into.ReadFrom(body) != nil { // kmsg has only one error
+		return errTooShort
+	}
+	return nil
+}
+
+const errTooShort = Malformed("ends early, or contains a wrong length")
