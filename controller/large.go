@@ -32,7 +32,7 @@ func (c *Controller) ask(
 	return &largeResponse{
 		Response: empty,
 		ctx:      ctx,
-		host:     networkOf(from.Host),
+		host:     shares.HostOf(from.Host),
 		gate:     &c.building,
 		build:    func() kmsg.Response { return respond(c.context(from)) }, // keeps no old image meanwhile
 	}

@@ -1,13 +1,11 @@
 package controller
 
 import (
-	"net/netip"
-	"strings"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
+	"yakt/wire/shares"
 )
 
 // This file decides which turns a request takes. Listeners without authentication cannot tell a
@@ -28,23 +26,9 @@ const (
 // clients, so this holds only if a registered broker has sent heartbeats from the same address.
 func (c *Controller) clientOf(from access.Caller) fair.Client {
 	if from.Forwarder != "" && !c.sessions.hasHost(from.Forwarder, c.clock()) {
-		return fair.Client{Host: networkOf(from.Forwarder)}
+		return fair.Client{Host: shares.HostOf(from.Forwarder)}
 	}
-	return fair.Client{Principal: from.Principal, Host: networkOf(from.Host)}
-}
-
-// networkOf returns an IPv4 address unchanged. An IPv6 host may use every address of its /64
-// network, so it counts as the network.
-func networkOf(host string) string {
-	if !strings.Contains(host, ":") {
-		return host
-	}
-	ip, err := netip.ParseAddr(host)
-	if err != nil {
-		return host
-	}
-	network, _ := ip.Prefix(64)
-	return network.String()
+	return fair.Client{Principal: from.Principal, Host: shares.HostOf(from.Host)}
 }
 
 // shareOf returns the share that a request belongs to.

@@ -29,23 +29,15 @@ const (
 	removeVoterWait = 15 * time.Second
 )
 
-// voterKey identifies a member of the quorum by its node and directory (KIP-853).
-type voterKey struct {
-	id        int32
-	directory records.UUID
+// voterWith returns a function that recognizes the voter with this key.
+func voterWith(key records.ReplicaKey) func(records.Voter) bool {
+	return func(v records.Voter) bool { return v.ID == key.ID && v.DirectoryID == key.DirectoryID }
 }
-
-// String returns ID:DIRECTORY.
-func (k voterKey) String() string { return fmt.Sprintf("%d:%s", k.id, k.directory) }
-
-// is reports whether v is the voter with this key.
-func (k voterKey) is(v records.Voter) bool { return k.id == v.ID && k.directory == v.DirectoryID }
 
 // addVoter serves AddRaftVoter v0–1.
 func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.AddRaftVoterRequest) finish {
 	return func() (answer, error) {
-		resp := req.ResponseKind().(*kmsg.AddRaftVoterResponse)
-		key := voterKey{req.VoterID, req.VoterDirectoryID}
+		key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 		ctx, cancel := context.WithTimeout(ctx, min(time.Duration(req.TimeoutMillis)*time.Millisecond, maxVoterWait))
 		defer cancel()
 		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal {
@@ -57,34 +49,31 @@ func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 			return c.add(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
 		})
 		c.logVoterChange("AddRaftVoter", from, key, refused)
-		out := answer{response: resp}
-		if refused != nil {
-			resp.ErrorCode, resp.ErrorMessage = refused.Err.Code, &refused.Message
-			out.notController = refused.Err == kerr.NotLeaderForPartition
-		}
-		return out, nil
+		return voterAnswer(req, refused), nil
 	}
 }
 
 // removeVoter serves RemoveRaftVoter v0.
 func removeVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.RemoveRaftVoterRequest) finish {
 	return func() (answer, error) {
-		resp := req.ResponseKind().(*kmsg.RemoveRaftVoterResponse)
-		key := voterKey{req.VoterID, req.VoterDirectoryID}
+		key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 		ctx, cancel := context.WithTimeout(ctx, removeVoterWait)
 		defer cancel()
 		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.remove(ctx, key) })
 		c.logVoterChange("RemoveRaftVoter", from, key, refused)
-		out := answer{response: resp}
-		if refused != nil {
-			resp.ErrorCode, resp.ErrorMessage = refused.Err.Code, &refused.Message
-			out.notController = refused.Err == kerr.NotLeaderForPartition
-		}
-		return out, nil
+		return voterAnswer(req, refused), nil
 	}
 }
 
-func (c *Controller) logVoterChange(api string, from access.Caller, key voterKey, refused *plan.Refusal) {
+// voterAnswer answers a request to change the quorum. refused is nil after a success.
+func voterAnswer(req kmsg.Request, refused *plan.Refusal) answer {
+	if refused == nil {
+		return answer{response: req.ResponseKind()}
+	}
+	return answer{response: refuseRequest(req, refused), notController: refused.Err == kerr.NotLeaderForPartition}
+}
+
+func (c *Controller) logVoterChange(api string, from access.Caller, key records.ReplicaKey, refused *plan.Refusal) {
 	log := c.logger.With("operation", api+" by "+from.Principal, "voter", key.String())
 	if refused != nil {
 		log.Info("request refused", "err", refused)
@@ -98,7 +87,9 @@ func refuseVoter(err *kerr.Error, format string, args ...any) *plan.Refusal {
 }
 
 // changeVoters checks a request, in Apache's order, and makes the change.
-func (c *Controller) changeVoters(clusterID *string, key voterKey, change func() *plan.Refusal) *plan.Refusal {
+func (c *Controller) changeVoters(
+	clusterID *string, key records.ReplicaKey, change func() *plan.Refusal,
+) *plan.Refusal {
 	leader, _ := c.log.Leader()
 	switch {
 	case clusterID != nil && *clusterID != c.clusterID:
@@ -107,7 +98,7 @@ func (c *Controller) changeVoters(clusterID *string, key voterKey, change func()
 			*clusterID, c.clusterID)
 	case leader != c.nodeID:
 		return refuseVoter(kerr.NotLeaderForPartition, "This node does not lead the quorum; ask the leader.")
-	case key.id < 0 || key.directory == (records.UUID{}):
+	case key.ID < 0 || key.DirectoryID == (records.UUID{}):
 		return refuseVoter(kerr.InvalidRequest, "The request names no voter; add a node id and a directory id.")
 	}
 	return change()
@@ -129,32 +120,32 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 }
 
 // add adds a voter. It waits until the node votes, if the request wants that.
-func (c *Controller) add(ctx context.Context, key voterKey, address string, wait bool) *plan.Refusal {
+func (c *Controller) add(ctx context.Context, key records.ReplicaKey, address string, wait bool) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		for _, v := range c.Image().Voters().Voters {
-			if v.ID == key.id {
+			if v.ID == key.ID {
 				return refuseVoter(kerr.DuplicateVoter,
 					"Node %d is already a voter, with directory %s; to add it with another directory, remove it first.",
 					v.ID, v.DirectoryID)
 			}
 		}
-		if err := c.log.AddVoter(ctx, key.id, key.directory, address); err != nil {
+		if err := c.log.AddVoter(ctx, key.ID, key.DirectoryID, address); err != nil {
 			return c.voterRefusal(err)
 		}
-		if wait && !c.reported(ctx, func(v []records.Voter) bool { return slices.ContainsFunc(v, key.is) }) {
+		if wait && !c.reported(ctx, func(v []records.Voter) bool { return slices.ContainsFunc(v, voterWith(key)) }) {
 			return c.unreported(
-				"Node %d is now a member. It votes when it has caught up; no further request is necessary.", key.id)
+				"Node %d is now a member. It votes when it has caught up; no further request is necessary.", key.ID)
 		}
 		return nil
 	})
 }
 
 // remove removes a member, which need not vote.
-func (c *Controller) remove(ctx context.Context, key voterKey) *plan.Refusal {
+func (c *Controller) remove(ctx context.Context, key records.ReplicaKey) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		member, others := false, 0
 		c.log.Progress(func(id int32, directory records.UUID, voter bool, _ int64, _, _ time.Time) {
-			is := key == voterKey{id, directory}
+			is := key == records.ReplicaKey{ID: id, DirectoryID: directory}
 			member = member || is
 			if voter && !is {
 				others++
@@ -163,15 +154,15 @@ func (c *Controller) remove(ctx context.Context, key voterKey) *plan.Refusal {
 		switch {
 		case !member:
 			return refuseVoter(kerr.VoterNotFound,
-				"The quorum has no member %d with directory %s.", key.id, key.directory)
+				"The quorum has no member %d with directory %s.", key.ID, key.DirectoryID)
 		case others == 0:
-			return refuseVoter(kerr.VoterNotFound, "Node %d is the only voter; add another one first.", key.id)
+			return refuseVoter(kerr.VoterNotFound, "Node %d is the only voter; add another one first.", key.ID)
 		}
-		if err := c.log.RemoveVoter(ctx, key.id, key.directory); err != nil {
+		if err := c.log.RemoveVoter(ctx, key.ID, key.DirectoryID); err != nil {
 			return c.voterRefusal(err)
 		}
-		if !c.reported(ctx, func(v []records.Voter) bool { return !slices.ContainsFunc(v, key.is) }) {
-			return c.unreported("Node %d was removed, but the record of that is not committed yet.", key.id)
+		if !c.reported(ctx, func(v []records.Voter) bool { return !slices.ContainsFunc(v, voterWith(key)) }) {
+			return c.unreported("Node %d was removed, but the record of that is not committed yet.", key.ID)
 		}
 		return nil
 	})

@@ -91,19 +91,9 @@ func (s *Sequence) continuesHeld(b Batch, term int32) bool {
 		term == s.Epoch && b.LeaderEpoch() == term && !b.Control()
 }
 
-// NextBytes is Next for the data of a raft entry, which must be exactly one batch. It returns the
-// batch too, even if the batch does not count. The error is ErrNotNext if bytes follow the batch.
-// Errors other than ErrNotNext mean that data is not a batch.
+// NextBytes is another name for NextIn.
 func (s *Sequence) NextBytes(data []byte, term int32) (b Batch, counts int, err error) {
-	b, rest, err := ParseBatch(data)
-	switch {
-	case err != nil:
-		return nil, 0, err
-	case len(rest) > 0:
-		return b, 0, fmt.Errorf("%w: %d bytes follow it", ErrNotNext, len(rest))
-	}
-	counts, err = s.Next(b, term)
-	return b, counts, err
+	return s.NextIn(data, term)
 }
 
 // Holding reports whether batches are held back. A snapshot does not contain them, so no node may

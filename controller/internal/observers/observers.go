@@ -96,14 +96,14 @@ type Server struct {
 	waiting         *waiting
 
 	mu sync.Mutex
-	by map[replicaKey]*observer
+	by map[records.ReplicaKey]*observer
 }
 
 // New returns a server without a log. Call Attach before the first request.
 func New(cfg Config) *Server {
 	return &Server{
 		nodeID: cfg.NodeID, node: cfg.Node, reader: cfg.Reader, clock: cfg.Clock, logger: cfg.Logger,
-		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), by: map[replicaKey]*observer{},
+		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), by: map[records.ReplicaKey]*observer{},
 	}
 }
 

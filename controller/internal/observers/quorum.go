@@ -17,12 +17,6 @@ const (
 	observerTTL  = 5 * time.Minute // as in Apache Kafka
 )
 
-// replicaKey identifies a voter or observer by its node and directory (KIP-853).
-type replicaKey struct {
-	id        int32
-	directory records.UUID
-}
-
 // observer is how far an observer has followed the log.
 type observer struct {
 	end         int64 // of its log
@@ -48,7 +42,7 @@ func (s *Server) note(id int32, directory records.UUID, offset int64) {
 	now, end := s.clock(), s.log.EndOffset()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := replicaKey{id, directory}
+	key := records.ReplicaKey{ID: id, DirectoryID: directory}
 	e := s.by[key]
 	if e == nil {
 		if len(s.by) >= maxObservers {
@@ -130,7 +124,7 @@ func (s *Server) quorumState(
 ) {
 	now, end := s.clock(), s.log.EndOffset()
 	out.HighWatermark = end
-	members := map[replicaKey]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
+	members := map[records.ReplicaKey]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
 	s.log.Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time) {
 		state := replicaState(id, directory)
 		if !answered.IsZero() {
@@ -139,13 +133,13 @@ func (s *Server) quorumState(
 		if !caughtUp.IsZero() {
 			state.LastCaughtUpTimestamp = caughtUp.UnixMilli()
 		}
-		members[replicaKey{id, directory}] = state
+		members[records.ReplicaKey{ID: id, DirectoryID: directory}] = state
 		if !voter {
 			out.Observers = append(out.Observers, state)
 		}
 	})
 	for _, v := range s.node.Voters() {
-		state, ok := members[replicaKey{v.ID, v.DirectoryID}]
+		state, ok := members[records.ReplicaKey{ID: v.ID, DirectoryID: v.DirectoryID}]
 		switch {
 		case v.ID == s.nodeID:
 			state = replicaState(v.ID, v.DirectoryID)
@@ -170,7 +164,7 @@ func (s *Server) quorumState(
 	defer s.mu.Unlock()
 	s.expire(now)
 	for key, e := range s.by {
-		state := replicaState(key.id, key.directory)
+		state := replicaState(key.ID, key.DirectoryID)
 		state.LogEndOffset, state.LastFetchTimestamp = e.end, e.lastFetch.UnixMilli()
 		if !e.lastCaught.IsZero() {
 			state.LastCaughtUpTimestamp = e.lastCaught.UnixMilli()
