@@ -56,6 +56,10 @@ func parseModule(mechanism, jaas string) (module, error) {
 	if !ok {
 		return module{}, unsupported(mechanism)
 	}
+	if jaas == "" {
+		return module{}, errors.New("sasl.jaas.config is missing; set it, or name a JAAS file in KAFKA_OPTS " +
+			"with -Djava.security.auth.login.config=FILE")
+	}
 	s := &scanner{rest: jaas}
 	m, err := s.module()
 	if err != nil {
@@ -116,10 +120,13 @@ func (s *scanner) module() (module, error) {
 }
 
 // scanner splits a login module into tokens, by the rules of Java's StreamTokenizer.
-type scanner struct{ rest string }
+type scanner struct {
+	rest   string
+	braces bool // are tokens, as in a JAAS file
+}
 
 type token struct {
-	kind byte // end, word, ';' or '='
+	kind byte // end, word, or the sign itself
 	text string
 }
 
@@ -136,15 +143,20 @@ func (s *scanner) next() (token, error) {
 	if s.rest == "" {
 		return token{kind: end}, nil
 	}
-	switch c := s.rest[0]; c {
-	case ';', '=':
+	signs := ";="
+	if s.braces {
+		signs = ";={}"
+	}
+	switch c := s.rest[0]; {
+	case strings.IndexByte(signs, c) >= 0:
 		s.rest = s.rest[1:]
 		return token{kind: c}, nil
-	case '"', '\'':
+	case c == '"', c == '\'':
 		s.rest = s.rest[1:]
 		return s.quoted(c)
 	}
-	n := strings.IndexFunc(s.rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`;=/"'`, r) })
+	ends := signs + `/"'`
+	n := strings.IndexFunc(s.rest, func(r rune) bool { return r <= ' ' || strings.ContainsRune(ends, r) })
 	if n < 0 {
 		n = len(s.rest)
 	}
@@ -168,7 +180,7 @@ func (s *scanner) skip() error {
 			s.rest = after
 			continue
 		}
-		_, s.rest, _ = strings.Cut(s.rest, "\n")
+		s.rest = strings.TrimLeftFunc(s.rest, func(r rune) bool { return r != '\n' && r != '\r' })
 	}
 }
 

@@ -31,7 +31,10 @@ var errAuthorization = refuse("the authorization id differs from the user")
 // hasPassword reports whether a user of PLAIN has this password. It takes the same time for each
 // password and for unknown users.
 func (s *Server) hasPassword(name, password string) bool {
-	want, known := s.config.Passwords[name]
-	a, b := sha256.Sum256([]byte(want)), sha256.Sum256([]byte(password))
-	return subtle.ConstantTimeCompare(a[:], b[:]) == 1 && known && password != ""
+	given, equal := sha256.Sum256([]byte(password)), 0
+	for _, passwords := range []map[string]string{s.config.Passwords, s.config.OtherPasswords} {
+		want := sha256.Sum256([]byte(passwords[name])) // an unknown user has the empty one
+		equal |= subtle.ConstantTimeCompare(want[:], given[:])
+	}
+	return equal == 1 && password != ""
 }

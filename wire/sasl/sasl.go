@@ -14,6 +14,7 @@
 //	login.go       the client
 //	token.go       its token for OAUTHBEARER
 //	jaas.go        the login modules of sasl.jaas.config
+//	jaasfile.go    the same from a JAAS file
 //
 // It starts no goroutines. Its only connections fetch the public keys for tokens.
 package sasl
@@ -23,6 +24,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
@@ -41,6 +43,8 @@ type Config struct {
 	Mechanisms []string
 	// Passwords has the users of PLAIN and their passwords.
 	Passwords map[string]string
+	// OtherPasswords are accepted too. They are Passwords in another reading of the same file.
+	OtherPasswords map[string]string
 	// Credentials finds the users of SCRAM.
 	Credentials Credentials
 	// Bearer checks the tokens of OAUTHBEARER.
@@ -78,6 +82,8 @@ type Token struct {
 	Owner   string // such as User:alice
 	HMAC    []byte // its base64 text is the password
 	Expires time.Time
+	// OtherHMAC is accepted too, unless it is empty. It comes from another reading of the key.
+	OtherHMAC []byte
 }
 
 // Identity is an authenticated client.
@@ -118,7 +124,7 @@ func New(c Config) (*Server, error) {
 			return nil, err
 		}
 	}
-	for name := range c.Passwords {
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(c.Passwords)), maps.Keys(c.OtherPasswords)) {
 		if reserved(name) {
 			return nil, fmt.Errorf("user_%s: the name is reserved; choose another", name)
 		}

@@ -27,9 +27,11 @@ type scramLogin struct {
 	server       *Server
 	mechanism    string
 	conversation *scram.ServerConversation
-	claimed      *Identity // nil: no such user or token
-	doubt        error     // the credential may be outdated
-	again        lookup    // finds the credential of claimed once more
+	other        *Credential               // of Token.OtherHMAC
+	second       *scram.ServerConversation // the same conversation with other
+	claimed      *Identity                 // nil: no such user or token
+	doubt        error                     // the credential may be outdated
+	again        lookup                    // finds the credential of claimed once more
 }
 
 func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
@@ -38,6 +40,10 @@ func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identit
 		return reply, nil, err
 	}
 	reply, err := l.conversation.Step(string(message))
+	if !l.conversation.Valid() && l.second != nil {
+		l.conversation = l.second
+		reply, err = l.conversation.Step(string(message))
+	}
 	if err != nil || !l.conversation.Valid() || l.claimed == nil {
 		return nil, nil, failure(l.doubt)
 	}
@@ -48,17 +54,25 @@ func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identit
 }
 
 func (l *scramLogin) first(ctx context.Context, message string) ([]byte, error) {
-	server, err := hashes[l.mechanism].NewServer(func(name string) (scram.StoredCredentials, error) {
-		if byToken(message) {
-			return l.findToken(ctx, name).stored(), nil
-		}
-		return l.find(ctx, name).stored(), nil
-	})
-	if err != nil {
-		return nil, err
+	nonce := l.server.nonce()
+	begin := func(find func(name string) Credential) (*scram.ServerConversation, string, error) {
+		// NewServer never fails.
+		server, _ := hashes[l.mechanism].NewServer(func(name string) (scram.StoredCredentials, error) {
+			return find(name).stored(), nil
+		})
+		conversation := server.WithNonceGenerator(func() string { return nonce }).NewConversation()
+		reply, err := conversation.Step(message)
+		return conversation, reply, err
 	}
-	l.conversation = server.WithNonceGenerator(l.server.nonce).NewConversation()
-	reply, err := l.conversation.Step(message)
+	conversation, reply, err := begin(func(name string) Credential {
+		if byToken(message) {
+			return l.findToken(ctx, name)
+		}
+		return l.find(ctx, name)
+	})
+	if l.conversation = conversation; err == nil && l.other != nil {
+		l.second, _, err = begin(func(string) Credential { return *l.other })
+	}
 	authorization := l.conversation.AuthzID()
 	switch {
 	case err != nil:
@@ -102,8 +116,14 @@ func (l *scramLogin) findToken(ctx context.Context, id string) Credential {
 	if !known || !time.Now().Before(token.Expires) || reserved(strings.TrimPrefix(token.Owner, "User:")) {
 		return made
 	}
-	password := base64.StdEncoding.EncodeToString(token.HMAC)
-	derived, err := l.server.passwords.derive(ctx, "a token", l.mechanism, password, made)
+	derive := func(secret []byte) (Credential, error) {
+		return l.server.passwords.derive(ctx, "a token", l.mechanism, base64.StdEncoding.EncodeToString(secret), made)
+	}
+	derived, err := derive(token.HMAC)
+	if err == nil && len(token.OtherHMAC) > 0 {
+		l.other = new(Credential)
+		*l.other, err = derive(token.OtherHMAC)
+	}
 	if err != nil {
 		l.doubt = err
 		return made
