@@ -155,6 +155,7 @@ var mayImport = map[string][]string{
 		"controller/query",
 		"wire/shares",
 	},
+	"cmd/internal/config/source": {"records/properties", "wire/sasl", "integration/apache"}, // the last one in tests
 	"cmd/yakt": {
 		"records/histogram", "records", "controller", "controller/access", "controller/configs", "controller/image",
 		"controller/plan", "controller/query", "httpapi", "raftlog", "raftlog/migrate", "raftlog/offline",
