@@ -171,7 +171,7 @@ func New(cfg Config) *Controller {
 	})
 	c.writer.commit, c.writer.counters = c.committed, &c.counters
 	c.writer.tokens = &c.tokens
-	c.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey))
+	c.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey).WithOtherKey(cfg.Settings.OtherTokenKey))
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c, cfg)
@@ -415,6 +415,7 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
 		HideController:   c.hidden,
 		Properties:       c.writer.settings.Properties,
+		SecretProperties: c.writer.settings.SecretProperties,
 		TokenKey:         c.writer.settings.TokenKey,
 		Versions:         versionsFor(from),
 	}

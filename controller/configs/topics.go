@@ -105,8 +105,13 @@ func Topic(name string) (*Def, bool) { return find(topicConfigs, name) }
 // Effective is a config with its effective value and the source of the value.
 type Effective struct {
 	Def    *Def
-	Value  *string // nil if the config has neither a value nor a default
+	Value  *string // nil if the config has neither a value nor a default, or is secret
 	Source kmsg.ConfigSource
+}
+
+// Secret reports whether the value is missing because it is one of Layers.Secret.
+func (e Effective) Secret() bool {
+	return e.Value == nil && e.Source == kmsg.ConfigSourceStaticBrokerConfig
 }
 
 // Layers holds the configs that determine a topic's effective configs, highest priority first.
@@ -115,6 +120,7 @@ type Layers struct {
 	Node    map[string]string // of the broker that gets the request
 	Cluster map[string]string // of all brokers
 	Static  map[string]string // the node's properties
+	Secret  map[string]bool   // the keys of Static whose values no response may show
 	Kafka44 bool              // the brokers have the configs of Kafka 4.4
 }
 
@@ -152,6 +158,9 @@ func (d *Def) Effective(l Layers) Effective {
 	} {
 		for _, s := range d.Synonyms {
 			if set, ok := layer.set[s.Name]; ok {
+				if layer.source == kmsg.ConfigSourceStaticBrokerConfig && l.Secret[s.Name] {
+					return Effective{d, nil, layer.source}
+				}
 				if value, ok := s.convert(set); ok {
 					return Effective{d, new(value), layer.source}
 				}

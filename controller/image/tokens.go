@@ -29,13 +29,22 @@ func TokenHMAC(key Secret, id string) Secret {
 // immutable and takes 24 bytes for each token. Images do not have it, because replay has no key.
 type TokenIndex struct {
 	key    Secret
-	state  *owner   // of the tokens in the latest image; equal owners have equal tokens
-	ids    []string // in order
-	starts []uint64 // the first bytes of each secret
+	state  *owner      // of the tokens in the latest image; equal owners have equal tokens
+	ids    []string    // in order
+	starts []uint64    // the first bytes of each secret
+	other  *TokenIndex // for another key; nil: none
 }
 
 // NewTokenIndex returns an index without tokens.
 func NewTokenIndex(key Secret) *TokenIndex { return &TokenIndex{key: key} }
+
+// WithOtherKey returns an index that also knows the secrets under another key, unless that is empty.
+func (x *TokenIndex) WithOtherKey(key Secret) *TokenIndex {
+	if len(key) == 0 {
+		return x
+	}
+	return &TokenIndex{key: x.key, other: NewTokenIndex(key)}
+}
 
 // Update returns the index of an image's tokens. It only computes the secrets that x lacks.
 func (x *TokenIndex) Update(i *Image) *TokenIndex {
@@ -44,6 +53,9 @@ func (x *TokenIndex) Update(i *Image) *TokenIndex {
 	}
 	n := i.tokens.len()
 	next := &TokenIndex{key: x.key, state: i.tokens.owner, ids: make([]string, 0, n), starts: make([]uint64, 0, n)}
+	if x.other != nil {
+		next.other = x.other.Update(i)
+	}
 	h := hmac.New(sha512.New, x.key)
 	var text, sum []byte
 	known := 0 // both lists of ids have the same order
@@ -76,6 +88,9 @@ func (x *TokenIndex) ID(secret Secret) (string, bool) {
 		if s == start && hmac.Equal(TokenHMAC(x.key, x.ids[k]), secret) {
 			return x.ids[k], true
 		}
+	}
+	if x.other != nil {
+		return x.other.ID(secret)
 	}
 	return "", false
 }

@@ -95,6 +95,7 @@ type Settings struct {
 
 	// TokenKey is delegation.token.secret.key. Without it there are no delegation tokens.
 	TokenKey           image.Secret
+	OtherTokenKey      image.Secret  // another reading of the key, under which tokens may have been issued
 	TokenMaxLifetime   time.Duration // delegation.token.max.lifetime.ms
 	TokenExpiry        time.Duration // delegation.token.expiry.time.ms
 	TokenCheckInterval time.Duration // delegation.token.expiry.check.interval.ms; 0: never
@@ -112,6 +113,8 @@ type Settings struct {
 
 	// Properties are all properties of this node. Topics and groups inherit some of them.
 	Properties map[string]string
+	// SecretProperties has the keys of Properties whose values no response may show.
+	SecretProperties map[string]bool
 }
 
 // Sessions is the soft state of the brokers. It lives as long as one term of the active controller.

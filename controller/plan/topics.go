@@ -172,6 +172,7 @@ func (v *View) createdConfigs(set map[string]string) []kmsg.CreateTopicsResponse
 	all := make([]kmsg.CreateTopicsResponseTopicConfig, len(effective))
 	for i, c := range effective {
 		all[i].Name, all[i].Value, all[i].Source = c.Def.Name, c.Value, int8(c.Source)
+		all[i].IsSensitive = c.Secret()
 	}
 	return all
 }

@@ -228,6 +228,7 @@ func (q *Context) nodeLayers() configs.Layers {
 		Node:    q.configs(image.ConfigBroker, strconv.Itoa(int(q.NodeID))),
 		Cluster: q.configs(image.ConfigBroker, ""),
 		Static:  q.Properties,
+		Secret:  q.SecretProperties,
 		Kafka44: q.Image.MetadataVersion().HasKafka44(),
 	}
 }
@@ -239,6 +240,7 @@ func (q *configDescriber) topicConfigs(set map[string]string) []described {
 	var out []described
 	for _, e := range configs.EffectiveTopic(layers) {
 		c := newDescribed(e.Def.Name, e.Value, e.Source, e.Def.Type)
+		c.IsSensitive = e.Secret()
 		if value, ok := layers.Topic[e.Def.Name]; ok {
 			own := newSynonym(e.Def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig)
 			c.ConfigSynonyms = append(c.ConfigSynonyms, own)
@@ -259,6 +261,7 @@ func (q *configDescriber) groupConfigs(set map[string]string) []described {
 			continue
 		}
 		c := newDescribed(d.Name, e.Value, e.Source, d.Type)
+		c.IsSensitive = e.Secret() && !own
 		c.ConfigSynonyms = inherited(d, q.layers)
 		if len(d.Synonyms) == 0 {
 			c.ConfigSynonyms = []synonym{newSynonym(d.Name, e.Value, kmsg.ConfigSourceDefaultConfig)}
@@ -290,14 +293,23 @@ func clientMetrics(set map[string]string) []described {
 type place struct {
 	set    map[string]string
 	source kmsg.ConfigSource
+	secret map[string]bool // keys of set
+}
+
+// synonym returns a config of this place, without its value if that is secret.
+func (p place) synonym(name, value string) synonym {
+	if p.secret[name] {
+		return newSynonym(name, nil, p.source)
+	}
+	return newSynonym(name, &value, p.source)
 }
 
 // brokerPlaces returns the places of broker configs, the strongest first.
 func brokerPlaces(l configs.Layers) [3]place {
 	return [3]place{
-		{l.Node, kmsg.ConfigSourceDynamicBrokerConfig},
-		{l.Cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig},
-		{l.Static, kmsg.ConfigSourceStaticBrokerConfig},
+		{l.Node, kmsg.ConfigSourceDynamicBrokerConfig, nil},
+		{l.Cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig, nil},
+		{l.Static, kmsg.ConfigSourceStaticBrokerConfig, l.Secret},
 	}
 }
 
@@ -319,13 +331,14 @@ func brokerConfigs(l configs.Layers) []described {
 			if !ok {
 				continue
 			}
-			s := newSynonym(name, &value, p.source)
+			s := p.synonym(name, value)
 			if c.IsSensitive {
 				s.Value = nil
 			}
 			c.ConfigSynonyms = append(c.ConfigSynonyms, s)
 		}
 		c.Value, c.Source = c.ConfigSynonyms[0].Value, c.ConfigSynonyms[0].Source
+		c.IsSensitive = c.Value == nil
 		out = append(out, c)
 	}
 	return out
@@ -339,7 +352,7 @@ func inherited(d *configs.Def, l configs.Layers) []synonym {
 	for _, p := range brokerPlaces(l) {
 		for _, s := range d.Synonyms {
 			if value, ok := p.set[s.Name]; ok && (len(out) > 0 || s.Name == d.Synonyms[0].Name) {
-				out = append(out, newSynonym(s.Name, &value, p.source))
+				out = append(out, p.synonym(s.Name, value))
 			}
 		}
 	}

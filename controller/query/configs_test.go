@@ -139,6 +139,22 @@ metrics=a,b 7 type 7 [metrics=a,b 7]
 
 // TestRepeatedResourcesAreDescribedOnce names one group in different ways. Java's AdminClient fails
 // when a response repeats a resource.
+func TestSecretPropertiesAreNeverDescribed(t *testing.T) {
+	q := configured()
+	q.SecretProperties = map[string]bool{}
+	for _, key := range []string{"broker.rack", "log.retention.ms", "log.segment.bytes", "group.share.session.timeout.ms"} {
+		q.Properties[key], q.SecretProperties[key] = "54321", true
+	}
+	for kind, name := range map[int8]string{image.ConfigBroker: "1", image.ConfigTopic: "orders", image.ConfigGroup: "g"} {
+		if got := describe(t, q, kind, name); strings.Contains(got, "54321") || !strings.Contains(got, "=null") {
+			t.Errorf("%s:\n%s", name, got)
+		}
+	}
+	if got := describe(t, q, image.ConfigBroker, "1", "log.retention.ms"); !strings.Contains(got, "log.retention.ms=6 ") {
+		t.Errorf("a dynamic config over a secret one: %s", got)
+	}
+}
+
 func TestRepeatedResourcesAreDescribedOnce(t *testing.T) {
 	const a, b = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
 	documented := 0

@@ -46,6 +46,8 @@ type Context struct {
 	HideController bool
 	// Properties are the server properties of this node.
 	Properties map[string]string
+	// SecretProperties has the keys of Properties whose values no response may show.
+	SecretProperties map[string]bool
 	// TokenKey is the key of the delegation tokens, see plan.Settings.
 	TokenKey image.Secret
 	// Versions are the supported APIs, in the order of the response.
