@@ -2,6 +2,9 @@ module yakt
 
 go 1.26.0
 
+// Java accepts certificates with a negative serial number, and some CAs issue them.
+godebug x509negativeserial=1
+
 require (
 	github.com/VictoriaMetrics/metricsql v0.87.6
 	github.com/alecthomas/kong v1.17.0

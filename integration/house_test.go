@@ -128,7 +128,10 @@ var mayImport = map[string][]string{
 	"wire/internal/frame":     {},
 	"wire/sasl":               {"wire/shares", "wire/ssl"},
 	"wire/shares":             {},
-	"wire/ssl":                {},
+	"wire/ssl":                {"wire/ssl/internal/keystore"},
+
+	"wire/ssl/internal/keystore": {},
+
 	"raftlog": {
 		"records/histogram", "records", "raftlog/link", "raftlog/quorum", "raftlog/snapshot", "raftlog/store",
 	},

@@ -2,6 +2,7 @@ package ssl
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,8 +21,10 @@ type settings struct {
 	suites           []uint16
 	anyHost          bool // a server's certificate may have any name
 	rules            rules
-	dnChanges        bool // a reloaded certificate may have another subject
-	sanChanges       bool // it may lack names of the one before
+	dnChanges        bool             // a reloaded certificate may have another subject
+	sanChanges       bool             // it may lack names of the one before
+	usage            x509.ExtKeyUsage // decides between several keys
+	warnings         []string
 }
 
 // setters maps the keys with an effect to their setters.
@@ -45,6 +48,9 @@ var setters = map[string]func(s *settings, value string) error{
 	"ssl.allow.san.changes":          boolean(func(s *settings) *bool { return &s.sanChanges }),
 
 	"ssl.endpoint.identification.algorithm": (*settings).setIdentification,
+
+	"ssl.provider":             builtIn("SunJSSE"),
+	"ssl.engine.factory.class": builtIn("org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
 }
 
 // onlyJava lists the keys that tune the JVM and have no effect here.
@@ -52,25 +58,19 @@ var onlyJava = []string{
 	"ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.secure.random.implementation",
 }
 
-// plugins lists the keys that name Java classes.
-var plugins = []string{"ssl.engine.factory.class", "ssl.provider"}
-
 // meaningfulWhenEmpty lists the keys whose empty value differs from a missing key. As in Kafka, an
 // empty ssl.client.auth is an error. It would turn client certificates off.
 var meaningfulWhenEmpty = []string{
 	"ssl.endpoint.identification.algorithm", "ssl.principal.mapping.rules", "ssl.client.auth",
 }
 
-// Check returns an error if Kafka does not know a key, or YAKt cannot support it. ignored reports
-// that the key has no effect.
+// Check returns an error if Kafka does not know a key. ignored reports that the key has no effect.
 func Check(key string) (ignored bool, err error) {
 	switch {
 	case setters[key] != nil:
 		return false, nil
 	case slices.Contains(onlyJava, key):
 		return true, nil
-	case slices.Contains(plugins, key):
-		return false, errors.New("cannot load Java classes; remove the key to use Go's TLS")
 	}
 	return false, errors.New("no such key in Kafka; correct it or remove it")
 }
@@ -87,6 +87,9 @@ func parse(properties map[string]string) (settings, error) {
 	var problems []error
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		value := properties[key]
+		if !strings.HasSuffix(key, ".password") { // see readings
+			value = strings.TrimSpace(value)
+		}
 		ignored, err := Check(key)
 		if err == nil && !ignored && (value != "" || slices.Contains(meaningfulWhenEmpty, key)) {
 			err = setters[key](&s, value)
@@ -104,6 +107,16 @@ func parse(properties map[string]string) (settings, error) {
 func text(field func(*settings) *string) func(*settings, string) error {
 	return func(s *settings, value string) error {
 		*field(s) = value
+		return nil
+	}
+}
+
+// builtIn returns the setter of a key that names a Java class. Only Java's own choice is accepted.
+func builtIn(name string) func(*settings, string) error {
+	return func(_ *settings, value string) error {
+		if value != name {
+			return errors.New("cannot load Java classes; remove the key to use Go's TLS")
+		}
 		return nil
 	}
 }
@@ -132,35 +145,45 @@ func (s *settings) setClientAuth(value string) error {
 	return nil
 }
 
-func version(name string) (uint16, error) {
-	switch name {
-	case "TLSv1.2":
-		return tls.VersionTLS12, nil
-	case "TLSv1.3":
-		return tls.VersionTLS13, nil
-	}
-	return 0, fmt.Errorf("%q is not supported; use TLSv1.2 and TLSv1.3", name)
-}
+// versions has the protocols that Java 17 has not turned off.
+var versions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
-// setProtocol limits the connections that this side opens, as in Kafka.
-func (s *settings) setProtocol(value string) (err error) {
-	if value != "TLS" {
-		s.maxClientVersion, err = version(value)
+// setProtocol limits the connections that this side opens. The name of an older protocol gives
+// TLS 1.2.
+func (s *settings) setProtocol(value string) error {
+	switch strings.ToUpper(value) {
+	case "TLS", "SSL", "TLSV1.3":
+	case "TLSV1.2", "TLSV1.1", "TLSV1", "SSLV3":
+		s.maxClientVersion = tls.VersionTLS12
+	default:
+		return fmt.Errorf("%q is not supported; use TLSv1.2 or TLSv1.3", value)
 	}
-	return err
+	return nil
 }
 
 func (s *settings) setProtocols(value string) error {
-	var versions []uint16
-	for name := range strings.SplitSeq(value, ",") {
-		v, err := version(strings.TrimSpace(name))
-		if err != nil {
-			return err
-		}
-		versions = append(versions, v)
+	known := s.known("ssl.enabled.protocols", value, func(name string) uint16 { return versions[name] })
+	if len(known) == 0 {
+		return fmt.Errorf("%q is not supported; use TLSv1.2 and TLSv1.3", value)
 	}
-	s.narrow(slices.Min(versions), slices.Max(versions))
+	s.narrow(slices.Min(known), slices.Max(known))
 	return nil
+}
+
+// known returns the numbers of the names in a list. Names without one get a warning.
+func (s *settings) known(key, list string, number func(name string) uint16) (numbers []uint16) {
+	var unknown []string
+	for _, name := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+		if n := number(name); n == 0 {
+			unknown = append(unknown, name)
+		} else if !slices.Contains(numbers, n) {
+			numbers = append(numbers, n)
+		}
+	}
+	if len(unknown) > 0 {
+		s.warnings = append(s.warnings, fmt.Sprintf("%s: not supported and left out: %s", key, strings.Join(unknown, ", ")))
+	}
+	return numbers
 }
 
 // narrow limits the versions of TLS further.
@@ -172,32 +195,24 @@ func (s *settings) checkVersions() error {
 	if s.minVersion > s.maxVersion {
 		return errors.New("ssl.cipher.suites has no suite for ssl.enabled.protocols; correct one of them")
 	}
-	if s.maxClientVersion < s.minVersion {
-		return errors.New("ssl.protocol is not among ssl.enabled.protocols; correct one of them")
-	}
+	s.maxClientVersion = max(s.maxClientVersion, s.minVersion)
 	return nil
 }
 
 // setSuites accepts the names of Java, which are those of the standards. Go always offers its three
-// suites of TLS 1.3, so a list must have all or none of them.
+// suites of TLS 1.3, so a list can only turn off all of them.
 func (s *settings) setSuites(value string) error {
-	modern := 0
-	for name := range strings.SplitSeq(value, ",") {
-		name = strings.TrimSpace(name)
-		i := slices.IndexFunc(tls.CipherSuites(), func(c *tls.CipherSuite) bool { return c.Name == name })
-		if i < 0 {
-			return fmt.Errorf("%q is unknown or insecure; remove it", name)
-		}
-		suite := tls.CipherSuites()[i]
-		if slices.Contains(suite.SupportedVersions, tls.VersionTLS13) {
-			modern++
-		} else {
-			s.suites = append(s.suites, suite.ID)
-		}
+	known := s.known("ssl.cipher.suites", value, suiteID)
+	if len(known) == 0 {
+		return fmt.Errorf("%q is unknown or insecure; remove the key, or add a suite with ECDHE and AES", value)
 	}
+	s.suites = slices.DeleteFunc(slices.Clone(known), func(id uint16) bool {
+		return !strings.Contains(tls.CipherSuiteName(id), "_WITH_") // those of TLS 1.3
+	})
+	modern := len(known) - len(s.suites)
 	if modern > 0 && modern < 3 {
-		return errors.New("cannot turn off single suites of TLS 1.3; list TLS_AES_128_GCM_SHA256, " +
-			"TLS_AES_256_GCM_SHA384 and TLS_CHACHA20_POLY1305_SHA256, or none of them")
+		s.warnings = append(s.warnings, "ssl.cipher.suites: single suites of TLS 1.3 cannot be turned off; "+
+			"TLS_AES_128_GCM_SHA256, TLS_AES_256_GCM_SHA384 and TLS_CHACHA20_POLY1305_SHA256 are all in use")
 	}
 	if modern == 0 {
 		s.narrow(tls.VersionTLS12, tls.VersionTLS12)
@@ -208,6 +223,16 @@ func (s *settings) setSuites(value string) error {
 	return nil
 }
 
+// suiteID returns the number of a suite, or 0 if Go lacks it or Java 17 has turned it off.
+func suiteID(name string) uint16 {
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		if suite.Name == name && !strings.Contains(name, "_RC4_") && !strings.Contains(name, "_3DES_") {
+			return suite.ID
+		}
+	}
+	return 0
+}
+
 func (s *settings) setRules(value string) (err error) {
 	s.rules, err = parseRules(value)
 	return err
@@ -215,7 +240,8 @@ func (s *settings) setRules(value string) (err error) {
 
 func (s *settings) setIdentification(value string) error {
 	if value != "" && !strings.EqualFold(value, "https") {
-		return fmt.Errorf("%q is not supported; use https, or no value to accept any host name", value)
+		s.warnings = append(s.warnings, fmt.Sprintf("ssl.endpoint.identification.algorithm: %q counts as https; "+
+			"leave the value empty to accept any host name", value))
 	}
 	s.anyHost = value == ""
 	return nil

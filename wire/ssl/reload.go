@@ -28,10 +28,11 @@ type stores struct {
 type (
 	ownKey struct {
 		certificate *tls.Certificate // nil: a client without a key store
+		keys        *keyRing         // certificate is its first one
 		keyFile     os.FileInfo
 	}
 	authorities struct {
-		trusted   *x509.CertPool // nil: the CAs of the system
+		trusted   *anchors // nil: the CAs of the system
 		trustFile os.FileInfo
 	}
 )
@@ -40,9 +41,9 @@ type (
 func (s *settings) load(before stores) (stores, error) {
 	after := before
 	keysErr := s.keys.ifChanged(before.keyFile, before.certificate != nil, func(file os.FileInfo) error {
-		certificate, err := s.keys.certificate()
+		keys, err := s.keys.keys(s.usage)
 		if err == nil {
-			after.ownKey = ownKey{certificate, file}
+			after.ownKey = ownKey{&keys.all[0], keys, file}
 		}
 		return err
 	})
@@ -168,7 +169,7 @@ func (a authorities) accept(own ownKey, usage x509.ExtKeyUsage) error {
 	if at.After(chain[0].NotAfter) {
 		at = chain[0].NotAfter
 	}
-	return verifyChainAt(at, chain, a.trusted, usage)
+	return a.trusted.verifyAt(at, chain, usage, "")
 }
 
 // compatible returns an error if Kafka would refuse a new certificate in place of another.
@@ -184,6 +185,9 @@ func (s *settings) compatible(before, after *tls.Certificate) error {
 		}
 	}
 	if s.clientAuth <= tls.RequestClientCert { // principals do not depend on certificates
+		return nil
+	}
+	if _, err := s.rules.principal(before.Leaf); err != nil {
 		return nil
 	}
 	_, err := s.rules.principal(after.Leaf)

@@ -2,7 +2,9 @@
 //
 //	ssl.go         TLS: one set of properties, for both ends of a connection
 //	properties.go  the properties, and the refusal of unknown ones
-//	stores.go      reads key and trust stores: PEM, PKCS12 and JKS
+//	stores.go      opens key and trust stores; internal/keystore has their formats
+//	keys.go        the keys of a key store, and the choice between them
+//	verify.go      checks a peer's certificate as Java does
 //	reload.go      loads changed stores, unless connections would fail with them
 //	principals.go  from the subject of a certificate to a principal
 //	subject.go     the text of a subject, as Java writes it
@@ -16,8 +18,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -55,7 +59,7 @@ type TLS struct {
 }
 
 // New loads the stores that the properties name. The keys begin with "ssl.". A server needs a key
-// store, and a trust store if it asks clients for certificates.
+// store.
 func New(properties map[string]string, side Side) (*TLS, error) {
 	s, err := parse(properties)
 	if err != nil {
@@ -64,27 +68,47 @@ func New(properties map[string]string, side Side) (*TLS, error) {
 	if side != Client && !s.keys.given() {
 		return nil, errors.New("ssl.keystore.location is missing; add this node's key and certificate")
 	}
-	authenticates := side == Server && s.clientAuth != tls.NoClientCert
-	if authenticates && !s.trust.given() {
-		return nil, errors.New("ssl.client.auth needs ssl.truststore.location; add the CA of the clients")
-	}
 	if side == SASLServer {
 		s.clientAuth = tls.NoClientCert
 		if s.trust.given() {
 			s.clientAuth = tls.RequestClientCert
 		}
 	}
+	s.usage = x509.ExtKeyUsageServerAuth
+	if side == Client {
+		s.usage = x509.ExtKeyUsageClientAuth
+	}
 	t := &TLS{side: side, settings: s, checked: time.Now()}
 	t.stores, err = s.load(stores{})
 	if err != nil {
 		return nil, err
 	}
-	if authenticates {
-		if _, err := t.Self(); err != nil {
-			return nil, fmt.Errorf("this node's own certificate: %w", err)
-		}
+	// Kafka starts with an empty trust store too, which only matters if no connection could work.
+	if trusted := t.stores.trusted; trusted != nil && len(trusted.all) == 0 &&
+		(side == Client || t.DemandsCertificates()) {
+		return nil, trusted.flaw
+	}
+	if _, err := t.Self(); err != nil && t.DemandsCertificates() && len(s.rules) == 0 {
+		return nil, fmt.Errorf("this node's own certificate: %w", err)
 	}
 	return t, nil
+}
+
+// Warnings describes the parts of the properties and stores that have no effect, or another one
+// than their author may expect.
+func (t *TLS) Warnings() []string {
+	warnings := slices.Clone(t.settings.warnings)
+	authenticates := t.side == Server && t.Authenticates()
+	if trusted := t.current().trusted; trusted != nil && trusted.flaw != nil {
+		warnings = append(warnings, trusted.flaw.Error())
+	} else if trusted == nil && authenticates {
+		warnings = append(warnings, "ssl.client.auth accepts the certificates of all CAs of this system; "+
+			"add ssl.truststore.location with the CA of the clients")
+	}
+	if _, err := t.Self(); err != nil && authenticates {
+		warnings = append(warnings, "this node's own certificate has no principal: "+err.Error())
+	}
+	return warnings
 }
 
 func (t *TLS) log() *slog.Logger {
@@ -109,7 +133,7 @@ func (t *TLS) AcceptsAnyHost() bool { return t.settings.anyHost }
 type Conn struct {
 	*tls.Conn
 	rules   rules
-	clients *x509.CertPool // of a SASLServer: the CAs of clients, which the handshake does not check
+	clients *anchors // of a SASLServer: the CAs of clients, which the handshake does not check
 }
 
 // Principal returns the principal of the peer's certificate, or an empty string without one. For a
@@ -119,7 +143,7 @@ func (c *Conn) Principal() (string, error) {
 	if len(certificates) == 0 {
 		return "", nil
 	}
-	if c.clients != nil && verifyChain(certificates, c.clients, x509.ExtKeyUsageClientAuth) != nil {
+	if c.clients != nil && c.clients.verify(certificates, x509.ExtKeyUsageClientAuth, "") != nil {
 		return "", nil
 	}
 	principal, err := c.rules.principal(certificates[0])
@@ -147,19 +171,18 @@ func (t *TLS) handshake(ctx context.Context, conn *tls.Conn) (*Conn, error) {
 // Server does the handshake on an accepted connection. After an error, the caller closes it. If the
 // first bytes are not TLS, the error is a tls.RecordHeaderError, and the peer gets no alert.
 func (t *TLS) Server(ctx context.Context, accepted net.Conn) (*Conn, error) {
-	config := t.serverConfig()
-	conn, err := t.handshake(ctx, tls.Server(accepted, config))
+	now := t.current()
+	conn, err := t.handshake(ctx, tls.Server(accepted, t.serverConfig(now)))
 	if err == nil && t.side == SASLServer {
-		conn.clients = config.ClientCAs
+		conn.clients = now.trusted
 	}
 	return conn, err
 }
 
-func (t *TLS) serverConfig() *tls.Config {
-	now := t.current()
+func (t *TLS) serverConfig(now stores) *tls.Config {
 	config := &tls.Config{
-		Certificates: []tls.Certificate{*now.certificate},
-		ClientCAs:    now.trusted,
+		Certificates: now.keys.all,
+		ClientCAs:    now.trusted.roots(),
 		ClientAuth:   t.settings.clientAuth,
 		MinVersion:   t.settings.minVersion,
 		MaxVersion:   t.settings.maxVersion,
@@ -169,7 +192,7 @@ func (t *TLS) serverConfig() *tls.Config {
 		SessionTicketsDisabled: true,
 	}
 	if t.side == Server && t.Authenticates() {
-		// verifyChain limits the work, unlike the check of crypto/tls.
+		// Unlike the check of crypto/tls, verify limits the work and accepts what Java does.
 		config.ClientAuth = tls.RequestClientCert
 		if t.DemandsCertificates() {
 			config.ClientAuth = tls.RequireAnyClientCert
@@ -178,7 +201,7 @@ func (t *TLS) serverConfig() *tls.Config {
 			if len(state.PeerCertificates) == 0 {
 				return nil
 			}
-			return verifyChain(state.PeerCertificates, now.trusted, x509.ExtKeyUsageClientAuth)
+			return now.trusted.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth, "")
 		}
 	}
 	return config
@@ -189,47 +212,34 @@ func (t *TLS) Client(ctx context.Context, opened net.Conn, host string) (*Conn, 
 	now := t.current()
 	config := &tls.Config{
 		ServerName:   host,
-		RootCAs:      now.trusted,
 		MinVersion:   t.settings.minVersion,
 		MaxVersion:   min(t.settings.maxVersion, t.settings.maxClientVersion),
 		CipherSuites: t.settings.suites,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			if now.certificate == nil {
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if now.keys == nil {
 				return new(tls.Certificate), nil
 			}
-			return now.certificate, nil // even if the server does not know its CA, for a clear error
+			return now.keys.forServer(request), nil
+		},
+		InsecureSkipVerify: true, // VerifyConnection takes its place
+		VerifyConnection: func(state tls.ConnectionState) error {
+			name := host
+			if t.settings.anyHost {
+				name = ""
+			} else if name == "" {
+				return errors.New("the address has no host to compare with the certificate")
+			}
+			return now.trusted.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, name)
 		},
 	}
-	if t.settings.anyHost {
-		config.InsecureSkipVerify = true // VerifyConnection checks all but the name
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			return verifyChain(state.PeerCertificates, now.trusted, x509.ExtKeyUsageServerAuth)
-		}
+	conn, err := t.handshake(ctx, tls.Client(opened, config))
+	var read *net.OpError
+	var plain tls.RecordHeaderError
+	if errors.Is(err, io.EOF) || errors.As(err, &plain) || errors.As(err, &read) && read.Op == "read" && !read.Timeout() {
+		err = fmt.Errorf("the port does not answer with TLS; if its listener has none, "+
+			"connect with PLAINTEXT or SASL_PLAINTEXT: %w", err)
 	}
-	return t.handshake(ctx, tls.Client(opened, config))
-}
-
-// maxChain limits the certificates from a peer. A hundred of them could take half a second to
-// check. Java accepts 8 to 10.
-const maxChain = 10
-
-// verifyChain checks a certificate without its name.
-func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
-	return verifyChainAt(time.Now(), chain, trusted, usage)
-}
-
-func verifyChainAt(at time.Time, chain []*x509.Certificate, trusted *x509.CertPool, usage x509.ExtKeyUsage) error {
-	if len(chain) > maxChain {
-		return fmt.Errorf("the peer sent %d certificates; at most %d are allowed", len(chain), maxChain)
-	}
-	options := x509.VerifyOptions{
-		Roots: trusted, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at,
-	}
-	for _, c := range chain[1:] {
-		options.Intermediates.AddCert(c)
-	}
-	_, err := chain[0].Verify(options)
-	return err
+	return conn, err
 }
 
 // Expiry returns when this side's own certificate expires, or the zero time without one. Like a

@@ -178,12 +178,9 @@ func TestUnusablePropertiesAreRefused(t *testing.T) {
 		{"ssl.keystore.type", "PKCS12", "ssl.keystore.location"},
 		{"ssl.keystore.password", "secret", "cannot be used with PEM"},
 		{"ssl.keystore.key", "x", "cannot be combined"},
-		{"ssl.truststore.location", "", "ssl.truststore.location is missing"},
 		{"ssl.client.auth", "yes", "use none, requested or required"},
 		{"ssl.enabled.protocols", "TLSv1.1", "use TLSv1.2 and TLSv1.3"},
 		{"ssl.cipher.suites", "TLS_RSA_WITH_RC4_128_SHA", "unknown or insecure"},
-		{"ssl.cipher.suites", "TLS_AES_256_GCM_SHA384", "cannot turn off"},
-		{"ssl.endpoint.identification.algorithm", "HTTP", "use https"},
 		{"ssl.principal.mapping.rules", "", "this node's own certificate"},
 		{"ssl.allow.dn.changes", "1", "use true or false"},
 	} {
@@ -274,10 +271,9 @@ func TestLongChainsAreRefused(t *testing.T) {
 		t.Errorf("the handshake ends with %v", err)
 	}
 	own, _ := ca.Pair(t, "node")
-	trusted := x509.NewCertPool()
-	trusted.AddCert(ca.Cert)
+	trusted := newAnchors([]*x509.Certificate{ca.Cert})
 	for n, want := range map[int]bool{1: true, maxChain: true, maxChain + 1: false} {
-		err := verifyChain(slices.Repeat([]*x509.Certificate{own}, n), trusted, x509.ExtKeyUsageClientAuth)
+		err := trusted.verify(slices.Repeat([]*x509.Certificate{own}, n), x509.ExtKeyUsageClientAuth, "")
 		if (err == nil) != want {
 			t.Errorf("%d certificates: %v", n, err)
 		}

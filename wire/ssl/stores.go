@@ -1,25 +1,21 @@
 package ssl
 
 import (
-	"bytes"
-	"crypto"
-	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
 
-	"github.com/pavlo-v-chernykh/keystore-go/v4"
-	"github.com/youmark/pkcs8"
-	"software.sslmate.com/src/go-pkcs12"
+	"yakt/wire/ssl/internal/keystore"
 )
 
 // store is a key store or a trust store: a file, or PEM text in the properties.
 type store struct {
 	name         string // the first part of its keys
-	kind         string // kindPEM, kindPKCS12 or kindJKS; empty: kindJKS
+	kind         string // in upper case; empty: JKS
 	location     string
 	password     string
 	keyPassword  string // empty: as password
@@ -28,17 +24,14 @@ type store struct {
 	replaced     bool   // the file takes the place of one in use, and may still be being written
 }
 
-const (
-	kindPEM    = "PEM"
-	kindPKCS12 = "PKCS12"
-	kindJKS    = "JKS"
-)
+const kindPEM = "PEM"
+
+// kinds lists the types of stores. Except for PEM, the content decides, as in Java: since Java 9,
+// keytool writes PKCS12 into files named .jks.
+var kinds = []string{"", kindPEM, "PKCS12", "JKS", "JCEKS"}
 
 func (s *store) setKind(value string) error {
-	if value != kindPEM && value != kindPKCS12 && value != kindJKS {
-		return fmt.Errorf("%q is not supported; use PEM, PKCS12 or JKS", value)
-	}
-	s.kind = value
+	s.kind = strings.ToUpper(value)
 	return nil
 }
 
@@ -50,8 +43,11 @@ func (s *store) inline() bool { return s.key != "" || s.certificates != "" }
 // check returns an error if Kafka would not start with the store.
 func (s *store) check() error {
 	switch {
-	case !s.given() && (s.password != "" || s.keyPassword != "" || s.kind != ""):
-		return fmt.Errorf("%s.location is missing; the other keys of the store have no effect without it", s.name)
+	case !s.given() && s.password != "":
+		return fmt.Errorf("%s.location is missing; add it, or remove %[1]s.password", s.name)
+	case !s.given():
+	case !slices.Contains(kinds, s.kind):
+		return fmt.Errorf("%s.type: %q is not supported; use PEM, PKCS12 or JKS", s.name, s.kind)
 	case s.inline() && s.location != "":
 		return fmt.Errorf("%s.location cannot be combined with PEM text in other keys; remove one of them", s.name)
 	case s.inline() && s.kind != kindPEM:
@@ -62,232 +58,112 @@ func (s *store) check() error {
 	return nil
 }
 
-// content returns the bytes of the store.
-func (s *store) content() ([]byte, error) {
-	if s.inline() {
-		return []byte(s.key + "\n" + s.certificates), nil
+// entries reads the store.
+func (s *store) entries() (entries keystore.Store, err error) {
+	content := []byte(s.certificates + "\n" + s.key)
+	if !s.inline() {
+		if content, err = os.ReadFile(s.location); err != nil {
+			return entries, err
+		}
 	}
-	content, err := os.ReadFile(s.location)
-	if err == nil && s.replaced && s.kind == kindPEM {
-		err = checkWhole(content)
+	if s.kind == kindPEM {
+		entries, whole := keystore.ReadPEM(content)
+		if s.replaced && !whole {
+			err = errors.New("a PEM block is cut off or damaged; write the whole file")
+		}
+		return entries, err
 	}
-	return content, err
+	entries, err = withPassword(func(p string) (keystore.Store, error) { return keystore.Read(content, p) }, s.password)
+	if errors.Is(err, keystore.ErrPassword) {
+		return entries, fmt.Errorf("%w; correct %s.password", err, s.name)
+	}
+	if err != nil && strings.Contains(string(content), "-BEGIN") {
+		return entries, fmt.Errorf("the file has PEM text; set %s.type=PEM", s.name)
+	}
+	return entries, err
 }
 
-// checkWhole returns an error for an incomplete PEM block, which pemBlocks would skip.
-func checkWhole(content []byte) error {
-	begun := bytes.Count(content, []byte("-----BEGIN"))
-	err := pemBlocks(content, func(*pem.Block) error {
-		begun--
-		return nil
-	})
-	if begun > 0 {
-		return errors.New("a PEM block is cut off or damaged; write the whole file")
+// withPassword calls open until a reading of one of the passwords fits.
+func withPassword[T any](open func(password string) (T, error), passwords ...string) (opened T, err error) {
+	for _, password := range passwords {
+		for _, reading := range readings(password) {
+			if opened, err = open(reading); !errors.Is(err, keystore.ErrPassword) {
+				return opened, err
+			}
+		}
 	}
-	return err
+	return opened, err
+}
+
+// readings returns the forms of a password. Kafka trims it, and reads its file as ISO 8859-1, while
+// the tool that wrote the store may have read the same bytes as UTF-8.
+func readings(password string) []string {
+	all := []string{password}
+	if trimmed := strings.TrimSpace(password); trimmed != "" {
+		password = trimmed
+	}
+	var widened []rune
+	for _, b := range []byte(password) {
+		widened = append(widened, rune(b))
+	}
+	var narrowed []byte
+	for _, r := range password {
+		narrowed = append(narrowed, byte(r))
+	}
+	all = append(all, password, string(widened))
+	if utf8.Valid(narrowed) {
+		all = append(all, string(narrowed))
+	}
+	return slices.Compact(all)
 }
 
 func (s *store) wrap(err error) error {
-	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
-		err = fmt.Errorf("%w; correct %s.password", err, s.name)
-	}
 	if s.inline() {
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
 	return fmt.Errorf("%s.location %s: %w", s.name, s.location, err)
 }
 
-// certificate returns the only key of the store with its chain.
-func (s *store) certificate() (*tls.Certificate, error) {
-	content, err := s.content()
-	if err != nil {
-		return nil, s.wrap(err)
+// parseAll returns the certificates that Go can read, and the error of one that it cannot.
+func parseAll(all ...[][]byte) (parsed []*x509.Certificate, skipped error) {
+	for _, der := range slices.Concat(all...) {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			skipped = err
+		} else if !slices.ContainsFunc(parsed, c.Equal) {
+			parsed = append(parsed, c)
+		}
 	}
-	var key any
-	var chain []*x509.Certificate
-	switch {
-	case s.kind == kindPEM:
-		key, chain, err = pemKey(content, s.keyPassword)
-	case isJKS(content):
-		key, chain, err = jksKey(content, s.password, s.keyPassword)
-	default:
-		var own *x509.Certificate
-		key, own, chain, err = pkcs12.DecodeChain(content, s.password)
-		chain = append([]*x509.Certificate{own}, chain...)
-	}
-	if err != nil {
-		return nil, s.wrap(err)
-	}
-	certificate, err := pair(key, chain)
-	if err != nil {
-		return nil, s.wrap(err)
-	}
-	return certificate, nil
+	return parsed, skipped
 }
 
-// pair returns a key with its chain, whose first certificate must be that of the key.
-func pair(key any, chain []*x509.Certificate) (*tls.Certificate, error) {
-	signer, ok := key.(crypto.Signer)
-	switch {
-	case !ok:
-		return nil, errors.New("the store has no private key; add it")
-	case len(chain) == 0:
-		return nil, errors.New("the store has no certificate; add it after the key")
-	}
-	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
-	if !ok || !public.Equal(chain[0].PublicKey) {
-		return nil, errors.New("the first certificate does not belong to the private key; put the key's own one first")
-	}
-	certificate := &tls.Certificate{PrivateKey: key, Leaf: chain[0]}
-	for _, c := range chain {
-		certificate.Certificate = append(certificate.Certificate, c.Raw)
-	}
-	return certificate, nil
-}
-
-// trusted returns the certificates of a trust store.
-func (s *store) trusted() (*x509.CertPool, error) {
-	content, err := s.content()
+// trusted returns the certificates of a trust store. As in Java, they include the own certificate
+// of each key in it, but not the rest of that key's chain.
+func (s *store) trusted() (*anchors, error) {
+	entries, err := s.entries()
 	if err != nil {
 		return nil, s.wrap(err)
 	}
-	var all []*x509.Certificate
-	switch {
-	case s.kind == kindPEM:
-		all, err = pemCertificates(content)
-	case isJKS(content):
-		all, err = jksTrusted(content, s.password)
-	default:
-		all, err = pkcs12.DecodeTrustStore(content, s.password)
+	for _, key := range entries.Keys {
+		entries.Trusted = append(entries.Trusted, key.Chain[:min(1, len(key.Chain))]...)
 	}
-	if err == nil && len(all) == 0 {
+	all, skipped := parseAll(entries.Trusted)
+	a := newAnchors(all)
+	switch {
+	case len(all) > 0 && skipped == nil:
+		return a, nil
+	case skipped != nil:
+		err = fmt.Errorf("a certificate cannot be read, and is not trusted: %w", skipped)
+	case entries.Locked:
+		err = fmt.Errorf("its certificates are encrypted; add %s.password", s.name)
+	case len(entries.Untrusted) > 0:
+		err = errors.New("no certificate is marked as trusted; import the CA with `keytool -importcert`")
+	default:
 		err = errors.New("the store has no trusted certificate; import the CA")
 	}
-	if err != nil {
-		return nil, s.wrap(err)
+	a.flaw = s.wrap(err)
+	if len(all) == 0 && s.replaced {
+		return nil, a.flaw
 	}
-	pool := x509.NewCertPool()
-	for _, c := range all {
-		pool.AddCert(c)
-	}
-	return pool, nil
-}
-
-// pemMarker matches the first and last line of a PEM block. In a properties file, the whole block
-// may be one line.
-var pemMarker = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
-
-// pemBlocks calls f for each block.
-func pemBlocks(content []byte, f func(*pem.Block) error) error {
-	rest := pemMarker.ReplaceAll(content, []byte("\n$0\n"))
-	for {
-		var block *pem.Block
-		block, rest = pem.Decode(rest)
-		if block == nil {
-			return nil
-		}
-		if err := f(block); err != nil {
-			return err
-		}
-	}
-}
-
-func pemCertificates(content []byte) (all []*x509.Certificate, err error) {
-	err = pemBlocks(content, func(block *pem.Block) error {
-		if block.Type != "CERTIFICATE" {
-			return nil
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		all = append(all, c)
-		return err
-	})
-	return all, err
-}
-
-func pemKey(content []byte, password string) (key any, chain []*x509.Certificate, err error) {
-	err = pemBlocks(content, func(block *pem.Block) (err error) {
-		switch block.Type {
-		case "PRIVATE KEY":
-			key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
-		case "ENCRYPTED PRIVATE KEY":
-			if key, _, err = pkcs8.ParsePrivateKey(block.Bytes, []byte(password)); err != nil {
-				err = fmt.Errorf("cannot decrypt the key; check ssl.key.password: %w", err)
-			}
-		case "RSA PRIVATE KEY", "EC PRIVATE KEY":
-			err = errors.New("the key is not PKCS#8; convert it with `openssl pkcs8 -topk8 -nocrypt`")
-		}
-		return err
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	chain, err = pemCertificates(content)
-	return key, chain, err
-}
-
-// isJKS tells Java's own format from PKCS12. Java ignores the type too: since Java 9, keytool
-// writes PKCS12 into files named .jks.
-func isJKS(content []byte) bool { return bytes.HasPrefix(content, []byte{0xFE, 0xED, 0xFE, 0xED}) }
-
-func loadJKS(content []byte, password string) (keystore.KeyStore, error) {
-	ks := keystore.New(keystore.WithOrderedAliases())
-	if err := ks.Load(bytes.NewReader(content), []byte(password)); err != nil {
-		return ks, fmt.Errorf("cannot open the store; check its password: %w", err)
-	}
-	return ks, nil
-}
-
-func jksKey(content []byte, password, keyPassword string) (key any, chain []*x509.Certificate, err error) {
-	ks, err := loadJKS(content, password)
-	if err != nil {
-		return nil, nil, err
-	}
-	if keyPassword == "" {
-		keyPassword = password
-	}
-	for _, alias := range ks.Aliases() {
-		if !ks.IsPrivateKeyEntry(alias) {
-			continue
-		}
-		if key != nil {
-			return nil, nil, errors.New("the store has several keys; keep one")
-		}
-		entry, err := ks.GetPrivateKeyEntry(alias, []byte(keyPassword))
-		if err != nil {
-			return nil, nil, fmt.Errorf("cannot decrypt the key %s; check ssl.key.password: %w", alias, err)
-		}
-		if key, err = x509.ParsePKCS8PrivateKey(entry.PrivateKey); err != nil {
-			return nil, nil, err
-		}
-		for _, c := range entry.CertificateChain {
-			parsed, err := x509.ParseCertificate(c.Content)
-			if err != nil {
-				return nil, nil, err
-			}
-			chain = append(chain, parsed)
-		}
-	}
-	return key, chain, nil
-}
-
-func jksTrusted(content []byte, password string) (all []*x509.Certificate, err error) {
-	ks, err := loadJKS(content, password)
-	if err != nil {
-		return nil, err
-	}
-	for _, alias := range ks.Aliases() {
-		if !ks.IsTrustedCertificateEntry(alias) {
-			continue
-		}
-		entry, err := ks.GetTrustedCertificateEntry(alias)
-		if err != nil {
-			return nil, err
-		}
-		c, err := x509.ParseCertificate(entry.Certificate.Content)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	return all, nil
+	return a, nil
 }
