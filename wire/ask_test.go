@@ -75,6 +75,7 @@ func TestAskRejectsInvalidResponses(t *testing.T) {
 		"cut off":           {"\x00\x00\x00\x0c\x00\x00\x00\x01", "EOF"},
 		"to something else": {"\x00\x00\x00\x0f\x00\x00\x00\x02\x00" + strings.Repeat("\x00", 10), "no response"},
 		"too short":         {"\x00\x00\x00\x01\x00", "frame length 1"},
+		"an alert of TLS":   {"\x15\x03\x03\x00\x02\x02\x50", "only accepts TLS; use --command-config"},
 		"too long":          {"\x7f\xff\xff\xff", "2147483647"},
 		"header's tags":     {"\x00\x00\x00\x0f" + one + fourBillion + strings.Repeat("\x00", 6), "no response"},
 		"body cut off":      {"\x00\x00\x00\x07\x00\x00\x00\x01\x00\x00\x00", "BrokerHeartbeat to"},

@@ -235,9 +235,10 @@ func (t *TLS) Client(ctx context.Context, opened net.Conn, host string) (*Conn, 
 	conn, err := t.handshake(ctx, tls.Client(opened, config))
 	var read *net.OpError
 	var plain tls.RecordHeaderError
-	if errors.Is(err, io.EOF) || errors.As(err, &plain) || errors.As(err, &read) && read.Op == "read" && !read.Timeout() {
-		err = fmt.Errorf("the port does not answer with TLS; if its listener has none, "+
-			"connect with PLAINTEXT or SASL_PLAINTEXT: %w", err)
+	reset := errors.As(err, &read) && read.Op == "read" && !read.Timeout()
+	if reset || errors.Is(err, io.EOF) || errors.As(err, &plain) {
+		err = fmt.Errorf("no answer to the TLS handshake (%w); if that listener has no TLS, "+
+			"connect with PLAINTEXT or SASL_PLAINTEXT", err)
 	}
 	return conn, err
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -326,6 +327,18 @@ func TestClientStopsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := mustNew(t, pemNode(t, ca, "node")).Client(ctx, near, "localhost"); !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+}
+
+func TestClientNamesAPortWithoutTLS(t *testing.T) {
+	near, far := net.Pipe()
+	go func() {
+		far.Read(make([]byte, 1<<16))
+		far.Close()
+	}()
+	_, err := mustNew(t, pemNode(t, harness.NewCA(t), "node")).Client(t.Context(), near, "localhost")
+	if !errors.Is(err, io.EOF) || !strings.Contains(err.Error(), "if that listener has no TLS") {
 		t.Error(err)
 	}
 }

@@ -28,6 +28,9 @@ const firstPiece = 4 << 10
 // Small is the length up to which Read needs no reservation.
 const Small = 64 << 10
 
+// tlsAlert is the first two bytes with which Kafka's TLS port answers a client without TLS.
+const tlsAlert = 0x1503
+
 // Malformed is an error that the peer caused, with invalid data or by being too slow.
 type Malformed string
 
@@ -44,6 +47,10 @@ func Read(r io.Reader, least, most int, reserve func(n int) error) ([]byte, erro
 		return nil, err
 	}
 	n := int(int32(binary.BigEndian.Uint32(length[:])))
+	if n>>16 == tlsAlert {
+		return nil, Malformed("the port only accepts TLS; " +
+			"use --command-config with security.protocol=SSL or SASL_SSL, and a trust store")
+	}
 	if n < least || n > most {
 		return nil, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", n, least, most))
 	}
