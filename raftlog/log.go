@@ -71,6 +71,9 @@ type Peer = quorum.Peer
 // Sender has the rights of the other end of an accepted connection.
 type Sender = link.Sender
 
+// ErrUndecided starts a Sender.Stranger if a later connection may be recognized.
+var ErrUndecided = link.ErrUndecided
+
 // AnyNode is the NodeID of a peer of which only the address is known.
 const AnyNode = quorum.AnyNode
 

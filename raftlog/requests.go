@@ -141,6 +141,9 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	var reply quorum.Reply
 	if why := denied(from.Sender, req.Kind); why != "" {
 		reply = quorum.Reply{Outcome: quorum.Refused, Why: why}
+		if req.Kind != quorum.Transfer && errors.Is(from.Sender.Stranger, ErrUndecided) {
+			reply.Outcome = quorum.NotNow
+		}
 	} else {
 		reply = l.quorum.Answer(ctx, selfOf(from), req)
 	}

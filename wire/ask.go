@@ -51,39 +51,60 @@ func ask(
 // LogIn authenticates a new connection with SASL. The other end is then authenticated too, unless
 // the mechanism is PLAIN.
 func LogIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) error {
+	_, err := logIn(ctx, conn, clientID, login)
+	return err
+}
+
+// LogInAtController is LogIn after LoginMagic. It returns the MuxConfig.User of the other end,
+// which older nodes do not tell.
+func LogInAtController(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) (string, error) {
+	if _, err := conn.Write([]byte(LoginMagic)); err != nil {
+		return "", err
+	}
+	return logIn(ctx, conn, clientID, login)
+}
+
+func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login) (user string, err error) {
 	hello := kmsg.NewPtrSASLHandshakeRequest()
 	hello.Version, hello.Mechanism = 1, login.Mechanism()
 	resp, err := Ask(ctx, conn, clientID, hello)
 	if err != nil {
-		return err
+		return "", err
 	}
 	handshake := resp.(*kmsg.SASLHandshakeResponse)
 	if err := kerr.ErrorForCode(handshake.ErrorCode); err != nil {
-		return fmt.Errorf("%w; the mechanisms there are %s", err, strings.Join(handshake.SupportedMechanisms, ", "))
+		return "", fmt.Errorf("%w; the mechanisms there are %s", err, strings.Join(handshake.SupportedMechanisms, ", "))
 	}
 	exchange, message, err := login.Start()
 	for done := false; err == nil && !done; {
-		message, done, err = exchangeOne(ctx, conn, clientID, exchange, message)
+		var answer *kmsg.SASLAuthenticateResponse
+		if answer, err = authenticate(ctx, conn, clientID, message); err != nil {
+			return "", err
+		}
+		answer.UnknownTags.Each(func(tag uint32, value []byte) {
+			if tag == userTag {
+				user = string(value)
+			}
+		})
+		message, done, err = exchange.Next(answer.SASLAuthBytes)
 	}
-	return err
+	return user, err
 }
 
-// exchangeOne sends one message of a login and returns the next one.
-func exchangeOne(
-	ctx context.Context, conn net.Conn, clientID string, x *sasl.ClientExchange, message []byte,
-) (next []byte, done bool, err error) {
+// authenticate sends one message of a login.
+func authenticate(
+	ctx context.Context, conn net.Conn, clientID string, message []byte,
+) (*kmsg.SASLAuthenticateResponse, error) {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.Version, req.SASLAuthBytes = 2, message
 	resp, err := Ask(ctx, conn, clientID, req)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	answer := resp.(*kmsg.SASLAuthenticateResponse)
-	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		if answer.ErrorMessage != nil {
-			err = fmt.Errorf("%w: %s", err, *answer.ErrorMessage)
-		}
-		return nil, false, err
+	err = kerr.ErrorForCode(answer.ErrorCode)
+	if err != nil && answer.ErrorMessage != nil {
+		err = fmt.Errorf("%w: %s", err, *answer.ErrorMessage)
 	}
-	return x.Next(answer.SASLAuthBytes)
+	return answer, err
 }

@@ -24,6 +24,10 @@ const (
 	refusalDelay = 100 * time.Millisecond
 )
 
+// userTag is the tagged field of SaslAuthenticate that has MuxConfig.User. Only logins after
+// LoginMagic get it.
+const userTag = 10_000
+
 // errLogin is the reason to close a connection after a failed login.
 var errLogin = errors.New("login refused")
 
@@ -57,7 +61,8 @@ func newLogin(peer Peer) *login {
 		return nil
 	}
 	return &login{
-		server: peer.sasl, network: peer.network, open: peer.Cleartext(), identity: peer.Login, since: peer.Mechanism,
+		server: peer.sasl, network: peer.network, open: peer.Cleartext() && !peer.plain,
+		identity: peer.Login, since: peer.Mechanism,
 	}
 }
 
@@ -208,6 +213,9 @@ func (c *muxConn) login(ctx context.Context) error {
 			return err
 		}
 		resp, refused := l.answer(ctx, req)
+		if last, ok := resp.(*kmsg.SASLAuthenticateResponse); ok && l.identity != nil && c.peer.user != "" {
+			last.UnknownTags.Set(userTag, []byte(c.peer.user))
+		}
 		if resp != nil {
 			out, err := frame.EncodeResponse(nil, h, resp)
 			if err == nil {

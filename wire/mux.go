@@ -72,6 +72,10 @@ type MuxConfig struct {
 	SASL *sasl.Server // nil: connections need no login
 	// Cleartext accepts passwords without encryption from other machines too.
 	Cleartext bool
+	// CleartextPlain does so only for the mechanism PLAIN, and not for HTTP.
+	CleartextPlain bool
+	// User is the name with which this node logs in at other controllers. See LogInAtController.
+	User string
 	// AcceptPlaintext also accepts connections without TLS. They need no login, see plaintext.go.
 	AcceptPlaintext bool
 	// Controller reports whether another controller has proved to be one. Nil: none has.

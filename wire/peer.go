@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -29,14 +30,18 @@ type Peer struct {
 	Login       *sasl.Identity // by SASL, or nil
 	Mechanism   string         // of the login
 	Controller  bool           // it is another controller, by MuxConfig.Controller
+	// Leaf is the certificate whose key it has, or nil. With SASL it may be invalid.
+	Leaf *x509.Certificate
 
 	sasl    *sasl.Server
 	network string // of the client, see NetworkOf
 	trust   bool   // in the network: it is this machine, or MuxConfig.Cleartext is set
+	plain   bool   // it may use PLAIN in any case, see MuxConfig.CleartextPlain
+	user    string // see MuxConfig.User
 }
 
-// Cleartext reports whether others could read a password on the connection. PLAIN and the passwords
-// of HTTP are then refused.
+// Cleartext reports whether others could read a password on the connection. The passwords of HTTP
+// are then refused, and so is PLAIN without MuxConfig.CleartextPlain.
 func (p Peer) Cleartext() bool { return !p.Encrypted && !p.trust }
 
 // newPeer returns a client that has not proved anything yet.
@@ -45,6 +50,7 @@ func (m *Mux) newPeer(from net.Addr) Peer {
 	local := ok && tcp.IP.IsLoopback()
 	return Peer{
 		Listener: m.config.Name, sasl: m.config.SASL, network: NetworkOf(from), trust: m.config.Cleartext || local,
+		plain: m.config.CleartextPlain, user: m.config.User,
 	}
 }
 
@@ -104,6 +110,9 @@ func (c *muxConn) secure(ctx context.Context, t *ssl.TLS, processors *shares.Sha
 	if err == nil { // before below.end, because the check of a certificate can take long
 		c.Conn, c.peer.Encrypted = conn, true
 		c.peer.Certificate, err = conn.Principal()
+		if chain := conn.ConnectionState().PeerCertificates; len(chain) > 0 {
+			c.peer.Leaf = chain[0]
+		}
 	}
 	below.end()
 	var plain tls.RecordHeaderError

@@ -25,6 +25,17 @@ type Sender struct {
 	Unknown  bool  // it should have logged in first, so it learns nothing and may ask nothing
 }
 
+// A Doubt is a Sender.Stranger that can take a closer, slower look. That happens only if the caller
+// introduces itself as a server, so tools do not wait for it.
+type Doubt interface {
+	error
+	Resolve() Sender
+}
+
+// ErrUndecided starts a Sender.Stranger if a later connection may be recognized. The caller then
+// tries again.
+var ErrUndecided = errors.New("not known yet")
+
 // Anyone is the Sender of all connections without authentication.
 func Anyone(net.Conn) Sender { return Sender{Operator: true} }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -82,6 +83,8 @@ func Greet(c net.Conn, hi Hello) (Hello, error) {
 		return Hello{}, err
 	case reason == reasonYourself: // a list of peers may contain this node
 		return Hello{}, errors.New("that is this node itself")
+	case strings.HasPrefix(reason, ErrUndecided.Error()):
+		return Hello{}, errors.New(reason)
 	case reason != "":
 		return Hello{}, refused{reason}
 	case answer.Cluster != "" && hi.Cluster != "" && answer.Cluster != hi.Cluster:
@@ -112,6 +115,9 @@ func acceptHandshake(c net.Conn, self Hello, sender Sender) (peer Hello, err err
 	cluster, from, to, err := readHello(c)
 	if err != nil {
 		return peer, fmt.Errorf("handshake: %w", err)
+	}
+	if doubt, ok := sender.Stranger.(Doubt); ok && from != "" {
+		sender = doubt.Resolve()
 	}
 	peer = Hello{Cluster: cluster, From: raft.ServerID(from), to: raft.ServerID(to), Sender: sender}
 	reason := refusal(self, peer)

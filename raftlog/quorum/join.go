@@ -33,6 +33,9 @@ const (
 	askPause = time.Second
 	// reminder is how often a waiting node logs why it waits.
 	reminder = 10 * time.Second
+	// adviceToWait is in the reply to a node that only an operator can add. A node that follows the
+	// advice needs nothing but the cluster id.
+	adviceToWait = "--wait"
 )
 
 // Join asks the quorum to admit this node, unless it did so before. It reports whether the quorum
@@ -170,6 +173,9 @@ func (q *Quorum) askThrough(ctx context.Context, p Peer, kind RequestKind, self 
 	p, cluster, reply, err := q.askLeader(ctx, p, kind, self)
 	if err != nil {
 		return "", err
+	}
+	if q.config.Wait && kind == MayJoin && cluster != "" && strings.Contains(reply.Why, adviceToWait) {
+		return cluster, nil
 	}
 	why := fmt.Sprintf("node %v says: %s", p, reply.Why)
 	switch reply.Outcome {
