@@ -101,7 +101,7 @@ func sources(t *testing.T) []source {
 func TestTopLevelHoldsOnlyWhatIsKnown(t *testing.T) {
 	known := []string{
 		"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
-		"LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".git", ".gitignore",
+		"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".git", ".gitignore",
 		"yakt", "yakt-data", // created by building and running
 	}
 	entries, err := os.ReadDir("..")
