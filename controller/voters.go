@@ -44,7 +44,7 @@ func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 			address, ok := c.endpointIn(req.Listeners)
 			if !ok {
 				return refuseVoter(kerr.InvalidRequest,
-					"The request has no endpoint named %s; add the one of the controller listener.", c.listenerName)
+					"The request has no endpoint named %s; add the endpoint of the controller listener.", c.listenerName)
 			}
 			return c.add(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
 		})
@@ -97,7 +97,7 @@ func (c *Controller) changeVoters(
 			"The request is for cluster %s, but this is cluster %s; ask a node of the other cluster.",
 			*clusterID, c.clusterID)
 	case leader != c.nodeID:
-		return refuseVoter(kerr.NotLeaderForPartition, "This node does not lead the quorum; ask the leader.")
+		return refuseVoter(kerr.NotLeaderForPartition, "This node is not the quorum leader; ask the leader.")
 	case key.ID < 0 || key.DirectoryID == (records.UUID{}):
 		return refuseVoter(kerr.InvalidRequest, "The request names no voter; add a node id and a directory id.")
 	}

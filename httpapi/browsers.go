@@ -24,7 +24,7 @@ func (s *Server) namedByBrowsers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fromBrowser(r) && !s.ownName(r.Host) {
 			writeProblem(w, refuse(http.StatusForbidden,
-				"A browser sent this request to %s, which is no advertised name of a controller. "+
+				"A browser sent this request to %s, which is not an advertised name of a controller. "+
 					"Use the IP address or an advertised name instead.", quoted(r.Host)))
 			return
 		}

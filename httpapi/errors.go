@@ -167,7 +167,7 @@ func methodNotAllowed(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Method == "PRI": // a client starts HTTP/2 without asking
 		w.Header().Set("Connection", "close")
-		writeProblem(w, refuse(http.StatusHTTPVersionNotSupported, "This server has no HTTP/2; use HTTP/1.1."))
+		writeProblem(w, refuse(http.StatusHTTPVersionNotSupported, "This server does not support HTTP/2; use HTTP/1.1."))
 		return
 	case len(allowed) == 0:
 		notFound(w, r)

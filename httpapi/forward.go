@@ -103,7 +103,7 @@ func (s *Server) catchUp(response *http.Response) error {
 	ctx, cancel := context.WithTimeout(response.Request.Context(), catchUpTimeout)
 	defer cancel()
 	if err := s.config.Controller.WaitFor(ctx, change.Offset); err != nil {
-		s.config.Logger.Info("committed change not on this node yet", "offset", change.Offset, "err", err)
+		s.config.Logger.Info("committed change has not reached this node yet", "offset", change.Offset, "err", err)
 	}
 	return nil
 }

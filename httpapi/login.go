@@ -55,7 +55,7 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 			if err != nil {
 				logins.challenge(w.Header())
 				s.fail(w, r, err, refuse(http.StatusServiceUnavailable,
-					"This node cannot check logins now. Ask another node of the quorum, or retry in a moment."))
+					"This node cannot authenticate requests right now. Ask another node of the quorum, or retry in a moment."))
 				return
 			}
 			r = r.WithContext(context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal}))
@@ -97,18 +97,18 @@ func (s *Server) logIn(r *http.Request, logins *Logins) (principal string, err e
 	case strings.EqualFold(scheme, "Bearer") && logins.Token != nil:
 		principal, err = logins.Token(ctx, strings.TrimSpace(token))
 	default:
-		return "", unauthorized("This request has no login. " + logins.advice())
+		return "", unauthorized("This request has no credentials. " + logins.advice())
 	}
 	var wrong WrongCredentials
 	if !errors.As(err, &wrong) {
 		return principal, err
 	}
-	s.config.Logger.Warn("login refused", "peer", r.RemoteAddr, "err", err)
+	s.config.Logger.Warn("authentication failed", "peer", r.RemoteAddr, "err", err)
 	select {
 	case <-time.After(refusalDelay):
 	case <-ctx.Done():
 	}
-	return "", unauthorized("Login refused: " + wrong.Error() + ". " + logins.advice())
+	return "", unauthorized("Authentication failed: " + wrong.Error() + ". " + logins.advice())
 }
 
 func unauthorized(detail string) *problem { return kafkaProblem(kerr.SaslAuthenticationFailed, detail) }

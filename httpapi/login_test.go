@@ -93,7 +93,7 @@ func TestEachRequestNeedsALogin(t *testing.T) {
 			t.Errorf("%d routes, %v", routes, err)
 		}
 		_ = try("GET", "/no/such/path", nil)
-		if text := log.String(); strings.Contains(text, "secret") || !strings.Contains(text, "login refused") {
+		if text := log.String(); strings.Contains(text, "secret") || !strings.Contains(text, "authentication failed") {
 			t.Errorf("the log: %s", text)
 		}
 	})

@@ -32,7 +32,7 @@ func localOnly(next http.HandlerFunc) http.HandlerFunc {
 		}
 		if forwarded || !isLoopback(r.RemoteAddr) || !isLoopback(r.Host) {
 			writeProblem(w, refuse(http.StatusForbidden,
-				"Profiles are only for this machine. Connect to 127.0.0.1 on the node itself, without a proxy."))
+				"Profiles are served only to localhost. Connect to 127.0.0.1 on the node itself, without a proxy."))
 			return
 		}
 		next(w, r)

@@ -31,7 +31,7 @@ var (
 func (l *Log) Append(b records.Batch, author []byte, done func(error)) {
 	p := &proposal{data: b, author: author, done: done, begun: time.Now()}
 	if l.diskFull.Load() && !b.Control() {
-		p.err = fmt.Errorf("%w: %s has less than %d bytes left; nothing is written until there is more room",
+		p.err = fmt.Errorf("%w: %s has less than %d bytes left; nothing is written until space is freed",
 			ErrDiskFull, l.config.Dir, l.floor())
 	} else {
 		l.counters.appended.Add(uint64(b.Count()))

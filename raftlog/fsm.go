@@ -120,7 +120,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if f.seq.Holding() {
-		return nil, errors.New("not now: a metadata transaction has begun and not ended")
+		return nil, errors.New("postponed: a metadata transaction is still open")
 	}
 	id, write, err := f.log.machine.Checkpoint()
 	if err != nil {
@@ -129,7 +129,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	// raft labels the snapshot with the last entry that it passed on, so the state must include
 	// that entry.
 	if at := (records.SnapshotID{EndOffset: f.seq.End, Epoch: f.seq.Epoch}); id != at {
-		return nil, fmt.Errorf("not now: the state is at offset %d of epoch %d, the log at %d of %d",
+		return nil, fmt.Errorf("postponed: the state is at offset %d of epoch %d, the log at %d of %d",
 			id.EndOffset, id.Epoch, at.EndOffset, at.Epoch)
 	}
 	return &snapshot.State{ID: id, Write: write}, nil
@@ -145,7 +145,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	l := f.log
 	of, ok := l.snapshots.WithID(id)
 	if !ok {
-		return fmt.Errorf("raftlog: restore snapshot %s: it is not kept", id.FileName())
+		return fmt.Errorf("raftlog: restore snapshot %s: it is no longer stored", id.FileName())
 	}
 	if err := l.machine.Restore(id, from); err != nil {
 		return fmt.Errorf("raftlog: restore snapshot %s: %w", id.FileName(), err)

@@ -153,7 +153,7 @@ func (c *Config) setDefaults() error {
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(err error) {
-			c.Logger.Error("raftlog: cannot go on", "err", err)
+			c.Logger.Error("raftlog: fatal error; exiting", "err", err)
 			os.Exit(1)
 		}
 	}

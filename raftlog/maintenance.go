@@ -170,9 +170,9 @@ func (l *Log) checkDisk() {
 	case full && !wasFull:
 		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.floor())
 	case low && !full && (!wasLow || wasFull):
-		logger.Error("raftlog: disk nearly full; refusing the changes of users", "need", l.config.MinFreeBytes)
+		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes)
 	case !low && wasLow:
-		logger.Info("raftlog: disk has room again; accepting all changes")
+		logger.Info("raftlog: disk has free space again; accepting all changes")
 	}
 	due := full || low && time.Since(l.handedOver) >= handOverPause
 	if _, leads := l.Leading(); due && leads && !l.quorum.OnlyVoter() {

@@ -63,7 +63,7 @@ func Open(config Config) (*Log, error) {
 	l.store.ReportFailures()
 	if err := l.store.Err(); err != nil {
 		l.end(ErrClosed)
-		err = fmt.Errorf("raftlog: the database failed at once: %w", err)
+		err = fmt.Errorf("raftlog: the database failed while opening: %w", err)
 		return nil, errors.Join(err, l.closeRaft(), l.closeDirectory())
 	}
 	l.start()
@@ -403,7 +403,7 @@ func (l *Log) closeDirectory() error {
 func (l *Log) index(c snapshot.Snapshot) error {
 	base, ok := l.snapshots.Base(c.Row.Index)
 	if !ok {
-		return fmt.Errorf("raftlog: the log has nothing to go on with after snapshot %s", c.ID.FileName())
+		return fmt.Errorf("raftlog: the log does not continue after snapshot %s", c.ID.FileName())
 	}
 	o := &offsets{}
 	o.reset(base.ID)

@@ -67,7 +67,7 @@ func TestForeignDirectoryIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = tryOpen(t, fs, "d")
-	want("written under another meta.properties", err)
+	want("written with a different meta.properties", err)
 	if err := fs.Remove("d/meta.properties"); err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +201,7 @@ func TestOpenReturnsLateDiskErrors(t *testing.T) {
 		config      func(*Config)
 	}{
 		{"join", "raftlog: joined the quorum", 1, func(c *Config) { c.Peers = peersOf(0) }},
-		{"bootstrap", "raftlog: a majority of the listed voters votes", 0, func(c *Config) {
+		{"bootstrap", "raftlog: a majority of the listed voters has joined", 0, func(c *Config) {
 			c.Voters = peersOf(0, 1)
 		}},
 	} {

@@ -257,7 +257,7 @@ func TestRecoveryNeedsAMember(t *testing.T) {
 	n := openNode(t, disk, "d")
 	n.Close()
 	s := openOffline(t, disk, "d")
-	if err := s.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "no member of the quorum") {
+	if err := s.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "not a member of the quorum") {
 		t.Fatal(err)
 	}
 }

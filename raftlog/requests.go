@@ -160,7 +160,7 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 func denied(from Sender, kind quorum.RequestKind) string {
 	switch {
 	case kind == quorum.Transfer && !from.Operator:
-		return "this needs the right to alter the cluster"
+		return "this requires the ALTER permission on the cluster"
 	case kind != quorum.Transfer && from.Stranger != nil:
 		return from.Stranger.Error()
 	}

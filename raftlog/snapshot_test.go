@@ -427,7 +427,7 @@ func TestSnapshotMustMatchTheEndOfTheLog(t *testing.T) {
 		n.machine.mu.Unlock()
 	}
 	move(-1)
-	if err := n.Snapshot(); !mentions(err, "not now") {
+	if err := n.Snapshot(); !mentions(err, "postponed") {
 		t.Fatal(err)
 	}
 	move(1)
@@ -445,7 +445,7 @@ func TestCorruptSnapshotIsNotSent(t *testing.T) {
 	n.set("a", "2")
 	newer := n.snapshot()
 	replaceFile(t, fs, "d/"+store.MetadataDir+"/"+newer.FileName(), []byte("x"))
-	if _, _, err := n.snapshots.Open(newer.FileName()); !mentions(err, "is bad") {
+	if _, _, err := n.snapshots.Open(newer.FileName()); !mentions(err, "is corrupt") {
 		t.Fatal(err)
 	}
 	list, err := n.snapshots.List()

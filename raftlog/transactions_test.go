@@ -23,7 +23,7 @@ func TestTransactionAppearsAtItsEnd(t *testing.T) {
 	if got := n.EndOffset(); got != end || n.machine.get("a") != "" {
 		t.Fatalf("during the transaction the log ends at %d, want %d; a is %q", got, end, n.machine.get("a"))
 	}
-	if err := n.Snapshot(); !mentions(err, "not now") {
+	if err := n.Snapshot(); !mentions(err, "postponed") {
 		t.Fatalf("a snapshot during the transaction: %v", err)
 	}
 	n.mustAppend(n.part("c", false, true))

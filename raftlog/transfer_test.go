@@ -104,7 +104,7 @@ func TestLeadershipTransfersOnRequest(t *testing.T) {
 		if h := ask(1, 3); h != (Transfer{Leader: 1, Address: address(0)}) {
 			t.Errorf("a follower: %+v", h)
 		}
-		for to, why := range map[int32]string{1: "node 1 leads already", 9: "node 9 is not a voter of the quorum"} {
+		for to, why := range map[int32]string{1: "node 1 is already the leader", 9: "node 9 is not a voter of the quorum"} {
 			if h := ask(0, to); h.Done || h.Leader != -1 || h.Why != why {
 				t.Errorf("to %d: %+v", to, h)
 			}

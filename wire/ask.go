@@ -73,7 +73,8 @@ func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 	}
 	handshake := resp.(*kmsg.SASLHandshakeResponse)
 	if err := kerr.ErrorForCode(handshake.ErrorCode); err != nil {
-		return "", fmt.Errorf("%w; the mechanisms there are %s", err, strings.Join(handshake.SupportedMechanisms, ", "))
+		enabled := strings.Join(handshake.SupportedMechanisms, ", ")
+		return "", fmt.Errorf("%w; the enabled mechanisms are %s", err, enabled)
 	}
 	exchange, message, err := login.Start()
 	for done := false; err == nil && !done; {

@@ -31,7 +31,7 @@ var (
 	errDrained = errors.New("drained")
 	errIdle    = errors.New("idle")
 	errEvicted = errors.New("too many connections")
-	errNoLogin = errors.New("no login in time")
+	errNoLogin = errors.New("authentication timed out")
 )
 
 // errNoRoom means that MaxReceiveBytes left no room for a frame in time.
@@ -366,7 +366,7 @@ func (c *conn) dispatch(request []byte) error {
 			apiName(h.Key), h.Version, served.Min, served.Max))
 	}
 	if c.mustLogIn() && !belongsToLogin(h.Key) {
-		return frame.Malformed(apiName(h.Key) + " without a login, or after the end of its session")
+		return frame.Malformed(apiName(h.Key) + " before SASL authentication, or after the session expired")
 	}
 	if s.pending.part(int64(len(request))) == s.pending.long && c.running.Load() > 0 {
 		// Such a request can keep those of other clients waiting. So it must not wait itself until

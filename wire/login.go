@@ -29,10 +29,10 @@ const (
 const userTag = 10_000
 
 // errLogin is the reason to close a connection after a failed login.
-var errLogin = errors.New("login refused")
+var errLogin = errors.New("authentication failed")
 
 // loginRefused is the message of a warning. Operators see by it that somewhere passwords are tried.
-const loginRefused = "connection closed: login refused"
+const loginRefused = "connection closed: authentication failed"
 
 // refusedLogin reports whether a connection ended because of its login.
 func refusedLogin(err error) bool {
@@ -89,7 +89,7 @@ func (l *login) answer(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	case *kmsg.SASLAuthenticateRequest:
 		return l.authenticate(ctx, req)
 	}
-	return nil, fmt.Errorf("%s before the login", kmsg.NameForKey(req.Key()))
+	return nil, fmt.Errorf("%s before authentication", kmsg.NameForKey(req.Key()))
 }
 
 func (l *login) handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest) (kmsg.Response, error) {
@@ -97,7 +97,7 @@ func (l *login) handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest) (
 	resp.SupportedMechanisms = l.mechanisms()
 	if req.GetVersion() == 0 { // messages without headers would follow
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
-		return resp, fmt.Errorf("%w: only old clients use version 0", errLogin)
+		return resp, fmt.Errorf("%w: SaslHandshake version 0 is not supported; use a newer client", errLogin)
 	}
 	if l.identity == nil {
 		if err := l.server.Delay(ctx, l.network); err != nil {
@@ -167,7 +167,7 @@ func (l *login) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequ
 func (l *login) accept(id *sasl.Identity) error {
 	l.exchange = nil
 	if l.identity != nil && (l.identity.Principal != id.Principal || l.since != l.mechanism) {
-		return fmt.Errorf("%w: a connection keeps its principal and its mechanism", sasl.ErrRefused)
+		return fmt.Errorf("%w: re-authentication cannot change the principal or the mechanism", sasl.ErrRefused)
 	}
 	l.identity, l.since = id, l.mechanism
 	return nil
@@ -205,7 +205,7 @@ func (c *conn) begin(req kmsg.Request) (_ func() (kmsg.Response, error), ready b
 func (c *muxConn) login(ctx context.Context) error {
 	l := newLogin(c.peer)
 	if l == nil || l.identity != nil {
-		return frame.Malformed("a login that this listener does not expect")
+		return frame.Malformed("SASL authentication, which this listener does not expect")
 	}
 	for l.identity == nil {
 		h, req, err := c.readLogin()
@@ -241,7 +241,7 @@ func (c *muxConn) readLogin() (frame.Header, kmsg.Request, error) {
 	}
 	h, rest := frame.ParseHeader(b)
 	if !isSASL(h.Key) || h.Version < 0 || h.Version > kmsg.RequestForKey(h.Key).MaxVersion() {
-		return h, nil, frame.Malformed(fmt.Sprintf("%s version %d within a login", apiName(h.Key), h.Version))
+		return h, nil, frame.Malformed(fmt.Sprintf("%s version %d during SASL authentication", apiName(h.Key), h.Version))
 	}
 	req, body, err := h.NewRequest(rest)
 	if err == nil {

@@ -242,7 +242,7 @@ func TestRefusedLoginsAreLogged(t *testing.T) {
 			t.Errorf("after %q: %v", first, err)
 		}
 		expectClosed(t, nc)
-		expectLine(t, &log, "login refused")
+		expectLine(t, &log, "authentication failed")
 		shutdown(t, s)
 		if err := errors.Join(<-served, m.Close()); err != nil {
 			t.Error(err)

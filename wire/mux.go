@@ -120,7 +120,7 @@ func (m *Mux) Add(l net.Listener, config MuxConfig) {
 }
 
 // errFirstPort closes the connections of raft on other ports.
-const errFirstPort = frame.Malformed("raft connects to this port; controllers use the first listener")
+const errFirstPort = frame.Malformed("raft connection on another listener; controllers must use the first one")
 
 // open accepts connections until Close.
 func (m *Mux) open() {
@@ -301,7 +301,7 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 
 // errHTTPLogin closes connections that could outlive their session. The credentials of each request
 // are checked again.
-const errHTTPLogin = frame.Malformed("HTTP after a login with SASL; send the credentials with each request")
+const errHTTPLogin = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
 
 // protocol returns the listener for a connection that starts with b, or nil if more bytes have to
 // decide.

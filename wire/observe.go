@@ -267,9 +267,9 @@ func (f *follower) learnCluster(ctx context.Context, conn net.Conn) error {
 	id := resp.(*kmsg.DescribeClusterResponse).ClusterID
 	if id == "" {
 		refusal := kerr.ErrorForCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode)
-		err := fmt.Errorf("%s does not tell the id of its cluster: %w", conn.RemoteAddr(), refusal)
+		err := fmt.Errorf("%s does not report its cluster id: %w", conn.RemoteAddr(), refusal)
 		if refusal == kerr.UnsupportedVersion { // Apache's leader may not have read its log yet
-			return lostLeader{fmt.Errorf("%w; raise metadata.version to 3.7 or more", err)}
+			return lostLeader{fmt.Errorf("%w; upgrade metadata.version to 3.7 or later", err)}
 		}
 		return err
 	}
@@ -384,7 +384,7 @@ func leaderError(code int16) error {
 		kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.UnknownServerError:
 		return lostLeader{err}
 	case kerr.ClusterAuthorizationFailed:
-		return fmt.Errorf("%w; log in as the brokers do, or as a super user", err)
+		return fmt.Errorf("%w; authenticate as a broker or as a super user", err)
 	case kerr.InconsistentClusterID:
 		return fmt.Errorf("%w; the addresses belong to several clusters", err)
 	}

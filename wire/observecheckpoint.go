@@ -73,7 +73,7 @@ func (c *checkpointFile) next() error {
 		return err
 	}
 	if len(p.Bytes) == 0 {
-		return lostLeader{errors.New("the leader sends an empty part of a checkpoint")}
+		return lostLeader{errors.New("the leader sent an empty part of a checkpoint")}
 	}
 	c.f.heard = time.Now()
 	c.size, c.part = p.Size, p.Bytes

@@ -49,7 +49,7 @@ func CheckMatch(selector string) string {
 		return Quote(name) + " selects no clients: it must be one of " + strings.Join(clientAttributes, ", ") + "."
 	}
 	if !isJavaRegexp(trim(pattern)) {
-		return Quote(trim(pattern)) + " is not a regular expression that Java reads."
+		return Quote(trim(pattern)) + " is not a valid Java regular expression."
 	}
 	return ""
 }

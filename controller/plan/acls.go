@@ -90,7 +90,7 @@ func (v *View) checkACL(c *kmsg.CreateACLsRequestCreation) *Refusal {
 	case !access.ResourceType(c.ResourceType).Valid():
 		return refuse(kerr.InvalidRequest, outside, "resource type", c.ResourceType, access.TopicType, access.UserType)
 	case c.ResourceType == kmsg.ACLResourceTypeCluster && c.ResourceName != access.Cluster.Name:
-		return refuse(kerr.InvalidRequest, "The cluster has another name in ACLs; use %s.", access.Cluster.Name)
+		return refuse(kerr.InvalidRequest, "The name of the cluster resource in an ACL must be %s.", access.Cluster.Name)
 	case c.ResourceName == "":
 		return refuse(kerr.InvalidRequest, "The ACL names no resource; use * for all resources of the type.")
 	case c.ResourcePatternType != kmsg.ACLResourcePatternTypeLiteral &&
@@ -107,7 +107,7 @@ func (v *View) checkACL(c *kmsg.CreateACLsRequestCreation) *Refusal {
 			configs.Quote(c.Principal))
 	case !storable(c.ResourceName) || !storable(c.Principal) || !storable(c.Host):
 		return refuse(kerr.InvalidRequest,
-			"A text of the ACL is longer than %d bytes or not valid UTF-8; check name, principal and host.",
+			"A field of the ACL is longer than %d bytes or not valid UTF-8; check name, principal and host.",
 			maxStringBytes)
 	}
 	return v.checkACLHost(c.Host)
@@ -125,7 +125,7 @@ func (v *View) checkACLHost(host string) *Refusal {
 		return nil
 	case !ranges:
 		return refuse(kerr.UnsupportedVersion,
-			"Ranges of addresses need metadata.version 4.4-IV1; upgrade it, or name single addresses.")
+			"CIDR ranges need metadata.version 4.4-IV1; upgrade it, or name single addresses.")
 	}
 	if _, ok := access.ParseRange(host); !ok {
 		return refuse(kerr.InvalidRequest,

@@ -135,7 +135,7 @@ func (d *topicDeletion) deleteByID(id records.UUID) {
 	case denied != nil && d.view.allowed(access.Describe, access.Topic(topic.Name)):
 		d.answer(&topic.Name, id, denied)
 	case denied != nil:
-		denied.Message = "You may not delete this topic; ask an administrator for an ACL." // without its name
+		denied.Message = "You do not have permission to delete this topic; ask an administrator for an ACL." // without its name
 		d.answer(nil, id, denied)
 	case d.names[topic.Name] == 1: // deleteByName answers for both
 	default:

@@ -89,7 +89,7 @@ func (v *View) checkFeatureUpdate(
 			u.UpgradeType)
 	}
 	if to < 0 {
-		return refused("levels are not negative; use 0 to turn it off")
+		return refused("levels cannot be negative; use 0 to turn it off")
 	}
 	if reason := v.unsupported(name, from, to); reason != "" {
 		return refused("%s", reason)

@@ -94,7 +94,7 @@ func (m *mutations) take(partitions int) *Refusal {
 	if m.strict && m.bucket.Tokens < 0 {
 		m.exceeded = true
 		return refuse(kerr.ThrottlingQuotaExceeded,
-			"The quota %s of this user or client is used up; retry in %d ms.", MutationRate, m.wait())
+			"The quota %s of this user or client is exceeded; retry in %d ms.", MutationRate, m.wait())
 	}
 	m.bucket.Tokens -= float64(partitions)
 	m.exceeded = !m.strict && m.bucket.Tokens < 0

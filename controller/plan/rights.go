@@ -23,5 +23,5 @@ func (v *View) needs(op access.Operation, on access.Resource) *Refusal {
 // Denied returns the refusal for a denial. Its message only repeats the request, so it never
 // reveals whether the resource exists.
 func Denied(d access.Denial) *Refusal {
-	return refuse(d.Err(), "You need the right %s on %s; ask an administrator for an ACL.", d.Operation, d.Resource)
+	return refuse(d.Err(), "You need the permission %s on %s; ask an administrator for an ACL.", d.Operation, d.Resource)
 }

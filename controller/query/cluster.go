@@ -45,7 +45,7 @@ func DescribeCluster(q *Context, req *kmsg.DescribeClusterRequest) kmsg.Response
 		if slices.ContainsFunc(nodes, func(n node) bool { return n.id == q.LeaderID }) {
 			resp.ControllerID = q.LeaderID
 		} else {
-			message := "This node knows no active controller; try again or ask another node."
+			message := "This node does not know the active controller; try again or ask another node."
 			resp.ErrorCode, resp.ErrorMessage = kerr.NotController.Code, &message
 		}
 	default:

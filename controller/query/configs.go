@@ -174,7 +174,7 @@ func (q *configDescriber) describe(kind int8, name string) (all []described, cod
 		return nil, e.Code, fmt.Sprintf(format, a...)
 	}
 	if denied := q.needs(access.DescribeConfigs, access.ConfigsOf(kind, name)); denied != nil {
-		return refuse(denied, "You need the right to describe these configs.")
+		return refuse(denied, "You need permission to describe these configs.")
 	}
 	switch kind {
 	case image.ConfigTopic:

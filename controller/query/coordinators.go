@@ -78,7 +78,7 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 		return none, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
 	}
 	if denied := q.needs(coordinatorRight(kind, key)); denied != nil {
-		return none, denied, "You need the right to use this key."
+		return none, denied, "You need permission to use this group, transactional id or share partition."
 	}
 	t, ok := q.Image.TopicByName(name)
 	if !ok {

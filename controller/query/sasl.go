@@ -18,7 +18,7 @@ func SASLHandshake(_ *Context, req *kmsg.SASLHandshakeRequest) kmsg.Response {
 // SASLAuthenticate (v0-2) refuses the credentials.
 func SASLAuthenticate(_ *Context, req *kmsg.SASLAuthenticateRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
-	message := "This listener has no SASL; connect without it."
+	message := "SASL is not enabled on this listener; connect without it."
 	resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, &message
 	return resp
 }

@@ -60,13 +60,13 @@ func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
 func TestBootstrapSurvivesKills(t *testing.T) {
 	harness.Long(t)
 	for step, at := range map[string]int{
-		"all voters agree; starting the quorum": 0,
-		"elected":                               0,
-		"joined the quorum":                     1,
-		"adding a non-voter":                    0,
-		"member caught up and votes":            0,
-		"a majority of the listed voters votes": 0,
-		"is up":                                 2,
+		"all voters agree; starting the quorum":      0,
+		"elected":                                    0,
+		"joined the quorum":                          1,
+		"adding a non-voter":                         0,
+		"member caught up and is now a voter":        0,
+		"a majority of the listed voters has joined": 0,
+		"is up": 2,
 	} {
 		t.Run(step, func(t *testing.T) {
 			q := harness.ListedQuorum(t)

@@ -88,7 +88,7 @@ func TestCommandsAndHTTPUseCertificates(t *testing.T) {
 	for args, want := range map[string]string{
 		"status":            "add --command-config",
 		"status " + alice:   "CLUSTER_AUTHORIZATION_FAILED",
-		"transfer " + alice: "the right to alter the cluster",
+		"transfer " + alice: "the ALTER permission on the cluster",
 		"transfer":          "add --command-config",
 	} {
 		_, err := quorumCommand(t, q.Nodes[0], strings.Fields(args)...)

@@ -20,7 +20,7 @@ import (
 // reachPause is how often a blocked request checks that this node still leads.
 const reachPause = 100 * time.Millisecond
 
-var errNotMember = errors.New("raftlog: not a member any more")
+var errNotMember = errors.New("raftlog: not a member of the quorum anymore")
 
 // reach knows the followers that did not answer the last heartbeat.
 type reach struct {

@@ -80,7 +80,7 @@ func (a *Apache) Pack(file string, now time.Time, progress func(bytes int64)) (B
 	}
 	skip := func(string, io.Reader) error { return nil }
 	if _, err := readBackup(a.fs, part, progress, skip); err != nil {
-		return b, fmt.Errorf("the disk returns other bytes than were written: %w", err)
+		return b, fmt.Errorf("the file on disk differs from what was written: %w", err)
 	}
 	if err := a.fs.Rename(part, file); err != nil {
 		return b, err

@@ -59,7 +59,7 @@ func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: another process copies to %s: %w", store.ErrInUse, dir, err)
+		return nil, fmt.Errorf("%w: another process is copying to %s: %w", store.ErrInUse, dir, err)
 	}
 	if err := c.load(); err != nil {
 		return nil, errors.Join(err, c.lock.Close())

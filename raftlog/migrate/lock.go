@@ -75,7 +75,7 @@ func belongsToYakt(fs vfs.FS, dir string) bool {
 func lockApache(fs vfs.FS, dir string) (io.Closer, error) {
 	lock, err := lockPath(fs, fs.PathJoin(dir, lockFile))
 	if errors.Is(err, store.ErrInUse) {
-		return nil, fmt.Errorf("%w: a Kafka process or another command uses %s", err, dir)
+		return nil, fmt.Errorf("%w: a Kafka process or another command is using %s", err, dir)
 	}
 	return lock, err
 }

@@ -38,10 +38,10 @@ func TestLinksAreRefused(t *testing.T) {
 		err  error
 		want string
 	}{
-		{Reserve("new", func() error { return nil }), "is no lock file"},
-		{copyErr, "is no lock file"},
-		{Seal("old"), "is no lock file"},
-		{CheckSeal("old"), "is no lock file"},
+		{Reserve("new", func() error { return nil }), "is not a lock file"},
+		{copyErr, "is not a lock file"},
+		{Seal("old"), "is not a lock file"},
+		{CheckSeal("old"), "is not a lock file"},
 		{CheckMove([]string{"old"}, "alias/a/new"), "overlap"},
 		{CheckMove([]string{"old", "alias"}, "new"), "overlap"},
 		{CheckMove([]string{"old"}, "dangling"), "is a symbolic link"},

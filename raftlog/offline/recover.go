@@ -32,7 +32,7 @@ func (d *Directory) Recover(r records.Restoration) error {
 		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
 	}
 	if self.Addr == "" {
-		return fmt.Errorf("raftlog: by its own log, the node of %s is no member of the quorum, so its log may be old. "+
+		return fmt.Errorf("raftlog: by its own log, the node of %s is not a member of the quorum, so its log may be old. "+
 			"Use the directory of a member", d.dir)
 	}
 	term, err := d.termAfterRecovery(r)

@@ -64,7 +64,7 @@ func (q *Quorum) startChange(ctx context.Context) (end func(), err error) {
 	select {
 	case q.changing <- struct{}{}:
 	case <-ctx.Done():
-		return nil, errors.New("another change of the members is under way")
+		return nil, errors.New("another membership change is in progress")
 	}
 	// A deposed leader may lack the newest members, so it must not refuse a server.
 	if err := q.log.Confirm(); err != nil {
@@ -119,14 +119,14 @@ func (q *Quorum) addNonVoter(ctx context.Context, server records.ReplicaKey, req
 			}
 			old = append(old, m)
 		case m.Address == req.Address:
-			return refuse("the address %s is node %d's: give the new node its own address", req.Address, m.ID)
+			return refuse("the address %s belongs to node %d: give the new node its own address", req.Address, m.ID)
 		}
 	}
 	if q.config.InUse != nil && q.config.InUse(server.ID) && !q.IsMember(server) {
 		return refuse("node id %d is in use by a broker: give the new node another id", server.ID)
 	}
 	if ctx.Err() != nil {
-		return notNow("it took too long")
+		return notNow("the request timed out")
 	}
 	if req.Kind == MayJoin {
 		return Reply{Outcome: Done}

@@ -176,7 +176,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	for logged := time.Now(); ; {
 		missing := q.notVoting(listed)
 		if 2*len(missing) < len(listed) {
-			q.logger.Info("raftlog: a majority of the listed voters votes", "missing", missing)
+			q.logger.Info("raftlog: a majority of the listed voters has joined", "missing", missing)
 			return q.log.SetMark(Bootstrapped)
 		}
 		q.awaits(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))
@@ -189,7 +189,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 		case <-q.ctx.Done():
 			return context.Cause(q.ctx)
 		case <-ctx.Done():
-			return fmt.Errorf("raftlog: stopped before a majority of the listed voters voted: %w", context.Cause(ctx))
+			return fmt.Errorf("raftlog: stopped before a majority of the listed voters had joined: %w", context.Cause(ctx))
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address str
 	case AskLeader:
 		return errNotLeading
 	}
-	return fmt.Errorf("raftlog: not now: %s", reply.Why)
+	return fmt.Errorf("raftlog: try again later: %s", reply.Why)
 }
 
 // Remove removes a member and returns when that is committed. The error is os.ErrInvalid if another
@@ -51,7 +51,7 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 	}
 	end, err := q.startChange(ctx)
 	if err != nil {
-		return fmt.Errorf("raftlog: not now: %w", err)
+		return fmt.Errorf("raftlog: try again later: %w", err)
 	}
 	defer end()
 	members, version := q.log.Members()
@@ -75,13 +75,13 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 	}
 	q.logger.Info("raftlog: removing a member", "node", server.String())
 	if _, err := q.log.Change(Change{Kind: Remove, Server: server}, version); err != nil {
-		return fmt.Errorf("raftlog: not now: remove %s: %w", server, err)
+		return fmt.Errorf("raftlog: try again later: remove %s: %w", server, err)
 	}
 	return nil
 }
 
 // errFewAnswer is the reason for keeping a voter until others are up.
-var errFewAnswer = errors.New("which is no majority: start the others, or remove them first")
+var errFewAnswer = errors.New("which is not a majority: start the others, or remove them first")
 
 // mayRemove returns an error if the remaining members would be no working quorum.
 func (q *Quorum) mayRemove(members []Member, server records.ReplicaKey) error {
@@ -104,7 +104,7 @@ func (q *Quorum) mayRemove(members []Member, server records.ReplicaKey) error {
 	case left == 0:
 		return errRefused{fmt.Sprintf("%s is the only voter", server)}
 	case votes && up < left/2+1:
-		return fmt.Errorf("raftlog: not now: only %d of the %d remaining voters answer, %w", up, left, errFewAnswer)
+		return fmt.Errorf("raftlog: try again later: only %d of the %d remaining voters answer, %w", up, left, errFewAnswer)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (q *Quorum) Join(ctx context.Context) (admitted bool, err error) {
 	case q.log.LastIndex() > 0 && !hasPeers:
 		return false, nil // perhaps its log says that it is a member
 	case !hasPeers:
-		return false, fmt.Errorf("raftlog: %s is of a node that has not joined cluster %s yet: "+
+		return false, fmt.Errorf("raftlog: %s belongs to a node that has not joined cluster %s yet: "+
 			"start it with -e and members of that quorum", q.config.Dir, q.self.Load().Cluster)
 	}
 	if _, _, err := q.ask(ctx, Join, *q.self.Load()); err != nil {
@@ -124,7 +124,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return "", false, fmt.Errorf("raftlog: stopped before the quorum was joined: %w", context.Cause(ctx))
+			return "", false, fmt.Errorf("raftlog: stopped before joining the quorum: %w", context.Cause(ctx))
 		}
 	}
 }

@@ -115,7 +115,7 @@ func (q *Quorum) announce() (told int, err error) {
 // address. Then two nodes run on copies of one directory.
 func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, address string) Reply {
 	if !q.IsMember(server) {
-		return refuse("node %d with this directory is no member", server.ID)
+		return refuse("node %d with this directory is not a member", server.ID)
 	}
 	_, leads := q.log.Leading()
 	leader, _ := q.log.Leader()

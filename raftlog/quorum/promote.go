@@ -62,10 +62,10 @@ func (q *Quorum) promote(seen *lag) {
 		}
 		_, err := q.log.Change(Change{Kind: AddVoter, Server: m.ReplicaKey, Address: m.Configured}, version)
 		if err != nil {
-			q.logger.Warn("raftlog: cannot make a member a voter yet", "node", m.String(), "err", err)
+			q.logger.Warn("raftlog: cannot promote a member to voter yet", "node", m.String(), "err", err)
 			return
 		}
-		q.logger.Info("raftlog: member caught up and votes", "node", m.String())
+		q.logger.Info("raftlog: member caught up and is now a voter", "node", m.String())
 		return
 	}
 }

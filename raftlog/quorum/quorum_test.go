@@ -272,7 +272,7 @@ func TestTransferChoosesAVoterThatAnswers(t *testing.T) {
 		nodes := w.quorum(1, 2, 3)
 		nodes[1].stops()
 		tool := Self{ReplicaKey: records.ReplicaKey{ID: -1}}
-		for to, want := range map[string]string{"1": "leads already", "2": "does not answer", "9": "not a voter"} {
+		for to, want := range map[string]string{"1": "is already the leader", "2": "does not answer", "9": "not a voter"} {
 			reply := nodes[0].Answer(t.Context(), tool, Request{Kind: Transfer, Address: to})
 			if reply.Outcome == Done || !strings.Contains(reply.Why, want) {
 				t.Errorf("to %s: %+v", to, reply)

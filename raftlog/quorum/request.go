@@ -83,4 +83,4 @@ func (e errWaiting) Error() string {
 }
 
 // errNotLeading means that the request must go to another node.
-var errNotLeading = errors.New("raftlog: this node does not lead")
+var errNotLeading = errors.New("raftlog: this node is not the leader")

@@ -128,7 +128,7 @@ func (q *Quorum) chooseNext(to string) (records.ReplicaKey, *Reply) {
 		switch {
 		case strconv.Itoa(int(m.ID)) != to || !m.Voter:
 		case m.ReplicaKey == q.key():
-			return fail(refuse("node %s leads already", to))
+			return fail(refuse("node %s is already the leader", to))
 		case !q.answeredWithin(m.ReplicaKey, recentAnswer):
 			return fail(notNow("node %s does not answer", to))
 		default:

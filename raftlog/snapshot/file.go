@@ -85,7 +85,7 @@ func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 			return nil, nil, fmt.Errorf("raftlog: read snapshot %s: %w", name, err)
 		}
 		err = errors.Join(err, s.giveUpOnce(f.of, err))
-		return nil, nil, fmt.Errorf("raftlog: snapshot %s is bad: %w", name, err)
+		return nil, nil, fmt.Errorf("raftlog: snapshot %s is corrupt: %w", name, err)
 	}
 	stream := struct {
 		io.Reader

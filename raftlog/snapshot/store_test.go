@@ -217,7 +217,7 @@ func TestCorruptSnapshotIsReplacedByTheOlderOne(t *testing.T) {
 			}
 			checkFiles(t, fs, older, newer)
 			s = reopen(t, fs, log)
-		} else if _, _, err := s.Open(newer.FileName()); err == nil || !strings.Contains(err.Error(), "is bad") {
+		} else if _, _, err := s.Open(newer.FileName()); err == nil || !strings.Contains(err.Error(), "is corrupt") {
 			t.Error(err)
 		}
 		if newest, _ := s.Newest(); newest.ID != older {

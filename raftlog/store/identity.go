@@ -128,7 +128,7 @@ func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, er
 		return id, false, err
 	}
 	if former != id.text() {
-		return id, true, fmt.Errorf("raftlog: the database in %s was written under another %s, with %q instead of %q. "+
+		return id, true, fmt.Errorf("raftlog: the database in %s was written with a different %s, with %q instead of %q. "+
 			"Restore the directory, or start with an empty one", dir, MetaFile, stored, id.text())
 	}
 	valid, err = parseIdentity("the database in "+dir, stored)

@@ -84,7 +84,7 @@ func TestDatabaseConfirmsTheIdentity(t *testing.T) {
 		}
 	}
 	_, err := other.Claim(fs, s, "raft")
-	if err == nil || !strings.Contains(err.Error(), "written under another meta.properties") {
+	if err == nil || !strings.Contains(err.Error(), "written with a different meta.properties") {
 		t.Error(err)
 	}
 	if _, err := ReadIdentity(fs, "raft"); !os.IsNotExist(err) {

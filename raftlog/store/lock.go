@@ -41,7 +41,7 @@ func LockFile(fs vfs.FS, path string) (io.Closer, error) {
 	return lockOnDisk(path)
 }
 
-var errNoLockFile = errors.New("it is no lock file; move it away, and create an empty file instead")
+var errNoLockFile = errors.New("it is not a lock file; move it away, and create an empty file instead")
 
 // CheckLockFile refuses a link or a file with content. A process loses its lock when it reads the
 // same file under another name, and some holders remove the file.

@@ -75,7 +75,7 @@ func (l *Limit) Add(nc net.Conn, evict func()) *Conn {
 	l.mu.Unlock()
 	if evicted != nil {
 		l.evicted.Add(1)
-		l.log.Warn("too many connections; closed the longest idle",
+		l.log.Warn("too many connections; closed the one that was idle longest",
 			"kind", l.kind, "peer", evicted.RemoteAddr(), "limit", most)
 		evicted.evict()
 	}
