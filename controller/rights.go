@@ -10,7 +10,8 @@ import (
 	"yakt/controller/plan"
 )
 
-// missingRight refuses a request if its API needs a right on the cluster that the caller lacks.
+// missingRight refuses a request if its API needs a permission on the cluster that the caller
+// lacks.
 func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
 	authorizer := c.writer.settings.Authorizer
 	if row.right == 0 || authorizer.Trusts(from) {
@@ -31,8 +32,8 @@ func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
 	return plan.Denied(denial)
 }
 
-// askTheLeader is the refusal of a node that may lack the latest ACLs. It is no denial, because a
-// broker halts if its Fetch is denied.
+// askTheLeader is the refusal of a node that may lack the latest ACLs. It is not a denial, because
+// a broker halts if its Fetch is denied.
 func askTheLeader(row *api) *plan.Refusal {
 	if key := kmsg.Key(row.key); key == kmsg.Fetch || key == kmsg.FetchSnapshot {
 		return errNotAvailable
@@ -40,7 +41,7 @@ func askTheLeader(row *api) *plan.Refusal {
 	return errNotController
 }
 
-// logDenial logs the first right that the sender of a request lacked, if there is one.
+// logDenial logs the first permission that the sender of a request lacked, if there is one.
 func logDenial(logger *slog.Logger, from access.Caller, api string, d access.Denial) {
 	if d != (access.Denial{}) {
 		logger.Warn("request denied", "principal", from.Principal, "host", from.Host, "api", api,
@@ -48,7 +49,7 @@ func logDenial(logger *slog.Logger, from access.Caller, api string, d access.Den
 	}
 }
 
-// mayProduce returns an error unless the caller may use an idempotent producer. The right to write
+// mayProduce returns an error unless the caller may use an idempotent producer. Permission to write
 // to any topic is enough (KIP-679).
 func (c *Controller) mayProduce(from access.Caller) *kerr.Error {
 	authorizer, image := c.writer.settings.Authorizer, c.Image()

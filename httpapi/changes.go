@@ -59,7 +59,7 @@ func (s *Server) clientMgmt(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// writeChanges writes the response of both routes. The leader and the voters are no records of the
+// writeChanges writes the response of both routes. The leader and the voters are not records of the
 // metadata. So each response starts with their present state.
 func (s *Server) writeChanges(w http.ResponseWriter, c *controller.Changes, visible viewer,
 	full func(*objectWriter, *image.Image, viewer), changes func(*objectWriter, *image.Image)) {

@@ -93,7 +93,7 @@ func refused(a plan.ManualResponse, err error) error {
 	return kafkaProblem(a.Refusal.Err, a.Refusal.Message)
 }
 
-// fail writes an error response. If err is no problem, fail logs it and writes otherwise.
+// fail writes err if it is a problem. It logs any other error, and writes the problem otherwise.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error, otherwise *problem) {
 	p := otherwise
 	if !errors.As(err, &p) && r.Context().Err() == nil { // the client is still there

@@ -16,7 +16,7 @@ const (
 )
 
 // ServeHealth serves the health checks and the metrics on an address of their own, until Shutdown.
-// Clients need neither a certificate nor a login there, because many probes have none.
+// Clients need neither a certificate nor credentials there, because many probes have none.
 func (s *Server) ServeHealth(l net.Listener) error { return serve(&s.health, l) }
 
 func (s *Server) healthRoutes() http.Handler {

@@ -11,7 +11,7 @@ import (
 )
 
 // profiles adds the routes of Go's profiler. A profile shows names of topics and clients, and
-// taking one costs CPU time. So only this machine gets them, with the right to describe the
+// taking one costs CPU time. So only this machine gets them, with permission to describe the
 // cluster. pprof.Cmdline is missing, because --add-scram may have passwords.
 func (s *Server) profiles(r chi.Router) {
 	for path, serve := range map[string]http.HandlerFunc{

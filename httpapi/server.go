@@ -1,17 +1,17 @@
 // Package httpapi serves HTTP with JSON, for people and scripts. It shares its port with Kafka and
 // raft.
 //
-//	server.go      Server: configuration, routes, limits
+//	server.go          Server: configuration, routes, limits
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
-//	pprof.go       Go's profiler, only for this machine
-//	metrics.go     counts responses
-//	browsers.go    refuses pages of other sites
-//	body.go        from the body of a request to a struct
-//	forward.go     sends changes on to the active controller
-//	errors.go      problems, and the HTTP status of each Kafka error
-//	stream.go      writes long responses piece by piece
-//	login.go       authenticates requests
-//	rights.go      checks the rights of callers
+//	pprof.go           Go's profiler, only for this machine
+//	metrics.go         counts responses
+//	browsers.go        refuses pages of other sites
+//	body.go            from the body of a request to a struct
+//	forward.go         sends changes on to the active controller
+//	errors.go          problems, and the HTTP status of each Kafka error
+//	stream.go          writes long responses piece by piece
+//	authentication.go  authenticates requests
+//	permissions.go     checks the permissions of callers
 //
 // Reads use the committed image of this node, or its log. Changes call the same operations of the
 // controller as the Kafka protocol does, so each rule exists once. The package starts no
@@ -81,7 +81,7 @@ type Config struct {
 	ReadOnly bool
 	// Metrics answers GET /metrics. Nil: the route does not exist.
 	Metrics http.Handler
-	// Authorizer checks the rights of callers. Nil allows everything.
+	// Authorizer checks the permissions of callers. Nil allows everything.
 	Authorizer *access.Authorizer
 	// Dial connects to the active controller. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
@@ -121,7 +121,7 @@ func (c Config) withDefaults() Config {
 
 const (
 	idleTimeout = time.Minute
-	// maxHeaderBytes admits the tokens that a login over Kafka's protocol admits.
+	// maxHeaderBytes allows tokens as long as those that SASL accepts.
 	maxHeaderBytes = 64 << 10
 )
 

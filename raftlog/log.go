@@ -21,7 +21,7 @@
 //	link/           the connections between controllers
 //	quorum/         the members: bootstrap, join, add, remove, leadership transfer
 //	offline/        reads or recovers the directory of a stopped node
-//	migrate/        moves the log between Apache's directories and YAKt's
+//	migrate/        migrates the log between Apache's directories and YAKt's
 //
 // Goroutines: raft has one for entries and votes, one that applies and one that writes snapshots.
 // This package has the proposer, the settler, the verifier, the notifier and the maintenance. No
@@ -68,7 +68,7 @@ type StateMachine interface {
 // Peer is another controller, as this node was told of it.
 type Peer = quorum.Peer
 
-// Sender has the rights of the other end of an accepted connection.
+// Sender says what the other end of an accepted connection may do.
 type Sender = link.Sender
 
 // ErrUndecided starts a Sender.Stranger if a later connection may be recognized.

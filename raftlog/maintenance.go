@@ -91,7 +91,7 @@ func (l *Log) snapshotNow(why string) bool {
 		return err == nil
 	}
 	l.logger.Warn("raftlog: snapshot failed", "due", why, "err", err)
-	if l.counters.failedSnapshots++; l.counters.failedSnapshots == 3 { // one may meet a transaction
+	if l.counters.failedSnapshots++; l.counters.failedSnapshots == 3 { // an open transaction can fail one
 		l.logger.Error("raftlog: snapshots keep failing; the log grows until one succeeds", "err", err)
 	}
 	return false

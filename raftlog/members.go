@@ -130,7 +130,7 @@ func (l *Log) Progress(f func(node int32, directory records.UUID, voter bool, en
 }
 
 // AddVoter adds a running node as a non-voter and returns when that is committed. The node votes
-// once it has caught up. The error is os.ErrInvalid if another attempt is of no use.
+// once it has caught up. The error is os.ErrInvalid if a retry cannot succeed.
 func (l *Log) AddVoter(ctx context.Context, id int32, directory records.UUID, address string) error {
 	return l.quorum.Add(ctx, records.ReplicaKey{ID: id, DirectoryID: directory}, address)
 }
@@ -145,7 +145,7 @@ func (l *Log) RemoveVoter(ctx context.Context, id int32, directory records.UUID)
 // Resign lets another voter lead, if one can. It returns when the next leader is known, or the
 // transfer has failed. Close does it too; a server calls it before it stops serving requests.
 func (l *Log) Resign() {
-	defer time.AfterFunc(stopTimeout, l.giveUpAlone).Stop()
+	defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
 	l.quorum.Resign()
 }
 

@@ -230,7 +230,7 @@ func (l *Log) raftConfig() *raft.Config {
 	c.SnapshotThreshold = math.MaxUint64
 	c.SnapshotInterval = 24 * time.Hour
 	c.NoLegacyTelemetry = true
-	// A restart with RestoreCommittedLogs forgets configuration entries and can block for ever.
+	// A restart with RestoreCommittedLogs forgets configuration entries and can block forever.
 	c.RestoreCommittedLogs = false
 	return c
 }
@@ -305,7 +305,7 @@ func (l *Log) learn(id store.Identity) (store.Identity, error) {
 	return id, nil
 }
 
-// fail is told of the first failed write or damaged entry, once. raft gets no further.
+// fail is called once, for the first failed write or damaged entry. raft stops there.
 func (l *Log) fail(err error) {
 	l.logger.Error("raftlog: the log has failed", "err", err)
 	l.stopWaiting()
@@ -318,8 +318,9 @@ func (l *Log) fail(err error) {
 // LeaderTimeout, which may be minutes.
 const stopTimeout = 5 * time.Second
 
-// giveUpAlone ends the waits of a leader whose majority is silent. A slow disk is no reason.
-func (l *Log) giveUpAlone() {
+// abandonWithoutMajority ends the waits of a leader whose majority is silent. A slow disk does not
+// count.
+func (l *Log) abandonWithoutMajority() {
 	if l.config.LeaderTimeout <= stopTimeout { // raft steps down in time, and answers all futures
 		return
 	}
@@ -353,9 +354,9 @@ func (l *Log) stopped() bool {
 // closes the directory. Call nothing after it.
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
-		defer time.AfterFunc(stopTimeout, l.giveUpAlone).Stop()
+		defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
 		l.quorum.Resign()
-		// raft forgets its queues when it stops, and a caller would wait for ever. So all proposals
+		// raft forgets its queues when it stops, and a caller would wait forever. So all proposals
 		// are settled first.
 		l.proposals.close()
 		close(l.closing)

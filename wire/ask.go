@@ -92,7 +92,7 @@ func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 	return user, err
 }
 
-// authenticate sends one message of a login.
+// authenticate sends one SASL message.
 func authenticate(
 	ctx context.Context, conn net.Conn, clientID string, message []byte,
 ) (*kmsg.SASLAuthenticateResponse, error) {

@@ -26,12 +26,12 @@ const (
 	writePiece = 64 << 10
 )
 
-// Reasons to end a connection that are no error.
+// Reasons to end a connection that are not errors.
 var (
-	errDrained = errors.New("drained")
-	errIdle    = errors.New("idle")
-	errEvicted = errors.New("too many connections")
-	errNoLogin = errors.New("authentication timed out")
+	errDrained     = errors.New("drained")
+	errIdle        = errors.New("idle")
+	errEvicted     = errors.New("too many connections")
+	errAuthTimeout = errors.New("authentication timed out")
 )
 
 // errNoRoom means that MaxReceiveBytes left no room for a frame in time.
@@ -57,13 +57,13 @@ type conn struct {
 	server *Server
 	nc     net.Conn
 	in     *bufio.Reader
-	place  *connlimit.Conn // counts the connection; until the login, it is that of the Mux
+	place  *connlimit.Conn // counts the connection; until authentication, it is that of the Mux
 	caller Caller          // sends each request; the reader changes it
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
 
-	login   *login      // nil: the client needs none
-	tooLate *time.Timer // closes the connection unless the client logs in; nil after that
+	session   *session    // nil: the client needs none
+	authTimer *time.Timer // closes the connection unless the client authenticates; nil after that
 
 	toRead   deadline
 	reserved int64          // the reader's part of MaxReceiveBytes
@@ -103,15 +103,15 @@ func newConn(s *Server, nc net.Conn) *conn {
 			Principal: peer.Principal(), Token: peer.Login != nil && peer.Login.Token, Controller: peer.Controller,
 			Listener: peer.Listener, Host: host, Port: port,
 		},
-		login:   newLogin(peer),
+		session: newSession(peer),
 		toRead:  deadline{set: nc.SetReadDeadline},
 		toWrite: deadline{set: nc.SetWriteDeadline},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	if c.mustLogIn() {
+	if c.mustAuthenticate() {
 		c.place = muxConnOf(nc).waiting
 		c.place.OnEvict(c.cancel)
-		c.tooLate = time.AfterFunc(loginTimeout, func() { c.fail(errNoLogin) })
+		c.authTimer = time.AfterFunc(authTimeout, func() { c.fail(errAuthTimeout) })
 	} else {
 		c.count()
 	}
@@ -156,8 +156,8 @@ func (c *conn) serve() {
 // leave ends the count of the connection.
 func (c *conn) leave() {
 	c.place.Leave()
-	if c.tooLate != nil {
-		c.tooLate.Stop()
+	if c.authTimer != nil {
+		c.authTimer.Stop()
 	}
 }
 
@@ -209,8 +209,8 @@ func (c *conn) logEnd() {
 	case errors.As(c.reason, &m):
 		s.counters.malformed.Add(1)
 		s.log.Warn("connection closed: invalid request", "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case refusedLogin(c.reason):
-		s.log.Warn(loginRefused, "peer", c.nc.RemoteAddr(), "err", c.reason)
+	case isAuthFailure(c.reason):
+		s.log.Warn(authFailedMessage, "peer", c.nc.RemoteAddr(), "err", c.reason)
 	case errors.Is(c.reason, errNoRoom):
 		s.log.Warn("connection closed: no memory for request", "peer", c.nc.RemoteAddr(), "err", c.reason)
 	case errors.Is(c.reason, errUnread):
@@ -316,8 +316,8 @@ func (c *conn) takeRequest() error {
 
 func (c *conn) readFrame() ([]byte, error) {
 	most := c.server.config.MaxFrameBytes
-	if c.tooLate != nil {
-		most = min(most, maxLoginFrame)
+	if c.authTimer != nil {
+		most = min(most, maxAuthFrame)
 	}
 	return frame.Read(c.in, frame.MinRequest, most, c.reserve)
 }
@@ -365,7 +365,7 @@ func (c *conn) dispatch(request []byte) error {
 		return frame.Malformed(fmt.Sprintf("%s version %d is not served, only %d to %d",
 			apiName(h.Key), h.Version, served.Min, served.Max))
 	}
-	if c.mustLogIn() && !belongsToLogin(h.Key) {
+	if c.mustAuthenticate() && !allowedBeforeAuth(h.Key) {
 		return frame.Malformed(apiName(h.Key) + " before SASL authentication, or after the session expired")
 	}
 	if s.pending.part(int64(len(request))) == s.pending.long && c.running.Load() > 0 {
@@ -380,12 +380,12 @@ func (c *conn) dispatch(request []byte) error {
 	}
 	c.unreserve() // the frame now counts as pending
 	c.caller.ClientID = h.ClientID
-	if c.login != nil && isSASL(h.Key) {
-		if c.tooLate != nil { // the login can take long, and maxLoginFrame limits its memory
+	if c.session != nil && isSASL(h.Key) {
+		if c.authTimer != nil { // authentication can take long, and maxAuthFrame limits its memory
 			memory.release()
 			memory = pending{}
 		}
-		c.logIn(call{Header: h, timing: t, memory: memory}, req)
+		c.authenticate(call{Header: h, timing: t, memory: memory}, req)
 		return nil
 	}
 	finish, ready := c.begin(req)
@@ -395,30 +395,30 @@ func (c *conn) dispatch(request []byte) error {
 	return nil
 }
 
-// mustLogIn reports whether the client has to log in before its next request.
-func (c *conn) mustLogIn() bool {
-	return c.login != nil && !c.caller.Controller && !c.login.valid()
+// mustAuthenticate reports whether the client has to authenticate before its next request.
+func (c *conn) mustAuthenticate() bool {
+	return c.session != nil && !c.caller.Controller && !c.session.valid()
 }
 
-// logIn answers a request of a login, after all earlier ones.
-func (c *conn) logIn(next call, req kmsg.Request) {
+// authenticate answers a SASL request, after all earlier ones.
+func (c *conn) authenticate(next call, req kmsg.Request) {
 	c.finishCalls()
 	next.finish = func() (kmsg.Response, error) {
-		resp, err := c.login.answer(c.ctx, req)
-		if refusedLogin(err) {
+		resp, err := c.session.answer(c.ctx, req)
+		if isAuthFailure(err) {
 			c.note(err) // the client still gets its response
 		}
 		return resp, err
 	}
 	c.handle(next, true)
-	id := c.login.identity
+	id := c.session.identity
 	if id == nil {
 		return
 	}
 	c.caller.Principal, c.caller.Token, c.caller.Controller = id.Principal, id.Token, false
-	if c.tooLate != nil {
-		c.tooLate.Stop()
-		c.tooLate = nil
+	if c.authTimer != nil {
+		c.authTimer.Stop()
+		c.authTimer = nil
 		c.place.Leave() // if the limit has just closed the connection, the next read fails
 		c.count()
 	}

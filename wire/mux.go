@@ -24,8 +24,8 @@ import (
 // RaftMagic starts every connection of raft.
 const RaftMagic = "YAKtraft"
 
-// LoginMagic starts a connection that logs in with SASL before it speaks another protocol than
-// Kafka's. The same requests follow as on a Kafka connection, then the first bytes of that
+// LoginMagic starts a connection that authenticates with SASL before it speaks another protocol
+// than Kafka's. The same requests follow as on a Kafka connection, then the first bytes of that
 // protocol.
 const LoginMagic = "YAKtsasl"
 
@@ -41,7 +41,7 @@ const (
 //
 //	00              Kafka: the length of a frame below 16 MiB
 //	"YAKtraft"      raft
-//	"YAKtsasl"      a login, and then another protocol, see login.go
+//	"YAKtsasl"      SASL, and then another protocol, see authentication.go
 //	'A' to 'Z'      HTTP: a method
 //
 // With TLS, the handshake comes first, see peer.go.
@@ -52,7 +52,7 @@ const (
 type Mux struct {
 	listener          net.Listener
 	config            MuxConfig
-	waiting           *connlimit.Limit // the connections that no Accept has returned, or that must log in
+	waiting           *connlimit.Limit // the connections that no Accept has returned, or that must authenticate
 	handshakes        *shares.Shares   // the processors for them
 	log               *slog.Logger
 	kafka, raft, http *subListener
@@ -69,22 +69,24 @@ type Mux struct {
 type MuxConfig struct {
 	Name string       // of the listener; default CONTROLLER
 	TLS  *ssl.TLS     // nil: plain text
-	SASL *sasl.Server // nil: connections need no login
+	SASL *sasl.Server // nil: connections need no authentication
 	// Cleartext accepts passwords without encryption from other machines too.
 	Cleartext bool
 	// CleartextPlain does so only for the mechanism PLAIN, and not for HTTP.
 	CleartextPlain bool
-	// User is the name with which this node logs in at other controllers. See LogInAtController.
+	// User is the name with which this node authenticates to other controllers. See
+	// LogInAtController.
 	User string
-	// AcceptPlaintext also accepts connections without TLS. They need no login, see plaintext.go.
+	// AcceptPlaintext also accepts connections without TLS. They need no authentication, see
+	// plaintext.go.
 	AcceptPlaintext bool
 	// Controller reports whether another controller has proved to be one. Nil: none has.
 	Controller func(Peer) bool
 
 	Deadline time.Duration // for the handshake and the first bytes together; default 10 s
-	// MaxWaiting limits the connections that wait for their first bytes, a login or an Accept. One
-	// more closes an older one, so that silent connections cannot block others. The default is
-	// 1024.
+	// MaxWaiting limits the connections that wait for their first bytes, authentication or an
+	// Accept. One more closes an older one, so that silent connections cannot block others. The
+	// default is 1024.
 	MaxWaiting int
 	Logger     *slog.Logger // discards by default
 }
@@ -235,8 +237,8 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 	switch {
 	case errors.As(err, &unknown):
 		m.log.Warn("connection closed: unknown protocol", "peer", c.RemoteAddr(), "err", err)
-	case refusedLogin(err):
-		m.log.Warn(loginRefused, "peer", c.RemoteAddr(), "err", err)
+	case isAuthFailure(err):
+		m.log.Warn(authFailedMessage, "peer", c.RemoteAddr(), "err", err)
 	case errors.As(err, &insecure):
 		m.log.Warn("connection closed: TLS handshake failed", "peer", c.RemoteAddr(), "err", err)
 	default:
@@ -276,14 +278,14 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 		case invalid != nil:
 			return nil, invalid
 		case string(buf) == LoginMagic:
-			if err := c.login(ctx); err != nil {
+			if err := c.authenticate(ctx); err != nil {
 				return nil, err
 			}
 			m.recognize(c)
 			buf = buf[:0]
 			continue
 		case sub == m.http && c.peer.Login != nil && !c.peer.Controller:
-			return nil, errHTTPLogin
+			return nil, errHTTPAfterSASL
 		case sub != nil:
 			c.SetDeadline(time.Time{}) // an error here appears again in the next Read
 			c.first = buf
@@ -299,9 +301,9 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 	}
 }
 
-// errHTTPLogin closes connections that could outlive their session. The credentials of each request
-// are checked again.
-const errHTTPLogin = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
+// errHTTPAfterSASL closes connections that could outlive their session. The credentials of each
+// request are checked again.
+const errHTTPAfterSASL = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
 
 // protocol returns the listener for a connection that starts with b, or nil if more bytes have to
 // decide.
@@ -353,7 +355,7 @@ func (l *subListener) Accept() (net.Conn, error) {
 		}
 		select {
 		case c := <-l.conns:
-			// A Kafka client waits until it has logged in, see conn.logIn.
+			// A Kafka client waits until it has authenticated, see conn.authenticate.
 			if l == l.mux.kafka && c.peer.Principal() == "" || c.waiting.Leave() {
 				return c, nil
 			}
@@ -376,7 +378,7 @@ func (l *subListener) Addr() net.Addr { return l.mux.listener.Addr() }
 type muxConn struct {
 	net.Conn
 	raw     net.Conn        // below TLS
-	waiting *connlimit.Conn // until Accept returns the connection, or until its login
+	waiting *connlimit.Conn // until Accept returns the connection, or until authentication
 	first   []byte
 	peer    Peer
 }

@@ -73,7 +73,7 @@ type Observer struct {
 // the leader and follows it when it changes. An address that does not answer is an error at first,
 // and later a reason to wait.
 func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
-	f := &follower{Observer: o, log: log, servers: slices.Clone(o.Servers), heard: time.Now()}
+	f := &observation{Observer: o, log: log, servers: slices.Clone(o.Servers), heard: time.Now()}
 	if _, err := rand.Read(f.directory[:]); err != nil {
 		return err
 	}
@@ -104,8 +104,8 @@ type lostLeader struct{ error }
 
 func (e lostLeader) Unwrap() error { return e.error }
 
-// follower is the state of one call of Follow.
-type follower struct {
+// observation is the state of one call of Follow.
+type observation struct {
 	*Observer
 	log       MetadataLog
 	cluster   string   // empty until a leader has answered
@@ -125,7 +125,7 @@ type leader struct {
 
 // findLeader asks one controller after the other for the leader. The next search starts behind the
 // one that has answered, because its answer may be old.
-func (f *follower) findLeader(ctx context.Context) (leader, error) {
+func (f *observation) findLeader(ctx context.Context) (leader, error) {
 	var failed []error
 	for range f.servers {
 		addr := f.servers[0]
@@ -141,7 +141,7 @@ func (f *follower) findLeader(ctx context.Context) (leader, error) {
 }
 
 // askForLeader returns the leader that a controller names, unless a later one is known.
-func (f *follower) askForLeader(ctx context.Context, addr string) (leader, error) {
+func (f *observation) askForLeader(ctx context.Context, addr string) (leader, error) {
 	conn, err := f.dial(ctx, addr)
 	if err != nil {
 		return leader{}, err
@@ -160,13 +160,13 @@ func (f *follower) askForLeader(ctx context.Context, addr string) (leader, error
 
 // AskLeader returns the epoch of a controller, and the leader that it knows there, or -1.
 func AskLeader(ctx context.Context, conn net.Conn) (id, epoch int32, err error) {
-	at, err := new(follower).namedLeader(ctx, conn)
+	at, err := new(observation).namedLeader(ctx, conn)
 	return at.id, at.epoch, err
 }
 
 // namedLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
 // the id of a client, because the ids of the voters are not known yet.
-func (f *follower) namedLeader(ctx context.Context, conn net.Conn) (leader, error) {
+func (f *observation) namedLeader(ctx context.Context, conn net.Conn) (leader, error) {
 	resp, err := f.ask(ctx, conn, f.fetchRequest(-1, 0, 0, 0))
 	if err != nil {
 		return leader{}, err
@@ -186,7 +186,7 @@ func (f *follower) namedLeader(ctx context.Context, conn net.Conn) (leader, erro
 }
 
 // dial connects to a controller. It waits no longer than for a response.
-func (f *follower) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (f *observation) dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	conn, err := f.Dial(ctx, addr)
@@ -196,7 +196,7 @@ func (f *follower) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-func (f *follower) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
+func (f *observation) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	resp, err := ask(ctx, conn, observerClient, req, maxFetched)
@@ -207,7 +207,7 @@ func (f *follower) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (km
 }
 
 // follow reads the log from the leader. It returns nil when the log is done.
-func (f *follower) follow(ctx context.Context, at leader) error {
+func (f *observation) follow(ctx context.Context, at leader) error {
 	conn, err := f.dial(ctx, at.addr)
 	if err != nil {
 		return err
@@ -257,7 +257,7 @@ func (f *follower) follow(ctx context.Context, at leader) error {
 
 // learnCluster asks for the id of the cluster. Later requests repeat it, so that controllers of
 // another cluster refuse them.
-func (f *follower) learnCluster(ctx context.Context, conn net.Conn) error {
+func (f *observation) learnCluster(ctx context.Context, conn net.Conn) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version, req.EndpointType = 1, 2 // controllers
 	resp, err := f.ask(ctx, conn, req)
@@ -279,7 +279,7 @@ func (f *follower) learnCluster(ctx context.Context, conn net.Conn) error {
 
 // chooseID takes the highest id that no voter and no other observer uses, and learns the addresses
 // of the voters.
-func (f *follower) chooseID(ctx context.Context, conn net.Conn, at leader) error {
+func (f *observation) chooseID(ctx context.Context, conn net.Conn, at leader) error {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -345,7 +345,7 @@ func addressesLike(known string, nodes []kmsg.DescribeQuorumResponseNode) map[in
 }
 
 // fetchRequest returns a request for the batches from an offset on.
-func (f *follower) fetchRequest(replica, leaderEpoch int32, offset int64, lastEpoch int32) *kmsg.FetchRequest {
+func (f *observation) fetchRequest(replica, leaderEpoch int32, offset int64, lastEpoch int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 17
 	req.ReplicaState.ID = replica

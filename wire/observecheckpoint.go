@@ -12,7 +12,7 @@ import (
 
 // replace passes a checkpoint to the log. The leader names it instead of batches if the log is
 // empty, or if the leader has deleted the next batches.
-func (f *follower) replace(ctx context.Context, conn net.Conn, at leader, offset int64, epoch int32) error {
+func (f *observation) replace(ctx context.Context, conn net.Conn, at leader, offset int64, epoch int32) error {
 	file := &checkpointFile{f: f, ctx: ctx, conn: conn}
 	req := &file.request
 	req.Version, req.ReplicaID, req.MaxBytes = 1, f.id, fetchBytes
@@ -32,7 +32,7 @@ func (f *follower) replace(ctx context.Context, conn net.Conn, at leader, offset
 
 // checkpointFile reads a checkpoint from the leader, one part after the other.
 type checkpointFile struct {
-	f       *follower
+	f       *observation
 	ctx     context.Context
 	conn    net.Conn
 	request kmsg.FetchSnapshotRequest

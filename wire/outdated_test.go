@@ -63,7 +63,7 @@ func startRestarted(t *testing.T, during func(*restarted)) *restarted {
 	return n
 }
 
-func (n *restarted) logIn(t *testing.T, password string) (net.Conn, error) {
+func (n *restarted) authenticate(t *testing.T, password string) (net.Conn, error) {
 	login, err := sasl.ParseLogin(sasl.ScramSHA256, "org.apache.kafka.common.security.scram.ScramLoginModule "+
 		`required username="eve" password="`+password+`";`)
 	if err != nil {
@@ -79,8 +79,8 @@ func TestReplayEndsSessionsOfDeletedUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var handled atomic.Int32
 		n := startRestarted(t, func(n *restarted) { n.replayed.Store(handled.Add(1) >= 2) })
-		busy, busyErr := n.logIn(t, "secret")
-		idle, idleErr := n.logIn(t, "secret")
+		busy, busyErr := n.authenticate(t, "secret")
+		idle, idleErr := n.authenticate(t, "secret")
 		if err := errors.Join(busyErr, idleErr); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +103,7 @@ func TestGuessesBeforeTheReplayAreDelayed(t *testing.T) {
 		var took time.Duration
 		for range 3 {
 			start := time.Now()
-			if _, err := n.logIn(t, "guess"); !errors.Is(err, io.EOF) {
+			if _, err := n.authenticate(t, "guess"); !errors.Is(err, io.EOF) {
 				t.Fatalf("got %v, want a closed connection", err)
 			}
 			took = time.Since(start)

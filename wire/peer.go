@@ -22,13 +22,15 @@ import (
 // A connection that does not begin with TLS closes without a response. Java clients would take a
 // TLS alert for the length of a frame, and run out of memory.
 
-// Peer is the other end of a connection, with its proofs from before the first request.
+// Peer is the other end of a connection, with what it has proved before the first request. It is
+// the same for all protocols of a Mux. Each of them derives its own view: a Caller for Kafka's
+// protocol, httpapi.Sender for HTTP, and raftlog.Sender for raft.
 type Peer struct {
 	Listener    string         // the name of this node's listener
 	Encrypted   bool           // with TLS
 	Certificate string         // the principal of its certificate, or empty
 	Login       *sasl.Identity // by SASL, or nil
-	Mechanism   string         // of the login
+	Mechanism   string         // of Login
 	Controller  bool           // it is another controller, by MuxConfig.Controller
 	// Leaf is the certificate whose key it has, or nil. With SASL it may be invalid.
 	Leaf *x509.Certificate
@@ -55,7 +57,7 @@ func (m *Mux) newPeer(from net.Addr) Peer {
 }
 
 // Principal returns the authenticated principal, or Anonymous. It is empty if the client still has
-// to log in. On a listener with SASL, a certificate only counts for controllers.
+// to authenticate. On a listener with SASL, a certificate only counts for controllers.
 func (p Peer) Principal() string {
 	switch {
 	case p.Login != nil:

@@ -1,20 +1,20 @@
 // Package wire serves the Kafka protocol. It reads requests from connections, calls a Handler and
 // writes the responses.
 //
-//	mux.go         Mux: one port for Kafka, raft and HTTP
-//	peer.go        TLS on that port, and the identity of the other end
-//	handshake.go   limits the processor time and the bytes of TLS handshakes
-//	plaintext.go   connections without TLS on a port that has it
-//	login.go       SASL, before or within Kafka's protocol
-//	server.go      Server: its configuration, its connections, shutdown
-//	conn.go        one connection: requests in, responses out
-//	limits.go      the limits of connections, some of which change at run time
-//	decode.go      from a frame to a kmsg request, within a memory limit
-//	versions.go    the served APIs and versions
-//	unread.go      the limit of unread responses
-//	ask.go         the client: one request to another controller, or a login
-//	observe.go     the client that follows the metadata log of a quorum
-//	metrics.go     counters, with errorcodes.go
+//	mux.go             Mux: one port for Kafka, raft and HTTP
+//	peer.go            TLS on that port, and the identity of the other end
+//	handshake.go       limits the processor time and the bytes of TLS handshakes
+//	plaintext.go       connections without TLS on a port that has it
+//	authentication.go  SASL, before or within Kafka's protocol
+//	server.go          Server: its configuration, its connections, shutdown
+//	conn.go            one connection: requests in, responses out
+//	limits.go          the limits of connections, some of which change at run time
+//	decode.go          from a frame to a kmsg request, within a memory limit
+//	versions.go        the served APIs and versions
+//	unread.go          the limit of unread responses
+//	ask.go             the client: one request to another controller, or SASL
+//	observe.go         the client that follows the metadata log of a quorum
+//	metrics.go         counters, with errorcodes.go
 //
 // internal/frame has the lengths and headers, and internal/connlimit decides which connection closes
 // when there are too many.
@@ -58,10 +58,11 @@ import (
 // Anonymous is the principal of a connection without authentication.
 const Anonymous = "User:ANONYMOUS"
 
-// Caller describes the sender of a request.
+// Caller describes the sender of one request: the Peer of its connection, after any SASL exchange,
+// and the client id. The controller gets it as an access.Caller.
 type Caller struct {
 	Principal  string // type, colon, name, as Kafka writes principals
-	Token      bool   // it logged in with a delegation token
+	Token      bool   // it authenticated with a delegation token
 	Controller bool   // it is another controller of the quorum
 	Listener   string // the name of this node's listener
 	ClientID   string // from the request header; may be empty
@@ -94,7 +95,7 @@ type Handler interface {
 	//
 	// An error closes the connection. If finish also returns a response, the server sends it first.
 	// ctx ends with the connection, or when Shutdown stops waiting; finish must return then. The
-	// server skips finish if the login has been revoked.
+	// server skips finish if the client's credential has been revoked.
 	Begin(ctx context.Context, from Caller, req kmsg.Request) (
 		finish func() (kmsg.Response, error), ready bool)
 }

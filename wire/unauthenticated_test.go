@@ -104,7 +104,7 @@ func TestClientsHaveLimitedTimeToLogIn(t *testing.T) {
 			for talk(nc) == nil {
 				time.Sleep(100 * time.Millisecond)
 			}
-			if d := time.Since(began); d < loginTimeout || d > loginTimeout+time.Second {
+			if d := time.Since(began); d < authTimeout || d > authTimeout+time.Second {
 				t.Errorf("%s: closed after %v", name, d)
 			}
 		}

@@ -1,4 +1,4 @@
-// Package access checks the rights of the senders of requests (KIP-11).
+// Package access checks the permissions of the senders of requests (KIP-11).
 //
 //	access.go      Caller: the sender of a request
 //	resources.go   operations and resources, with Kafka's numbers
@@ -17,7 +17,7 @@ const Anonymous = "User:ANONYMOUS"
 type Caller struct {
 	// Principal is the authenticated identity, such as "User:alice".
 	Principal string
-	// TokenAuthenticated reports that the client logged in with a delegation token.
+	// TokenAuthenticated reports that the client authenticated with a delegation token.
 	TokenAuthenticated bool
 	// Host is the sender's IP address. In a request that a broker forwards, the principal, the host
 	// and the client id are those of the broker's client.
@@ -31,8 +31,8 @@ type Caller struct {
 	ClientID string
 	// Listener is the name of this node's listener that received the request.
 	Listener string
-	// Internal marks requests of this node itself or of another controller. They need no rights,
-	// because a controller could also write to the log.
+	// Internal marks requests of this node itself or of another controller. They need no
+	// permissions, because a controller could also write to the log.
 	Internal bool
 }
 

@@ -11,7 +11,7 @@ import (
 // once for all ACLs.
 type Host struct {
 	text string
-	addr netip.Addr // invalid: the text is no IP address, so no range contains it
+	addr netip.Addr // invalid: the text is not an IP address, so no range contains it
 }
 
 // NewHost returns the host for the text of an IP address. It drops the zone of a link-local

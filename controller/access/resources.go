@@ -50,7 +50,7 @@ const (
 	UserType            ResourceType = 7
 )
 
-// resourceTypes has the name of each type, the error of a request without a right, and the
+// resourceTypes has the name of each type, the error of a request without a permission, and the
 // operations that responses can list (KIP-430).
 var resourceTypes = [...]struct {
 	name       string
@@ -75,7 +75,7 @@ func (t ResourceType) String() string { return resourceTypes[t].name }
 // Operations returns the operations that a response lists for a resource of this type.
 func (t ResourceType) Operations() []Operation { return resourceTypes[t].operations }
 
-// Resource is the object of a right, such as one topic.
+// Resource is the object of a permission, such as one topic.
 type Resource struct {
 	Type ResourceType
 	Name string
@@ -111,7 +111,7 @@ func ConfigsOf(kind int8, name string) Resource {
 // String returns the type and the name.
 func (r Resource) String() string { return r.Type.String() + " " + r.Name }
 
-// Denial is a right that a caller lacked.
+// Denial is a permission that a caller lacked.
 type Denial struct {
 	Operation Operation
 	Resource  Resource

@@ -17,8 +17,8 @@ func (i *Image) DelegationTokens() iter.Seq[*records.DelegationToken] { return i
 // DelegationToken returns the token with an id. Callers must not modify it.
 func (i *Image) DelegationToken(id string) (*records.DelegationToken, bool) { return i.tokens.get(id) }
 
-// TokenHMAC returns the secret of a delegation token. A client that logs in with the token has it
-// as base64. All brokers and controllers derive it from the same key.
+// TokenHMAC returns the secret of a delegation token. A client that authenticates with the token
+// has it as base64. All brokers and controllers derive it from the same key.
 func TokenHMAC(key Secret, id string) Secret {
 	h := hmac.New(sha512.New, key)
 	h.Write([]byte(id))

@@ -22,7 +22,7 @@ import (
 // heartbeats, so no session times it out. Its state changes only through manual operations, or when
 // a process registers under its id.
 //
-// The caller needs the right to alter the cluster, or the topic that gets a partition.
+// The caller needs permission to alter the cluster, or the topic that gets a partition.
 //
 // Only a process itself reports that it is ready to be unfenced and which directories it has. No
 // manual operation can do that for it.

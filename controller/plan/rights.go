@@ -2,13 +2,13 @@ package plan
 
 import "yakt/controller/access"
 
-// allowed reports whether the caller has a right.
+// allowed reports whether the caller has a permission.
 func (v *View) allowed(op access.Operation, on access.Resource) bool {
 	return v.Settings.Authorizer.Allowed(v.Image, v.Caller, op, on)
 }
 
-// needs refuses an operation for which the caller lacks the right. Everything that the caller may
-// do passes as nil.
+// needs refuses an operation for which the caller lacks the permission. Everything that the caller
+// may do passes as nil.
 func (v *View) needs(op access.Operation, on access.Resource) *Refusal {
 	if v.allowed(op, on) {
 		return nil

@@ -13,7 +13,8 @@ import (
 	"yakt/records"
 )
 
-// A client chooses the number of iterations. More would let each login take too long on a broker.
+// A client chooses the number of iterations. More would make authentication too slow on a
+// broker.
 const (
 	MinScramIterations = 4096
 	MaxScramIterations = 16384
@@ -111,8 +112,8 @@ func (v *View) upsertScram(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (r
 	return ScramCredential(u)
 }
 
-// ScramCredential returns the record of a credential. The log has only the keys that check a login,
-// and not the salted password, which would allow one.
+// ScramCredential returns the record of a credential. The log has only the keys that check a
+// password, and not the salted password, which would allow one.
 func ScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (*records.UserScramCredential, *Refusal) {
 	if r := checkScramUser(u.Name, u.Mechanism); r != nil {
 		return nil, r

@@ -13,12 +13,12 @@ import (
 	"yakt/records"
 )
 
-// A delegation token (KIP-48) lets a client log in as the token's owner. The log has everything but
-// the secret of a token, see image.TokenHMAC. Requests name an existing token by its secret. Their
-// responses have no field for a message.
+// A delegation token (KIP-48) lets a client authenticate as the token's owner. The log has
+// everything but the secret of a token, see image.TokenHMAC. Requests name an existing token by its
+// secret. Their responses have no field for a message.
 
-// userType is the type of principal that renewers and named owners have. A login with a token
-// always leads to such a principal.
+// userType is the type of principal that renewers and named owners have. Authentication with a
+// token always leads to such a principal.
 const userType = "User"
 
 // noTime is the time in a response that refuses the caller. The other refusals have 0.

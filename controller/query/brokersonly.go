@@ -13,8 +13,8 @@ import (
 // question.
 
 // ConsumerGroupHeartbeat (v0-1, KIP-848) refers group members to their coordinator, which is a
-// broker. franz-go chooses the group protocol by the APIs of the first node that it meets. Without
-// this API it would use the classic protocol.
+// broker. franz-go chooses the group protocol by the APIs of the first node that it connects to.
+// Without this API it would use the classic protocol.
 func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if denied := q.needs(access.Read, access.Group(req.Group)); denied != nil {

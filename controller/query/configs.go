@@ -24,7 +24,7 @@ import (
 //   - Documentation (v3, KIP-569) is always empty.
 //
 // The response holds each resource once. Apache's controller repeats it, and Java's AdminClient
-// fails when it meets a resource twice.
+// fails when a resource appears twice.
 func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	describer := configDescriber{

@@ -77,7 +77,7 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 	case kind == 2 && strings.Count(key, ":") < 2:
 		return none, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
 	}
-	if denied := q.needs(coordinatorRight(kind, key)); denied != nil {
+	if denied := q.needs(coordinatorPermission(kind, key)); denied != nil {
 		return none, denied, "You need permission to use this group, transactional id or share partition."
 	}
 	t, ok := q.Image.TopicByName(name)
@@ -101,8 +101,8 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 	return node{id: b.ID, host: e.Host, port: int32(e.Port)}, nil, ""
 }
 
-// coordinatorRight returns the right to ask for the coordinator of a key.
-func coordinatorRight(kind int8, key string) (access.Operation, access.Resource) {
+// coordinatorPermission returns the permission needed to ask for the coordinator of a key.
+func coordinatorPermission(kind int8, key string) (access.Operation, access.Resource) {
 	switch kind {
 	case 0:
 		return access.Describe, access.Group(key)

@@ -2,8 +2,8 @@
 // to a response.
 //
 // There is one file for each domain. This file has the nodes of the cluster and their endpoints.
-// rights.go checks the rights of the caller. size.go limits the size of a response, and encoded.go
-// joins topics that are already encoded. secrets.go removes secrets from all output.
+// permissions.go checks the permissions of the caller. size.go limits the size of a response, and
+// encoded.go joins topics that are already encoded. secrets.go removes secrets from all output.
 //
 // A response may share lists with the image, so callers encode it and never change it. A list that
 // clients must not see as null is never nil.
@@ -22,9 +22,9 @@ import (
 // Context is the input of a query, beside the request.
 type Context struct {
 	Caller access.Caller // the sender of the request
-	// Authorizer checks the rights of the caller. Nil allows everything.
+	// Authorizer checks the permissions of the caller. Nil allows everything.
 	Authorizer *access.Authorizer
-	// Denied is the first right that the caller lacked. A query sets it, for the log.
+	// Denied is the first permission that the caller lacked. A query sets it, for the log.
 	Denied    access.Denial
 	Image     *image.Image
 	ClusterID string

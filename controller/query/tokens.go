@@ -15,8 +15,8 @@ import (
 
 // DescribeDelegationToken (v1-3) lists delegation tokens with their secrets, either all of them or
 // those of some principals. Callers see the tokens that they own, requested or renew. For other
-// tokens they need a right. Brokers answer this request themselves, so it only comes from clients
-// of this node.
+// tokens they need a permission. Brokers answer this request themselves, so it only comes from
+// clients of this node.
 func DescribeDelegationToken(q *Context, req *kmsg.DescribeDelegationTokenRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeDelegationTokenResponse)
 	switch {

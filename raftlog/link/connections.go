@@ -18,11 +18,12 @@ const (
 	maxLost     = 64 // ended connections that the detector has not seen yet
 )
 
-// Sender has the rights of the other end of an accepted connection.
+// Sender says what the other end of an accepted connection may do. It holds decisions, and no
+// identity.
 type Sender struct {
-	Stranger error // why it is no controller; only these may join, vote and send entries
+	Stranger error // why it is not a controller; only controllers may join, vote and send entries
 	Operator bool  // it may transfer leadership
-	Unknown  bool  // it should have logged in first, so it learns nothing and may ask nothing
+	Unknown  bool  // it is unauthenticated, so it learns nothing and may ask nothing
 }
 
 // A Doubt is a Sender.Stranger that can take a closer, slower look. That happens only if the caller

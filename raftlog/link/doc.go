@@ -6,7 +6,7 @@
 //	transport.go    raft's transport; pipeline.go has its stream of entries
 //	progress.go     knows how far each follower is
 //	transfer.go     which announced change of leader a voter believes
-//	detector.go     replaces a leader at once whose process has ended
+//	detector.go     starts an election as soon as the leader's process ends
 //	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stalled.go and lastterm.go
 //	logger.go       passes raft's log lines to slog
 //	metrics.go      counts connections, requests and bytes

@@ -48,7 +48,7 @@ func (h Hello) expectsAnother(self Hello) bool {
 	return h.to != "" && h.to != self.From && h.Sender.Stranger == nil && !h.Sender.Unknown
 }
 
-// refused is an error that another attempt cannot mend.
+// refused is an error that a retry cannot fix.
 type refused struct{ reason string }
 
 func (r refused) Error() string { return r.reason }

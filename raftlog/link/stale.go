@@ -12,7 +12,7 @@ import (
 // This file works around hashicorp/raft 1.8.0 (net_transport.go, genericRPC). Delete it when raft
 // checks the connections that it takes from its pool.
 //
-// raft keeps idle connections for ever, and a request fails with the one that it happens to get. A
+// raft keeps idle connections forever, and a request fails with the one that it happens to get. A
 // lost vote request costs a whole election timeout. A connection goes stale in two ways:
 //
 //   - The other process has ended. The request fails at once, so it is sent again. raft's requests
@@ -50,9 +50,9 @@ func (t *Transport) deliver(to raft.ServerID, send func() error) (err error) {
 	return err
 }
 
-// canvass delivers a request of a candidate on a new connection. The winner's first heartbeats then
-// find no old connection either.
-func (t *Transport) canvass(to raft.ServerID, send func() error) error {
+// sendVoteRequest delivers a request of a candidate on a new connection. The winner's first
+// heartbeats then find no old connection either.
+func (t *Transport) sendVoteRequest(to raft.ServerID, send func() error) error {
 	t.conns.forget(to)
 	return t.deliver(to, send)
 }

@@ -9,10 +9,10 @@ import (
 )
 
 // A vote request with the LeadershipTransfer flag deposes a healthy leader. Any client can read the
-// names that a connection needs, so a stranger could forge one. A voter therefore believes the flag
-// only if its leader has announced the transfer, or if the leader has gone. A healthy leader always
-// has a connection to each voter. A process that has ended also refuses new connections, and that
-// may show before the old ones are closed here.
+// names that a connection needs, so an unauthenticated client could forge one. A voter therefore
+// believes the flag only if its leader has announced the transfer, or if the leader has gone. A
+// healthy leader always has a connection to each voter. A process that has ended also refuses new
+// connections, and that may show before the old ones are closed here.
 
 // transferMark precedes the successor's server id in a heartbeat that announces a transfer. The
 // announcement uses the Leader field, which raft ignores if the header has the leader's address.
@@ -113,8 +113,8 @@ func (t *Transport) AnnounceTransfer(to raft.ServerID) (enough, all <-chan struc
 	return a.enough, a.all, func() { t.transfer.current.Store(nil) }
 }
 
-// leaderLetsGo reports whether the current leader makes room for a candidate.
-func (t *Transport) leaderLetsGo(candidate raft.ServerID) bool {
+// leaderYields reports whether the current leader makes room for a candidate.
+func (t *Transport) leaderYields(candidate raft.ServerID) bool {
 	a := t.transfer.current.Load()
 	if a != nil && a.to == candidate && a.term == t.node.Term() {
 		return true

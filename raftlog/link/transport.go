@@ -232,7 +232,7 @@ func (t *Transport) inspect(request any) error {
 	case *raft.InstallSnapshotRequest:
 		return t.node.CheckTerm(req.Term)
 	case *raft.RequestVoteRequest:
-		req.LeadershipTransfer = req.LeadershipTransfer && t.leaderLetsGo(raft.ServerID(req.ID))
+		req.LeadershipTransfer = req.LeadershipTransfer && t.leaderYields(raft.ServerID(req.ID))
 		t.admitCandidate(req)
 		return t.node.CheckTerm(req.Term)
 	case *raft.RequestPreVoteRequest: // it changes no term
@@ -354,7 +354,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, address raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
-	if err := t.canvass(id, func() error { return t.inner.RequestVote(id, address, req, resp) }); err != nil {
+	if err := t.sendVoteRequest(id, func() error { return t.inner.RequestVote(id, address, req, resp) }); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -368,7 +368,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 		resp.Term, resp.Granted = req.Term, false
 		return nil
 	}
-	if err := t.canvass(id, func() error { return t.inner.RequestPreVote(id, address, req, resp) }); err != nil {
+	if err := t.sendVoteRequest(id, func() error { return t.inner.RequestPreVote(id, address, req, resp) }); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)

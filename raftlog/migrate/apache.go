@@ -5,14 +5,14 @@
 //	draft.go    that directory while its log grows
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
 //	export.go   writes the files of Apache's log
-//	move.go     replaces one side by the other, so that both can never start
+//	move.go     replaces one side by the other, so that at most one of them can start
 //	place.go    gives the new directory its name, also in a mount point
-//	seal.go     prevents that a process starts on the old directory
+//	seal.go     prevents a process from starting on the old directory
 //	lock.go     keeps other processes away from both directories meanwhile
 //	backup.go   writes such a directory into one file; unpack.go reads it
 //	broker.go   lets a node that was broker and controller start as a broker
 //	copy.go     copies the log of a running quorum to a directory like Apache's
-//	notes.go    small files that a move leaves for later
+//	notes.go    small files that a migration leaves for later
 //
 // Both sides have the same batches at the same offsets, because brokers know them. The new side
 // starts in a much higher epoch, so that no broker follows an old controller any more.
@@ -43,7 +43,7 @@ import (
 // same log. It must not change while it is in use.
 type Apache struct {
 	store.Identity
-	Sealed     bool // it was moved before
+	Sealed     bool // it was migrated before
 	Epoch      int32
 	Checkpoint *records.SnapshotID  // the newest complete one; nil: the log has all records
 	End        int64                // the offset after the last record

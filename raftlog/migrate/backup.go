@@ -36,7 +36,7 @@ type Backup struct {
 // file outside of a data directory. The older one may be damaged behind its first bytes.
 func CheckBackupName(path string) error {
 	if _, name := filepath.Split(path); name == "" {
-		return fmt.Errorf("%q names no file; add the name of the backup", path)
+		return fmt.Errorf("%q is not a file name; add the name of the backup", path)
 	}
 	info, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) {

@@ -41,7 +41,7 @@ type Copy struct {
 }
 
 // CopyBeside returns the directory for the copy from which a file or a directory is written.
-// Commands remove it, so its name is none that an operator would choose.
+// Commands remove it, so it has a name that no operator would choose.
 func CopyBeside(path string) string { return workPath(vfs.Default, path, workPrefix+"copy") }
 
 // OpenCopy begins a copy for a cluster, or continues it. It refuses a directory that has anything

@@ -56,8 +56,8 @@ func (a *Apache) Restore(
 	})
 }
 
-// Replaces makes a move of this log also seal the directories of other controllers. The new epoch
-// is then above theirs too. The list may contain a itself.
+// Replaces makes a migration of this log also seal the directories of other controllers. The new
+// epoch is then above theirs too. The list may contain a itself.
 func (a *Apache) Replaces(all []*Apache) {
 	for _, other := range all {
 		if other != a {

@@ -14,7 +14,7 @@ import (
 )
 
 // Reserve calls write, while no other command can write a file or directory of this name. Otherwise
-// one command could remove the unfinished files of another, or complete its move with them.
+// one command could remove the unfinished files of another, or complete its migration with them.
 func Reserve(path string, write func() error) error {
 	file := beside(absolute(path), workLock)
 	if info, err := os.Stat(path); err == nil && info.IsDir() { // its parent may not be writable

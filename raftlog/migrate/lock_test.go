@@ -46,7 +46,7 @@ func TestLinksAreRefused(t *testing.T) {
 		{CheckMove([]string{"old", "alias"}, "new"), "overlap"},
 		{CheckMove([]string{"old"}, "dangling"), "is a symbolic link"},
 		{CheckBackupName("dangling"), "is no backup file"},
-		{CheckBackupName("dangling/"), "names no file"},
+		{CheckBackupName("dangling/"), "is not a file name"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
 			t.Errorf("case %d: got %v, want %q", i, c.err, c.want)

@@ -13,13 +13,14 @@ import (
 	"yakt/raftlog/store"
 )
 
-// A move replaces the directories old of one side by the directory new of the other side:
+// A move is the part of a migration that switches directories. It replaces the directories old of
+// one side by the directory new of the other side:
 //
 //  1. begin removes the rest of an interrupted attempt, and notes the name of new in old.
 //  2. The caller writes new under its Unfinished name.
 //  3. finish seals old, and then gives new its name (place.go).
 //
-// So both sides can never start. If the process ends within step 3, neither can. The next attempt
+// So at most one side can start. If the process ends within step 3, neither can. The next attempt
 // then gives old back and begins anew, because it may have other settings.
 //
 // The caller has locked old.
@@ -100,7 +101,8 @@ func (m move) checkNames() error {
 	return nil
 }
 
-// CheckMove returns the error with which a move would begin. The old controllers may still run.
+// CheckMove returns the error that would keep a migration from beginning. The old controllers may
+// still run.
 func CheckMove(old []string, new string) error {
 	_, err := move{vfs.Default, old, new}.check()
 	return err
@@ -176,7 +178,7 @@ func (m move) finish() error {
 		err = m.publish()
 	}
 	if err != nil {
-		return fmt.Errorf("the move is not complete; repeat the command, or add --undo: %w", err)
+		return fmt.Errorf("the migration is not complete; repeat the command, or add --undo: %w", err)
 	}
 	return nil
 }
@@ -211,7 +213,7 @@ func (m move) undo(checkUnused func() error) error {
 // A MovedError means that another directory continues the log of Dir.
 type MovedError struct {
 	Dir string
-	To  string // empty: not known, because the directory was sealed without a move
+	To  string // empty: not known, because the directory was sealed without a migration
 }
 
 func (e *MovedError) Error() string {

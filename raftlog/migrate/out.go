@@ -21,9 +21,9 @@ type Controller struct {
 	Port uint16
 }
 
-// Out moves the log of a stopped node to Apache's controllers. The new directory has a folder for
-// each of them, named by its id. All folders get their names at once. So they always have the same
-// last record, which names the controllers as voters, with new directory ids.
+// Out migrates the log of a stopped node to Apache's controllers. The new directory has a folder
+// for each of them, named by its id. All folders get their names at once. So they always have the
+// same last record, which names the controllers as voters, with new directory ids.
 //
 // listener is the name of the controllers' listener. progress gets the next offset of a folder.
 func Out(
@@ -144,7 +144,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		for _, file := range files {
 			_, isCheckpoint := records.ParseSnapshotFileName(file)
 			if !isCheckpoint && !strings.HasSuffix(file, segmentSuffix) && file != quorumState {
-				return fmt.Errorf("a controller has started on %s since the move; "+
+				return fmt.Errorf("a controller has started on %s since the migration; "+
 					"go back with `yakt migrate in`", folder)
 			}
 		}

@@ -18,7 +18,7 @@ import (
 // an operator can add it again.
 
 // Add makes a running node a non-voter and returns when that is committed. The node votes once it
-// has caught up. The error is os.ErrInvalid if another attempt is of no use.
+// has caught up. The error is os.ErrInvalid if a retry cannot succeed.
 func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address string) error {
 	if _, leads := q.log.Leading(); !leads {
 		return errNotLeading
@@ -83,7 +83,7 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 // errFewAnswer is the reason for keeping a voter until others are up.
 var errFewAnswer = errors.New("which is not a majority: start the others, or remove them first")
 
-// mayRemove returns an error if the remaining members would be no working quorum.
+// mayRemove returns an error if the remaining members would not form a working quorum.
 func (q *Quorum) mayRemove(members []Member, server records.ReplicaKey) error {
 	found, votes := false, false
 	left, up := 0, 0

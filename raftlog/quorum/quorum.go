@@ -4,7 +4,7 @@
 //	join.go       brings a node with an empty directory into a quorum
 //	admit.go      answers such requests on the leader; promote.go makes caught-up members voters
 //	change.go     adds and removes members for an operator
-//	move.go       tells the others when a member runs at another address
+//	address.go       tells the others when a member runs at another address
 //	removed.go    finds out that this node is no longer a member
 //	transfer.go   hands leadership to another voter
 //	request.go    the requests between controllers
@@ -79,7 +79,7 @@ const (
 // Network reaches the other controllers.
 type Network interface {
 	// Ask connects to an address and sends the request that is made for the server there. It
-	// returns that server, too. The error is os.ErrInvalid if another attempt is of no use.
+	// returns that server, too. The error is os.ErrInvalid if a retry cannot succeed.
 	Ask(ctx context.Context, address string, self Self, request func(peer Self) (Request, error)) (Reply, Self, error)
 	// Reach returns nil if a server answers at an address.
 	Reach(ctx context.Context, server records.ReplicaKey, address string) error
@@ -145,7 +145,7 @@ type Quorum struct {
 	running  chan struct{}   // closed by Run
 	changing chan struct{}   // holds a token during a change of the members
 	wake     chan struct{}   // something for the promoter
-	removed  atomic.Bool     // a leader says that this node is no member
+	removed  atomic.Bool     // a leader says that this node is not a member
 	ctx      context.Context // ends with the log
 }
 

@@ -9,9 +9,9 @@ import (
 const (
 	// removalCheck is how often a node checks that it is still a member.
 	removalCheck = time.Second
-	// lonelyAfter is how long a voter hears no leader before it asks whether it is still a member,
-	// and how often it asks.
-	lonelyAfter = 10 * time.Second
+	// leaderlessCheck is how long a voter hears no leader before it asks whether it is still a
+	// member, and how often it asks.
+	leaderlessCheck = 10 * time.Second
 )
 
 // notAMember ends the leader's reply to a node that was removed. The outcome alone does not tell:
@@ -26,7 +26,7 @@ func (q *Quorum) watchRemoval() {
 		if q.hearsLeader() {
 			q.removed.Store(false)
 			asked = time.Now()
-		} else if member && time.Since(asked) > lonelyAfter {
+		} else if member && time.Since(asked) > leaderlessCheck {
 			q.removed.Store(q.toldRemoved())
 			asked = time.Now()
 		}

@@ -8,7 +8,7 @@ import (
 	"yakt/records"
 )
 
-// Request is a question or wish of one controller to another about the quorum. docs/formats.md has
+// Request is a request about the quorum from one controller to another. docs/formats.md has
 // the bytes.
 type Request struct {
 	Kind    RequestKind
@@ -47,7 +47,7 @@ const (
 	Done      Outcome = 0
 	AskLeader Outcome = 1 // the caller must ask the leader
 	NotNow    Outcome = 2 // the caller may ask again
-	Refused   Outcome = 3 // asking again is of no use
+	Refused   Outcome = 3 // a retry cannot succeed
 	Waiting   Outcome = 4 // the node has an empty directory and waits for the same quorum
 )
 

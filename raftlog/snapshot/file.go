@@ -56,7 +56,7 @@ func (f *File) Close() (err error) {
 	return err
 }
 
-// release counts a reader less. The last reader of a removed snapshot deletes its file. It does not
+// release removes one reader. The last reader of a removed snapshot deletes its file. It does not
 // wait for a writer, which deletes such files too.
 func (s *Store) release(f *file) {
 	s.mu.Lock()

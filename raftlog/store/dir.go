@@ -17,7 +17,7 @@ const (
 	DatabaseDir = "raft"                 // the Pebble database, with the LOCK file
 	MetadataDir = "__cluster_metadata-0" // the snapshots, under Kafka's names
 
-	// SealedFile is the name of MetaFile after `yakt migrate` has moved the log to another
+	// SealedFile is the name of MetaFile after `yakt migrate` has migrated the log to another
 	// directory. A marker that no program accepts takes its place.
 	SealedFile = MetaFile + ".migrated"
 )
@@ -74,7 +74,7 @@ func Sealed(fs vfs.FS, dir string) (bool, error) {
 func CheckSealed(fs vfs.FS, dir string) error {
 	isSealed, err := Sealed(fs, dir)
 	if isSealed {
-		return fmt.Errorf("raftlog: %s is sealed, because `yakt migrate` has moved its log. "+
+		return fmt.Errorf("raftlog: %s is sealed, because `yakt migrate` has migrated its log. "+
 			"Use the new directory, or repeat an interrupted command with --yes or --undo", dir)
 	}
 	return err

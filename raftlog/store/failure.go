@@ -67,7 +67,7 @@ type opened struct {
 }
 
 // openDatabase is pebble.Open, except that it returns after a failed flush. Pebble
-// waits for a flush while it opens, and repeats one that fails for ever, as on a full disk. Nothing
+// waits for a flush while it opens, and repeats one that fails forever, as on a full disk. Nothing
 // can cancel that. So the database is abandoned, and holds its lock until the process ends.
 func (s *Store) openDatabase(dir string, opts *pebble.Options) (*pebble.DB, error) {
 	result := make(chan opened, 1)
@@ -93,12 +93,12 @@ func (s *Store) endOpening(o opened) bool {
 	return result != nil
 }
 
-// listener receives the failures that Pebble meets on its own goroutines.
+// listener receives the failures that Pebble encounters on its own goroutines.
 func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener {
 	var flushErr atomic.Pointer[error] // of the latest flush; it may also say that there was no data
 	return &pebble.EventListener{
 		FlushEnd: func(info pebble.FlushInfo) { flushErr.Store(&info.Err) },
-		// Pebble would retry a failed flush or compaction at once and for ever. Then writes would
+		// Pebble would retry a failed flush or compaction at once and forever. Then writes would
 		// stall.
 		BackgroundError: func(err error) {
 			if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {

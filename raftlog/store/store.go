@@ -110,7 +110,7 @@ var ErrClosed = errors.New("raftlog: closed")
 const DamageAdvice = "This node must not vote with an incomplete log. Start it with an empty directory, as a new member"
 
 // Open opens or creates the database in dir, the DatabaseDir of a locked data directory. onFail
-// receives the first failure after ReportFailures, on the goroutine that meets it.
+// receives the first failure after ReportFailures, on the goroutine that encounters it.
 func Open(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error)) (*Store, error) {
 	s := &Store{onFail: onFail}
 	return s.open(dir, s.options(fs, dir, lock, logger))

@@ -79,7 +79,7 @@ func (s *Server) BearerToken(ctx context.Context, token string) (Identity, error
 func (b *Bearer) check(ctx context.Context, text string) (Identity, error) {
 	token, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {
-		return Identity{}, refuse("the token is no JWT with a signature by a private key")
+		return Identity{}, refuse("the token is not a JWT signed with a private key")
 	}
 	keys, err := b.keys.find(ctx, token.Headers[0].KeyID)
 	if err != nil {
@@ -91,7 +91,7 @@ func (b *Bearer) check(ctx context.Context, text string) (Identity, error) {
 		return Identity{}, refuse("the token has no valid signature by a known key")
 	}
 	if standard.Expiry == nil || standard.IssuedAt == nil {
-		return Identity{}, refuse("the token lacks the time of issue or expiry")
+		return Identity{}, refuse("the token lacks the iat or exp claim")
 	}
 	standard.IssuedAt = nil // as in Kafka, it may lie in the future
 	expected := jwt.Expected{Issuer: b.issuer, AnyAudience: b.audience}

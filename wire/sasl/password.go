@@ -17,22 +17,22 @@ import (
 const maxRemembered = 1024
 
 // passwords checks passwords against SCRAM credentials. Each check derives keys, which takes
-// milliseconds. Therefore it remembers passwords that were right, and takes turns for a
+// milliseconds. Therefore it remembers passwords that were correct, and takes turns for a
 // processor. A flood of wrong passwords delays new ones of the same host, but nothing else.
 type passwords struct {
 	secret []byte
 	slots  *shares.Shares // for running derivations
 
-	mu    sync.Mutex
-	right map[mark]struct{}
+	mu       sync.Mutex
+	verified map[mark]struct{}
 }
 
-// mark stands for a password that was right for a credential. It is a keyed hash of both, so that a
-// changed credential ends it, and memory holds no password.
+// mark stands for a password that was correct for a credential. It is a keyed hash of both, so that
+// a changed credential ends it, and memory holds no password.
 type mark [sha256.Size]byte
 
 func newPasswords() *passwords {
-	return &passwords{secret: []byte(rand.Text()), slots: shares.Processors(), right: map[mark]struct{}{}}
+	return &passwords{secret: []byte(rand.Text()), slots: shares.Processors(), verified: map[mark]struct{}{}}
 }
 
 // Password authenticates a user of PLAIN or SCRAM by name and password, for one HTTP request of a
@@ -116,18 +116,18 @@ func (p *passwords) mark(name, password string, c Credential) (m mark) {
 func (p *passwords) remembers(m mark) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, ok := p.right[m]
+	_, ok := p.verified[m]
 	return ok
 }
 
 func (p *passwords) remember(m mark) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for other := range p.right {
-		if len(p.right) < maxRemembered {
+	for other := range p.verified {
+		if len(p.verified) < maxRemembered {
 			break
 		}
-		delete(p.right, other)
+		delete(p.verified, other)
 	}
-	p.right[m] = struct{}{}
+	p.verified[m] = struct{}{}
 }

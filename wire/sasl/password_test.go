@@ -62,8 +62,8 @@ func TestRememberedPasswordsAreBounded(t *testing.T) {
 			t.Fatalf("mark %d is not remembered", i)
 		}
 	}
-	if len(p.right) != maxRemembered {
-		t.Errorf("%d are remembered, not %d", len(p.right), maxRemembered)
+	if len(p.verified) != maxRemembered {
+		t.Errorf("%d are remembered, not %d", len(p.verified), maxRemembered)
 	}
 	if p.mark("ab", "c", Credential{}) == p.mark("a", "bc", Credential{}) {
 		t.Error("two users share a mark")

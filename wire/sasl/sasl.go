@@ -61,9 +61,9 @@ type Config struct {
 }
 
 // Credentials finds the users of the cluster. An error means that the result may be outdated, also
-// if it is a credential. A login with it is provisional. A failure is then no refusal, so that the
-// client tries again. Users and unknown names must get the same error. Otherwise clients could tell
-// them apart.
+// if it is a credential. A login with it is provisional. A failure is then not a refusal, so that
+// the client tries again. Users and unknown names must get the same error. Otherwise clients could
+// tell them apart.
 type Credentials interface {
 	// User returns the credential of a user for one mechanism of SCRAM.
 	User(ctx context.Context, mechanism, name string) (Credential, bool, error)
@@ -163,7 +163,7 @@ func unsupported(mechanism string) error {
 // Mechanisms returns the enabled mechanisms.
 func (s *Server) Mechanisms() []string { return slices.Clone(s.config.Mechanisms) }
 
-// Exchange is one login. A single goroutine may use it.
+// Exchange is one attempt to authenticate. A single goroutine may use it.
 type Exchange struct {
 	next step
 	done bool
@@ -172,7 +172,7 @@ type Exchange struct {
 // step answers a message of the client, like Exchange.Next.
 type step func(ctx context.Context, message []byte) (reply []byte, id *Identity, err error)
 
-// Begin starts a login. ok is false if the mechanism is not enabled.
+// Begin starts an exchange. ok is false if the mechanism is not enabled.
 func (s *Server) Begin(mechanism string) (x *Exchange, ok bool) {
 	if !slices.Contains(s.config.Mechanisms, mechanism) {
 		return nil, false
@@ -183,16 +183,16 @@ func (s *Server) Begin(mechanism string) (x *Exchange, ok bool) {
 	case OAuthBearer:
 		return &Exchange{next: s.bearer}, true
 	default:
-		return &Exchange{next: (&scramLogin{server: s, mechanism: mechanism}).next}, true
+		return &Exchange{next: (&scramExchange{server: s, mechanism: mechanism}).next}, true
 	}
 }
 
-// Next answers a message of the client. The login is complete when id is not nil. If an error wraps
-// ErrRefused, the client gets its text with Kafka's code 58. After any other error, close the
+// Next answers a message of the client. The client is authenticated when id is not nil. If an error
+// wraps ErrRefused, the client gets its text with Kafka's code 58. After any other error, close the
 // connection without an answer, so that the client tries again.
 func (x *Exchange) Next(ctx context.Context, message []byte) (reply []byte, id *Identity, err error) {
 	if x.done {
-		return nil, nil, refuse("the login has ended; start a new one")
+		return nil, nil, refuse("the SASL exchange has ended; start a new one")
 	}
 	reply, id, err = x.next(ctx, message)
 	x.done = id != nil || err != nil

@@ -22,8 +22,8 @@ const (
 
 var hashes = map[string]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512}
 
-// scramLogin is the server's side of one SCRAM login (RFC 5802).
-type scramLogin struct {
+// scramExchange is the server's side of one SCRAM exchange (RFC 5802).
+type scramExchange struct {
 	server       *Server
 	mechanism    string
 	conversation *scram.ServerConversation
@@ -34,7 +34,7 @@ type scramLogin struct {
 	again        lookup                    // finds the credential of claimed once more
 }
 
-func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
+func (l *scramExchange) next(ctx context.Context, message []byte) ([]byte, *Identity, error) {
 	if l.conversation == nil {
 		reply, err := l.first(ctx, string(message))
 		return reply, nil, err
@@ -53,7 +53,7 @@ func (l *scramLogin) next(ctx context.Context, message []byte) ([]byte, *Identit
 	return []byte(reply), l.server.session(l.mechanism, *l.claimed), nil
 }
 
-func (l *scramLogin) first(ctx context.Context, message string) ([]byte, error) {
+func (l *scramExchange) first(ctx context.Context, message string) ([]byte, error) {
 	nonce := l.server.nonce()
 	begin := func(find func(name string) Credential) (*scram.ServerConversation, string, error) {
 		// NewServer never fails.
@@ -94,7 +94,7 @@ func byToken(message string) bool {
 }
 
 // find returns the credential for a name. An unknown user gets one without a password.
-func (l *scramLogin) find(ctx context.Context, name string) (c Credential) {
+func (l *scramExchange) find(ctx context.Context, name string) (c Credential) {
 	c, known, err := l.server.credential(ctx, l.mechanism, name)
 	if known {
 		l.claimed = &Identity{Principal: user(name)}
@@ -109,7 +109,7 @@ func (l *scramLogin) find(ctx context.Context, name string) (c Credential) {
 
 // findToken derives a credential from the secret of a delegation token. Unknown tokens cost less
 // time. That reveals nothing, because ids are random.
-func (l *scramLogin) findToken(ctx context.Context, id string) Credential {
+func (l *scramExchange) findToken(ctx context.Context, id string) Credential {
 	made := l.server.madeUp(l.mechanism+" token", id) // not the salt of an unknown user with this name
 	token, known, err := l.server.config.Credentials.Token(ctx, id)
 	l.doubt = err

@@ -92,7 +92,7 @@ func parseReplacement(text string, groups int) (parts []part, err error) {
 	return parts, nil
 }
 
-// number reads digits. A number that is too large gets the largest value, which is no group.
+// number reads digits. A number that is too large gets the largest value, which matches no group.
 func number(digits string) int {
 	n, _ := strconv.Atoi(digits)
 	return n

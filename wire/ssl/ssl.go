@@ -36,8 +36,8 @@ type Side int
 const (
 	Client Side = iota
 	Server
-	// SASLServer accepts clients without a certificate, or with an unknown one, because they log in
-	// afterwards. ssl.client.auth has no effect.
+	// SASLServer accepts clients without a certificate, or with an unknown one, because they
+	// authenticate afterwards. ssl.client.auth has no effect.
 	SASLServer
 )
 

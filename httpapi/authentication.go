@@ -38,8 +38,8 @@ const (
 	authorization = "Authorization"
 	// refusalDelay slows down a client that guesses passwords.
 	refusalDelay = 100 * time.Millisecond
-	// loginTimeout limits the wait while others log in.
-	loginTimeout = 10 * time.Second
+	// authTimeout limits the wait while others authenticate.
+	authTimeout = 10 * time.Second
 )
 
 // authenticated passes on the requests whose sender is known. It adds the principal to the others,
@@ -48,10 +48,10 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		logins := senderOf(r).Logins
 		public := r.URL.Path == livezPath || r.URL.Path == readyzPath
-		// This comes first, because the node may catch up during the login.
+		// This comes first, because the node may catch up during authentication.
 		outdated := !public && s.config.Outdated != nil && s.config.Outdated()
 		if logins != nil && !public {
-			principal, err := s.logIn(r, logins)
+			principal, err := s.authenticate(r, logins)
 			if err != nil {
 				logins.challenge(w.Header())
 				s.fail(w, r, err, refuse(http.StatusServiceUnavailable,
@@ -60,7 +60,7 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 			}
 			r = r.WithContext(context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal}))
 		}
-		if outdated && s.needsCurrentRights(r, logins != nil) {
+		if outdated && s.needsCurrentACLs(r, logins != nil) {
 			writeProblem(w, refuse(http.StatusServiceUnavailable,
 				"This node may lack the newest users and ACLs. Ask another node of the quorum, or retry in a moment."))
 			return
@@ -70,21 +70,22 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 	})
 }
 
-// needsCurrentRights reports whether an outdated node has to refuse a request. The leader believes
+// needsCurrentACLs reports whether an outdated node has to refuse a request. The leader believes
 // the principal of a forwarded change, so a deleted user must not get that far.
-func (s *Server) needsCurrentRights(r *http.Request, loggedIn bool) bool {
+func (s *Server) needsCurrentACLs(r *http.Request, authenticated bool) bool {
 	if r.URL.Path == metricsPath {
 		return false // operators need them most while the quorum has no leader
 	}
 	from := senderOf(r)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	return loggedIn && !reads ||
+	return authenticated && !reads ||
 		!s.config.Authorizer.Trusts(access.Caller{Principal: from.Principal, Internal: from.Controller})
 }
 
-// logIn returns the principal of a request. An error is a problem unless the client may try again.
-func (s *Server) logIn(r *http.Request, logins *Logins) (principal string, err error) {
-	ctx, cancel := context.WithTimeout(r.Context(), loginTimeout)
+// authenticate returns the principal of a request. An error is a problem unless the client may try
+// again.
+func (s *Server) authenticate(r *http.Request, logins *Logins) (principal string, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
 	name, password, isBasic := r.BasicAuth()
 	scheme, token, _ := strings.Cut(r.Header.Get(authorization), " ")
@@ -113,7 +114,7 @@ func (s *Server) logIn(r *http.Request, logins *Logins) (principal string, err e
 
 func unauthorized(detail string) *problem { return kafkaProblem(kerr.SaslAuthenticationFailed, detail) }
 
-// advice tells a client how to log in.
+// advice tells a client how to authenticate.
 func (l *Logins) advice() string {
 	var ways []string
 	if l.Password != nil && !l.Cleartext {

@@ -6,13 +6,13 @@ import (
 	"yakt/controller/access"
 )
 
-// allowed reports whether the caller has a right. Use it for items that a response leaves out.
+// allowed reports whether the caller has a permission. Use it for items that a response leaves out.
 func (q *Context) allowed(op access.Operation, on access.Resource) bool {
 	return q.Authorizer.Allowed(q.Image, q.Caller, op, on)
 }
 
-// needs returns Kafka's error if the caller lacks a right, and nil otherwise. The controller logs
-// the first denial of each response.
+// needs returns Kafka's error if the caller lacks a permission, and nil otherwise. The controller
+// logs the first denial of each response.
 func (q *Context) needs(op access.Operation, on access.Resource) *kerr.Error {
 	if q.allowed(op, on) {
 		return nil

@@ -285,7 +285,7 @@ func TestPasswordsNeedEncryption(t *testing.T) {
 		m := &Mux{config: MuxConfig{SASL: logins, Cleartext: test.allowed}}
 		peer := m.newPeer(&net.TCPAddr{IP: net.ParseIP(test.ip)})
 		peer.Encrypted = test.encrypted
-		if got := newLogin(peer).mechanisms(); len(got) != test.want {
+		if got := newSession(peer).mechanisms(); len(got) != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}

@@ -13,11 +13,12 @@ import (
 	"yakt/records"
 )
 
-// Changes need the rights of the Kafka requests that they resemble, and the controller checks them.
-// Reads are checked here: most routes need the right to describe the cluster. Responses leave out
-// the topics and configs that the caller may not describe.
+// Changes need the permissions of the Kafka requests that they resemble, and the controller checks
+// them. Reads are checked here: most routes need permission to describe the cluster. Responses
+// leave out the topics and configs that the caller may not describe.
 
-// Sender is the other end of a connection.
+// Sender is what a connection has proved about its other end. With the credentials and headers of a
+// request, it becomes the access.Caller of that request.
 type Sender struct {
 	Principal  string
 	Controller bool    // it has proved to be a controller, and may forward requests of others
@@ -35,8 +36,8 @@ func senderOf(r *http.Request) Sender {
 }
 
 // caller returns the sender of a request. If another controller forwarded it, that is the client of
-// the other controller. Without authentication, the other one needs the right CLUSTER_ACTION, like
-// a broker with an envelope.
+// the other controller. Without authentication, the other one needs the permission CLUSTER_ACTION,
+// like a broker with an envelope.
 func (s *Server) caller(r *http.Request) access.Caller {
 	const maxAgent = 100
 	agent := r.UserAgent()
@@ -72,7 +73,7 @@ func forwardedPrincipal(r *http.Request) string {
 	return principal
 }
 
-// needs returns a problem if the sender of a request lacks a right.
+// needs returns a problem if the sender of a request lacks a permission.
 func (s *Server) needs(r *http.Request, op access.Operation, on access.Resource) *problem {
 	v := s.viewer(r)
 	if v.may(op, on) {
@@ -84,7 +85,7 @@ func (s *Server) needs(r *http.Request, op access.Operation, on access.Resource)
 	return kafkaProblem(denied.Err, denied.Message)
 }
 
-// describing returns a handler that needs the right to describe the cluster.
+// describing returns a handler that needs permission to describe the cluster.
 func (s *Server) describing(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if p := s.needs(r, access.Describe, access.Cluster); p != nil {
@@ -136,10 +137,10 @@ func (v viewer) configs(kind int8, name string) bool {
 	return v.may(access.DescribeConfigs, access.ConfigsOf(kind, name))
 }
 
-// quotas needs the right of DescribeClientQuotas.
+// quotas needs the permission of DescribeClientQuotas.
 func (v viewer) quotas() bool { return v.may(access.DescribeConfigs, access.Cluster) }
 
-// token needs a right of DescribeDelegationToken.
+// token needs a permission of DescribeDelegationToken.
 func (v viewer) token(t *records.DelegationToken) bool {
 	return v.may(access.Describe, access.DelegationToken(t.TokenID)) ||
 		v.may(access.DescribeTokens, access.User(t.Owner))
