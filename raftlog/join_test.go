@@ -197,7 +197,7 @@ func TestJoinIsRefusedWithTheReason(t *testing.T) {
 			},
 			"an address that is in use": {
 				func(c *Config) { c.Advertise = "node2:9093" },
-				[]string{"the address node2:9093 is node 2's"},
+				[]string{"the address node2:9093 belongs to node 2"},
 			},
 		} {
 			c.disks[2] = vfs.NewMem()
