@@ -57,7 +57,7 @@ func TestMigrationPageWorks(t *testing.T) {
 		}
 	}
 	n := startNetwork(t)
-	runSections(n, "Rehearse the move", "To YAKt", "Back to Apache's controllers")
+	runSections(n, "Rehearse the migration", "To YAKt", "Back to Apache's controllers")
 	n.waitForLeader(t)
 	for _, m := range n.machines { // as before the first move
 		if err := os.RemoveAll(m.path("/var/lib/yakt")); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -123,47 +124,32 @@ type example struct {
 	answer any // nil if the response is not JSON
 }
 
-// parseExamples returns the examples of a document. Each consists of a ```sh block with a curl
-// command, a line with the `status`, and a block with the response.
+// parseExamples returns the examples in the console blocks of a document. Each is a curl command
+// after "$ ", then the status and the response.
 func parseExamples(text string) ([]example, error) {
 	var all []example
-	lines := strings.Split(text, "\n")
-	block := func(i int) (string, int) { // the text of the block at line i, and its last line
-		end := i + 1 + slices.Index(lines[i+1:], "```")
-		return strings.Join(lines[i+1:end], "\n"), end
-	}
-	for i := 0; i < len(lines); i++ {
-		if lines[i] != "```sh" {
-			continue
-		}
-		e := example{line: i + 2}
-		command, end := block(i)
+	for _, match := range examplePattern.FindAllStringSubmatchIndex(text, -1) {
+		group := func(i int) string { return text[match[2*i]:match[2*i+1]] }
+		e := example{line: strings.Count(text[:match[0]], "\n") + 1}
 		var err error
-		if e.curl, err = parseCurl(strings.ReplaceAll(command, "\\\n", " ")); err != nil {
+		if e.curl, err = parseCurl(strings.ReplaceAll(group(1), "\\\n", " ")); err == nil {
+			e.status, err = strconv.Atoi(group(2))
+		}
+		if shown := group(3); err == nil && strings.HasPrefix(shown, "{") {
+			e.answer, err = decode([]byte(shown))
+		}
+		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", e.line, err)
 		}
-		status, _, _ := strings.Cut(strings.TrimPrefix(lines[end+1], "`"), " ")
-		if e.status, err = strconv.Atoi(status); err != nil {
-			return nil, fmt.Errorf("line %d: %q is not a status", end+2, lines[end+1])
-		}
-		shown, last := block(end + 2)
-		switch lines[end+2] {
-		case "```json":
-			if e.answer, err = decode([]byte(shown)); err != nil {
-				return nil, fmt.Errorf("line %d: %w", end+3, err)
-			}
-		case "```text":
-		default:
-			return nil, fmt.Errorf("line %d: want a json or text block with the response", end+3)
-		}
 		all = append(all, e)
-		i = last
 	}
-	if len(all) == 0 {
-		return nil, errors.New("the document has no commands")
+	if commands := strings.Count(text, documented+"/"); len(all) == 0 || len(all) != commands {
+		return nil, fmt.Errorf("only %d of %d commands have the form of an example", len(all), commands)
 	}
 	return all, nil
 }
+
+var examplePattern = regexp.MustCompile(`(?m)^\$ ((?:.*\\\n)*.*)\n(\d{3}) (.*(?:\n .*)*)`)
 
 // curl is a parsed curl command. It supports only the options that the documents use.
 type curl struct{ method, url, body string }
