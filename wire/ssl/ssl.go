@@ -68,6 +68,11 @@ func New(properties map[string]string, side Side) (*TLS, error) {
 	if side != Client && !s.keys.given() {
 		return nil, errors.New("ssl.keystore.location is missing; add this node's key and certificate")
 	}
+	// Kafka does not start with an empty location either. It must not mean the CAs of the system.
+	_, named := properties["ssl.truststore.location"]
+	if named && !s.trust.given() && side == Server && s.clientAuth != tls.NoClientCert {
+		return nil, errors.New("ssl.truststore.location is missing its value; add the CA of the clients")
+	}
 	if side == SASLServer {
 		s.clientAuth = tls.NoClientCert
 		if s.trust.given() {

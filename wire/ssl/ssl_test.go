@@ -179,6 +179,7 @@ func TestUnusablePropertiesAreRefused(t *testing.T) {
 		{"ssl.keystore.type", "PKCS12", "ssl.keystore.location"},
 		{"ssl.keystore.password", "secret", "cannot be used with PEM"},
 		{"ssl.keystore.key", "x", "cannot be combined"},
+		{"ssl.truststore.location", "", "ssl.truststore.location is missing"},
 		{"ssl.client.auth", "yes", "use none, requested or required"},
 		{"ssl.enabled.protocols", "TLSv1.1", "use TLSv1.2 and TLSv1.3"},
 		{"ssl.cipher.suites", "TLS_RSA_WITH_RC4_128_SHA", "unknown or insecure"},
