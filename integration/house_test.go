@@ -158,13 +158,27 @@ var mayImport = map[string][]string{
 		"controller/query",
 		"wire/shares",
 	},
-	"cmd/internal/config/source": {"records/properties", "wire/sasl", "integration/apache"}, // the last one in tests
+
+	// Below cmd, a row only lists packages below cmd/internal. All may import the engine above.
+	"cmd/internal/progress":      {},
+	"cmd/internal/metrics":       {},
+	"cmd/internal/config/source": {},
+	"cmd/internal/config":        {"config/source"},
+	"cmd/internal/datadir":       {"progress"},
+	"cmd/internal/security":      {"config", "config/source"},
+	"cmd/internal/node":          {"config", "datadir", "metrics", "security"},
+	"cmd/internal/client":        {"config", "config/source", "progress", "security"},
+	"cmd/internal/cli":           {},
+	"cmd/internal/cli/data":      {"cli", "client", "datadir", "progress"},
+	"cmd/internal/cli/quorum":    {"cli", "cli/data", "client", "config", "security"},
+	"cmd/internal/cli/migration": {"cli", "client", "config", "config/source", "datadir", "progress", "security"},
+	"cmd/internal/cli/settings":  {"cli", "config", "security"},
+	"cmd/internal/cli/signpost":  {"client", "config", "node", "security"},
+	"cmd/internal/cmdtest":       {"cli", "config", "datadir", "node", "security"},
 	"cmd/yakt": {
-		"records/histogram", "records", "controller", "controller/access", "controller/configs", "controller/image",
-		"controller/plan", "controller/query", "httpapi", "raftlog", "raftlog/migrate", "raftlog/offline",
-		"raftlog/store", "wire",
-		"wire/sasl", "wire/ssl",
+		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "cli/signpost", "config", "datadir", "node",
 	},
+
 	".ci":                 {},
 	"integration":         {},
 	"integration/harness": {"records", "controller/image"},
@@ -196,6 +210,13 @@ func TestImportsFollowTheHouse(t *testing.T) {
 			if s.test && (own == s.dir || strings.HasPrefix(own, s.dir+"/") || own == "integration/harness") {
 				continue
 			}
+			if strings.HasPrefix(s.dir, "cmd/") {
+				below, inCmd := strings.CutPrefix(own, "cmd/internal/")
+				if s.test || !inCmd && (!strings.HasPrefix(own, "integration") || path.Base(s.dir) == "cmdtest") {
+					continue
+				}
+				own = below
+			}
 			if ok && !slices.Contains(allowed, own) {
 				t.Errorf("%s imports %s: %s may import %q", s.file, own, s.dir, allowed)
 			}
@@ -216,7 +237,7 @@ var libraries = map[string][]string{
 	"github.com/tidwall/btree":             {"controller/image"},
 	"github.com/xdg-go/scram":              {"wire/sasl"},
 	"github.com/go-jose/go-jose":           {"wire/sasl"},
-	"net/http":                             {"httpapi", "integration", "wire/sasl"}, // fetches keys of tokens
+	"net/http":                             {"cmd/internal/metrics", "httpapi", "integration", "wire/sasl"},
 	"github.com/anishathalye/porcupine":    {"integration"},
 	"github.com/prometheus/client_golang/": {"cmd"},
 }

@@ -8,9 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
 )
 
@@ -25,12 +23,12 @@ func BenchmarkCreateTopics(b *testing.B) {
 
 func benchmarkCreateTopics(b *testing.B, clients int) {
 	keepHeapFloor()
-	n, addr := runNode(b, settingsIn(b.TempDir()))
-	defer stopNode(b, n)
-	broker := harness.StartFakeBroker(b, &harness.Yakt{Addr: addr, ClusterID: n.log.ClusterID()}, 101)
+	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
+	broker := harness.StartFakeBroker(b, &harness.Yakt{Addr: addr, ClusterID: n.Log().ClusterID()}, 101)
 	defer broker.Stop()
 	harness.Eventually(b, 10*time.Second, "an unfenced broker", func() error {
-		if known, ok := n.controller.Image().Broker(101); !ok || known.Fenced {
+		if known, ok := n.Controller().Image().Broker(101); !ok || known.Fenced {
 			return fmt.Errorf("broker 101 is not unfenced yet")
 		}
 		return nil
@@ -44,14 +42,14 @@ func benchmarkCreateTopics(b *testing.B, clients int) {
 		defer conn.Close()
 		conns[i] = conn
 	}
-	before := n.log.Metrics()
+	before := n.Log().Metrics()
 	var next atomic.Int64
 	var running sync.WaitGroup
 	b.ResetTimer()
 	for _, conn := range conns {
 		running.Go(func() {
 			for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
-				if err := createTopic(conn, "topic-"+strconv.FormatInt(i, 10)); err != nil {
+				if err := cmdtest.CreateTopic(conn, "topic-"+strconv.FormatInt(i, 10)); err != nil {
 					b.Error(err)
 					return
 				}
@@ -61,20 +59,5 @@ func benchmarkCreateTopics(b *testing.B, clients int) {
 	running.Wait()
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "creates/s")
-	b.ReportMetric(float64(n.log.Metrics().Syncs-before.Syncs)/float64(b.N), "fsyncs/op")
-}
-
-func createTopic(conn *harness.Conn, name string) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = 7
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic = name
-	topic.NumPartitions = 3
-	topic.ReplicationFactor = 1
-	req.Topics = []kmsg.CreateTopicsRequestTopic{topic}
-	resp, err := conn.Request(req)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+	b.ReportMetric(float64(n.Log().Metrics().Syncs-before.Syncs)/float64(b.N), "fsyncs/op")
 }

@@ -13,13 +13,10 @@ import (
 func newLogger(w io.Writer, level string) *slog.Logger {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		panic(err) // kong only accepts valid levels
+		panic(err) // the settings only have valid levels
 	}
 	return slog.New(limitedHandler{slog.NewTextHandler(w, &slog.HandlerOptions{Level: l}), new(sync.Map)})
 }
-
-// loggedErrors counts the lines of level ERROR, for the metrics.
-var loggedErrors atomic.Uint64
 
 // Each warning may appear ten times at once, and then once a second.
 const (
@@ -43,9 +40,6 @@ type warningLimit struct {
 // Handle implements slog.Handler. The next line that passes reports how many were dropped before
 // it.
 func (h limitedHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelError {
-		loggedErrors.Add(1)
-	}
 	if r.Level == slog.LevelWarn {
 		limit := h.limit(r.Message)
 		if !limit.Allow() {

@@ -1,86 +1,82 @@
-// Command yakt runs and operates a Kafka controller.
+// Command yakt runs and operates a Kafka controller. docs/commands.md lists its subcommands.
 //
-// `yakt server` runs a controller. `yakt quorum` shows and changes the quorum of controllers.
-// `yakt dump` and `yakt export` read the metadata log of a stopped controller. `yakt migrate` moves
-// a cluster between Apache's controllers and YAKt. `yakt signpost` helps if addresses change. `yakt
-// backup` saves the metadata of a running cluster, and `yakt restore` starts from that.
-//
-//	main.go          the command line; each subcommand has its own file
-//	config.go        the settings of a server, from flags, a properties file and defaults
-//	properties.go    the keys of Apache Kafka's server.properties
-//	node.go          start and stop of a controller with its servers
-//	datadir.go       what a start finds in the data directory; diskerrors.go names remedies
-//	listeners.go     the addresses of a node
-//	security.go      TLS and SASL of each listener
-//	controllers.go   the recognition of other controllers, and connections to them
-//	users.go         the users of the cluster, for SASL
-//	firstusers.go    the users of a new cluster, from --add-scram
-//	httplogin.go     logins over HTTP
-//	health.go        the separate address for health checks
-//	handler.go       passes Kafka requests to the controller
-//	registrar.go     registration of this controller with the cluster
-//	metrics.go       the page /metrics, with metrics….go
-//	backup.go        saves a running cluster in one file; restore.go starts from it
-//	oldcontrollers.go  warns of controllers that run again after a move
-//	gc.go            the pace of the garbage collector
-//
-// It is the only package that knows all others.
+// This package only runs the process: arguments, signals, the log, the pace of the garbage
+// collector and exit codes. The packages in cmd/internal do the work.
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"runtime/debug"
 	"strings"
 
 	"github.com/alecthomas/kong"
 
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/cli/migration"
+	"yakt/cmd/internal/cli/quorum"
+	"yakt/cmd/internal/cli/signpost"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/raftlog"
 	"yakt/records"
 )
 
 // commandLine defines the subcommands and flags. Without a subcommand, yakt runs a server.
 type commandLine struct {
-	Server serverCmd `cmd:"" default:"withargs" help:"Run a controller. This is the default command."`
-	Dump   dumpCmd   `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
-	Export exportCmd `cmd:"" help:"Write the metadata log of a stopped controller as files for Apache Kafka's tools."`
-	Quorum quorumCmd `cmd:"" help:"Show or change the quorum of controllers."`
+	Server server          `cmd:"" default:"withargs" help:"Run a controller. This is the default command."`
+	Dump   data.Dump       `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
+	Export data.Export     `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
+	Quorum quorum.Commands `cmd:"" help:"Show or change the quorum of controllers."`
 
-	Backup  backupCmd  `cmd:"" help:"Save the metadata of a running cluster in one file."`
-	Restore restoreCmd `cmd:"" help:"Write the data directory of a new controller from a backup."`
-	Migrate migrateCmd `cmd:"" help:"Move a cluster from Apache's controllers to YAKt, or back."`
+	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
+	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`
+	Migrate migration.Commands `cmd:"" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
 
-	Signpost signpostCmd `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
+	Signpost signpost.Command `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
 
 	Version kong.VersionFlag `help:"Print the version and exit."`
 }
 
 func main() {
-	var line commandLine
-	parser, err := newParser(&line)
-	if err != nil {
-		panic(err) // commandLine itself is invalid
-	}
-	command, err := parser.Parse(os.Args[1:])
+	parser := newParser()
+	line, err := parser.Parse(os.Args[1:])
 	parser.FatalIfErrorf(err)
-	if err := command.Run(); err != nil {
-		printError(os.Stderr, commandName(command.Command()), withDiskRemedy(err))
+	if err := run(line.Selected().Target); err != nil {
+		printError(os.Stderr, commandName(line.Command()), datadir.WithRemedy(err))
 		os.Exit(exitCode(err))
 	}
 }
 
 // newParser returns the parser of the command line.
-func newParser(line *commandLine) (*kong.Kong, error) {
-	return kong.New(line,
+func newParser() *kong.Kong {
+	return kong.Must(&commandLine{Server: server{config.NewFlags()}},
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
-		kong.Vars{"version": version()},
-		longHelp,
+		kong.Vars{"version": version(), "server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
+}
+
+// run runs a field of commandLine. Servers have a log, and run until a signal stops them.
+func run(command reflect.Value) error {
+	switch c := command.Addr().Interface().(type) {
+	case *server:
+		return c.run()
+	case *signpost.Command:
+		logger := newLogger(os.Stderr, "info")
+		ctx, stop := untilSignal(logger)
+		defer stop()
+		return c.Serve(ctx, logger, os.Stdout)
+	default:
+		return cli.Execute(context.Background(), c.(cli.Command), os.Stdout, os.Stderr)
+	}
 }
 
 // printError prints each line of an error after the name of the failed command.

@@ -6,19 +6,21 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"yakt/cmd/internal/cmdtest"
 )
 
 // BenchmarkScrape reads /metrics of a node with a million partitions. It also compares changes
 // without a scrape and with one scrape each second. Use -benchtime 300x.
 func BenchmarkScrape(b *testing.B) {
 	keepHeapFloor()
-	n, _ := runNode(b, settingsIn(b.TempDir()))
-	defer stopNode(b, n)
-	c := &large{b: b, controller: n.controller}
+	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
+	c := &large{b: b, controller: n.Controller()}
 	c.fill()
 	scrape := func() {
 		w := httptest.NewRecorder()
-		n.web.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		n.Metrics().HTTP.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		if w.Code != 200 {
 			b.Error(w.Body)
 		}

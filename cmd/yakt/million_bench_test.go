@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/cmdtest"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -41,11 +42,11 @@ func BenchmarkMillion(b *testing.B) {
 func million(b *testing.B) {
 	heap := heapInUse()
 	dir := b.TempDir()
-	n, _ := runNode(b, settingsIn(dir))
+	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(dir))
 	start := time.Now()
-	c := &large{b: b, controller: n.controller}
+	c := &large{b: b, controller: n.Controller()}
 	c.fill()
-	partitions := n.controller.Image().NumPartitions()
+	partitions := n.Controller().Image().NumPartitions()
 	b.ReportMetric(float64(partitions)/time.Since(start).Seconds(), "partitions/s")
 	b.ReportMetric(float64(heapInUse()-heap)/float64(partitions), "heap-B/partition")
 
@@ -62,7 +63,7 @@ func million(b *testing.B) {
 	start = time.Now()
 	go func() {
 		defer snapshotting.Store(false)
-		done <- n.log.Snapshot()
+		done <- n.Log().Snapshot()
 	}()
 	var during []time.Duration
 	for i := 0; snapshotting.Load(); i++ {
@@ -79,21 +80,21 @@ func million(b *testing.B) {
 	start = time.Now()
 	c.setFenced(105, true)
 	b.ReportMetric(float64(time.Since(start).Milliseconds()), "fence-ms")
-	n.controller.Image().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+	n.Controller().Image().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		if p.Leader == 105 {
 			b.Errorf("the fenced broker leads %s-%d", t.Name, id)
 		}
 		return !b.Failed()
 	})
 
-	stopNode(b, n)
+	cmdtest.StopNode(b, n)
 	start = time.Now()
-	n, _ = runNode(b, settingsIn(dir))
+	n, _ = cmdtest.RunNode(b, cmdtest.SettingsIn(dir))
 	b.ReportMetric(float64(time.Since(start).Milliseconds()), "restart-ms")
-	if got := n.controller.Image().NumPartitions(); got != partitions {
+	if got := n.Controller().Image().NumPartitions(); got != partitions {
 		b.Errorf("%d partitions after the restart, %d before", got, partitions)
 	}
-	stopNode(b, n)
+	cmdtest.StopNode(b, n)
 	c.inMemory(dir)
 }
 
@@ -112,9 +113,9 @@ func (c *large) inMemory(dir string) {
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		c.b.Fatal(err)
 	}
-	n, _ := runNode(c.b, settingsIn(copied))
-	defer stopNode(c.b, n)
-	c.controller = n.controller
+	n, _ := cmdtest.RunNode(c.b, cmdtest.SettingsIn(copied))
+	defer cmdtest.StopNode(c.b, n)
+	c.controller = n.Controller()
 	c.setFenced(105, false)
 	c.b.ReportMetric(mean(c.alterations()), "alter-in-memory-µs")
 }

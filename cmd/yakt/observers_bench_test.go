@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/integration/harness"
@@ -21,10 +22,10 @@ import (
 func BenchmarkObservers(b *testing.B) {
 	const observers = 1000
 	keepHeapFloor()
-	n, addr := runNode(b, settingsIn(b.TempDir()))
-	defer stopNode(b, n)
+	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 9092}
-	if r, err := n.controller.RegisterManually(b.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+	if r, err := n.Controller().RegisterManually(b.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		b.Fatal(r.Refusal, err)
 	}
 	admin, err := harness.DialKafka(b.Context(), addr, "admin")
@@ -41,15 +42,15 @@ func BenchmarkObservers(b *testing.B) {
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
-	_, epoch := n.controller.Leader()
+	_, epoch := n.Controller().Leader()
 	fetch := int16(kmsg.Fetch)
 	var times []time.Duration
 	asked := uint64(0)
 	for b.Loop() {
 		b.StopTimer()
-		end := n.log.EndOffset()
+		end := n.Log().EndOffset()
 		for i, conn := range conns {
-			req := harness.FetchMetadata(n.log.ClusterID(), int32(1000+i), epoch, end, epoch)
+			req := harness.FetchMetadata(n.Log().ClusterID(), int32(1000+i), epoch, end, epoch)
 			req.MaxWaitMillis = 1500
 			req.Topics[0].Partitions[0].HighWatermark = end
 			if _, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
@@ -58,7 +59,7 @@ func BenchmarkObservers(b *testing.B) {
 		}
 		asked += observers
 		harness.Eventually(b, 10*time.Second, "all observers waiting", func() error {
-			if got := n.kafka.Metrics().APIs[fetch].Bytes.Count; got < asked {
+			if got := n.Metrics().Kafka.Metrics().APIs[fetch].Bytes.Count; got < asked {
 				return fmt.Errorf("%d of %d", got, asked)
 			}
 			return nil
@@ -78,7 +79,7 @@ func BenchmarkObservers(b *testing.B) {
 		}
 		b.StartTimer()
 		start := time.Now()
-		if err := createTopic(admin, fmt.Sprint("topic-", end)); err != nil {
+		if err := cmdtest.CreateTopic(admin, fmt.Sprint("topic-", end)); err != nil {
 			b.Fatal(err)
 		}
 		received.Wait()

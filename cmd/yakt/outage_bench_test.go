@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/cmdtest"
 	"yakt/controller/access"
 	"yakt/records"
 )
@@ -24,9 +25,9 @@ func BenchmarkOutage(b *testing.B) {
 }
 
 func outage(b *testing.B) {
-	n, _ := runNode(b, settingsIn(b.TempDir()))
-	defer stopNode(b, n)
-	c := &large{b: b, controller: n.controller}
+	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
+	c := &large{b: b, controller: n.Controller()}
 	brokers := []int32{101, 102, 103}
 	for _, id := range brokers {
 		c.register(id)
@@ -52,15 +53,15 @@ func outage(b *testing.B) {
 		c.ask(req)
 	}
 	beat(true)
-	if got := n.controller.Image().NumLeaderless(); got != largeTopics*largePartitions {
+	if got := n.Controller().Image().NumLeaderless(); got != largeTopics*largePartitions {
 		b.Fatalf("%d partitions have no leader", got)
 	}
 
 	start := time.Now()
 	var longest time.Duration
-	for img := n.controller.Image(); img.NumLeaderless() > 0; img = n.controller.Image() {
+	for img := n.Controller().Image(); img.NumLeaderless() > 0; img = n.Controller().Image() {
 		longest = max(longest, beat(false))
-		if err := n.controller.WaitFor(b.Context(), img.EndOffset()+1); err != nil {
+		if err := n.Controller().WaitFor(b.Context(), img.EndOffset()+1); err != nil {
 			b.Fatal(err)
 		}
 	}

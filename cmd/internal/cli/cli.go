@@ -1,0 +1,58 @@
+// Package cli has what all commands share. A command returns a Result, and Execute prints it as
+// text or JSON. The packages below have the commands, one package for each group.
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+)
+
+// A Command is a struct with the flags and arguments of a subcommand, in the tags of kong.
+type Command interface {
+	// Run does the work, and reports on screen what the operator must know meanwhile. It may return
+	// a result, an error, both or neither.
+	Run(ctx context.Context, screen io.Writer) (Result, error)
+}
+
+// A Result is what a command has found or done. Its JSON is that of encoding/json.
+type Result interface {
+	// Text writes the result for people. The writer keeps its first error for Execute.
+	Text(w io.Writer)
+}
+
+// Format gives a command the flag --json.
+type Format struct {
+	JSON bool `help:"Print the result as JSON. Progress then goes to standard error."`
+}
+
+func (f Format) wantsJSON() bool { return f.JSON }
+
+// Execute runs a command and prints its result.
+func Execute(ctx context.Context, c Command, stdout, stderr io.Writer) error {
+	format, _ := c.(interface{ wantsJSON() bool })
+	asJSON := format != nil && format.wantsJSON()
+	screen := stdout
+	if asJSON {
+		screen = stderr
+	}
+	result, err := c.Run(ctx, screen)
+	switch {
+	case result == nil:
+		return err
+	case asJSON:
+		encoder := json.NewEncoder(stdout)
+		encoder.SetIndent("", "  ")
+		return errors.Join(err, encoder.Encode(result))
+	}
+	text := bufio.NewWriter(stdout)
+	result.Text(text)
+	return errors.Join(err, text.Flush())
+}
+
+// List joins names for a sentence.
+func List(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }

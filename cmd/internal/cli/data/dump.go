@@ -1,0 +1,243 @@
+package data
+
+import (
+	"bufio"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// Dump prints metadata as JSON. It reads log segments, snapshots, the data directory of a
+// stopped node, or single record values. Only the last show their secrets, because the user has
+// typed them in.
+type Dump struct {
+	Hex       bool     `help:"Read record values as hex from standard input, one per line."`
+	Roundtrip bool     `help:"With --hex: decode each value, encode it again and print it as hex."`
+	Secrets   bool     `help:"Show password hashes and sensitive configs of files."`
+	Strict    bool     `help:"Reject values that Kafka accepts but never writes."`
+	Files     []string `arg:"" optional:"" name:"file" help:"Log segments, snapshots or a stopped data directory."`
+}
+
+// Run implements cli.Command. It has no result, because a log can be larger than the memory.
+func (c *Dump) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
+	return nil, c.run(os.Stdin, screen, os.Stderr)
+}
+
+// run prints JSON to stdout and facts about a data directory to stderr.
+func (c *Dump) run(stdin io.Reader, stdout, stderr io.Writer) error {
+	switch {
+	case c.Hex && len(c.Files) > 0:
+		return errors.New("--hex reads standard input; remove the files")
+	case c.Roundtrip && !c.Hex:
+		return errors.New("--roundtrip needs --hex")
+	case c.Hex && c.Secrets:
+		return errors.New("--hex shows all values; remove --secrets")
+	case !c.Hex && len(c.Files) == 0:
+		return errors.New("no input; name a file or a data directory, or use --hex")
+	}
+	out := bufio.NewWriterSize(stdout, 64<<10)
+	if c.Hex {
+		return errors.Join(c.dumpValues(bufio.NewReaderSize(stdin, 64<<10), out), out.Flush())
+	}
+	var errs []error
+	for _, name := range c.Files {
+		if info, err := os.Stat(name); err == nil && info.IsDir() {
+			errs = append(errs, c.dumpDirectory(name, out, stderr))
+			continue
+		}
+		errs = append(errs, c.dumpFile(name, out))
+	}
+	return errors.Join(append(errs, out.Flush())...)
+}
+
+func (c *Dump) readRecord(value []byte) (records.Record, int16, error) {
+	if c.Strict {
+		return records.ReadRecordStrict(value)
+	}
+	return records.ReadRecord(value)
+}
+
+// appendUnknownTags appends the tagged fields that the schema does not know, if there are any.
+func appendUnknownTags(dst []byte, r records.Record) []byte {
+	tags := records.UnknownTags(r)
+	if len(tags) == 0 {
+		return dst
+	}
+	dst = append(dst, `,"unknownTaggedFields":[`...)
+	for i, t := range tags {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, `{"tag":`...)
+		dst = strconv.AppendUint(dst, uint64(t.Tag), 10)
+		dst = append(dst, `,"hex":"`...)
+		dst = hex.AppendEncode(dst, t.Data)
+		dst = append(dst, `"}`...)
+	}
+	return append(dst, ']')
+}
+
+func appendError(dst []byte, err error) []byte {
+	text, jsonErr := json.Marshal(strings.TrimPrefix(err.Error(), "records: "))
+	if jsonErr != nil {
+		panic(jsonErr) // impossible for a string
+	}
+	dst = append(dst, `{"error":`...)
+	dst = append(dst, text...)
+	return append(dst, '}')
+}
+
+// dumpFile prints one line for each batch of a file. It stops at a corrupt or incomplete batch. For
+// an unreadable record it prints the error and continues.
+func (c *Dump) dumpFile(name string, out *bufio.Writer) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	batches := records.NewBatchReader(bufio.NewReaderSize(f, 64<<10))
+	var firstErr error
+	var last records.Batch
+	var line []byte
+	for {
+		pos := batches.Position()
+		b, err := batches.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return errors.Join(firstErr, fmt.Errorf("%s: %w", name, err))
+		}
+		line, err = c.appendBatch(line[:0], b)
+		if err != nil && firstErr == nil {
+			firstErr = fmt.Errorf("%s: byte %d: %w", name, pos, err)
+		}
+		if _, err := out.Write(append(line, '\n')); err != nil {
+			return err
+		}
+		last = b
+	}
+	if firstErr == nil && strings.HasSuffix(name, ".checkpoint") && !endsCheckpoint(last) {
+		return fmt.Errorf("%s: byte %d: the snapshot is incomplete, its footer is missing", name, batches.Position())
+	}
+	return firstErr
+}
+
+func endsCheckpoint(last records.Batch) bool {
+	if last == nil || !last.Control() {
+		return false
+	}
+	controls, err := last.DecodeControl()
+	return err == nil && len(controls) == 1 && controls[0].ControlType() == records.ControlSnapshotFooter
+}
+
+// appendBatch appends a batch as JSON. It returns the error of the first unreadable record, which
+// is also part of the JSON.
+func (c *Dump) appendBatch(dst []byte, b records.Batch) ([]byte, error) {
+	dst = append(dst, '{')
+	for _, field := range [...]struct {
+		name  string
+		value int64
+	}{
+		{"baseOffset", b.BaseOffset()},
+		{"batchLength", int64(b.LengthField())},
+		{"partitionLeaderEpoch", int64(b.LeaderEpoch())},
+		{"magic", int64(b.Magic())},
+		{"crc", int64(b.CRC())},
+		{"attributes", int64(b.Attributes())},
+		{"lastOffsetDelta", int64(b.LastOffsetDelta())},
+		{"baseTimestamp", b.Timestamp()},
+		{"maxTimestamp", b.MaxTimestamp()},
+		{"producerId", b.ProducerID()},
+		{"producerEpoch", int64(b.ProducerEpoch())},
+		{"baseSequence", int64(b.BaseSequence())},
+		{"recordCount", int64(b.Count())},
+	} {
+		dst = append(dst, '"')
+		dst = append(dst, field.name...)
+		dst = append(dst, '"', ':')
+		dst = strconv.AppendInt(dst, field.value, 10)
+		dst = append(dst, ',')
+	}
+	dst = append(dst, `"control":`...)
+	dst = strconv.AppendBool(dst, b.Control())
+	dst = append(dst, `,"records":[`...)
+	var firstErr error
+	if c.Strict {
+		firstErr = b.Check()
+	}
+	comma := false
+	for raw, err := range b.Records() {
+		if comma {
+			dst = append(dst, ',')
+		}
+		comma = true
+		start := len(dst)
+		if err == nil {
+			if b.Control() {
+				dst, err = c.appendControl(dst, raw)
+			} else {
+				dst, err = c.appendRecord(dst, raw)
+			}
+		}
+		if err != nil {
+			dst = appendError(dst[:start], err)
+			if firstErr == nil {
+				firstErr = fmt.Errorf("offset %d: %w", raw.Offset, err)
+			}
+		}
+	}
+	return append(dst, "]}"...), firstErr
+}
+
+func (c *Dump) appendRecord(dst []byte, raw records.RawRecord) ([]byte, error) {
+	r, version, err := c.readRecord(raw.Value)
+	if err != nil {
+		return dst, err
+	}
+	if !c.Secrets {
+		r = query.WithoutSecrets(r)
+	}
+	dst = append(dst, `{"offset":`...)
+	dst = strconv.AppendInt(dst, raw.Offset, 10)
+	dst = append(dst, `,"type":"`...)
+	dst = append(dst, r.APIKey().String()...)
+	dst = append(dst, `","apiKey":`...)
+	dst = strconv.AppendInt(dst, int64(r.APIKey()), 10)
+	dst = append(dst, `,"version":`...)
+	dst = strconv.AppendInt(dst, int64(version), 10)
+	dst = append(dst, `,"json":`...)
+	if dst, err = records.AppendJSON(dst, r, version); err != nil {
+		return dst, err
+	}
+	dst = appendUnknownTags(dst, r)
+	return append(dst, '}'), nil
+}
+
+func (c *Dump) appendControl(dst []byte, raw records.RawRecord) ([]byte, error) {
+	r, err := records.ReadControl(raw.Key, raw.Value)
+	if err != nil {
+		return dst, err
+	}
+	dst = append(dst, `{"offset":`...)
+	dst = strconv.AppendInt(dst, raw.Offset, 10)
+	dst = append(dst, `,"controlType":`...)
+	dst = strconv.AppendInt(dst, int64(r.ControlType()), 10)
+	dst = append(dst, `,"type":"`...)
+	dst = append(dst, r.ControlType().String()...)
+	dst = append(dst, `","json":`...)
+	if dst, err = records.AppendControlJSON(dst, r); err != nil {
+		return dst, err
+	}
+	return append(dst, '}'), nil
+}

@@ -1,0 +1,85 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/datadir"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/offline"
+)
+
+// Export writes the log and the snapshots of a stopped node as files for Apache Kafka's tools:
+//
+//	__cluster_metadata-0/00000000000000000245.log                    the log, in segments of 1 GiB
+//	__cluster_metadata-0/00000000000000000245-0000000003.checkpoint  a snapshot
+//
+// Kafka's tools need no index files. A Kafka process that opens the directory creates them.
+type Export struct {
+	Dir string `arg:"" help:"The data directory of a stopped controller."`
+	To  string `required:"" placeholder:"OUT" help:"The directory in which to create __cluster_metadata-0."`
+	cli.Format
+
+	segmentBytes int64 // 0: Kafka's default
+}
+
+// Run implements cli.Command.
+func (c *Export) Run(context.Context, io.Writer) (_ cli.Result, err error) {
+	s, err := datadir.OpenStopped(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	dir := filepath.Join(c.To, datadir.MetadataDir)
+	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s already exists; choose another directory with --to", dir)
+	}
+	names, err := exportTo(dir, s, cmp.Or(c.segmentBytes, migrate.SegmentBytes))
+	if err != nil {
+		return nil, err
+	}
+	result := exported{storedLog: storedLogOf(s)}
+	for _, name := range names {
+		result.Files = append(result.Files, filepath.Join(dir, name))
+	}
+	return result, nil
+}
+
+type exported struct {
+	storedLog
+	Files []string `json:"files"`
+}
+
+func (e exported) Text(w io.Writer) {
+	fmt.Fprintf(w, "%v\n%s\n", e.storedLog, e.certainty())
+	for _, file := range e.Files {
+		fmt.Fprintln(w, file)
+	}
+}
+
+// exportTo creates dir and returns the names of its files. It writes to a temporary directory
+// first, so that dir only appears when it is complete. Only the user can read the files, because
+// they contain password hashes.
+func exportTo(dir string, s *offline.Directory, segmentBytes int64) (names []string, err error) {
+	parent := filepath.Dir(dir)
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return nil, err
+	}
+	part, remove, err := cli.TemporaryDir(parent, filepath.Base(dir)+".part-")
+	if err != nil {
+		return nil, err
+	}
+	defer remove() // after the rename it does not exist
+	names, err = migrate.Export(s, part, segmentBytes)
+	if err != nil {
+		return nil, err
+	}
+	return names, os.Rename(part, dir)
+}

@@ -1,0 +1,33 @@
+package data
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/datadir"
+)
+
+// TestUnwritableDirectoryIsReadButNotStarted stands for a read-only mount.
+func TestUnwritableDirectoryIsReadButNotStarted(t *testing.T) {
+	if os.Geteuid() <= 0 {
+		t.Skip("file modes do not stop this user")
+	}
+	dir := cmdtest.StoppedWithSnapshots(t).Dir
+	for _, name := range []string{"raft/LOCK", "raft", datadir.MetadataDir} {
+		if err := os.Chmod(filepath.Join(dir, name), 0o500); err != nil {
+			t.Fatal(err)
+		}
+		defer os.Chmod(filepath.Join(dir, name), 0o700)
+	}
+	if err := (&Dump{Files: []string{dir}}).run(nil, io.Discard, io.Discard); err != nil {
+		t.Error(err)
+	}
+	if _, err := datadir.Inspect(dir); !errors.Is(err, fs.ErrPermission) {
+		t.Error(err)
+	}
+}

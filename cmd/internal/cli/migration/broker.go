@@ -1,0 +1,43 @@
+package migration
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/datadir"
+	"yakt/raftlog/migrate"
+)
+
+// Broker prepares the directory of a combined node, which was broker and controller in
+// one process, for a start as a broker only. docs/migration-combined.md has the whole procedure.
+type Broker struct {
+	Dir          string `arg:"" help:"The log directory of the stopped node, with meta.properties in it."`
+	client.Flags `set:"server=" set:"server_help=The new controllers; one is enough. Also --from."`
+	cli.Format
+}
+
+// Run implements cli.Command.
+func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	cluster, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	if err := migrate.Seal(c.Dir); err != nil {
+		return nil, datadir.StopFirst(err)
+	}
+	if err = cluster.CopyLog(ctx, migrate.BrokerCopy(c.Dir), screen); err == nil {
+		err = migrate.ToBroker(c.Dir)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s stays sealed until this command succeeds", err, c.Dir)
+	}
+	const done = "%s has the log of the new controllers. The node can start with process.roles=broker."
+	return startable{[]string{c.Dir}, done}, nil
+}

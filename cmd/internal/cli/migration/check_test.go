@@ -1,0 +1,81 @@
+package migration
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/raftlog/migrate"
+)
+
+// TestCheckPrintsOnePage rehearses the move of a small cluster. One properties file fits, and the
+// other one does not.
+func TestCheckPrintsOnePage(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
+	cmdtest.Snapshot(t, n)
+	cmdtest.MakeChanges(t, n.Controller(), 0, 1)
+	check := func(properties string) (string, error) {
+		t.Helper()
+		file := filepath.Join(t.TempDir(), "controller.properties")
+		if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var page bytes.Buffer
+		err := cmdtest.Execute(t, &Check{Flags: client.Flags{Server: addr, Timeout: time.Minute}, Config: file}, &page)
+		return page.String(), err
+	}
+	page, err := check("log.dirs=/old\nbroker.session.timeout.ms=7000\ndelegation.token.secret.key=hush\nunused=1\n")
+	if err != nil {
+		t.Fatal(err, page)
+	}
+	for _, want := range []string{
+		"2 brokers, 30 topics", "\nREADY", "are the same in YAKt", "broker.session.timeout.ms=7000",
+		"delegation.token.secret.key=(hidden)", "no effect in YAKt: unused", "node 1 last",
+		fmt.Sprintf("node 1:  yakt migrate in /old -a %s -d", addr),
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+	if lines := strings.Count(page, "\n"); lines > 40 || strings.Contains(page, "hush") {
+		t.Errorf("%d lines, which may have a secret:\n%s", lines, page)
+	}
+	page, err = check("create.topic.policy.class.name=Policy\n")
+	cmdtest.CheckRefused(t, err, "cannot migrate")
+	if !strings.Contains(page, "NOT READY") || !strings.Contains(page, "JVM plug-ins") {
+		t.Error(page)
+	}
+	if left, err := filepath.Glob(filepath.Join(os.TempDir(), "yakt-check-*")); err != nil || len(left) > 0 {
+		t.Error("temporary files are left:", left, err)
+	}
+}
+
+// TestComparisonFindsDifferences compares a checkpoint with an image that has more topics.
+func TestComparisonFindsDifferences(t *testing.T) {
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
+	cmdtest.Snapshot(t, n)
+	dir := filepath.Join(t.TempDir(), "copy")
+	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	old, err := migrate.OpenApache(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Close()
+	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
+	_, err = compareCheckpoint(old, n.Controller().Image())
+	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Others: ")
+}

@@ -1,0 +1,62 @@
+package migration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"yakt/records"
+)
+
+// firstTested is the first metadata.version whose release YAKt is tested with.
+var firstTested = mustVersion("4.0-IV0")
+
+func mustVersion(name string) records.MetadataVersion {
+	v, err := records.ParseMetadataVersion(name)
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// checkNodes finds ids that are used twice, features that YAKt does not have, and untested
+// releases.
+func (r *rehearsal) checkNodes() {
+	if r.image == nil {
+		return
+	}
+	for _, m := range r.quorum.Voters() {
+		if _, isBroker := r.image.Broker(m.ID); isBroker {
+			r.problem("node %d is controller and broker in one; follow docs/migration-combined.md", m.ID)
+		}
+	}
+	for name, level := range r.image.Features() {
+		supported := slices.ContainsFunc(records.SupportedFeatures(), func(f records.FeatureRange) bool {
+			return f.Name == name && level <= f.Max
+		})
+		if !supported {
+			r.problem("YAKt does not support %s=%d; lower it with kafka-features.sh", name, level)
+		}
+	}
+	old := map[string][]string{}
+	add := func(kind string, id int32, features []records.FeatureRange) {
+		for _, f := range features {
+			level := records.MetadataVersion(f.Max)
+			if f.Name == records.FeatureMetadataVersion && level < firstTested {
+				release, _, _ := strings.Cut(level.String(), "-")
+				old[release] = append(old[release], fmt.Sprintf("%s %d", kind, id))
+			}
+		}
+	}
+	for c := range r.image.Controllers() {
+		add("controller", c.ControllerID, c.Features)
+	}
+	for b := range r.image.Brokers() {
+		add("broker", b.ID, b.Features)
+	}
+	for release, nodes := range old {
+		r.note("Kafka %s runs on %s. Before 4.0, only one move is tested: 3.9.1 with static voters, in and out. "+
+			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
+			release, strings.Join(nodes, ", "))
+	}
+}

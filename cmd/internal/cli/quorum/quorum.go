@@ -1,0 +1,53 @@
+// Package quorum has the commands that show and change the quorum of running controllers.
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/client"
+)
+
+// Commands groups them below `yakt quorum`.
+type Commands struct {
+	Status   Status       `cmd:"" help:"Show the leader, the voters and their progress."`
+	Add      Add          `cmd:"" help:"Add a running controller to the quorum."`
+	Remove   Remove       `cmd:"" help:"Remove a controller from the quorum. Its process keeps running."`
+	Transfer Transfer     `cmd:"" help:"Transfer leadership to another voter."`
+	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`
+}
+
+// within runs a command that must end within --timeout.
+func within(
+	ctx context.Context, flags client.Flags, run func(context.Context, *client.Client) (cli.Result, error),
+) (cli.Result, error) {
+	cluster, err := flags.Client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, flags.Timeout)
+	defer cancel()
+	result, err := run(ctx, cluster)
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("no result within %v: %w", flags.Timeout, err)
+	}
+	return result, err
+}
+
+// membership is the result of adding or removing a controller.
+type membership struct {
+	ID        int32  `json:"id"`
+	Directory string `json:"directoryId"`
+	Votes     bool   `json:"votes"`
+}
+
+func (m membership) Text(w io.Writer) {
+	state := "no longer in the quorum"
+	if m.Votes {
+		state = "now a voter"
+	}
+	fmt.Fprintf(w, "node %d (directory %s) is %s\n", m.ID, m.Directory, state)
+}

@@ -1,0 +1,101 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/query"
+)
+
+// Status prints the state of the quorum.
+type Status struct {
+	client.Flags
+	cli.Format
+}
+
+// Run implements cli.Command.
+func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	return within(ctx, c.Flags, c.run)
+}
+
+func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
+	q, err := cluster.Describe(ctx, query.StopRisksTag)
+	if err != nil {
+		return nil, err
+	}
+	findPlaintext(ctx, q)
+	return state{q, cluster.TLS != nil}, nil
+}
+
+// state is the result of Status.
+type state struct {
+	*client.Quorum
+	secure bool // this command uses TLS
+}
+
+func (q state) Text(w io.Writer) {
+	fmt.Fprintf(w, "cluster %s, leader %d, epoch %d, high watermark %d\n\n", q.Cluster, q.Leader, q.Epoch, q.End)
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tROLE\tLOG END\tLAG\tCAUGHT UP\tSAFE TO STOP\tDIRECTORY\tENDPOINTS\tSTATE")
+	var reasons []string
+	for _, m := range q.Members {
+		switch m.Stop {
+		case client.Harmful:
+			reasons = append(reasons, fmt.Sprintf("not safe to stop node %d: %s", m.ID, m.StopReason))
+		case client.Uncertain:
+			reasons = append(reasons, fmt.Sprintf("perhaps not safe to stop node %d: %s", m.ID, m.StopReason))
+		}
+		if m.Lost {
+			reasons = append(reasons, fmt.Sprintf("broker %d knows records that are lost: "+
+				"stop it only as the log of node %d advises; it is waiting and gets no metadata", m.ID, q.Leader))
+		}
+		fmt.Fprintln(table, strings.Join([]string{
+			strconv.Itoa(int(m.ID)), role(m), count(m.End), count(m.Lag), age(m.CaughtAgo), string(m.Stop),
+			m.Directory, cmp.Or(strings.Join(m.Endpoints, " "), "-"), m.State,
+		}, "\t"))
+	}
+	if q.Brokers == nil {
+		reasons = append(reasons, "if a voter is also a broker, SAFE TO STOP does not cover its partitions")
+	}
+	if open := q.plaintext(); len(open) > 0 {
+		reasons = append(reasons, "plain text is still accepted by node "+strings.Join(open, ", "))
+	}
+	_ = table.Flush() // w keeps the error
+	if len(reasons) > 0 {
+		fmt.Fprintf(w, "\n%s\n", strings.Join(reasons, "\n"))
+	}
+}
+
+func role(m client.Member) string {
+	switch {
+	case m.Leads:
+		return "leader"
+	case m.Votes:
+		return "voter"
+	}
+	return "observer"
+}
+
+// count formats a number of records. A negative number means unknown.
+func count(n int64) string {
+	if n < 0 {
+		return "-"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// age formats a time in milliseconds. A negative time means never.
+func age(ms int64) string {
+	if ms < 0 {
+		return "never"
+	}
+	return (time.Duration(ms) * time.Millisecond).Round(10*time.Millisecond).String() + " ago"
+}

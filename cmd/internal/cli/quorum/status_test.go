@@ -1,0 +1,118 @@
+package quorum
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/controller/query"
+	"yakt/integration/harness"
+)
+
+// matchesAll returns an error unless a text matches each pattern.
+func matchesAll(text string, patterns ...string) error {
+	for _, p := range patterns {
+		if !regexp.MustCompile("(?m)" + p).MatchString(text) {
+			return fmt.Errorf("no match of %q in:\n%s", p, text)
+		}
+	}
+	return nil
+}
+
+func TestStatusProtectsPartitions(t *testing.T) {
+	s := cmdtest.SettingsIn(t.TempDir())
+	s.SessionTimeout = 2 * time.Second
+	n, addr := cmdtest.RunNode(t, s)
+	defer cmdtest.StopNode(t, n)
+	y := &harness.Yakt{Addr: addr, ClusterID: n.Log().ClusterID()}
+	defer harness.StartFakeBroker(t, y, 101).Stop()
+	idle := harness.StartFakeBroker(t, y, 102)
+	cmdtest.CreateTopicOn(t, n.Controller(), "a", 101)
+	cmdtest.CreateTopicOn(t, n.Controller(), "b", 101)
+	backup := &data.Backup{File: filepath.Join(t.TempDir(), "backup"), Flags: client.Flags{Server: addr, Timeout: time.Minute}}
+	if err := cmdtest.Execute(t, backup, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	idle.Stop()
+
+	var out strings.Builder
+	harness.Eventually(t, time.Minute, "the status is complete", func() error {
+		out.Reset()
+		if err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &out); err != nil {
+			return err
+		}
+		return matchesAll(out.String(), `^101 +observer .* no `, `^102 +observer +- +- +never +yes .* fenced`,
+			`^not safe to stop node 1: it is the only voter$`,
+			`^not safe to stop node 101: without it, 2 partitions would have no in-sync replica$`)
+	})
+	if strings.Contains(out.String(), "214748364") {
+		t.Errorf("the backup is an observer:\n%s", &out)
+	}
+}
+
+// statusOf returns the status for a leader's observers, given as id, end and time since the last
+// fetch. Without brokers, the leader is one that does not report them.
+func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quorum, string) {
+	t.Helper()
+	const now = 1_000_000
+	p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: 1, HighWatermark: 100}
+	for _, o := range append([][3]int64{{1, 100, 0}}, observers...) {
+		p.Observers = append(p.Observers, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
+			ReplicaID: int32(o[0]), LogEndOffset: o[1], LastFetchTimestamp: now - o[2], LastCaughtUpTimestamp: now - o[2],
+		})
+	}
+	p.CurrentVoters, p.Observers = p.Observers[:1], p.Observers[1:]
+	resp := &kmsg.DescribeQuorumResponse{Topics: make([]kmsg.DescribeQuorumResponseTopic, 1)}
+	resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, p)
+	if brokers != "" {
+		resp.UnknownTags.Set(query.StopRisksTag, []byte(brokers))
+	}
+	q := new(client.Quorum)
+	var out strings.Builder
+	if err := q.Fill(resp); err != nil {
+		t.Fatal(err)
+	}
+	state{Quorum: q}.Text(&out)
+	return q, out.String()
+}
+
+func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
+	fetching, waiting := [3]int64{101, 100, 10}, [3]int64{102, -1, 10}
+	for reason, test := range map[string]struct {
+		brokers   string
+		observers [][3]int64
+	}{
+		"does not report partitions": {"", [][3]int64{fetching, {math.MaxInt32, 90, 10}}},
+		"own files .* 4 partitions":  {`[{"id":101,"unknownMinIsr":4}]`, [][3]int64{fetching}},
+		"while a broker waits":       {`[{"id":101},{"id":102}]`, [][3]int64{fetching, waiting}},
+	} {
+		q, out := statusOf(t, test.brokers, test.observers...)
+		if err := matchesAll(out, `^101 .* unknown `, "node 101: .*"+reason); err != nil {
+			t.Error(err)
+		}
+		if q.Members[1].SafeToStop || q.Members[len(q.Members)-1].ID > 102 {
+			t.Errorf("%s: %+v", reason, q.Members)
+		}
+	}
+}
+
+func TestStatusNamesTheStateOfEachBroker(t *testing.T) {
+	_, out := statusOf(t, `[{"id":101,"offline":1,"belowMinIsr":7},{"id":102,"fenced":true},{"id":103},{"id":104}]`,
+		[3]int64{101, 100, 10}, [3]int64{102, 100, 60_000}, [3]int64{103, -1, 10}, [3]int64{104, -1, 60_000})
+	err := matchesAll(out, `^101 +observer +100 +0 .* no .* ok$`, `^102 +observer +100 +- .* fenced,silent$`,
+		`^103 .* waiting$`, `^104 .* silent$`, `^broker 103 knows records that are lost: .*the log of node 1`,
+		`node 101: without it, 1 partition would have no in-sync replica and 7 partitions would be below`)
+	if err != nil || strings.Contains(out, "broker 104") {
+		t.Error(err, out)
+	}
+}

@@ -1,0 +1,135 @@
+package signpost
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/records"
+)
+
+const (
+	// followInterval is the time between two questions for the leader.
+	followInterval = 500 * time.Millisecond
+	// maxRedirected limits the brokers that a signpost remembers. Any host can claim an id.
+	maxRedirected = 10_000
+)
+
+// redirector keeps a signpost up to date, and reports which brokers it has redirected.
+type redirector struct {
+	to       *client.Client
+	listener string // the name of the brokers' controller listener
+	logger   *slog.Logger
+	signpost *controller.Signpost
+
+	leader int32 // and its epoch, as logged
+	epoch  int32
+
+	mu       sync.Mutex
+	brokers  map[int32]bool // that were redirected; true: it now follows the new controllers
+	reported bool           // all of them follow, and the log says so
+}
+
+// run asks for the leader until ctx ends.
+func (f *redirector) run(ctx context.Context) {
+	tick := time.NewTicker(followInterval)
+	defer tick.Stop()
+	for {
+		f.update(ctx)
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// update takes the leader that the first controller with an answer names.
+func (f *redirector) update(ctx context.Context) {
+	each := min(f.to.Timeout, 2*time.Second)
+	within, cancel := context.WithTimeout(ctx, each*time.Duration(len(f.to.Servers)))
+	defer cancel()
+	if q, err := f.to.DescribeOnce(within); err == nil {
+		f.take(q)
+	} else if ctx.Err() == nil {
+		f.logger.Warn("the new controllers name no leader", "err", err)
+	}
+}
+
+// take redirects brokers to a leader. Its id and epoch come from one response of that leader.
+func (f *redirector) take(q *client.Quorum) {
+	endpoint, ok := leaderEndpoint(q, f.listener)
+	if !ok {
+		f.logger.Warn("the leader has no address for brokers", "leader", q.Leader, "listener", f.listener)
+		return
+	}
+	f.signpost.Follow(controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch, Endpoint: endpoint})
+	if q.Epoch > f.epoch {
+		f.leader, f.epoch = q.Leader, q.Epoch
+		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
+			"address", net.JoinHostPort(endpoint.Host, strconv.Itoa(int(endpoint.Port))))
+	}
+	f.report(q)
+}
+
+// leaderEndpoint returns the endpoint of the leader on a listener, or its only one.
+func leaderEndpoint(q *client.Quorum, listener string) (e records.VoterEndpoint, ok bool) {
+	var endpoints []string
+	for _, m := range q.Members {
+		if m.Leads {
+			endpoints = m.Endpoints
+		}
+	}
+	i := slices.IndexFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, listener+"://") })
+	if i < 0 && len(endpoints) != 1 {
+		return e, false
+	}
+	name, addr, _ := strings.Cut(endpoints[max(i, 0)], "://")
+	host, port, err := config.SplitAddr(addr)
+	return records.VoterEndpoint{Name: name, Host: host, Port: port}, err == nil
+}
+
+// note remembers a broker that was redirected.
+func (f *redirector) note(broker int32, from access.Caller) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, known := f.brokers[broker]; known || broker < 0 || len(f.brokers) >= maxRedirected {
+		return
+	}
+	f.brokers[broker], f.reported = false, false
+	f.logger.Info("broker redirected", "broker", broker, "host", from.Host)
+}
+
+// report logs once that all redirected brokers have reached the new controllers.
+func (f *redirector) report(q *client.Quorum) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.reported || len(f.brokers) == 0 {
+		return
+	}
+	for _, m := range q.Members {
+		if _, redirected := f.brokers[m.ID]; redirected && !m.Votes {
+			f.brokers[m.ID] = true
+		}
+	}
+	var ids []string
+	for id, follows := range f.brokers {
+		if !follows {
+			return
+		}
+		ids = append(ids, strconv.Itoa(int(id)))
+	}
+	slices.Sort(ids)
+	f.reported = true
+	f.logger.Info("all redirected brokers follow the new controllers", "brokers", strings.Join(ids, ","),
+		"advice", "stop this signpost once each broker has restarted with the new addresses")
+}

@@ -1,0 +1,88 @@
+// Package signpost has the command that redirects brokers from the address of an old controller to
+// the new ones. It asks those for their leader, and lets them authenticate the brokers.
+package signpost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/node"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+)
+
+// Command is `yakt signpost`. Its client flags are for the new controllers.
+type Command struct {
+	Addr   string `short:"a" required:"" placeholder:"OLD-HOST:PORT" help:"Address of the old controller."`
+	To     string `placeholder:"HOST:PORT,…" help:"Addresses of the new controllers."`
+	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
+
+	client.Flags `set:"server=" set:"server_help=The same as --to."`
+}
+
+// Serve redirects brokers until ctx ends.
+func (c *Command) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writer) error {
+	if _, _, err := config.SplitListener(c.Addr); err != nil {
+		return fmt.Errorf("-a: %w", err)
+	}
+	s, err := config.LoadListener(config.Flags{Config: c.Config}, c.Addr) // brokers use the first one
+	if err != nil {
+		return err
+	}
+	secure, err := security.Load(s)
+	if err != nil {
+		return err
+	}
+	to, err := c.newControllers()
+	if err != nil {
+		return err
+	}
+	f := &redirector{to: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
+	f.signpost = controller.NewSignpost(f.note)
+	handler := signpostHandler{Handler: node.Handler(f.signpost)}
+	if secure.SASL != nil {
+		handler.login = newLoginRelay(*to)
+	}
+	server, err := node.NewStandIn(s, secure, handler, logger)
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	go func() { fail(server.Serve()) }()
+	fmt.Fprintf(stdout, "This signpost at %s redirects brokers to the new controllers.\n"+
+		"Put the new addresses into the properties files of all brokers:\n"+
+		"  controller.quorum.bootstrap.servers=%s\n"+
+		"Once each broker has restarted with that, stop the signpost.\n", server.Addr, c.Server)
+
+	f.run(ctx)
+	err = context.Cause(ctx)
+	if errors.Is(err, context.Canceled) {
+		err = nil
+	}
+	return errors.Join(err, server.Close())
+}
+
+// newControllers returns the client for the new controllers.
+func (c *Command) newControllers() (*client.Client, error) {
+	c.Server = cmp.Or(c.To, c.Server)
+	addrs := config.List(c.Server)
+	for _, addr := range addrs {
+		if _, _, err := config.SplitAddr(addr); err != nil {
+			return nil, fmt.Errorf("--to: %w", err)
+		}
+		if config.SameAddr(addr, c.Addr) {
+			return nil, fmt.Errorf("--to has %s, the address of the signpost itself; "+
+				"a controller there redirects brokers without help", addr)
+		}
+	}
+	if len(addrs) == 0 {
+		return nil, errors.New("--to is empty; add the addresses of the new controllers as HOST:PORT")
+	}
+	return c.Client()
+}

@@ -1,0 +1,145 @@
+// Package client connects commands to running controllers, which may be Apache's or YAKt's. All
+// such commands have the same Flags. A Client sends single requests, describes the quorum, and
+// copies the metadata log as a broker does.
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/security"
+	"yakt/wire"
+	"yakt/wire/sasl"
+	"yakt/wire/ssl"
+)
+
+// Flags are the flags of every command that talks to a cluster. A command can set the kong
+// variables server and server_help, for another default.
+type Flags struct {
+	Server        string        `aliases:"from" default:"${server=127.0.0.1:5010}" placeholder:"HOST:PORT,…" help:"${server_help}"`
+	Timeout       time.Duration `default:"30s" help:"Fail after this time without a leader (default: 30s)."`
+	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
+}
+
+// Client talks to the controllers of one cluster.
+type Client struct {
+	Servers []string
+	Timeout time.Duration
+	TLS     *ssl.TLS    // nil: plain text
+	Login   *sasl.Login // nil: no SASL
+
+	hasConfig bool
+}
+
+// Client checks the flags and reads the file of --command-config.
+func (f Flags) Client() (*Client, error) {
+	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, hasConfig: f.CommandConfig != ""}
+	for _, addr := range c.Servers {
+		if _, _, err := config.SplitAddr(addr); err != nil {
+			return nil, fmt.Errorf("--server: %w", err)
+		}
+	}
+	if c.hasConfig {
+		if err := c.load(f.CommandConfig); err != nil {
+			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
+		}
+	}
+	return c, nil
+}
+
+var errNoServer = errors.New("--server is empty; set it to the address of a running controller")
+
+// Ask calls a function with each server in turn, until one succeeds. Each gets its share of the
+// time that remains, so that a machine that is down does not use it all.
+func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr string) error) error {
+	var failures []error
+	for i, addr := range c.Servers {
+		share, cancel := ctx, func() {}
+		if deadline, ok := ctx.Deadline(); ok {
+			share, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(c.Servers)-i))
+		}
+		err := ask(share, addr)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, err)
+	}
+	err := cmp.Or(errors.Join(failures...), errNoServer)
+	if failed := new(net.OpError); errors.As(err, &failed) && failed.Op == "dial" && !errors.Is(err, errNoLeader) {
+		return fmt.Errorf("%w; set --server to a running controller", err)
+	}
+	return err
+}
+
+// hint adds the remedy to the error of a plain connection that the controller has closed.
+func (c *Client) hint(err error) error {
+	if !c.hasConfig && wire.HungUp(err) {
+		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
+			"if it is starting or waits for its quorum, its /readyz says why", err)
+	}
+	return err
+}
+
+// Dial opens a connection for Kafka's protocol.
+func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return c.connect(ctx, addr, "")
+}
+
+// WithConnection calls use with a connection for the protocol between controllers. Reads and writes
+// fail once ctx ends.
+func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.Conn) error) error {
+	conn, err := c.connect(ctx, addr, wire.LoginMagic)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	defer stop()
+	return c.hint(use(conn))
+}
+
+// Request sends one Kafka request to a controller and returns the response.
+func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
+	conn, err := c.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	resp, err := wire.Ask(ctx, conn, "yakt-quorum", req)
+	return resp, c.hint(err)
+}
+
+// connect opens a connection to a controller. Before a login, it sends the bytes of first, which a
+// connection for another protocol than Kafka's needs.
+func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, error) {
+	conn, err := security.Connect(ctx, addr, c.TLS)
+	if err != nil || c.Login == nil {
+		return conn, err
+	}
+	if _, err = conn.Write([]byte(first)); err == nil {
+		err = wire.LogIn(ctx, conn, "yakt", *c.Login)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, security.DialError(conn, err)
+	}
+	return conn, nil
+}
+
+// Pause waits before the next attempt. It fails when ctx ends.
+func Pause(ctx context.Context) error {
+	select {
+	case <-time.After(100 * time.Millisecond):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

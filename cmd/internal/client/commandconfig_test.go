@@ -1,0 +1,43 @@
+package client
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/integration/harness"
+)
+
+func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
+	stores := strings.Join(harness.NewCA(t).Stores(t, "admin"), "\n") + "\n"
+	load := func(text string) (secure bool, err error) {
+		file := filepath.Join(t.TempDir(), "client.properties")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := Flags{CommandConfig: file}.Client()
+		return err == nil && c.TLS != nil, err
+	}
+	for text, want := range map[string]bool{
+		stores + "security.protocol=SSL\nclient.id=x": true,
+		"security.protocol=PLAINTEXT":                 false,
+		"":                                            false,
+	} {
+		if secure, err := load(text); secure != want || err != nil {
+			t.Errorf("%s: %v, %v", text, secure, err)
+		}
+	}
+	for text, want := range map[string]string{
+		stores:                             "add security.protocol=SSL",
+		stores + "security.protocl=SSL":    "security.protocl",
+		"security.protocol=SASL_SSL":       "sasl.mechanism",
+		"sasl.mechanism=PLAIN":             "sasl.mechanism",
+		"security.protocol=SSL\nssl.key=x": "ssl.key: no such key",
+		stores + "security.protocol=SSL\nssl.truststore.location=/none": "/none",
+	} {
+		_, err := load(text)
+		cmdtest.CheckRefused(t, err, want)
+	}
+}

@@ -1,0 +1,186 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+var errNoLeader = errors.New("no leader is known")
+
+// Describe returns the state of the quorum from its leader. It waits while there is no leader.
+// The request has the given tagged fields, without values.
+func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) {
+	for {
+		q, err := c.DescribeOnce(ctx, tags...)
+		if err == nil || !errors.Is(err, errNoLeader) {
+			return q, err
+		}
+		if Pause(ctx) != nil {
+			return nil, err
+		}
+	}
+}
+
+// DescribeOnce is Describe without the wait for a leader.
+func (c *Client) DescribeOnce(ctx context.Context, tags ...uint32) (q *Quorum, err error) {
+	err = c.Ask(ctx, func(ctx context.Context, addr string) error {
+		q, err = c.describeAt(ctx, addr, tags)
+		return err
+	})
+	return q, err
+}
+
+func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (*Quorum, error) {
+	q, controllers, err := c.findLeader(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	// A removed or isolated controller may not know the leader, but its former peers may.
+	for _, addr := range controllers {
+		if q.LeaderAddr != "" {
+			break
+		}
+		if found, _, err := c.findLeader(ctx, addr); err == nil {
+			q = found
+		}
+	}
+	if q.LeaderAddr == "" {
+		return nil, fmt.Errorf("%w; check that a majority of the controllers is running", errNoLeader)
+	}
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Version = 2
+	for _, tag := range tags {
+		req.UnknownTags.Set(tag, nil)
+	}
+	topic := kmsg.NewDescribeQuorumRequestTopic()
+	topic.Topic = image.MetadataTopic
+	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
+	resp, err := c.Request(ctx, q.LeaderAddr, req)
+	if err != nil {
+		return nil, fmt.Errorf("%w; the last one, node %d, does not answer: %w", errNoLeader, q.Leader, err)
+	}
+	return q, q.Fill(resp.(*kmsg.DescribeQuorumResponse))
+}
+
+// findLeader asks one controller for the leader. It also returns the addresses of all controllers
+// that this one knows.
+func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, controllers []string, err error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.Version = 1
+	req.EndpointType = 2 // controllers
+	resp, err := c.Request(ctx, addr, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	cluster := resp.(*kmsg.DescribeClusterResponse)
+	err = kerr.ErrorForCode(cluster.ErrorCode)
+	if err == kerr.UnsupportedVersion { // the answer of Apache's controller until it has read its log
+		return nil, nil, fmt.Errorf("%w; the controller at %s is starting, or metadata.version is below 3.7",
+			errNoLeader, addr)
+	}
+	if err != nil && err != kerr.NotController { // NOT_CONTROLLER comes with a list of controllers
+		return nil, nil, fmt.Errorf("controller at %s: %w", addr, err)
+	}
+	q = &Quorum{Cluster: cluster.ClusterID, Leader: cluster.ControllerID}
+	for _, node := range cluster.Brokers {
+		nodeAddr := net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
+		controllers = append(controllers, nodeAddr)
+		if node.NodeID == q.Leader {
+			q.LeaderAddr = nodeAddr
+		}
+	}
+	return q, controllers, nil
+}
+
+// Fill takes the leader's response.
+func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errors.New("the response to DescribeQuorum does not describe the metadata log")
+	}
+	p := resp.Topics[0].Partitions[0]
+	err := kerr.ErrorForCode(p.ErrorCode)
+	if err == kerr.NotLeaderForPartition {
+		return fmt.Errorf("%w; %s has just lost leadership", errNoLeader, q.LeaderAddr)
+	}
+	if err != nil {
+		return err
+	}
+	q.Leader = p.LeaderID
+	q.Epoch = p.LeaderEpoch
+	q.End = p.HighWatermark
+	endpoints := q.endpoints(resp.Nodes)
+	var now int64 // on the leader's clock
+	for _, v := range p.CurrentVoters {
+		if v.ReplicaID == q.Leader {
+			now = v.LastFetchTimestamp
+		}
+	}
+	for _, replica := range p.CurrentVoters {
+		m := q.newMember(replica, now)
+		m.Votes = true
+		m.Leads = m.ID == q.Leader
+		m.Endpoints = endpoints[m.ID]
+		q.Members = append(q.Members, m)
+	}
+	for _, replica := range p.Observers {
+		m := q.newMember(replica, now)
+		m.Lost = m.End < 0 && !m.silent() // it fetches, but has no position in this log
+		q.Members = append(q.Members, m)
+	}
+	if err := q.readRisks(resp); err != nil {
+		return fmt.Errorf("the response to DescribeQuorum has an invalid list of brokers: %w", err)
+	}
+	q.Assess()
+	return nil
+}
+
+// endpoints returns the listeners of each controller, and remembers their name.
+func (q *Quorum) endpoints(nodes []kmsg.DescribeQuorumResponseNode) map[int32][]string {
+	all := map[int32][]string{}
+	for _, node := range nodes {
+		for _, l := range node.Listeners {
+			addr := net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+			all[node.NodeID] = append(all[node.NodeID], l.Name+"://"+addr)
+			q.Listener = l.Name
+		}
+	}
+	return all
+}
+
+func (q *Quorum) newMember(replica kmsg.DescribeQuorumResponseTopicPartitionReplicaState, now int64) Member {
+	directory := records.UUID(replica.ReplicaDirectoryID)
+	m := Member{
+		ID:          replica.ReplicaID,
+		Directory:   directory.String(),
+		DirectoryID: directory,
+		End:         replica.LogEndOffset,
+		Lag:         -1,
+		HeardAgo:    since(replica.LastFetchTimestamp, now),
+		CaughtAgo:   since(replica.LastCaughtUpTimestamp, now),
+	}
+	if m.End >= 0 && !m.silent() {
+		m.Lag = max(q.End-m.End, 0)
+	}
+	return m
+}
+
+// since returns the milliseconds from a timestamp until now, or -1 for an unknown timestamp.
+func since(timestamp, now int64) int64 {
+	if timestamp < 0 {
+		return -1
+	}
+	return max(now-timestamp, 0)
+}

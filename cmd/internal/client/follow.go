@@ -1,0 +1,94 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+
+	"yakt/cmd/internal/progress"
+	"yakt/raftlog/migrate"
+	"yakt/wire"
+)
+
+// CopyLog copies the log of a running quorum to dir. It returns once the copy has every record
+// that was committed when it began. The copy ends at the high watermark, so the quorum cannot lose
+// any of its records.
+//
+// Afterwards, migrate.OpenApache reads dir: it has the cluster's id, the newest checkpoint and the
+// batches behind it. dir must be new, or have an earlier copy of the same cluster. CopyLog
+// continues that one, also after an error, or if the process was killed.
+//
+// After a second, CopyLog reports its progress on screen, line by line. It changes nothing in
+// the cluster.
+func (c *Client) CopyLog(ctx context.Context, dir string, screen io.Writer) error {
+	log := NewCopy(dir, screen)
+	err := c.Follow(ctx, log)
+	if log.Copy != nil {
+		err = errors.Join(err, log.Close())
+	}
+	return err
+}
+
+// Follow passes the log of the quorum to log. See wire.Observer.
+func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
+	if len(c.Servers) == 0 {
+		return errNoServer
+	}
+	return c.hint((&wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}).Follow(ctx, log))
+}
+
+// NewCopy returns a copy in a directory, which reports its progress on screen.
+func NewCopy(dir string, screen io.Writer) *RunningCopy {
+	return &RunningCopy{Dir: dir, goal: -1, Progress: progress.New(screen)}
+}
+
+// A RunningCopy copies the log of a running quorum. It is done once it has all committed records.
+type RunningCopy struct {
+	*migrate.Copy // nil until the cluster's id is known
+	Dir           string
+	goal          int64 // the first high watermark; -1: not known yet
+	continued     int64 // the end of an earlier copy
+	Progress      *progress.Reporter
+}
+
+// Begin implements wire.MetadataLog.
+func (c *RunningCopy) Begin(clusterID string) (err error) {
+	c.Copy, err = migrate.OpenCopy(c.Dir, clusterID)
+	if err == nil {
+		c.continued, _ = c.End()
+	}
+	return err
+}
+
+// Leader implements wire.MetadataLog.
+func (c *RunningCopy) Leader(wire.Quorum) error { return nil }
+
+// Replace implements wire.MetadataLog.
+func (c *RunningCopy) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
+	return c.Copy.Replace(offset, epoch, size, &migrate.Counter{Reader: file, Progress: func(read int64) {
+		c.Progress.Show("copied %d of %d MiB of the checkpoint up to offset %d", read>>20, size>>20, offset)
+	}})
+}
+
+// Committed implements wire.MetadataLog.
+func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
+	if c.goal < 0 {
+		c.goal = highWatermark
+	}
+	end, _ := c.End()
+	if highWatermark < 0 && end == c.continued && end > 0 {
+		// The cluster may have been restored since that copy. Its leader lets such logs wait.
+		c.continued = 0
+		return false, c.Truncate(0, 0)
+	}
+	c.Progress.Show("copied up to offset %d of %d", end, highWatermark)
+	if highWatermark < 0 || highWatermark < c.goal || end < highWatermark {
+		return false, nil
+	}
+	if end > highWatermark {
+		err = c.Truncate(highWatermark, math.MaxInt32)
+		end, _ = c.End()
+	}
+	return end == highWatermark, err
+}

@@ -1,0 +1,151 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// Quorum is the state of the quorum as its leader reports it.
+type Quorum struct {
+	Cluster string   `json:"clusterId"`
+	Leader  int32    `json:"leaderId"`
+	Epoch   int32    `json:"leaderEpoch"`
+	End     int64    `json:"highWatermark"`
+	Members []Member `json:"members"`
+
+	LeaderAddr string `json:"-"`
+	Listener   string `json:"-"` // the name of the controllers' listener
+
+	Brokers []query.StopRisk `json:"-"` // nil: the leader has not reported them
+}
+
+// Member is a voter or an observer. Observers are brokers and controllers that do not vote yet.
+type Member struct {
+	ID         int32           `json:"id"`
+	Directory  string          `json:"directoryId"`
+	Votes      bool            `json:"votes"`
+	Leads      bool            `json:"leads"`
+	End        int64           `json:"logEndOffset"`
+	Lag        int64           `json:"lag"`           // in records; -1: unknown
+	HeardAgo   int64           `json:"heardAgoMs"`    // by the leader's clock; -1: never
+	CaughtAgo  int64           `json:"caughtUpAgoMs"` // by the leader's clock; -1: never
+	Endpoints  []string        `json:"endpoints"`
+	SafeToStop bool            `json:"mayStop"`
+	StopReason string          `json:"why"`
+	Lost       bool            `json:"knowsLostRecords"` // a broker that the leader does not serve
+	Plaintext  *bool           `json:"acceptsPlaintext"` // null: unknown, or not a controller
+	State      string          `json:"state"`
+	Broker     *query.StopRisk `json:"broker"` // null: unknown, or not a broker
+
+	DirectoryID records.UUID `json:"-"`
+	Stop        Verdict      `json:"-"`
+}
+
+// silent reports whether the leader has not heard from a member lately. Its position says little
+// then: in an idle cluster, a dead node has the whole log.
+func (m Member) silent() bool {
+	return !m.Leads && (m.HeardAgo < 0 || m.HeardAgo >= recentlyCaughtUp.Milliseconds())
+}
+
+// state returns "ok", or the words for all that is wrong with a member.
+func (m Member) state() string {
+	var words []string
+	if m.Lost {
+		words = append(words, "waiting")
+	}
+	if b := m.Broker; b != nil && b.Fenced {
+		words = append(words, "fenced")
+	} else if b != nil && b.Stopping {
+		words = append(words, "stopping")
+	}
+	if m.silent() {
+		words = append(words, "silent")
+	}
+	return cmp.Or(strings.Join(words, ","), "ok")
+}
+
+// recentlyCaughtUp is how long a voter counts as caught up after it had the whole log.
+const recentlyCaughtUp = 5 * time.Second
+
+// caughtUp reports whether a member votes and recently had the whole log.
+func (m Member) caughtUp() bool {
+	recent := m.CaughtAgo >= 0 && m.CaughtAgo < recentlyCaughtUp.Milliseconds()
+	return m.Votes && (m.Leads || recent)
+}
+
+// checkStops sets the state of all members, and whether they are safe to stop. A voter is, if a
+// majority of all voters remains that has caught up.
+func (q *Quorum) checkStops() {
+	voters := 0
+	caughtUp := 0
+	for _, m := range q.Members {
+		if m.Votes {
+			voters++
+		}
+		if m.caughtUp() {
+			caughtUp++
+		}
+	}
+	majority := voters/2 + 1
+	for i := range q.Members {
+		m := &q.Members[i]
+		remaining := caughtUp
+		if m.caughtUp() {
+			remaining--
+		}
+		switch {
+		case !m.Votes:
+			m.Stop, m.StopReason = q.observerStop(*m)
+		case voters == 1:
+			m.Stop, m.StopReason = Harmful, "it is the only voter"
+		default:
+			m.Stop = Harmful
+			if remaining >= majority {
+				m.Stop = Safe
+			}
+			m.StopReason = fmt.Sprintf("without it, %d of %d voters have caught up; a majority is %d",
+				remaining, voters, majority)
+		}
+		if m.Stop == Safe && m.Votes && m.Broker != nil { // in both roles
+			m.Stop, m.StopReason = q.observerStop(*m)
+		}
+		m.SafeToStop, m.State = m.Stop == Safe, m.state()
+	}
+}
+
+// Find returns the member with a node id and a directory id.
+func (q *Quorum) Find(id int32, directory records.UUID) (Member, bool) {
+	for _, m := range q.Members {
+		if m.ID == id && m.DirectoryID == directory {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// Voters returns the members that vote.
+func (q *Quorum) Voters() []Member {
+	return slices.DeleteFunc(slices.Clone(q.Members), func(m Member) bool { return !m.Votes })
+}
+
+// Address returns the first endpoint of a member as HOST:PORT, or a placeholder.
+func (m Member) Address() string {
+	if len(m.Endpoints) == 0 {
+		return "HOST:PORT"
+	}
+	_, addr, _ := strings.Cut(m.Endpoints[0], "://")
+	return addr
+}
+
+// Assess completes Members with Brokers, and decides which of them are safe to stop.
+func (q *Quorum) Assess() {
+	q.addBrokers()
+	slices.SortFunc(q.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	q.checkStops()
+}

@@ -1,0 +1,80 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"yakt/raftlog"
+)
+
+// SplitAddr splits the HOST:PORT of a server.
+func SplitAddr(addr string) (host string, port uint16, err error) { return split(addr, false) }
+
+// SplitListener splits the HOST:PORT to listen on. Port 0 selects a free port.
+func SplitListener(addr string) (host string, port uint16, err error) { return split(addr, true) }
+
+func split(addr string, listener bool) (host string, port uint16, err error) {
+	host, text, err := net.SplitHostPort(addr)
+	if err != nil {
+		return "", 0, fmt.Errorf("%q is not HOST:PORT; write it like 127.0.0.1:5010 or [::1]:5010", addr)
+	}
+	if strings.ContainsAny(host, " \t/") {
+		return "", 0, fmt.Errorf("%q has an invalid host; use a name or an IP address", addr)
+	}
+	n, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || n == 0 && !listener {
+		return "", 0, fmt.Errorf("%q has an invalid port; use 1 to 65535", addr)
+	}
+	return host, uint16(n), nil
+}
+
+// wildcard reports whether a host means all interfaces.
+func wildcard(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "" || ip != nil && ip.IsUnspecified()
+}
+
+// SameAddr compares two addresses as written. All loopback hosts are equal, because a properties
+// file may have localhost where a flag has 127.0.0.1.
+func SameAddr(a, b string) bool { return normalize(a) == normalize(b) }
+
+func normalize(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() {
+		host = "localhost"
+	}
+	return strings.ToLower(host) + ":" + port
+}
+
+// ownAddr returns the address at which other nodes reach this node. With port 0, the real port is
+// unknown until the port is open.
+func (s *Settings) ownAddr() string {
+	if s.Advertise != "" {
+		return s.Advertise
+	}
+	return s.Addr
+}
+
+// ParsePeer reads one entry such as 2/127.0.0.1:5010. The separator is / or @.
+func ParsePeer(entry, separator string) (raftlog.Peer, error) {
+	entry = strings.TrimSpace(entry)
+	text, addr, found := strings.Cut(entry, separator)
+	id, err := strconv.ParseInt(text, 10, 32)
+	if !found || err != nil || id < 0 {
+		return raftlog.Peer{}, fmt.Errorf("%q is not ID%sHOST:PORT; write it like 2%s127.0.0.1:5010",
+			entry, separator, separator)
+	}
+	host, _, err := SplitAddr(addr)
+	if err != nil {
+		return raftlog.Peer{}, err
+	}
+	if wildcard(host) {
+		return raftlog.Peer{}, fmt.Errorf("%q has no host; use a name or an IP address", addr)
+	}
+	return raftlog.Peer{NodeID: int32(id), Addr: addr}, nil
+}

@@ -1,0 +1,150 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"yakt/raftlog"
+	"yakt/raftlog/migrate"
+)
+
+// usePeers takes Peers from -e. The entry of this node is skipped, so all nodes can use the same
+// list.
+func (s *Settings) usePeers(flag string) error {
+	seen := map[int32]bool{}
+	for entry := range strings.SplitSeq(flag, ",") {
+		p, err := ParsePeer(entry, "/")
+		if err != nil {
+			return fmt.Errorf("-e: %w", err)
+		}
+		if seen[p.NodeID] {
+			return fmt.Errorf("-e lists node %d twice; remove one entry", p.NodeID)
+		}
+		seen[p.NodeID] = true
+		if p.NodeID == s.NodeID {
+			s.ownEntryAt = p.Addr
+			continue
+		}
+		s.Peers = append(s.Peers, p)
+	}
+	return nil
+}
+
+// useQuorumProperties takes Voters or Peers from the properties file. It runs after the flags have
+// been applied, because they can change the address of this node. If the file lists only this node,
+// both stay empty and the node is a quorum of its own.
+func (s *Settings) useQuorumProperties() []error {
+	voters := s.voters
+	if len(voters) == 0 {
+		for _, addr := range s.bootstrap {
+			if !SameAddr(addr, s.ownAddr()) {
+				s.Peers = append(s.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
+			}
+		}
+		return nil
+	}
+	if len(voters) == 1 && voters[0].NodeID == s.NodeID {
+		if !SameAddr(voters[0].Addr, s.ownAddr()) {
+			return []error{s.addressMismatch("controller.quorum.voters", voters[0].Addr)}
+		}
+		return nil
+	}
+	s.Voters = voters
+	return repeatedVoters(voters)
+}
+
+// repeatedVoters returns an error for each node id or address that is listed twice.
+func repeatedVoters(voters []raftlog.Peer) []error {
+	var problems []error
+	ids := map[int32]bool{}
+	addrs := map[string]bool{}
+	for _, v := range voters {
+		switch {
+		case ids[v.NodeID]:
+			problems = append(problems,
+				fmt.Errorf("controller.quorum.voters lists node %d twice; remove one entry", v.NodeID))
+		case addrs[v.Addr]:
+			problems = append(problems,
+				fmt.Errorf("controller.quorum.voters lists the address %s twice; correct one entry", v.Addr))
+		}
+		ids[v.NodeID] = true
+		addrs[v.Addr] = true
+	}
+	return problems
+}
+
+// CheckFirstStart checks the lists that a node with an empty data directory needs. They must have
+// the address of this node if they list it, and -e must also list another node. The file of
+// --add-scram must exist.
+func (s *Settings) CheckFirstStart() error {
+	if s.MissingUsers != nil {
+		return s.MissingUsers
+	}
+	if err := s.checkNotMoved(); err != nil {
+		return err
+	}
+	if s.ownEntryAt != "" {
+		if !SameAddr(s.ownEntryAt, s.ownAddr()) {
+			return s.addressMismatch("-e", s.ownEntryAt)
+		}
+		if len(s.Peers) == 0 {
+			return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
+		}
+	}
+	for _, v := range s.Voters {
+		if v.NodeID != s.NodeID {
+			continue
+		}
+		if !SameAddr(v.Addr, s.ownAddr()) {
+			return s.addressMismatch("controller.quorum.voters", v.Addr)
+		}
+		return nil
+	}
+	if len(s.Voters) > 0 {
+		return fmt.Errorf("controller.quorum.voters does not list this node; add %d@%s in the files of all nodes",
+			s.NodeID, s.ownAddr())
+	}
+	return nil
+}
+
+// checkNotMoved refuses to start a new cluster with the properties file of one that has moved. A
+// typing error in -d would otherwise put an empty cluster at the address that brokers know.
+func (s *Settings) checkNotMoved() error {
+	old := s.listedDataDir()
+	if old == "" || len(s.Peers) > 0 {
+		return nil
+	}
+	if to := migrate.MovedTo(old); to != "" {
+		return fmt.Errorf("%s has no log, and `yakt migrate` has moved that of %s to %s; "+
+			"correct -d, or join the other controllers with -e", s.DataDir, old, to)
+	}
+	return nil
+}
+
+// addressMismatch returns the error for a list with another address for this node's id.
+func (s *Settings) addressMismatch(list, listed string) error {
+	return fmt.Errorf("%s lists node %d at %s, but this node %d uses %s; "+
+		"correct the list, or choose another id with -i", list, s.NodeID, listed, s.NodeID, s.ownAddr())
+}
+
+// useQuorum takes Peers or Voters from -e or the properties file.
+func (s *Settings) useQuorum() []error {
+	if s.peers != nil {
+		return []error{s.usePeers(*s.peers)}
+	}
+	problems := s.useQuorumProperties()
+	if s.Wait && len(s.Peers) == 0 {
+		problems = append(problems, errors.New("--wait needs -e; add the members of the quorum to join"))
+	}
+	return problems
+}
+
+// NamedVoters returns how many controllers the settings name. A single peer tells nothing: this
+// node may have replaced it.
+func (s *Settings) NamedVoters() int {
+	if s.ownEntryAt != "" {
+		return len(s.Peers) + 1
+	}
+	return max(len(s.Voters), len(s.Peers))
+}

@@ -1,0 +1,64 @@
+package config
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+
+	"yakt/controller/access"
+	"yakt/raftlog"
+	"yakt/records"
+	"yakt/wire"
+)
+
+// This file has the parsers of values that only one row has.
+
+func pointer(text string) (*string, error) { return &text, nil }
+
+func checkRoles(text string) error {
+	if roles := List(text); len(roles) != 1 || roles[0] != "controller" {
+		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process", text)
+	}
+	return nil
+}
+
+func parseHealth(text string) (string, error) {
+	if text == "" || text == HealthOff {
+		return text, nil
+	}
+	_, _, err := SplitListener(text)
+	return text, err
+}
+
+func parseVoter(entry string) (raftlog.Peer, error) { return ParsePeer(entry, "@") }
+
+func parseServer(entry string) (string, error) {
+	_, _, err := SplitAddr(entry)
+	return entry, err
+}
+
+// parseClusterID accepts 16 bytes as URL-safe base64, like `kafka-storage.sh random-uuid`.
+func parseClusterID(id string) (string, error) {
+	if raw, err := base64.RawURLEncoding.DecodeString(id); id != "" && (err != nil || len(raw) != 16) {
+		return "", fmt.Errorf("%q is not a Kafka UUID; create one with `kafka-storage.sh random-uuid`, "+
+			"or omit the flag", id)
+	}
+	return id, nil
+}
+
+func parseMetadataVersion(text string) (records.MetadataVersion, error) {
+	version, err := records.ParseMetadataVersion(text)
+	if err != nil || version > records.LatestMetadataVersion { // a later one is not released yet
+		return 0, fmt.Errorf("%q is not supported; use %v to %v",
+			text, records.MinMetadataVersion, records.LatestMetadataVersion)
+	}
+	return version, nil
+}
+
+func parseControllers(text string) ([]string, error) {
+	principals, err := access.Principals(text)
+	if err == nil && slices.Contains(principals, wire.Anonymous) {
+		err = fmt.Errorf("%s would let any client vote; name the certificates of the controllers", wire.Anonymous)
+	}
+	return principals, err
+}

@@ -1,0 +1,110 @@
+// Package config turns flags and a properties file into Settings, which are plain data.
+//
+// Each setting is one row of the table in table.go. The parser, the flags with their help, the list
+// of ignored keys and docs/settings.md all come from that table. Flags override the file, and the
+// file overrides the defaults.
+package config
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"yakt/controller/plan"
+	"yakt/raftlog"
+)
+
+// Settings is the configuration of one node. The table explains each field.
+type Settings struct {
+	plan.Settings // the settings of the active controller's decisions
+
+	NodeID   int32
+	Listener            // the first one, by which controllers reach each other
+	Others   []Listener // for clients only
+	DataDir  string
+
+	// These only matter for an empty data directory.
+	ClusterID          string // empty: the stored id, or a random one for a new cluster
+	MetadataVersionSet bool
+	Peers              []raftlog.Peer // members of the quorum to join
+	Wait               bool
+	Voters             []raftlog.Peer // without Peers: all members of a quorum to start together
+	MissingUsers       error          // the file of --add-scram does not exist
+
+	HTTP           string // HTTPOff, HTTPRead or HTTPFull
+	Health         string // an address or HealthOff; empty: the node chooses
+	ListController bool
+	LogLevel       string
+
+	ControllerPrincipals []string
+	CleartextPasswords   bool
+	AcceptPlaintext      bool
+	AllowLessSecurity    bool
+
+	LeaderTimeout    time.Duration
+	SnapshotBytes    int64
+	SnapshotInterval time.Duration
+	MaxFrameBytes    int32
+	MaxConnections   int
+	IdleTimeout      time.Duration
+
+	// Ignored lists the keys of the file that have no effect.
+	Ignored []string
+
+	inputs
+}
+
+// inputs are the values from which Load derives other settings.
+type inputs struct {
+	peers       *string // the flag -e
+	ownEntryAt  string  // the address of this node in -e; empty: -e does not list this node
+	voters      []raftlog.Peer
+	bootstrap   []string
+	addScram    []string
+	firstUsers  []firstUser
+	rebalance   bool
+	quotaWindow time.Duration
+	quotaCount  int
+}
+
+// The values of Settings.HTTP, and the one of Settings.Health that is not an address.
+const (
+	HTTPOff   = "off"
+	HTTPRead  = "read"
+	HTTPFull  = "full"
+	HealthOff = "off"
+)
+
+// Default returns the settings of a node without flags and file.
+func Default() Settings {
+	s := defaults()
+	s.derive()
+	return s
+}
+
+// defaults applies the default of each row.
+func defaults() Settings {
+	s := Settings{Settings: plan.Settings{Properties: map[string]string{}}}
+	s.Protocol = Plaintext
+	for row := range rows(&s) {
+		if row.Default == "" {
+			continue
+		}
+		if err := row.Value.set(row.Default); err != nil {
+			panic(fmt.Errorf("the default of %s%s: %w", row.Key, row.Flag, err))
+		}
+	}
+	return s
+}
+
+// derive sets the fields that depend on several rows.
+func (s *Settings) derive() {
+	if s.DataDir == "" {
+		s.DataDir = filepath.Join("yakt-data", strconv.Itoa(int(s.NodeID)))
+	}
+	if !s.rebalance {
+		s.LeaderImbalanceInterval = 0
+	}
+	s.MutationWindow = time.Duration(s.quotaCount) * s.quotaWindow
+}

@@ -1,0 +1,271 @@
+package config
+
+import (
+	"errors"
+	"iter"
+	"math"
+	"strings"
+	"time"
+
+	"yakt/controller/configs"
+	"yakt/records"
+)
+
+// A row describes one setting. It has a key, a flag, or both.
+type row struct {
+	Key   string // in the properties file
+	Flag  string // such as "-i, --node-id=ID"
+	Value value
+	// Default is parsed like any other value. Otherwise describes a default that depends on other
+	// settings, or that the package which reads the key applies.
+	Default, Otherwise string
+	Meaning            string
+}
+
+// A section is a part of the table, and of the reference page.
+type section struct {
+	title, intro string
+	rows         []row
+}
+
+// Keys that messages outside the table name. Kafka does not have those that begin with yakt.
+const (
+	ControllersKey = "yakt.controller.principals"
+	PlaintextKey   = "yakt.accept.plaintext"
+	HealthKey      = "yakt.health.address"
+	TokenKey       = "delegation.token.secret.key"
+	MaxSessionKey  = "connections.max.reauth.ms"
+)
+
+const (
+	maxInt  = math.MaxInt32
+	maxLong = math.MaxInt64
+	ms      = time.Millisecond
+)
+
+// rows yields all rows, bound to the fields of s.
+func rows(s *Settings) iter.Seq[row] {
+	return func(yield func(row) bool) {
+		for _, section := range table(s) {
+			for _, row := range section.rows {
+				if !yield(row) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// table returns all settings. The defaults are Apache Kafka's, unless a comment gives a reason.
+func table(s *Settings) []section {
+	return []section{{title: "Node", rows: []row{
+		{Key: "node.id", Flag: "-i, --node-id=ID", Value: number(&s.NodeID, 0, maxInt), Default: "1",
+			Meaning: "Id of this node. No other controller or broker may have it."},
+		{Key: "process.roles", Value: value{kind: "controller", set: checkRoles}, Default: "controller",
+			Meaning: "YAKt is only a controller."},
+		{Flag: "-d, --data-dir=DIR", Value: text(&s.DataDir), Otherwise: "yakt-data/ID",
+			Meaning: "Data directory. An empty one starts a new cluster, unless other controllers are listed."},
+		{Key: "metadata.log.dir", Value: passed("directory"), Meaning: "Data directory."},
+		{Key: "log.dirs", Value: passed("list of directories"),
+			Meaning: "Without `metadata.log.dir`, the first one is the data directory."},
+		{Key: "log.dir", Value: passed("directory"), Meaning: "Stands in for `log.dirs`."},
+		{Flag: "--log-level=LEVEL", Value: choice(&s.LogLevel, "debug", "info", "warn", "error"), Default: "info",
+			Meaning: "Lowest level to log: debug, info, warn or error."},
+	}}, {title: "Listeners", rows: []row{
+		{Flag: "-a, --addr=HOST:PORT", Value: text(&s.Addr), Default: "127.0.0.1:5010",
+			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},
+		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), Otherwise: "the address of -a",
+			Meaning: "Address for brokers, clients and other controllers."},
+		{Flag: "--listener-name=NAME", Value: text(&s.ListenerName), Default: "CONTROLLER",
+			Meaning: "Name of the listener, the first in the brokers' `controller.listener.names`."},
+		{Key: "controller.listener.names", Value: passed("list of names"), Otherwise: "CONTROLLER",
+			Meaning: "The listeners of this node. Controllers reach each other by the first one."},
+		{Key: "listeners", Value: passed("list of NAME://HOST:PORT"), Meaning: "Addresses to listen on."},
+		{Key: "advertised.listeners", Value: passed("list of NAME://HOST:PORT"),
+			Meaning: "Addresses for other nodes."},
+		{Key: "listener.security.protocol.map", Value: passed("list of NAME:PROTOCOL"),
+			Meaning: "Maps each listener to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
+		{Flag: "--http=off|read|full", Value: choice(&s.HTTP, HTTPOff, HTTPRead, HTTPFull), Default: HTTPFull,
+			Meaning: "Allowed HTTP requests: none, only reads, or all."},
+		{Key: HealthKey, Flag: "--health=HOST:PORT|off", Value: parsed(&s.Health, "HOST:PORT or off", parseHealth),
+			Otherwise: "on 127.0.0.1 if clients need certificates",
+			Meaning:   "Separate address for /livez, /readyz and /metrics, without authentication."},
+		{Flag: "--list-controller=BOOL", Value: boolean(&s.ListController), Default: "true",
+			Meaning: "Include the active controller in the metadata for clients."},
+		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
+		// 8 MiB, and decoding takes a multiple of the request's size.
+		{Key: "socket.request.max.bytes", Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
+			Meaning: "Largest request. At most 16777215 counts."},
+		// Kafka has no limit, but the store must never run out of file descriptors.
+		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
+			Meaning: "Limit of Kafka connections, and separately of HTTP connections."},
+		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, 1, maxLong), Default: "600000",
+			Meaning: "Closes idle Kafka connections. Idle HTTP connections close after a minute."},
+	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
+		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peers, "list", pointer),
+			Meaning: "Members of the quorum to join. Only a node with an empty data directory uses them."},
+		{Flag: "--wait", Value: boolean(&s.Wait),
+			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
+		{Key: "controller.quorum.voters", Value: list(&s.voters, "ID@HOST:PORT", parseVoter),
+			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
+		{Key: "controller.quorum.bootstrap.servers", Value: optional(list(&s.bootstrap, "HOST:PORT", parseServer)),
+			Meaning: "Members of the quorum to join."},
+		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
+			Default: "2000", Meaning: "A leader that is silent for longer is replaced."},
+	}}, {title: "New cluster", rows: []row{
+		{Flag: "--cluster-id=UUID", Value: parsed(&s.ClusterID, "text", parseClusterID), Otherwise: "random",
+			Meaning: "Id for a new cluster. A directory of another cluster is refused."},
+		{Flag: "--metadata-version=VERSION", Value: parsed(&s.MetadataVersion, "version", parseMetadataVersion),
+			Default: records.DefaultMetadataVersion.String(),
+			Meaning: "Kafka's metadata.version for a new cluster, up to " + records.LatestMetadataVersion.String() +
+				". Kafka 4.0 brokers need 4.0-IV3 or lower."},
+		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.addScram),
+			Meaning: "User for a new cluster, as for Kafka's format tool, or a file with one on each line."},
+		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",
+			Meaning: "A new cluster stores it as the default of all brokers, which overrides their files."},
+	}}, {title: "Brokers and topics", rows: []row{
+		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
+			Meaning: "A broker that is silent for longer is fenced."},
+		{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
+			Meaning: "For topics that do not set it."},
+		{Key: "default.replication.factor", Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
+			Default: "1", Meaning: "For topics that do not set it."},
+		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
+			Meaning: "Elect a replica outside the ISR if no other is alive."},
+		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.rebalance), Default: "true",
+			Meaning: "Move leadership back to preferred leaders."},
+		{Key: "leader.imbalance.check.interval.seconds",
+			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
+			Meaning: "How often, for at most 1000 partitions at a time."},
+		{Key: "controller.quota.window.num", Value: number(&s.quotaCount, 1, 1000), Default: "11",
+			Meaning: "An unused quota on metadata changes adds up for this many windows."},
+		{Key: "controller.quota.window.size.seconds", Value: duration(&s.quotaWindow, time.Second, 1, 1_000_000),
+			Default: "1", Meaning: "Length of such a window."},
+	}}, {title: "Metadata log", rows: []row{
+		// Kafka writes one every 500 ms; see decision 22.
+		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",
+			Meaning: "Write a NoOp record after this time without a change. 0: never."},
+		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),
+			Default: "20971520", Meaning: "Take a snapshot after this much log."},
+		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
+			Default: "3600000", Meaning: "Take one at least this often. 0: only by size."},
+	}}, {title: "Security", rows: []row{
+		{Key: authorizerKey, Value: passed("class"),
+			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
+		{Key: superUsersKey, Value: passed("principals, separated by `;`"), Meaning: "They may do everything."},
+		{Key: allowEveryoneKey, Value: passed(booleanKind), Otherwise: "false",
+			Meaning: "Whether a resource without any ACL is open to all."},
+		{Key: ControllersKey,
+			Value:   optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllers)),
+			Meaning: "Further principals that count as controllers."},
+		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
+			Meaning: "Accept plain text beside TLS, while a running cluster turns TLS on or off."},
+		{Key: "yakt.allow.cleartext.passwords", Value: boolean(&s.CleartextPasswords), Default: "false",
+			Meaning: "Accept PLAIN and passwords over HTTP from other machines without TLS."},
+		{Flag: LessSecurityFlag, Value: boolean(&s.AllowLessSecurity),
+			Meaning: "Start although this turns off TLS, authentication or the authorizer of the cluster."},
+		{Key: TokenKey, Value: optional(text(&s.TokenKey)), Meaning: "Turns on delegation tokens."},
+		{Key: "delegation.token.max.lifetime.ms", Value: duration(&s.TokenMaxLifetime, ms, 1, maxLong),
+			Default: "604800000", Meaning: "A token cannot be renewed beyond this age."},
+		{Key: "delegation.token.expiry.time.ms", Value: duration(&s.TokenExpiry, ms, 1, maxLong),
+			Default: "86400000", Meaning: "How long a token works without renewal."},
+		{Key: "delegation.token.expiry.check.interval.ms", Value: duration(&s.TokenCheckInterval, ms, 1, maxLong),
+			Default: "3600000", Meaning: "How often expired tokens are removed."},
+	}}, tlsSection, saslSection, topicSection()}
+}
+
+// LessSecurityFlag is the flag of Settings.AllowLessSecurity.
+const LessSecurityFlag = "--allow-less-security"
+
+var tlsSection = section{
+	title: "TLS",
+	intro: "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
+	rows: []row{
+		{Key: "ssl.keystore.type", Value: passed("JKS, PKCS12 or PEM"), Otherwise: "JKS"},
+		{Key: "ssl.keystore.location", Value: passed("file"), Meaning: "This node's key and certificate."},
+		{Key: "ssl.keystore.password", Value: passed("secret")},
+		{Key: "ssl.key.password", Value: passed("secret"), Meaning: "For an encrypted key."},
+		{Key: "ssl.keystore.key", Value: passed("PEM text"), Meaning: "The key, instead of a file."},
+		{Key: "ssl.keystore.certificate.chain", Value: passed("PEM text"), Meaning: "Its certificates."},
+		{Key: "ssl.truststore.type", Value: passed("JKS, PKCS12 or PEM"), Otherwise: "JKS"},
+		{Key: "ssl.truststore.location", Value: passed("file"), Meaning: "The CAs of clients and controllers."},
+		{Key: "ssl.truststore.password", Value: passed("secret")},
+		{Key: "ssl.truststore.certificates", Value: passed("PEM text"), Meaning: "The CAs, instead of a file."},
+		{Key: "ssl.client.auth", Value: passed("none, requested or required"), Otherwise: "none",
+			Meaning: "Whether clients need a certificate. With SASL it only counts with a listener's prefix."},
+		{Key: "ssl.principal.mapping.rules", Value: passed("rules"), Otherwise: "DEFAULT",
+			Meaning: "From the subject of a certificate to a principal."},
+		{Key: "ssl.enabled.protocols", Value: passed("list"), Otherwise: "TLSv1.2,TLSv1.3"},
+		{Key: "ssl.cipher.suites", Value: passed("list"), Otherwise: "Go's"},
+		{Key: "ssl.endpoint.identification.algorithm", Value: passed("https or empty"), Otherwise: "https",
+			Meaning: "Empty: the certificates of other controllers may have any host name."},
+		{Key: "ssl.allow.dn.changes", Value: passed(booleanKind), Otherwise: "false",
+			Meaning: "Load a replaced certificate that has another subject."},
+		{Key: "ssl.allow.san.changes", Value: passed(booleanKind), Otherwise: "false",
+			Meaning: "Load a replaced certificate that lacks a host name."},
+	},
+}
+
+var saslSection = section{
+	title: "SASL",
+	intro: "These keys take the same prefix, or that of one mechanism: `listener.name.NAME.MECHANISM.`",
+	rows: []row{
+		{Key: "sasl.enabled.mechanisms", Value: passed("list"),
+			Meaning: "Any of SCRAM-SHA-512, SCRAM-SHA-256, PLAIN and OAUTHBEARER."},
+		{Key: "sasl.jaas.config", Value: passed("secret"), Meaning: "The login module of a mechanism."},
+		{Key: "sasl.mechanism.controller.protocol", Value: passed("mechanism"),
+			Meaning: "PLAIN: controllers authenticate to each other with a password."},
+		{Key: MaxSessionKey, Value: passed("0 or more"), Otherwise: "0",
+			Meaning: "Clients authenticate again after this time. 0: never."},
+		{Key: "sasl.oauthbearer.jwks.endpoint.url", Value: passed("URL"),
+			Meaning: "The public keys (JWKS) of the issuer of tokens: an `https:` URL, or a file."},
+		{Key: "sasl.oauthbearer.expected.issuer", Value: passed("text"), Meaning: "The claim `iss` of each token."},
+		{Key: "sasl.oauthbearer.expected.audience", Value: passed("list"),
+			Meaning: "One of these must be in the claim `aud`."},
+		{Key: "sasl.oauthbearer.allow.unverified.issuer", Value: passed(booleanKind), Otherwise: "false",
+			Meaning: "Accept any issuer."},
+		{Key: "sasl.oauthbearer.allow.unverified.audience", Value: passed(booleanKind), Otherwise: "false",
+			Meaning: "Accept tokens for other services too."},
+		{Key: "sasl.oauthbearer.sub.claim.name", Value: passed("text"), Otherwise: "sub",
+			Meaning: "The claim that names the user."},
+		{Key: "sasl.oauthbearer.clock.skew.seconds", Value: passed("0 or more"), Otherwise: "30",
+			Meaning: "How long a token still works after it has expired."},
+		{Key: "sasl.oauthbearer.jwks.endpoint.refresh.ms", Value: passed("1 or more"), Otherwise: "3600000",
+			Meaning: "How often the keys are fetched."},
+		{Key: "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Value: passed("1 or more"), Otherwise: "10000",
+			Meaning: "The pause after a failed fetch."},
+		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passed("list"),
+			Meaning: "Must list a file of keys. If it is set, it limits `https:` URLs too."},
+	},
+}
+
+// topicSection has the keys that a topic inherits if its own config has no value.
+func topicSection() section {
+	topics := section{
+		title: "Defaults of topics",
+		intro: "Topics inherit these keys, with Kafka's types and defaults:",
+	}
+	for _, key := range topicDefaults {
+		topics.rows = append(topics.rows, row{Key: key, Value: value{set: func(text string) error {
+			if problem := configs.CheckProperty(key, text); problem != "" {
+				return errors.New(strings.TrimPrefix(strings.TrimSuffix(problem, "."), key+" "))
+			}
+			return nil
+		}}})
+	}
+	return topics
+}
+
+var topicDefaults = []string{
+	"compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
+	"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms",
+	"log.cleaner.min.cleanable.ratio", "log.cleaner.min.compaction.lag.ms", "log.cleanup.policy",
+	"log.flush.interval.messages", "log.flush.interval.ms", "log.flush.scheduler.interval.ms",
+	"log.index.interval.bytes", "log.index.size.max.bytes",
+	"log.local.retention.bytes", "log.local.retention.ms",
+	"log.message.timestamp.after.max.ms", "log.message.timestamp.before.max.ms", "log.message.timestamp.type",
+	"log.preallocate", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
+	"log.retention.bytes", "log.retention.hours", "log.retention.minutes", "log.retention.ms",
+	"log.roll.hours", "log.roll.jitter.hours", "log.roll.jitter.ms", "log.roll.ms",
+	"log.segment.bytes", "log.segment.delete.delay.ms", "max.decompressed.message.bytes", "message.max.bytes",
+}

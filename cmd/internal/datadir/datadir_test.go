@@ -1,0 +1,102 @@
+package datadir_test
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/datadir"
+)
+
+// writeFiles returns a new directory with files. A name that ends with a slash is a folder.
+func writeFiles(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		folder, file := filepath.Split(name)
+		err := os.MkdirAll(filepath.Join(dir, folder), 0o700)
+		if err == nil && file != "" {
+			err = os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestStartRecognizesEachKindOfDirectory(t *testing.T) {
+	const (
+		ids    = "cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\ndirectory.id=ruRyuZ-yR8SS4MQsXNvZHw\n"
+		kafkas = "#\n#Tue Mar 03 10:00:00 UTC 2026\n" + ids + "version=1\n"
+		own    = "#\nversion=1\n" + ids
+		meta   = "meta.properties"
+		zero   = datadir.MetadataDir + "/00000000000000000000-0000000000.checkpoint"
+		log    = datadir.MetadataDir + "/00000000000000000000.log"
+		apache = "yakt migrate in"
+	)
+	type files = map[string]string
+	for name, test := range map[string]struct {
+		files   files
+		refusal string
+	}{
+		"formatted by 4.0":        {files{meta: kafkas, "bootstrap.checkpoint": ""}, apache},
+		"formatted by 4.4":        {files{meta: kafkas, zero: ""}, apache},
+		"formatted for a broker":  {files{meta: kafkas}, apache},
+		"without quorum-state":    {files{meta: kafkas, log: ""}, apache},
+		"without meta.properties": {files{log: ""}, apache},
+		"after a mistaken start":  {files{meta: kafkas, zero: "", "raft/": ""}, apache},
+		"of migrate out":          {files{meta: own, log: ""}, apache},
+		"sealed":                  {files{meta + ".migrated": kafkas, meta: "version=99\n"}, apache},
+		"moved":                   {files{meta + ".migrated": kafkas, log: "", "migrated.to": "/new\n"}, "log to /new"},
+		"without its database":    {files{meta: own}, "no folder raft"},
+		"unfinished":              {files{".yakt-part/raft/": ""}, "repeat that command"},
+		"split":                   {files{".yakt-whole/" + meta: own, "raft/": ""}, "repeat that command"},
+		"empty volume":            {files{"lost+found/": ""}, ""},
+		"migrated":                {files{meta: own, zero: "", "raft/": ""}, ""},
+		"begun after a format":    {files{meta: kafkas, datadir.MetadataDir + "/": "", "raft/": ""}, ""},
+	} {
+		isNew, err := datadir.Inspect(writeFiles(t, test.files))
+		if test.refusal == "" && (err != nil || isNew != (test.files[meta] == "")) ||
+			test.refusal != "" && (err == nil || !strings.Contains(err.Error(), test.refusal)) {
+			t.Errorf("%s: new %t, %v", name, isNew, err)
+		}
+	}
+}
+
+func TestDiskErrorsNameTheirRemedy(t *testing.T) {
+	for cause, want := range map[syscall.Errno]string{
+		syscall.ENOSPC: "free some space", syscall.EROFS: "mount it for writing", syscall.EMFILE: "ulimit",
+		syscall.ENOLCK: "no locks", syscall.EIO: "check it", syscall.EACCES: "chmod",
+	} {
+		err := datadir.WithRemedy(&fs.PathError{Op: "open", Path: filepath.Join(t.TempDir(), "a", "b"), Err: cause})
+		if !errors.Is(err, cause) || !strings.Contains(err.Error(), want) {
+			t.Error(err)
+		}
+	}
+	if err := os.NewSyscallError("bind", syscall.EACCES); datadir.WithRemedy(err) != err {
+		t.Error("a port is taken for a file")
+	}
+}
+
+func TestOtherOwnerIsNamed(t *testing.T) {
+	dir := filepath.Join(writeFiles(t, map[string]string{"my data/meta.properties": "", "my data/raft/a": ""}), "my data")
+	file := filepath.Join(dir, "raft", "a")
+	if err := errors.Join(os.Chown(file, 54321, -1), os.Chown(dir+"/meta.properties", 54321, -1)); err != nil {
+		t.Skip("only root can give files away:", err)
+	}
+	err := datadir.WithRemedy(&fs.PathError{Op: "open", Path: file, Err: syscall.EACCES})
+	cmdtest.CheckRefused(t, err, "belongs to the user 54321")
+	cmdtest.CheckRefused(t, err, "chown -R root '"+dir+"'")
+	var logged strings.Builder
+	datadir.WarnOfOtherOwner(dir, slog.New(slog.NewTextHandler(&logged, nil)))
+	if !strings.Contains(logged.String(), "chown -R 54321") {
+		t.Errorf("root gets the warning %q", logged.String())
+	}
+}

@@ -1,0 +1,134 @@
+package datadir
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"iter"
+
+	"yakt/cmd/internal/progress"
+	"yakt/controller/image"
+	"yakt/raftlog"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/offline"
+	"yakt/records"
+)
+
+// MetadataDir is Kafka's name for the directory of the metadata log.
+const MetadataDir = image.MetadataTopic + "-0"
+
+// OpenStopped opens the data directory of a stopped node.
+func OpenStopped(dir string) (*offline.Directory, error) {
+	s, err := offline.Open(dir)
+	return s, StopFirst(err)
+}
+
+// StopFirst adds the remedy to the error of a directory that is in use.
+func StopFirst(err error) error {
+	if errors.Is(err, raftlog.ErrInUse) {
+		return fmt.Errorf("stop the node first: %w", err)
+	}
+	return err
+}
+
+// ReplayLog returns the image at the end of a stopped node's log. With a nil progress it prints
+// nothing.
+func ReplayLog(s *offline.Directory, steps *progress.Reporter) (*image.Image, error) {
+	base, err := NewestSnapshot(s)
+	if err != nil {
+		return nil, err
+	}
+	return ReplayAfter(base, s, steps)
+}
+
+// NewestSnapshot returns an empty image if there is no snapshot.
+func NewestSnapshot(s *offline.Directory) (*image.Image, error) {
+	snapshots := s.Snapshots()
+	if len(snapshots) == 0 {
+		return new(image.Image), nil
+	}
+	return readSnapshot(s, snapshots[len(snapshots)-1])
+}
+
+// ReplayAfter is ReplayLog for a snapshot that is already an image.
+func ReplayAfter(base *image.Image, s *offline.Directory, steps *progress.Reporter) (*image.Image, error) {
+	return Replay(base, func(yield func(records.Batch, error) bool) {
+		for b, err := range s.Batches() {
+			if steps != nil && err == nil {
+				steps.Show("checked up to offset %d of %d", b.EndOffset(), s.EndOffset())
+			}
+			if !yield(b, err) {
+				return
+			}
+		}
+	})
+}
+
+// Replay returns the image after the batches that follow base. Earlier batches may precede them.
+func Replay(base *image.Image, batches iter.Seq2[records.Batch, error]) (img *image.Image, err error) {
+	defer func() {
+		switch failed := recover().(type) {
+		case nil:
+		case *image.ReplayError:
+			img = nil
+			err = failed
+		default:
+			panic(failed)
+		}
+	}()
+	edit := base.Edit()
+	for b, err := range batches {
+		if err != nil {
+			return nil, err
+		}
+		if b.BaseOffset() >= edit.View().EndOffset() {
+			edit.ReplayBatch(b)
+		}
+	}
+	return edit.Image(), nil
+}
+
+func readSnapshot(s *offline.Directory, id records.SnapshotID) (*image.Image, error) {
+	file, err := s.OpenSnapshot(id)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return image.ReadCheckpoint(id, bufio.NewReaderSize(file, 64<<10))
+}
+
+// OpenApache opens the log directory of a stopped Apache process, or a copy in that layout.
+func OpenApache(dir string, steps *progress.Reporter) (*migrate.Apache, error) {
+	defer steps.During("reading " + dir)()
+	a, err := migrate.OpenApache(dir)
+	return a, StopFirst(err)
+}
+
+// ReplayApache returns the image at the end of a log in Apache's layout.
+func ReplayApache(a *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
+	defer steps.During("checking the records")()
+	base := new(image.Image)
+	if a.Checkpoint != nil {
+		file, err := a.OpenCheckpoint()
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		if base, err = image.ReadCheckpoint(*a.Checkpoint, bufio.NewReaderSize(file, 64<<10)); err != nil {
+			return nil, err
+		}
+	}
+	img, err := Replay(base, a.Batches())
+	if err != nil {
+		return nil, fmt.Errorf("YAKt cannot read this log: %w", err)
+	}
+	return img, nil
+}
+
+// CheckNoBroker refuses the id of a broker for a new controller.
+func CheckNoBroker(img *image.Image, id int32) error {
+	if _, isBroker := img.Broker(id); isBroker {
+		return fmt.Errorf("a broker has the id %d; choose another one with -i", id)
+	}
+	return nil
+}

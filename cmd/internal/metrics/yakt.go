@@ -1,0 +1,73 @@
+package metrics
+
+import (
+	"runtime/debug"
+	"strconv"
+)
+
+// addYakt adds the metrics that Apache's controllers do not have.
+func (s *scrape) addYakt() {
+	s.histogram("yakt_queue_seconds", "Time that changes waited in the queue of the active controller.",
+		s.controller.Queued)
+	s.histogram("yakt_log_sync_seconds", "Time of each synced write to the disk.", s.log.SyncTimes)
+	s.histogram("yakt_log_commit_seconds",
+		"Time from writing a batch as the leader until it was committed and applied.",
+		s.log.Commits)
+	s.histogram("yakt_log_apply_seconds", "Time to apply the batches that were committed together.", s.log.Applies)
+	for key, api := range s.wire.APIs {
+		s.histogram("yakt_request_seconds", "Time from the arrival of a request until its response was sent.",
+			api.Total, "api", apiName(key))
+	}
+	s.gauge("yakt_unread_response_bytes", "Memory of the responses that brokers and clients have not read yet.",
+		float64(s.wire.UnreadBytes))
+	web := s.node.HTTP.Metrics()
+	s.histogram("yakt_http_request_seconds", "Time from the header of an HTTP request to the end of its response.",
+		web.Times)
+	for status, n := range web.Responses {
+		s.counter("yakt_http_responses_total", "HTTP responses by status.", float64(n), "code", strconv.Itoa(status))
+	}
+	if s.controller.Active {
+		s.gauge("yakt_quorum_spare_controllers", "Controllers that may fail before no change is possible. "+
+			"Only the active controller knows it.", float64(s.log.Available-s.log.Voters/2-1))
+	}
+	s.gauge("yakt_quorum_expected_voters", "Controllers that the quorum is meant to have: "+
+		"its members, or those in this node's settings if they are more.",
+		float64(max(s.log.Voters+s.log.Learners, s.node.NamedVoters)))
+	if free := s.log.FreeBytes; free != nil {
+		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.", float64(*free))
+	}
+	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
+		float64(s.node.OldControllers))
+	s.addProcess()
+}
+
+// addProcess adds the metrics that need no log.
+func (s *scrape) addProcess() {
+	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.Ready)
+	for listener, expiry := range s.node.Certificates {
+		s.gauge("yakt_certificate_expiry_timestamp_seconds", "When the certificate that a listener uses expires.",
+			float64(expiry.Unix()), "listener", listener)
+	}
+	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
+}
+
+// buildLabels returns the labels that describe the program.
+func buildLabels() []string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return nil
+	}
+	revision := "unknown"
+	for _, setting := range info.Settings {
+		if setting.Key == "vcs.revision" {
+			revision = setting.Value
+		}
+	}
+	return []string{"goversion", info.GoVersion, "revision", revision, "version", info.Main.Version}
+}
+
+// addStarting adds the few metrics that a node knows without a log.
+func (s *scrape) addStarting() {
+	s.addActive()
+	s.addProcess()
+}

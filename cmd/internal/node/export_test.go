@@ -1,0 +1,30 @@
+package node
+
+import (
+	"log/slog"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/security"
+)
+
+// For the tests that run nodes with cmdtest, which imports this package.
+var (
+	HealthAddr     = healthAddr
+	ListenHealth   = listenHealth
+	RegistrationOf = registrationOf
+)
+
+const HealthPortOffset = healthPortOffset
+
+func (n *Node) Logger() *slog.Logger { return n.logger }
+
+// MustRegister reports whether a new process of this node would register.
+func (n *Node) MustRegister() (bool, error) {
+	request, err := registrationOf(&n.settings)
+	return err == nil && (&registrar{controller: n.controller, log: n.log, request: request}).due(), err
+}
+
+func Missing(s config.Settings, secure *security.Node, expected datadir.Protection) []string {
+	return (&Node{settings: s, security: secure}).missing(expected)
+}

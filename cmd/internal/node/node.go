@@ -1,0 +1,194 @@
+// Package node assembles a controller from its settings: the ports, the metadata log, the
+// controller, the servers for Kafka's protocol and HTTP, and the work in the background. Start and
+// Close are one call each. The package has no global state and never ends the process, so several
+// nodes can run in one.
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/httpapi"
+	"yakt/raftlog"
+	"yakt/wire"
+)
+
+// ShutdownTimeout is how long requests in progress may take when a node stops.
+const ShutdownTimeout = 5 * time.Second
+
+// never is the interval of work that is switched off.
+const never = 100 * 365 * 24 * time.Hour
+
+// Options has what a node needs beside its settings. The zero value works.
+type Options struct {
+	Logger *slog.Logger // nil: no log
+	// Fatal is called if the metadata log cannot go on, and must not return. Nil: it panics.
+	Fatal func(error)
+	// Port replaces the socket of the first listener. The node closes it.
+	Port net.Listener
+}
+
+// Node is one running controller with its servers.
+type Node struct {
+	settings config.Settings
+	security *security.Node
+	logger   *slog.Logger
+	ports    ports
+	newDir   bool // the data directory was empty
+
+	mux        *wire.Mux
+	controller *controller.Controller
+	log        *raftlog.Log
+	kafka      *wire.Server
+	web        *httpapi.Server
+	failed     chan error // receives the result of each Serve
+
+	obstacle       atomic.Pointer[error] // see starting
+	oldControllers atomic.Int64          // see watchOldControllers
+	loggedErrors   atomic.Uint64
+
+	background     sync.WaitGroup // see startBackground
+	stopBackground context.CancelFunc
+}
+
+// Start returns when the node accepts requests, with or without a known leader. Until then it
+// answers health checks, and ctx can end the wait for a quorum. It refuses a data directory that
+// the start would harm, or leave less secure.
+func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
+	s.Others = slices.Clone(s.Others)
+	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
+	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	if err := n.prepare(); err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	registration, err := registrationOf(&n.settings)
+	if err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	olderCluster := n.stopForOlderCluster()
+	n.controller = controller.New(n.controllerConfig(registration, olderCluster))
+	n.security.Users.SetController(n.controller)
+	n.mux = newMux(n.ports.first, &n.settings, n.security, n.logger)
+	for i, l := range n.security.Others {
+		n.mux.Add(n.ports.others[i], wire.MuxConfig{
+			Name: l.ListenerName, TLS: l.TLS, SASL: l.SASL, Cleartext: s.CleartextPasswords,
+		})
+	}
+	n.awaits("")
+	n.serveHTTP()
+	if n.log, err = raftlog.Open(n.logConfig(ctx, o.Fatal, olderCluster)); err != nil {
+		deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		return nil, errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)), n.mux.Close())
+	}
+	n.controller.Start(n.log)
+	n.security.Users.SetLog(n.log)
+	n.kafka = newKafkaServer(n.settings, Handler(n.controller), n.logger)
+	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
+	n.web.SetClusterID(n.log.ClusterID())
+	n.obstacle.Store(nil)
+	n.startBackground(context.WithoutCancel(ctx), registration)
+	n.rememberProtection()
+	return n, nil
+}
+
+// prepare loads the security, checks the data directory and opens the ports.
+func (n *Node) prepare() (err error) {
+	s := &n.settings
+	if n.security, err = security.Load(*s); err != nil {
+		return err
+	}
+	if n.newDir, err = datadir.Inspect(s.DataDir); err != nil {
+		return err
+	}
+	if n.newDir {
+		err = s.CheckFirstStart()
+	} else {
+		err = cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
+	}
+	if err != nil {
+		return err
+	}
+	if s.MissingUsers != nil {
+		n.logger.Warn("--add-scram ignored; the file is missing", "err", s.MissingUsers)
+	}
+	if err := n.openPorts(); err != nil {
+		return err
+	}
+	datadir.WarnOfOtherOwner(s.DataDir, n.logger)
+	for _, r := range n.security.Risks(n.isLocal) {
+		n.logger.Warn(r.Warning, "advice", r.Advice)
+	}
+	return nil
+}
+
+// Addr returns the address at which the first listener listens.
+func (n *Node) Addr() string { return n.ports.first.Addr().String() }
+
+// HealthAddr returns the separate address for health checks, or an empty string.
+func (n *Node) HealthAddr() string {
+	if n.ports.health == nil {
+		return ""
+	}
+	return n.ports.health.Addr().String()
+}
+
+// Controller returns the node's controller.
+func (n *Node) Controller() *controller.Controller { return n.controller }
+
+// Log returns the node's metadata log.
+func (n *Node) Log() *raftlog.Log { return n.log }
+
+// Wait returns when ctx ends, or with the error of a server that has failed.
+func (n *Node) Wait(ctx context.Context) error {
+	select {
+	case err := <-n.failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// Close stops the node. Requests in progress have ShutdownTimeout to finish. The servers for Kafka
+// and HTTP stop at the same time. The log closes last, because requests read it.
+func (n *Node) Close() error {
+	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
+	defer cancel()
+	n.stopBackground()
+	n.background.Wait()
+	// Clients that ask during the shutdown already learn the new leader.
+	n.log.Resign()
+	var serving sync.WaitGroup
+	var kafkaErr, webErr error
+	serving.Go(func() { kafkaErr = n.kafka.Shutdown(ctx) })
+	serving.Go(func() { webErr = n.web.Shutdown(ctx) })
+	serving.Wait()
+	n.controller.Close()
+	return errors.Join(
+		shutdownError("stop the Kafka server", kafkaErr),
+		shutdownError("stop the HTTP server", webErr),
+		shutdownError("close the metadata log", n.log.Close()),
+		shutdownError("close the port", n.mux.Close()),
+	)
+}
+
+// shutdownError adds the failed step to an error. A connection that was still busy at the deadline
+// is no failure.
+func shutdownError(step string, err error) error {
+	if err == nil || errors.Is(err, context.DeadlineExceeded) {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", step, err)
+}

@@ -1,0 +1,138 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/metrics"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/httpapi"
+	"yakt/raftlog"
+	"yakt/wire"
+)
+
+// This file hands the settings to the parts of a node.
+
+const (
+	// firstBytesTimeout is how long a new connection may take to send its first bytes.
+	firstBytesTimeout = 10 * time.Second
+	// maxFirstFrame limits Kafka requests to lengths whose first byte is 0. The port recognizes
+	// Kafka's protocol by that byte.
+	maxFirstFrame = 16<<20 - 1
+)
+
+// newMux serves the first listener. It may lower the limit of connections in s.
+func newMux(port net.Listener, s *config.Settings, secure *security.Node, logger *slog.Logger) *wire.Mux {
+	for _, l := range secure.All() {
+		if l.TLS != nil {
+			l.TLS.Logger = logger
+		}
+	}
+	return wire.NewMux(port, wire.MuxConfig{
+		Name:       s.ListenerName,
+		TLS:        secure.TLS,
+		SASL:       secure.SASL,
+		Cleartext:  s.CleartextPasswords,
+		Controller: secure.IsController,
+		Deadline:   firstBytesTimeout,
+		MaxWaiting: limitConnections(s, openFileLimit(), logger),
+		Logger:     logger,
+
+		AcceptPlaintext: s.AcceptPlaintext,
+	})
+}
+
+func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger) *wire.Server {
+	return wire.NewServer(wire.Config{
+		Handler:        h,
+		Logger:         logger,
+		MaxConnections: s.MaxConnections,
+		MaxFrameBytes:  min(int(s.MaxFrameBytes), maxFirstFrame),
+		IdleTimeout:    s.IdleTimeout,
+	})
+}
+
+func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderCluster func(string)) controller.Config {
+	s := n.settings
+	s.Self = self
+	c := controller.Config{
+		NodeID:         s.NodeID,
+		ListenerName:   s.ListenerName,
+		HideController: !s.ListController,
+		AskBroker:      askBroker,
+		OlderCluster:   olderCluster,
+		Settings:       s.Settings,
+		Logger:         n.logger,
+	}
+	rememberWaiting(&c, s.DataDir, n.logger)
+	return c
+}
+
+func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster func(string)) raftlog.Config {
+	s := n.settings
+	return raftlog.Config{
+		Context:          ctx,
+		NodeID:           s.NodeID,
+		ClusterID:        s.ClusterID,
+		Dir:              s.DataDir,
+		Listener:         n.mux.Raft(),
+		Dial:             n.security.Dial,
+		Peers:            s.Peers,
+		Voters:           s.Voters,
+		Wait:             s.Wait,
+		Advertise:        s.Advertise,
+		ListenerName:     s.ListenerName,
+		LeaderTimeout:    s.LeaderTimeout,
+		SnapshotBytes:    s.SnapshotBytes,
+		SnapshotInterval: cmp.Or(s.SnapshotInterval, never),
+		Machine:          n.controller,
+		Logger:           n.logger,
+		Fatal:            fatal,
+		Awaits:           n.awaits,
+		Sender:           func(nc net.Conn) raftlog.Sender { return n.security.QuorumSender(nc, n.controller.Image()) },
+		Mistaken: func(by int32, host string) {
+			if n.controller.Unused() {
+				olderCluster(fmt.Sprintf("controller %d at %s", by, host))
+			}
+		},
+		InUse: func(id int32) bool {
+			_, isBroker := n.controller.Image().Broker(id)
+			return isBroker
+		},
+	}
+}
+
+// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
+func (n *Node) serveHTTP() {
+	s, logger := n.settings, n.logger
+	n.web = httpapi.New(httpapi.Config{
+		NodeID:     s.NodeID,
+		Controller: n.controller,
+		Ready:      n.Ready,
+		Starting:   n.starting,
+		Outdated:   n.security.Users.Outdated,
+		ReadOnly:   s.HTTP == config.HTTPRead,
+		Authorizer: s.Authorizer,
+		Dial:       n.security.Dial,
+		Sender:     n.security.HTTPSender,
+		Metrics:    metrics.Handler(n.Metrics),
+		Logger:     logger,
+	})
+	if n.ports.health != nil {
+		go func() { n.failed <- n.web.ServeHealth(n.ports.health) }()
+	}
+	if s.HTTP == config.HTTPOff {
+		n.mux.HTTP().Close() // the mux then closes all HTTP connections
+		return
+	}
+	web := wire.LimitConnections(n.mux.HTTP(), "HTTP", s.MaxConnections, logger)
+	go func() { n.failed <- n.web.Serve(web) }()
+}

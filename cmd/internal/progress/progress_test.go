@@ -1,0 +1,23 @@
+package progress
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestOnlyLongStepsShowProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var printed strings.Builder
+		p := New(&printed)
+		for step, takes := range map[string]time.Duration{"short": time.Second / 2, "long": 5 * time.Second / 2} {
+			done := p.During(step)
+			time.Sleep(takes) // virtual
+			done()
+		}
+		if got := printed.String(); got != "long: 1 s\nlong: 2 s\n" {
+			t.Errorf("%q", got)
+		}
+	})
+}

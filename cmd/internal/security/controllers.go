@@ -1,0 +1,135 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/cmd/internal/config"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/raftlog"
+	"yakt/wire"
+	"yakt/wire/sasl"
+	"yakt/wire/ssl"
+)
+
+// IsController reports whether the other end of a connection has proved to be a controller: by a
+// certificate, or by a password of PLAIN, which is in the files of the controllers. The other
+// mechanisms check the users of the cluster.
+func (l *Listener) IsController(p wire.Peer) bool {
+	switch {
+	case !l.Authenticates():
+		return false
+	case p.Login != nil:
+		return l.login != nil && p.Mechanism == sasl.Plain &&
+			(p.Login.Principal == "User:"+l.login.User() || slices.Contains(l.controllers, p.Login.Principal))
+	}
+	return p.Certificate != "" && l.ofController(p.Certificate)
+}
+
+// recognizesControllers reports whether other controllers can connect. Without authentication, any
+// host can.
+func (l *Listener) recognizesControllers() bool {
+	return !l.Authenticates() || l.login != nil || l.TLS != nil && l.TLS.Authenticates()
+}
+
+// ofController reports whether a certificate with this principal is that of a controller. If
+// controllers log in with a password, brokers often have the same certificate. Its principal then
+// only counts if it is listed. With SASL the same goes for an empty subject, which some CAs give to
+// everyone. It would let clients skip their login.
+func (l *Listener) ofController(principal string) bool {
+	if slices.Contains(l.controllers, principal) {
+		return true
+	}
+	self, err := l.TLS.Self()
+	return l.login == nil && err == nil && principal == self && (l.SASL == nil || self != nameless)
+}
+
+// nameless is the principal of a certificate with an empty subject.
+const nameless = "User:"
+
+// checkController returns an error if only controllers may do something, and the other end is none.
+// Brokers and users have certificates of the same CA. While plain text is accepted, controllers
+// without TLS can prove nothing.
+func (l *Listener) checkController(p wire.Peer) error {
+	if !l.Authenticates() || p.Controller || l.plaintext && !p.Encrypted {
+		return nil
+	}
+	return errNotController(p.Principal())
+}
+
+func errNotController(principal string) error {
+	if principal == "" {
+		return errors.New("the other end has not proved to be a controller; " +
+			"give it a certificate or a login with PLAIN")
+	}
+	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", principal, config.ControllersKey)
+}
+
+// Dial connects to another controller. If that one has no TLS yet, it closes the connection at
+// once. Each new connection tries TLS first, because the other node may have restarted with it.
+func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := Connect(ctx, addr, l.TLS)
+	if l.plaintext && wire.HungUp(err) {
+		return Connect(ctx, addr, nil)
+	}
+	if err == nil && l.Authenticates() {
+		err = l.authenticate(ctx, conn)
+		if err != nil {
+			conn.Close()
+			return nil, DialError(conn, err)
+		}
+	}
+	return conn, err
+}
+
+// authenticate proves to be a controller, and checks the other end of a new connection. With PLAIN, the
+// host name in its certificate is enough: no other process knows it and answers at this address.
+func (l *Listener) authenticate(ctx context.Context, conn net.Conn) error {
+	if l.login != nil {
+		if _, err := conn.Write([]byte(wire.LoginMagic)); err != nil {
+			return err
+		}
+		err := wire.LogIn(ctx, conn, "yakt-controller", *l.login)
+		if errors.Is(err, kerr.SaslAuthenticationFailed) {
+			return rejected{err}
+		}
+		return err
+	}
+	secure, ok := conn.(*ssl.Conn)
+	if !ok {
+		return errNotController("")
+	}
+	principal, err := secure.Principal()
+	if err == nil && !l.ofController(principal) {
+		err = errNotController(principal)
+	}
+	return err
+}
+
+// rejected is a refusal of this node's password. Another attempt cannot mend it.
+type rejected struct{ error }
+
+func (r rejected) Unwrap() error { return r.error }
+
+// Is makes a rejection an os.ErrInvalid.
+func (rejected) Is(target error) bool { return target == os.ErrInvalid }
+
+// QuorumSender recognizes the other end of a connection between controllers. Tools use these
+// connections too. img has the ACLs.
+func (n *Node) QuorumSender(nc net.Conn, img *image.Image) raftlog.Sender {
+	peer := wire.PeerOf(nc)
+	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
+	from := access.Caller{Principal: peer.Principal(), Host: host, Internal: peer.Controller}
+	return raftlog.Sender{
+		Stranger: n.checkController(peer),
+		Operator: from.Principal != "" && n.settings.Authorizer.Allowed(img, from, access.Alter, access.Cluster),
+		Unknown:  from.Principal == "",
+	}
+}

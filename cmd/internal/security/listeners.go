@@ -1,0 +1,172 @@
+// Package security loads TLS and SASL for the listeners of a node. It decides who counts as a
+// controller, connects to other controllers, and authenticates HTTP requests.
+package security
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"strings"
+	"time"
+
+	"yakt/cmd/internal/config"
+	"yakt/wire/sasl"
+	"yakt/wire/ssl"
+)
+
+// Node is the security of one node. Its methods for controllers are those of its first listener.
+type Node struct {
+	*Listener
+	Others []*Listener
+	Users  *Users
+
+	settings config.Settings
+}
+
+// Listener secures the connections of one listener.
+type Listener struct {
+	config.Listener
+	TLS  *ssl.TLS     // nil: plain text
+	SASL *sasl.Server // nil: clients need not authenticate
+
+	// Only the first listener has these.
+	login       *sasl.Login // at other controllers; nil: the certificate is enough
+	controllers []string    // principals of other controllers
+	plaintext   bool        // accepted beside TLS, and used if another controller has no TLS yet
+}
+
+// Load reads the stores and login modules of all listeners.
+func Load(s config.Settings) (*Node, error) {
+	n := &Node{
+		Listener: &Listener{Listener: s.Listener, controllers: s.ControllerPrincipals, plaintext: s.AcceptPlaintext},
+		Users:    &Users{tokenKey: s.TokenKey},
+		settings: s,
+	}
+	for _, l := range s.Others {
+		n.Others = append(n.Others, &Listener{Listener: l})
+	}
+	for _, l := range n.All() {
+		if err := n.secure(l); err != nil {
+			return nil, fmt.Errorf("the listener %s uses %s: %w", l.ListenerName, l.Protocol, err)
+		}
+	}
+	switch {
+	case n.plaintext && n.TLS == nil:
+		return nil, fmt.Errorf("%s has no effect on the listener %s; map it to SSL or SASL_SSL, or remove the key",
+			config.PlaintextKey, s.ListenerName)
+	case len(n.controllers) > 0 && !n.Authenticates():
+		return nil, fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
+			config.ControllersKey)
+	case len(s.Peers)+len(s.Voters) > 1 && !n.recognizesControllers():
+		return nil, errors.New("the controllers cannot recognize each other; add " +
+			"ssl.truststore.location, or let them authenticate with sasl.mechanism.controller.protocol=PLAIN")
+	}
+	return n, nil
+}
+
+// All returns the listeners, beginning with the first one.
+func (n *Node) All() []*Listener { return append([]*Listener{n.Listener}, n.Others...) }
+
+// Authenticates reports whether connections have a principal.
+func (l *Listener) Authenticates() bool {
+	return l.SASL != nil || l.TLS != nil && l.TLS.Authenticates()
+}
+
+// secure loads TLS and SASL of a listener.
+func (n *Node) secure(l *Listener) error {
+	keys := n.settings.OfListener(l.ListenerName)
+	if l.Uses("SASL") {
+		if err := n.loadSASL(l, keys); err != nil {
+			return err
+		}
+	}
+	if l.Uses("SSL") {
+		return n.loadTLS(l, keys)
+	}
+	return nil
+}
+
+// loadTLS reads the stores. With SASL, clients need no certificate, as in Kafka, unless a key for
+// this listener demands it.
+func (n *Node) loadTLS(l *Listener, keys map[string]string) (err error) {
+	side := ssl.Server
+	_, demanded := n.settings.Properties[config.PrefixOf(l.ListenerName)+"ssl.client.auth"]
+	if l.SASL != nil && !demanded {
+		side = ssl.SASLServer
+	}
+	maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
+	l.TLS, err = ssl.New(keys, side)
+	if err == nil && l == n.Listener {
+		l.TLS.HasPeers = n.Users.hasPeers
+	}
+	return err
+}
+
+// loadSASL reads the mechanisms of a listener. Those of the first one include the login at other
+// controllers.
+func (n *Node) loadSASL(l *Listener, keys map[string]string) (err error) {
+	server := sasl.Config{
+		Mechanisms:  config.List(keys["sasl.enabled.mechanisms"]),
+		Credentials: n.Users,
+		Secret:      n.Users.secret,
+		MaxSessions: map[string]time.Duration{},
+	}
+	if len(server.Mechanisms) == 0 {
+		return errors.New("sasl.enabled.mechanisms is missing; set it, for example to SCRAM-SHA-512")
+	}
+	for _, mechanism := range server.Mechanisms {
+		own := ofMechanism(mechanism, keys)
+		jaas := own["sasl.jaas.config"]
+		switch mechanism {
+		case sasl.Plain:
+			err = n.loadPlain(l, jaas, &server)
+		case sasl.OAuthBearer:
+			server.Bearer, err = sasl.NewBearer(own, jaas)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", mechanism, err)
+		}
+		if value := own[config.MaxSessionKey]; value != "" {
+			ms, err := config.ParseNumber(value, 0, math.MaxInt64/int64(time.Millisecond))
+			if err != nil {
+				return fmt.Errorf("%s: %w", config.MaxSessionKey, err)
+			}
+			server.MaxSessions[mechanism] = time.Duration(ms) * time.Millisecond
+		}
+	}
+	l.SASL, err = sasl.New(server)
+	return err
+}
+
+// ofMechanism returns the keys for a mechanism, without its prefix. Those with the prefix win.
+func ofMechanism(mechanism string, keys map[string]string) map[string]string {
+	own := map[string]string{}
+	for key, value := range keys {
+		if of, rest := sasl.SplitMechanism(key); of == mechanism {
+			own[rest] = value
+		} else if _, ok := keys[strings.ToLower(mechanism)+"."+key]; !ok && of == "" {
+			own[key] = value
+		}
+	}
+	return own
+}
+
+// loadPlain reads the users of PLAIN. Controllers log in with it if they use it among each other.
+func (n *Node) loadPlain(l *Listener, jaas string, server *sasl.Config) (err error) {
+	if server.Passwords, err = sasl.Users(jaas); err != nil {
+		return err
+	}
+	if l != n.Listener || n.settings.Properties["sasl.mechanism.controller.protocol"] != sasl.Plain {
+		return nil
+	}
+	login, err := sasl.ParseLogin(sasl.Plain, jaas)
+	if err != nil {
+		return err
+	}
+	if server.Passwords[login.User()] == "" {
+		return fmt.Errorf("the other controllers log in as %s too; add user_%[1]s with the same password", login.User())
+	}
+	n.login = &login
+	return nil
+}

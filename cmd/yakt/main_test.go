@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
+)
+
+func TestErrorsNameTheSubcommand(t *testing.T) {
+	for command, want := range map[string]string{
+		"server":                       "yakt",
+		"dump":                         "yakt dump",
+		"dump <file>":                  "yakt dump",
+		"quorum add <ID/HOST:PORT>":    "yakt quorum add",
+		"quorum transfer [<ID>]":       "yakt quorum transfer",
+		"quorum remove <ID>/DIRECTORY": "yakt quorum remove",
+	} {
+		if got := commandName(command); got != want {
+			t.Errorf("%s: %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestVersionNamesTheGoRelease(t *testing.T) {
+	if got := version(); !strings.HasPrefix(got, "yakt ") || !strings.Contains(got, "go1.") {
+		t.Error(got)
+	}
+}
+
+func TestServerIsTheDefaultCommand(t *testing.T) {
+	line, err := newParser().Parse([]string{"-i", "7", "-a", "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := config.Load(line.Selected().Target.Interface().(server).Flags)
+	if err != nil || s.NodeID != 7 || s.Addr != "127.0.0.1:0" {
+		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestEachLineOfAnErrorNamesTheCommand(t *testing.T) {
+	var text strings.Builder
+	printError(&text, "yakt", errors.Join(errors.New("one"), errors.New("two")))
+	if text.String() != "yakt: one\nyakt: two\n" {
+		t.Error(&text)
+	}
+}
+
+func TestDirectoryInUseHasItsOwnExitCode(t *testing.T) {
+	dir := t.TempDir()
+	defer cmdtest.StopNode(t, cmdtest.RunFixedNode(t, dir))
+	for _, c := range []cli.Command{
+		&data.Dump{Files: []string{dir}},
+		&data.Export{Dir: dir, To: filepath.Join(t.TempDir(), "out")},
+		&data.Recover{Dir: dir, Yes: true},
+	} {
+		err := cmdtest.Execute(t, c, io.Discard)
+		cmdtest.CheckRefused(t, err, "stop the node first")
+		if exitCode(err) != 2 {
+			t.Errorf("%v has the exit code %d", err, exitCode(err))
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"yakt/integration/harness"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write docs/commands.md")
+
+const commandsIntro = `# Commands
+
+This page is generated from the program; 'yakt COMMAND --help' says the same. A command exits with 0
+on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
+and otherwise with 1. 'yakt --version' prints the version.
+
+Commands that talk to a cluster share these flags, and most commands have '--json':
+
+| flag | meaning |
+| --- | --- |
+`
+
+func TestReferencePageIsTheHelp(t *testing.T) {
+	var page strings.Builder
+	page.WriteString(strings.ReplaceAll(commandsIntro, "'", "`"))
+	leaves := newParser().Model.Leaves(true)
+	shared := map[string]bool{}
+	status := leaves[slices.IndexFunc(leaves, func(c *kong.Node) bool { return c.Path() == "quorum status" })]
+	for _, f := range status.Flags {
+		harness.WriteRow(&page, "`"+f.String()+"`", f.Help)
+		shared[f.Name+f.Help] = true
+	}
+	for _, c := range leaves {
+		fmt.Fprintf(&page, "\n## yakt %s\n\n%s", c.Path(), c.Help)
+		if c.Name == "server" {
+			page.WriteString(" [Settings](settings.md) lists its flags.\n")
+			continue
+		}
+		var rows strings.Builder
+		for _, arg := range c.Positional {
+			harness.WriteRow(&rows, "`"+arg.Summary()+"`", arg.Help)
+		}
+		for _, f := range c.Flags {
+			if !shared[f.Name+f.Help] {
+				harness.WriteRow(&rows, "`"+f.String()+"`", f.Help)
+			}
+		}
+		if page.WriteString("\n"); rows.Len() > 0 {
+			page.WriteString("\n| argument or flag | meaning |\n| --- | --- |\n" + rows.String())
+		}
+	}
+	harness.CheckGenerated(t, "../../docs/commands.md", page.String(), *rewrite)
+}
