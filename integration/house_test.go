@@ -230,7 +230,6 @@ var libraries = map[string][]string{
 	"github.com/cockroachdb/pebble":        {"raftlog"},
 	"github.com/go-chi/chi":                {"httpapi"},
 	"github.com/alecthomas/kong":           {"cmd"},
-	"github.com/magiconair/properties":     {"cmd"},
 	"github.com/twmb/franz-go/pkg/kgo":     {"integration", "wire"}, // only for tests, see below
 	"github.com/twmb/franz-go/pkg/kadm":    {"integration", "wire"},
 	"github.com/twmb/franz-go/pkg/kmsg":    {"cmd", "controller", "httpapi", "integration", "wire"},

@@ -25,6 +25,9 @@ func (c *server) run() error {
 	if len(s.Ignored) > 0 {
 		logger.Warn("unsupported or unknown properties ignored", "file", c.Config, "keys", strings.Join(s.Ignored, ","))
 	}
+	for _, warning := range s.Values.Warnings {
+		logger.Warn("doubtful setting", "reason", warning)
+	}
 	ctx, stop := untilSignal(logger)
 	defer stop()
 	return serve(ctx, s, logger, os.Stdout)

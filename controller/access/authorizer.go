@@ -38,7 +38,7 @@ func New(superUsers, open string) (*Authorizer, error) {
 // Principals returns the entries of a list with semicolons, such as "User:admin;User:root".
 func Principals(list string) (all []string, err error) {
 	for name := range strings.SplitSeq(list, ";") {
-		name = strings.TrimSpace(name)
+		name = strings.TrimFunc(name, func(r rune) bool { return r <= ' ' }) // as Java does
 		if name == "" {
 			continue
 		}

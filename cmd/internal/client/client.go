@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,8 +33,8 @@ type Flags struct {
 type Client struct {
 	Servers []string
 	Timeout time.Duration
-	TLS     *ssl.TLS    // nil: plain text
-	Login   *sasl.Login // nil: no SASL
+	TLS     *ssl.TLS        // nil: plain text
+	Login   *security.Login // nil: no SASL
 
 	hasConfig bool
 }
@@ -47,7 +48,7 @@ func (f Flags) Client() (*Client, error) {
 		}
 	}
 	if c.hasConfig {
-		if err := c.load(f.CommandConfig); err != nil {
+		if err := c.load(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
 			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
 		}
 	}
@@ -120,18 +121,23 @@ func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (km
 // connect opens a connection to a controller. Before a login, it sends the bytes of first, which a
 // connection for another protocol than Kafka's needs.
 func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, error) {
-	conn, err := security.Connect(ctx, addr, c.TLS)
-	if err != nil || c.Login == nil {
-		return conn, err
+	if c.Login == nil {
+		return security.Connect(ctx, addr, c.TLS)
 	}
-	if _, err = conn.Write([]byte(first)); err == nil {
-		err = wire.LogIn(ctx, conn, "yakt", *c.Login)
-	}
-	if err != nil {
-		conn.Close()
-		return nil, security.DialError(conn, err)
-	}
-	return conn, nil
+	return c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
+		conn, err := security.Connect(ctx, addr, c.TLS)
+		if err != nil {
+			return nil, err
+		}
+		if _, err = conn.Write([]byte(first)); err == nil {
+			err = wire.LogIn(ctx, conn, "yakt", login)
+		}
+		if err != nil {
+			conn.Close()
+			return nil, security.DialError(conn, err)
+		}
+		return conn, nil
+	})
 }
 
 // Pause waits before the next attempt. It fails when ctx ends.

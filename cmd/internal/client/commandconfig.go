@@ -3,53 +3,97 @@ package client
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/config/source"
+	"yakt/cmd/internal/security"
 	"yakt/controller/plan"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
 )
 
-// load reads a file that Kafka's tools take as --command-config. A key for a secure
-// connection never leads to a plain one.
-func (c *Client) load(file string) error {
-	all, err := config.ReadProperties(file)
+// load reads a file that Kafka's tools take as --command-config.
+func (c *Client) load(file string, environ []string, warnings io.Writer) error {
+	list, err := source.Read(source.Input{File: file, Environ: environ, Client: true})
 	if err != nil {
 		return err
 	}
-	protocol := strings.ToUpper(all["security.protocol"])
-	withTLS, withSASL := strings.HasSuffix(protocol, "SSL"), strings.HasPrefix(protocol, "SASL_")
-	secure := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		switch {
-		case key == "security.protocol":
-		case withSASL && strings.HasPrefix(key, "sasl."):
-			if _, err := sasl.Check(key, all[key]); err != nil {
-				return fmt.Errorf("%s: %w", key, err)
-			}
-		case strings.HasPrefix(key, "ssl."):
-			secure[key] = all[key]
-		case strings.HasPrefix(key, "sasl."), strings.HasPrefix(key, "security."):
-			return fmt.Errorf("%s has no effect; remove it, or correct security.protocol", key)
-		}
+	values := config.NewValues(list)
+	keys := values.Properties()
+	unused, err := removeUnused(keys)
+	if err = errors.Join(list.Check(unused), err); err == nil {
+		err = c.secure(keys, values.InUTF8())
 	}
+	for _, warning := range values.Warnings {
+		fmt.Fprintln(warnings, "warning:", warning)
+	}
+	return values.Mask(err)
+}
+
+const protocolKey = "security.protocol"
+
+// removeUnused removes and returns the keys that the security protocol does not need. A file with
+// such keys must name its protocol, so that a key for a secure connection never leads to a plain one
+// by mistake.
+func removeUnused(keys map[string]string) (unused []string, err error) {
+	protocol := strings.ToUpper(keys[protocolKey])
 	if protocol != "" && !slices.Contains(plan.SecurityProtocols[:], protocol) {
-		return fmt.Errorf("security.protocol=%s does not exist; use SASL_SSL, SSL or PLAINTEXT", protocol)
+		return nil, fmt.Errorf("%s=%s does not exist; use SASL_SSL, SSL or PLAINTEXT", protocolKey, protocol)
 	}
-	if withSASL {
-		login, err := sasl.NewLogin(all)
-		if err != nil {
-			return fmt.Errorf("the login with sasl.mechanism=%s: %w", all["sasl.mechanism"], err)
+	var problems []error
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		kind, _, _ := strings.Cut(key, ".")
+		switch {
+		case key == protocolKey:
+		case kind == "sasl" && strings.HasPrefix(protocol, "SASL_"):
+			if _, err := sasl.Check(key, keys[key]); err != nil {
+				problems = append(problems, fmt.Errorf("%s: %w", key, err))
+			}
+		case kind == "ssl" && strings.HasSuffix(protocol, "SSL"), strings.Contains(key, ".sasl.oauthbearer.allowed."):
+		case protocol == "" && keys[key] != "" && asksForSecurity(key):
+			problems = append(problems, fmt.Errorf("%s has no effect; add %s=SSL, SASL_SSL, SASL_PLAINTEXT or PLAINTEXT",
+				key, protocolKey))
+		default:
+			unused = append(unused, key)
+			delete(keys, key)
 		}
-		c.Login = &login
 	}
-	if withTLS {
-		c.TLS, err = ssl.New(secure, ssl.Client)
-	} else if len(secure) > 0 {
-		err = errors.New("the keys for TLS have no effect; add security.protocol=SSL or SASL_SSL")
+	return unused, errors.Join(problems...)
+}
+
+// asksForSecurity reports whether a key names credentials or a store, or is a misspelt protocol.
+func asksForSecurity(key string) bool {
+	return slices.ContainsFunc([]string{"security.", "sasl.mechanism", "sasl.jaas.", "ssl.keystore.", "ssl.truststore."},
+		func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// secure sets up SASL and TLS. other has the second reading of the secrets.
+func (c *Client) secure(keys, other map[string]string) (err error) {
+	protocol := strings.ToUpper(keys[protocolKey])
+	if strings.HasPrefix(protocol, "SASL_") {
+		login, err := sasl.NewLogin(keys)
+		readings := []sasl.Login{login}
+		if err != nil {
+			readings = nil
+		}
+		differs := func(key string) bool { return strings.HasPrefix(key, "sasl.") && keys[key] != other[key] }
+		if slices.ContainsFunc(slices.Collect(maps.Keys(keys)), differs) {
+			if second, err := sasl.NewLogin(other); err == nil {
+				readings = append(readings, second)
+			}
+		}
+		if readings == nil {
+			return fmt.Errorf("the login with sasl.mechanism=%s: %w", keys["sasl.mechanism"], err)
+		}
+		c.Login = security.NewLogin(readings...)
+	}
+	if strings.HasSuffix(protocol, "SSL") {
+		maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
+		c.TLS, err = security.NewTLS(keys, other, ssl.Client)
 	}
 	return err
 }

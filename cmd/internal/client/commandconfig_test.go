@@ -21,9 +21,12 @@ func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
 		return err == nil && c.TLS != nil, err
 	}
 	for text, want := range map[string]bool{
-		stores + "security.protocol=SSL\nclient.id=x": true,
-		"security.protocol=PLAINTEXT":                 false,
-		"":                                            false,
+		stores + "security.protocol=SSL\nclient.id=x":                                                    true,
+		stores + "security.protocol=PLAINTEXT\nsasl.mechanism=GSSAPI":                                    false,
+		stores + "security.protocol=SSL\nsasl.jaas.config=${env:NO}\nsecurity.inter.broker.protocol=SSL": true,
+		"ssl.endpoint.identification.algorithm=https":                                                    false,
+		"security.protocol=PLAINTEXT":                                                                    false,
+		"":                                                                                               false,
 	} {
 		if secure, err := load(text); secure != want || err != nil {
 			t.Errorf("%s: %v, %v", text, secure, err)

@@ -14,6 +14,7 @@ import (
 // Flags are the flags of the table, as part of a command for kong. Create them with NewFlags.
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
+	Sources
 
 	kong.Plugins // one struct, with a field for each flag
 }

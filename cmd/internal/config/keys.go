@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/config/source"
 	"yakt/controller/access"
 )
 
@@ -49,6 +50,7 @@ func (s *Settings) useKey(key string, v value) error {
 	case text == "" && v.set != nil && !v.optional:
 		return errors.New("the key has no value; add one, or remove the key")
 	case text == "": // Kafka's way to leave a key unset
+	case source.IsProviderKey(key):
 	case v.set != nil:
 		return v.set(text)
 	case reason != "":
@@ -113,8 +115,6 @@ func rejection(key, value string) string {
 	case name == "create.topic.policy.class.name", name == "alter.config.policy.class.name",
 		name == "client.quota.callback.class":
 		return plugin
-	case name == "config.providers", strings.HasPrefix(name, "config.providers."):
-		return "YAKt does not support config providers; remove the key, and write the values into the file"
 	}
 	return ""
 }

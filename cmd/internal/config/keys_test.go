@@ -92,8 +92,6 @@ func TestKeysOfMissingFeaturesAreRefused(t *testing.T) {
 		"create.topic.policy.class.name=x.Y",
 		"alter.config.policy.class.name=x.Y",
 		"client.quota.callback.class=x.Y",
-		"config.providers=file",
-		"config.providers.file.class=x.Y",
 		"listener.security.protocol.map=CONTROLLER:SSL3",
 	} {
 		key, _, _ := strings.Cut(line, "=")

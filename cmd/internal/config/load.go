@@ -1,22 +1,56 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
+	"github.com/alecthomas/kong"
+
+	"yakt/cmd/internal/config/source"
 )
 
-// Load merges flags, properties file and defaults. It reports all problems at once. It opens no
-// key store; package security does.
+// Sources are the flags that add properties to those of --config.
+type Sources struct {
+	Environment onOff    `env:"YAKT_ENVIRONMENT" help:"Read KAFKA_* and CLUSTER_ID as the apache/kafka image does."`
+	Override    []string `sep:"none" placeholder:"KEY=VALUE" help:"Set a property, over the file and the variables."`
+
+	Environ []string `kong:"-"` // nil: the variables of this process
+}
+
+// onOff is a boolean flag whose variable may be empty, which is how a container unsets it.
+type onOff bool
+
+// Decode implements kong.MapperValue.
+func (o *onOff) Decode(ctx *kong.DecodeContext) error {
+	text := "true"
+	if ctx.Scan.Peek().Type == kong.FlagValueToken {
+		text = cmp.Or(fmt.Sprint(ctx.Scan.Pop().Value), "false")
+	}
+	on, err := strconv.ParseBool(text)
+	if *o = onOff(on); err != nil {
+		return fmt.Errorf("%q is not a boolean; use true or false", text)
+	}
+	return nil
+}
+
+// HasProperties reports whether there is any place to read properties from.
+func (f Flags) HasProperties() bool {
+	return f.Config != "" || bool(f.Environment) || len(f.Override) > 0
+}
+
+// Load merges flags, properties and defaults. It reports all problems at once. It opens no key
+// store; package security does.
 func Load(f Flags) (Settings, error) {
 	s, problems := read(f)
 	problems = append(problems, s.checkListeners()...)
 	problems = append(problems, s.useFirstUsers()...)
 	problems = append(problems, s.useQuorum()...)
-	return s, errors.Join(problems...)
+	return s, s.Mask(errors.Join(problems...))
 }
 
 // LoadListener is Load for a program that only takes the first listener of a file, at another
@@ -24,19 +58,30 @@ func Load(f Flags) (Settings, error) {
 func LoadListener(f Flags, addr string) (Settings, error) {
 	s, problems := read(f)
 	s.Addr, s.Others = addr, nil
-	return s, errors.Join(problems...)
+	return s, s.Mask(errors.Join(problems...))
 }
 
-// read applies the file and then the flags.
+// read applies the properties and then the flags.
 func read(f Flags) (s Settings, problems []error) {
 	s = defaults()
-	if f.Config != "" {
-		var err error
-		if s.Properties, err = ReadProperties(f.Config); err != nil {
-			problems = append(problems, fmt.Errorf("--config %s: %w", f.Config, err))
+	in := source.Input{File: f.Config, Environ: f.Environ, Variables: bool(f.Environment), Overrides: f.Override}
+	if in.Environ == nil {
+		in.Environ = os.Environ()
+	}
+	for row, text := range f.given(new(Settings)) {
+		if _, name, _ := row.flag(); name == "listener-name" {
+			in.Listener = text
 		}
+	}
+	list, unreadable := source.Read(in)
+	s.Values = NewValues(list)
+	if f.HasProperties() {
+		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secret()
 		for _, err := range s.useProperties() {
-			problems = append(problems, fmt.Errorf("%s: %w", f.Config, err))
+			problems = append(problems, s.withOrigin(err, f.Config))
+		}
+		if other := s.Values.InUTF8()[TokenKey]; other != string(s.TokenKey) {
+			s.OtherTokenKey = []byte(other)
 		}
 	}
 	for row, text := range f.given(&s) {
@@ -47,25 +92,44 @@ func read(f Flags) (s Settings, problems []error) {
 		s.MetadataVersionSet = s.MetadataVersionSet || name == "metadata-version"
 	}
 	s.derive()
+	if bool(f.Environment) && s.ClusterID == "" {
+		problems = append(problems, s.useImageClusterID(list.Variable("CLUSTER_ID")))
+	}
 	// A flag can change the name of the first listener, and with it the keys that apply.
-	return s, append(problems, s.useProtocols())
+	problems = append(problems, s.useProtocols())
+	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
 }
 
-// ReadProperties returns the keys of a properties file with their trimmed values.
-func ReadProperties(file string) (map[string]string, error) {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
+// withOrigin names the place of the key that an error begins with, or else the file.
+func (s *Settings) withOrigin(err error, file string) error {
+	key, _, _ := strings.Cut(err.Error(), ": ")
+	if origin, ok := s.Values.Origin(key); ok && origin.Kind != source.File {
+		file = origin.String()
 	}
-	// Apache does not expand ${…} in the file either.
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	parsed, err := loader.LoadBytes(content)
-	if err != nil {
-		return nil, err
+	if file == "" {
+		return err
 	}
-	read := parsed.Map()
-	for key, value := range read {
-		read[key] = strings.TrimSpace(value)
-	}
-	return read, nil
+	return fmt.Errorf("%s: %w", file, err)
 }
+
+// imageClusterID is what the apache/kafka image takes without CLUSTER_ID, for brokers too.
+const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
+
+// useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
+// not for one that joins with -e.
+func (s *Settings) useImageClusterID(id string) error {
+	if _, err := os.Stat(filepath.Join(s.DataDir, metaFile)); errors.Is(err, os.ErrNotExist) && s.peers == nil {
+		id = cmp.Or(id, imageClusterID)
+	}
+	for row := range flagRows(s) {
+		if _, name, _ := row.flag(); name == "cluster-id" && id != "" {
+			if err := row.Value.set(id); err != nil {
+				return fmt.Errorf("CLUSTER_ID: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// Mask replaces the secrets from config providers in an error about these settings.
+func (s *Settings) Mask(err error) error { return s.Values.Mask(err) }

@@ -51,6 +51,8 @@ type Settings struct {
 
 	// Ignored lists the keys of the file that have no effect.
 	Ignored []string
+	// Values has the origin of each key of Properties, and the warnings about them.
+	Values Values
 
 	inputs
 }

@@ -127,7 +127,7 @@ func ParseNumber(value string, low, high int64) (int64, error) {
 func List(text string) []string {
 	var list []string
 	for entry := range strings.SplitSeq(text, ",") {
-		if entry = strings.TrimSpace(entry); entry != "" {
+		if entry = strings.Trim(entry, " \t\n\f\r"); entry != "" {
 			list = append(list, entry)
 		}
 	}

@@ -28,7 +28,7 @@ func (l *Listener) IsController(p wire.Peer) bool {
 		return false
 	case p.Login != nil:
 		return l.login != nil && p.Mechanism == sasl.Plain &&
-			(p.Login.Principal == "User:"+l.login.User() || slices.Contains(l.controllers, p.Login.Principal))
+			(l.login.is(p.Login.Principal) || slices.Contains(l.controllers, p.Login.Principal))
 	}
 	return p.Certificate != "" && l.ofController(p.Certificate)
 }
@@ -75,12 +75,19 @@ func errNotController(principal string) error {
 // Dial connects to another controller. If that one has no TLS yet, it closes the connection at
 // once. Each new connection tries TLS first, because the other node may have restarted with it.
 func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if l.login == nil {
+		return l.dial(ctx, addr, nil)
+	}
+	return l.login.Dial(func(login sasl.Login) (net.Conn, error) { return l.dial(ctx, addr, &login) })
+}
+
+func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (net.Conn, error) {
 	conn, err := Connect(ctx, addr, l.TLS)
 	if l.plaintext && wire.HungUp(err) {
 		return Connect(ctx, addr, nil)
 	}
 	if err == nil && l.Authenticates() {
-		err = l.authenticate(ctx, conn)
+		err = l.authenticate(ctx, conn, login)
 		if err != nil {
 			conn.Close()
 			return nil, DialError(conn, err)
@@ -91,12 +98,12 @@ func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 // authenticate proves to be a controller, and checks the other end of a new connection. With PLAIN, the
 // host name in its certificate is enough: no other process knows it and answers at this address.
-func (l *Listener) authenticate(ctx context.Context, conn net.Conn) error {
-	if l.login != nil {
+func (l *Listener) authenticate(ctx context.Context, conn net.Conn, login *sasl.Login) error {
+	if login != nil {
 		if _, err := conn.Write([]byte(wire.LoginMagic)); err != nil {
 			return err
 		}
-		err := wire.LogIn(ctx, conn, "yakt-controller", *l.login)
+		err := wire.LogIn(ctx, conn, "yakt-controller", *login)
 		if errors.Is(err, kerr.SaslAuthenticationFailed) {
 			return rejected{err}
 		}

@@ -3,6 +3,7 @@
 package security
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,16 +32,17 @@ type Listener struct {
 	SASL *sasl.Server // nil: clients need not authenticate
 
 	// Only the first listener has these.
-	login       *sasl.Login // at other controllers; nil: the certificate is enough
-	controllers []string    // principals of other controllers
-	plaintext   bool        // accepted beside TLS, and used if another controller has no TLS yet
+	login       *Login   // at other controllers; nil: the certificate is enough
+	controllers []string // principals of other controllers
+	plaintext   bool     // accepted beside TLS, and used if another controller has no TLS yet
 }
 
 // Load reads the stores and login modules of all listeners.
-func Load(s config.Settings) (*Node, error) {
+func Load(s config.Settings) (_ *Node, err error) {
+	defer func() { err = s.Mask(err) }()
 	n := &Node{
 		Listener: &Listener{Listener: s.Listener, controllers: s.ControllerPrincipals, plaintext: s.AcceptPlaintext},
-		Users:    &Users{tokenKey: s.TokenKey},
+		Users:    &Users{tokenKey: s.TokenKey, otherKey: s.OtherTokenKey},
 		settings: s,
 	}
 	for _, l := range s.Others {
@@ -75,28 +77,30 @@ func (l *Listener) Authenticates() bool {
 
 // secure loads TLS and SASL of a listener.
 func (n *Node) secure(l *Listener) error {
-	keys := n.settings.OfListener(l.ListenerName)
+	inUTF8 := n.settings
+	inUTF8.Properties = n.settings.Values.InUTF8()
+	keys, other := n.settings.OfListener(l.ListenerName), inUTF8.OfListener(l.ListenerName)
 	if l.Uses("SASL") {
-		if err := n.loadSASL(l, keys); err != nil {
+		if err := n.loadSASL(l, keys, other); err != nil {
 			return err
 		}
 	}
 	if l.Uses("SSL") {
-		return n.loadTLS(l, keys)
+		return n.loadTLS(l, keys, other)
 	}
 	return nil
 }
 
 // loadTLS reads the stores. With SASL, clients need no certificate, as in Kafka, unless a key for
 // this listener demands it.
-func (n *Node) loadTLS(l *Listener, keys map[string]string) (err error) {
+func (n *Node) loadTLS(l *Listener, keys, other map[string]string) (err error) {
 	side := ssl.Server
 	_, demanded := n.settings.Properties[config.PrefixOf(l.ListenerName)+"ssl.client.auth"]
 	if l.SASL != nil && !demanded {
 		side = ssl.SASLServer
 	}
 	maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
-	l.TLS, err = ssl.New(keys, side)
+	l.TLS, err = NewTLS(keys, other, side)
 	if err == nil && l == n.Listener {
 		l.TLS.HasPeers = n.Users.hasPeers
 	}
@@ -105,7 +109,7 @@ func (n *Node) loadTLS(l *Listener, keys map[string]string) (err error) {
 
 // loadSASL reads the mechanisms of a listener. Those of the first one include the login at other
 // controllers.
-func (n *Node) loadSASL(l *Listener, keys map[string]string) (err error) {
+func (n *Node) loadSASL(l *Listener, keys, other map[string]string) (err error) {
 	server := sasl.Config{
 		Mechanisms:  config.List(keys["sasl.enabled.mechanisms"]),
 		Credentials: n.Users,
@@ -118,11 +122,14 @@ func (n *Node) loadSASL(l *Listener, keys map[string]string) (err error) {
 	for _, mechanism := range server.Mechanisms {
 		own := ofMechanism(mechanism, keys)
 		jaas := own["sasl.jaas.config"]
+		otherJAAS := cmp.Or(ofMechanism(mechanism, other)["sasl.jaas.config"], jaas)
 		switch mechanism {
 		case sasl.Plain:
-			err = n.loadPlain(l, jaas, &server)
+			err = n.loadPlain(l, jaas, otherJAAS, &server)
 		case sasl.OAuthBearer:
-			server.Bearer, err = sasl.NewBearer(own, jaas)
+			if server.Bearer, err = sasl.NewBearer(own, otherJAAS); err != nil { // it may name a trust store
+				server.Bearer, err = sasl.NewBearer(own, jaas)
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", mechanism, err)
@@ -153,10 +160,11 @@ func ofMechanism(mechanism string, keys map[string]string) map[string]string {
 }
 
 // loadPlain reads the users of PLAIN. Controllers log in with it if they use it among each other.
-func (n *Node) loadPlain(l *Listener, jaas string, server *sasl.Config) (err error) {
+func (n *Node) loadPlain(l *Listener, jaas, otherJAAS string, server *sasl.Config) (err error) {
 	if server.Passwords, err = sasl.Users(jaas); err != nil {
 		return err
 	}
+	server.OtherPasswords, _ = sasl.Users(otherJAAS) // a mistake there leaves Kafka's reading alone
 	if l != n.Listener || n.settings.Properties["sasl.mechanism.controller.protocol"] != sasl.Plain {
 		return nil
 	}
@@ -167,6 +175,9 @@ func (n *Node) loadPlain(l *Listener, jaas string, server *sasl.Config) (err err
 	if server.Passwords[login.User()] == "" {
 		return fmt.Errorf("the other controllers log in as %s too; add user_%[1]s with the same password", login.User())
 	}
-	n.login = &login
+	n.login = NewLogin(login)
+	if other, err := sasl.ParseLogin(sasl.Plain, otherJAAS); err == nil && otherJAAS != jaas {
+		n.login = NewLogin(other, login) // each YAKt with the same file accepts the first one
+	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 type Users struct {
 	controller *controller.Controller
 	tokenKey   image.Secret
+	otherKey   image.Secret // another reading of tokenKey; empty: none
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
 	log atomic.Pointer[raftlog.Log]
@@ -48,11 +49,15 @@ func (u *Users) Token(_ context.Context, id string) (sasl.Token, bool, error) {
 	if !found || len(u.tokenKey) == 0 {
 		return sasl.Token{}, false, err
 	}
-	return sasl.Token{
+	token := sasl.Token{
 		Owner:   t.Owner,
 		HMAC:    image.TokenHMAC(u.tokenKey, id),
 		Expires: time.UnixMilli(image.TokenExpiry(t)),
-	}, true, err
+	}
+	if len(u.otherKey) > 0 {
+		token.OtherHMAC = image.TokenHMAC(u.otherKey, id)
+	}
+	return token, true, err
 }
 
 // secret returns the random id of a controller's directory, which all nodes know. It is empty until

@@ -11,6 +11,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
@@ -31,6 +32,7 @@ type Check struct {
 	client.Flags `set:"server=" set:"server_help=Running controllers; one is enough. Also --from."`
 	cli.Format
 	Config string `placeholder:"FILE" help:"Properties file of an old controller, for the settings that no log has."`
+	config.Sources
 }
 
 // rehearsal has the results of the command.
@@ -66,8 +68,8 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 	if c.CommandConfig != "" {
 		r.login = " --command-config " + c.CommandConfig
 	}
-	if c.Config != "" {
-		if r.settings, err = readOldSettings(c.Config); err != nil {
+	if flags := (config.Flags{Config: c.Config, Sources: c.Sources}); flags.HasProperties() {
+		if r.settings, err = readOldSettings(flags); err != nil {
 			return nil, err
 		}
 	}

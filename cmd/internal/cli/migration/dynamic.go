@@ -23,9 +23,9 @@ func (r *rehearsal) checkDynamicConfigs() {
 			}
 		}
 		var file map[string]string
-		otherNode := r.settings != nil && strings.TrimSpace(r.settings.keys["node.id"]) != strconv.Itoa(int(voter.ID))
+		otherNode := r.settings != nil && strings.TrimSpace(r.settings.applied.Properties["node.id"]) != strconv.Itoa(int(voter.ID))
 		if r.settings != nil && !otherNode {
-			file = r.settings.keys
+			file = r.settings.applied.Properties
 		}
 		var stores, others []string
 		for _, key := range slices.Sorted(maps.Keys(config.DynamicOf(r.image, voter.ID, listeners, file).Ignored)) {

@@ -1,7 +1,8 @@
 package migration
 
 import (
-	"maps"
+	"cmp"
+	"os"
 	"slices"
 	"strings"
 
@@ -14,17 +15,18 @@ import (
 // oldSettings is the properties file of an Apache controller, as YAKt would use it.
 type oldSettings struct {
 	file    string
-	keys    map[string]string
 	applied config.Settings
 	refused error // the reasons for which YAKt would not start with the file
 }
 
-func readOldSettings(file string) (s *oldSettings, err error) {
-	s = &oldSettings{file: file}
-	if s.keys, err = config.ReadProperties(file); err != nil {
-		return nil, err
+func readOldSettings(f config.Flags) (*oldSettings, error) {
+	if f.Config != "" {
+		if _, err := os.Stat(f.Config); err != nil {
+			return nil, err
+		}
 	}
-	if s.applied, s.refused = config.Load(config.Flags{Config: file}); s.refused == nil {
+	s := &oldSettings{file: cmp.Or(f.Config, "the environment")}
+	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, s.refused = security.Load(s.applied)
 	}
 	return s, nil
@@ -41,6 +43,11 @@ func (r *rehearsal) checkSettings() {
 		}
 	}
 	s := r.settings
+	if s != nil {
+		for _, warning := range s.applied.Values.Warnings {
+			r.note("%s.", warning)
+		}
+	}
 	switch {
 	case s == nil && (acls || tokens):
 		r.problem("the cluster has ACLs or delegation tokens, which need settings of the old controllers; " +
@@ -62,12 +69,12 @@ func (r *rehearsal) checkSettings() {
 
 // applies lists the settings that YAKt takes over, without secrets.
 func (s *oldSettings) applies() (list []string) {
-	for _, key := range slices.Sorted(maps.Keys(s.keys)) {
-		value := s.keys[key]
+	for _, v := range s.applied.Values.All {
+		key, value := v.Key, v.Text
 		switch {
 		case value == "", slices.Contains(s.applied.Ignored, key):
 			continue
-		case configs.BrokerSensitive(key): // unknown keys too
+		case v.Secret, configs.BrokerSensitive(key): // unknown keys too
 			value = "(hidden)"
 		}
 		list = append(list, key+"="+value)

@@ -22,6 +22,7 @@ type Command struct {
 	Addr   string `short:"a" required:"" placeholder:"OLD-HOST:PORT" help:"Address of the old controller."`
 	To     string `placeholder:"HOST:PORT,…" help:"Addresses of the new controllers."`
 	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
+	config.Sources
 
 	client.Flags `set:"server=" set:"server_help=The same as --to."`
 }
@@ -31,9 +32,12 @@ func (c *Command) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writ
 	if _, _, err := config.SplitListener(c.Addr); err != nil {
 		return fmt.Errorf("-a: %w", err)
 	}
-	s, err := config.LoadListener(config.Flags{Config: c.Config}, c.Addr) // brokers use the first one
+	s, err := config.LoadListener(config.Flags{Config: c.Config, Sources: c.Sources}, c.Addr) // brokers use the first one
 	if err != nil {
 		return err
+	}
+	for _, warning := range s.Values.Warnings {
+		logger.Warn("doubtful setting", "reason", warning)
 	}
 	secure, err := security.Load(s)
 	if err != nil {

@@ -126,6 +126,9 @@ func (l *List) Check(ignored []string) error {
 	return errors.Join(problems...)
 }
 
+// Variable returns a variable of the environment, or "".
+func (l *List) Variable(name string) string { return l.env[name] }
+
 func (l *List) text(key string) string { return l.values[key].Text }
 
 const maxWarnings = 100
