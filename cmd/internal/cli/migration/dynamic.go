@@ -23,7 +23,8 @@ func (r *rehearsal) checkDynamicConfigs() {
 			}
 		}
 		var file map[string]string
-		otherNode := r.settings != nil && strings.TrimSpace(r.settings.applied.Properties["node.id"]) != strconv.Itoa(int(voter.ID))
+		otherNode := r.settings != nil &&
+			strings.TrimSpace(r.settings.applied.Properties["node.id"]) != strconv.Itoa(int(voter.ID))
 		if r.settings != nil && !otherNode {
 			file = r.settings.applied.Properties
 		}

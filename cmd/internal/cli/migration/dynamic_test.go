@@ -24,7 +24,8 @@ func TestCheckReportsAReplacedKeyStore(t *testing.T) {
 			quorum: &client.Quorum{Members: []client.Member{{ID: 1, Votes: true}}},
 		}
 		if c.file != nil {
-			r.settings = &oldSettings{keys: c.file}
+			r.settings = new(oldSettings)
+			r.settings.applied.Properties = c.file
 		}
 		r.checkDynamicConfigs()
 		text := fmt.Sprint(r.problems, r.notes)
