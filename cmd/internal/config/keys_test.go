@@ -212,7 +212,9 @@ func TestFirstStartNeedsThisNodeInTheVoters(t *testing.T) {
 
 func TestBootstrapServersArePeers(t *testing.T) {
 	s := cmdtest.Settings(t, "controller.quorum.bootstrap.servers=localhost:5010,k2.example.net:5010,k3.example.net:5010")
-	want := []raftlog.Peer{{raftlog.AnyNode, "k2.example.net:5010"}, {raftlog.AnyNode, "k3.example.net:5010"}}
+	want := []raftlog.Peer{
+		{NodeID: raftlog.AnyNode, Addr: "k2.example.net:5010"}, {NodeID: raftlog.AnyNode, Addr: "k3.example.net:5010"},
+	}
 	if !slices.Equal(s.Peers, want) {
 		t.Errorf("peers %v, want %v", s.Peers, want)
 	}
