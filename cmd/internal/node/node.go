@@ -84,6 +84,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	for i, l := range n.security.Others {
 		n.mux.Add(n.ports.others[i], wire.MuxConfig{
 			Name: l.ListenerName, TLS: l.TLS, SASL: l.SASL, Cleartext: s.CleartextPasswords,
+			CleartextPlain: s.CleartextPlain(),
 		})
 	}
 	n.awaits("")

@@ -47,6 +47,8 @@ func newMux(port net.Listener, s *config.Settings, secure *security.Node, logger
 		Logger:     logger,
 
 		AcceptPlaintext: s.AcceptPlaintext,
+		CleartextPlain:  s.CleartextPlain(),
+		User:            secure.User(),
 	})
 }
 

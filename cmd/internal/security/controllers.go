@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,11 +28,29 @@ func (l *Listener) IsController(p wire.Peer) bool {
 	case !l.Authenticates():
 		return false
 	case p.Login != nil:
-		return l.login != nil && p.Mechanism == sasl.Plain &&
-			(l.login.is(p.Login.Principal) || slices.Contains(l.controllers, p.Login.Principal))
+		if l.login != nil && p.Mechanism == sasl.Plain &&
+			(l.login.is(p.Login.Principal) || slices.Contains(l.controllers, p.Login.Principal)) {
+			return true
+		}
+	case p.Certificate != "" && l.ofController(p.Certificate):
+		return true
 	}
-	return p.Certificate != "" && l.ofController(p.Certificate)
+	return l.isKnownVoter(p)
 }
+
+// User returns the name with which this node authenticates at other controllers, if it does.
+func (l *Listener) User() string {
+	if l.login == nil {
+		return ""
+	}
+	return l.login.User()
+}
+
+// clientID names this node in its requests to other controllers.
+const clientID = "yakt-controller"
+
+var errUnrecognizable = errors.New("the controllers cannot recognize each other; add " +
+	"ssl.truststore.location, or let them authenticate with sasl.mechanism.controller.protocol=PLAIN")
 
 // recognizesControllers reports whether other controllers can connect. Without authentication, any
 // host can.
@@ -61,15 +80,19 @@ func (l *Listener) checkController(p wire.Peer) error {
 	if !l.Authenticates() || p.Controller || l.plaintext && !p.Encrypted {
 		return nil
 	}
-	return errNotController(p.Principal())
+	return l.errNotController(p.Principal())
 }
 
-func errNotController(principal string) error {
+func (l *Listener) errNotController(principal string) error {
 	if principal == "" {
 		return errors.New("the other end has not proved to be a controller; " +
 			"give it a certificate or a login with PLAIN")
 	}
-	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", principal, config.ControllersKey)
+	key := config.ControllersKey
+	if len(l.controllers) == 0 && !l.mayVote(principal) {
+		key = "super.users"
+	}
+	return fmt.Errorf("%s is not a controller; if it should be one, add it to %s", principal, key)
 }
 
 // Dial connects to another controller. If that one has no TLS yet, it closes the connection at
@@ -87,7 +110,7 @@ func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (ne
 		return Connect(ctx, addr, nil)
 	}
 	if err == nil && l.Authenticates() {
-		err = l.authenticate(ctx, conn, login)
+		err = l.authenticate(ctx, conn, addr, login)
 		if err != nil {
 			conn.Close()
 			return nil, DialError(conn, err)
@@ -96,26 +119,36 @@ func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (ne
 	return conn, err
 }
 
-// authenticate proves to be a controller, and checks the other end of a new connection. With PLAIN, the
-// host name in its certificate is enough: no other process knows it and answers at this address.
-func (l *Listener) authenticate(ctx context.Context, conn net.Conn, login *sasl.Login) error {
+// authenticate proves to be a controller, and checks and remembers the other end of a new
+// connection. With PLAIN, the host name in its certificate is enough: no other process knows it and
+// answers at this address.
+func (l *Listener) authenticate(ctx context.Context, conn net.Conn, addr string, login *sasl.Login) error {
 	if login != nil {
-		if _, err := conn.Write([]byte(wire.LoginMagic)); err != nil {
-			return err
-		}
-		err := wire.LogIn(ctx, conn, "yakt-controller", *login)
+		user, err := wire.LogInAtController(ctx, conn, clientID, *login)
 		if errors.Is(err, kerr.SaslAuthenticationFailed) {
 			return rejected{err}
+		}
+		if err == nil && user != "" {
+			l.voters.learn(addr, credential{principal: "User:" + user})
 		}
 		return err
 	}
 	secure, ok := conn.(*ssl.Conn)
 	if !ok {
-		return errNotController("")
+		return l.errNotController("")
 	}
-	principal, err := secure.Principal()
-	if err == nil && !l.ofController(principal) {
-		err = errNotController(principal)
+	if err := l.checkCertificate(secure); err != nil {
+		return err
+	}
+	l.voters.learn(addr, ofCertificate(secure.ConnectionState().PeerCertificates[0]))
+	return nil
+}
+
+// checkCertificate returns an error if the server of a connection cannot be a controller.
+func (l *Listener) checkCertificate(conn *ssl.Conn) error {
+	principal, err := conn.Principal()
+	if err == nil && !l.ofController(principal) && !l.certificateMayVote(principal) {
+		err = l.errNotController(principal)
 	}
 	return err
 }
@@ -134,9 +167,13 @@ func (n *Node) QuorumSender(nc net.Conn, img *image.Image) raftlog.Sender {
 	peer := wire.PeerOf(nc)
 	host, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
 	from := access.Caller{Principal: peer.Principal(), Host: host, Internal: peer.Controller}
-	return raftlog.Sender{
+	sender := raftlog.Sender{
 		Stranger: n.checkController(peer),
 		Operator: from.Principal != "" && n.settings.Authorizer.Allowed(img, from, access.Alter, access.Cluster),
 		Unknown:  from.Principal == "",
 	}
+	if claim, ok := n.claim(peer); ok && sender.Stranger != nil {
+		sender.Stranger = doubt{sender.Stranger, n.Listener, claim, cmp.Or(from.Principal, "the caller"), sender}
+	}
+	return sender
 }

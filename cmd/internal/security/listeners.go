@@ -34,6 +34,7 @@ type Listener struct {
 	// Only the first listener has these.
 	login       *Login   // at other controllers; nil: the certificate is enough
 	controllers []string // principals of other controllers
+	voters      *voters  // recognizes controllers with credentials of their own
 	plaintext   bool     // accepted beside TLS, and used if another controller has no TLS yet
 }
 
@@ -45,6 +46,7 @@ func Load(s config.Settings) (_ *Node, err error) {
 		Users:    &Users{tokenKey: s.TokenKey, otherKey: s.OtherTokenKey},
 		settings: s,
 	}
+	n.voters = &voters{authorizer: s.Authorizer, addresses: n.controllerAddresses, answered: map[string]credential{}}
 	for _, l := range s.Others {
 		n.Others = append(n.Others, &Listener{Listener: l})
 	}
@@ -61,8 +63,7 @@ func Load(s config.Settings) (_ *Node, err error) {
 		return nil, fmt.Errorf("%s has no effect without authentication; add ssl.client.auth=required",
 			config.ControllersKey)
 	case len(s.Peers)+len(s.Voters) > 1 && !n.recognizesControllers():
-		return nil, errors.New("the controllers cannot recognize each other; add " +
-			"ssl.truststore.location, or let them authenticate with sasl.mechanism.controller.protocol=PLAIN")
+		return nil, errUnrecognizable
 	}
 	return n, nil
 }
@@ -171,9 +172,6 @@ func (n *Node) loadPlain(l *Listener, jaas, otherJAAS string, server *sasl.Confi
 	login, err := sasl.ParseLogin(sasl.Plain, jaas)
 	if err != nil {
 		return err
-	}
-	if server.Passwords[login.User()] == "" {
-		return fmt.Errorf("the other controllers log in as %s too; add user_%[1]s with the same password", login.User())
 	}
 	n.login = NewLogin(login)
 	if other, err := sasl.ParseLogin(sasl.Plain, otherJAAS); err == nil && otherJAAS != jaas {

@@ -71,3 +71,9 @@ func unreachable(err error) bool {
 func (l *Login) is(principal string) bool {
 	return slices.ContainsFunc(l.readings, func(r sasl.Login) bool { return principal == "User:"+r.User() })
 }
+
+// kafkas returns the reading that Apache's controllers accept.
+func (l *Login) kafkas() sasl.Login { return l.readings[len(l.readings)-1] }
+
+// User returns the name in Kafka's reading.
+func (l *Login) User() string { return l.kafkas().User() }

@@ -33,6 +33,16 @@ func (n *Node) Risks(local func(*Listener) bool) (found []Risk) {
 		}
 	}
 	for _, l := range n.All() {
+		if l.TLS != nil {
+			for _, warning := range l.TLS.Warnings() {
+				found = append(found, Risk{warning, "correct the settings of the listener " + l.ListenerName})
+			}
+		}
+		if !l.Uses("SSL") && l.Uses("SASL") && slices.Contains(l.SASL.Mechanisms(), sasl.Plain) &&
+			s.CleartextPlain() && !local(l) {
+			found = append(found, Risk{"PLAIN without TLS; whoever reads the network learns the passwords",
+				"set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"})
+		}
 		if !l.Uses("SSL") && l.Uses("SASL") && slices.Contains(l.SASL.Mechanisms(), sasl.OAuthBearer) {
 			found = append(found, Risk{"bearer tokens without TLS; whoever reads one on the network can use it",
 				"set listener.security.protocol.map=" + l.ListenerName + ":SASL_SSL"})
@@ -41,6 +51,10 @@ func (n *Node) Risks(local func(*Listener) bool) (found []Risk) {
 	if n.login != nil && n.TLS != nil && n.TLS.AcceptsAnyHost() {
 		found = append(found, Risk{"a client's certificate is enough to ask this node for the password of controllers",
 			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates"})
+	}
+	if authenticates && n.TLS != nil && n.TLS.AcceptsAnyHost() && n.certificateMayVote("") {
+		found = append(found, Risk{"any certificate of the CA counts as a controller's if it answers at a voter's address",
+			"remove ssl.endpoint.identification.algorithm, or set " + config.ControllersKey})
 	}
 	if authenticates && n.TLS != nil && n.ofController(nameless) {
 		found = append(found, Risk{"every certificate with an empty subject counts as a controller's",

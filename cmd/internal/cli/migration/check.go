@@ -92,6 +92,7 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 	}
 	r.checkNodes()
 	r.checkSettings()
+	r.checkVoters(ctx)
 	r.checkDynamicConfigs()
 	if len(r.problems) > 0 {
 		return r, errors.New("this cluster cannot migrate to YAKt yet; see above")
