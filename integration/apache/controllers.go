@@ -58,6 +58,8 @@ type Apache struct {
 	Format     []string // further options of the format tool
 	JVM        []string // options of all processes, with those of the brokers
 	Login      harness.Login
+	Own        func(i int) []string // further properties of controller i+1; may be nil
+	Network    *harness.Network     // has a namespace for each controller; nil: they run on 127.0.0.1
 }
 
 // StartApacheControllers starts three of Apache's controllers as a static quorum with Kafka's
@@ -74,6 +76,9 @@ func (a Apache) Start(t testing.TB) *Controllers {
 	var voters []string
 	for i := range 3 {
 		addr := harness.FreeAddr(t)
+		if a.Network != nil {
+			addr = a.Network.Addr(i)
+		}
 		c.Addrs = append(c.Addrs, addr)
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, addr))
 	}
@@ -91,6 +96,9 @@ func (a Apache) Start(t testing.TB) *Controllers {
 	c.start = func(i int) {
 		args := append(slices.Clone(a.JVM), brokerMain, files[i])
 		cmd := java(t, a.Version, brokerHeap, toolLogLevel, logToStdout, args...)
+		if a.Network != nil {
+			cmd = a.Network.Command(i, cmd.Args...)
+		}
 		processes[i] = harness.StartProcess(t, fmt.Sprintf("Apache's controller %d", i+1), cmd)
 	}
 	c.process = func(i int) *harness.Process { return processes[i] }
@@ -106,6 +114,9 @@ func (a Apache) Start(t testing.TB) *Controllers {
 			c.quorum,
 			"log.dirs=" + c.Dirs[i],
 		}, a.Properties...)
+		if a.Own != nil {
+			lines = append(lines, a.Own(i)...)
+		}
 		if err := os.WriteFile(files[i], []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 
 // migrations are the clusters that move. Without YAKT_MIGRATE, only the first one does.
 var migrations = []migration{
+	{name: "Certificates", version: Current, brokers: 1, killed: true, patient: true, certificates: true},
 	{name: "Plain", version: Current, brokers: 1, killed: true, patient: true},
 	{name: "Secured", version: "4.3.2", brokers: 3, secured: true},
 	{name: "SecuredDynamic", version: Current, brokers: 3, secured: true, dynamic: true, checkpoints: true},
@@ -58,16 +59,17 @@ func selection(t *testing.T, variable string, names []string) []string {
 
 // migration describes a cluster.
 type migration struct {
-	name        string
-	version     string // of controllers and brokers
-	release     string // the metadata.version; empty: the latest
-	brokers     int
-	secured     bool // by SASL_SSL and an authorizer
-	dynamic     bool // the log names the voters
-	checkpoints bool // the log starts with a checkpoint
-	large       bool // 200 MiB of log
-	killed      bool // the active controller ends by SIGKILL, which is quicker
-	patient     bool // the controllers keep their leader while the machine stalls
+	name         string
+	version      string // of controllers and brokers
+	release      string // the metadata.version; empty: the latest
+	brokers      int
+	secured      bool // by SASL_SSL and an authorizer
+	certificates bool // by SSL and an authorizer, with a certificate for each controller
+	dynamic      bool // the log names the voters
+	checkpoints  bool // the log starts with a checkpoint
+	large        bool // 200 MiB of log
+	killed       bool // the active controller ends by SIGKILL, which is quicker
+	patient      bool // the controllers keep their leader while the machine stalls
 }
 
 func (m migration) run(t *testing.T) {

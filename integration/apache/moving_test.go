@@ -73,6 +73,19 @@ func (m migration) start(t *testing.T) *movingCluster {
 				`required username="controller" password="between-us" user_controller="between-us";`)
 		properties = append(lines(t, s.File("broker")), tokenKey)
 	}
+	if m.certificates {
+		s := harness.NewSecured(t, "mtls")
+		quorum.Login = s.Login(t, "admin")
+		asAdmin = []string{"--command-config", s.File("admin")}
+		quorum.Properties = append(quorum.Properties, lines(t, s.File("controller"))...)
+		quorum.Own = func(i int) []string {
+			return []string{
+				"ssl.keystore.location=" + strings.TrimSuffix(s.Issue(t, fmt.Sprint("c", i+1)), ".pem") + ".p12",
+				"super.users=User:c1;User:c2;User:c3;User:broker;User:admin",
+			}
+		}
+		properties = lines(t, s.File("broker"))
+	}
 	harness.Binary(t) // builds it now, not during the move
 	c := &movingCluster{Controllers: quorum.Start(t), killed: m.killed, work: harness.TempDir(t)}
 	c.properties, c.asAdmin = properties, asAdmin

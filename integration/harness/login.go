@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
@@ -18,6 +19,14 @@ import (
 type Login struct {
 	TLS  *tls.Config
 	User *url.Userinfo // with a password, for SCRAM-SHA-512; nil: no SASL
+
+	plain bool // PLAIN instead of SCRAM
+}
+
+// WithPlain returns the login with a user of PLAIN.
+func (l Login) WithPlain(user, password string) Login {
+	l.User, l.plain = url.UserPassword(user, password), true
+	return l
 }
 
 // Connect opens a connection for requests of Kafka's protocol.
@@ -44,6 +53,9 @@ func (l Login) Connect(ctx context.Context, addr, clientID string) (*Conn, error
 
 func (l Login) mechanism() sasl.Mechanism {
 	password, _ := l.User.Password()
+	if l.plain {
+		return plain.Auth{User: l.User.Username(), Pass: password}.AsMechanism()
+	}
 	return scram.Auth{User: l.User.Username(), Pass: password}.AsSha512Mechanism()
 }
 

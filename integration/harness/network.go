@@ -76,8 +76,16 @@ func (n *Network) StartQuorum(t testing.TB, args ...string) *Quorum {
 	t.Helper()
 	return startQuorum(t, func(i int) *Yakt {
 		prefix := []string{"ip", "netns", "exec", spaceName(os.Getpid(), i)}
-		return &Yakt{Addr: n.addr(i) + ":5010", Args: args, prefix: prefix}
+		return &Yakt{Addr: n.Addr(i), Args: args, prefix: prefix}
 	})
+}
+
+// Addr returns the HOST:PORT for a server in the namespace of a node.
+func (n *Network) Addr(i int) string { return n.addr(i) + ":5010" }
+
+// Command returns a command that runs in the namespace of a node.
+func (n *Network) Command(i int, command ...string) *exec.Cmd {
+	return exec.Command("ip", append([]string{"netns", "exec", spaceName(os.Getpid(), i)}, command...)...)
 }
 
 func (n *Network) addr(i int) string { return n.subnet + strconv.Itoa(i+1) }

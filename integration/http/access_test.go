@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -138,6 +139,31 @@ func TestEveryPathNeedsItsCredential(t *testing.T) {
 			{name: "alice", tls: ca.Client(t, "alice"), want: denied},
 			{name: "admin", tls: ca.Client(t, "admin"), want: answers},
 			{name: "controller", tls: controller, want: answers, raft: true},
+		})
+	})
+	t.Run("SSL with a certificate each", func(t *testing.T) {
+		q := harness.ListedQuorum(t)
+		var voter tls.Certificate
+		for i, y := range q.Nodes {
+			name := fmt.Sprint("c", i+1)
+			y.TLS = ca.Client(t, "admin")
+			y.Configure(t, append(ca.Stores(t, name), authorizer[0], "super.users=User:c1;User:c2;User:c3;User:admin",
+				"listener.security.protocol.map=CONTROLLER:SSL", "ssl.client.auth=required",
+				"ssl.principal.mapping.rules=RULE:^CN=([^,]+),.*$/$1/", harness.SteadyLeader)...)
+			file := filepath.Join(ca.Dir, name+".pem")
+			var err error
+			if voter, err = tls.LoadX509KeyPair(file, file); err != nil {
+				t.Fatal(err)
+			}
+		}
+		q.StartAll(t)
+		third := anyone.Clone()
+		third.Certificates = []tls.Certificate{voter}
+		checkPaths(t, q.Nodes[0], true, []credential{
+			{name: "alice", tls: ca.Client(t, "alice"), want: denied},
+			{name: "admin", tls: ca.Client(t, "admin"), want: answers},
+			{name: "c3's name", tls: ca.Client(t, "c3"), want: answers},
+			{name: "c3", tls: third, want: answers, raft: true},
 		})
 	})
 	t.Run("SASL_SSL", func(t *testing.T) {
