@@ -55,7 +55,7 @@ func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
 			q.StartAll(t)
 			forwards(t, q, 100)
 
-			// Two nodes return, one of them with a renewed certificate. Both have forgotten the others.
+			// Two nodes return, one with a renewed certificate. Both have forgotten the others.
 			for _, y := range q.Nodes {
 				y.Stop(t)
 			}

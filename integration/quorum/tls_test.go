@@ -38,7 +38,7 @@ func TestOnlyControllersEnterASecureQuorum(t *testing.T) {
 	q := harness.StartSecureQuorum(t, ca, withAuthorizer...)
 	first := q.Nodes[0]
 	for _, name := range []string{"broker", "admin", "alice"} {
-		if why := handshake(t, ca, name, first); !strings.Contains(why, "User:"+name+" is no controller") {
+		if why := handshake(t, ca, name, first); !strings.Contains(why, "User:"+name+" is not a controller") {
 			t.Errorf("%s.pem may speak raft: %q", name, why)
 		}
 		rogue := ca.Yakt(t, name, "yakt.controller.principals=User:controller")
@@ -47,7 +47,7 @@ func TestOnlyControllersEnterASecureQuorum(t *testing.T) {
 		if err := rogue.Process().Wait(stepTimeout); err == nil {
 			t.Errorf("a node with %s.pem has joined", name)
 		}
-		if out := rogue.Process().Output().String(); !strings.Contains(out, "User:"+name+" is no controller") {
+		if out := rogue.Process().Output().String(); !strings.Contains(out, "User:"+name+" is not a controller") {
 			t.Errorf("a node with %s.pem: %s", name, out)
 		}
 	}

@@ -53,7 +53,7 @@ func (n *Node) Risks(local func(*Listener) bool) (found []Risk) {
 			"remove ssl.endpoint.identification.algorithm, and add the names of controllers to their certificates"})
 	}
 	if authenticates && n.TLS != nil && n.TLS.AcceptsAnyHost() && n.certificateMayVote("") {
-		found = append(found, Risk{"any certificate of the CA counts as a controller's if it answers at a voter's address",
+		found = append(found, Risk{"any certificate of the CA that answers at a voter's address can vote",
 			"remove ssl.endpoint.identification.algorithm, or set " + config.ControllersKey})
 	}
 	if authenticates && n.TLS != nil && n.ofController(nameless) {
