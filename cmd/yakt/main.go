@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/migration"
 	"yakt/cmd/internal/cli/quorum"
+	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
@@ -29,10 +30,11 @@ import (
 
 // commandLine defines the subcommands and flags. Without a subcommand, yakt runs a server.
 type commandLine struct {
-	Server server          `cmd:"" default:"withargs" help:"Run a controller. This is the default command."`
-	Dump   data.Dump       `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
-	Export data.Export     `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
-	Quorum quorum.Commands `cmd:"" help:"Show or change the quorum of controllers."`
+	Server server           `cmd:"" default:"withargs" help:"Run a controller. This is the default command."`
+	Config settings.Command `cmd:"" help:"Check the settings of a controller without starting it."`
+	Dump   data.Dump        `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
+	Export data.Export      `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
+	Quorum quorum.Commands  `cmd:"" help:"Show or change the quorum of controllers."`
 
 	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
 	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`
@@ -55,7 +57,8 @@ func main() {
 
 // newParser returns the parser of the command line.
 func newParser() *kong.Kong {
-	return kong.Must(&commandLine{Server: server{config.NewFlags()}},
+	line := commandLine{Server: server{config.NewFlags()}, Config: settings.Command{Flags: config.NewFlags()}}
+	return kong.Must(&line,
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),

@@ -38,7 +38,7 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 	}
 	for _, c := range leaves {
 		fmt.Fprintf(&page, "\n## yakt %s\n\n%s", c.Path(), c.Help)
-		if c.Name == "server" {
+		if c.Name == "server" || c.Name == "config" {
 			page.WriteString(" [Settings](settings.md) lists its flags.\n")
 			continue
 		}

@@ -23,7 +23,8 @@ func (c *server) run() error {
 	logger := newLogger(os.Stderr, s.LogLevel)
 	keepHeapFloor()
 	if len(s.Ignored) > 0 {
-		logger.Warn("unsupported or unknown properties ignored", "file", c.Config, "keys", strings.Join(s.Ignored, ","))
+		logger.Warn("properties ignored; they have no effect on this node",
+			"file", c.Config, "keys", strings.Join(s.Ignored, ","))
 	}
 	for _, warning := range s.Values.Warnings {
 		logger.Warn("doubtful setting", "reason", warning)

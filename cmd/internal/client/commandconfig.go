@@ -49,6 +49,9 @@ func removeUnused(keys map[string]string) (unused []string, err error) {
 		kind, _, _ := strings.Cut(key, ".")
 		switch {
 		case key == protocolKey:
+		case protocol != "" && isUnknown(key) && !config.Misspelt(key):
+			unused = append(unused, key)
+			delete(keys, key)
 		case kind == "sasl" && strings.HasPrefix(protocol, "SASL_"):
 			if _, err := sasl.Check(key, keys[key]); err != nil {
 				problems = append(problems, fmt.Errorf("%s: %w", key, err))
@@ -63,6 +66,13 @@ func removeUnused(keys map[string]string) (unused []string, err error) {
 		}
 	}
 	return unused, errors.Join(problems...)
+}
+
+// isUnknown reports whether a key is neither one of TLS nor one of SASL.
+func isUnknown(key string) bool {
+	_, notTLS := ssl.Check(key)
+	_, notSASL := sasl.Check(key, "")
+	return notTLS != nil && notSASL != nil
 }
 
 // asksForSecurity reports whether a key names credentials or a store, or is a misspelt protocol.

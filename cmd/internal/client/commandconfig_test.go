@@ -21,7 +21,7 @@ func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
 		return err == nil && c.TLS != nil, err
 	}
 	for text, want := range map[string]bool{
-		stores + "security.protocol=SSL\nclient.id=x":                                                    true,
+		stores + "security.protocol=SSL\nssl.keystore.filename=x":                                        true,
 		stores + "security.protocol=PLAINTEXT\nsasl.mechanism=GSSAPI":                                    false,
 		stores + "security.protocol=SSL\nsasl.jaas.config=${env:NO}\nsecurity.inter.broker.protocol=SSL": true,
 		"ssl.endpoint.identification.algorithm=https":                                                    false,
@@ -33,11 +33,11 @@ func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		stores:                             "add security.protocol=SSL",
-		stores + "security.protocl=SSL":    "security.protocl",
-		"security.protocol=SASL_SSL":       "sasl.mechanism",
-		"sasl.mechanism=PLAIN":             "sasl.mechanism",
-		"security.protocol=SSL\nssl.key=x": "ssl.key: no such key",
+		stores:                                     "add security.protocol=SSL",
+		stores + "security.protocl=SSL":            "security.protocl",
+		"security.protocol=SASL_SSL":               "sasl.mechanism",
+		"sasl.mechanism=PLAIN":                     "sasl.mechanism",
+		"security.protocol=SSL\nssl.key.pasword=x": "ssl.key.pasword: no such key",
 		stores + "security.protocol=SSL\nssl.truststore.location=/none": "/none",
 	} {
 		_, err := load(text)

@@ -36,8 +36,16 @@ func wildcard(host string) bool {
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// SameAddr compares two addresses as written. All loopback hosts are equal, because a properties
-// file may have localhost where a flag has 127.0.0.1.
+// withoutScheme removes the name of a listener, which Kafka allows before any address.
+func withoutScheme(addr string) string {
+	if _, rest, found := strings.Cut(addr, "://"); found {
+		return rest
+	}
+	return addr
+}
+
+// SameAddr compares two addresses as written, without asking DNS. localhost equals 127.0.0.1 and
+// ::1, because a properties file may have the one where a flag has the other.
 func SameAddr(a, b string) bool { return normalize(a) == normalize(b) }
 
 func normalize(addr string) string {
@@ -45,10 +53,13 @@ func normalize(addr string) string {
 	if err != nil {
 		return addr
 	}
-	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() {
+	if ip := net.ParseIP(host); ip != nil {
+		host = ip.String()
+	}
+	if host == "127.0.0.1" || host == "::1" {
 		host = "localhost"
 	}
-	return strings.ToLower(host) + ":" + port
+	return strings.TrimSuffix(strings.ToLower(host), ".") + ":" + strings.TrimLeft(port, "0")
 }
 
 // ownAddr returns the address at which other nodes reach this node. With port 0, the real port is
@@ -64,6 +75,7 @@ func (s *Settings) ownAddr() string {
 func ParsePeer(entry, separator string) (raftlog.Peer, error) {
 	entry = strings.TrimSpace(entry)
 	text, addr, found := strings.Cut(entry, separator)
+	addr = withoutScheme(addr)
 	id, err := strconv.ParseInt(text, 10, 32)
 	if !found || err != nil || id < 0 {
 		return raftlog.Peer{}, fmt.Errorf("%q is not ID%sHOST:PORT; write it like 2%s127.0.0.1:5010",

@@ -70,39 +70,6 @@ sasl.kerberos.service.name=kafka
 	if !slices.Equal(s.Ignored, want) {
 		t.Errorf("ignored keys %q, want %q", s.Ignored, want)
 	}
-	_, err := cmdtest.ParseSettings(t, file+"listener.name.controller.ssl.client.auth=required")
-	cmdtest.CheckRefused(t, err, "listener.name.controller.ssl.client.auth: no effect")
-}
-
-func TestKeysOfMissingFeaturesAreRefused(t *testing.T) {
-	for _, line := range []string{
-		"ssl.keystore.location=/k",
-		"listener.name.controller.ssl.keystore.location=/k",
-		"sasl.enabled.mechanisms=PLAIN",
-		"sasl.mechanism.controller.protocol=PLAIN",
-		"listener.name.controller.plain.sasl.jaas.config=x",
-		"connections.max.reauth.ms=1000",
-		"authorizer.class.name=x.Y",
-		"super.users=User:admin",
-		"allow.everyone.if.no.acl.found=true",
-		"principal.builder.class=x.Y",
-		"security.providers=x.Y",
-		"security.inter.broker.protocol=SSL",
-		"security.protocl=SSL",
-		"create.topic.policy.class.name=x.Y",
-		"alter.config.policy.class.name=x.Y",
-		"client.quota.callback.class=x.Y",
-		"listener.security.protocol.map=CONTROLLER:SSL3",
-	} {
-		key, _, _ := strings.Cut(line, "=")
-		t.Run(key, func(t *testing.T) {
-			_, err := cmdtest.ParseSettings(t, line)
-			cmdtest.CheckRefused(t, err, key)
-			if _, err := cmdtest.ParseSettings(t, key+"="); err != nil {
-				t.Errorf("%s is refused without a value: %v", key, err)
-			}
-		})
-	}
 }
 
 func TestAuthorizerComesFromThreeKeys(t *testing.T) {
@@ -144,7 +111,6 @@ func TestValuesOutOfRangeAreRefused(t *testing.T) {
 		"listeners=CONTROLLER://127.0.0.1":                  "HOST:PORT",
 		"listeners=CONTROLLER://h:1,CONTROLLER://h:2":       "CONTROLLER is listed twice",
 		"listeners=PLAINTEXT://127.0.0.1:9092":              "not the controller listener",
-		"advertised.listeners=PLAINTEXT://127.0.0.1:9092":   "add CONTROLLER://",
 		"listener.security.protocol.map=CONTROLLER":         "LISTENER:PROTOCOL",
 		"controller.quorum.voters=1/127.0.0.1:5010":         "ID@HOST:PORT",
 		"controller.quorum.bootstrap.servers=127.0.0.1":     "HOST:PORT",

@@ -27,6 +27,7 @@ func (s *Settings) loadListeners() error {
 		{"advertised.listeners", s.loadAdvertised},
 	} {
 		if err := step.load(s.Properties[step.key]); err != nil {
+			s.badListeners = true
 			return fmt.Errorf("%s: %w", step.key, err)
 		}
 	}
@@ -43,7 +44,11 @@ func (s *Settings) All() []*Listener {
 }
 
 func (s *Settings) loadListenerNames(value string) error {
-	for i, name := range List(value) {
+	names := List(strings.ToUpper(value))
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			return fmt.Errorf("it lists %s twice; remove one entry", name)
+		}
 		if i == 0 {
 			s.ListenerName = name
 			continue
@@ -76,11 +81,8 @@ func (s *Settings) loadAddrs(value string) error {
 // loadAdvertised ignores the listeners of brokers, because nodes may share the file.
 func (s *Settings) loadAdvertised(value string) error {
 	addrs, err := parseListeners(value)
-	if err != nil || len(addrs) == 0 {
+	if err != nil {
 		return err
-	}
-	if _, found := addrs[s.ListenerName]; !found {
-		return fmt.Errorf("the controller listener is missing; add %s://HOST:PORT", s.ListenerName)
 	}
 	for _, l := range s.All() {
 		l.Advertise = addrs[l.ListenerName]
@@ -93,6 +95,7 @@ func parseListeners(text string) (map[string]string, error) {
 	addrs := map[string]string{}
 	for _, entry := range List(text) {
 		name, addr, found := strings.Cut(entry, "://")
+		name = strings.ToUpper(name) // as in Kafka
 		if !found || name == "" {
 			return nil, fmt.Errorf("%q is not NAME://HOST:PORT; write it like CONTROLLER://127.0.0.1:5010", entry)
 		}
@@ -154,14 +157,14 @@ func (l *Listener) check() (problems []error) {
 // Plaintext is the security protocol without TLS and SASL.
 const Plaintext = "PLAINTEXT"
 
-// useProtocols gives each listener its security protocol, and checks the keys for TLS and SASL.
+// useProtocols gives each listener its security protocol.
 func (s *Settings) useProtocols() (err error) {
 	for _, l := range s.All() {
 		if l.Protocol, err = s.protocol(l.ListenerName); err != nil {
 			return fmt.Errorf("listener.security.protocol.map: %w", err)
 		}
 	}
-	return s.checkSecurityKeys()
+	return nil
 }
 
 // Uses reports whether the protocol of a listener includes SSL or SASL.
@@ -201,7 +204,7 @@ func (s *Settings) protocol(listener string) (string, error) {
 			return "", fmt.Errorf("%q is not LISTENER:PROTOCOL; write it like CONTROLLER:SSL", entry)
 		}
 		// Apache's default files also map names that have no listener, such as SSL:SSL.
-		if name == listener {
+		if strings.EqualFold(strings.TrimSpace(name), listener) {
 			protocol, mapped = strings.ToUpper(strings.TrimSpace(value)), true
 		}
 	}

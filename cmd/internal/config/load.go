@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -47,9 +46,12 @@ func (f Flags) HasProperties() bool {
 // store; package security does.
 func Load(f Flags) (Settings, error) {
 	s, problems := read(f)
-	problems = append(problems, s.checkListeners()...)
 	problems = append(problems, s.useFirstUsers()...)
-	problems = append(problems, s.useQuorum()...)
+	if !s.badListeners {
+		s.findAdvertised()
+		problems = append(problems, s.checkListeners()...)
+		problems = append(problems, s.useQuorum()...)
+	}
 	return s, s.Mask(errors.Join(problems...))
 }
 
@@ -89,21 +91,25 @@ func read(f Flags) (s Settings, problems []error) {
 		if err := row.Value.set(text); err != nil {
 			problems = append(problems, fmt.Errorf("--%s: %w", name, err))
 		}
-		s.MetadataVersionSet = s.MetadataVersionSet || name == "metadata-version"
+		s.flags[name] = true
 	}
+	s.MetadataVersionSet = s.flags["metadata-version"]
 	s.derive()
 	if bool(f.Environment) && s.ClusterID == "" {
 		problems = append(problems, s.useImageClusterID(list.Variable("CLUSTER_ID")))
 	}
 	// A flag can change the name of the first listener, and with it the keys that apply.
 	problems = append(problems, s.useProtocols())
+	for _, err := range s.judgeKeys() {
+		problems = append(problems, s.withOrigin(err, f.Config))
+	}
 	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
 }
 
 // withOrigin names the place of the key that an error begins with, or else the file.
 func (s *Settings) withOrigin(err error, file string) error {
 	key, _, _ := strings.Cut(err.Error(), ": ")
-	if origin, ok := s.Values.Origin(key); ok && origin.Kind != source.File {
+	if origin, ok := s.Values.Origin(key); ok {
 		file = origin.String()
 	}
 	if file == "" {
@@ -118,7 +124,7 @@ const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
 // useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
 // not for one that joins with -e.
 func (s *Settings) useImageClusterID(id string) error {
-	if _, err := os.Stat(filepath.Join(s.DataDir, metaFile)); errors.Is(err, os.ErrNotExist) && s.peers == nil {
+	if s.isNew() && s.peers == nil {
 		id = cmp.Or(id, imageClusterID)
 	}
 	for row := range flagRows(s) {

@@ -38,7 +38,7 @@ func (s *Settings) useQuorumProperties() []error {
 	voters := s.voters
 	if len(voters) == 0 {
 		for _, addr := range s.bootstrap {
-			if !SameAddr(addr, s.ownAddr()) {
+			if !SameAddr(addr, s.ownAddr()) && addr != s.ownServer {
 				s.Peers = append(s.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/access"
 	"yakt/raftlog"
@@ -33,8 +34,17 @@ func parseHealth(text string) (string, error) {
 func parseVoter(entry string) (raftlog.Peer, error) { return ParsePeer(entry, "@") }
 
 func parseServer(entry string) (string, error) {
+	entry = withoutScheme(entry)
 	_, _, err := SplitAddr(entry)
 	return entry, err
+}
+
+func parseOverride(entry string) (string, error) {
+	colon := strings.LastIndexByte(entry, ':')
+	if _, err := ParseNumber(strings.TrimSpace(entry[colon+1:]), 0, maxInt); colon < 1 || err != nil {
+		return "", fmt.Errorf("%q is not HOST:COUNT; write it like 10.0.0.1:200", entry)
+	}
+	return entry, nil
 }
 
 // parseClusterID accepts 16 bytes as URL-safe base64, like `kafka-storage.sh random-uuid`.

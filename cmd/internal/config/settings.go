@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"yakt/controller/plan"
@@ -59,15 +60,19 @@ type Settings struct {
 
 // inputs are the values from which Load derives other settings.
 type inputs struct {
-	peers       *string // the flag -e
-	ownEntryAt  string  // the address of this node in -e; empty: -e does not list this node
-	voters      []raftlog.Peer
-	bootstrap   []string
-	addScram    []string
-	firstUsers  []firstUser
-	rebalance   bool
-	quotaWindow time.Duration
-	quotaCount  int
+	ownServer    string // the bootstrap server that is this node, under another name than its address
+	brokerID     int32
+	badListeners bool            // their addresses are only defaults, so comparing them would mislead
+	flags        map[string]bool // those that were given, by name
+	peers        *string         // the flag -e
+	ownEntryAt   string          // the address of this node in -e; empty: -e does not list this node
+	voters       []raftlog.Peer
+	bootstrap    []string
+	addScram     []string
+	firstUsers   []firstUser
+	rebalance    bool
+	quotaWindow  time.Duration
+	quotaCount   int
 }
 
 // The values of Settings.HTTP, and the one of Settings.Health that is not an address.
@@ -88,7 +93,7 @@ func Default() Settings {
 // defaults applies the default of each row.
 func defaults() Settings {
 	s := Settings{Settings: plan.Settings{Properties: map[string]string{}}}
-	s.Protocol = Plaintext
+	s.Protocol, s.flags = Plaintext, map[string]bool{}
 	for row := range rows(&s) {
 		if row.Default == "" {
 			continue
@@ -104,6 +109,10 @@ func defaults() Settings {
 func (s *Settings) derive() {
 	if s.DataDir == "" {
 		s.DataDir = filepath.Join("yakt-data", strconv.Itoa(int(s.NodeID)))
+	}
+	s.ListenerName = strings.ToUpper(s.ListenerName) // Kafka's clients accept no other
+	if s.IdleTimeout <= 0 {
+		s.IdleTimeout = forever
 	}
 	if !s.rebalance {
 		s.LeaderImbalanceInterval = 0

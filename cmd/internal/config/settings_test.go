@@ -16,7 +16,7 @@ import (
 func TestDefaultsMatchTheDocumentedFlags(t *testing.T) {
 	got := cmdtest.Settings(t, "")
 	want := cmdtest.Settings(t, "", "-i", "1", "-a", "127.0.0.1:5010", "-d", "yakt-data/1")
-	if !reflect.DeepEqual(got, want) {
+	if !reflect.DeepEqual(got.Derived(), want.Derived()) {
 		t.Errorf("without arguments: %+v,\nwith the documented ones: %+v", got, want)
 	}
 	if got.MetadataVersion != records.DefaultMetadataVersion || got.ListenerName != "CONTROLLER" ||
@@ -130,7 +130,7 @@ func TestWildcardAddressWorksWithAnAdvertisedOne(t *testing.T) {
 }
 
 func TestAllProblemsAreReportedAtOnce(t *testing.T) {
-	_, err := cmdtest.ParseSettings(t, "num.partitions=none\nssl.keystore.location=/k", "--node-id=-1", "-a", "nonsense")
+	_, err := cmdtest.ParseSettings(t, "num.partitions=none\nssl.keystore.locaton=/k", "--node-id=-1", "-a", "nonsense")
 	cmdtest.CheckRefused(t, err, "num.partitions", "ssl.keystore.location", "--node-id: -1", "nonsense")
 	if lines := strings.Count(err.Error(), "\n") + 1; lines != 4 {
 		t.Errorf("%d lines, want 4:\n%v", lines, err)

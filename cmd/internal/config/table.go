@@ -1,10 +1,8 @@
 package config
 
 import (
-	"errors"
 	"iter"
 	"math"
-	"strings"
 	"time"
 
 	"yakt/controller/configs"
@@ -25,6 +23,7 @@ type row struct {
 // A section is a part of the table, and of the reference page.
 type section struct {
 	title, intro string
+	guarded      bool // a typing error in one of its keys prevents the start
 	rows         []row
 }
 
@@ -61,6 +60,8 @@ func table(s *Settings) []section {
 	return []section{{title: "Node", rows: []row{
 		{Key: "node.id", Flag: "-i, --node-id=ID", Value: number(&s.NodeID, 0, maxInt), Default: "1",
 			Meaning: "Id of this node. No other controller or broker may have it."},
+		{Key: "broker.id", Value: number(&s.brokerID, -1, maxInt), Default: "-1",
+			Meaning: "Stands in for `node.id`."},
 		{Key: "process.roles", Value: value{kind: "controller", set: checkRoles}, Default: "controller",
 			Meaning: "YAKt is only a controller."},
 		{Flag: "-d, --data-dir=DIR", Value: text(&s.DataDir), Otherwise: "yakt-data/ID",
@@ -74,7 +75,7 @@ func table(s *Settings) []section {
 	}}, {title: "Listeners", rows: []row{
 		{Flag: "-a, --addr=HOST:PORT", Value: text(&s.Addr), Default: "127.0.0.1:5010",
 			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},
-		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), Otherwise: "the address of -a",
+		{Flag: "--advertise=HOST:PORT", Value: text(&s.Advertise), Otherwise: "-a, or its entry among the voters",
 			Meaning: "Address for brokers, clients and other controllers."},
 		{Flag: "--listener-name=NAME", Value: text(&s.ListenerName), Default: "CONTROLLER",
 			Meaning: "Name of the listener, the first in the brokers' `controller.listener.names`."},
@@ -82,7 +83,7 @@ func table(s *Settings) []section {
 			Meaning: "The listeners of this node. Controllers reach each other by the first one."},
 		{Key: "listeners", Value: passed("list of NAME://HOST:PORT"), Meaning: "Addresses to listen on."},
 		{Key: "advertised.listeners", Value: passed("list of NAME://HOST:PORT"),
-			Meaning: "Addresses for other nodes."},
+			Otherwise: "see [Configuration](configuration.md#listeners)", Meaning: "Addresses for other nodes."},
 		{Key: "listener.security.protocol.map", Value: passed("list of NAME:PROTOCOL"),
 			Meaning: "Maps each listener to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
 		{Flag: "--http=off|read|full", Value: choice(&s.HTTP, HTTPOff, HTTPRead, HTTPFull), Default: HTTPFull,
@@ -99,14 +100,20 @@ func table(s *Settings) []section {
 		// Kafka has no limit, but the store must never run out of file descriptors.
 		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
 			Meaning: "Limit of Kafka connections, and separately of HTTP connections."},
-		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, 1, maxLong), Default: "600000",
-			Meaning: "Closes idle Kafka connections. Idle HTTP connections close after a minute."},
+		{Key: "max.connections.per.ip", Value: number(new(int), 0, maxInt),
+			Meaning: "Limit of Kafka connections from one address."},
+		{Key: "max.connections.per.ip.overrides", Value: optional(list(new([]string), "HOST:COUNT", parseOverride)),
+			Meaning: "Exceptions to it."},
+		{Key: "max.connection.creation.rate", Value: number(new(int), 0, maxInt),
+			Meaning: "New Kafka connections per second."},
+		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, math.MinInt64, maxLong),
+			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. Idle HTTP connections close after a minute."},
 	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peers, "list", pointer),
 			Meaning: "Members of the quorum to join. Only a node with an empty data directory uses them."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
-		{Key: "controller.quorum.voters", Value: list(&s.voters, "ID@HOST:PORT", parseVoter),
+		{Key: "controller.quorum.voters", Value: optional(list(&s.voters, "ID@HOST:PORT", parseVoter)),
 			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
 		{Key: "controller.quorum.bootstrap.servers", Value: optional(list(&s.bootstrap, "HOST:PORT", parseServer)),
 			Meaning: "Members of the quorum to join."},
@@ -132,6 +139,10 @@ func table(s *Settings) []section {
 			Default: "1", Meaning: "For topics that do not set it."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
 			Meaning: "Elect a replica outside the ISR if no other is alive."},
+		{Key: configs.PropertyDeleteTopics, Value: boolean(new(bool)), Default: "true",
+			Meaning: "Whether topics can be deleted."},
+		{Key: configs.PropertyRemoteStorage, Value: boolean(new(bool)), Default: "false",
+			Meaning: "Whether topics can use tiered storage."},
 		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.rebalance), Default: "true",
 			Meaning: "Move leadership back to preferred leaders."},
 		{Key: "leader.imbalance.check.interval.seconds",
@@ -149,7 +160,7 @@ func table(s *Settings) []section {
 			Default: "20971520", Meaning: "Take a snapshot after this much log."},
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
 			Default: "3600000", Meaning: "Take one at least this often. 0: only by size."},
-	}}, {title: "Security", rows: []row{
+	}}, {title: "Security", guarded: true, rows: []row{
 		{Key: authorizerKey, Value: passed("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
 		{Key: superUsersKey, Value: passed("principals, separated by `;`"), Meaning: "They may do everything."},
@@ -171,14 +182,14 @@ func table(s *Settings) []section {
 			Default: "86400000", Meaning: "How long a token works without renewal."},
 		{Key: "delegation.token.expiry.check.interval.ms", Value: duration(&s.TokenCheckInterval, ms, 1, maxLong),
 			Default: "3600000", Meaning: "How often expired tokens are removed."},
-	}}, tlsSection, saslSection, topicSection()}
+	}}, tlsSection, saslSection, topicSection(), groupSection()}
 }
 
 // LessSecurityFlag is the flag of Settings.AllowLessSecurity.
 const LessSecurityFlag = "--allow-less-security"
 
 var tlsSection = section{
-	title: "TLS",
+	title: "TLS", guarded: true,
 	intro: "With the prefix `listener.name.NAME.`, in lower case, a key applies to one listener and wins.",
 	rows: []row{
 		{Key: "ssl.keystore.type", Value: passed("JKS, PKCS12 or PEM"), Otherwise: "JKS"},
@@ -207,7 +218,7 @@ var tlsSection = section{
 }
 
 var saslSection = section{
-	title: "SASL",
+	title: "SASL", guarded: true,
 	intro: "These keys take the same prefix, or that of one mechanism: `listener.name.NAME.MECHANISM.`",
 	rows: []row{
 		{Key: "sasl.enabled.mechanisms", Value: passed("list"),
@@ -237,35 +248,4 @@ var saslSection = section{
 		{Key: "org.apache.kafka.sasl.oauthbearer.allowed.urls", Value: passed("list"),
 			Meaning: "Must list a file of keys. If it is set, it limits `https:` URLs too."},
 	},
-}
-
-// topicSection has the keys that a topic inherits if its own config has no value.
-func topicSection() section {
-	topics := section{
-		title: "Defaults of topics",
-		intro: "Topics inherit these keys, with Kafka's types and defaults:",
-	}
-	for _, key := range topicDefaults {
-		topics.rows = append(topics.rows, row{Key: key, Value: value{set: func(text string) error {
-			if problem := configs.CheckProperty(key, text); problem != "" {
-				return errors.New(strings.TrimPrefix(strings.TrimSuffix(problem, "."), key+" "))
-			}
-			return nil
-		}}})
-	}
-	return topics
-}
-
-var topicDefaults = []string{
-	"compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
-	"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms",
-	"log.cleaner.min.cleanable.ratio", "log.cleaner.min.compaction.lag.ms", "log.cleanup.policy",
-	"log.flush.interval.messages", "log.flush.interval.ms", "log.flush.scheduler.interval.ms",
-	"log.index.interval.bytes", "log.index.size.max.bytes",
-	"log.local.retention.bytes", "log.local.retention.ms",
-	"log.message.timestamp.after.max.ms", "log.message.timestamp.before.max.ms", "log.message.timestamp.type",
-	"log.preallocate", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
-	"log.retention.bytes", "log.retention.hours", "log.retention.minutes", "log.retention.ms",
-	"log.roll.hours", "log.roll.jitter.hours", "log.roll.jitter.ms", "log.roll.ms",
-	"log.segment.bytes", "log.segment.delete.delay.ms", "max.decompressed.message.bytes", "message.max.bytes",
 }

@@ -73,15 +73,22 @@ func number[T int | int16 | int32 | int64](to *T, low, high int64) value {
 	})
 }
 
-// duration is a number of units. The product always fits into a time.Duration.
+// forever is the longest duration. People write the largest long for it, and it must survive being
+// added to a time.
+const forever = 100 * 365 * 24 * time.Hour
+
+// duration is a number of units.
 func duration(to *time.Duration, unit time.Duration, low, high int64) value {
 	return parsed(to, numberKind(low, high), func(text string) (time.Duration, error) {
-		n, err := ParseNumber(text, low, min(high, math.MaxInt64/int64(unit)))
-		return time.Duration(n) * unit, err
+		n, err := ParseNumber(text, low, high)
+		return time.Duration(min(max(n, -1), int64(forever/unit))) * unit, err
 	})
 }
 
 func numberKind(low, high int64) string {
+	if low == math.MinInt64 {
+		return "number"
+	}
 	if high >= math.MaxInt32 {
 		return fmt.Sprintf("%d or more", low)
 	}

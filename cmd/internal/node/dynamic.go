@@ -30,6 +30,7 @@ func (n *Node) followConfigs(ctx context.Context) {
 		listeners = append(listeners, l.ListenerName)
 	}
 	var last config.Dynamic
+	n.kafka.SetLimits(dynamicLimits(ctx, last, s.Properties, logger))
 	ticker := time.NewTicker(dynamicPace)
 	defer ticker.Stop()
 	for {
@@ -55,20 +56,22 @@ func (n *Node) followConfigs(ctx context.Context) {
 	}
 }
 
-// dynamicLimits returns the limits of connections. The properties can hold the exceptions to a dynamic
-// max.connections.per.ip.
+// dynamicLimits returns the limits of connections. Dynamic configs win over the properties.
 func dynamicLimits(ctx context.Context, d config.Dynamic, file map[string]string, logger *slog.Logger) wire.Limits {
 	const overridesKey = "max.connections.per.ip.overrides"
 	l := wire.Limits{PerIP: map[string]int{}}
-	l.Rate, _ = strconv.Atoi(d.Applied["max.connection.creation.rate"])
+	value := func(key string) string {
+		if dynamic, ok := d.Applied[key]; ok {
+			return dynamic
+		}
+		return file[key]
+	}
+	l.Rate, _ = strconv.Atoi(value("max.connection.creation.rate"))
 	if most, err := strconv.Atoi(d.Applied["max.connections"]); err == nil {
 		l.Connections = limitsFor(openFileLimit(), most).served
 	}
-	overrides, dynamic := d.Applied[overridesKey]
-	if most, err := strconv.Atoi(d.Applied["max.connections.per.ip"]); err == nil {
-		if !dynamic {
-			overrides = file[overridesKey]
-		}
+	overrides := value(overridesKey)
+	if most, err := strconv.Atoi(value("max.connections.per.ip")); err == nil {
 		if most > 0 || overrides != "" { // brokers do not lock everybody out either
 			l.PerIP[""] = most
 		}

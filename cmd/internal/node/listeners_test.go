@@ -51,13 +51,11 @@ func TestEachListenerHasItsOwnSecurity(t *testing.T) {
 func TestIncompleteListenersAreRefused(t *testing.T) {
 	file := cmdtest.SecureFile(t, harness.NewCA(t)) + twoListeners
 	for line, want := range map[string]string{
-		"listeners=CONTROLLER://10.0.0.1:9093":                 "add ADMIN://HOST:PORT",
-		"listeners=ADMIN://:9094":                              "listener ADMIN: -a (listeners)",
-		"controller.listener.names=CONTROLLER":                 "ADMIN is not the controller listener",
-		"controller.listener.names=CONTROLLER,ADMIN,admin":     "add admin://HOST:PORT",
-		"listener.security.protocol.map=CONTROLLER:SSL":                 "add ADMIN:SSL",
-		"listener.security.protocol.map=CONTROLLER:SSL,ADMIN:PLAINTEXT": "the listener ADMIN uses PLAINTEXT",
-		"listener.name.admin.sasl.enabled.mechanisms=":         "the listener ADMIN uses SASL_SSL",
+		"listeners=CONTROLLER://10.0.0.1:9093":             "add ADMIN://HOST:PORT",
+		"controller.listener.names=CONTROLLER":             "ADMIN is not the controller listener",
+		"controller.listener.names=CONTROLLER,ADMIN,admin": "lists ADMIN twice",
+		"listener.security.protocol.map=CONTROLLER:SSL":    "add ADMIN:SSL",
+		"listener.name.admin.sasl.enabled.mechanisms=":     "the listener ADMIN uses SASL_SSL",
 	} {
 		_, err := cmdtest.ParseSettings(t, file+line)
 		t.Run(line, func(t *testing.T) { cmdtest.CheckRefused(t, err, want) })

@@ -100,7 +100,10 @@ func (n *Node) loadTLS(l *Listener, keys, other map[string]string) (err error) {
 	if l.SASL != nil && !demanded {
 		side = ssl.SASLServer
 	}
-	maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, "ssl.") })
+	maps.DeleteFunc(keys, func(key, _ string) bool { // package config has judged the others
+		_, err := ssl.Check(key)
+		return err != nil
+	})
 	l.TLS, err = NewTLS(keys, other, side)
 	if err == nil && l == n.Listener {
 		l.TLS.HasPeers = n.Users.hasPeers

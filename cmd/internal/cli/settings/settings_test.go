@@ -1,0 +1,58 @@
+package settings
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cmdtest"
+)
+
+func check(t *testing.T, text string, asJSON bool) (string, error) {
+	t.Helper()
+	c := &Command{File: filepath.Join(t.TempDir(), "c.properties"), Format: cli.Format{JSON: asJSON}}
+	c.Environ, c.Override = []string{"COUNT=31337"}, []string{"default.replication.factor=3"}
+	if err := os.WriteFile(c.File, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err := cmdtest.Execute(t, c, &out)
+	return out.String(), err
+}
+
+func TestEachSettingHasItsSourceAndNoSecretShows(t *testing.T) {
+	const file = `node.id=4
+delegation.token.secret.key=hush
+plugin.password=hush
+config.providers=env
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+num.partitions=${env:COUNT}
+log.dirs=/data/\u001b[2J
+`
+	out, err := check(t, file, false)
+	for _, want := range []string{
+		`c.properties:1 +node.id=4$`, `--override.* +default.replication.factor=3$`, `num.partitions=\(hidden\)$`,
+		`^default +broker.session.timeout.ms=9000$`, `no effect on this node:\n  plugin.password$`, "accepts these",
+	} {
+		if err != nil || !regexp.MustCompile("(?m)"+want).MatchString(out) {
+			t.Errorf("no match of %q, %v:\n%s", want, err, out)
+		}
+	}
+	asJSON, err := check(t, file, true)
+	if err != nil || !json.Valid([]byte(asJSON)) || regexp.MustCompile("hush|31337|\x1b").MatchString(out+asJSON) {
+		t.Errorf("%v:\n%s%s", err, out, asJSON)
+	}
+}
+
+func TestAllErrorsComeAtOnce(t *testing.T) {
+	out, err := check(t, "num.partitions=x\nsuper.user=User:a\nlistener.security.protocol.map=CONTROLLER:SSL\n"+
+		"ssl.keystore.location=/nowhere/k.p12", false)
+	cmdtest.CheckRefused(t, err, ":1: num.partitions", ":2: super.user", "/nowhere/k.p12")
+	if strings.Contains(out, "accepts") {
+		t.Error(out)
+	}
+}

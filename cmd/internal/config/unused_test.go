@@ -1,0 +1,96 @@
+package config_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/cmdtest"
+)
+
+func TestKeysWithoutAnEffectOnlyGetAWarning(t *testing.T) {
+	for _, line := range []string{
+		"ssl.keystore.location=/k",
+		"ssl.keystore.filename=k.p12",
+		"listener.name.controller.ssl.keystore.location=/k",
+		"listener.name.controller.sasl.enabled.mechanisms=none",
+		"listener.name.controller.plain.sasl.jaas.config=x",
+		"listener.name.client.oauthbearer.sasl.server.callback.handler.class=x.Y",
+		"listener.name.client.principal.builder.class=x.Y",
+		"sasl.enabled.mechanisms=GSSAPI",
+		"sasl.login.class=x.Y",
+		"connections.max.reauth.ms=1000",
+		"super.users=User:admin",
+		"allow.everyone.if.no.acl.found=true",
+		"security.protocol=SSL",
+		"security.inter.broker.protocol=SSL",
+		"confluent.metrics.reporter.ssl.truststore.location=/t",
+		"num.partition=3",
+	} {
+		key, _, _ := strings.Cut(line, "=")
+		if s := cmdtest.Settings(t, line); !slices.Equal(s.Ignored, []string{key}) {
+			t.Errorf("%s: the ignored keys are %q", line, s.Ignored)
+		}
+	}
+}
+
+func TestKeysWithAnEffectAreNotCalledIgnored(t *testing.T) {
+	s := cmdtest.Settings(t, `
+broker.id=7
+delete.topic.enable=false
+remote.log.storage.system.enable=true
+group.consumer.max.session.timeout.ms=90000
+group.share.record.lock.duration.ms=20000
+max.connections.per.ip=10
+log.cleanup.policy=
+controller.quorum.voters=
+connections.max.idle.ms=-1
+delegation.token.max.lifetime.ms=9223372036854775807
+`)
+	const years = 50 * 365 * 24 * time.Hour
+	if len(s.Ignored) > 0 || s.NodeID != 7 || s.IdleTimeout < years || s.TokenMaxLifetime < years {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestTypingErrorsInSecurityKeysStopTheStart(t *testing.T) {
+	for key, meant := range map[string]string{
+		"authorizer.class.nam":                            "authorizer.class.name",
+		"Authorizer.Class.Name":                           "authorizer.class.name",
+		"authoriser.class_name":                           "authorizer.class.name",
+		`\u200bauthorizer.class.name`:                     "authorizer.class.name",
+		"super.user":                                      "super.users",
+		"ssl.client.auht":                                 "ssl.client.auth",
+		"listener.security.protocol.maps":                 "listener.security.protocol.map",
+		"listener.name.controler.ssl.client.auth":         "listener.name.controller.ssl.client.auth",
+		"listener.name.CONTROLLER.ssl.client.auth":        "listener.name.controller.ssl.client.auth",
+		"listeners.name.controller.ssl.client.auth":       "listener.name.controller.ssl.client.auth",
+		"listener.name.controller.plian.sasl.jaas.config": "listener.name.controller.plain.sasl.jaas.config",
+	} {
+		_, err := cmdtest.ParseSettings(t, "\n"+key+"=x")
+		t.Run(key, func(t *testing.T) { cmdtest.CheckRefused(t, err, "server.properties:2", "write "+meant+",") })
+	}
+	// A listener of brokers may have a similar name.
+	cmdtest.Settings(t, "listener.security.protocol.map=CONTROLLER:PLAINTEXT,CONTROLLER2:SSL\n"+
+		"listener.name.controller2.ssl.client.auth=required")
+}
+
+func TestWhatCannotBeHonouredIsRefusedWithAnAlternative(t *testing.T) {
+	const sasl = "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms="
+	for file, want := range map[string]string{
+		"authorizer.class.name=x.Y":                            "StandardAuthorizer",
+		"principal.builder.class=x.Y":                          "ssl.principal.mapping.rules",
+		"listener.name.controller.principal.builder.class=x.Y": "ssl.principal.mapping.rules",
+		"create.topic.policy.class.name=x.Y":                   "with ACLs",
+		"client.quota.callback.class=x.Y":                      "kafka-configs.sh",
+		"listener.security.protocol.map=CONTROLLER:SSL3":       "map it to",
+		"delete.topic.enable=no":                               "true or false",
+		"node.id=1\nbroker.id=2":                               "remove one",
+		sasl + "GSSAPI":                                        "SCRAM",
+		sasl + "SCRAM-SHA-512\nlistener.name.controller.scram-sha-512.sasl.server.callback.handler.class=x.Y": "Java",
+	} {
+		_, err := cmdtest.ParseSettings(t, file)
+		t.Run(file, func(t *testing.T) { cmdtest.CheckRefused(t, err, want) })
+	}
+}
