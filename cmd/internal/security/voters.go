@@ -29,7 +29,7 @@ import (
 const (
 	// lookTimeout is well below the time that a caller waits for its handshake.
 	lookTimeout = 2 * time.Second
-	// lookPause follows each look at an address, so that callers cannot flood it through this node.
+	// lookPause limits the rate of looks at an address, so that callers cannot flood it from here.
 	lookPause = 20 * time.Millisecond
 )
 
@@ -149,7 +149,7 @@ func (l *Listener) look(wanted credential, addresses []string) (failure error) {
 	for _, addr := range addresses {
 		go func() {
 			_, err, _ := l.voters.looks.Do(addr, func() (any, error) {
-				time.Sleep(lookPause)
+				<-time.After(lookPause)
 				ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
 				defer cancel()
 				conn, err := l.Dial(ctx, addr)
