@@ -109,7 +109,8 @@ func (s *Server) authenticate(r *http.Request, logins *Logins) (principal string
 	case <-time.After(refusalDelay):
 	case <-ctx.Done():
 	}
-	return "", unauthorized("Authentication failed: " + wrong.Error() + ". " + logins.advice())
+	reason := strings.TrimPrefix(wrong.Error(), "authentication failed: ")
+	return "", unauthorized("Authentication failed: " + reason + ". " + logins.advice())
 }
 
 func unauthorized(detail string) *problem { return kafkaProblem(kerr.SaslAuthenticationFailed, detail) }

@@ -26,7 +26,7 @@ func someLogins() *Logins {
 		case strings.Contains(credentials, "early"):
 			return "", errors.New("no users yet")
 		}
-		return "", WrongCredentials{errors.New("wrong user or password")}
+		return "", WrongCredentials{errors.New("authentication failed: wrong user or password")}
 	}
 	return &Logins{
 		Password: func(_ context.Context, name, password string) (string, error) {
@@ -65,6 +65,9 @@ func TestEachRequestNeedsALogin(t *testing.T) {
 			s.ServeHTTP(w, from(sender, method, path, authorization))
 			if w.Code == 401 && len(w.Header().Values("WWW-Authenticate")) != 2 {
 				t.Errorf("%s: %v", path, w.Header())
+			}
+			if strings.Count(strings.ToLower(w.Body.String()), "authentication failed") > 1 {
+				t.Errorf("%s repeats itself: %s", path, w.Body)
 			}
 			return w.Code
 		}

@@ -75,7 +75,8 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 	}
 	// While a change is committed, the deadline would look like a closed connection.
 	deadline.SetReadDeadline(time.Time{})
-	return body, release, nil
+	// Editors on Windows begin a file with a byte order mark.
+	return bytes.TrimPrefix(body, []byte("\ufeff")), release, nil
 }
 
 func tooLarge() *problem {

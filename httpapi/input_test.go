@@ -277,3 +277,15 @@ func TestSlowCommitKeepsTheConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestByteOrderMarkIsSkipped(t *testing.T) {
+	for _, route := range routes {
+		for _, body := range []string{"", "{}", `{"brokerId":101,"brokerHost":"h","brokerPort":1}`} {
+			want := send(serverOf(new(fakeController)), route.method, route.path, body)
+			got := send(serverOf(new(fakeController)), route.method, route.path, "\ufeff"+body)
+			if got.Code != want.Code || got.Code == 400 && got.Body.String() != want.Body.String() {
+				t.Errorf("%v with %s: %d %s, want %d", route, body, got.Code, got.Body, want.Code)
+			}
+		}
+	}
+}
