@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"unicode"
@@ -247,6 +248,10 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 		return refuse(kerr.InvalidRegistration,
 			"%s cannot be the host of broker %d; remove spaces and control characters.",
 			configs.Quote(m.Host), m.BrokerID)
+	case !isHost(m.Host):
+		return refuse(kerr.InvalidRegistration,
+			"%s cannot be the host of broker %d; use a host name or an IP address, without a port or a scheme.",
+			configs.Quote(m.Host), m.BrokerID)
 	case m.Port == 0:
 		return refuse(kerr.InvalidRegistration, "Broker %d needs a port between 1 and 65535.", m.BrokerID)
 	case m.Rack != nil && !storable(*m.Rack):
@@ -258,6 +263,18 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 			m.BrokerID)
 	}
 	return nil
+}
+
+// isHost reports whether a text is an IP address, or has only the characters of a host name.
+func isHost(text string) bool {
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		addr, err := netip.ParseAddr(text[1 : len(text)-1])
+		return err == nil && addr.Is6()
+	}
+	_, err := netip.ParseAddr(text)
+	return err == nil || !strings.ContainsFunc(text, func(r rune) bool {
+		return !unicode.In(r, unicode.Letter, unicode.Mark, unicode.Digit) && !strings.ContainsRune(".-_", r)
+	})
 }
 
 // sameRegistration reports whether the record repeats the present registration of a manual broker.

@@ -112,13 +112,13 @@ func TestManualOperationsOnManyPartitionsTakeSteps(t *testing.T) {
 
 func TestManualBrokerNeedsAHostNameOrAddress(t *testing.T) {
 	s := largeTopic(t, 1, 2)
-	for _, host := range []string{"a b", "a\n", "\x00", "a\u00a0b", "a\x7f"} {
+	for _, host := range []string{"a b", "a\n", "\x00", "a\u00a0b", "a\x7f", "h:1", "[::1]:1", "ssl://h", "a,b"} {
 		resp, result := RegisterManually(s.view(), ManualBroker{BrokerID: 7, Host: host, Port: 9092})
 		if resp.Refusal == nil || resp.Refusal.Err != kerr.InvalidRegistration || len(result.Records) > 0 {
 			t.Errorf("host %q: %+v", host, resp)
 		}
 	}
-	for _, host := range []string{"::1", "kafka-1.example.net", "bücher.example", "under_score"} {
+	for _, host := range []string{"::1", "[::1]", "10.0.0.1", "kafka-1.example.net", "bücher.example", "under_score"} {
 		resp, _ := RegisterManually(s.view(), ManualBroker{BrokerID: 7, Host: host, Port: 9092})
 		if resp.Refusal != nil {
 			t.Errorf("host %q: %v", host, resp.Refusal)
