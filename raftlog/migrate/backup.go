@@ -45,7 +45,7 @@ func CheckBackupName(path string) error {
 	if err != nil {
 		return err
 	}
-	taken := fmt.Errorf("%s exists and is no backup file; choose another name", path)
+	taken := fmt.Errorf("%s exists and is not a backup file; choose another name", path)
 	if !info.Mode().IsRegular() {
 		return taken
 	}

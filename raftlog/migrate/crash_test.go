@@ -365,8 +365,8 @@ func TestUndoNeedsAnUnusedDirectory(t *testing.T) {
 	}
 	check(toYakt.undo(disk), "nothing to undo")
 	after(t, disk, toYakt.move)
-	check(undo(disk, "other", "old"), "moved to")
-	check(moveIn(disk, "old", "other"), "moved to")
+	check(undo(disk, "other", "old"), "migrated to")
+	check(moveIn(disk, "old", "other"), "migrated to")
 	after(t, disk, toApache.move)
 	check(toYakt.undo(disk), "is sealed")
 	index, err := create(disk, "out/2/"+store.MetadataDir+"/00000000000000000000.index")
@@ -412,7 +412,7 @@ func TestAbandonedCopyIsNoMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range []error{undo(disk, "other", "old"), moveIn(disk, "old", "other")} {
-		if err == nil || !strings.Contains(err.Error(), "moved to") {
+		if err == nil || !strings.Contains(err.Error(), "migrated to") {
 			t.Error(err)
 		}
 	}

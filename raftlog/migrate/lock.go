@@ -23,7 +23,7 @@ func Reserve(path string, write func() error) error {
 	return withDir(filepath.Dir(file), func() error {
 		lock, err := lockPath(vfs.Default, file)
 		if errors.Is(err, store.ErrInUse) {
-			return fmt.Errorf("another command writes %s; wait for its end", path)
+			return fmt.Errorf("another command is writing %s; wait until it has finished", path)
 		}
 		if err != nil {
 			return err

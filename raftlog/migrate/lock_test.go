@@ -45,7 +45,7 @@ func TestLinksAreRefused(t *testing.T) {
 		{CheckMove([]string{"old"}, "alias/a/new"), "overlap"},
 		{CheckMove([]string{"old", "alias"}, "new"), "overlap"},
 		{CheckMove([]string{"old"}, "dangling"), "is a symbolic link"},
-		{CheckBackupName("dangling"), "is no backup file"},
+		{CheckBackupName("dangling"), "is not a backup file"},
 		{CheckBackupName("dangling/"), "is not a file name"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
@@ -64,7 +64,7 @@ func TestReserveLeavesNothing(t *testing.T) {
 	}
 	for _, path := range []string{"a/b/new", "killed"} {
 		err := Reserve(path, func() error { return Reserve(path, func() error { return nil }) })
-		if err == nil || !strings.Contains(err.Error(), "another command writes") {
+		if err == nil || !strings.Contains(err.Error(), "another command is writing") {
 			t.Errorf("%s is reserved twice: %v", path, err)
 		}
 	}

@@ -79,7 +79,7 @@ func (m move) state() (s moveState, err error) {
 // checkNames refuses directories that overlap, because the move removes and renames some.
 func (m move) checkNames() error {
 	if name := filepath.Base(m.new); name == "." || name == ".." {
-		return fmt.Errorf("%q is no name for a new directory; choose another one", m.new)
+		return fmt.Errorf("%q is not a valid directory name; choose another one", m.new)
 	}
 	if _, err := os.Readlink(absolute(m.new)); err == nil {
 		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.new)
@@ -202,7 +202,7 @@ func (m move) undo(checkUnused func() error) error {
 		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
 			m.new, strings.Join(s.sealed, " "))
 	case s.hasNew || !tried:
-		err = fmt.Errorf("%s was not moved to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
+		err = fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
 	}
 	if err != nil {
 		return err
@@ -221,7 +221,7 @@ func (e *MovedError) Error() string {
 		return fmt.Sprintf("%s is sealed, because the directory of another controller continues its log; "+
 			"if none does, run: yakt migrate seal %s --undo", e.Dir, e.Dir)
 	}
-	return fmt.Sprintf("%s was moved to %s; a second copy would start another history of the cluster. "+
+	return fmt.Sprintf("%s was migrated to %s; a second copy would start another history of the cluster. "+
 		"If %s was never used, repeat that command with --undo", e.Dir, e.To, e.To)
 }
 

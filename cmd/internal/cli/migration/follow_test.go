@@ -136,7 +136,7 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 	for name, ids := range map[string][]int{"the last leader": {1}, "the newer one of a majority": {2, 3}} {
 		t.Run(name, func(t *testing.T) {
 			q := followQuorum(t, ids...)
-			cmdtest.CheckRefused(t, q.run(), "another command writes")
+			cmdtest.CheckRefused(t, q.run(), "another command is writing")
 			q.save(t, ids[len(ids)-1])
 			if err := q.stop(t); err != nil {
 				t.Fatal(err)
@@ -144,7 +144,7 @@ func TestFollowingMoveTakesACompleteLog(t *testing.T) {
 			q.waitFor(t, "records left to copy")
 			q.waitFor(t, fmt.Sprintf("yakt server -i %d ", ids[0]))
 			q.checkMoved(t)
-			cmdtest.CheckRefused(t, q.run(), "was moved to")
+			cmdtest.CheckRefused(t, q.run(), "was migrated to")
 			q.cmd.Undo = true
 			if err := q.run(); err != nil {
 				t.Error(err)
@@ -214,7 +214,7 @@ func TestOnlyOneCommandWritesADirectory(t *testing.T) {
 		&data.Restore{DataDir: q.cmd.DataDir},
 		&data.Backup{File: q.cmd.DataDir},
 	} {
-		cmdtest.CheckRefused(t, cmdtest.Execute(t, second, io.Discard), "another command writes")
+		cmdtest.CheckRefused(t, cmdtest.Execute(t, second, io.Discard), "another command is writing")
 	}
 	q.save(t, 1)
 	q.save(t, 2)

@@ -37,7 +37,7 @@ func TestMoveOutAndIn(t *testing.T) {
 	}
 	_, err := datadir.OpenStopped(left.Dir)
 	cmdtest.CheckRefused(t, err, "is sealed")
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, out, io.Discard), "was moved to "+out.To)
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, out, io.Discard), "was migrated to "+out.To)
 	undo := &Out{Dir: out.Dir, To: out.To, Undo: true}
 	for _, command := range []*Out{undo, out} {
 		if err := cmdtest.Execute(t, command, io.Discard); err != nil {
@@ -48,10 +48,10 @@ func TestMoveOutAndIn(t *testing.T) {
 	apache := filepath.Join(out.To, "1")
 	in := &In{Dir: apache, DataDir: filepath.Join(work, "new"), Yes: true}
 	for reason, wrong := range map[string]In{
-		"is no name":            {Dir: apache, DataDir: in.DataDir + "/."},
-		"new overlap":           {Dir: apache, DataDir: filepath.Join(apache, "new")},
-		"1 overlap":             {Dir: apache, Others: []string{apache}, DataDir: in.DataDir},
-		"or a new folder in it": {Dir: apache, DataDir: left.Dir},
+		"is not a valid directory name": {Dir: apache, DataDir: in.DataDir + "/."},
+		"new overlap":                   {Dir: apache, DataDir: filepath.Join(apache, "new")},
+		"1 overlap":                     {Dir: apache, Others: []string{apache}, DataDir: in.DataDir},
+		"or a new folder in it":         {Dir: apache, DataDir: left.Dir},
 	} {
 		cmdtest.CheckRefused(t, cmdtest.Execute(t, &wrong, io.Discard), reason)
 	}
@@ -68,10 +68,10 @@ func TestMoveOutAndIn(t *testing.T) {
 	if want := "yakt server -i 1 -a node.example:5010 -d " + in.DataDir; !strings.Contains(printed.String(), want) {
 		t.Errorf("printed %q, want %q", printed.String(), want)
 	}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "was moved to "+in.DataDir)
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "was migrated to "+in.DataDir)
 	again := *in
 	again.DataDir += "2"
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &again, io.Discard), "was moved to "+in.DataDir)
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &again, io.Discard), "was migrated to "+in.DataDir)
 	mistyped := cmdtest.SettingsIn(again.DataDir)
 	mistyped.Properties["log.dirs"] = apache
 	cmdtest.CheckRefused(t, mistyped.CheckFirstStart(), in.DataDir+"; correct -d")
