@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -35,6 +36,7 @@ type Client struct {
 	Timeout time.Duration
 	TLS     *ssl.TLS        // nil: plain text
 	Login   *security.Login // nil: no SASL
+	Waiting io.Writer       // gets a line if Describe has to wait; may be nil
 
 	hasConfig bool
 }

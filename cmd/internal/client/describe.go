@@ -5,7 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,14 +21,51 @@ import (
 
 var errNoLeader = errors.New("no leader is known")
 
+const (
+	majorityAdvice = "check that a majority of the controllers is running"
+	// quietWait is how long Describe waits before it says so.
+	quietWait = 1500 * time.Millisecond
+	// peerTimeout keeps a machine that is down from using all the time of the search for a leader.
+	// A voter that knows no leader holds its answer back for three seconds.
+	peerTimeout = 5 * time.Second
+)
+
 // Describe returns the state of the quorum from its leader. It waits while there is no leader.
 // The request has the given tagged fields, without values.
 func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) {
+	var last atomic.Pointer[error] // of the last attempt that the deadline has not cut short
+	if c.Waiting != nil {
+		said := make(chan struct{})
+		timer := time.AfterFunc(quietWait, func() {
+			defer close(said)
+			reason := errNoLeader.Error() + " yet"
+			if err := last.Load(); err != nil {
+				reason = (*err).Error()
+			}
+			fmt.Fprintf(c.Waiting, "waiting for up to %v: %s\n", c.Timeout, reason)
+		})
+		defer func() {
+			if !timer.Stop() {
+				<-said
+			}
+		}()
+	}
 	for {
 		q, err := c.DescribeOnce(ctx, tags...)
-		if err == nil || !errors.Is(err, errNoLeader) {
+		deadline, limited := ctx.Deadline()
+		late := limited && !time.Now().Before(deadline) // a dial may notice it before ctx does
+		switch {
+		case err == nil:
+			return q, nil
+		case late && last.Load() != nil:
+			return nil, *last.Load()
+		case late && !errors.Is(err, errNoLeader):
+			return nil, fmt.Errorf("%w; %s; %s named none in time: %w",
+				errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), err)
+		case !errors.Is(err, errNoLeader):
 			return q, err
 		}
+		last.Store(&err)
 		if Pause(ctx) != nil {
 			return nil, err
 		}
@@ -45,16 +87,11 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 		return nil, err
 	}
 	// A removed or isolated controller may not know the leader, but its former peers may.
-	for _, addr := range controllers {
-		if q.LeaderAddr != "" {
-			break
-		}
-		if found, _, err := c.findLeader(ctx, addr); err == nil {
-			q = found
-		}
-	}
 	if q.LeaderAddr == "" {
-		return nil, fmt.Errorf("%w; check that a majority of the controllers is running", errNoLeader)
+		others := slices.DeleteFunc(controllers, func(addr string) bool { return addr == server })
+		if q, err = c.askPeers(ctx, others); err != nil {
+			return nil, err
+		}
 	}
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
@@ -67,9 +104,42 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
 	resp, err := c.Request(ctx, q.LeaderAddr, req)
 	if err != nil {
-		return nil, fmt.Errorf("%w; the last one, node %d, does not answer: %w", errNoLeader, q.Leader, err)
+		return nil, fmt.Errorf("%w; %s; the last leader, node %d, does not answer: %w",
+			errNoLeader, majorityAdvice, q.Leader, err)
 	}
 	return q, q.Fill(resp.(*kmsg.DescribeQuorumResponse))
+}
+
+// askPeers asks controllers for the leader, all at once. Its error names those that do not answer.
+func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	type answer struct {
+		addr string
+		q    *Quorum // nil: none
+	}
+	answers := make(chan answer, len(addrs))
+	for _, addr := range addrs {
+		asking.Go(func() {
+			q, _, _ := c.findLeader(ctx, addr)
+			answers <- answer{addr, q}
+		})
+	}
+	var silent []string
+	for range addrs {
+		if a := <-answers; a.q == nil {
+			silent = append(silent, a.addr)
+		} else if a.q.LeaderAddr != "" {
+			return a.q, nil
+		}
+	}
+	if len(silent) == 0 {
+		return nil, fmt.Errorf("%w; %s", errNoLeader, majorityAdvice)
+	}
+	slices.Sort(silent)
+	return nil, fmt.Errorf("%w; %s; no answer from %s", errNoLeader, majorityAdvice, strings.Join(silent, ", "))
 }
 
 // findLeader asks one controller for the leader. It also returns the addresses of all controllers

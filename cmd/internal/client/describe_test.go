@@ -2,15 +2,19 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
+	"yakt/integration/harness"
 	"yakt/wire"
 )
 
@@ -47,4 +51,55 @@ func TestDescribeWaitsForAStartingController(t *testing.T) {
 	if err != nil || q.LeaderAddr != addr {
 		t.Fatalf("got %+v, %v; want the leader at %s", q, err, addr)
 	}
+}
+
+// lines passes on each write.
+type lines chan string
+
+func (l lines) Write(p []byte) (int, error) {
+	l <- string(p)
+	return len(p), nil
+}
+
+func TestDescribeExplainsAMissingMajority(t *testing.T) {
+	harness.Long(t)
+	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, nodes[0])
+	gone := []string{nodes[1].Addr(), nodes[2].Addr()}
+	cmdtest.StopNode(t, nodes[1])
+	cmdtest.StopNode(t, nodes[2])
+	harness.Eventually(t, time.Minute, "the error names the stopped controllers", func() error {
+		_, err := (&Client{Servers: []string{addr}}).DescribeOnce(t.Context())
+		for _, want := range append([]string{"no leader is known", "majority"}, gone...) {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				return fmt.Errorf("%q is missing: %v", want, err)
+			}
+		}
+		return nil
+	})
+}
+
+func TestDescribeExplainsASilentController(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	said := make(lines, 1)
+	c := &Client{Servers: []string{l.Addr().String()}, Waiting: said}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func(stop func()) {
+		if strings.Contains(<-said, "waiting") {
+			stop()
+		}
+	}(cancel)
+	if _, err := c.Describe(ctx); ctx.Err() != context.Canceled {
+		t.Errorf("no line about the wait: %v", err)
+	}
+
+	ctx, cancel = context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	_, err = c.Describe(ctx)
+	cmdtest.CheckRefused(t, err, "no leader is known; "+majorityAdvice+"; "+c.Servers[0]+" named none in time")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/data"
@@ -28,6 +29,7 @@ func within(
 	if err != nil {
 		return nil, err
 	}
+	cluster.Waiting = os.Stderr
 	ctx, cancel := context.WithTimeout(ctx, flags.Timeout)
 	defer cancel()
 	result, err := run(ctx, cluster)
