@@ -2,14 +2,18 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/controller/configs"
+	"yakt/controller/image"
 	"yakt/records"
 )
 
-// banner is the text that a server prints once it is up. It shows the server's addresses and how to
-// connect a broker.
+// banner is the text that a server prints once it is up. It shows the server's addresses, and
+// how to connect the first broker of a cluster.
 //
 // Scripts may read the lines `address` and `cluster id`, so their names and format never change.
 type banner struct {
@@ -20,17 +24,42 @@ type banner struct {
 	listenerName string
 	clusterID    string
 	dataDir      string
-	newDir       bool                    // the data directory was empty
-	level        records.MetadataVersion // of a new cluster
+	newDir       bool // the data directory was empty
 	http         string
 	security     string // one of plan.SecurityProtocols
 	others       []config.Listener
+
+	needsBroker bool    // the cluster is known to have no broker, and was not migrated or restored
+	controllers []int32 // their ids
+	level       records.MetadataVersion
+	minISR      string // the stored default of all brokers, or empty
+}
+
+// replayWait is how long Banner waits to learn whether the cluster has brokers.
+const replayWait = 500 * time.Millisecond
+
+// needsBroker reports whether the operator has yet to connect the first broker. In doubt it reports
+// false: advice on formatting a broker could harm a cluster that is in use.
+func (n *Node) needsBroker() bool {
+	s := n.settings
+	created := n.newDir && len(s.Peers) == 0 && len(s.Voters) <= 1
+	deadline := time.Now().Add(replayWait)
+	for {
+		known := created || n.log.Replayed()
+		if img := n.controller.Image(); img.NumBrokers() > 0 || img.ContinuationAfter(0) != nil {
+			return false
+		}
+		if known || time.Now().After(deadline) {
+			return known
+		}
+		<-time.After(2 * time.Millisecond)
+	}
 }
 
 // Banner returns the text for the operator who has started the node.
 func (n *Node) Banner() string {
 	s := n.settings
-	return banner{
+	b := banner{
 		nodeID:       s.NodeID,
 		listen:       n.Addr(),
 		advertise:    s.Advertise,
@@ -43,7 +72,29 @@ func (n *Node) Banner() string {
 		http:         s.HTTP,
 		security:     s.Protocol,
 		others:       s.Others,
-	}.String()
+		needsBroker:  n.needsBroker(),
+	}
+	for _, p := range slices.Concat(s.Peers, s.Voters) {
+		b.controllers = append(b.controllers, p.NodeID)
+	}
+	for _, v := range n.log.Voters() {
+		b.controllers = append(b.controllers, v.ID)
+	}
+	img := n.controller.Image()
+	for c := range img.Controllers() {
+		b.controllers = append(b.controllers, c.ControllerID)
+	}
+	if level := img.MetadataVersion(); level != 0 {
+		b.level = level
+		b.minISR, _ = img.Config(image.ConfigBroker, "", configs.MinISR)
+		return b.String()
+	}
+	for _, f := range records.FeatureDefaults(b.level) { // the first records are not written yet
+		if f.Name == records.FeatureELRVersion && f.Level > 0 {
+			b.minISR = fmt.Sprint(s.MinISR)
+		}
+	}
+	return b.String()
 }
 
 func (b banner) String() string {
@@ -72,18 +123,20 @@ func (b banner) String() string {
 	}
 	line("  data        %s (%s)", b.dataDir, dirState)
 	line("  cluster id  %s", b.clusterID)
-	line("")
-	line("To connect a broker, put these lines into its properties file. Each node needs its own node.id.")
-	line("")
-	for _, property := range b.brokerProperties() {
-		line("  %s", property)
+	if b.needsBroker {
+		line("")
+		line("To connect a broker, put these lines into its properties file. Each node needs its own node.id.")
+		line("")
+		for _, property := range b.brokerProperties() {
+			line("  %s", property)
+		}
+		line("")
+		line("Then run these commands in the directory of Apache Kafka:")
+		line("")
+		line("  bin/kafka-storage.sh format -t %s -c FILE", b.clusterID)
+		line("  bin/kafka-server-start.sh FILE")
+		line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
 	}
-	line("")
-	line("Then run these commands in the directory of Apache Kafka:")
-	line("")
-	line("  bin/kafka-storage.sh format -t %s -c FILE", b.clusterID)
-	line("  bin/kafka-server-start.sh FILE")
-	line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
 	if b.http != config.HTTPOff {
 		url := map[string]string{
 			"SSL":            "--cacert CA.pem --cert CLIENT.pem https://",
@@ -96,7 +149,17 @@ func (b banner) String() string {
 		line("")
 		line("To see the cluster's metadata, run: curl %s%s/get_metadata", url, b.advertise)
 	}
-	if b.newDir && b.level < records.LatestMetadataVersion {
+	if !b.needsBroker || !b.newDir {
+		return text.String()
+	}
+	if b.minISR != "" {
+		line("")
+		line("The cluster stores min.insync.replicas=%s, which overrides the brokers' files. To change it:", b.minISR)
+		line("")
+		line("  bin/kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\")
+		line("    --entity-default --add-config min.insync.replicas=N")
+	}
+	if b.level < records.LatestMetadataVersion {
 		release, _, _ := strings.Cut(records.LatestMetadataVersion.String(), "-")
 		line("")
 		line("A new cluster starts at metadata.version %v, for older brokers. Once all nodes support %s, upgrade it:",
@@ -114,6 +177,9 @@ func (b banner) brokerProperties() []string {
 	broker := b.nodeID + 100
 	if broker < 0 { // int32 overflow
 		broker = b.nodeID - 100
+	}
+	for broker == b.nodeID || slices.Contains(b.controllers, broker) {
+		broker = max(broker+1, 0)
 	}
 	properties := []string{
 		"process.roles=broker",

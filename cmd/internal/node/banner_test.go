@@ -12,3 +12,9 @@ func TestSuggestedBrokerIDIsValid(t *testing.T) {
 		}
 	}
 }
+
+func TestSuggestedBrokerIDIsFree(t *testing.T) {
+	if got := (banner{nodeID: 1, controllers: []int32{102, 1, 101}}).brokerProperties(); got[1] != "node.id=103" {
+		t.Error(got[1])
+	}
+}
