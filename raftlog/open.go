@@ -140,16 +140,8 @@ func (l *Log) openIdentity() error {
 	if len(l.config.Peers) > 0 {
 		learn = l.learn
 	}
-	var isNew bool
-	l.identity, isNew, err = store.OpenIdentity(fs, dir, l.config.ClusterID, l.config.NodeID, learn)
-	if err != nil {
-		return err
-	}
-	if isNew && !l.identity.Joined && l.config.ClusterID != "" {
-		l.logger.Warn("raftlog: empty directory; starting a new history of this cluster. "+
-			"Brokers with a longer history will not follow it", "cluster", l.identity.Cluster, "dir", dir)
-	}
-	return nil
+	l.identity, _, err = store.OpenIdentity(fs, dir, l.config.ClusterID, l.config.NodeID, learn)
+	return err
 }
 
 // openStore opens the database. It belongs to the identity of the directory from then on.

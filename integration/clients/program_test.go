@@ -62,8 +62,8 @@ func TestClusterIDIsKept(t *testing.T) {
 	if y.ClusterID != id {
 		t.Errorf("started with %s and printed %s", id, y.ClusterID)
 	}
-	if !strings.Contains(y.Process().Output().String(), "new history") {
-		t.Errorf("no warning about a new history:\n%s", y.Process().Output())
+	if strings.Contains(y.Process().Output().String(), "new history") {
+		t.Errorf("a first start warns of a new history:\n%s", y.Process().Output())
 	}
 	y.Stop(t)
 	const other = "AAAAAAAAAAAAAAAAAAAAFQ"

@@ -6,8 +6,11 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger passes raft's log lines to slog, one level lower. raft logs a silent peer as an error;
@@ -23,17 +26,43 @@ var _ hclog.Logger = (*raftLogger)(nil)
 // NewRaftLogger returns a logger for raft that writes to slog.
 func NewRaftLogger(to *slog.Logger) *raftLogger { return &raftLogger{to: to} }
 
+// readable replaces raft's structs by text.
+func readable(value any) any {
+	switch v := value.(type) {
+	case raft.Server:
+		if v.Suffrage != raft.Voter {
+			return fmt.Sprintf("%s at %s (no vote)", v.ID, v.Address)
+		}
+		return fmt.Sprintf("%s at %s", v.ID, v.Address)
+	case []raft.Server:
+		names := make([]string, len(v))
+		for i, server := range v {
+			names[i] = fmt.Sprint(readable(server))
+		}
+		return strings.Join(names, ", ")
+	case hclog.Format:
+		if len(v) == 0 {
+			break
+		}
+		var args []any
+		for _, arg := range v[1:] {
+			args = append(args, readable(arg))
+		}
+		return fmt.Sprintf(fmt.Sprint(v[0]), args...)
+	}
+	return value
+}
+
 func (l *raftLogger) log(level slog.Level, msg string, args []any) {
+	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
+		level = slog.LevelDebug // the follower gets a snapshot instead
+	}
 	if !l.to.Enabled(context.Background(), level) {
 		return
 	}
 	attrs := make([]any, 0, len(args))
 	for i, a := range args {
-		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
-			if format, ok := f[0].(string); ok {
-				a = fmt.Sprintf(format, f[1:]...)
-			}
-		}
+		a = readable(a)
 		if i%2 == 0 {
 			a = fmt.Sprint(a)
 			if a == "error" {

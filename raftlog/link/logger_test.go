@@ -1,0 +1,29 @@
+package link
+
+import (
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+func TestRaftLinesAreReadable(t *testing.T) {
+	var out strings.Builder
+	l := NewRaftLogger(slog.New(slog.NewTextHandler(&out, nil)))
+	l.Error("failed to get log", "index", 1, "error", raft.ErrLogNotFound)
+	if out.Len() > 0 {
+		t.Errorf("a follower that needs a snapshot is reported: %s", &out)
+	}
+	l.Error("failed to get log", "index", 1, "error", io.ErrUnexpectedEOF)
+	peer := raft.Server{ID: "2:d", Address: "h:1"}
+	joining := raft.Server{ID: "3:e", Address: "h:2", Suffrage: raft.Nonvoter}
+	l.Error("failed", "peer", peer, "servers", hclog.Fmt("%+v", []raft.Server{peer, joining}))
+	for _, want := range []string{"unexpected EOF", `peer="2:d at h:1" servers="2:d at h:1, 3:e at h:2 (no vote)"`} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%s is missing: %s", want, &out)
+		}
+	}
+}
