@@ -48,6 +48,8 @@ func TestRestoreAfterLossOfTheQuorum(t *testing.T) {
 		t.Error(info.Mode(), err)
 	}
 
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Dump{Files: []string{file}}, io.Discard), "is a backup")
+
 	restore := &Restore{File: file, DataDir: filepath.Join(work, "new")}
 	printed.Reset()
 	if err := cmdtest.Execute(t, restore, &printed); err != nil {

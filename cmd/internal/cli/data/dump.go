@@ -1,6 +1,7 @@
 package data
 
 import (
+	"archive/tar"
 	"bufio"
 	"context"
 	"encoding/hex"
@@ -105,6 +106,10 @@ func (c *Dump) dumpFile(name string, out *bufio.Writer) error {
 		return err
 	}
 	defer f.Close()
+	if isBackup(f) {
+		return fmt.Errorf("%s is a backup, which is a tar archive; unpack it with \"tar -xf\" in an empty "+
+			"directory, and run \"yakt dump __cluster_metadata-0/*\" there", name)
+	}
 	batches := records.NewBatchReader(bufio.NewReaderSize(f, 64<<10))
 	var firstErr error
 	var last records.Batch
@@ -131,6 +136,12 @@ func (c *Dump) dumpFile(name string, out *bufio.Writer) error {
 		return fmt.Errorf("%s: byte %d: the snapshot is incomplete, its footer is missing", name, batches.Position())
 	}
 	return firstErr
+}
+
+// isBackup reports whether a file begins as those of Backup do. It does not move the position.
+func isBackup(f io.ReaderAt) bool {
+	first, err := tar.NewReader(io.NewSectionReader(f, 0, 4<<10)).Next()
+	return err == nil && first.Name == "backup.json"
 }
 
 func endsCheckpoint(last records.Batch) bool {
