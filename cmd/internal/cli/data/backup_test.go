@@ -123,7 +123,7 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 	}
 	for _, taken := range []string{backup.File + ".copy", filepath.Dir(dir)} {
 		mistyped := &Backup{File: taken, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
-		cmdtest.CheckRefused(t, cmdtest.Execute(t, mistyped, io.Discard), "is no backup")
+		cmdtest.CheckRefused(t, cmdtest.Execute(t, mistyped, io.Discard), "is not a backup")
 	}
 	if err := cmdtest.Execute(t, backup, io.Discard); err != nil {
 		t.Fatal(err)
