@@ -30,9 +30,6 @@ func NewRaftLogger(to *slog.Logger) *raftLogger { return &raftLogger{to: to} }
 func readable(value any) any {
 	switch v := value.(type) {
 	case raft.Server:
-		if v.Suffrage != raft.Voter {
-			return fmt.Sprintf("%s at %s (no vote)", v.ID, v.Address)
-		}
 		return fmt.Sprintf("%s at %s", v.ID, v.Address)
 	case []raft.Server:
 		names := make([]string, len(v))

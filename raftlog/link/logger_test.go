@@ -21,7 +21,7 @@ func TestRaftLinesAreReadable(t *testing.T) {
 	peer := raft.Server{ID: "2:d", Address: "h:1"}
 	joining := raft.Server{ID: "3:e", Address: "h:2", Suffrage: raft.Nonvoter}
 	l.Error("failed", "peer", peer, "servers", hclog.Fmt("%+v", []raft.Server{peer, joining}))
-	for _, want := range []string{"unexpected EOF", `peer="2:d at h:1" servers="2:d at h:1, 3:e at h:2 (no vote)"`} {
+	for _, want := range []string{"unexpected EOF", `peer="2:d at h:1" servers="2:d at h:1, 3:e at h:2"`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s is missing: %s", want, &out)
 		}
