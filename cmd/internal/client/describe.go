@@ -112,6 +112,9 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 
 // askPeers asks controllers for the leader, all at once. Its error names those that do not answer.
 func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) {
+	if len(addrs) == 0 { // a restarted node lists no controllers until it has heard a leader
+		return nil, fmt.Errorf("%w; %s; /readyz of a YAKt node lists the other voters", errNoLeader, majorityAdvice)
+	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -103,3 +103,8 @@ func TestDescribeExplainsASilentController(t *testing.T) {
 	_, err = c.Describe(ctx)
 	cmdtest.CheckRefused(t, err, "no leader is known; "+majorityAdvice+"; "+c.Servers[0]+" named none in time")
 }
+
+func TestUnknownPeersAreExplained(t *testing.T) {
+	_, err := new(Client).askPeers(t.Context(), nil)
+	cmdtest.CheckRefused(t, err, "/readyz")
+}
