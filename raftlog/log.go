@@ -101,6 +101,8 @@ type Config struct {
 	Voters []Peer
 	Wait   bool
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
+	// Standalone lets an empty directory become a new cluster if none of Peers belongs to one.
+	Standalone bool
 	// Mistaken is called when a controller takes this node for another member of its quorum, such as
 	// the one whose directory was lost. It gets the id and the host of that controller. Optional.
 	Mistaken func(by int32, host string)

@@ -45,7 +45,7 @@ func Open(config Config) (*Log, error) {
 	voters := quorum.Config{
 		NodeID: config.NodeID, ClusterID: config.ClusterID, Dir: config.Dir, Advertise: config.Advertise,
 		Peers: config.Peers, Voters: config.Voters, Wait: config.Wait, InUse: config.InUse, Logger: config.Logger,
-		Awaits: config.Awaits,
+		Awaits: config.Awaits, Standalone: config.Standalone,
 	}
 	if err := voters.SetVoters(); err != nil {
 		return nil, errors.Join(err, closeListener(config))

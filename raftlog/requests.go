@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"syscall"
 	"time"
 
 	"yakt/raftlog/link"
@@ -18,7 +19,8 @@ import (
 // a length byte and their bytes.
 //
 //	request:  version u8 = 1 │ kind u8 │ address
-//	  Bootstrap adds:          │ count u8 │ the listed voters, as ID@HOST:PORT and by id
+//	  Bootstrap adds:          │ count u8 │ the listed voters, as ID@HOST:PORT and by id;
+//	                                        none from a standalone node
 //	reply:    version u8 = 1 │ outcome u8 │ why │ server id of the leader │ its address
 //	  Waiting adds:            │ the cluster id that the node was given, or empty
 //
@@ -173,6 +175,9 @@ func (n local) Ask(ctx context.Context, address string, self quorum.Self,
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
 	c, hello, err := n.l.conns.Ask(ctx, address, helloOf(self))
+	if absent(err) {
+		err = fmt.Errorf("%w: %w", quorum.ErrAbsent, err)
+	}
 	if err != nil {
 		return quorum.Reply{}, quorum.Self{}, err
 	}
@@ -185,6 +190,14 @@ func (n local) Ask(ctx context.Context, address string, self quorum.Self,
 	}
 	reply, err := exchange(c, req)
 	return reply, peer, err
+}
+
+// absent reports whether a failed connection shows that no other node runs at the address.
+func absent(err error) bool {
+	const refusedOnWindows = syscall.Errno(10061)
+	var name *net.DNSError
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) ||
+		errors.Is(err, link.ErrItself) || errors.As(err, &name) && name.IsNotFound
 }
 
 func exchange(c net.Conn, req quorum.Request) (quorum.Reply, error) {

@@ -48,6 +48,9 @@ func (h Hello) expectsAnother(self Hello) bool {
 	return h.to != "" && h.to != self.From && h.Sender.Stranger == nil && !h.Sender.Unknown
 }
 
+// ErrItself is the error of Greet if the node has reached itself.
+var ErrItself = errors.New("that is this node itself")
+
 // refused is an error that a retry cannot fix.
 type refused struct{ reason string }
 
@@ -82,7 +85,7 @@ func Greet(c net.Conn, hi Hello) (Hello, error) {
 	case err != nil:
 		return Hello{}, err
 	case reason == reasonYourself: // a list of peers may contain this node
-		return Hello{}, errors.New("that is this node itself")
+		return Hello{}, ErrItself
 	case strings.HasPrefix(reason, ErrUndecided.Error()):
 		return Hello{}, errors.New(reason)
 	case reason != "":

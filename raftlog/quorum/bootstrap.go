@@ -38,6 +38,9 @@ type waiting struct {
 	mu    sync.Mutex
 	empty bool // until its cluster is decided
 
+	met    string // the cluster that a peer has named, or empty
+	starts bool   // this node has decided to start a quorum alone
+
 	// asked has the servers that asked for consent to start a quorum, and when. Two directories
 	// under one id could otherwise both get the consent of all.
 	asked map[records.ReplicaKey]time.Time
@@ -58,6 +61,7 @@ func (c *Config) SetVoters() error {
 	if len(c.Voters) == 0 {
 		return nil
 	}
+	c.Standalone = false // the voters start together
 	if len(c.Peers) > 0 {
 		return errors.New("raftlog: both peers and a list of voters are given; give one of them")
 	}
@@ -90,7 +94,11 @@ func (q *Quorum) Enter(ctx context.Context, self Self,
 	}
 	if bootstrap {
 		cluster = cmp.Or(cluster, newCluster())
-		q.logger.Info("raftlog: all voters agree; starting the quorum", "cluster", cluster)
+		if q.config.Standalone {
+			q.logger.Info("raftlog: no peer belongs to a cluster; starting a new one", "cluster", cluster)
+		} else {
+			q.logger.Info("raftlog: all voters agree; starting the quorum", "cluster", cluster)
+		}
 	}
 	return cluster, bootstrap, nil
 }
@@ -111,6 +119,12 @@ func (q *Quorum) mayBootstrap(cluster string, replies []error, asked time.Time) 
 	if len(c.Voters) == 0 || c.Voters[0].NodeID != c.NodeID || time.Since(asked) > signOfLife {
 		return "", false, nil
 	}
+	return agreedCluster(cluster, replies)
+}
+
+// agreedCluster reports whether all replies agree to a new quorum. It returns the cluster id that
+// this node or one of the others was given.
+func agreedCluster(cluster string, replies []error) (of string, agreed bool, err error) {
 	from := "this node"
 	for _, err := range replies {
 		var w errWaiting
@@ -142,10 +156,12 @@ func (q *Quorum) answerEmpty(from Self, req Request) (reply Reply, ok bool) {
 		return refuse("the caller gave no server id"), true
 	case from.ID == q.config.NodeID:
 		return refuse("node id %d is this node's own", from.ID), true
+	case len(own) == 0 && req.Kind == Bootstrap && len(req.Voters) == 0:
+		return q.answerStandalone(from.ReplicaKey), true
 	case len(own) == 0:
 		peers := strings.Join(q.peerNames(), ",")
 		return notNow("its directory is empty, and it waits to join the quorum of %s", peers), true
-	case req.Kind != Bootstrap:
+	case req.Kind != Bootstrap, len(req.Voters) == 0:
 		return notNow("its directory is empty, and it waits for the voters %s", strings.Join(own, ",")), true
 	case !slices.Equal(req.Voters, own):
 		return notNow("its list of voters is %s, and the list of node %d is %s: make them the same",

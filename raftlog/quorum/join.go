@@ -86,6 +86,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 	q.awaits(q.awaited(nil))
 	defer q.awaits("")
 	var logged time.Time
+	since := time.Now()
 	for pause := askPause / 16; ; pause = min(2*pause, askPause) {
 		if kind == Join && q.log.LastIndex() > 0 {
 			kind = Rejoin
@@ -111,6 +112,9 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 		}
 		if kind == MayJoin {
 			cluster, bootstrap, err := q.mayBootstrap(self.Cluster, errs, asked)
+			if q.config.Standalone {
+				cluster, bootstrap, err = q.mayStartAlone(self.Cluster, errs, since, asked)
+			}
 			if bootstrap {
 				return cluster, true, nil
 			}
@@ -119,7 +123,8 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 		q.awaits(q.awaited(errs))
 		if ctx.Err() == nil && time.Since(logged) > reminder {
 			logged = time.Now()
-			q.logger.Warn("raftlog: not in the quorum yet; asking again", "err", errors.Join(errs...))
+			q.logger.Warn("raftlog: not in the quorum yet; asking again",
+				append([]any{"err", errors.Join(errs...)}, q.adviceOnStandalone(kind)...)...)
 		}
 		select {
 		case <-time.After(pause):
@@ -193,13 +198,16 @@ func (q *Quorum) askPeer(ctx context.Context, p Peer, kind RequestKind,
 	self Self) (cluster string, _ Reply, err error) {
 	request := func(peer Self) (Request, error) {
 		req := Request{Kind: kind, Address: q.config.Advertise}
+		if peer.Cluster != "" {
+			q.waiting.meet(peer.Cluster)
+		}
 		switch {
 		case peer.ID != p.NodeID && p.NodeID != AnyNode:
 			return req, fmt.Errorf("server %s answers there", peer.ReplicaKey)
 		case peer.Cluster != "": // it is in a quorum
 		case kind != MayJoin:
 			return req, errors.New("its directory is empty")
-		case len(q.config.Voters) > 0:
+		case len(q.config.Voters) > 0, q.config.Standalone:
 			req.Kind, req.Voters = Bootstrap, q.config.voterNames()
 		}
 		return req, nil

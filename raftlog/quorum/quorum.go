@@ -131,6 +131,8 @@ type Config struct {
 	InUse     func(id int32) bool
 	Awaits    func(reason string) // see awaits; optional
 	Logger    *slog.Logger
+
+	Standalone bool // an empty directory starts a new quorum if no peer belongs to one
 }
 
 // Quorum manages the members for one node. Any goroutine may call its methods.

@@ -84,11 +84,15 @@ func (s *Settings) CheckFirstStart() error {
 	if err := s.checkNotMoved(); err != nil {
 		return err
 	}
+	if s.Standalone && (len(s.Voters) > 0 || s.Wait) {
+		return errors.New("--standalone does not go with --wait, or with controller.quorum.voters, " +
+			"whose nodes start a cluster together; remove one of them")
+	}
 	if s.ownEntryAt != "" {
 		if !SameAddr(s.ownEntryAt, s.ownAddr()) {
 			return s.addressMismatch("-e", s.ownEntryAt)
 		}
-		if len(s.Peers) == 0 {
+		if len(s.Peers) == 0 && !s.Standalone {
 			return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
 		}
 	}
@@ -112,12 +116,12 @@ func (s *Settings) CheckFirstStart() error {
 // typing error in -d would otherwise put an empty cluster at the address that brokers know.
 func (s *Settings) checkNotMoved() error {
 	old := s.listedDataDir()
-	if old == "" || len(s.Peers) > 0 {
+	if old == "" || len(s.Peers) > 0 && !s.Standalone {
 		return nil
 	}
 	if to := migrate.MovedTo(old); to != "" {
 		return fmt.Errorf("%s has no log, and `yakt migrate` has moved that of %s to %s; "+
-			"correct -d, or join the other controllers with -e", s.DataDir, old, to)
+			"correct -d, or join the other controllers with -e and without --standalone", s.DataDir, old, to)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ type Settings struct {
 	MetadataVersionSet bool
 	Peers              []raftlog.Peer // members of the quorum to join
 	Wait               bool
+	Standalone         bool
 	Voters             []raftlog.Peer // without Peers: all members of a quorum to start together
 	MissingUsers       error          // the file of --add-scram does not exist
 

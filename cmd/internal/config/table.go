@@ -120,6 +120,8 @@ func table(s *Settings) []section {
 		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
 			Default: "2000", Meaning: "A leader that is silent for longer is replaced."},
 	}}, {title: "New cluster", rows: []row{
+		{Flag: "--standalone", Value: boolean(&s.Standalone),
+			Meaning: "Start a new cluster as its only voter, unless a bootstrap server or peer belongs to one."},
 		{Flag: "--cluster-id=UUID", Value: parsed(&s.ClusterID, "text", parseClusterID), Otherwise: "random",
 			Meaning: "Id for a new cluster. A directory of another cluster is refused."},
 		{Flag: "--metadata-version=VERSION", Value: parsed(&s.MetadataVersion, "version", parseMetadataVersion),

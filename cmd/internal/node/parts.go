@@ -89,6 +89,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster fu
 		Dial:             n.security.Dial,
 		Peers:            s.Peers,
 		Voters:           s.Voters,
+		Standalone:       s.Standalone,
 		Wait:             s.Wait,
 		Advertise:        s.Advertise,
 		ListenerName:     s.ListenerName,
