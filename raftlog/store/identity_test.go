@@ -115,6 +115,20 @@ func TestMetaPropertiesHasJavasEscapes(t *testing.T) {
 	}
 }
 
+func TestMetaPropertiesKeepsAnyClusterID(t *testing.T) {
+	for _, cluster := range []string{"shop-staging", " a b ", "\ta\nnode.id=2\\", "=#!:", "shöp", "店🛒"} {
+		id := NewIdentity(cluster, 1)
+		if again, err := parseIdentity(MetaFile, id.file()); err != nil || again != id {
+			t.Errorf("%q: %+v, %v", cluster, again, err)
+		}
+	}
+	// Kafka's format tool writes UTF-8, and its brokers read ISO 8859-1.
+	const formatted = "version=1\ncluster.id=shöp\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAEA\n"
+	if id, err := parseIdentity(MetaFile, formatted); err != nil || id.Cluster != "shÃ¶p" || id.text() != formatted {
+		t.Error(id, err)
+	}
+}
+
 // FuzzMetaProperties checks that no file causes a panic, and that an accepted identity can be
 // written and read again.
 func FuzzMetaProperties(f *testing.F) {

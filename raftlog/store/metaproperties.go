@@ -6,6 +6,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -22,11 +23,28 @@ const (
 // text returns the part that the database stores.
 func (id Identity) text() string {
 	return fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
-		escaper.Replace(id.Cluster), id.Node, id.Directory)
+		escape(id.Cluster), id.Node, id.Directory)
 }
 
-// escaper protects a value of a properties file. Kafka accepts any text as a cluster id.
-var escaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`)
+// escape returns a value of a properties file in ISO 8859-1. Kafka accepts any text as a cluster id.
+func escape(value string) string {
+	var b []byte
+	for i, c := range utf16.Encode([]rune(value)) {
+		switch {
+		case c == '\\':
+			b = append(b, `\\`...)
+		case c == '\n':
+			b = append(b, `\n`...)
+		case c == '\r':
+			b = append(b, `\r`...)
+		case c > 0xff, i == 0 && c <= ' ':
+			b = fmt.Appendf(b, `\u%04X`, c)
+		default:
+			b = append(b, byte(c))
+		}
+	}
+	return string(b)
+}
 
 // file returns the content of meta.properties.
 func (id Identity) file() string {
@@ -62,13 +80,16 @@ func ParseIDs(text string) (ids []int32, err error) {
 }
 
 func parseIdentity(path, text string) (Identity, error) {
-	all, err := properties.Parse([]byte(text), properties.UTF8) // in which Kafka writes this file
+	all, err := properties.Parse([]byte(text), properties.Latin1) // as Kafka does, though it writes UTF-8
 	if err != nil {
 		return Identity{}, fmt.Errorf("raftlog: %s: %w", path, err)
 	}
 	values := map[string]string{}
 	for _, p := range all {
-		values[p.Key] = strings.TrimSpace(p.Value)
+		values[p.Key] = p.Value
+		if p.Key != "cluster.id" { // its spaces count for brokers
+			values[p.Key] = strings.TrimSpace(p.Value)
+		}
 	}
 	if v := values["version"]; v != "1" {
 		return Identity{}, fmt.Errorf("raftlog: %s has version %q; this program reads version 1", path, v)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"encoding/base64"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,13 +46,33 @@ func parseOverride(entry string) (string, error) {
 	return entry, nil
 }
 
-// parseClusterID accepts 16 bytes as URL-safe base64, like `kafka-storage.sh random-uuid`.
-func parseClusterID(id string) (string, error) {
-	if raw, err := base64.RawURLEncoding.DecodeString(id); id != "" && (err != nil || len(raw) != 16) {
-		return "", fmt.Errorf("%q is not a Kafka UUID; create one with `kafka-storage.sh random-uuid`, "+
-			"or omit the flag", id)
+// MaxClusterIDBytes is the longest cluster id that controllers can tell each other.
+const MaxClusterIDBytes = 255
+
+// parseClusterID accepts any text, like Kafka's format tool, and returns the id that a broker has
+// after that tool. The tool writes UTF-8, and the broker takes each byte for a character.
+func parseClusterID(text string) (string, error) {
+	var id strings.Builder
+	for _, b := range []byte(text) {
+		id.WriteRune(rune(b))
 	}
-	return id, nil
+	if id.Len() > MaxClusterIDBytes {
+		return "", fmt.Errorf("the id takes %d bytes, and the limit is %d; choose a shorter one",
+			id.Len(), MaxClusterIDBytes)
+	}
+	return id.String(), nil
+}
+
+// ClusterIDArgument returns the text for Kafka's format tool that gives a broker this cluster id.
+func ClusterIDArgument(id string) string {
+	var text []byte
+	for _, c := range id {
+		if c > 0xff {
+			return id
+		}
+		text = append(text, byte(c))
+	}
+	return string(text)
 }
 
 func parseMetadataVersion(text string) (records.MetadataVersion, error) {

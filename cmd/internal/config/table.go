@@ -122,8 +122,8 @@ func table(s *Settings) []section {
 	}}, {title: "New cluster", rows: []row{
 		{Flag: "--standalone", Value: boolean(&s.Standalone),
 			Meaning: "Start a new cluster as its only voter, unless a bootstrap server or peer belongs to one."},
-		{Flag: "--cluster-id=UUID", Value: parsed(&s.ClusterID, "text", parseClusterID), Otherwise: "random",
-			Meaning: "Id for a new cluster. A directory of another cluster is refused."},
+		{Flag: "--cluster-id=ID", Value: parsed(&s.ClusterID, "text", parseClusterID), Otherwise: "random",
+			Meaning: "Id for a new cluster: any text of up to 255 bytes. A directory of another cluster is refused."},
 		{Flag: "--metadata-version=VERSION", Value: parsed(&s.MetadataVersion, "version", parseMetadataVersion),
 			Default: records.DefaultMetadataVersion.String(),
 			Meaning: "Kafka's metadata.version for a new cluster, up to " + records.LatestMetadataVersion.String() +

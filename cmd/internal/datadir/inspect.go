@@ -91,7 +91,7 @@ func apacheDirError(dir string) error {
 	}
 	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To continue its cluster, stop it and run "+
 		"`yakt migrate in %s -d NEW`. To join a migrated cluster or to start a new one, choose an empty "+
-		"directory with -d (log.dirs); YAKt needs no format", dir, shellWord(dir))
+		"directory with -d (log.dirs); YAKt needs no format", dir, ShellWord(dir))
 }
 
 // checkAccess finds the files that this user cannot use, before the database changes any.

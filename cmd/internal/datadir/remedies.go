@@ -63,7 +63,7 @@ func permissionRemedy(path string) string {
 }
 
 func chownCommand(owner, dir string) string {
-	return "chown -R " + shellWord(owner) + " " + shellWord(dir)
+	return "chown -R " + ShellWord(owner) + " " + ShellWord(dir)
 }
 
 // userName falls back to the number, because containers often have no entry for their user.
@@ -76,8 +76,8 @@ func userName(id int) string {
 
 var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
 
-// shellWord quotes text for a command that the operator may paste.
-func shellWord(text string) string {
+// ShellWord quotes text for a command that the operator may paste.
+func ShellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text
 	}

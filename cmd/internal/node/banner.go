@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
@@ -133,7 +134,7 @@ func (b banner) String() string {
 		line("")
 		line("Then run these commands in the directory of Apache Kafka:")
 		line("")
-		line("  bin/kafka-storage.sh format -t %s -c FILE", b.clusterID)
+		line("  bin/kafka-storage.sh format -t %s -c FILE", datadir.ShellWord(config.ClusterIDArgument(b.clusterID)))
 		line("  bin/kafka-server-start.sh FILE")
 		line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
 	}
