@@ -82,7 +82,7 @@ func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
 		c.continued = 0
 		return false, c.Truncate(0, 0)
 	}
-	c.Progress.Show("copied up to offset %d of %d", end, highWatermark)
+	c.Progress.Offset("copied", end, highWatermark)
 	if highWatermark < 0 || highWatermark < c.goal || end < highWatermark {
 		return false, nil
 	}

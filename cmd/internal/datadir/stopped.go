@@ -55,7 +55,7 @@ func ReplayAfter(base *image.Image, s *offline.Directory, steps *progress.Report
 	return Replay(base, func(yield func(records.Batch, error) bool) {
 		for b, err := range s.Batches() {
 			if steps != nil && err == nil {
-				steps.Show("checked up to offset %d of %d", b.EndOffset(), s.EndOffset())
+				steps.Offset("checked", b.EndOffset(), s.EndOffset())
 			}
 			if !yield(b, err) {
 				return

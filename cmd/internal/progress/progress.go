@@ -25,6 +25,11 @@ func (p *Reporter) Show(format string, args ...any) {
 	}
 }
 
+// Offset shows how far a step is in a log. A log may reach beyond the end that was known.
+func (p *Reporter) Offset(done string, at, end int64) {
+	p.Show("%s up to offset %d of %d", done, at, max(at, end))
+}
+
 // During prints a step and its seconds until done is called. It is for steps that do not know how
 // far they are. Nothing else may print meanwhile.
 func (p *Reporter) During(step string) (done func()) {

@@ -21,3 +21,11 @@ func TestOnlyLongStepsShowProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestOffsetIsNeverBeyondTheEnd(t *testing.T) {
+	var line strings.Builder
+	(&Reporter{to: &line}).Offset("copied", 632, 629)
+	if line.String() != "copied up to offset 632 of 632\n" {
+		t.Error(line.String())
+	}
+}

@@ -97,7 +97,7 @@ func (c *Restore) complete(a *migrate.Apache, img *image.Image) error {
 // write copies the log and ends it with records that protect the data on the brokers.
 func (c *Restore) write(a *migrate.Apache, img *image.Image, steps *progress.Reporter) error {
 	err := a.Restore(c.DataDir, *c.NodeID, c.Advertise, img.AfterLoss(time.Now()), func(offset int64) {
-		steps.Show("copied up to offset %d of %d", offset, a.End)
+		steps.Offset("copied", offset, a.End)
 	})
 	if err != nil {
 		return err

@@ -88,12 +88,15 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 		return nil, err
 	}
 	if err := r.move(copied, filepath.Join(dir, "new"), screen); err != nil {
-		r.problem("YAKt cannot continue the log: %v", err)
+		r.problem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
+			"keep Apache's controllers and report this line", err)
 	}
 	r.checkNodes()
 	r.checkSettings()
 	r.checkVoters(ctx)
 	r.checkDynamicConfigs()
+	r.checkOldKeys()
+	r.checkDifferences()
 	if len(r.problems) > 0 {
 		return r, errors.New("this cluster cannot migrate to YAKt yet; see above")
 	}
@@ -117,7 +120,7 @@ func (r *rehearsal) move(copied, to string, screen io.Writer) (err error) {
 	}
 	start := time.Now()
 	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
-		steps.Show("rehearsed up to offset %d of %d", offset, old.End)
+		steps.Offset("rehearsed", offset, old.End)
 	})
 	if err != nil {
 		return err

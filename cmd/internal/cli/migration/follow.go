@@ -198,7 +198,7 @@ func (p *preparation) beginDraft() error {
 		return err
 	}
 	p.draft, err = copied.Draft(*p.cmd.NodeID, p.cmd.Advertise, func(offset int64) {
-		p.Progress.Show("prepared up to offset %d of %d", offset, copied.End)
+		p.Progress.Offset("prepared", offset, copied.End)
 	})
 	p.setReady(err == nil)
 	return err

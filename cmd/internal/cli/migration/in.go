@@ -227,7 +227,7 @@ func (c *In) write(old *migrate.Apache, img *image.Image, lossy bool, steps *pro
 	if err := datadir.CheckNoBroker(img, *c.NodeID); err != nil {
 		return err
 	}
-	copied := func(offset int64) { steps.Show("copied up to offset %d of %d", offset, old.End) }
+	copied := func(offset int64) { steps.Offset("copied", offset, old.End) }
 	first := img.AfterMigration(time.Now())
 	if lossy {
 		first = img.AfterLoss(first.Time)

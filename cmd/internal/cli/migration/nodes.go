@@ -2,9 +2,9 @@ package migration
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
+	"yakt/cmd/internal/config"
 	"yakt/records"
 )
 
@@ -22,6 +22,10 @@ func mustVersion(name string) records.MetadataVersion {
 // checkNodes finds ids that are used twice, features that YAKt does not have, and untested
 // releases.
 func (r *rehearsal) checkNodes() {
+	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
+		r.problem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
+			"remove the other voters first", config.MaxClusterIDBytes)
+	}
 	if r.image == nil {
 		return
 	}
@@ -31,11 +35,15 @@ func (r *rehearsal) checkNodes() {
 		}
 	}
 	for name, level := range r.image.Features() {
-		supported := slices.ContainsFunc(records.SupportedFeatures(), func(f records.FeatureRange) bool {
-			return f.Name == name && level <= f.Max
-		})
-		if !supported {
-			r.problem("YAKt does not support %s=%d; lower it with kafka-features.sh", name, level)
+		var highest int16
+		for _, f := range records.SupportedFeatures() {
+			if f.Name == name {
+				highest = f.Max
+			}
+		}
+		if level > highest {
+			r.problem("YAKt does not support %s=%d; run: kafka-features.sh --bootstrap-server BROKER downgrade "+
+				"--feature %[1]s=%[3]d", name, level, highest)
 		}
 	}
 	old := map[string][]string{}

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
-	"yakt/controller/configs"
 )
 
 // oldSettings is the properties file of an Apache controller, as YAKt would use it.
@@ -27,10 +27,20 @@ func readOldSettings(f config.Flags) (*oldSettings, error) {
 	}
 	s := &oldSettings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
-		_, s.refused = security.Load(s.applied)
+		_, err := security.Load(s.applied)
+		// The controllers that join after the migration start with an empty directory.
+		s.refused = errors.Join(err, s.applied.Mask(s.applied.CheckFirstStart()))
 	}
 	return s, nil
 }
+
+// keysForFlags rewrites the advice for a server, because the check does not have its flags.
+var keysForFlags = strings.NewReplacer(
+	"--advertise HOST:PORT (advertised.listeners)", "advertised.listeners=NAME://HOST:PORT",
+	"--advertise (advertised.listeners)", "advertised.listeners",
+	"-a (listeners)", "listeners",
+	"choose another id with -i", "node.id",
+)
 
 // checkSettings compares the file with the cluster. Some data needs a setting that no log has.
 func (r *rehearsal) checkSettings() {
@@ -57,13 +67,14 @@ func (r *rehearsal) checkSettings() {
 			"Check them with --config.")
 	case s.refused != nil:
 		for line := range strings.Lines(s.refused.Error()) {
-			r.problem("%s", strings.TrimSpace(line))
+			r.problem("%s", keysForFlags.Replace(strings.TrimSpace(line)))
 		}
 	case acls && s.applied.Authorizer == nil:
-		r.problem("the cluster has ACLs, but %s has no authorizer.class.name, so they would have no effect", s.file)
+		r.problem("the cluster has ACLs, but %s has no authorizer.class.name, so they would have no effect; "+
+			"add authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", s.file)
 	case tokens && len(s.applied.TokenKey) == 0:
-		r.problem("the cluster has delegation tokens, but %s has no %s; they would stop working", s.file,
-			config.TokenKey)
+		r.problem("the cluster has delegation tokens, but %s has no %s; they would stop working; "+
+			"add that key with the brokers' value", s.file, config.TokenKey)
 	}
 }
 
@@ -74,7 +85,7 @@ func (s *oldSettings) applies() (list []string) {
 		switch {
 		case value == "", slices.Contains(s.applied.Ignored, key):
 			continue
-		case v.Secret, configs.BrokerSensitive(key): // unknown keys too
+		case v.Secret, !config.Public(key):
 			value = "(hidden)"
 		}
 		list = append(list, key+"="+value)

@@ -1,0 +1,72 @@
+package migration
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/config"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+func TestCheckReportsOldTopicKeys(t *testing.T) {
+	e, value := new(image.Image).Edit(), "1"
+	for i, c := range [][2]string{{"a", "message.format.version"}, {"b", "message.format.version"}, {"b", "flush.ms"}} {
+		e.Replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: c[0], Name: c[1], Value: &value}, int64(i))
+	}
+	r := rehearsal{image: e.Image()}
+	r.checkOldKeys()
+	if len(r.problems) > 0 || len(r.notes) != 1 || !strings.Contains(r.notes[0], "2 of the topics") ||
+		!strings.HasSuffix(r.notes[0], "--entity-type topics --entity-name a --delete-config message.format.version") {
+		t.Error(r.problems, r.notes)
+	}
+}
+
+func checkFile(t *testing.T, text string) *rehearsal {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "controller.properties")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := readOldSettings(config.Flags{Config: file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &rehearsal{settings: s}
+	r.checkSettings()
+	r.checkDifferences()
+	return r
+}
+
+func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
+	const listener = "listeners=CONTROLLER://c1:9093\n"
+	flag := regexp.MustCompile(`(^| )--?[a-z]`)
+	for file, want := range map[string]string{
+		listener + "controller.quorum.voters=2@c2:9093,3@c3:9093":     "add 1@c1:9093",
+		listener + "controller.quorum.voters=1@c2:9093,3@c3:9093":     "node.id",
+		listener + "advertised.listeners=CONTROLLER://0.0.0.0:9093\n": "advertised.listeners",
+	} {
+		problems := strings.Join(checkFile(t, file).problems, "\n")
+		if !strings.Contains(problems, want) || flag.MatchString(problems) {
+			t.Errorf("%s\ngives: %s", file, problems)
+		}
+	}
+	wildcard := checkFile(t, "listeners=CONTROLLER://0.0.0.0:9093")
+	if problems := strings.Join(wildcard.problems, "\n"); flag.MatchString(problems) {
+		t.Error(problems)
+	}
+}
+
+func TestCheckShowsSuperUsersAndDifferences(t *testing.T) {
+	r := checkFile(t, "listeners=CONTROLLER://c1:9093\nmax.connections=9\nsuper.users=User:admin\n"+
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
+	page := strings.Join(append(r.settings.applies(), r.notes...), "\n")
+	for _, want := range []string{"super.users=User:admin", "socket.request.max.bytes=8388608", "any host can join"} {
+		if !strings.Contains(page, want) || strings.Count(page, "max.connections") != 1 {
+			t.Errorf("want %q and one max.connections:\n%s", want, page)
+		}
+	}
+}
