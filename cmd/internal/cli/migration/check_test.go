@@ -52,7 +52,7 @@ func TestCheckPrintsOnePage(t *testing.T) {
 	}
 	page, err = check("create.topic.policy.class.name=Policy\n")
 	cmdtest.CheckRefused(t, err, "cannot migrate")
-	if !strings.Contains(page, "NOT READY") || !strings.Contains(page, "JVM plug-ins") {
+	if !strings.Contains(page, "NOT READY") || !strings.Contains(page, "Java plug-ins") {
 		t.Error(page)
 	}
 	if left, err := filepath.Glob(filepath.Join(os.TempDir(), "yakt-check-*")); err != nil || len(left) > 0 {

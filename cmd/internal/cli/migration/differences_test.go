@@ -43,10 +43,11 @@ func checkFile(t *testing.T, text string) *rehearsal {
 
 func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 	const listener = "listeners=CONTROLLER://c1:9093\n"
+	const advertised = listener + "advertised." + listener
 	flag := regexp.MustCompile(`(^| )--?[a-z]`)
 	for file, want := range map[string]string{
 		listener + "controller.quorum.voters=2@c2:9093,3@c3:9093":     "add 1@c1:9093",
-		listener + "controller.quorum.voters=1@c2:9093,3@c3:9093":     "node.id",
+		advertised + "controller.quorum.voters=1@c2:9093,3@c3:9093":   "node.id",
 		listener + "advertised.listeners=CONTROLLER://0.0.0.0:9093\n": "advertised.listeners",
 	} {
 		problems := strings.Join(checkFile(t, file).problems, "\n")
