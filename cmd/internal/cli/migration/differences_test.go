@@ -43,17 +43,25 @@ func checkFile(t *testing.T, text string) *rehearsal {
 
 func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 	const listener = "listeners=CONTROLLER://c1:9093\n"
-	const advertised = listener + "advertised." + listener
 	flag := regexp.MustCompile(`(^| )--?[a-z]`)
 	for file, want := range map[string]string{
 		listener + "controller.quorum.voters=2@c2:9093,3@c3:9093":     "add 1@c1:9093",
-		advertised + "controller.quorum.voters=1@c2:9093,3@c3:9093":   "node.id",
+		listener + "controller.quorum.voters=1@c1:9094,3@c3:9093":     "or node.id",
 		listener + "advertised.listeners=CONTROLLER://0.0.0.0:9093\n": "advertised.listeners",
 	} {
 		problems := strings.Join(checkFile(t, file).problems, "\n")
 		if !strings.Contains(problems, want) || flag.MatchString(problems) {
 			t.Errorf("%s\ngives: %s", file, problems)
 		}
+	}
+	// An empty node takes its address from the voters, although Apache's directory is not empty.
+	old := t.TempDir()
+	if err := os.WriteFile(filepath.Join(old, "meta.properties"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	aliased := listener + "controller.quorum.voters=1@alias:9093,3@c3:9093\nlog.dirs=" + filepath.ToSlash(old)
+	if r := checkFile(t, aliased); len(r.problems) > 0 {
+		t.Error(r.problems)
 	}
 	wildcard := checkFile(t, "listeners=CONTROLLER://0.0.0.0:9093")
 	if problems := strings.Join(wildcard.problems, "\n"); flag.MatchString(problems) {

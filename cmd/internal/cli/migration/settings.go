@@ -2,8 +2,10 @@ package migration
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -28,10 +30,21 @@ func readOldSettings(f config.Flags) (*oldSettings, error) {
 	s := &oldSettings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, err := security.Load(s.applied)
-		// The controllers that join after the migration start with an empty directory.
-		s.refused = errors.Join(err, s.applied.Mask(s.applied.CheckFirstStart()))
+		s.refused = errors.Join(err, checkFirstStart(f))
 	}
 	return s, nil
+}
+
+// checkFirstStart checks the file for a controller that joins after the migration. Its directory
+// is empty, unlike the one in the file.
+func checkFirstStart(f config.Flags) error {
+	empty := filepath.Join(os.TempDir(), "yakt-"+rand.Text()) // it is not created
+	f.Override = append(slices.Clone(f.Override), "metadata.log.dir="+empty)
+	s, err := config.Load(f)
+	if err != nil {
+		return err
+	}
+	return s.Mask(s.CheckFirstStart())
 }
 
 // keysForFlags rewrites the advice for a server, because the check does not have its flags.
