@@ -172,7 +172,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/data":      {"cli", "client", "datadir", "progress"},
 	"cmd/internal/cli/quorum":    {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {"cli", "client", "config", "config/source", "datadir", "progress", "security"},
-	"cmd/internal/cli/settings":  {"cli", "config", "security"},
+	"cmd/internal/cli/settings":  {"cli", "config", "datadir", "security"},
 	"cmd/internal/cli/signpost":  {"client", "config", "node", "security"},
 	"cmd/internal/cmdtest":       {"cli", "config", "datadir", "node", "security"},
 	"cmd/yakt": {

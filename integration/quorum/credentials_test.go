@@ -71,17 +71,19 @@ func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
 			node := func(name string, args ...string) *harness.Yakt {
 				y := ca.Yakt(t, name, append([]string{"ssl.client.auth=none"}, properties(name)...)...)
 				y.Login = login
-				y.Args = append(append(y.Args, "-i", "4", "-e", "1/"+q.Nodes[0].Addr), args...)
+				y.Args = append(append(y.Args, "-i", "4"), args...)
 				return y
 			}
-			rogue := node("admin")
+			rogue := node("admin", "-e", "1/"+q.Nodes[0].Addr)
 			rogue.Launch()
 			if err := rogue.Process().Wait(stepTimeout); err == nil ||
 				!strings.Contains(rogue.Process().Output().String(), "is not a controller at any voter's address") {
 				t.Fatalf("a super user's node: %v, %s", err, rogue.Process().Output())
 			}
 			if way == "certificate" {
-				fourth := node("c4", "--wait")
+				// It only recognizes a leader at an address that it knows.
+				all := fmt.Sprintf("1/%s,2/%s,3/%s", q.Nodes[0].Addr, q.Nodes[1].Addr, q.Nodes[2].Addr)
+				fourth := node("c4", "--wait", "-e", all)
 				fourth.Launch()
 				admin := toolConfig(t, ca, "admin")
 				harness.Eventually(t, stepTimeout, "the fourth node is added", func() error {

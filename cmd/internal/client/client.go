@@ -22,12 +22,18 @@ import (
 	"yakt/wire/ssl"
 )
 
-// Flags are the flags of every command that talks to a cluster. A command can set the kong
-// variables server and server_help, for another default.
+// Flags are the flags of every command that talks to a cluster. A command can explain --server
+// in its own words with the kong variable server_help.
 type Flags struct {
-	Server        string        `aliases:"from" default:"${server=127.0.0.1:5010}" placeholder:"HOST:PORT,…" help:"${server_help}"`
+	Server        string        `aliases:"from" placeholder:"HOST:PORT,…" help:"${server_help}"`
 	Timeout       time.Duration `default:"30s" help:"Fail after this time without a leader (default: 30s)."`
 	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
+}
+
+// OrLocal returns flags whose server defaults to a node that runs here without flags.
+func (f Flags) OrLocal() Flags {
+	f.Server = cmp.Or(f.Server, config.Default().Addr)
+	return f
 }
 
 // Client talks to the controllers of one cluster.

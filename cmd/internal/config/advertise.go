@@ -62,7 +62,8 @@ func (s *Settings) voterAddr(host, port string, open bool) string {
 		return entry
 	}
 	// Another port, or the address of another voter, points to the file of another node.
-	if !hasPort(entry, port) || slices.ContainsFunc(s.voters, func(v raftlog.Peer) bool { return SameAddr(v.Addr, own) }) {
+	listed := slices.ContainsFunc(s.voters, func(v raftlog.Peer) bool { return SameAddr(v.Addr, own) })
+	if listed || !hasPort(entry, port) {
 		return ""
 	}
 	// A member may have moved since the list was written.

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,7 +53,8 @@ func (s *Settings) Effective(f Flags) (all []Setting) {
 		case derived[flag] != "" && derived[flag] != row.Default:
 			one.Value, one.Source = derived[flag], "other settings"
 			for _, v := range s.Values.All { // a part of a secret is secret
-				if v.Secret && v.Text != "" && (strings.Contains(v.Text, one.Value) || strings.Contains(one.Value, v.Text)) {
+				overlap := strings.Contains(v.Text, one.Value) || strings.Contains(one.Value, v.Text)
+				if v.Secret && v.Text != "" && overlap {
 					one.Value = hidden
 				}
 			}
@@ -73,7 +75,7 @@ const hidden = "(hidden)"
 
 func settingOf(v source.Value) Setting {
 	text := v.Text
-	if v.Secret || IsSecret(v.Key) {
+	if v.Secret || IsSecret(v.Key) || swallowedSecret.MatchString(text) {
 		text = hidden
 	}
 	return Setting{v.Key, text, v.Origin.String()}
@@ -86,5 +88,10 @@ func IsSecret(key string) bool {
 			return row.Value.kind == "secret" || row.Value.kind == "PEM text" || row.Key == TokenKey
 		}
 	}
+	if source.IsProviderKey(key) { // another parameter may be a provider's own password
+		return key != "config.providers" && !providerSetup.MatchString(key)
+	}
 	return configs.BrokerSensitive(key)
 }
+
+var providerSetup = regexp.MustCompile(`\.(class|param\.allowed\.paths|param\.allowlist\.pattern)$`)

@@ -23,6 +23,8 @@ func (s *Settings) useProperties() (problems []error) {
 		case !set, row.Key == "", text == "" && row.Value.optional: // Kafka's way to leave a key unset
 		case text == "":
 			err = errors.New("the key has no value; add one, or remove the key")
+		case !IsSecret(row.Key) && swallowedSecret.MatchString(text):
+			err = errors.New("the value contains the next key; remove the backslash at the end of the line")
 		default:
 			err = row.Value.set(text)
 		}
@@ -55,6 +57,8 @@ func (s *Settings) loadAuthorizer() (err error) {
 		if s.Authorizer, err = access.New(s.Properties[superUsersKey], s.Properties[allowEveryoneKey]); err != nil {
 			return fmt.Errorf("%s: %w", superUsersKey, err)
 		}
+	case `"` + standardAuthorizer + `"`, "'" + standardAuthorizer + "'":
+		return fmt.Errorf("%s: quotes are part of a value; remove them", authorizerKey)
 	default:
 		return fmt.Errorf("%s: YAKt cannot load %s; use %s", authorizerKey, class, standardAuthorizer)
 	}

@@ -107,7 +107,7 @@ func table(s *Settings) []section {
 		{Key: "max.connection.creation.rate", Value: number(new(int), 0, maxInt),
 			Meaning: "New Kafka connections per second."},
 		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, math.MinInt64, maxLong),
-			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. Idle HTTP connections close after a minute."},
+			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. For HTTP it is a minute."},
 	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peers, "list", pointer),
 			Meaning: "Members of the quorum to join. Only a node with an empty data directory uses them."},

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,9 +21,6 @@ import (
 //   - YAKt cannot honour the key, and the operator relies on it, such as a Java plug-in.
 //   - The key looks like a typing error in a key for security. Kafka would ignore it, and run
 //     less secure than the file intends.
-
-// maxEdits is the distance up to which an unknown key counts as a typing error.
-const maxEdits = 2
 
 // plugins are the keys of Java classes that decide something on a controller, with the alternative.
 var plugins = map[string]string{
@@ -55,6 +51,9 @@ func (s *Settings) judgeKeys() (problems []error) {
 		if listeners, _ := s.listenersOf(key); err == nil && (!known || len(listeners) == 0) {
 			err = s.typingError(key, guarded)
 		}
+		if err == nil && !applies {
+			err = s.lostSwitch(key)
+		}
 		switch {
 		case s.Properties[key] == "" && !applies: // Kafka's way to leave a key unset
 		case err != nil:
@@ -63,6 +62,7 @@ func (s *Settings) judgeKeys() (problems []error) {
 			s.Ignored = append(s.Ignored, key)
 		}
 	}
+	s.Values.Warnings = append(s.Values.Warnings, s.doubts()...)
 	return problems
 }
 
@@ -110,66 +110,6 @@ func (s *Settings) listenersOf(key string) (listeners []*Listener, name string) 
 	if !prefixed || !found {
 		return s.All(), key
 	}
-	return slices.DeleteFunc(s.All(), func(l *Listener) bool { return strings.ToLower(l.ListenerName) != listener }), name
-}
-
-// typingError returns an error if an unknown key is close to one that would secure this node. The
-// keys of brokers' listeners are not this node's concern.
-func (s *Settings) typingError(key string, guarded []string) error {
-	listeners, name := s.listenersOf(key)
-	prefixes := []string{""}
-	for _, l := range s.All() {
-		prefixes = append(prefixes, PrefixOf(l.ListenerName))
-		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer} {
-			prefixes = append(prefixes, PrefixOf(l.ListenerName)+strings.ToLower(mechanism)+".")
-		}
-	}
-	if listener := strings.TrimPrefix(strings.TrimSuffix(key, "."+name), "listener.name."); len(listeners) == 0 &&
-		s.isBrokerListener(listener) {
-		return nil
-	}
-	best, least := "", maxEdits+1
-	for _, prefix := range prefixes {
-		for _, meant := range guarded {
-			if n := edits(strings.ToLower(key), prefix+meant, least); n < least {
-				best, least = prefix+meant, n
-			}
-		}
-	}
-	if best == "" {
-		return nil
-	}
-	return fmt.Errorf("no such key, and ignoring it could leave this node less secure; write %s, or remove it", best)
-}
-
-// isBrokerListener reports whether the protocol map has a listener that this node lacks.
-func (s *Settings) isBrokerListener(name string) bool {
-	isOwn := slices.ContainsFunc(s.All(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
-	return !isOwn && slices.ContainsFunc(List(s.Properties["listener.security.protocol.map"]), func(entry string) bool {
-		mapped, _, _ := strings.Cut(entry, ":")
-		return strings.EqualFold(strings.TrimSpace(mapped), name)
-	})
-}
-
-// edits returns how many characters must be added, removed, replaced or swapped with their
-// neighbour to turn a into b. It stops counting at limit.
-func edits(a, b string, limit int) int {
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	if len(a) == 0 || len(b) == 0 || limit == 0 {
-		return min(len(a)+len(b), limit)
-	}
-	_, width := utf8.DecodeRuneInString(a)
-	least := min(edits(a[width:], b, limit-1), edits(a, b[1:], limit-1), edits(a[width:], b[1:], limit-1))
-	if len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] {
-		least = min(least, edits(a[2:], b[2:], limit-1))
-	}
-	return 1 + least
-}
-
-// Misspelt reports whether an unknown key of a client looks like a typing error in one for security.
-func Misspelt(key string) bool {
-	near := func(r row) bool { return edits(strings.ToLower(key), r.Key, maxEdits+1) <= maxEdits }
-	return slices.ContainsFunc(slices.Concat(tlsSection.rows, saslSection.rows, []row{{Key: "sasl.mechanism"}}), near)
+	other := func(l *Listener) bool { return strings.ToLower(l.ListenerName) != listener }
+	return slices.DeleteFunc(s.All(), other), name
 }

@@ -94,3 +94,33 @@ func TestWhatCannotBeHonouredIsRefusedWithAnAlternative(t *testing.T) {
 		t.Run(file, func(t *testing.T) { cmdtest.CheckRefused(t, err, want) })
 	}
 }
+
+func TestPastedOrSwallowedSecurityKeysStopTheStart(t *testing.T) {
+	const class = "=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	for _, file := range []string{
+		"KAFKA_AUTHORIZER_CLASS_NAME" + class,
+		"cfg.authorizer.class.name" + class,
+		"authorizer.class" + class,
+		"export authorizer.class.name" + class,
+		"num.io.threads=8\\\nauthorizer.class.name" + class,
+		"\u00a0\u00a0ssl.client.auth=required",
+		"num.partitions=1\\\nssl.key.password=hush",
+	} {
+		if _, err := cmdtest.ParseSettings(t, file); err == nil || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
+
+func TestDoubtfulKeysGetAWarning(t *testing.T) {
+	for file, want := range map[string]string{
+		"controller.quorum.voter=1@k:1":                               "did you mean controller.quorum.voters?",
+		"ssl.client.auth=required":                                    "add listener.security.protocol.map=CONTROLLER:SSL",
+		cmdtest.WithAuthorizer + "super.users=User:a,User:b":          "semicolons",
+		cmdtest.WithAuthorizer + "allow.everyone.if.no.acl.found=yes": "counts as false",
+	} {
+		if got := cmdtest.Settings(t, file).Values.Warnings; len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("%s: %q", file, got)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func (c *Backup) Run(ctx context.Context, screen io.Writer) (result cli.Result, 
 }
 
 func (c *Backup) write(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	cluster, err := c.Client()
+	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}

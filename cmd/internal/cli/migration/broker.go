@@ -17,7 +17,7 @@ import (
 // one process, for a start as a broker only. docs/migration-combined.md has the whole procedure.
 type Broker struct {
 	Dir          string `arg:"" help:"The log directory of the stopped node, with meta.properties in it."`
-	client.Flags `set:"server=" set:"server_help=The new controllers; one is enough. Also --from."`
+	client.Flags `set:"server_help=The new controllers; one is enough. Also --from."`
 	cli.Format
 }
 

@@ -29,7 +29,7 @@ import (
 //	settings.go the settings that no log has
 //	report.go   the page
 type Check struct {
-	client.Flags `set:"server=" set:"server_help=Running controllers; one is enough. Also --from."`
+	client.Flags `set:"server_help=Running controllers; one is enough. Also --from."`
 	cli.Format
 	Config string `placeholder:"FILE" help:"Properties file of an old controller, for the settings that no log has."`
 	config.Sources

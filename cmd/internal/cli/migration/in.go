@@ -36,7 +36,7 @@ type In struct {
 	Undo       bool   `help:"Remove the new directory, and let the old controller start again."`
 	AcceptLoss bool   `help:"Continue although acknowledged changes may be missing."`
 
-	client.Flags `set:"server=" set:"server_help=Follow these running controllers until they stop. Also --from."`
+	client.Flags `set:"server_help=Follow these running controllers until they stop. Also --from."`
 	cli.Format
 
 	cluster *client.Client

@@ -98,7 +98,7 @@ func (s *oldSettings) applies() (list []string) {
 		switch {
 		case value == "", slices.Contains(s.applied.Ignored, key):
 			continue
-		case v.Secret, !config.Public(key):
+		case v.Secret, config.IsSecret(key):
 			value = "(hidden)"
 		}
 		list = append(list, key+"="+value)

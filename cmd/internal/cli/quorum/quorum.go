@@ -25,7 +25,7 @@ type Commands struct {
 func within(
 	ctx context.Context, flags client.Flags, run func(context.Context, *client.Client) (cli.Result, error),
 ) (cli.Result, error) {
-	cluster, err := flags.Client()
+	cluster, err := flags.OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}

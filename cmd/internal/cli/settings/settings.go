@@ -15,6 +15,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
 )
 
@@ -32,14 +33,14 @@ type report struct {
 	Errors   []string         `json:"errors"`
 }
 
-// Run implements cli.Command. It reads the stores, but opens no port and no data directory.
+// Run implements cli.Command. It reads the stores, but opens no port and changes nothing.
 func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	if c.Config = cmp.Or(c.File, c.Config); !c.HasProperties() {
 		return nil, errors.New("there is nothing to check; name a properties file, or add --environment")
 	}
 	s, err := config.Load(c.Flags)
 	r := report{Ignored: append([]string{}, s.Ignored...), Warnings: append([]string{}, s.Values.Warnings...)}
-	r.Errors = []string{}
+	r.Settings, r.Errors = []config.Setting{}, []string{}
 	if len(s.Properties) > 0 || err == nil { // otherwise the file is unreadable
 		r.Settings = s.Effective(c.Flags)
 	}
@@ -48,7 +49,11 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 		for _, risk := range secure.Risks(isLocal) {
 			r.Warnings = append(r.Warnings, risk.Warning+"; "+risk.Advice)
 		}
-		if err := errors.Join(secure.CheckCertificates(), s.Mask(s.CheckFirstStart())); err != nil {
+		isNew, obstacle := datadir.Inspect(s.DataDir) // the file may be meant for another machine
+		if isNew && obstacle == nil {
+			obstacle = s.CheckFirstStart()
+		}
+		if err := errors.Join(secure.CheckCertificates(), s.Mask(obstacle)); err != nil {
 			r.Warnings = append(r.Warnings, strings.Split(err.Error(), "\n")...)
 		}
 	}

@@ -24,7 +24,7 @@ type Command struct {
 	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
 	config.Sources
 
-	client.Flags `set:"server=" set:"server_help=The same as --to."`
+	client.Flags `set:"server_help=The same as --to."`
 }
 
 // Serve redirects brokers until ctx ends.
@@ -32,7 +32,8 @@ func (c *Command) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writ
 	if _, _, err := config.SplitListener(c.Addr); err != nil {
 		return fmt.Errorf("-a: %w", err)
 	}
-	s, err := config.LoadListener(config.Flags{Config: c.Config, Sources: c.Sources}, c.Addr) // brokers use the first one
+	// Brokers use the first listener.
+	s, err := config.LoadListener(config.Flags{Config: c.Config, Sources: c.Sources}, c.Addr)
 	if err != nil {
 		return err
 	}

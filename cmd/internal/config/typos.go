@@ -1,0 +1,139 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/configs"
+	"yakt/wire/sasl"
+)
+
+// This file finds the mistakes that Kafka would ignore, and that leave a node less secure.
+
+// maxEdits is the distance up to which an unknown key counts as a typing error.
+const maxEdits = 2
+
+// typingError returns an error if an unknown key is close to one that would secure this node. The
+// keys of brokers' listeners are not this node's concern.
+func (s *Settings) typingError(key string, guarded []string) error {
+	listeners, name := s.listenersOf(key)
+	prefixes := []string{""}
+	for _, l := range s.All() {
+		prefixes = append(prefixes, PrefixOf(l.ListenerName))
+		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.ScramSHA512, sasl.OAuthBearer} {
+			prefixes = append(prefixes, PrefixOf(l.ListenerName)+strings.ToLower(mechanism)+".")
+		}
+	}
+	if listener := strings.TrimPrefix(strings.TrimSuffix(key, "."+name), "listener.name."); len(listeners) == 0 &&
+		s.isBrokerListener(listener) {
+		return nil
+	}
+	best, least := "", maxEdits+1
+	for _, prefix := range prefixes {
+		for _, meant := range guarded {
+			if n := edits(strings.ToLower(key), prefix+meant, least); n < least {
+				best, least = prefix+meant, n
+			}
+		}
+	}
+	if best == "" {
+		return nil
+	}
+	return misspelling(best)
+}
+
+// isBrokerListener reports whether the protocol map has a listener that this node lacks.
+func (s *Settings) isBrokerListener(name string) bool {
+	isOwn := slices.ContainsFunc(s.All(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
+	return !isOwn && slices.ContainsFunc(List(s.Properties["listener.security.protocol.map"]), func(entry string) bool {
+		mapped, _, _ := strings.Cut(entry, ":")
+		return strings.EqualFold(strings.TrimSpace(mapped), name)
+	})
+}
+
+// Misspelt reports whether an unknown key of a client looks like a typing error in one for security.
+func Misspelt(key string) bool {
+	near := func(r row) bool { return edits(strings.ToLower(key), r.Key, maxEdits+1) <= maxEdits }
+	return slices.ContainsFunc(slices.Concat(tlsSection.rows, saslSection.rows, []row{{Key: "sasl.mechanism"}}), near)
+}
+
+// edits returns how many characters must be added, removed, replaced or swapped with their
+// neighbour to turn a into b. It stops counting at limit.
+func edits(a, b string, limit int) int {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	if len(a) == 0 || len(b) == 0 || limit == 0 {
+		return min(len(a)+len(b), limit)
+	}
+	_, width := utf8.DecodeRuneInString(a)
+	least := min(edits(a[width:], b, limit-1), edits(a, b[1:], limit-1), edits(a[width:], b[1:], limit-1))
+	if len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] {
+		least = min(least, edits(a[2:], b[2:], limit-1))
+	}
+	return 1 + least
+}
+
+// switches are the keys that turn security on.
+var switches = []string{authorizerKey, "ssl.client.auth", "listener.security.protocol.map"}
+
+// wrapping matches what comes along when a key is pasted from a variable, a list or a web page.
+var wrapping = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
+
+// lostSwitch returns an error if a key without an effect holds a switch that is not set itself.
+func (s *Settings) lostSwitch(key string) error {
+	bare := wrapping.ReplaceAllString(strings.ReplaceAll(strings.ToLower(key), "_", "."), "")
+	value := s.Properties[key]
+	for _, meant := range switches {
+		switch {
+		case s.Properties[meant] != "" || key == meant:
+		case strings.Contains(value, meant+"="):
+			return fmt.Errorf("its value contains %s, which is therefore not set; give that key a line of its own, "+
+				"and remove a backslash before it", meant)
+		case bare == meant, meant == authorizerKey && value == standardAuthorizer:
+			return misspelling(meant)
+		}
+	}
+	return nil
+}
+
+func misspelling(meant string) error {
+	return fmt.Errorf("no such key, and ignoring it could leave this node less secure; write %s, or remove it", meant)
+}
+
+// swallowedSecret matches a value that a stray backslash has joined with the line of a secret.
+var swallowedSecret = regexp.MustCompile(`\w\.(password|secret\.key|jaas\.config)\s*=`)
+
+// doubts returns warnings about keys that Kafka accepts, but probably not as they were meant.
+func (s *Settings) doubts() (all []string) {
+	for _, key := range s.Ignored {
+		for row := range rows(new(Settings)) {
+			if configs.BrokerType(key) == kmsg.ConfigTypeUnknown && row.Key != "" && row.Key != key &&
+				edits(key, row.Key, maxEdits+1) <= maxEdits {
+				all = append(all, fmt.Sprintf("%s is unknown; did you mean %s?", key, row.Key))
+				break
+			}
+		}
+	}
+	if s.Protocol == Plaintext && slices.Contains(s.Ignored, "ssl.client.auth") && s.Properties[switches[2]] == "" {
+		all = append(all, fmt.Sprintf("the listener %s uses PLAINTEXT in spite of the keys for TLS; add %s=%[1]s:SSL",
+			s.ListenerName, switches[2]))
+	}
+	if s.Authorizer == nil {
+		return all
+	}
+	if strings.Contains(s.Properties[superUsersKey], ",User:") {
+		all = append(all, superUsersKey+" has a comma between two principals; separate them with semicolons")
+	}
+	if value := s.Properties[allowEveryoneKey]; value != "" {
+		if _, ok := configs.ParseBool(value); !ok {
+			all = append(all, allowEveryoneKey+" is neither true nor false, and counts as false")
+		}
+	}
+	return all
+}
