@@ -77,7 +77,8 @@ func isUnknown(key string) bool {
 
 // asksForSecurity reports whether a key names credentials or a store, or is a misspelt protocol.
 func asksForSecurity(key string) bool {
-	return slices.ContainsFunc([]string{"security.", "sasl.mechanism", "sasl.jaas.", "ssl.keystore.", "ssl.truststore."},
+	return slices.ContainsFunc([]string{"security.", "sasl.mechanism", "sasl.jaas.", "ssl.keystore.",
+		"ssl.truststore."},
 		func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 

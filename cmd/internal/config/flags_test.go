@@ -54,13 +54,15 @@ func TestInvalidFirstUsersAreRefusedWithoutTheirSecrets(t *testing.T) {
 		"users line 2: a part has no":    "@" + file,
 		"too many users; add some later": "SCRAM-SHA-512=[name=a,password=secret,salt=" + salt + "]",
 	} {
-		_, err := cmdtest.ParseSettings(t, "", "--add-scram", "SCRAM-SHA-512=[name=first,password=secret]", "--add-scram", entry)
+		_, err := cmdtest.ParseSettings(t, "", "--add-scram", "SCRAM-SHA-512=[name=first,password=secret]",
+			"--add-scram", entry)
 		cmdtest.CheckRefused(t, err, want)
 		if strings.Contains(err.Error(), "secret") {
 			t.Errorf("the error repeats the secret: %v", err)
 		}
 	}
-	_, err := cmdtest.ParseSettings(t, "", "--metadata-version", "3.4-IV0", "--add-scram", "SCRAM-SHA-512=[name=a,password=x]")
+	_, err := cmdtest.ParseSettings(t, "", "--metadata-version", "3.4-IV0", "--add-scram",
+		"SCRAM-SHA-512=[name=a,password=x]")
 	cmdtest.CheckRefused(t, err, "set --metadata-version to 3.5-IV2")
 }
 

@@ -16,12 +16,13 @@ func topicSection() section {
 	}
 	for _, key := range topicDefaults {
 		mayBeEmpty := key == "log.cleanup.policy" // no policy at all
-		topics.rows = append(topics.rows, row{Key: key, Value: value{optional: mayBeEmpty, set: func(text string) error {
-			if problem := configs.CheckProperty(key, text); problem != "" {
-				return errors.New(strings.TrimPrefix(strings.TrimSuffix(problem, "."), key+" "))
-			}
-			return nil
-		}}})
+		topics.rows = append(topics.rows,
+			row{Key: key, Value: value{optional: mayBeEmpty, set: func(text string) error {
+				if problem := configs.CheckProperty(key, text); problem != "" {
+					return errors.New(strings.TrimPrefix(strings.TrimSuffix(problem, "."), key+" "))
+				}
+				return nil
+			}}})
 	}
 	return topics
 }

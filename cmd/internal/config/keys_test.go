@@ -149,7 +149,8 @@ func TestVotersOfTheFileAreParsed(t *testing.T) {
 controller.quorum.voters=1@localhost:5010, 2@k2.example.net:5010,3@k3.example.net:5010
 controller.quorum.bootstrap.servers=k9.example.net:5010
 `
-	want := []raftlog.Peer{{NodeID: 1, Addr: "localhost:5010"}, {NodeID: 2, Addr: "k2.example.net:5010"}, {NodeID: 3, Addr: "k3.example.net:5010"}}
+	want := []raftlog.Peer{{NodeID: 1, Addr: "localhost:5010"}, {NodeID: 2, Addr: "k2.example.net:5010"},
+		{NodeID: 3, Addr: "k3.example.net:5010"}}
 	s := cmdtest.Settings(t, file)
 	if err := s.CheckFirstStart(); !slices.Equal(s.Voters, want) || s.Peers != nil || err != nil {
 		t.Errorf("voters %v, peers %v, %v", s.Voters, s.Peers, err)

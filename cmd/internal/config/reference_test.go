@@ -37,7 +37,8 @@ explains how they work together. This page is generated from ` + "`cmd/internal/
 		page.WriteString("| key or flag | value | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, row := range section.rows {
 			names := slices.DeleteFunc([]string{row.Key, row.Flag}, func(name string) bool { return name == "" })
-			harness.WriteRow(&page, "`"+strings.Join(names, "`, `")+"`", row.Value.kind, row.shownDefault(), row.Meaning)
+			harness.WriteRow(&page, "`"+strings.Join(names, "`, `")+"`", row.Value.kind, row.shownDefault(),
+				row.Meaning)
 		}
 	}
 	harness.CheckGenerated(t, "../../../docs/settings.md", page.String(), *rewrite)

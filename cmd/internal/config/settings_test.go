@@ -93,7 +93,8 @@ func TestInvalidFlagsAreRefusedWithAdvice(t *testing.T) {
 
 func TestPeersAreParsed(t *testing.T) {
 	s := cmdtest.Settings(t, "", "-i", "3", "-a", "127.0.0.1:5030", "-e", "1/127.0.0.1:5010,2/k2.example.net:5020")
-	if want := []raftlog.Peer{{NodeID: 1, Addr: "127.0.0.1:5010"}, {NodeID: 2, Addr: "k2.example.net:5020"}}; !slices.Equal(s.Peers, want) {
+	if want := []raftlog.Peer{{NodeID: 1, Addr: "127.0.0.1:5010"},
+		{NodeID: 2, Addr: "k2.example.net:5020"}}; !slices.Equal(s.Peers, want) {
 		t.Errorf("peers %v, want %v", s.Peers, want)
 	}
 }

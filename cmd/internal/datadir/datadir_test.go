@@ -86,7 +86,8 @@ func TestDiskErrorsNameTheirRemedy(t *testing.T) {
 }
 
 func TestOtherOwnerIsNamed(t *testing.T) {
-	dir := filepath.Join(writeFiles(t, map[string]string{"my data/meta.properties": "", "my data/raft/a": ""}), "my data")
+	dir := filepath.Join(writeFiles(t, map[string]string{"my data/meta.properties": "", "my data/raft/a": ""}),
+		"my data")
 	file := filepath.Join(dir, "raft", "a")
 	if err := errors.Join(os.Chown(file, 54321, -1), os.Chown(dir+"/meta.properties", 54321, -1)); err != nil {
 		t.Skip("only root can give files away:", err)

@@ -30,6 +30,7 @@ func TestSingleVoterKnowsHowManyWereMeant(t *testing.T) {
 		if spare != 0 || expected != want {
 			t.Errorf("%v spare controllers and %v expected voters, want 0 and %v", spare, expected, want)
 		}
-		s.Voters = []raftlog.Peer{{NodeID: 1, Addr: addr}, {NodeID: 2, Addr: "127.0.0.1:1"}, {NodeID: 3, Addr: "127.0.0.1:2"}}
+		s.Voters = []raftlog.Peer{{NodeID: 1, Addr: addr}, {NodeID: 2, Addr: "127.0.0.1:1"},
+			{NodeID: 3, Addr: "127.0.0.1:2"}}
 	}
 }

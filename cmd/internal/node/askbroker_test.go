@@ -43,14 +43,16 @@ func TestNodeRepeatsTheFirstGroupsRequestAtABroker(t *testing.T) {
 	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	defer cmdtest.StopNode(t, n)
 	handle := func(req kmsg.Request) kmsg.Response {
-		resp, err := n.Controller().Handle(t.Context(), access.Caller{Principal: access.Anonymous, ClientID: "app"}, req)
+		resp, err := n.Controller().Handle(t.Context(), access.Caller{Principal: access.Anonymous, ClientID: "app"},
+			req)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return resp
 	}
 	harness.Eventually(t, time.Minute, "the broker gets the request", func() error {
-		registration := harness.Registration(n.Controller().ClusterID(), 101, l.Addr().String(), [16]byte{1}, [16]byte{2})
+		registration := harness.Registration(n.Controller().ClusterID(), 101, l.Addr().String(), [16]byte{1},
+			[16]byte{2})
 		epoch := handle(registration).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 		handle(&kmsg.BrokerHeartbeatRequest{
 			BrokerID: 101, BrokerEpoch: epoch, CurrentMetadataOffset: n.Controller().Image().EndOffset(),

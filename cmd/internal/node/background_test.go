@@ -22,7 +22,8 @@ func TestIgnoredFirstUsersAreLogged(t *testing.T) {
 		} {
 			var out bytes.Buffer
 			logger := slog.New(slog.NewTextHandler(&out, nil)) // locks around each write
-			s := cmdtest.Settings(t, "", "-d", dir, "--add-scram", "SCRAM-SHA-256=[name=alice,password="+test.password+"]")
+			s := cmdtest.Settings(t, "", "-d", dir, "--add-scram",
+				"SCRAM-SHA-256=[name=alice,password="+test.password+"]")
 			n, err := startOnPipe(t, s, harness.NewPipeListener(), logger)
 			if err != nil {
 				t.Fatal(err)

@@ -44,7 +44,8 @@ func TestStartWithLessSecurityIsRefused(t *testing.T) {
 	}{
 		{file: ""},
 		{file: secure + cmdtest.WithAuthorizer},
-		{file: "", refusal: []string{"TLS and authentication and an authorizer", "add --config", config.LessSecurityFlag}},
+		{file: "", refusal: []string{"TLS and authentication and an authorizer", "add --config",
+			config.LessSecurityFlag}},
 		{file: "num.partitions=2", refusal: []string{"TLS and authentication and an authorizer", "correct the file"}},
 		{file: secure, refusal: []string{"with an authorizer,"}},
 		{file: secure + cmdtest.WithAuthorizer + "ssl.client.auth=none", refusal: []string{"with authentication,"}},
@@ -85,7 +86,8 @@ func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 	err := cmdtest.Execute(t, backup, io.Discard)
 	cmdtest.StopNode(t, n)
 	restore := &data.Restore{File: backup.File, DataDir: filepath.Join(work, "restored"), Yes: true}
-	if err := errors.Join(err, cmdtest.Execute(t, restore, io.Discard), os.Remove(filepath.Join(used, "security.json"))); err != nil {
+	if err := errors.Join(err, cmdtest.Execute(t, restore, io.Discard),
+		os.Remove(filepath.Join(used, "security.json"))); err != nil {
 		t.Fatal(err)
 	}
 	cmdtest.CheckRefused(t, startOnce(t, used, ""), "with TLS,", "add --config")

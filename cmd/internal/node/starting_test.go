@@ -59,7 +59,8 @@ func beginNode(t *testing.T, s config.Settings) {
 }
 
 func TestNodeThatWaitsForItsQuorumAnswersHTTP(t *testing.T) {
-	voters := []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}, {NodeID: 2, Addr: harness.FreeAddr(t)}, {NodeID: 3, Addr: harness.FreeAddr(t)}}
+	voters := []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}, {NodeID: 2, Addr: harness.FreeAddr(t)},
+		{NodeID: 3, Addr: harness.FreeAddr(t)}}
 	voter := func(p raftlog.Peer) config.Settings {
 		s := cmdtest.SettingsIn(t.TempDir())
 		s.NodeID, s.Addr, s.Voters = p.NodeID, p.Addr, voters

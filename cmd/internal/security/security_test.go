@@ -200,7 +200,8 @@ func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	if risks := secure.Risks(func(*security.Listener) bool { return false }); resp.StatusCode != http.StatusOK || len(risks) != 1 {
+	if risks := secure.Risks(func(*security.Listener) bool { return false }); resp.StatusCode != http.StatusOK ||
+		len(risks) != 1 {
 		t.Errorf("status %d, risks %q", resp.StatusCode, risks)
 	}
 

@@ -93,7 +93,8 @@ func TestLossWithoutABackup(t *testing.T) {
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, in, io.Discard), "is the copy of a broker")
 	in.NodeID = &first.NodeID
 	var printed bytes.Buffer
-	if err := cmdtest.Execute(t, in, &printed); err != nil || !strings.Contains(printed.String(), "may lack the last changes") {
+	if err := cmdtest.Execute(t, in, &printed); err != nil ||
+		!strings.Contains(printed.String(), "may lack the last changes") {
 		t.Fatal(err, printed.String())
 	}
 	undo := &migration.In{Dir: in.Dir, DataDir: in.DataDir, Undo: true}
@@ -129,7 +130,8 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
-	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), migrate.CopyBeside(backup.File), io.Discard); err != nil {
+	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(),
+		migrate.CopyBeside(backup.File), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	cmdtest.StopNode(t, n)

@@ -67,7 +67,8 @@ func TestComparisonFindsDifferences(t *testing.T) {
 	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
 	cmdtest.Snapshot(t, n)
 	dir := filepath.Join(t.TempDir(), "copy")
-	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir, io.Discard); err != nil {
+	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir,
+		io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	old, err := migrate.OpenApache(dir)

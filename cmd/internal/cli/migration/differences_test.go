@@ -15,7 +15,8 @@ import (
 func TestCheckReportsOldTopicKeys(t *testing.T) {
 	e, value := new(image.Image).Edit(), "1"
 	for i, c := range [][2]string{{"a", "message.format.version"}, {"b", "message.format.version"}, {"b", "flush.ms"}} {
-		e.Replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: c[0], Name: c[1], Value: &value}, int64(i))
+		e.Replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: c[0], Name: c[1], Value: &value},
+			int64(i))
 	}
 	r := rehearsal{image: e.Image()}
 	r.checkOldKeys()

@@ -40,7 +40,8 @@ func followQuorum(t *testing.T, ids ...int) *followedQuorum {
 	first.MaxIdleInterval = 0
 	nodes, addr := cmdtest.RunQuorum(t, first)
 	q := &followedQuorum{nodes: nodes, dirs: []string{t.TempDir(), t.TempDir(), t.TempDir()}}
-	q.cmd = In{DataDir: filepath.Join(t.TempDir(), "new"), Yes: true, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
+	q.cmd = In{DataDir: filepath.Join(t.TempDir(), "new"), Yes: true,
+		Flags: client.Flags{Server: addr, Timeout: time.Minute}}
 	for i, id := range ids {
 		q.save(t, id)
 		if i == 0 {

@@ -102,7 +102,8 @@ func (c *In) followAndMove(ctx context.Context, screen io.Writer) (_ cli.Result,
 		id, _, err := migrate.ReadIdentity(dir)
 		err = cmp.Or(err, migrate.CheckApache(dir))
 		if err != nil && !c.AcceptLoss {
-			return nil, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss", err)
+			return nil, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss",
+				err)
 		}
 		if err == nil {
 			readable, p.named = append(readable, dir), append(p.named, id.Node)

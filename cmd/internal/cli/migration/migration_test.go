@@ -24,13 +24,15 @@ func TestMoveOutAndIn(t *testing.T) {
 		ListenerName: "CONTROLLER",
 	}
 	var printed bytes.Buffer
-	if err := cmdtest.Execute(t, out, &printed); err != nil || !strings.Contains(printed.String(), "Nothing has changed") {
+	if err := cmdtest.Execute(t, out, &printed); err != nil ||
+		!strings.Contains(printed.String(), "Nothing has changed") {
 		t.Fatal(err, printed.String())
 	}
 	if _, err := os.Stat(out.To); !os.IsNotExist(err) {
 		t.Fatal("without --yes, the command has written files")
 	}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &In{Dir: left.Dir, DataDir: out.To, Yes: true}, io.Discard), "belongs to YAKt")
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &In{Dir: left.Dir, DataDir: out.To, Yes: true}, io.Discard),
+		"belongs to YAKt")
 	out.Yes = true
 	if err := cmdtest.Execute(t, out, &printed); err != nil {
 		t.Fatal(err)
@@ -59,7 +61,8 @@ func TestMoveOutAndIn(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(out.To, "2", "migrated.to.part", "x"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	unwritable := In{Dir: filepath.Join(out.To, "2"), DataDir: in.DataDir, Flags: client.Flags{Server: "127.0.0.1:1", Timeout: time.Minute}}
+	unwritable := In{Dir: filepath.Join(out.To, "2"), DataDir: in.DataDir,
+		Flags: client.Flags{Server: "127.0.0.1:1", Timeout: time.Minute}}
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, &unwritable, io.Discard), "cannot seal")
 	printed.Reset()
 	if err := cmdtest.Execute(t, in, &printed); err != nil {

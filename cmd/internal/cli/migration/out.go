@@ -108,7 +108,8 @@ func (c *Out) inspect(steps *progress.Reporter, screen io.Writer) (warning strin
 				others = append(others, m.NodeID)
 			}
 		}
-		return fmt.Sprintf(unprovenOut, others), probeWith(new(client.Client)).checkStopped(voters, c.AcceptLoss, screen)
+		return fmt.Sprintf(unprovenOut, others), probeWith(new(client.Client)).checkStopped(voters, c.AcceptLoss,
+			screen)
 	}
 	img, err := datadir.ReplayLog(s, steps)
 	if err != nil {

@@ -32,7 +32,8 @@ func TestMigrationSaysWhatIsNotProven(t *testing.T) {
 	}{
 		{others: second},
 		{warnings: []string{"not proven complete, because the controllers [2 3] may have a newer log"}},
-		{others: second, answers: map[string]error{"c3": nil}, warnings: []string{"controller 3 still runs at c3.example"}},
+		{others: second, answers: map[string]error{"c3": nil},
+			warnings: []string{"controller 3 still runs at c3.example"}},
 		{others: second, answers: map[string]error{"c3": errNoAnswer}, warnings: []string{"c3.example:9093 accepts"}},
 		{answers: map[string]error{"c2": nil, "c3": nil}, refusal: "the controllers [2 3] still run"},
 	} {

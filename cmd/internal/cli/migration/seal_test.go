@@ -13,7 +13,8 @@ import (
 
 // TestSealNamesTheDirectoryThatCounts seals one of several log.dirs. Kafka takes it for offline.
 func TestSealNamesTheDirectoryThatCounts(t *testing.T) {
-	for folder, want := range map[string]string{datadir.MetadataDir: "no controller starts", "orders-0": "metadata.log.dir"} {
+	for folder, want := range map[string]string{datadir.MetadataDir: "no controller starts",
+		"orders-0": "metadata.log.dir"} {
 		dir := t.TempDir()
 		err := errors.Join(
 			os.Mkdir(filepath.Join(dir, folder), 0o700),

@@ -39,7 +39,8 @@ func TestStatusProtectsPartitions(t *testing.T) {
 	idle := harness.StartFakeBroker(t, y, 102)
 	cmdtest.CreateTopicOn(t, n.Controller(), "a", 101)
 	cmdtest.CreateTopicOn(t, n.Controller(), "b", 101)
-	backup := &data.Backup{File: filepath.Join(t.TempDir(), "backup"), Flags: client.Flags{Server: addr, Timeout: time.Minute}}
+	backup := &data.Backup{File: filepath.Join(t.TempDir(), "backup"),
+		Flags: client.Flags{Server: addr, Timeout: time.Minute}}
 	if err := cmdtest.Execute(t, backup, io.Discard); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,8 @@ func TestStatusProtectsPartitions(t *testing.T) {
 	var out strings.Builder
 	harness.Eventually(t, time.Minute, "the status is complete", func() error {
 		out.Reset()
-		if err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &out); err != nil {
+		if err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}},
+			&out); err != nil {
 			return err
 		}
 		return matchesAll(out.String(), `^101 +observer .* no `, `^102 +observer +- +- +never +yes .* fenced`,

@@ -104,7 +104,8 @@ func generateVariables(random *rand.Rand) (environ []string) {
 	values := []string{
 		"a", "1", " ", "\t", "=", ":", "#", ",", `"`, `\\`, `\t`, `\n`, `\ x`, "\\\n x", `\u00e4`, "ä", "à", "€", "${a:b}",
 	}
-	known := append([]string{"KAFKA_NODE_ID", "KAFKA_JMX_PORT", "KAFKA_", "KAFKA", "kafka_a", "CLUSTER_ID", "MY_KAFKA_A"},
+	known := append([]string{"KAFKA_NODE_ID", "KAFKA_JMX_PORT", "KAFKA_", "KAFKA", "kafka_a", "CLUSTER_ID",
+		"MY_KAFKA_A"},
 		"KAFKA_VERSION", "KAFKA_OPTS", "KAFKA_HEAP_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_JMX_OPTS", "KAFKA_JMX_HOSTNAME",
 		"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS",
 		"KAFKA_TOOLS_LOG4J_LOGLEVEL")
@@ -121,7 +122,8 @@ func generateVariables(random *rand.Rand) (environ []string) {
 		case 1, 2, 3, 4:
 			value += fmt.Sprintf("\nline%d=x", i)
 		}
-		environ = append(environ, fmt.Sprintf("KAFKA_%sN%dN%s=%s", join(random, 4, names), i, join(random, 4, names), value))
+		environ = append(environ, fmt.Sprintf("KAFKA_%sN%dN%s=%s", join(random, 4, names), i, join(random, 4, names),
+			value))
 	}
 	return environ
 }

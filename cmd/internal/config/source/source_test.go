@@ -50,7 +50,8 @@ func says(t *testing.T, message string, parts ...string) {
 
 func TestLaterPlacesWinAndKeepTheirOrigin(t *testing.T) {
 	in := Input{
-		Environ:   []string{"KAFKA_B=variable", "KAFKA_C=variable", `KAFKA_A_B__C___D= a\tb `, "KAFKA_HEAP_OPTS=x", "D=x"},
+		Environ: []string{"KAFKA_B=variable", "KAFKA_C=variable", `KAFKA_A_B__C___D= a\tb `, "KAFKA_HEAP_OPTS=x",
+			"D=x"},
 		Overrides: []string{"c=first", `c=x=\t`, "e="},
 		Variables: true,
 	}
@@ -94,7 +95,8 @@ func TestAllMistakesAreReportedAtOnce(t *testing.T) {
 		Environ: []string{`KAFKA_C=\uhunter`, "KAFKA_SSL_KEY_PASSWORD=${env:X}"}, Variables: true,
 		Overrides: []string{"hunter2"},
 	})
-	says(t, fmt.Sprint(err), `f: line 1: \u`, `f: line 2: \u`, `KAFKA_C: line 1: \u`, "--override needs a key and a value",
+	says(t, fmt.Sprint(err), `f: line 1: \u`, `f: line 2: \u`, `KAFKA_C: line 1: \u`,
+		"--override needs a key and a value",
 		"KAFKA_SSL_KEY_PASSWORD: ssl.key.password: cannot resolve ${env:X}")
 }
 

@@ -48,7 +48,8 @@ func TestJAASFileFillsWhatThePropertiesLack(t *testing.T) {
 			plainServer + "sasl.jaas.config=" + plainModule + " required username=tool;", Input{},
 			map[string]string{"": "map[] in line 3", first: "map[all:p/${{x}}] in line 1"},
 		},
-		{"security.protocol=sasl_ssl\nsasl.mechanism=PLAIN", Input{Client: true}, map[string]string{"": "map[client:c] in line 3"}},
+		{"security.protocol=sasl_ssl\nsasl.mechanism=PLAIN", Input{Client: true},
+			map[string]string{"": "map[client:c] in line 3"}},
 	} {
 		for _, location := range []string{path, "=" + path, "file:" + path} {
 			c.in.Environ = opts("-Dpw=p", "-D"+jaasProperty+"="+location)
