@@ -98,7 +98,7 @@ func (c *Client) secure(keys, other map[string]string) (err error) {
 			}
 		}
 		if readings == nil {
-			return fmt.Errorf("the login with sasl.mechanism=%s: %w", keys["sasl.mechanism"], err)
+			return fmt.Errorf("authentication with sasl.mechanism=%s: %w", keys["sasl.mechanism"], err)
 		}
 		c.Login = security.NewLogin(readings...)
 	}

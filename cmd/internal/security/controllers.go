@@ -86,7 +86,7 @@ func (l *Listener) checkController(p wire.Peer) error {
 func (l *Listener) errNotController(principal string) error {
 	if principal == "" {
 		return errors.New("the other end has not proved to be a controller; " +
-			"give it a certificate or a login with PLAIN")
+			"give it a certificate or a PLAIN user")
 	}
 	key := config.ControllersKey
 	if len(l.controllers) == 0 && !l.mayVote(principal) {

@@ -104,7 +104,7 @@ func describeApache(old *migrate.Apache, screen io.Writer) {
 			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
 	}
 	if old.Sealed {
-		fmt.Fprintln(screen, "The directory is sealed. An earlier move was interrupted, or is complete.")
+		fmt.Fprintln(screen, "The directory is sealed. An earlier migration was interrupted, or is complete.")
 	}
 	if old.Follows() {
 		fmt.Fprintln(screen, "This is the copy of a broker. It may lack the last changes.")

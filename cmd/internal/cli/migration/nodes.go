@@ -63,7 +63,7 @@ func (r *rehearsal) checkNodes() {
 		add("broker", b.ID, b.Features)
 	}
 	for release, nodes := range old {
-		r.note("Kafka %s runs on %s. Before 4.0, only one move is tested: 3.9.1 with static voters, in and out. "+
+		r.note("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
 			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
 	}

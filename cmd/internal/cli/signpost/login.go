@@ -59,7 +59,7 @@ func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Req
 	conn := r.conns[broker]
 	r.mu.Unlock()
 	if conn == nil {
-		return nil, errors.New("the login does not start with SaslHandshake")
+		return nil, errors.New("the authentication does not start with SaslHandshake")
 	}
 	return wire.Ask(ctx, conn, from.ClientID, req)
 }
@@ -79,7 +79,7 @@ func (r *loginRelay) open(ctx context.Context, broker string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("no new controller can check the login: %w", latest)
+	return fmt.Errorf("no new controller can authenticate the broker: %w", latest)
 }
 
 // replace closes the connection for a broker, and stores another one unless it is nil. It reports
