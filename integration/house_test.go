@@ -102,7 +102,8 @@ func TestTopLevelHoldsOnlyWhatIsKnown(t *testing.T) {
 	known := []string{
 		"cmd", "controller", "docs", "httpapi", "integration", "raftlog", "records", "wire",
 		"CONTRIBUTING.md", "LICENSE", "README.md", "SECURITY.md", "go.mod", "go.sum", ".ci", ".git", ".gitignore",
-		"yakt", "yakt-data", // created by building and running
+		"Dockerfile", ".dockerignore", "compose.yaml", ".goreleaser.yaml",
+		"yakt", "yakt-data", "dist", // created by building and running
 	}
 	entries, err := os.ReadDir("..")
 	if err != nil {

@@ -1,0 +1,94 @@
+# Builds a release into dist/; see docs/install.md. Nothing here depends on the time or the machine, so
+# two builds of one commit with one version of Go are identical.
+version: 2
+project_name: yakt
+
+# goreleaser calls the commit "none" in a repository without a remote. Go records it in any case.
+snapshot:
+  # Package managers sort this by the time of the commit, and before the release itself.
+  version_template: 0.1.0-dev{{ if ne .FullCommit "none" }}.{{ .CommitTimestamp }}{{ end }}
+
+builds:
+  - main: ./cmd/yakt
+    targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64]
+    env: [CGO_ENABLED=0]
+    flags: [-trimpath, -buildvcs=true]
+    ldflags: ["-s -w -X yakt/cmd/internal/version.released={{ .Version }}"]
+    hooks:
+      # dist/ must be empty until the builds begin. Each target writes the same two files.
+      pre: go run -trimpath ./cmd/internal/release dist
+
+archives:
+  - formats: [tar.gz]
+    format_overrides:
+      - {goos: windows, formats: [zip]}
+    wrap_in_directory: true
+    builds_info:
+      owner: root
+      group: root
+      mode: 0755
+      mtime: &time '{{ if ne .FullCommit "none" }}{{ .CommitDate }}{{ else }}2026-01-01T00:00:00Z{{ end }}'
+    files:
+      - src: "{LICENSE,README.md,SECURITY.md,docs/**}"
+        info: &archived {owner: root, group: root, mode: 0644, mtime: *time}
+      - {src: dist/THIRD-PARTY.txt, strip_parent: true, info: *archived}
+      - {src: cmd/internal/cli/completion/scripts/*, dst: completion, strip_parent: true, info: *archived}
+
+nfpms:
+  - formats: [deb, rpm]
+    file_name_template: "{{ .PackageName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
+    description: |-
+      Controller for Apache Kafka brokers
+      YAKt replaces Apache Kafka's KRaft controllers with one static binary.
+    maintainer: The YAKt authors
+    license: Apache-2.0
+    section: net
+    bindir: /usr/bin
+    mtime: *time
+    rpm: {buildhost: localhost}
+    overrides:
+      deb: {dependencies: [passwd], recommends: [ca-certificates]}
+      rpm: {dependencies: [shadow-utils], recommends: [ca-certificates]}
+    scripts:
+      preinstall: docs/deploy/package/preinstall.sh
+      postinstall: docs/deploy/package/postinstall.sh
+      preremove: docs/deploy/package/preremove.sh
+      postremove: docs/deploy/package/postremove.sh
+    # The data directory is not among these, so no package manager ever removes it.
+    contents:
+      - src: docs/deploy/controller.properties
+        dst: /etc/yakt/controller.properties
+        type: config|noreplace
+        file_info: {mode: 0640, group: yakt, mtime: *time}
+      - src: docs/deploy/yakt.default
+        dst: /etc/default/yakt
+        type: config|noreplace
+        file_info: {mode: 0640, group: yakt, mtime: *time}
+      - src: docs/deploy/yakt.service
+        dst: /usr/lib/systemd/system/yakt.service
+        file_info: &packaged {mode: 0644, mtime: *time}
+      - {src: LICENSE, dst: /usr/share/doc/yakt/copyright, file_info: *packaged}
+      - {src: dist/THIRD-PARTY.txt, dst: /usr/share/doc/yakt/THIRD-PARTY.txt, file_info: *packaged}
+      - {src: docs/*.md, dst: /usr/share/doc/yakt/, file_info: *packaged}
+      - src: cmd/internal/cli/completion/scripts/yakt.bash
+        dst: /usr/share/bash-completion/completions/yakt
+        file_info: *packaged
+      - src: cmd/internal/cli/completion/scripts/yakt.fish
+        dst: /usr/share/fish/vendor_completions.d/yakt.fish
+        file_info: *packaged
+      - src: cmd/internal/cli/completion/scripts/yakt.zsh
+        dst: /usr/share/zsh/vendor-completions/_yakt
+        file_info: *packaged
+        packager: deb
+      - src: cmd/internal/cli/completion/scripts/yakt.zsh
+        dst: /usr/share/zsh/site-functions/_yakt
+        file_info: *packaged
+        packager: rpm
+
+checksum:
+  name_template: checksums.txt
+  extra_files:
+    - glob: dist/THIRD-PARTY.txt
+
+changelog: {disable: true}
+release: {disable: true}

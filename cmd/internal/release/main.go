@@ -1,0 +1,46 @@
+// Command release writes the files of a release that are not in the repository, into the folder
+// that its argument names. goreleaser and the Dockerfile run it at the top of the module.
+//
+//	THIRD-PARTY.txt  the dependencies of the program with their licenses; see notices.go
+//	image.tar        everything in the image except the program; see image.go
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+const noticesFile = "THIRD-PARTY.txt"
+
+func main() {
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/internal/release DIR")
+		os.Exit(2)
+	}
+	if err := write(os.Args[1]); err != nil {
+		fmt.Fprintln(os.Stderr, "release:", err)
+		os.Exit(1)
+	}
+}
+
+func write(dir string) error {
+	license, err := os.ReadFile("LICENSE")
+	if err != nil {
+		return fmt.Errorf("%w; run this command at the top of the module", err)
+	}
+	thirdParty, err := notices()
+	if err != nil {
+		return err
+	}
+	image, err := imageFiles(license, thirdParty)
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		os.MkdirAll(dir, 0o755),
+		os.WriteFile(filepath.Join(dir, noticesFile), thirdParty, 0o644),
+		os.WriteFile(filepath.Join(dir, "image.tar"), image, 0o644),
+	)
+}

@@ -1,0 +1,10 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "yakt.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "yakt.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "yakt.selector" . | nindent 6 }}
