@@ -3,7 +3,8 @@
 version: 2
 project_name: yakt
 
-# goreleaser calls the commit "none" in a repository without a remote. Go records it in any case.
+# goreleaser calls the commit "none" in a repository without a remote, and Go overlooks it in a
+# worktree. So the program takes it from either.
 snapshot:
   # Package managers sort this by the time of the commit, and before the release itself.
   version_template: 0.1.0-dev{{ if ne .FullCommit "none" }}.{{ .CommitTimestamp }}{{ end }}
@@ -13,7 +14,9 @@ builds:
     targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64]
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=true]
-    ldflags: ["-s -w -X yakt/cmd/internal/version.released={{ .Version }}"]
+    ldflags:
+      - -s -w -X yakt/cmd/internal/version.released={{ .Version }}
+      - '{{ if ne .FullCommit "none" }}-X yakt/cmd/internal/version.commit={{ .FullCommit }}{{ end }}'
     hooks:
       # dist/ must be empty until the builds begin. Each target writes the same two files.
       pre: go run -trimpath ./cmd/internal/release dist

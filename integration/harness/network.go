@@ -88,6 +88,11 @@ func (n *Network) Command(i int, command ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", spaceName(os.Getpid(), i)}, command...)...)
 }
 
+// Node returns the address of a node, and the words that run a command in its namespace.
+func (n *Network) Node(i int) (host string, prefix []string) {
+	return n.addr(i), []string{"ip", "netns", "exec", spaceName(os.Getpid(), i)}
+}
+
 func (n *Network) addr(i int) string { return n.subnet + strconv.Itoa(i+1) }
 
 // Drop loses each packet from one node to another. Packets in the other direction still arrive, and

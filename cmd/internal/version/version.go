@@ -15,8 +15,8 @@ import (
 // next is the release that the source is heading for. .goreleaser.yaml and the chart repeat it.
 const next = "0.1.0"
 
-// released is the version of a release. goreleaser sets it.
-var released string
+// goreleaser sets the version of a release, and its commit if it knows one.
+var released, commit string
 
 // Build describes a build of the program.
 type Build struct {
@@ -29,7 +29,9 @@ type Build struct {
 // Current returns the build of this program.
 func Current() Build {
 	info, _ := debug.ReadBuildInfo()
-	return identify(released, archived, cmp.Or(info, &debug.BuildInfo{}))
+	b := identify(released, archived, cmp.Or(info, &debug.BuildInfo{}))
+	b.Commit = cmp.Or(b.Commit, commit)
+	return b
 }
 
 // untagged matches the versions that Go invents for a commit without a tag.
@@ -61,13 +63,13 @@ func identify(released, archived string, info *debug.BuildInfo) Build {
 
 // String returns the output of --version.
 func (b Build) String() string {
-	commit := b.Commit + " of " + b.Time
-	if b.Commit == "" {
-		commit = "unknown (build with -buildvcs=true in a clone to record it)"
+	source := cmp.Or(b.Commit, "unknown (build with -buildvcs=true in a clone to record it)")
+	if b.Time != "" {
+		source += " of " + b.Time
 	}
 	if b.Modified {
-		commit += ", modified"
+		source += ", modified"
 	}
 	return fmt.Sprintf("yakt %s, commit %s, %s, metadata.version up to %v",
-		b.Version, commit, runtime.Version(), records.LatestMetadataVersion)
+		b.Version, source, runtime.Version(), records.LatestMetadataVersion)
 }

@@ -1,0 +1,134 @@
+package install
+
+import (
+	"crypto/x509"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// composeVariables returns the variables of a service, as compose resolves them.
+func composeVariables(t *testing.T, service string) map[string]string {
+	t.Helper()
+	type file struct {
+		Services map[string]struct{ Environment map[string]string }
+	}
+	variables := parseYAML[file](t, read(t, filepath.Join(release(t), "compose.yaml"))).Services[service].Environment
+	for name, value := range variables {
+		variables[name] = os.Expand(value, func(reference string) string {
+			_, fallback, _ := strings.Cut(reference, ":-")
+			return fallback
+		})
+	}
+	return variables
+}
+
+func TestImageIsSmallAndLikeApaches(t *testing.T) {
+	inCI(t)
+	config := image(t)
+	volumes := slices.Sorted(maps.Keys(config.Volumes))
+	if config.User != "1000:1000" || !slices.Equal(volumes, []string{"/etc/kafka/secrets", "/mnt/shared/config", dataDir}) {
+		t.Errorf("the image has the user %q and the volumes %v", config.User, volumes)
+	}
+	archive := filepath.Join(harness.TempDir(t), "image.tar")
+	run(t, "", buildah("push", "--compression-format", "gzip", "yakt", "oci-archive:"+archive)...)
+	size := len(read(t, archive))
+	t.Logf("the compressed image has %d bytes", size)
+	if size >= 20e6 {
+		t.Error("the image must stay below 20 MB")
+	}
+	c := newContainers(t, 1)[0]
+	checkVersion(t, run(t, "", c.line("/etc/kafka/docker/run", "--version")...))
+	roots := read(t, filepath.Join(run(t, "", buildah("mount", c.name)...), "etc/ssl/certs/ca-certificates.crt"))
+	if !x509.NewCertPool().AppendCertsFromPEM([]byte(roots)) {
+		t.Error("the image has no CA certificates")
+	}
+}
+
+func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
+	inCI(t)
+	containers := newContainers(t, 3)
+	var hosts []string
+	for i, c := range containers {
+		hosts = append(hosts, "controller-"+strconv.Itoa(i+1), c.host)
+	}
+	for i, c := range containers {
+		for name, value := range composeVariables(t, hosts[2*i]) {
+			c.env[name] = strings.NewReplacer(hosts...).Replace(value)
+		}
+		c.start(t)
+		if i == 0 {
+			waitForStatus(t, c.host+":9093", "/livez", 200)
+			if err := c.health(t); err == nil || !strings.Contains(err.Error(), containers[1].host) {
+				t.Errorf("alone, the health check must name the missing nodes: %v", err)
+			}
+		}
+	}
+	var q harness.Quorum
+	for _, c := range containers {
+		c.waitHealthy(t)
+		q.Nodes = append(q.Nodes, harness.Attach(t, c.process, c.host+":9093", dataDir))
+	}
+	q.WaitVoters(t, 3)
+	checkBroker(t, q.Nodes...)
+
+	first := containers[0] // it has started the cluster, and must not start another
+	first.process.Kill()
+	first.emptyVolume(t)
+	first.start(t)
+	first.waitHealthy(t)
+	q.Nodes[0] = harness.Attach(t, first.process, first.host+":9093", dataDir)
+	mustContain(t, first.process.Output().String(), dataDir+" (new)")
+	q.WaitVoters(t, 3)
+	if _, ok := q.Nodes[0].MustMetadata(t).Topic("served-by-101"); !ok {
+		t.Error("the node has returned without the topic")
+	}
+}
+
+func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
+	inCI(t)
+	c := newContainers(t, 1)[0]
+	c.mountFiles(t, "/sys/fs/cgroup", map[string]string{"memory.max": "500000000\n"})
+	c.start(t)
+	c.waitHealthy(t)
+	y := harness.Attach(t, c.process, c.host+":9093", "")
+	if y.ClusterID != "5L6g3nShT-eMCtK--X86sw" {
+		t.Errorf("the cluster id %s is not the default of apache/kafka", y.ClusterID)
+	}
+	metrics, err := y.Get("/metrics")
+	if err != nil || !strings.Contains(string(metrics), "\ngo_gc_gomemlimit_bytes 4e+08\n") {
+		t.Errorf("Go's memory limit is not 80%% of the container's: %v", err)
+	}
+}
+
+func TestContainerRefusesBrokersAndApachesData(t *testing.T) {
+	inCI(t)
+	c := newContainers(t, 1)[0]
+	c.env = composeVariables(t, "controller-1")
+	c.env["KAFKA_PROCESS_ROLES"] = "broker,controller"
+	mustContain(t, c.refusal(t), "services:", "image: apache/kafka", "KAFKA_PROCESS_ROLES: broker\n")
+
+	c.env["KAFKA_PROCESS_ROLES"] = "controller"
+	c.mountFiles(t, dataDir, map[string]string{
+		"meta.properties":                   "version=1\nnode.id=1\ncluster.id=" + c.env["CLUSTER_ID"] + "\n",
+		"__cluster_metadata-0/quorum-state": "{}",
+	})
+	run(t, "", "chown", "-R", "1000", c.mounts[dataDir])
+	before := run(t, c.mounts[dataDir], "find", "-printf", "%p %T@\n")
+	mustContain(t, c.refusal(t), "belongs to Apache Kafka", "yakt migrate in")
+	if after := run(t, c.mounts[dataDir], "find", "-printf", "%p %T@\n"); after != before {
+		t.Errorf("the volume had\n%s\nand has\n%s", before, after)
+	}
+}
+
+func TestComposeAcceptsItsFile(t *testing.T) {
+	onDemand(t)
+	services := run(t, release(t), "docker-compose", "config", "--services")
+	mustContain(t, services, "controller-1", "controller-2", "controller-3", "broker-1", "broker-2", "broker-3")
+}

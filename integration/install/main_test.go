@@ -1,0 +1,194 @@
+// Package install tests each way to install YAKt, with a release built from a clone of the last
+// commit. It changes nothing on the machine: packages go into an overlay, and images into a
+// temporary store.
+//
+// The tests need Linux, root and the tools that `.ci/run deploy` installs. YAKT_INSTALL=1 runs those
+// for linux/amd64 that CI runs. YAKT_INSTALL=all adds the others.
+package install
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"go.yaml.in/yaml/v2"
+
+	"yakt/integration/apache"
+	"yakt/integration/harness"
+)
+
+// patience guards against hangs.
+const patience = 2 * time.Minute
+
+// shared holds what is built once for all tests.
+var shared string
+
+func TestMain(m *testing.M) {
+	var err error
+	if shared, err = os.MkdirTemp("", "yakt-install-"); err != nil {
+		panic(err)
+	}
+	code := harness.Main(m)
+	os.RemoveAll(shared)
+	os.Exit(code)
+}
+
+// inCI skips a test unless YAKT_INSTALL is set.
+func inCI(t *testing.T) {
+	t.Helper()
+	switch value := os.Getenv("YAKT_INSTALL"); value {
+	case "":
+		t.Skip("run it with `.ci/run deploy`")
+	case "1", "all":
+		t.Setenv("YAKT_LONG", "1") // for brokers
+	default:
+		t.Fatalf("YAKT_INSTALL=%s: use 1 or all", value)
+	}
+}
+
+// onDemand skips a test unless YAKT_INSTALL is all.
+func onDemand(t *testing.T) {
+	t.Helper()
+	if os.Getenv("YAKT_INSTALL") != "all" {
+		t.Skip("run it with `YAKT_INSTALL=all .ci/run deploy`")
+	}
+	inCI(t)
+}
+
+func needRoot(t *testing.T) {
+	t.Helper()
+	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "--net", "true").Run() != nil {
+		t.Skip("only root with namespaces can install packages and run containers")
+	}
+}
+
+func command(words ...string) *exec.Cmd { return exec.Command(words[0], words[1:]...) }
+
+// try runs a command in a directory and returns its standard output and error.
+func try(t *testing.T, dir string, words ...string) (stdout, stderr string, err error) {
+	cmd := command(words...)
+	var out, errOut bytes.Buffer
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &errOut
+	err = harness.RunProcess(t.Context(), cmd)
+	return strings.TrimSpace(out.String()), errOut.String(), err
+}
+
+// run is like try for a command that must succeed.
+func run(t *testing.T, dir string, words ...string) string {
+	t.Helper()
+	stdout, stderr, err := try(t, dir, words...)
+	if err != nil {
+		t.Fatalf("%s: %v\n%s\n%s", strings.Join(words, " "), err, stdout, stderr)
+	}
+	return stdout
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func parseYAML[T any](t *testing.T, text string) (value T) {
+	t.Helper()
+	if err := yaml.Unmarshal([]byte(text), &value); err != nil {
+		t.Fatalf("%v in\n%s", err, text)
+	}
+	return value
+}
+
+func mustContain(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in:\n%s", part, text)
+		}
+	}
+}
+
+// openDir returns a temporary directory that other users can enter.
+func openDir(t *testing.T) string {
+	t.Helper()
+	dir := harness.TempDir(t)
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// clone clones the last commit into a new directory.
+func clone(t *testing.T, dir string) string {
+	t.Helper()
+	run(t, "", "git", "clone", "--quiet", "file://"+run(t, "", "git", "rev-parse", "--show-toplevel"), dir)
+	return dir
+}
+
+// buildRelease builds a release in a new clone. Without YAKT_INSTALL=all it has only the platform
+// of this machine.
+func buildRelease(t *testing.T, dir string) string {
+	t.Helper()
+	config := filepath.Join(clone(t, dir), ".goreleaser.yaml")
+	if os.Getenv("YAKT_INSTALL") != "all" {
+		text := regexp.MustCompile(`targets: .*`).ReplaceAllString(read(t, config), "targets: ["+platform+"]")
+		config = dir + ".yaml"
+		write(t, config, text)
+	}
+	run(t, dir, "goreleaser", "release", "--snapshot", "--clean", "--config", config)
+	return dir
+}
+
+const platform = "linux_" + runtime.GOARCH
+
+var releaseDir string
+
+// release returns the clone with the release that all tests share.
+func release(t *testing.T) string {
+	t.Helper()
+	if releaseDir == "" {
+		releaseDir = buildRelease(t, filepath.Join(shared, t.Name()))
+	}
+	return releaseDir
+}
+
+// artifact returns the one file of the release whose name has this end.
+func artifact(t *testing.T, end string) string {
+	t.Helper()
+	found, _ := filepath.Glob(filepath.Join(release(t), "dist", "yakt_*_"+end))
+	if len(found) != 1 {
+		t.Fatalf("the release has these files for %s: %v", end, found)
+	}
+	return found[0]
+}
+
+// checkVersion checks the output of --version.
+func checkVersion(t *testing.T, output string) {
+	t.Helper()
+	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, "", "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
+	if !regexp.MustCompile(want).MatchString(output) {
+		t.Errorf("--version prints %q, want %s", output, want)
+	}
+}
+
+// checkBroker starts a real broker, which must produce and consume.
+func checkBroker(t *testing.T, controllers ...*harness.Yakt) {
+	t.Helper()
+	b := apache.StartBroker(t, apache.Current, 101, controllers[0], apache.ByBootstrapServers(controllers...))
+	b.WaitRunning(t)
+	b.Kill()
+}

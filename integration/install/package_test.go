@@ -1,0 +1,136 @@
+package install
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+const (
+	unitFile     = "/usr/lib/systemd/system/yakt.service"
+	settingsFile = "/etc/yakt/controller.properties"
+)
+
+// machine is a view of this machine whose changes to the system's folders end with the test.
+type machine struct{ enter []string }
+
+func newMachine(t *testing.T) machine {
+	t.Helper()
+	needRoot(t)
+	// systemctl only records its calls.
+	const script = `mount -t tmpfs tmpfs "$1"; mount -t tmpfs tmpfs /run
+		for d in etc usr var; do
+			mkdir "$1/$d" "$1/$d.work"
+			mount -t overlay overlay -o "lowerdir=/$d,upperdir=$1/$d,workdir=$1/$d.work" "/$d"
+		done
+		mkdir -p /run/systemd/system
+		rm -f /usr/bin/systemctl
+		printf '#!/bin/sh\necho "$@" >>/run/systemctl.log\n' >/usr/bin/systemctl; chmod +x /usr/bin/systemctl
+		echo mounted; exec sleep infinity`
+	cmd := command("unshare", "--mount", "--propagation", "private", "sh", "-ec", script, "sh", harness.TempDir(t))
+	p := harness.StartProcess(t, "mounts", cmd)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := p.Output().WaitFor(ctx, func(text string) bool { return text == "mounted\n" }); err != nil {
+		t.Fatalf("cannot mount overlays: %v", err)
+	}
+	return machine{[]string{"nsenter", "--mount", "--target", strconv.Itoa(cmd.Process.Pid)}}
+}
+
+func (m machine) sh(t *testing.T, script string) string {
+	t.Helper()
+	return run(t, "", append(m.enter, "sh", "-ec", script)...)
+}
+
+// startService runs the unit's command as the unit's user, and waits until it reports readiness.
+func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
+	t.Helper()
+	unit := m.sh(t, "cat "+unitFile)
+	field := func(name string) string {
+		return regexp.MustCompile("(?m)^" + name + "=(.*)").FindStringSubmatch(unit)[1]
+	}
+	socket := filepath.Join(openDir(t), "notify")
+	notices, err := net.ListenPacket("unixgram", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { notices.Close() })
+	run(t, "", "chmod", "777", socket)
+	script := "umask " + field("UMask") + "; . " + strings.TrimPrefix(field("EnvironmentFile"), "-") +
+		"; exec " + field("ExecStart")
+	p := harness.StartProcess(t, "yakt.service", command(slices.Concat(m.enter, []string{
+		"setpriv", "--reuid", field("User"), "--regid", field("Group"), "--init-groups", "--no-new-privs",
+		"--pdeathsig", "keep", "env", "-i", "NOTIFY_SOCKET=" + socket, "sh", "-ec", script,
+	})...))
+	notices.SetDeadline(time.Now().Add(patience))
+	for notice := make([]byte, 4096); !strings.HasPrefix(string(notice), "READY=1"); {
+		if _, _, err := notices.ReadFrom(notice); err != nil {
+			t.Fatalf("the service has not reported readiness: %v", err)
+		}
+	}
+	if err := (&harness.Yakt{Addr: addr}).Ready(); err != nil {
+		t.Errorf("after READY=1: %v", err)
+	}
+	return harness.Attach(t, p, addr, "/var/lib/yakt")
+}
+
+// checkPackage takes a package through its life. Each argument is a shell command.
+func checkPackage(t *testing.T, install, upgrade, remove string) {
+	m := newMachine(t)
+	m.sh(t, install)
+	checkVersion(t, m.sh(t, "yakt --version"))
+	const modes = "root:yakt 640\nyakt:yakt 700"
+	if got := m.sh(t, "stat -c '%U:%G %a' "+settingsFile+" /var/lib/yakt"); got != modes {
+		t.Errorf("settings and data have\n%s\nwant\n%s", got, modes)
+	}
+	if complaints := m.sh(t, "systemd-analyze verify --recursive-errors=no "+unitFile+" 2>&1"); complaints != "" {
+		t.Error(complaints)
+	}
+	m.sh(t, "systemd-analyze security --offline=true --threshold=30 "+unitFile) // 3.0 of 10
+
+	addr := harness.FreeAddr(t)
+	m.sh(t, "sed -i s/127.0.0.1:5010/"+addr+"/ "+settingsFile)
+	y := m.startService(t, addr)
+	checkBroker(t, y)
+	y.Stop(t)
+
+	const listData = "find /var/lib/yakt -printf '%p %u %m %T@\n' -type f -exec cksum {} ';' | sort"
+	data := m.sh(t, listData)
+	m.sh(t, upgrade)
+	mustContain(t, m.sh(t, "cat "+settingsFile), addr)
+	if calls := m.sh(t, "cat /run/systemctl.log"); regexp.MustCompile("start|stop|able").MatchString(calls) {
+		t.Errorf("installation and upgrade must leave the service alone, but called systemctl with:\n%s", calls)
+	}
+	m.sh(t, remove+"; test ! -e /usr/bin/yakt")
+	mustContain(t, m.sh(t, "cat /run/systemctl.log"), "disable --now yakt.service")
+	if after := m.sh(t, listData); after != data {
+		t.Errorf("the data was\n%s\nand is\n%s", data, after)
+	}
+
+	m.sh(t, install+"; sed -i s/127.0.0.1:5010/"+addr+"/ "+settingsFile)
+	if _, ok := m.startService(t, addr).MustMetadata(t).Topic("served-by-101"); !ok {
+		t.Error("the topic is gone after a new installation")
+	}
+}
+
+func TestDebServesABrokerAndKeepsItsData(t *testing.T) {
+	inCI(t)
+	install := "dpkg --no-triggers --install " + artifact(t, platform+".deb")
+	checkPackage(t, install, install, "dpkg --no-triggers --purge yakt")
+}
+
+func TestRPMServesABrokerAndKeepsItsData(t *testing.T) {
+	onDemand(t)
+	// Debian's rpm knows none of the installed packages, and keeps its database in the home directory.
+	const rpm = "rpm --dbpath /var/lib/rpm --nodeps "
+	file := artifact(t, platform+".rpm")
+	checkPackage(t, rpm+"--install "+file, rpm+"--upgrade --replacepkgs "+file, rpm+"--erase yakt")
+}

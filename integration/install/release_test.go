@@ -1,0 +1,100 @@
+package install
+
+import (
+	"debug/buildinfo"
+	"debug/elf"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// unpack unpacks the archive for this machine and returns its folder.
+func unpack(t *testing.T) string {
+	t.Helper()
+	dir := harness.TempDir(t)
+	run(t, dir, "tar", "-xzf", artifact(t, platform+".tar.gz"), "--strip-components=1")
+	return dir
+}
+
+// checkProgram runs a controller with a broker.
+func checkProgram(t *testing.T, program string) {
+	t.Helper()
+	checkVersion(t, run(t, "", program, "--version"))
+	addr, dir := harness.FreeAddr(t), harness.TempDir(t)
+	cmd := command(program, "-a", addr)
+	cmd.Dir = dir
+	checkBroker(t, harness.Attach(t, harness.StartProcess(t, "yakt", cmd), addr, dir))
+}
+
+func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
+	inCI(t)
+	run(t, filepath.Join(release(t), "dist"), "sha256sum", "--check", "--strict", "checksums.txt")
+	dir := unpack(t)
+	program := filepath.Join(dir, "yakt")
+	checkVersion(t, run(t, "", program, "--version"))
+	file, err := elf.Open(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if libraries, err := file.ImportedLibraries(); err != nil || len(libraries) > 0 {
+		t.Errorf("the program needs the libraries %v: %v", libraries, err)
+	}
+	info, err := buildinfo.ReadFile(program)
+	if err != nil || len(info.Deps) == 0 {
+		t.Fatalf("the program names no dependencies: %v", err)
+	}
+	notices := read(t, filepath.Join(dir, "THIRD-PARTY.txt"))
+	for _, m := range info.Deps {
+		row := regexp.MustCompile("(?m)^" + regexp.QuoteMeta(m.Path) + " +" + regexp.QuoteMeta(m.Version) + ` +\w`)
+		if !row.MatchString(notices) || !strings.Contains(notices, "\n==== "+m.Path+": ") {
+			t.Errorf("THIRD-PARTY.txt lacks %s or its license", m.Path)
+		}
+	}
+	const complete = `source completion/yakt.bash; COMP_WORDS=(./yakt quorum tr); COMP_CWORD=2; _yakt; echo $COMPREPLY`
+	if got := run(t, dir, "bash", "-c", complete); got != "transfer" {
+		t.Errorf("bash completes `yakt quorum tr` to %q", got)
+	}
+}
+
+func TestUnpackedArchiveServesABroker(t *testing.T) {
+	onDemand(t)
+	checkProgram(t, filepath.Join(unpack(t), "yakt"))
+}
+
+func TestGoInstallServesABroker(t *testing.T) {
+	onDemand(t)
+	bin := harness.TempDir(t)
+	t.Setenv("GOBIN", bin)
+	// GOFLAGS may turn off what Go records by default.
+	run(t, clone(t, harness.TempDir(t)), "go", "install", "-buildvcs=auto", "./cmd/yakt")
+	checkProgram(t, filepath.Join(bin, "yakt"))
+}
+
+func TestSourceArchiveKnowsItsCommit(t *testing.T) {
+	onDemand(t)
+	dir := harness.SourceOf(t, "HEAD")
+	t.Setenv("CGO_ENABLED", "0") // with -trimpath, the packages of the release are in Go's cache
+	checkVersion(t, run(t, dir, "go", "run", "-trimpath", "./cmd/yakt", "--version"))
+}
+
+func TestTwoReleasesOfOneCommitAreIdentical(t *testing.T) {
+	onDemand(t)
+	first := read(t, filepath.Join(release(t), "dist", "checksums.txt"))
+	mustContain(t, first, "linux_amd64.tar.gz", "linux_arm64.tar.gz", "darwin_amd64.tar.gz", "darwin_arm64.tar.gz",
+		"windows_amd64.zip", "amd64.deb", "arm64.deb", "amd64.rpm", "arm64.rpm", "THIRD-PARTY.txt")
+	t.Setenv("TZ", "Asia/Tokyo")
+	other := buildRelease(t, filepath.Join(harness.TempDir(t), "elsewhere"))
+	if second := read(t, filepath.Join(other, "dist", "checksums.txt")); first != second {
+		t.Errorf("first:\n%s\nsecond:\n%s", first, second)
+	}
+	if os.Geteuid() == 0 {
+		if a, b := buildImage(t, release(t), "first"), buildImage(t, other, "second"); a != b {
+			t.Errorf("the images have the ids %s and %s", a, b)
+		}
+	}
+}
