@@ -3,13 +3,16 @@
 package completion
 
 import (
+	"context"
 	"embed"
-	"os"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"yakt/cmd/internal/cli"
 )
 
 // Request is the first argument of the program when a script asks for suggestions.
@@ -32,13 +35,13 @@ func (*Command) Help() string {
     yakt completion fish | source`
 }
 
-// Run implements the command for kong.
-func (c *Command) Run() error {
+// Run implements cli.Command.
+func (c *Command) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 	script, err := scripts.ReadFile("scripts/yakt." + c.Shell)
 	if err == nil {
-		_, err = os.Stdout.Write(script)
+		_, err = screen.Write(script)
 	}
-	return err
+	return nil, err
 }
 
 // Suggest returns the commands, flags or values that can replace the last of the words. Without a
