@@ -141,13 +141,13 @@ func waitForStatus(t *testing.T, addr, path string, status int) {
 // newPods returns containers that know each other by the names of the headless Service.
 func newPods(t *testing.T, n int) []*container {
 	t.Helper()
-	pods, hosts := newContainers(t, n), filepath.Join(openDir(t), "hosts")
-	text := "127.0.0.1 localhost\n"
+	pods, hosts := newContainers(t, n), "127.0.0.1 localhost\n"
 	for i, c := range pods {
-		text += fmt.Sprintf("%s yakt-%d%s\n", c.host, i+1, podDomain)
-		c.mounts["/etc/hosts"] = hosts
+		hosts += fmt.Sprintf("%s yakt-%d%s\n", c.host, i+1, podDomain)
 	}
-	write(t, hosts, text)
+	for _, c := range pods {
+		write(t, filepath.Join(c.root, "etc/hosts"), hosts)
+	}
 	return pods
 }
 

@@ -55,6 +55,7 @@ func image(t *testing.T) imageConfig {
 // container is a container of the image, in a network namespace of its own.
 type container struct {
 	name, host string
+	root       string // its files on this machine
 	prefix     []string
 	env        map[string]string
 	mounts     map[string]string // the folder or file on this machine for each path
@@ -75,8 +76,9 @@ func newContainers(t *testing.T, n int) []*container {
 		c := &container{env: map[string]string{}, mounts: map[string]string{}}
 		c.host, c.prefix = network.Node(i)
 		// buildah's default limits can be above those of this process.
-		c.name = run(t, "", buildah("from", "--pull-never", "--ulimit", "nofile=4096:4096", "--ulimit",
-			"nproc=4096:4096", "yakt")...)
+		c.name = run(t, "", buildah("from", "--pull-never", "--dns", "none",
+			"--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:4096", "yakt")...)
+		c.root = run(t, "", buildah("mount", c.name)...)
 		t.Cleanup(func() { command(buildah("rm", c.name)...).Run() })
 		c.emptyVolume(t)
 		all = append(all, c)
@@ -88,13 +90,13 @@ func newContainers(t *testing.T, n int) []*container {
 func (c *container) emptyVolume(t *testing.T) {
 	t.Helper()
 	volume := filepath.Join(harness.TempDir(t), "data")
-	run(t, "", "cp", "-a", filepath.Join(run(t, "", buildah("mount", c.name)...), dataDir), volume)
+	run(t, "", "cp", "-a", filepath.Join(c.root, dataDir), volume)
 	c.mounts[dataDir] = volume
 }
 
 // line returns the command line that runs a program in the container.
 func (c *container) line(words ...string) []string {
-	line := slices.Concat(c.prefix, buildah("run", "--isolation", "chroot"))
+	line := slices.Concat(c.prefix, buildah("run", "--isolation", "chroot", "--no-hosts"))
 	for name, value := range c.env {
 		line = append(line, "--env", name+"="+value)
 	}

@@ -45,7 +45,7 @@ func TestImageIsSmallAndLikeApaches(t *testing.T) {
 	}
 	c := newContainers(t, 1)[0]
 	checkVersion(t, run(t, "", c.line("/etc/kafka/docker/run", "--version")...))
-	roots := read(t, filepath.Join(run(t, "", buildah("mount", c.name)...), "etc/ssl/certs/ca-certificates.crt"))
+	roots := read(t, filepath.Join(c.root, "etc/ssl/certs/ca-certificates.crt"))
 	if !x509.NewCertPool().AppendCertsFromPEM([]byte(roots)) {
 		t.Error("the image has no CA certificates")
 	}
