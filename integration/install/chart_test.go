@@ -116,16 +116,18 @@ func (m manifests) waitForProbe(t *testing.T, c *container, p probe, status int)
 	t.Helper()
 	for _, port := range m.container().Ports {
 		if port.Name == p.Get.Port {
-			waitForStatus(t, c.host+":"+port.Number, p.Get.Path, status)
+			c.waitForStatus(t, port.Number, p.Get.Path, status)
 			return
 		}
 	}
 	t.Fatalf("the container has no port %q", p.Get.Port)
 }
 
-func waitForStatus(t *testing.T, addr, path string, status int) {
+func (c *container) waitForStatus(t *testing.T, port, path string, status int) {
 	t.Helper()
+	addr := c.host + ":" + port
 	harness.Eventually(t, patience, "GET "+addr+path, func() error {
+		c.checkUp(t)
 		response, err := (&harness.Yakt{Addr: addr}).Do(http.MethodGet, path, nil)
 		if err != nil {
 			return err
@@ -166,6 +168,7 @@ func waitForVoters(t *testing.T, c *container, values string, n int) {
 	t.Helper()
 	line := c.line(quorumCommand(t, values, "status", "--json")...)
 	harness.Eventually(t, patience, fmt.Sprint(n, " voters"), func() error {
+		c.checkUp(t)
 		stdout, stderr, err := try(t, "", line...)
 		type member struct{ Votes bool }
 		var status struct{ Members []member }

@@ -80,6 +80,9 @@ func newContainers(t *testing.T, n int) []*container {
 			"--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:4096", "yakt")...)
 		c.root = run(t, "", buildah("mount", c.name)...)
 		t.Cleanup(func() { command(buildah("rm", c.name)...).Run() })
+		for path := range image(t).Volumes { // buildah may mount its own over those of the test
+			run(t, "", buildah("config", "--volume", path+"-", c.name)...)
+		}
 		c.emptyVolume(t)
 		all = append(all, c)
 	}
@@ -129,14 +132,19 @@ func (c *container) health(t *testing.T) error {
 	return nil
 }
 
+func (c *container) checkUp(t *testing.T) {
+	t.Helper()
+	select {
+	case <-c.process.Exited():
+		t.Fatalf("%s has ended", c.name)
+	default:
+	}
+}
+
 func (c *container) waitHealthy(t *testing.T) {
 	t.Helper()
 	harness.Eventually(t, patience, c.name+" is healthy", func() error {
-		select {
-		case <-c.process.Exited():
-			t.Fatalf("%s has ended", c.name)
-		default:
-		}
+		c.checkUp(t)
 		return c.health(t)
 	})
 }

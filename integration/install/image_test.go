@@ -64,7 +64,7 @@ func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
 		}
 		c.start(t)
 		if i == 0 {
-			waitForStatus(t, c.host+":9093", "/livez", 200)
+			c.waitForStatus(t, "9093", "/livez", 200)
 			if err := c.health(t); err == nil || !strings.Contains(err.Error(), containers[1].host) {
 				t.Errorf("alone, the health check must name the missing nodes: %v", err)
 			}
