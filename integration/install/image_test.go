@@ -94,7 +94,9 @@ func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
 func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
 	inCI(t)
 	c := newContainers(t, 1)[0]
-	c.mountFiles(t, "/sys/fs/cgroup", map[string]string{"memory.max": "500000000\n"})
+	c.mountFiles(t, "/sys/fs/cgroup", map[string]string{ // of version 2 and 1
+		"memory.max": "500000000\n", "memory/memory.limit_in_bytes": "500000000\n",
+	})
 	c.start(t)
 	c.waitHealthy(t)
 	y := harness.Attach(t, c.process, c.host+":9093", "")
