@@ -7,7 +7,7 @@ LABEL org.opencontainers.image.title="YAKt" \
       org.opencontainers.image.licenses="Apache-2.0"
 # The variables, the user and the volumes are those of apache/kafka. Kubernetes can only check
 # runAsNonRoot if the user is a number.
-ENV PATH=/usr/bin YAKT_ENVIRONMENT=true
+ENV PATH=/usr/bin YAKT_ENVIRONMENT=true YAKT_IMAGE=true
 USER 1000:1000
 EXPOSE 9093
 HEALTHCHECK --interval=5s --timeout=10s --start-period=1m CMD ["/usr/bin/yakt", "probe"]

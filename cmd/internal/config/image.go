@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// With --environment, a node stands in for a container of apache/kafka. That image has more than
-// variables: a place for a file, a cluster id, and a volume.
+// YAKt's image stands in for apache/kafka, which has more than variables: a place for a file, and a
+// volume. These defaults would be wrong on any other machine, so the image says when they count.
 const (
-	imageFile      = "/mnt/shared/config/server.properties"
-	imageClusterID = "5L6g3nShT-eMCtK--X86sw"
-	imageAddr      = ":9093"
-	imageVolume    = "/var/lib/kafka/data"
-	kafkaDataDir   = "/tmp/kafka-logs" // Kafka's default of log.dirs
+	inImage      = "YAKT_IMAGE=true"
+	imageFile    = "/mnt/shared/config/server.properties"
+	imageAddr    = ":9093"
+	imageVolume  = "/var/lib/kafka/data"
+	kafkaDataDir = "/tmp/kafka-logs" // Kafka's default of log.dirs
 )
 
 // mountedFile returns the properties file of a container, if it has one.
@@ -26,7 +26,7 @@ func mountedFile() string {
 }
 
 // useImageDefaults fills in what the properties of a container leave open. Flags come later.
-func (s *Settings) useImageDefaults() (err error) {
+func (s *Settings) useImageDefaults() {
 	if s.Properties["listeners"] == "" {
 		s.Addr = imageAddr
 	}
@@ -36,10 +36,6 @@ func (s *Settings) useImageDefaults() (err error) {
 		s.DataDir = cmp.Or(s.DataDir, kafkaDataDir)
 	}
 	s.DataDir = cmp.Or(s.DataDir, imageVolume)
-	if s.ClusterID, err = parseClusterID(cmp.Or(os.Getenv("CLUSTER_ID"), imageClusterID)); err != nil {
-		return errors.New("CLUSTER_ID: " + err.Error())
-	}
-	return nil
 }
 
 // checkImageRoles refuses the variables of a broker, and shows what to write instead.
