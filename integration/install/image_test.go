@@ -94,9 +94,10 @@ func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
 func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
 	inCI(t)
 	c := newContainers(t, 1)[0]
-	c.mountFiles(t, "/sys/fs/cgroup", map[string]string{ // of version 2 and 1
-		"memory.max": "500000000\n", "memory/memory.limit_in_bytes": "500000000\n",
-	})
+	// buildah has no control groups of its own, so the container sees a copy, of version 2 and 1.
+	const limit = `mount -t tmpfs tmpfs /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory
+		echo 500000000 | tee memory.max >memory/memory.limit_in_bytes; exec "$@"`
+	c.prefix = append(c.prefix, "unshare", "--mount", "--propagation", "private", "sh", "-ec", limit, "sh")
 	c.start(t)
 	c.waitHealthy(t)
 	y := harness.Attach(t, c.process, c.host+":9093", "")
