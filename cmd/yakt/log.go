@@ -10,12 +10,12 @@ import (
 	"golang.org/x/time/rate"
 )
 
-func newLogger(w io.Writer, level string) *slog.Logger {
+func newLogger(w io.Writer, level, format string) *slog.Logger {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		panic(err) // the settings only have valid levels
 	}
-	return slog.New(limitedHandler{slog.NewTextHandler(w, &slog.HandlerOptions{Level: l}), new(sync.Map)})
+	return slog.New(limitedHandler{newHandler(w, format, l), new(sync.Map)})
 }
 
 // Each warning may appear ten times at once, and then once a second.

@@ -10,7 +10,7 @@ import (
 func TestRepeatedWarningsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		logger := newLogger(&out, "info")
+		logger := newLogger(&out, "info", "text")
 		for range 100 {
 			logger.With("peer", 1).Warn("bad request")
 			logger.Info("topic created")

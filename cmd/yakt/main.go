@@ -11,21 +11,22 @@ import (
 	"io"
 	"os"
 	"reflect"
-	"runtime/debug"
 	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/completion"
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/migration"
+	"yakt/cmd/internal/cli/probe"
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/version"
 	"yakt/raftlog"
-	"yakt/records"
 )
 
 // commandLine defines the subcommands and flags. Without a subcommand, yakt runs a server.
@@ -42,27 +43,45 @@ type commandLine struct {
 
 	Signpost signpost.Command `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
 
+	Probe      probe.Command      `cmd:"" help:"Check that the controller on this machine is ready."`
+	Completion completion.Command `cmd:"" help:"Print the script that completes yakt's command lines in a shell."`
+
 	Version kong.VersionFlag `help:"Print the version and exit."`
 }
 
 func main() {
 	parser := newParser()
+	if len(os.Args) > 1 && os.Args[1] == completion.Request {
+		for _, word := range completion.Suggest(parser.Model.Node, os.Args[2:]) {
+			fmt.Println(word)
+		}
+		return
+	}
 	line, err := parser.Parse(os.Args[1:])
 	parser.FatalIfErrorf(err)
 	if err := run(line.Selected().Target); err != nil {
-		printError(os.Stderr, commandName(line.Command()), datadir.WithRemedy(err))
+		if !errors.As(err, new(loggedError)) {
+			printError(os.Stderr, commandName(line.Command()), datadir.WithRemedy(err))
+		}
 		os.Exit(exitCode(err))
 	}
 }
 
 // newParser returns the parser of the command line.
 func newParser() *kong.Kong {
-	line := commandLine{Server: server{config.NewFlags()}, Config: settings.Command{Flags: config.NewFlags()}}
+	line := commandLine{
+		Server: server{config.NewFlags()},
+		Config: settings.Command{Flags: config.NewFlags()},
+		Probe:  probe.Command{Flags: config.NewFlags()},
+	}
 	return kong.Must(&line,
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
-		kong.Vars{"version": version(), "server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
+		kong.Vars{
+			"version":     version.Current().String(),
+			"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010).",
+		},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
 }
@@ -73,10 +92,13 @@ func run(command reflect.Value) error {
 	case *server:
 		return c.run()
 	case *signpost.Command:
-		logger := newLogger(os.Stderr, "info")
+		logger, stdout := newLogger(os.Stderr, "info", c.LogFormat), io.Writer(os.Stdout)
+		if c.LogFormat == jsonFormat {
+			stdout = logWriter{logger}
+		}
 		ctx, stop := untilSignal(logger)
 		defer stop()
-		return c.Serve(ctx, logger, os.Stdout)
+		return logFailure(logger, c.LogFormat, c.Serve(ctx, logger, stdout))
 	default:
 		return cli.Execute(context.Background(), c.(cli.Command), os.Stdout, os.Stderr)
 	}
@@ -107,24 +129,4 @@ func exitCode(err error) int {
 		return 2
 	}
 	return 1
-}
-
-// version returns the version of the program with the commit and Go release that built it.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "yakt, version unknown"
-	}
-	text := "yakt " + info.Main.Version
-	for _, setting := range info.Settings {
-		switch {
-		case setting.Key == "vcs.revision":
-			text += ", commit " + setting.Value
-		case setting.Key == "vcs.time":
-			text += " of " + setting.Value
-		case setting.Key == "vcs.modified" && setting.Value == "true":
-			text += ", modified"
-		}
-	}
-	return fmt.Sprintf("%s, %s, metadata.version up to %v", text, info.GoVersion, records.LatestMetadataVersion)
 }

@@ -29,7 +29,7 @@ func TestErrorsNameTheSubcommand(t *testing.T) {
 }
 
 func TestVersionNamesTheGoRelease(t *testing.T) {
-	if got := version(); !strings.HasPrefix(got, "yakt ") || !strings.Contains(got, "go1.") {
+	if got := newParser().Model.Vars()["version"]; !strings.HasPrefix(got, "yakt ") || !strings.Contains(got, "go1.") {
 		t.Error(got)
 	}
 }

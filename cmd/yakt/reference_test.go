@@ -42,6 +42,10 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 			page.WriteString(" [Settings](settings.md) lists its flags.\n")
 			continue
 		}
+		if c.Name == "probe" {
+			page.WriteString(" It takes the node's [settings](settings.md), and `--live` to ask `/livez`.\n")
+			continue
+		}
 		var rows strings.Builder
 		for _, arg := range c.Positional {
 			harness.WriteRow(&rows, "`"+arg.Summary()+"`", arg.Help)

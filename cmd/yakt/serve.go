@@ -17,10 +17,10 @@ type server struct{ config.Flags }
 
 func (c *server) run() error {
 	s, err := config.Load(c.Flags)
+	logger := newLogger(os.Stderr, s.LogLevel, s.LogFormat)
 	if err != nil {
-		return err
+		return logFailure(logger, s.LogFormat, err)
 	}
-	logger := newLogger(os.Stderr, s.LogLevel)
 	keepHeapFloor()
 	if len(s.Ignored) > 0 {
 		logger.Warn("properties ignored; they have no effect on this node",
@@ -31,12 +31,13 @@ func (c *server) run() error {
 	}
 	ctx, stop := untilSignal(logger)
 	defer stop()
-	return serve(ctx, s, logger, os.Stdout)
+	return logFailure(logger, s.LogFormat, serve(ctx, s, logger, os.Stdout))
 }
 
 // serve runs a node until ctx ends or the node fails.
 func serve(ctx context.Context, s config.Settings, logger *slog.Logger, stdout io.Writer) error {
-	n, err := node.Start(ctx, s, node.Options{Logger: logger, Fatal: func(err error) {
+	live := watchForSystemd(ctx, logger)
+	n, err := node.Start(ctx, s, node.Options{Logger: logger, Live: live, Fatal: func(err error) {
 		// No cleanup is needed. Each acknowledged change is on disk.
 		logger.Error("metadata log failed; exiting", "err", err)
 		os.Exit(1)
@@ -48,8 +49,11 @@ func serve(ctx context.Context, s config.Settings, logger *slog.Logger, stdout i
 	if err != nil {
 		return err
 	}
-	// One write, so that log lines on the same terminal cannot split the text.
-	if _, err := io.WriteString(stdout, n.Banner()); err != nil {
+	// The banner is one write, so that log lines on the same terminal cannot split it.
+	if s.LogFormat == jsonFormat {
+		logger.Info("controller is up", "node", s.NodeID, "address", n.Addr(), "health", n.HealthAddr(),
+			"dir", s.DataDir, "cluster", n.Log().ClusterID())
+	} else if _, err := io.WriteString(stdout, n.Banner()); err != nil {
 		logger.Warn("cannot write to standard output", "err", err)
 	}
 	if err := errors.Join(n.Wait(ctx), n.Close()); err != nil {

@@ -190,12 +190,12 @@ func tlsSecret(t *testing.T) map[string]string {
 		IsCA: true, BasicConstraintsValid: true,
 	}
 	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	der, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	der, keyErr := x509.MarshalECPrivateKey(key)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		t.Fatal(err)
 	}
 	certPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
-	keyPEM := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	keyPEM := string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
 	return map[string]string{"ca.crt": certPEM, "tls.crt": certPEM, "tls.key": keyPEM, "both.pem": keyPEM + certPEM}
 }
 

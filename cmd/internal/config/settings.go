@@ -38,6 +38,7 @@ type Settings struct {
 	Health         string // an address or HealthOff; empty: the node chooses
 	ListController bool
 	LogLevel       string
+	LogFormat      string
 
 	ControllerPrincipals []string
 	CleartextPasswords   bool

@@ -72,6 +72,8 @@ func table(s *Settings) []section {
 		{Key: "log.dir", Value: passed("directory"), Meaning: "Stands in for `log.dirs`."},
 		{Flag: "--log-level=LEVEL", Value: choice(&s.LogLevel, "debug", "info", "warn", "error"), Default: "info",
 			Meaning: "Lowest level to log: debug, info, warn or error."},
+		{Key: "yakt.log.format", Flag: "--log-format=text|json", Value: choice(&s.LogFormat, "text", "json"),
+			Default: "text", Meaning: "With json, the node prints only its log, as one object on each line."},
 	}}, {title: "Listeners", rows: []row{
 		{Flag: "-a, --addr=HOST:PORT", Value: text(&s.Addr), Default: "127.0.0.1:5010",
 			Meaning: "Address to listen on, for all protocols. Port 0 selects a free port."},

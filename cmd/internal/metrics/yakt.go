@@ -1,8 +1,11 @@
 package metrics
 
 import (
-	"runtime/debug"
+	"cmp"
+	"runtime"
 	"strconv"
+
+	"yakt/cmd/internal/version"
 )
 
 // addYakt adds the metrics that Apache's controllers do not have.
@@ -53,17 +56,8 @@ func (s *scrape) addProcess() {
 
 // buildLabels returns the labels that describe the program.
 func buildLabels() []string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return nil
-	}
-	revision := "unknown"
-	for _, setting := range info.Settings {
-		if setting.Key == "vcs.revision" {
-			revision = setting.Value
-		}
-	}
-	return []string{"goversion", info.GoVersion, "revision", revision, "version", info.Main.Version}
+	b := version.Current()
+	return []string{"goversion", runtime.Version(), "revision", cmp.Or(b.Commit, "unknown"), "version", b.Version}
 }
 
 // addStarting adds the few metrics that a node knows without a log.

@@ -33,7 +33,12 @@ func healthAddr(s config.Settings, secure *security.Node, node net.Addr) string 
 	case !ok, s.HTTP == config.HTTPOff, secure.TLS == nil, !secure.TLS.DemandsCertificates():
 		return ""
 	}
-	port := tcp.Port + healthPortOffset
+	return DefaultHealthAddr(tcp.Port)
+}
+
+// DefaultHealthAddr returns the address for health checks beside a port that demands certificates.
+func DefaultHealthAddr(port int) string {
+	port += healthPortOffset
 	if port > 65535 {
 		port -= 2 * healthPortOffset
 	}

@@ -38,6 +38,9 @@ type Options struct {
 	Fatal func(error)
 	// Port replaces the socket of the first listener. The node closes it.
 	Port net.Listener
+	// Live is called once the node answers health checks, which can be long before Start returns.
+	// It gets the node's Ready, and must not block.
+	Live func(ready func() error)
 }
 
 // Node is one running controller with its servers.
@@ -89,6 +92,9 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	}
 	n.awaits("")
 	n.serveHTTP()
+	if o.Live != nil {
+		o.Live(n.Ready)
+	}
 	if n.log, err = raftlog.Open(n.logConfig(ctx, o.Fatal, olderCluster)); err != nil {
 		deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()

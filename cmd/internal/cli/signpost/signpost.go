@@ -24,6 +24,8 @@ type Command struct {
 	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
 	config.Sources
 
+	LogFormat string `enum:"text,json" default:"text" placeholder:"text|json" help:"Format of the log."`
+
 	client.Flags `set:"server_help=The same as --to."`
 }
 
