@@ -88,7 +88,9 @@ func (m manifests) container() podContainer { return m["StatefulSet"].Spec.Templ
 func (m manifests) startPod(t *testing.T, c *container, i int, secret map[string]string) {
 	t.Helper()
 	index := strconv.Itoa(m["StatefulSet"].Spec.Ordinals.Start + i)
-	fields := map[string]string{"metadata.name": "yakt-" + index, "metadata.labels['apps.kubernetes.io/pod-index']": index}
+	fields := map[string]string{
+		"metadata.name": "yakt-" + index, "metadata.labels['apps.kubernetes.io/pod-index']": index,
+	}
 	var references []string
 	for _, e := range m.container().Env {
 		c.env[e.Name] = e.Value + fields[e.From.Field.Path]

@@ -44,7 +44,8 @@ func image(t *testing.T) imageConfig {
 	if builtImage == nil {
 		buildImage(t, release(t), "yakt")
 		var found struct{ Docker struct{ Config imageConfig } }
-		if err := json.Unmarshal([]byte(run(t, "", buildah("inspect", "--type", "image", "yakt")...)), &found); err != nil {
+		text := run(t, "", buildah("inspect", "--type", "image", "yakt")...)
+		if err := json.Unmarshal([]byte(text), &found); err != nil {
 			t.Fatal(err)
 		}
 		builtImage = &found.Docker.Config

@@ -33,7 +33,8 @@ func TestImageIsSmallAndLikeApaches(t *testing.T) {
 	inCI(t)
 	config := image(t)
 	volumes := slices.Sorted(maps.Keys(config.Volumes))
-	if config.User != "1000:1000" || !slices.Equal(volumes, []string{"/etc/kafka/secrets", "/mnt/shared/config", dataDir}) {
+	want := []string{"/etc/kafka/secrets", "/mnt/shared/config", dataDir}
+	if config.User != "1000:1000" || !slices.Equal(volumes, want) {
 		t.Errorf("the image has the user %q and the volumes %v", config.User, volumes)
 	}
 	archive := filepath.Join(harness.TempDir(t), "image.tar")

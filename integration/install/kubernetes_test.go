@@ -12,7 +12,8 @@ import (
 // startKubernetes starts an API server without nodes, and points kubectl and helm at it.
 func startKubernetes(t *testing.T) {
 	t.Helper()
-	dir, etcd, peer, server := harness.TempDir(t), "http://"+harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)
+	dir := harness.TempDir(t)
+	etcd, peer, server := "http://"+harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)
 	harness.StartProcess(t, "etcd", command("etcd", "--data-dir", filepath.Join(dir, "etcd"),
 		"--listen-client-urls", etcd, "--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+peer))
 	ca := harness.NewCA(t)

@@ -24,7 +24,7 @@ func TestEachKindOfBuildIsIdentified(t *testing.T) {
 		{"changed tag", "", inClone, recorded("v1.2.3+dirty", "true"), "1.2.3, commit abc of " + when + ", modified"},
 		{"clone", "", inClone, recorded("v0.0.0-20260102030405-0123456789ab", "false"),
 			next + "-dev, commit abc of " + when},
-		{"archive in another repository", "", "def,then", recorded("v9.0.0", "true"), next + "-dev, commit def of then"},
+		{"archive in a repository", "", "def,then", recorded("v9.0.0", "true"), next + "-dev, commit def of then"},
 		{"-buildvcs=false", "", inClone, debug.BuildInfo{Main: debug.Module{Version: "(devel)"}},
 			next + "-dev, commit unknown (build with -buildvcs=true in a clone to record it)"},
 	} {
