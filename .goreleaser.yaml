@@ -17,6 +17,8 @@ builds:
     ldflags:
       - -s -w -X yakt/cmd/internal/version.released={{ .Version }}
       - '{{ if ne .FullCommit "none" }}-X yakt/cmd/internal/version.commit={{ .FullCommit }}{{ end }}'
+    # Archives take the time of the binary from its file.
+    mod_timestamp: '{{ if ne .FullCommit "none" }}{{ .CommitTimestamp }}{{ else }}1767225600{{ end }}'
     hooks:
       # dist/ must be empty until the builds begin. Each target writes the same two files.
       pre: go run -trimpath ./cmd/internal/release dist

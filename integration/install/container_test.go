@@ -20,11 +20,12 @@ func buildah(words ...string) []string {
 		"--root", filepath.Join(shared, "images"), "--runroot", filepath.Join(shared, "run")}, words...)
 }
 
-// buildImage builds the image from the release in a clone, and returns its id.
+// buildImage builds the image from the release in a clone, and returns the digests of its layers.
+// The id of the image would include the random name of buildah's container.
 func buildImage(t *testing.T, dir, name string) string {
 	t.Helper()
-	return run(t, dir, buildah("build", "--quiet", "--isolation", "chroot", "--format", "docker", "--timestamp", "0",
-		"--tag", name, ".")...)
+	run(t, dir, buildah("build", "--isolation", "chroot", "--format", "docker", "--timestamp", "0", "-t", name, ".")...)
+	return run(t, "", buildah("inspect", "--type", "image", "--format", "{{.OCIv1.RootFS.DiffIDs}}", name)...)
 }
 
 // imageConfig is what an image tells a container engine.

@@ -94,7 +94,7 @@ func TestTwoReleasesOfOneCommitAreIdentical(t *testing.T) {
 	}
 	if os.Geteuid() == 0 {
 		if a, b := buildImage(t, release(t), "first"), buildImage(t, other, "second"); a != b {
-			t.Errorf("the images have the ids %s and %s", a, b)
+			t.Errorf("the images have the layers %s and %s", a, b)
 		}
 	}
 }
