@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,6 +71,10 @@ func read(f Flags) (s Settings, problems []error) {
 	if in.Environ == nil {
 		in.Environ = os.Environ()
 	}
+	image := bool(f.Environment) && slices.Contains(in.Environ, inImage)
+	if image && in.File == "" {
+		in.File = mountedFile()
+	}
 	for row, text := range f.given(new(Settings)) {
 		if _, name, _ := row.flag(); name == "listener-name" {
 			in.Listener = text
@@ -79,12 +84,18 @@ func read(f Flags) (s Settings, problems []error) {
 	s.Values = NewValues(list)
 	if f.HasProperties() {
 		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secret()
+		if err := checkImageRoles(s.Properties["process.roles"]); image && err != nil {
+			return s, []error{err} // the other errors would follow from this one
+		}
 		for _, err := range s.useProperties() {
-			problems = append(problems, s.withOrigin(err, f.Config))
+			problems = append(problems, s.withOrigin(err, in.File))
 		}
 		if other := s.Values.InUTF8()[TokenKey]; other != string(s.TokenKey) {
 			s.OtherTokenKey = []byte(other)
 		}
+	}
+	if image {
+		s.useImageDefaults()
 	}
 	for row, text := range f.given(&s) {
 		_, name, _ := row.flag()
