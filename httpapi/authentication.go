@@ -47,7 +47,7 @@ const (
 func (s *Server) authenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		logins := senderOf(r).Logins
-		public := r.URL.Path == livezPath || r.URL.Path == readyzPath
+		public := isPublic(r.URL.Path)
 		// This comes first, because the node may catch up during authentication.
 		outdated := !public && s.config.Outdated != nil && s.config.Outdated()
 		if logins != nil && !public {
@@ -69,6 +69,9 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 		next.ServeHTTP(w, r)
 	})
 }
+
+// isPublic reports whether a path needs no credentials.
+func isPublic(path string) bool { return path == livezPath || path == readyzPath }
 
 // needsCurrentACLs reports whether an outdated node has to refuse a request. The leader believes
 // the principal of a forwarded change, so a deleted user must not get that far.

@@ -92,7 +92,7 @@ func TestEachRequestNeedsALogin(t *testing.T) {
 			}
 			return nil
 		}
-		if err := chi.Walk(s.routes().(chi.Routes), try); err != nil || routes < 17 {
+		if err := chi.Walk(s.router(), try); err != nil || routes < 17 {
 			t.Errorf("%d routes, %v", routes, err)
 		}
 		_ = try("GET", "/no/such/path", nil)

@@ -111,7 +111,7 @@ func parseBody(body []byte, into any) *problem {
 			return badRequest("Unknown field %s; %s.", quoted(name), accepts("field", names))
 		case seen[name]:
 			return badRequest("The field %s occurs twice; give it once.", name)
-		case string(value) == "null" && optional(field):
+		case string(value) == "null" && optional(field.Type()):
 			return nil
 		case string(value) == "null" || json.Unmarshal(value, field.Addr().Interface()) != nil:
 			return badRequest("The field %s must be %s, not %s.", name, expected(field.Type()), excerpt(value))
@@ -126,7 +126,7 @@ func parseBody(body []byte, into any) *problem {
 		return notJSON(err)
 	}
 	for _, name := range names {
-		if !seen[name] && !optional(fields[name]) {
+		if !seen[name] && !optional(fields[name].Type()) {
 			return badRequest("The field %s is missing; it must be %s.", name, expected(fields[name].Type()))
 		}
 	}
@@ -177,7 +177,7 @@ func eachMember(text []byte, f func(name string, value json.RawMessage) error) e
 	return nil
 }
 
-func optional(field reflect.Value) bool {
+func optional(field reflect.Type) bool {
 	return slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map}, field.Kind())
 }
 

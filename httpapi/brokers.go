@@ -24,7 +24,7 @@ type brokerJSON struct {
 	EndPoints            []endpointJSON `json:"endPoints"`
 	Features             []featureRange `json:"features"`
 	LogDirs              []records.UUID `json:"logDirs"`
-	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs"` // null: unknown
+	CordonedLogDirs      []records.UUID `json:"cordonedLogDirs" nullable:"true" doc:"Null if unknown."`
 }
 
 type endpointJSON struct {
@@ -71,6 +71,12 @@ func ranges(list []records.FeatureRange) []featureRange {
 	return j
 }
 
+// allBrokersJSON is what getAllBrokers streams.
+type allBrokersJSON struct {
+	Offset  int64        `json:"offset"`
+	Brokers []brokerJSON `json:"brokers"`
+}
+
 // getAllBrokers returns all registered brokers, also the fenced ones.
 func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
@@ -83,7 +89,7 @@ func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 
 // getBroker returns one registered broker.
 func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
-	id, p := brokerID(r)
+	id, p := brokerID(parameter(r, "broker_id"))
 	if p != nil {
 		return p
 	}
@@ -102,19 +108,17 @@ type brokerResult struct {
 	Offset      int64 `json:"offset"`
 }
 
+type registerBrokerBody struct {
+	BrokerID         int32             `json:"brokerId"`
+	BrokerHost       string            `json:"brokerHost"`
+	BrokerPort       uint16            `json:"brokerPort"`
+	SecurityProtocol *securityProtocol `json:"securityProtocol"`
+	RackID           *string           `json:"rackId"`
+}
+
 // registerBroker registers a broker that sends no heartbeats. It stays unfenced until a request
 // changes or deletes it.
-func (s *Server) registerBroker(r *changeRequest) (any, error) {
-	var body struct {
-		BrokerID         int32             `json:"brokerId"`
-		BrokerHost       string            `json:"brokerHost"`
-		BrokerPort       uint16            `json:"brokerPort"`
-		SecurityProtocol *securityProtocol `json:"securityProtocol"`
-		RackID           *string           `json:"rackId"`
-	}
-	if p := parseBody(r.body, &body); p != nil {
-		return nil, p
-	}
+func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brokerResult, error) {
 	broker := plan.ManualBroker{
 		BrokerID: body.BrokerID,
 		Host:     body.BrokerHost,
@@ -128,34 +132,31 @@ func (s *Server) registerBroker(r *changeRequest) (any, error) {
 	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, refused(a, err)
 }
 
+type deletedBrokerJSON struct {
+	BrokerID int32 `json:"brokerId"`
+	Offset   int64 `json:"offset"`
+}
+
 // deleteBroker unregisters any broker. Its partitions get other leaders first.
-func (s *Server) deleteBroker(r *changeRequest) (any, error) {
-	id, p := brokerID(r.Request)
-	if p == nil {
-		p = parseBody(r.body, &struct{}{})
-	}
+func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, error) {
+	id, p := brokerID(parameter(r.Request, "broker_id"))
 	if p != nil {
-		return nil, p
+		return deletedBrokerJSON{}, p
 	}
 	a, err := s.config.Controller.UnregisterManually(r.ctx, r.from, id)
-	return struct {
-		BrokerID int32 `json:"brokerId"`
-		Offset   int64 `json:"offset"`
-	}{id, a.Offset}, refused(a, err)
+	return deletedBrokerJSON{id, a.Offset}, refused(a, err)
+}
+
+type registrationChangeBody struct {
+	BrokerID             int32    `json:"brokerId"`
+	Fenced               *bool    `json:"fenced"`
+	InControlledShutdown *bool    `json:"inControlledShutdown"`
+	LogDirs              uuidList `json:"logDirs"`
 }
 
 // changeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log
 // directories.
-func (s *Server) changeRegistration(r *changeRequest) (any, error) {
-	var body struct {
-		BrokerID             int32    `json:"brokerId"`
-		Fenced               *bool    `json:"fenced"`
-		InControlledShutdown *bool    `json:"inControlledShutdown"`
-		LogDirs              uuidList `json:"logDirs"`
-	}
-	if p := parseBody(r.body, &body); p != nil {
-		return nil, p
-	}
+func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBody) (brokerResult, error) {
 	a, err := s.config.Controller.ChangeRegistration(r.ctx, r.from, plan.RegistrationChange{
 		BrokerID:             body.BrokerID,
 		Fenced:               body.Fenced,
@@ -165,9 +166,8 @@ func (s *Server) changeRegistration(r *changeRequest) (any, error) {
 	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, refused(a, err)
 }
 
-// brokerID returns the broker id in the path of a request.
-func brokerID(r *http.Request) (int32, *problem) {
-	text := parameter(r, "broker_id")
+// brokerID parses the id of a broker.
+func brokerID(text string) (int32, *problem) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
 		return 0, badRequest("%s is not a broker id; use an integer of 0 or more.", quoted(text))
@@ -181,6 +181,11 @@ type securityProtocol int16
 
 func (*securityProtocol) expected() string {
 	return "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, or its number from 0 to 3"
+}
+
+func (*securityProtocol) schema() schema {
+	names := plan.SecurityProtocols[:]
+	return schema{AnyOf: []schema{{Type: types{"string"}, Enum: names}, integerIn(0, int64(len(names)-1))}}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

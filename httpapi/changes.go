@@ -32,6 +32,30 @@ type clientChangeJSON struct {
 	Broker json.RawMessage `json:"broker,omitempty"`
 }
 
+// changesJSON is what writeChanges streams.
+type changesJSON[Image, Change any] struct {
+	ClusterID    string      `json:"clusterId"`
+	ControllerID int32       `json:"controllerId"`
+	Epoch        int32       `json:"epoch"`
+	Voters       []voterJSON `json:"voters"`
+	Full         *Image      `json:"full" doc:"The whole state, if the log lacks some of the changes."`
+	Changes      []Change    `json:"changes"`
+	Timestamp    int64       `json:"timestamp" doc:"The time for the next request."`
+	More         bool        `json:"more" doc:"Further changes are ready."`
+}
+
+type (
+	brokerChangesJSON changesJSON[metadataJSON, changeJSON]
+	clientChangesJSON changesJSON[clientImageJSON, clientChangeJSON]
+)
+
+// clientImageJSON is what writeClientImage streams.
+type clientImageJSON struct {
+	positionJSON
+	Brokers []brokerJSON `json:"brokers"`
+	Topics  []topicJSON  `json:"topics"`
+}
+
 // brokerMgmt returns all changes after a time, or the whole image if the log no longer has them.
 func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
 	changes, err := s.changesSince(r)

@@ -66,6 +66,31 @@ type tokenJSON struct {
 	ExpirationTimestamp int64    `json:"expirationTimestamp"`
 }
 
+// positionJSON is what writePosition streams.
+type positionJSON struct {
+	ClusterID    string `json:"clusterId"`
+	ControllerID int32  `json:"controllerId"`
+	Offset       int64  `json:"offset"`
+	Epoch        int32  `json:"epoch"`
+	Timestamp    int64  `json:"timestamp"`
+}
+
+// metadataJSON is what writeImage streams.
+type metadataJSON struct {
+	positionJSON
+	Features             map[string]int16  `json:"features"`
+	Voters               []voterJSON       `json:"voters"`
+	Controllers          []controllerJSON  `json:"controllers"`
+	Brokers              []brokerJSON      `json:"brokers"`
+	Topics               []topicJSON       `json:"topics"`
+	ProducerIDs          producerIDsJSON   `json:"producerIds"`
+	Configs              []configJSON      `json:"configs"`
+	ClientQuotas         []quotaJSON       `json:"clientQuotas"`
+	ACLs                 []json.RawMessage `json:"acls" doc:"Kafka's AccessControlEntryRecords."`
+	UserScramCredentials []scramJSON       `json:"userScramCredentials"`
+	DelegationTokens     []tokenJSON       `json:"delegationTokens"`
+}
+
 // getMetadata returns the whole image at one offset.
 func (s *Server) getMetadata(w http.ResponseWriter, r *http.Request) error {
 	img, visible := s.config.Controller.Image(), s.viewer(r)

@@ -28,16 +28,28 @@ func (s *Server) healthRoutes() http.Handler {
 	}
 	r.NotFound(unknown)
 	r.MethodNotAllowed(unknown)
-	s.addHealth(r)
-	if s.config.Metrics != nil {
-		r.Get(metricsPath, s.config.Metrics.ServeHTTP)
+	for _, row := range s.probeRoutes() {
+		r.Method(row.method, row.pattern, row.serve)
 	}
 	return r
 }
 
-func (s *Server) addHealth(r chi.Router) {
-	r.Get(livezPath, s.livez)
-	r.Get(readyzPath, s.readyz)
+// probeRoutes returns the health checks and the metrics.
+func (s *Server) probeRoutes() []route {
+	rows := []route{{
+		method: "GET", pattern: livezPath, summary: "Check that the process answers",
+		serve: s.livez, responses: textOf("text/plain"),
+	}, {
+		method: "GET", pattern: readyzPath, summary: "Check that this node can serve requests",
+		serve: s.readyz, responses: textOf("text/plain"), problems: []int{http.StatusServiceUnavailable},
+	}}
+	if s.config.Metrics == nil {
+		return rows
+	}
+	return append(rows, route{
+		method: "GET", pattern: metricsPath, summary: "Read the metrics of this node, for Prometheus",
+		describes: true, serve: s.config.Metrics.ServeHTTP, responses: textOf("text/plain"),
+	})
 }
 
 // started passes on only health checks and metrics while the node is starting.
@@ -47,7 +59,7 @@ func (s *Server) started(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := s.config.Starting()
-		if path := r.URL.Path; err == nil || path == livezPath || path == readyzPath || path == metricsPath {
+		if path := r.URL.Path; err == nil || isPublic(path) || path == metricsPath {
 			next.ServeHTTP(w, r)
 			return
 		}

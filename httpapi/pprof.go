@@ -6,18 +6,27 @@ import (
 	"net/http/pprof"
 	"net/netip"
 	"strings"
-
-	"github.com/go-chi/chi/v5"
 )
 
-// profiles adds the routes of Go's profiler. A profile shows names of topics and clients, and
+// profileRoutes returns the routes of Go's profiler. A profile shows names of topics and clients, and
 // taking one costs CPU time. So only this machine gets them, with permission to describe the
 // cluster. pprof.Cmdline is missing, because --add-scram may have passwords.
-func (s *Server) profiles(r chi.Router) {
-	for path, serve := range map[string]http.HandlerFunc{
-		"*": pprof.Index, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
-	} {
-		r.Get("/debug/pprof/"+path, localOnly(s.describing(serve)))
+func (s *Server) profileRoutes() []route {
+	row := func(name, summary string, serve http.HandlerFunc, parameters ...param) route {
+		return route{
+			method: "GET", pattern: "/debug/pprof/" + name, summary: summary, parameters: parameters,
+			description: "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
+			serve:       localOnly(s.describing(serve)),
+			responses:   textOf("application/octet-stream", "text/plain", "text/html"),
+		}
+	}
+	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}
+	name := param{name: "name", description: "Such as heap. Empty for a list.", schema: stringSchema()}
+	return []route{
+		row("*", "Read a profile", pprof.Index, name),
+		row("profile", "Record a CPU profile", pprof.Profile, seconds),
+		row("symbol", "Look up program counters", pprof.Symbol),
+		row("trace", "Record an execution trace", pprof.Trace, seconds),
 	}
 }
 

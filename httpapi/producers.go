@@ -25,29 +25,30 @@ func producerIDs(img *image.Image) producerIDsJSON {
 	return j
 }
 
+type allProducerIDsJSON struct {
+	Offset int64 `json:"offset"`
+	producerIDsJSON
+}
+
 // getProducerIDs returns the last block of each broker and the first free id.
 func (s *Server) getProducerIDs(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
-	writeJSON(w, http.StatusOK, struct {
-		Offset int64 `json:"offset"`
-		producerIDsJSON
-	}{img.EndOffset(), producerIDs(img)})
+	writeJSON(w, http.StatusOK, allProducerIDsJSON{img.EndOffset(), producerIDs(img)})
 	return nil
 }
 
+type allocatedBlockJSON struct {
+	producerBlockJSON
+	Offset int64 `json:"offset"`
+}
+
 // registerProducer allocates the next block of producer ids to a broker.
-func (s *Server) registerProducer(r *changeRequest) (any, error) {
-	id, p := brokerID(r.Request)
-	if p == nil {
-		p = parseBody(r.body, &struct{}{})
-	}
+func (s *Server) registerProducer(r *changeRequest, _ noBody) (allocatedBlockJSON, error) {
+	id, p := brokerID(parameter(r.Request, "broker_id"))
 	if p != nil {
-		return nil, p
+		return allocatedBlockJSON{}, p
 	}
 	a, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.from, id)
 	block := producerBlockJSON{id, a.ProducerIDStart, int64(a.ProducerIDLength)}
-	return struct {
-		producerBlockJSON
-		Offset int64 `json:"offset"`
-	}{block, a.Offset}, refused(a, err)
+	return allocatedBlockJSON{block, a.Offset}, refused(a, err)
 }

@@ -1,7 +1,10 @@
 // Package httpapi serves HTTP with JSON, for people and scripts. It shares its port with Kafka and
 // raft.
 //
-//	server.go          Server: configuration, routes, limits
+//	server.go          Server: configuration, limits, the checks of reads and changes
+//	routes.go          the table of routes, and the router that is made from it
+//	openapi.go schema.go    /openapi.json, made from the same table and from Go types
+//	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
 //	pprof.go           Go's profiler, only for this machine
 //	metrics.go         counts responses
@@ -31,7 +34,6 @@ import (
 	"time"
 
 	"github.com/go-chi/chi/v5"
-	"github.com/go-chi/chi/v5/middleware"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
@@ -158,7 +160,7 @@ func New(config Config) *Server {
 	}
 	s.toLeader.MaxIdleConnsPerHost = maxIdleToLeader
 	s.toLeader.IdleConnTimeout = idleTimeout / 2
-	s.http = s.server(s.routes())
+	s.http = s.server(s.router())
 	s.http.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
 		return context.WithValue(ctx, senderKey{}, config.Sender(nc))
 	}
@@ -232,45 +234,6 @@ func (s *Server) tracked(h http.Handler) http.Handler {
 	})
 }
 
-// Routes returns the method and the pattern of each route, such as "GET /livez".
-func (s *Server) Routes() (all []string) {
-	_ = chi.Walk(s.routes(), func(method, pattern string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
-		all = append(all, method+" "+pattern)
-		return nil
-	})
-	return all
-}
-
-func (s *Server) routes() chi.Router {
-	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.namedByBrowsers, s.started, s.authenticated, middleware.GetHead)
-	r.NotFound(notFound)
-	r.MethodNotAllowed(methodNotAllowed)
-
-	r.Get("/get_metadata", s.describing(s.read(s.getMetadata)))
-	r.Get("/get_all_brokers", s.describing(s.read(s.getAllBrokers)))
-	r.Get("/get_broker/{broker_id}", s.describing(s.read(s.getBroker)))
-	r.Get("/get_topic/{topic_name}", s.read(s.getTopic))
-	r.Get("/get_partitions", s.read(s.getPartitions, "topic"))
-	r.Get("/get_producer_ids", s.describing(s.read(s.getProducerIDs)))
-	r.Get("/broker_mgmt/{timestamp}", s.describing(s.read(s.brokerMgmt, "limit")))
-	r.Get("/client_mgmt/{timestamp}", s.read(s.clientMgmt, "limit"))
-
-	r.Post("/register_broker", s.change(s.registerBroker))
-	r.Put("/delete_broker/{broker_id}", s.change(s.deleteBroker))
-	r.Put("/broker_registration_change", s.change(s.changeRegistration))
-	r.Post("/create_topic", s.change(s.createTopic))
-	r.Post("/create_partition", s.change(s.createPartition))
-	r.Post("/register_producer/{broker_id}", s.change(s.registerProducer))
-
-	s.addHealth(r)
-	s.profiles(r)
-	if s.config.Metrics != nil {
-		r.Get(metricsPath, s.describing(s.config.Metrics.ServeHTTP))
-	}
-	return r
-}
-
 // read returns the handler of a route that changes nothing. The route accepts the named query
 // parameters and no body.
 func (s *Server) read(serve func(http.ResponseWriter, *http.Request) error, parameters ...string) http.HandlerFunc {
@@ -302,12 +265,13 @@ func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *problem {
 		return p
 	}
 	defer release()
-	return parseBody(body, &struct{}{})
+	return parseBody(body, &noBody{})
 }
 
 // change returns the handler of a route that changes metadata. The active controller serves it; any
 // other node forwards the request.
-func (s *Server) change(serve func(*changeRequest) (result any, err error)) http.HandlerFunc {
+func (s *Server) change(row route) http.HandlerFunc {
+	parameters := row.queryNames()
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.config.ReadOnly {
 			writeProblem(w, s.readOnly(r))
@@ -318,7 +282,7 @@ func (s *Server) change(serve func(*changeRequest) (result any, err error)) http
 				"A web page of another site sent this request: %v. Use a tool such as curl instead.", err))
 			return
 		}
-		if err := checkParameters(r, nil); err != nil {
+		if err := checkParameters(r, parameters); err != nil {
 			writeProblem(w, err)
 			return
 		}
@@ -334,31 +298,21 @@ func (s *Server) change(serve func(*changeRequest) (result any, err error)) http
 			s.forward(w, r.WithContext(ctx), body)
 			return
 		}
-		s.commit(w, r, &changeRequest{Request: r, ctx: ctx, body: body, from: s.caller(r)}, serve)
+		result, failure := row.change.serve(&changeRequest{Request: r, ctx: ctx, body: body, from: s.caller(r)})
+		if failure != nil {
+			s.fail(w, r, failure, unknownOutcome())
+			return
+		}
+		writeJSON(w, row.success(), result)
 	}
-}
-
-func (s *Server) commit(w http.ResponseWriter, r *http.Request, c *changeRequest,
-	serve func(*changeRequest) (any, error)) {
-	result, err := serve(c)
-	if err != nil {
-		s.fail(w, r, err, unknownOutcome())
-		return
-	}
-	status := http.StatusOK
-	if c.created {
-		status = http.StatusCreated
-	}
-	writeJSON(w, status, result)
 }
 
 // changeRequest is a request to change metadata.
 type changeRequest struct {
 	*http.Request
-	ctx     context.Context // ends after the CommitTimeout
-	body    []byte
-	from    access.Caller
-	created bool // set by the route if the change created something
+	ctx  context.Context // ends after the CommitTimeout
+	body []byte
+	from access.Caller
 }
 
 // writeJSON writes a response that fits into memory.

@@ -31,6 +31,13 @@ type partitionJSON struct {
 	LastKnownELR           []int32        `json:"lastKnownElr"`
 }
 
+// topicJSON is what byPartition streams.
+type topicJSON struct {
+	Name       string          `json:"name"`
+	TopicID    records.UUID    `json:"topicId"`
+	Partitions []partitionJSON `json:"partitions"`
+}
+
 // byPartition returns the JSON of a topic, one partition at a time, because a topic can have
 // thousands.
 func byPartition(t *image.Topic) streamed {
@@ -81,6 +88,12 @@ func (s *Server) getTopic(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// allPartitionsJSON is what getPartitions streams.
+type allPartitionsJSON struct {
+	Offset     int64                `json:"offset"`
+	Partitions []topicPartitionJSON `json:"partitions"`
+}
+
 // getPartitions returns the partitions of all topics, or of one.
 func (s *Server) getPartitions(w http.ResponseWriter, r *http.Request) error {
 	img := s.config.Controller.Image()
@@ -127,17 +140,23 @@ func partitions(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {
 // createTopicVersion is the newest version of CreateTopics. Its response contains the topic id.
 const createTopicVersion = 7
 
+type createTopicBody struct {
+	Name              string    `json:"name"`
+	NumPartitions     *int32    `json:"numPartitions"`
+	ReplicationFactor *int16    `json:"replicationFactor"`
+	Configs           stringMap `json:"configs"`
+}
+
+type createdTopicJSON struct {
+	Name              string       `json:"name"`
+	TopicID           records.UUID `json:"topicId"`
+	NumPartitions     int32        `json:"numPartitions"`
+	ReplicationFactor int16        `json:"replicationFactor"`
+	Offset            int64        `json:"offset"`
+}
+
 // createTopic creates one topic. As in Kafka, missing fields get the controller's defaults.
-func (s *Server) createTopic(r *changeRequest) (any, error) {
-	var body struct {
-		Name              string    `json:"name"`
-		NumPartitions     *int32    `json:"numPartitions"`
-		ReplicationFactor *int16    `json:"replicationFactor"`
-		Configs           stringMap `json:"configs"`
-	}
-	if p := parseBody(r.body, &body); p != nil {
-		return nil, p
-	}
+func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTopicJSON, error) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = body.Name
 	topic.NumPartitions = -1
@@ -160,7 +179,7 @@ func (s *Server) createTopic(r *changeRequest) (any, error) {
 	req.Topics = append(req.Topics, topic)
 	resp, err := s.config.Controller.Handle(r.ctx, r.from, req)
 	if err != nil {
-		return nil, err
+		return createdTopicJSON{}, err
 	}
 	created := resp.(*kmsg.CreateTopicsResponse).Topics[0]
 	if e := kerr.TypedErrorForCode(created.ErrorCode); e != nil {
@@ -168,45 +187,37 @@ func (s *Server) createTopic(r *changeRequest) (any, error) {
 		if created.ErrorMessage != nil {
 			message = *created.ErrorMessage
 		}
-		return nil, kafkaProblem(e, message)
+		return createdTopicJSON{}, kafkaProblem(e, message)
 	}
-	r.created = true
 	offset := s.config.Controller.Image().EndOffset()
-	return struct {
-		Name              string       `json:"name"`
-		TopicID           records.UUID `json:"topicId"`
-		NumPartitions     int32        `json:"numPartitions"`
-		ReplicationFactor int16        `json:"replicationFactor"`
-		Offset            int64        `json:"offset"`
-	}{created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset}, nil
+	return createdTopicJSON{created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset}, nil
+}
+
+type createPartitionBody struct {
+	TopicName   *string       `json:"topicName"`
+	TopicID     *records.UUID `json:"topicId"`
+	PartitionID *int32        `json:"partitionId"`
+	Replicas    idList        `json:"replicas"`
+}
+
+type createdPartitionJSON struct {
+	TopicID     records.UUID `json:"topicId"`
+	PartitionID int32        `json:"partitionId"`
+	Offset      int64        `json:"offset"`
 }
 
 // createPartition adds the next partition to a topic.
-func (s *Server) createPartition(r *changeRequest) (any, error) {
-	var body struct {
-		TopicName   *string       `json:"topicName"`
-		TopicID     *records.UUID `json:"topicId"`
-		PartitionID *int32        `json:"partitionId"`
-		Replicas    idList        `json:"replicas"`
-	}
-	if p := parseBody(r.body, &body); p != nil {
-		return nil, p
-	}
+func (s *Server) createPartition(r *changeRequest, body createPartitionBody) (createdPartitionJSON, error) {
 	partition := plan.NewPartition{PartitionID: body.PartitionID, Replicas: body.Replicas}
 	if body.TopicName != nil {
 		partition.TopicName = *body.TopicName
 	}
 	if body.TopicID != nil {
 		if *body.TopicID == records.ZeroUUID {
-			return nil, badRequest("The field topicId is zero, which no topic has; correct or omit it.")
+			return createdPartitionJSON{}, badRequest("The field topicId is zero, which no topic has; correct or omit it.")
 		}
 		partition.TopicID = *body.TopicID
 	}
 	a, err := s.config.Controller.CreatePartition(r.ctx, r.from, partition)
-	r.created = true
-	return struct {
-		TopicID     records.UUID `json:"topicId"`
-		PartitionID int32        `json:"partitionId"`
-		Offset      int64        `json:"offset"`
-	}{a.TopicID, a.PartitionID, a.Offset}, refused(a, err)
+	return createdPartitionJSON{a.TopicID, a.PartitionID, a.Offset}, refused(a, err)
 }

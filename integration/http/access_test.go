@@ -103,6 +103,8 @@ var routes = map[string]struct {
 
 	"POST /register_producer/{broker_id}": {url: "/register_producer/6"},
 
+	"GET /openapi.json": {url: "/openapi.json", own: true},
+
 	"GET /debug/pprof/*":       {url: "/debug/pprof/"},
 	"GET /debug/pprof/profile": {url: "/debug/pprof/profile?seconds=1"},
 	"GET /debug/pprof/symbol":  {url: "/debug/pprof/symbol"},

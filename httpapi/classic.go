@@ -1,0 +1,62 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"yakt/controller"
+)
+
+// classicRoutes returns the fourteen routes that have a verb or a role in their path.
+func (s *Server) classicRoutes() []route {
+	broker := []param{{name: "broker_id", schema: brokerIDSchema()}}
+	since := []param{
+		{name: "timestamp", description: "Milliseconds since 1970, or a time as in RFC 3339. Start with 0.",
+			schema: schema{AnyOf: []schema{integerFrom(0), {Type: types{"string"}, Format: "date-time"}}}},
+		{name: "limit", description: "About how many changes to return.", schema: integerIn(1, controller.MaxChanges)},
+	}
+	return []route{{
+		method: "GET", pattern: "/get_metadata", summary: "Read all metadata",
+		describes: true, read: s.getMetadata, responses: jsonOf[metadataJSON](),
+	}, {
+		method: "GET", pattern: "/get_all_brokers", summary: "Read the registrations of all brokers",
+		describes: true, read: s.getAllBrokers, responses: jsonOf[allBrokersJSON](),
+	}, {
+		method: "GET", pattern: "/get_broker/{broker_id}", summary: "Read the registration of a broker",
+		parameters: broker, describes: true, read: s.getBroker, responses: jsonOf[brokerJSON](),
+	}, {
+		method: "GET", pattern: "/get_topic/{topic_name}", summary: "Read the partitions of a topic",
+		parameters: []param{{name: "topic_name", schema: topicNameSchema()}},
+		read:       s.getTopic, responses: jsonOf[topicJSON](),
+	}, {
+		method: "GET", pattern: "/get_partitions", summary: "Read the partitions of all topics, or of one",
+		parameters: []param{{name: "topic", schema: topicNameSchema()}}, problems: []int{http.StatusNotFound},
+		read: s.getPartitions, responses: jsonOf[allPartitionsJSON](),
+	}, {
+		method: "GET", pattern: "/get_producer_ids", summary: "Read the blocks of producer ids",
+		describes: true, read: s.getProducerIDs, responses: jsonOf[allProducerIDsJSON](),
+	}, {
+		method: "GET", pattern: "/broker_mgmt/{timestamp}", summary: "Read the metadata records after a time",
+		parameters: since, describes: true, read: s.brokerMgmt, responses: jsonOf[brokerChangesJSON](),
+	}, {
+		method: "GET", pattern: "/client_mgmt/{timestamp}", summary: "Read the records for clients after a time",
+		parameters: since, read: s.clientMgmt, responses: jsonOf[clientChangesJSON](),
+	}, {
+		method: "POST", pattern: "/register_broker", summary: "Register a broker that has no process",
+		change: changeBy(s.registerBroker),
+	}, {
+		method: "PUT", pattern: "/delete_broker/{broker_id}", summary: "Unregister a broker",
+		parameters: broker, change: changeBy(s.deleteBroker),
+	}, {
+		method: "PUT", pattern: "/broker_registration_change", summary: "Change the registration of a broker",
+		change: changeBy(s.changeRegistration),
+	}, {
+		method: "POST", pattern: "/create_topic", summary: "Create a topic",
+		change: changeBy(s.createTopic), status: http.StatusCreated,
+	}, {
+		method: "POST", pattern: "/create_partition", summary: "Add the next partition to a topic",
+		change: changeBy(s.createPartition), status: http.StatusCreated,
+	}, {
+		method: "POST", pattern: "/register_producer/{broker_id}", summary: "Allocate a block of producer ids",
+		parameters: broker, change: changeBy(s.registerProducer),
+	}}
+}

@@ -1,0 +1,212 @@
+package httpapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/records"
+)
+
+// The schemas of /openapi.json come from Go types. A response follows the rules of encoding/json,
+// and a body those of parseBody. Three tags add what a type cannot say:
+//
+//	doc:"…"          the description of a field
+//	enum:"a,b"       all values of a string
+//	nullable:"true"  a list or a map of a response may be null
+//
+// A type with its own encoding has a method schema. Libraries for this job know neither the rules
+// of parseBody nor unexported methods, and adapting one takes as much code as this file has.
+
+// schema is a JSON Schema, as far as the routes need it. The zero value allows any JSON.
+type schema struct {
+	Ref         string   `json:"$ref,omitempty"`
+	Description string   `json:"description,omitempty"`
+	Type        types    `json:"type,omitempty"`
+	AnyOf       []schema `json:"anyOf,omitempty"`
+	Not         *schema  `json:"not,omitempty"`
+
+	Format    string   `json:"format,omitempty"`
+	Enum      []string `json:"enum,omitempty"`
+	Pattern   string   `json:"pattern,omitempty"`
+	MaxLength int      `json:"maxLength,omitempty"`
+	Minimum   *int64   `json:"minimum,omitempty"`
+	Maximum   *int64   `json:"maximum,omitempty"`
+
+	Items      *schema           `json:"items,omitempty"`
+	Properties map[string]schema `json:"properties,omitempty"`
+	Required   []string          `json:"required,omitempty"`
+	Others     *schema           `json:"additionalProperties,omitempty"`
+}
+
+// MarshalJSON writes the schema that allows nothing as false, which more tools understand.
+func (s schema) MarshalJSON() ([]byte, error) {
+	if reflect.DeepEqual(s, nothing()) {
+		return []byte("false"), nil
+	}
+	type plain schema
+	return encode(plain(s))
+}
+
+// types names the JSON types that a value may have.
+type types []string
+
+// MarshalJSON writes a single type without a list, which more tools understand.
+func (t types) MarshalJSON() ([]byte, error) {
+	if len(t) == 1 {
+		return encode(t[0])
+	}
+	return encode([]string(t))
+}
+
+func nothing() schema { return schema{Not: new(schema)} }
+
+func stringSchema() schema { return schema{Type: types{"string"}} }
+
+func booleanSchema() schema { return schema{Type: types{"boolean"}} }
+
+func integerFrom(least int64) schema { return schema{Type: types{"integer"}, Minimum: &least} }
+
+func integerIn(least, most int64) schema {
+	return schema{Type: types{"integer"}, Minimum: &least, Maximum: &most}
+}
+
+func brokerIDSchema() schema { return integerIn(0, math.MaxInt32) }
+
+func topicNameSchema() schema {
+	return schema{Type: types{"string"}, Pattern: "^[a-zA-Z0-9._-]+$", MaxLength: 249}
+}
+
+// orNull returns a schema that also allows null.
+func (s schema) orNull() schema {
+	switch {
+	case s.Ref != "" || s.Enum != nil || s.AnyOf != nil:
+		return schema{AnyOf: []schema{s, {Type: types{"null"}}}}
+	case s.Type != nil && !slices.Contains(s.Type, "null"):
+		s.Type = append(slices.Clip(s.Type), "null")
+	}
+	return s
+}
+
+// schemas makes the schemas of one document. Structs with a name become its components.
+type schemas struct {
+	components map[string]schema
+	names      map[reflect.Type]string
+}
+
+// ofBody returns the schema of a struct that parseBody reads.
+func (c *schemas) ofBody(t reflect.Type) schema {
+	s := schema{Type: types{"object"}, Properties: map[string]schema{}, Others: new(nothing())}
+	for f := range t.Fields() {
+		name := f.Tag.Get("json")
+		s.Properties[name] = c.ofField(f, optional(f.Type))
+		if !optional(f.Type) {
+			s.Required = append(s.Required, name)
+		}
+	}
+	return s
+}
+
+// of returns the schema of a type.
+func (c *schemas) of(t reflect.Type) schema {
+	if t.Kind() == reflect.Pointer {
+		return c.of(t.Elem()).orNull()
+	}
+	switch v := reflect.New(t).Interface().(type) {
+	case interface{ schema() schema }:
+		return v.schema()
+	case *records.UUID:
+		return schema{Type: types{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}
+	case *time.Time:
+		return schema{Type: types{"string"}, Format: "date-time"}
+	case json.Marshaler:
+		return schema{}
+	case interface{ MarshalText() ([]byte, error) }:
+		return stringSchema()
+	}
+	switch t.Kind() {
+	case reflect.Bool:
+		return booleanSchema()
+	case reflect.String:
+		return stringSchema()
+	case reflect.Int8, reflect.Int16, reflect.Int32:
+		return integerIn(-1<<(t.Bits()-1), 1<<(t.Bits()-1)-1)
+	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
+		return integerIn(0, 1<<t.Bits()-1)
+	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64:
+		return schema{Type: types{"integer"}, Format: "int64"}
+	case reflect.Float32, reflect.Float64:
+		return schema{Type: types{"number"}}
+	case reflect.Slice, reflect.Array:
+		return schema{Type: types{"array"}, Items: new(c.of(t.Elem()))}
+	case reflect.Map:
+		return schema{Type: types{"object"}, Others: new(c.of(t.Elem()))}
+	case reflect.Struct:
+		return c.ofStruct(t)
+	}
+	panic(fmt.Sprintf("httpapi: no schema of %v", t))
+}
+
+// ofStruct returns the schema of a struct in a response. It allows further fields, because later
+// versions may add some.
+func (c *schemas) ofStruct(t reflect.Type) schema {
+	if t.Name() == "" {
+		return c.withFields(schema{}, t)
+	}
+	name, known := c.names[t]
+	if !known {
+		name = capitalized(strings.TrimSuffix(t.Name(), "JSON"))
+		if _, taken := c.components[name]; taken {
+			name = capitalized(path.Base(t.PkgPath())) + capitalized(t.Name())
+		}
+		c.names[t], c.components[name] = name, schema{} // its fields may refer to it
+		c.components[name] = c.withFields(schema{}, t)
+	}
+	return schema{Ref: "#/components/schemas/" + name}
+}
+
+// withFields adds the fields of a struct to s.
+func (c *schemas) withFields(s schema, t reflect.Type) schema {
+	if s.Type == nil {
+		s.Type, s.Properties = types{"object"}, map[string]schema{}
+	}
+	for f := range t.Fields() {
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch {
+		case f.Anonymous && name == "":
+			s = c.withFields(s, f.Type)
+		case f.IsExported() && name != "-":
+			name = cmp.Or(name, f.Name)
+			omitted := strings.Contains(options, "omit")
+			s.Properties[name] = c.ofField(f, !omitted && (f.Type.Kind() == reflect.Pointer || f.Tag.Get("nullable") != ""))
+			if !omitted && !slices.Contains(s.Required, name) {
+				s.Required = append(s.Required, name)
+			}
+		}
+	}
+	return s
+}
+
+func (c *schemas) ofField(f reflect.StructField, nullable bool) schema {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	s := c.of(t)
+	if values := f.Tag.Get("enum"); values != "" {
+		s.Enum = strings.Split(values, ",")
+	}
+	if nullable {
+		s = s.orNull()
+	}
+	s.Description = f.Tag.Get("doc")
+	return s
+}
+
+func capitalized(word string) string { return strings.ToUpper(word[:1]) + word[1:] }
