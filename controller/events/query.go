@@ -1,0 +1,64 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// History has the events of one node. Any goroutine may call it.
+type History interface {
+	// Read returns the events that match a query. It includes what this node has committed before
+	// the call, unless the history has fallen far behind.
+	Read(context.Context, Query) (Page, error)
+}
+
+// ErrAhead means that a query names a position that this node has not reached.
+var ErrAhead = errors.New("this node has not reached that event")
+
+// Query selects events. The zero value selects the newest ones.
+//
+// GET /v1/events has the parameters since, topic, broker, principal, type, after, before and limit,
+// and returns a Page. With Accept: text/event-stream, it sends each Event as a message without a
+// name, from Last-Event-ID, after, since or the present on. A message named end has the problem that
+// ends the stream.
+type Query struct {
+	Since     time.Time
+	Topic     string
+	Broker    *int32 // matches Event.Broker and Event.Brokers
+	Principal string
+	Types     []Type // nil: all
+
+	// ByTopic replaces each event that stands for many partitions with events for their topics.
+	// A Topic implies it.
+	ByTopic bool
+
+	// With After, or with Since and no Before, the page has the oldest events that match. Otherwise
+	// it has the newest.
+	After, Before *Position
+	Limit         int // 0: 100. A page of large events has fewer.
+
+	// Follow makes Read wait until there is something after After, even if it does not match.
+	// Without After and Since, the page is empty and its Next is the present.
+	Follow bool
+	// Hurry makes Read return a gap at once, although another node may be about to fill it.
+	Hurry bool
+	// Show reports whether the caller may see an event, and may remove parts of it. The event has
+	// no Text yet. Nil shows everything.
+	Show func(*Event) bool
+}
+
+// Page is a part of the history.
+type Page struct {
+	Events []Event `json:"events"` // the oldest first
+	// Next continues with later events, as the parameter after. More tells that there may be some.
+	Next string `json:"next"`
+	More bool   `json:"more"`
+	// Previous continues a page of the newest events with earlier ones, as the parameter before.
+	// It is absent if there are none.
+	Previous string `json:"previous,omitempty"`
+	// Begins is the time from which on this node has a history. Whole tells that this is the
+	// creation of the cluster.
+	Begins time.Time `json:"begins"`
+	Whole  bool      `json:"whole"`
+}

@@ -1,0 +1,259 @@
+package events
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Sentence returns the Text of an event. It is one line of printable characters, because it quotes
+// all unusual names and values.
+func (e *Event) Sentence() string {
+	subject := "Broker " + e.broker()
+	switch e.Type {
+	case TopicCreated:
+		return fmt.Sprintf("Topic %s was created with %s%s.", word(e.Topic), count(e.Count, "partition"), e.values())
+	case TopicDeleted:
+		return fmt.Sprintf("Topic %s was deleted with its %s.", word(e.Topic), count(e.Count, "partition"))
+	case TopicConfigured:
+		return fmt.Sprintf("The configs of topic %s changed%s.", word(e.Topic), e.values())
+	case PartitionsAdded:
+		return fmt.Sprintf("Topic %s grew from %s to %s partitions.",
+			word(e.Topic), e.before("partitions"), e.after("partitions"))
+	case PartitionsChanged:
+		return e.partitions("Partition") + " changed" + e.because() + e.changes() + "."
+	case ReassignmentStarted:
+		return "A reassignment of " + e.partitions("partition") + " started" + e.changes() + "."
+	case ReassignmentEnded:
+		verb := " completed"
+		if e.Cause == Reassignment && len(e.Partitions) > 0 && e.Partitions[0].cancelled() {
+			verb = " was cancelled"
+		} else if len(e.Partitions) == 0 {
+			verb = " ended"
+		}
+		return "The reassignment of " + e.partitions("partition") + verb + e.changes() + "."
+	case BrokerRegistered:
+		return subject + " registered" + e.values() + e.effect() + "."
+	case BrokerUnregistered:
+		return subject + " was unregistered" + e.effect() + "."
+	case BrokerFenced:
+		why := map[Cause]string{SessionExpired: " because its heartbeats stopped", Shutdown: " to shut down"}
+		return subject + " was fenced" + why[e.Cause] + e.effect() + "."
+	case BrokerUnfenced:
+		return subject + " was unfenced" + e.effect() + "."
+	case BrokerStopping:
+		return subject + " began a controlled shutdown" + e.effect() + "."
+	case BrokerChanged:
+		if e.Cause == DirectoryFailed {
+			return subject + " lost a log directory" + e.effect() + "."
+		}
+		return subject + " changed" + e.values() + e.effect() + "."
+	case BrokerConfigured:
+		if e.Broker == nil {
+			return "The default configs of all brokers changed" + e.values() + "."
+		}
+		return "The configs of broker " + e.broker() + " changed" + e.values() + "."
+	case ACLCreated:
+		return "An ACL was created: " + e.acl(e.after) + "."
+	case ACLDeleted:
+		return "An ACL was deleted: " + e.acl(e.before) + "."
+	case Gap:
+		return fmt.Sprintf("This node lacks the events from offset %d to %s.",
+			e.Offset, e.ID[strings.IndexByte(e.ID, '-')+1:])
+	}
+	if sentence, ok := sentences[e.Type]; ok {
+		return strings.Replace(sentence, "NAME", word(e.Name), 1) + e.values() + "."
+	}
+	return word(string(e.Type)) + e.values() + "." // of a later release
+}
+
+var sentences = map[Type]string{
+	ControllerRegistered:   "Controller NAME registered",
+	ControllerUnregistered: "Controller NAME was unregistered",
+	ControllerElected:      "Controller NAME became the active controller",
+	VotersChanged:          "The quorum changed",
+	ClusterContinued:       "Controller NAME continued the cluster after a migration, a restore or a recovery",
+	FeatureChanged:         "Feature NAME changed",
+	UserChanged:            "The credentials of user NAME changed",
+	TokenChanged:           "A delegation token of NAME changed",
+	QuotaChanged:           "The quotas of NAME changed",
+	GroupConfigured:        "The configs of group NAME changed",
+	MetricsConfigured:      "The client metrics subscription NAME changed",
+}
+
+var reasons = map[Cause]string{
+	SessionExpired:  " because the heartbeats of broker ID stopped",
+	Fenced:          " because broker ID was fenced",
+	Shutdown:        " because broker ID shut down",
+	Unfenced:        " because broker ID was unfenced",
+	Registered:      " because broker ID registered again",
+	Unregistered:    " because broker ID was unregistered",
+	DirectoryFailed: " because broker ID lost a log directory",
+	LeaderRequest:   " at the request of leader ID",
+	Election:        " in an election",
+	Balancing:       " to balance the leaders",
+	Reassignment:    " in a reassignment",
+}
+
+func (e *Event) because() string { return strings.Replace(reasons[e.Cause], "ID", e.broker(), 1) }
+
+func (e *Event) broker() string {
+	if e.Broker == nil {
+		return "?"
+	}
+	return strconv.Itoa(int(*e.Broker))
+}
+
+// partitions names the partitions of an event. noun precedes a single one.
+func (e *Event) partitions(noun string) string {
+	switch {
+	case len(e.Partitions) == 1:
+		return fmt.Sprintf("%s %s-%d", noun, word(e.Topic), e.Partitions[0].ID)
+	case e.Topic != "":
+		return count(e.Count, "partition") + " of topic " + word(e.Topic)
+	}
+	return count(e.Count, "partition")
+}
+
+// changes describes a single partition in full, and several by their leaders.
+func (e *Event) changes() string {
+	if len(e.Partitions) != 1 {
+		return e.leaders(": ")
+	}
+	before, after := e.Partitions[0].Before, e.Partitions[0].After
+	var parts []string
+	add := func(name string, before, after []int32) {
+		if !slices.Equal(before, after) {
+			parts = append(parts, name+" "+ids(before)+" → "+ids(after))
+		}
+	}
+	add("leader", []int32{before.Leader}, []int32{after.Leader})
+	add("replicas", before.Replicas, after.Replicas)
+	add("ISR", before.ISR, after.ISR)
+	add("ELR", before.ELR, after.ELR)
+	if e.Type == ReassignmentStarted && len(after.Removing) > 0 {
+		parts = append(parts, "removing "+ids(after.Removing))
+	}
+	return joined(": ", parts)
+}
+
+// effect describes what the change of a broker did to partitions.
+func (e *Event) effect() string {
+	if e.Count == 0 {
+		return ""
+	}
+	return "; " + count(e.Count, "partition") + " changed" + e.leaders(", ")
+}
+
+func (e *Event) leaders(prefix string) string {
+	var parts []string
+	if e.Leaders > 0 {
+		parts = append(parts, number(e.Leaders)+" got a new leader")
+	}
+	if e.Offline > 0 {
+		parts = append(parts, number(e.Offline)+" went offline")
+	}
+	return joined(prefix, parts)
+}
+
+func (p Partition) cancelled() bool {
+	kept := func(id int32) bool { return slices.Contains(p.After.Replicas, id) }
+	return slices.ContainsFunc(p.Before.Removing, kept) || len(p.Before.Adding) > 0 && !kept(p.Before.Adding[0])
+}
+
+// values lists the first values of an event.
+func (e *Event) values() string {
+	const most = 5
+	var parts []string
+	for _, v := range e.Values[:min(len(e.Values), most)] {
+		text := word(v.Name)
+		switch {
+		case v.Secret && v.After == nil:
+			text += " removed"
+		case v.Secret:
+			text += " set (not recorded)"
+		case v.Before == nil && v.After != nil:
+			text += " = " + word(*v.After)
+		case v.After == nil && v.Before != nil:
+			text += " removed (was " + word(*v.Before) + ")"
+		case v.After != nil:
+			text += " " + word(*v.Before) + " → " + word(*v.After)
+		}
+		parts = append(parts, text)
+	}
+	if len(e.Values) > most {
+		parts = append(parts, fmt.Sprintf("and %d more", len(e.Values)-most))
+	}
+	return joined(": ", parts)
+}
+
+func (e *Event) acl(value func(string) string) string {
+	get := func(name string) string { return word(value(name)) }
+	return fmt.Sprintf("%s %s from %s to %s on %s %s (%s)", get("permission"), get("principal"), get("host"),
+		get("operation"), get("resourceType"), get("resourceName"), get("patternType"))
+}
+
+func (e *Event) before(name string) string {
+	for _, v := range e.Values {
+		if v.Name == name && v.Before != nil {
+			return *v.Before
+		}
+	}
+	return ""
+}
+
+func (e *Event) after(name string) string {
+	for _, v := range e.Values {
+		if v.Name == name && v.After != nil {
+			return *v.After
+		}
+	}
+	return ""
+}
+
+// word returns a text as it is if it looks like a name or a number, and otherwise its beginning in
+// quotes. So no text can pass for a part of the sentence.
+func word(text string) string {
+	const most = 250
+	unusual := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\\' }
+	switch {
+	case len(text) > most:
+		return strconv.Quote(strings.ToValidUTF8(text[:most], "")) + "…"
+	case text == "" || strings.ContainsFunc(text, unusual):
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+func joined(prefix string, parts []string) string {
+	if len(parts) == 0 {
+		return ""
+	}
+	return prefix + strings.Join(parts, ", ")
+}
+
+func ids(brokers []int32) string {
+	if len(brokers) == 0 || brokers[0] < 0 {
+		return "none"
+	}
+	parts := make([]string, len(brokers))
+	for i, id := range brokers {
+		parts[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(parts, ",")
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return number(n) + " " + noun
+}
+
+func number(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+}
