@@ -63,8 +63,10 @@ func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
 	return lockApache(fs, dir)
 }
 
-// belongsToYakt reports whether a directory has a database, and no segments. A mistaken start may
+// BelongsToYakt reports whether a directory has a database, and no segments. A mistaken start may
 // have left an empty database in a directory of Apache Kafka.
+func BelongsToYakt(dir string) bool { return belongsToYakt(vfs.Default, dir) }
+
 func belongsToYakt(fs vfs.FS, dir string) bool {
 	_, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir))
 	names, _ := fs.List(fs.PathJoin(dir, store.MetadataDir))

@@ -15,6 +15,7 @@ import (
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
 	Sources
+	TakeOver onOff `env:"YAKT_TAKE_OVER" help:"Replace Apache's controller of that file, and continue its log."`
 
 	kong.Plugins // one struct, with a field for each flag
 }

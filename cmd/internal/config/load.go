@@ -97,6 +97,7 @@ func read(f Flags) (s Settings, problems []error) {
 	if image {
 		s.useImageDefaults()
 	}
+	problems = append(problems, s.useApacheDir(f))
 	for row, text := range f.given(&s) {
 		_, name, _ := row.flag()
 		if err := row.Value.set(text); err != nil {
@@ -133,9 +134,9 @@ func (s *Settings) withOrigin(err error, file string) error {
 const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
 
 // useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
-// not for one that joins with -e.
+// not for one that joins with -e or takes over.
 func (s *Settings) useImageClusterID(id string) error {
-	if s.isNew() && s.peers == nil {
+	if s.isNew() && s.peers == nil && !s.TakeOver {
 		id = cmp.Or(id, imageClusterID)
 	}
 	for row := range flagRows(s) {

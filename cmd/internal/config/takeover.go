@@ -1,0 +1,35 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"path/filepath"
+
+	"yakt/raftlog/migrate"
+)
+
+const (
+	// apacheDefaultDir is Kafka's default of log.dirs.
+	apacheDefaultDir = "/tmp/kafka-logs"
+	// ownFolder is the default data directory with --take-over, inside Apache's directory. That is the
+	// only place which is sure to be writable and on the same volume.
+	ownFolder = "yakt"
+)
+
+// useApacheDir notes the directory that the properties name. It runs before -d can replace it.
+func (s *Settings) useApacheDir(f Flags) error {
+	s.TakeOver = bool(f.TakeOver)
+	if f.HasProperties() {
+		s.ApacheDir = cmp.Or(s.DataDir, apacheDefaultDir)
+	}
+	switch {
+	case !s.TakeOver:
+	case s.ApacheDir == "":
+		return errors.New("--take-over needs the settings of Apache's controller; add --config with its file")
+	case migrate.BelongsToYakt(s.ApacheDir): // there is nothing to take over
+		s.DataDir = s.ApacheDir
+	default:
+		s.DataDir = filepath.Join(s.ApacheDir, ownFolder)
+	}
+	return nil
+}
