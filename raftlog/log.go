@@ -87,6 +87,8 @@ type Config struct {
 	Dial      link.Dialer  // nil: this node connects to no other
 	// Sender recognizes the other end of an accepted connection. Nil: it may do everything.
 	Sender func(net.Conn) Sender
+	// Questions answers the kinds of questions from 128 on, also while Open waits. Optional.
+	Questions map[byte]Answerer
 
 	Advertise    string // host:port where brokers and other nodes reach this node
 	ListenerName string // default CONTROLLER

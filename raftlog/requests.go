@@ -38,11 +38,18 @@ func appendRequest(b []byte, r quorum.Request) []byte {
 	return b
 }
 
-func readRequest(r io.Reader) (req quorum.Request, err error) {
-	kind, err := readHead(r)
+// beginRequest sets the deadlines of a connection, and reads the kind of its request.
+func beginRequest(c net.Conn) (kind byte, err error) {
+	now := time.Now()
+	err = errors.Join(c.SetReadDeadline(now.Add(requestTimeout)), c.SetWriteDeadline(now.Add(quorum.AskTimeout)))
 	if err != nil {
-		return req, err
+		return 0, err
 	}
+	return readHead(c)
+}
+
+// readRequest reads what follows the kind.
+func readRequest(r io.Reader, kind byte) (req quorum.Request, err error) {
 	req.Kind = quorum.RequestKind(kind)
 	if req.Kind < quorum.MayJoin || req.Kind > quorum.AmIMember {
 		return req, fmt.Errorf("request of an unknown kind %d", kind)
@@ -125,12 +132,15 @@ func helloOf(self quorum.Self) link.Hello {
 
 // serveRequest answers the request of another controller or a tool.
 func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
-	now := time.Now()
-	err := errors.Join(c.SetReadDeadline(now.Add(requestTimeout)), c.SetWriteDeadline(now.Add(quorum.AskTimeout)))
-	if err != nil {
+	kind, err := beginRequest(c)
+	if answer := l.config.Questions[kind]; err == nil && answer != nil {
+		answer(ctx, c, from.Sender)
 		return
 	}
-	req, err := readRequest(c)
+	var req quorum.Request
+	if err == nil {
+		req, err = readRequest(c, kind)
+	}
 	if errors.Is(err, io.EOF) {
 		return // the caller only wanted to identify this node
 	}

@@ -23,7 +23,9 @@ func FuzzRequests(f *testing.F) {
 	f.Add(appendReply(nil, quorum.Reply{Outcome: quorum.AskLeader, Why: "why", Leader: leader, Address: "node1:9093"}))
 	f.Add(appendReply(nil, quorum.Reply{Outcome: quorum.Waiting, Cluster: "c"}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if r, err := readRequest(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, appendRequest(nil, r)) {
+		in := bytes.NewReader(data)
+		kind, _ := readHead(in) // 0 after an error, which is no request
+		if r, err := readRequest(in, kind); err == nil && !bytes.HasPrefix(data, appendRequest(nil, r)) {
 			t.Fatalf("%+v from %q", r, data)
 		}
 		r, err := readReply(bytes.NewReader(data))
