@@ -1,0 +1,163 @@
+// Package health answers three questions: is the cluster well, why is a partition not, and what
+// would a stop break. The answers are pure functions of the image and of Facts. The routes send
+// them as JSON, and the commands and the web page only show them.
+//
+//	answers.go     the answers
+//	facts.go       what the image does not know
+//	status.go      the verdict, and the checks of controllers and brokers
+//	partitions.go  the checks of partitions
+//	why.go         the explanation of one partition
+//	stop.go        whether nodes can stop
+package health
+
+import "time"
+
+// MaxListed limits each list of objects or partitions. A total stands beside it. Totals include the
+// partitions of topics that the caller may not describe; lists do not.
+const MaxListed = 100
+
+// Severity says how bad something is.
+type Severity string
+
+// The severities. A Note is a limit of the cluster's design, and leaves the verdict OK.
+const (
+	OK      Severity = "ok"
+	Note    Severity = "note"
+	Warning Severity = "warning" // clients are served, but someone should act
+	Failure Severity = "failure" // some requests fail
+)
+
+// Source says where an answer comes from.
+type Source struct {
+	NodeID   int32     `json:"nodeId"`   // the node that has answered
+	LeaderID int32     `json:"leaderId"` // -1: no majority
+	Offset   int64     `json:"offset"`   // the end of the metadata; 0: the node has none
+	Time     time.Time `json:"time"`
+	Stale    bool      `json:"stale"` // the node may lack the newest metadata
+}
+
+// Report is the health of a cluster.
+type Report struct {
+	Verdict   Severity `json:"verdict"` // ok, warning or failure
+	Summary   string   `json:"summary"`
+	ClusterID string   `json:"clusterId"`
+	Source
+	Checks      []Check      `json:"checks"` // those that have found something, the worst first
+	Controllers []Controller `json:"controllers"`
+	Counts      Counts       `json:"counts"`
+	Partitions  []Partition  `json:"partitions"` // of Counts.Troubled, the worst first
+}
+
+// Check is one finding.
+type Check struct {
+	Code     string   `json:"code"` // stable, such as PARTITIONS_OFFLINE
+	Severity Severity `json:"severity"`
+	Summary  string   `json:"summary"`
+	Objects  []Object `json:"objects"`
+	Total    int      `json:"total"`
+	Remedy   string   `json:"remedy"`
+}
+
+// Object is something that a check has found.
+type Object struct {
+	Kind   string `json:"kind"` // controller, broker, partition or address
+	Name   string `json:"name"` // a node id, TOPIC-PARTITION or HOST:PORT
+	Detail string `json:"detail"`
+}
+
+// Controller is a member of the quorum.
+type Controller struct {
+	ID        int32  `json:"id"`
+	Address   string `json:"address"`
+	Role      string `json:"role"`      // leader, voter or observer
+	Lag       int64  `json:"lag"`       // in records; -1: unknown
+	Reachable bool   `json:"reachable"` // it has just answered
+	CaughtUp  bool   `json:"caughtUp"`  // it had the whole log within the last seconds
+}
+
+// Counts has the size of a cluster.
+type Counts struct {
+	Brokers       int `json:"brokers"`
+	ActiveBrokers int `json:"activeBrokers"`
+	Topics        int `json:"topics"`
+	Partitions    int `json:"partitions"`
+	Troubled      int `json:"troubled"` // partitions whose state is neither ok nor reassigning
+}
+
+// State is the worst that holds for a partition.
+type State string
+
+// The states, the worst first.
+const (
+	Offline         State = "offline"
+	BelowMinISR     State = "below-min-isr"
+	Stuck           State = "reassignment-stuck"
+	UnderReplicated State = "under-replicated"
+	Reassigning     State = "reassigning"
+	Well            State = "ok"
+)
+
+// Partition explains the state of a partition.
+type Partition struct {
+	Topic     string   `json:"topic"`
+	Partition int32    `json:"partition"`
+	State     State    `json:"state"`
+	Severity  Severity `json:"severity"`
+	Reason    string   `json:"reason"`
+	Remedy    string   `json:"remedy"` // empty if there is nothing to do
+
+	Leader   int32   `json:"leader"` // -1: none
+	Replicas []int32 `json:"replicas"`
+	ISR      []int32 `json:"isr"`
+	ELR      []int32 `json:"eligibleLeaderReplicas"`
+	MinISR   int     `json:"minIsr,omitzero"` // missing: unknown, or the caller may not describe configs
+
+	// WaitsFor has the brokers that have to return or catch up. If it is offline, one is enough.
+	WaitsFor []int32 `json:"waitsFor"`
+	// UncleanElection says what such an election would risk. Only offline partitions have it.
+	UncleanElection string `json:"uncleanElection,omitzero"`
+	// LastChange is missing if it is older than the history, or the node has no history.
+	LastChange *Change `json:"lastChange,omitzero"`
+}
+
+// Change is an event of the history.
+type Change struct {
+	Time   time.Time `json:"time"`
+	Offset int64     `json:"offset"`
+	Cause  string    `json:"cause"`  // in words
+	Broker int32     `json:"broker"` // that has caused it; -1: none
+}
+
+// Why explains the partitions of a topic.
+type Why struct {
+	Verdict Severity `json:"verdict"`
+	Summary string   `json:"summary"`
+	Topic   string   `json:"topic"`
+	Source
+	// Partitions has the one that was asked for. Otherwise it has those that are not ok, the worst first.
+	Partitions []Partition `json:"partitions"`
+	Total      int         `json:"total"`
+	// HistoryBegins is missing if the node has no history.
+	HistoryBegins time.Time `json:"historyBegins,omitzero"`
+}
+
+// Answer says whether nodes can stop.
+type Answer string
+
+// The answers.
+const (
+	Yes     Answer = "yes"
+	No      Answer = "no"
+	Unknown Answer = "unknown"
+)
+
+// Stop says what would happen if some nodes stopped together.
+type Stop struct {
+	Answer      Answer  `json:"answer"`
+	Summary     string  `json:"summary"`
+	Brokers     []int32 `json:"brokers"`
+	Controllers []int32 `json:"controllers"`
+	Source
+	// Checks has the reasons against it. A failure means no, and a warning means unknown.
+	Checks []Check `json:"checks"`
+}
