@@ -3,6 +3,7 @@ package sasl
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strconv"
@@ -17,6 +18,13 @@ import (
 type Login struct {
 	mechanism franz.Mechanism
 	user      string
+	http      *httpLogin // nil: a delegation token
+}
+
+// httpLogin has the same credentials for HTTP. Its function keeps them from being printed.
+type httpLogin struct {
+	header func(context.Context) (string, error)
+	hidden bool // SASL never shows them to the network
 }
 
 // ParseLogin returns the login with a password that sasl.mechanism and sasl.jaas.config describe.
@@ -31,6 +39,10 @@ func ParseLogin(mechanism, jaas string) (Login, error) {
 	}
 	auth := scram.Auth{User: name, Pass: password, IsToken: strings.EqualFold(m.options["tokenauth"], "true")}
 	login := Login{user: name}
+	if !auth.IsToken {
+		basic := "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+password))
+		login.http = &httpLogin{func(context.Context) (string, error) { return basic, nil }, mechanism != Plain}
+	}
 	switch mechanism {
 	case ScramSHA256:
 		login.mechanism = auth.AsSha256Mechanism()
@@ -47,6 +59,18 @@ func (l Login) Mechanism() string { return l.mechanism.Name() }
 
 // User returns the name of the user, or the id of a delegation token. It is empty for OAUTHBEARER.
 func (l Login) User() string { return l.user }
+
+// Authorization returns the value of HTTP's header with the same credentials. private reports that
+// nobody else can read the connection. Otherwise it refuses the password of SCRAM.
+func (l Login) Authorization(ctx context.Context, private bool) (string, error) {
+	switch {
+	case l.http == nil:
+		return "", errors.New("HTTP accepts no delegation tokens; authenticate as a user")
+	case l.http.hidden && !private:
+		return "", errors.New("HTTP would show the SCRAM password to the network; use a listener with TLS")
+	}
+	return l.http.header(ctx)
+}
 
 // ClientExchange is the client's side of one login.
 type ClientExchange struct{ session franz.Session }

@@ -45,13 +45,18 @@ func NewLogin(properties map[string]string) (Login, error) {
 			extensions[name] = value
 		}
 	}
-	return Login{mechanism: franz.Oauth(func(ctx context.Context) (franz.Auth, error) {
+	get := func(ctx context.Context) (franz.Auth, error) {
 		text, err := token(ctx)
 		if err != nil {
 			return franz.Auth{}, fmt.Errorf("get a token from %s: %w", properties[tokenURL], err)
 		}
 		return franz.Auth{Token: text, Extensions: extensions}, nil
-	})}, nil
+	}
+	header := func(ctx context.Context) (string, error) {
+		auth, err := get(ctx)
+		return "Bearer " + auth.Token, err
+	}
+	return Login{mechanism: franz.Oauth(get), http: &httpLogin{header: header}}, nil
 }
 
 // tokenSource returns a function that gets a token: from a file, or from an issuer in exchange for

@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"strings"
@@ -45,9 +44,7 @@ func Execute(ctx context.Context, c Command, stdout, stderr io.Writer) error {
 	case result == nil:
 		return err
 	case asJSON:
-		encoder := json.NewEncoder(stdout)
-		encoder.SetIndent("", "  ")
-		return errors.Join(err, encoder.Encode(result))
+		return errors.Join(err, WriteJSON(stdout, result, "  "))
 	}
 	text := bufio.NewWriter(stdout)
 	result.Text(text)

@@ -1,0 +1,171 @@
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/security"
+	"yakt/wire"
+	"yakt/wire/sasl"
+)
+
+const (
+	maxProblem = 64 << 10
+	maxJSON    = 256 << 20
+)
+
+// ErrNoRoute marks the error of a server that runs, but does not serve a path: it has --http=off,
+// or is an older YAKt, Apache's controller or a broker.
+var ErrNoRoute = errors.New("this command needs the HTTP API of a current YAKt controller")
+
+// A Problem is a node's refusal of an HTTP request.
+type Problem struct {
+	Addr   string `json:"-"`
+	Status int    `json:"-"`
+	Detail string `json:"detail"`
+	Name   string `json:"error"` // of Kafka's error; may be empty
+}
+
+func (p *Problem) Error() string { return p.Addr + ": " + cli.Safe(p.Detail) }
+
+// GetJSON is Get for a response with one JSON value.
+func (c *Client) GetJSON(ctx context.Context, addr, path string, into any) error {
+	body, err := c.Get(ctx, addr, path, nil)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if err := json.NewDecoder(io.LimitReader(body, maxJSON)).Decode(into); err != nil {
+		return fmt.Errorf("%s: read the response: %w", addr, cmp.Or(ctx.Err(), err))
+	}
+	return nil
+}
+
+// Get sends GET to a node, with the TLS and the credentials of the client. The path is escaped, and
+// may have a query. The caller closes the body, whose reads fail once ctx ends. Any status but 200
+// is a *Problem or ErrNoRoute. Use Ask to try each server.
+func (c *Client) Get(ctx context.Context, addr, path string, header map[string]string) (io.ReadCloser, error) {
+	req, err := http.NewRequest(http.MethodGet, "http://node"+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Host, req.Close = addr, true
+	req.Header.Set("User-Agent", "yakt")
+	for name, value := range header {
+		req.Header.Set(name, value)
+	}
+	if c.Login == nil {
+		return c.send(ctx, addr, req, nil)
+	}
+	var body io.ReadCloser
+	_, _ = c.Login.Dial(func(login sasl.Login) (net.Conn, error) { // only tries the readings
+		body, err = c.send(ctx, addr, req, &login)
+		if p := new(Problem); errors.As(err, &p) && p.Status == http.StatusUnauthorized {
+			return nil, err
+		}
+		return nil, nil
+	})
+	return body, err
+}
+
+// send sends a request on a connection of its own.
+func (c *Client) send(ctx context.Context, addr string, req *http.Request, login *sasl.Login) (
+	_ io.ReadCloser, err error,
+) {
+	conn, err := security.Connect(ctx, addr, c.TLS)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	closer := closerFunc(func() error {
+		stop()
+		return conn.Close()
+	})
+	defer func() {
+		if err != nil {
+			closer.Close()
+		}
+	}()
+	if login != nil {
+		to, _ := conn.RemoteAddr().(*net.TCPAddr)
+		value, err := login.Authorization(ctx, c.TLS != nil || to != nil && to.IP.IsLoopback())
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", addr, err)
+		}
+		req.Header.Set("Authorization", value)
+	}
+	var resp *http.Response
+	if err = req.Write(conn); err == nil {
+		resp, err = http.ReadResponse(bufio.NewReader(conn), req)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
+	case err != nil:
+		return nil, c.withoutHTTP(ctx, addr)
+	case resp.StatusCode != http.StatusOK:
+		return nil, c.refusal(addr, resp.StatusCode, resp.Body)
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{resp.Body, closer}, nil
+}
+
+type closerFunc func() error
+
+func (f closerFunc) Close() error { return f() }
+
+// refusal returns the error of a response that is not a success.
+func (c *Client) refusal(addr string, status int, body io.Reader) error {
+	p := &Problem{Addr: addr, Status: status}
+	switch err := json.NewDecoder(io.LimitReader(body, maxProblem)).Decode(p); {
+	case err != nil || p.Detail == "":
+		return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
+	case status == http.StatusNotFound && p.Name == "":
+		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w", addr, ErrNoRoute)
+	case status == http.StatusUnauthorized && c.Login == nil:
+		p.Detail = "it requires authentication; add --command-config with security.protocol=SASL_SSL or SASL_PLAINTEXT"
+	}
+	return p
+}
+
+// withoutHTTP asks a server that has not answered HTTP for its Kafka APIs, and says what it is.
+func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
+	conn, err := security.Connect(ctx, addr, c.TLS)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	resp, err := wire.Ask(ctx, conn, "yakt", kmsg.NewPtrApiVersionsRequest())
+	switch {
+	case err != nil && c.TLS == nil:
+		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+
+			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL", addr)
+	case err != nil:
+		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w", addr, err)
+	}
+	serves := func(key kmsg.Key) bool {
+		return slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys,
+			func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == key.Int16() })
+	}
+	switch {
+	case serves(kmsg.Vote):
+		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
+	case !serves(kmsg.BrokerHeartbeat):
+		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
+	}
+	return fmt.Errorf("%s runs with --http=off, or is a signpost; %w; restart it with --http=read, "+
+		"or use `yakt quorum status`", addr, ErrNoRoute)
+}

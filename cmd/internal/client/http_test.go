@@ -1,0 +1,98 @@
+package client
+
+import (
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
+
+	"yakt/integration/harness"
+	"yakt/wire/sasl"
+)
+
+// clientWith returns a client with these properties, or without a file.
+func clientWith(t *testing.T, properties ...string) *Client {
+	t.Helper()
+	var flags Flags
+	if len(properties) > 0 {
+		flags.CommandConfig = filepath.Join(t.TempDir(), "client.properties")
+		if err := os.WriteFile(flags.CommandConfig, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := flags.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func runNode(t *testing.T, s config.Settings) string {
+	t.Helper()
+	s.DataDir = t.TempDir()
+	n, addr := cmdtest.RunNode(t, s)
+	t.Cleanup(func() { cmdtest.StopNode(t, n) })
+	return addr
+}
+
+const scramOfAdmin = "sasl.mechanism=SCRAM-SHA-512\n" +
+	`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password=`
+
+func TestGetUsesTLSAndCredentials(t *testing.T) {
+	ca := harness.NewCA(t)
+	addr := runNode(t, cmdtest.Settings(t, strings.Join(append(ca.Stores(t, "controller"),
+		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms=SCRAM-SHA-512"), "\n"),
+		"--add-scram", "SCRAM-SHA-512=[name=admin,password=secret]"))
+	stores := strings.Join(ca.Stores(t, "admin"), "\n")
+	var got struct{ Offset int64 }
+	get := func(properties ...string) error {
+		return clientWith(t, properties...).GetJSON(t.Context(), addr, "/get_all_brokers", &got)
+	}
+	if err := get(stores, "security.protocol=SASL_SSL", scramOfAdmin+`"secret";`); err != nil || got.Offset == 0 {
+		t.Errorf("offset %d, %v", got.Offset, err)
+	}
+	cmdtest.CheckRefused(t, get(stores, "security.protocol=SASL_SSL", scramOfAdmin+`"wrong";`), "Authentication failed")
+	cmdtest.CheckRefused(t, get(stores, "security.protocol=SSL"), "requires authentication", "--command-config")
+	cmdtest.CheckRefused(t, get(), "if it uses TLS, add --command-config")
+}
+
+func TestGetSaysWhyAServerLacksARoute(t *testing.T) {
+	off := config.Default()
+	off.HTTP = config.HTTPOff
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	current := runNode(t, config.Default())
+	for addr, want := range map[string]string{
+		runNode(t, off):                "--http=off",
+		current:                        "older YAKt",
+		other.Listener.Addr().String(): "not a YAKt controller",
+	} {
+		_, err := clientWith(t).Get(t.Context(), addr, "/v9/future", nil)
+		if !errors.Is(err, ErrNoRoute) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+	_, err := clientWith(t).Get(t.Context(), current, "/get_topic/none", nil)
+	if p := new(Problem); !errors.As(err, &p) || p.Name != "UNKNOWN_TOPIC_OR_PARTITION" {
+		t.Errorf("an unknown topic: %v", err)
+	}
+}
+
+func TestSCRAMPasswordNeverTravelsInTheClear(t *testing.T) {
+	c := clientWith(t, "security.protocol=SASL_PLAINTEXT", scramOfAdmin+`"secret";`)
+	_, err := c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
+		value, err := login.Authorization(t.Context(), false)
+		if value != "" {
+			t.Errorf("the header is %q", value)
+		}
+		return nil, err
+	})
+	cmdtest.CheckRefused(t, err, "TLS")
+}
