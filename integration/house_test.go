@@ -155,7 +155,9 @@ var mayImport = map[string][]string{
 	"controller/internal/fair":      {},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
+	"httpapi/internal/health":       {"records", "controller/image", "controller/query"},
 	"httpapi": {
+		"httpapi/internal/health",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/events", "controller/query",
 		"wire/shares",
@@ -172,7 +174,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/datadir":        {"progress"},
 	"cmd/internal/security":       {"config", "config/source"},
 	"cmd/internal/node":           {"config", "datadir", "history", "metrics", "security"},
-	"cmd/internal/client":         {"config", "config/source", "progress", "security"},
+	"cmd/internal/client":         {"cli", "config", "config/source", "progress", "security"},
 	"cmd/internal/cli":            {},
 	"cmd/internal/cli/events":     {"cli", "client"},
 	"cmd/internal/cli/data":       {"cli", "client", "datadir", "progress"},
@@ -248,7 +250,7 @@ var libraries = map[string][]string{
 	"github.com/xdg-go/scram":           {"wire/sasl"},
 	"github.com/go-jose/go-jose":        {"wire/sasl"},
 
-	"net/http": {"cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl"},
+	"net/http": {"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl"},
 
 	"github.com/anishathalye/porcupine":    {"integration"},
 	"github.com/prometheus/client_golang/": {"cmd"},
@@ -283,6 +285,7 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
+		"httpapi/internal/health",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",
