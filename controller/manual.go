@@ -49,6 +49,15 @@ func (c *Controller) CreatePartition(
 	})
 }
 
+// ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
+func (c *Controller) ChangeTopic(
+	ctx context.Context, from access.Caller, r plan.TopicChange,
+) (plan.ManualResponse, error) {
+	return c.manual(ctx, from, "ChangeTopic", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		return plan.ChangeTopic(v, r)
+	})
+}
+
 // AllocateProducerIDsFor assigns the next block of producer ids to a broker, without a check of its
 // epoch.
 func (c *Controller) AllocateProducerIDsFor(

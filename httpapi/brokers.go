@@ -89,16 +89,25 @@ func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 
 // getBroker returns one registered broker.
 func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
-	id, p := brokerID(parameter(r, "broker_id"))
+	b, p := brokerNamed(s.config.Controller.Image(), parameter(r, "broker_id"))
 	if p != nil {
 		return p
 	}
-	b, ok := s.config.Controller.Image().Broker(id)
-	if !ok {
-		return kafkaProblem(kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker %d is not registered; check the id.", id))
-	}
 	writeJSON(w, http.StatusOK, toBroker(b))
 	return nil
+}
+
+// brokerNamed returns the broker with the id in a path.
+func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
+	id, p := brokerID(text)
+	if p != nil {
+		return nil, p
+	}
+	b, ok := img.Broker(id)
+	if !ok {
+		return nil, kafkaProblem(kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker %d is not registered; check the id.", id))
+	}
+	return b, nil
 }
 
 // brokerResult is the response to a change of a broker. Images from offset on contain the change.

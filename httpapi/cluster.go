@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -173,14 +172,8 @@ func configSets(img *image.Image, visible viewer) iter.Seq[configJSON] {
 	return func(yield func(configJSON) bool) {
 		for _, kind := range kinds {
 			for name := range img.ConfigResources(kind) {
-				if !visible.configs(kind, name) {
-					continue
-				}
-				j := configJSON{kind, name, map[string]string{}}
-				for key, value := range img.Configs(kind, name) {
-					j.Configs[key] = query.PublicConfig(kind, key, value)
-				}
-				if !yield(j) {
+				set := visible.configsOf(img, kind, name)
+				if set != nil && !yield(configJSON{kind, name, set}) {
 					return
 				}
 			}

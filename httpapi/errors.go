@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -83,6 +84,15 @@ func kafkaProblem(e *kerr.Error, message string) *problem {
 	return p
 }
 
+// kafkaError returns the problem for the error of a Kafka response, or nil if it has none.
+func kafkaError(code int16, message *string) error {
+	e := kerr.TypedErrorForCode(code)
+	if e == nil {
+		return nil
+	}
+	return kafkaProblem(e, *cmp.Or(message, new("")))
+}
+
 const checkOutcome = "The outcome is unknown; check the cluster before you retry."
 
 // refused returns the error of a manual operation, or nil if it succeeded.
@@ -150,7 +160,7 @@ func header(w http.ResponseWriter, contentType string) {
 
 func notFound(w http.ResponseWriter, r *http.Request) {
 	writeProblem(w, refuse(http.StatusNotFound,
-		"Unknown path %s; try /get_metadata, /get_all_brokers, /livez or /readyz.", excerpt([]byte(r.URL.Path))))
+		"Unknown path %s; try /v1/topics or /v1/brokers, or see /openapi.json for all.", excerpt([]byte(r.URL.Path))))
 }
 
 // methodNotAllowed lists the methods of the path, also in the Allow header (RFC 9110). chi calls it

@@ -71,6 +71,9 @@ func (f *fakeController) take(ctx context.Context, from access.Caller, request a
 
 func (f *fakeController) Handle(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
 	_, err := f.take(ctx, from, req)
+	if _, ok := req.(*kmsg.DeleteTopicsRequest); ok {
+		return &kmsg.DeleteTopicsResponse{Topics: make([]kmsg.DeleteTopicsResponseTopic, 1)}, err
+	}
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	resp.Topics = append(resp.Topics, f.created)
 	return resp, err
@@ -93,6 +96,11 @@ func (f *fakeController) UnregisterManually(
 
 func (f *fakeController) CreatePartition(
 	ctx context.Context, from access.Caller, r plan.NewPartition) (plan.ManualResponse, error) {
+	return f.take(ctx, from, r)
+}
+
+func (f *fakeController) ChangeTopic(
+	ctx context.Context, from access.Caller, r plan.TopicChange) (plan.ManualResponse, error) {
 	return f.take(ctx, from, r)
 }
 

@@ -84,9 +84,14 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
 	proxy.ServeHTTP(w, r)
 }
 
+// errOlderLeader means that the leader lacks a route of this node. Its 404 must not reach the
+// client, which would take it to mean that a topic is gone.
+var errOlderLeader = errors.New("the leader does not know the route")
+
 // catchUp holds back the leader's response until the image of this node contains the change.
 func (s *Server) catchUp(response *http.Response) error {
-	if response.StatusCode/100 != 2 {
+	missing := response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusMethodNotAllowed
+	if response.StatusCode/100 != 2 && !missing {
 		return nil
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxForwardedResponse))
@@ -95,10 +100,14 @@ func (s *Server) catchUp(response *http.Response) error {
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	var change struct {
-		Offset int64 `json:"offset"`
+		Offset int64  `json:"offset"`
+		Error  string `json:"error"`
 	}
-	if json.Unmarshal(body, &change) != nil {
+	switch {
+	case json.Unmarshal(body, &change) != nil || change.Error != "":
 		return nil // the client gets the response as it is
+	case missing:
+		return errOlderLeader
 	}
 	ctx, cancel := context.WithTimeout(response.Request.Context(), catchUpTimeout)
 	defer cancel()
@@ -121,6 +130,9 @@ func noResponse(leader int32, err error) *problem {
 	switch {
 	case errors.As(err, &op) && op.Op == "dial":
 		return noLeader("The leader cannot be reached.")
+	case errors.Is(err, errOlderLeader):
+		return refuse(http.StatusServiceUnavailable,
+			"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader)
 	case errors.Is(err, context.DeadlineExceeded):
 		return unknownOutcome()
 	}

@@ -150,7 +150,7 @@ func checkInvalid(t *testing.T, route string, test invalid) {
 	})
 }
 
-// routes has one path for each route.
+// routes has one path for each route of topics, brokers and metadata.
 var routes = []struct{ method, path string }{
 	{"GET", "/get_metadata"},
 	{"GET", "/get_all_brokers"},
@@ -166,6 +166,13 @@ var routes = []struct{ method, path string }{
 	{"POST", "/create_topic"},
 	{"POST", "/create_partition"},
 	{"POST", "/register_producer/1"},
+	{"GET", "/v1/topics"},
+	{"POST", "/v1/topics"},
+	{"GET", "/v1/topics/t"},
+	{"PATCH", "/v1/topics/t"},
+	{"DELETE", "/v1/topics/t"},
+	{"GET", "/v1/brokers"},
+	{"GET", "/v1/brokers/1"},
 }
 
 // longTopic is a body of more than 1 MiB.

@@ -3,12 +3,17 @@ package httpapi
 import (
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/go-chi/chi/v5"
+
+	"yakt/controller"
+	"yakt/records"
 )
 
 func TestOpenAPIHasTheRoutesOfTheRouter(t *testing.T) {
@@ -54,4 +59,59 @@ func TestOpenAPIHasTheRoutesOfTheRouter(t *testing.T) {
 	if len(routed) < 20 || !slices.Equal(described, routed) {
 		t.Errorf("described:\n%q\nrouted:\n%q", described, routed)
 	}
+}
+
+// A response that is streamed is not encoded from its type. So this test reads each response into
+// the type of its row, and expects the same JSON from that.
+func TestReadsHaveTheTypesOfTheirRows(t *testing.T) {
+	fake := &fakeController{image: fullImage()}
+	fake.changes.Image = fake.image
+	fake.changes.All = yielding([]controller.Change{{Record: &records.FenceBroker{ID: 101}}})
+	s := serverOf(fake)
+	values := strings.NewReplacer("{name}", "a%3Cb", "{topic_name}", "a%3Cb", "{id}", "101", "{broker_id}", "101",
+		"{timestamp}", "0")
+	for _, row := range slices.Concat(s.topicRoutes(), s.brokerRoutes(), s.classicRoutes()) {
+		if row.read == nil {
+			continue
+		}
+		t.Run(row.pattern, func(t *testing.T) {
+			w, typed := get(s, values.Replace(row.pattern)), reflect.New(row.responses[0].of).Interface()
+			if err := json.Unmarshal(w.Body.Bytes(), typed); err != nil {
+				t.Fatal(err)
+			}
+			again, err := encode(typed)
+			if err != nil {
+				t.Fatal(err)
+			}
+			checkJSON(t, w, 200, string(again))
+		})
+	}
+}
+
+func TestSchemasFollowTheTypes(t *testing.T) {
+	type node struct {
+		pageJSON `json:"-"`
+		Kind     string           `json:"kind" enum:"a,b" doc:"Its kind."`
+		Parent   *node            `json:"parent"`
+		Size     *uint8           `json:"size,omitempty"`
+		Names    map[string]bool  `json:"names" nullable:"true"`
+		Raw      *json.RawMessage `json:"raw"`
+	}
+	type body struct {
+		Name string `json:"name"`
+		IDs  idList `json:"ids"`
+	}
+	c := &schemas{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	w := httptest.NewRecorder()
+	writeJSON(w, 200, []any{c.of(reflect.TypeFor[node]()), c.components, c.ofBody(reflect.TypeFor[body]())})
+	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},
+		{"Node":{"type":"object","required":["kind","parent","names","raw"],"properties":{
+			"kind":{"type":"string","enum":["a","b"],"description":"Its kind."},
+			"parent":{"anyOf":[{"$ref":"#/components/schemas/Node"},{"type":"null"}]},
+			"size":{"type":"integer","minimum":0,"maximum":255},
+			"names":{"type":["object","null"],"additionalProperties":{"type":"boolean"}},
+			"raw":{}}}},
+		{"type":"object","required":["name"],"additionalProperties":false,"properties":{
+			"name":{"type":"string"},
+			"ids":{"type":["array","null"],"items":{"type":"integer","minimum":-2147483648,"maximum":2147483647}}}}]`)
 }

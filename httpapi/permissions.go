@@ -10,6 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
@@ -135,6 +136,19 @@ func (v viewer) topicID(id records.UUID) bool {
 
 func (v viewer) configs(kind int8, name string) bool {
 	return v.may(access.DescribeConfigs, access.ConfigsOf(kind, name))
+}
+
+// configsOf returns the configs that are set for a resource, without secrets. It returns nil if
+// the caller may not describe them.
+func (v viewer) configsOf(img *image.Image, kind int8, name string) map[string]string {
+	if !v.configs(kind, name) {
+		return nil
+	}
+	set := map[string]string{}
+	for key, value := range img.Configs(kind, name) {
+		set[key] = query.PublicConfig(kind, key, value)
+	}
+	return set
 }
 
 // quotas needs the permission of DescribeClientQuotas.

@@ -14,6 +14,8 @@ import (
 // rows of its resource. A new route also needs a request in integration/http/access_test.go.
 func (s *Server) table() []route {
 	return slices.Concat(
+		s.topicRoutes(),
+		s.brokerRoutes(),
 		s.classicRoutes(),
 		s.probeRoutes(),
 		s.profileRoutes(),

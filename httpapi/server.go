@@ -4,6 +4,9 @@
 //	server.go          Server: configuration, limits, the checks of reads and changes
 //	routes.go          the table of routes, and the router that is made from it
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
+//	v1topics.go v1brokers.go    /v1/topics and /v1/brokers
+//	pages.go           paging and search for their lists
+//	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
 //	pprof.go           Go's profiler, only for this machine

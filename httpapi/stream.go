@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -81,6 +82,14 @@ func (w *turnWriter) Write(b []byte) (int, error) {
 	return w.Writer.Write(b)
 }
 
+// inTurn runs a long computation in one turn.
+func inTurn(compute func()) {
+	var turn turnWriter
+	turn.begin()
+	defer turn.end()
+	compute()
+}
+
 // streamed writes the fields of an object.
 type streamed func(*objectWriter)
 
@@ -97,6 +106,13 @@ type objectWriter struct {
 func (o *objectWriter) field(name string, value any) {
 	o.name(name)
 	o.value(value)
+}
+
+// fields begins the object with all fields of a struct. It must have at least one.
+func (o *objectWriter) fields(of any) {
+	text, err := o.values.encode(of)
+	o.begun, o.err = true, cmp.Or(o.err, err)
+	o.text(string(bytes.TrimSuffix(text, []byte("}"))))
 }
 
 // object writes a field whose value is an object.

@@ -44,13 +44,17 @@ func byPartition(t *image.Topic) streamed {
 	return func(o *objectWriter) {
 		o.field("name", t.Name)
 		o.field("topicId", t.ID)
-		list(o, "partitions", func(yield func(partitionJSON) bool) {
-			for id, p := range t.Partitions() {
-				if !yield(toPartition(id, &p)) {
-					return
-				}
+		list(o, "partitions", partitionsOf(t))
+	}
+}
+
+func partitionsOf(t *image.Topic) iter.Seq[partitionJSON] {
+	return func(yield func(partitionJSON) bool) {
+		for id, p := range t.Partitions() {
+			if !yield(toPartition(id, &p)) {
+				return
 			}
-		})
+		}
 	}
 }
 
@@ -150,8 +154,8 @@ type createTopicBody struct {
 type createdTopicJSON struct {
 	Name              string       `json:"name"`
 	TopicID           records.UUID `json:"topicId"`
-	NumPartitions     int32        `json:"numPartitions"`
-	ReplicationFactor int16        `json:"replicationFactor"`
+	NumPartitions     int32        `json:"numPartitions" doc:"-1 without DescribeConfigs, as in Kafka."`
+	ReplicationFactor int16        `json:"replicationFactor" doc:"-1 without DescribeConfigs, as in Kafka."`
 	Offset            int64        `json:"offset"`
 }
 
@@ -182,12 +186,8 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 		return createdTopicJSON{}, err
 	}
 	created := resp.(*kmsg.CreateTopicsResponse).Topics[0]
-	if e := kerr.TypedErrorForCode(created.ErrorCode); e != nil {
-		message := ""
-		if created.ErrorMessage != nil {
-			message = *created.ErrorMessage
-		}
-		return createdTopicJSON{}, kafkaProblem(e, message)
+	if err := kafkaError(created.ErrorCode, created.ErrorMessage); err != nil {
+		return createdTopicJSON{}, err
 	}
 	offset := s.config.Controller.Image().EndOffset()
 	return createdTopicJSON{created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset}, nil

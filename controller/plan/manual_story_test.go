@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/datadriven"
@@ -54,6 +55,7 @@ func (s *story) cmdCreatePartitions(d *datadriven.TestData) string {
 //	manual change broker=1 [fenced=true] [shutdown=true] [dirs=a,b|none]
 //	manual unregister broker=1
 //	manual add [topic=orders] [id=orders] [partition=1] [replicas=1,2|none]
+//	manual topic name=orders [partitions=3] [set=a,1,b,2] [remove=a,b]
 //	manual producer-ids broker=1
 func (s *story) cmdManual(d *datadriven.TestData) string {
 	a := args{s.tb, d}
@@ -109,6 +111,18 @@ func (s *story) cmdManual(d *datadriven.TestData) string {
 			p.Replicas = append([]int32{}, a.ids("replicas")...)
 		}
 		f = func(v *View) (ManualResponse, Result) { return CreatePartition(v, p) }
+	case "topic":
+		c := TopicChange{Name: a.text("name", ""), Configs: map[string]*string{}}
+		if a.has("partitions") {
+			c.NumPartitions = new(int32(a.number("partitions", 0)))
+		}
+		for pair := range slices.Chunk(a.list("set"), 2) {
+			c.Configs[pair[0]] = &pair[1]
+		}
+		for _, name := range a.list("remove") {
+			c.Configs[name] = nil
+		}
+		f = func(v *View) (ManualResponse, Result) { return ChangeTopic(v, c) }
 	case "producer-ids":
 		f = func(v *View) (ManualResponse, Result) { return AllocateProducerIDsFor(v, broker) }
 	default:

@@ -17,8 +17,7 @@ func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d, ok := configs.Topic(name)
 		if !ok {
-			return refuse(kerr.InvalidConfig,
-				"There is no topic config %s; use a name from Apache Kafka 4.4.", configs.Quote(name))
+			return unknownTopicConfig(name)
 		}
 		if wrong := d.Check(set[name]); wrong != "" {
 			return refuse(kerr.InvalidConfig, "%s", wrong)
@@ -31,6 +30,11 @@ func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
 		return refuse(kerr.InvalidConfig, aboveLimit, configs.MinCompactionLag, least, configs.MaxCompactionLag, most)
 	}
 	return layers.checkRemoteStorage(was)
+}
+
+func unknownTopicConfig(name string) *Refusal {
+	return refuse(kerr.InvalidConfig,
+		"There is no topic config %s; use a name from Apache Kafka 4.4.", configs.Quote(name))
 }
 
 // Messages about a value beyond the limit that another config or property sets.

@@ -103,6 +103,14 @@ var routes = map[string]struct {
 
 	"POST /register_producer/{broker_id}": {url: "/register_producer/6"},
 
+	"GET /v1/topics":           {url: "/v1/topics", own: true}, // shows only visible topics
+	"POST /v1/topics":          {url: "/v1/topics", body: `{"name":"t"}`},
+	"GET /v1/topics/{name}":    {url: "/v1/topics/t"},
+	"PATCH /v1/topics/{name}":  {url: "/v1/topics/t", body: `{"numPartitions":2}`},
+	"DELETE /v1/topics/{name}": {url: "/v1/topics/t"},
+	"GET /v1/brokers":          {url: "/v1/brokers"},
+	"GET /v1/brokers/{id}":     {url: "/v1/brokers/101"},
+
 	"GET /openapi.json": {url: "/openapi.json", own: true},
 
 	"GET /debug/pprof/*":       {url: "/debug/pprof/"},

@@ -1,6 +1,7 @@
 // Package http tests the HTTP routes of the built program, also beside Kafka clients.
 //
 //	docs_test.go     runs the commands of docs/http.md and the README
+//	v1_test.go       /v1/topics on a standby, with the permissions of the caller
 //	routes_test.go   invalid requests, read-only nodes, nodes without HTTP
 //	access_test.go   each API and each route with each kind of credential
 //	issuer_test.go   tokens for it

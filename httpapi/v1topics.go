@@ -1,0 +1,204 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+func (s *Server) topicRoutes() []route {
+	name := []param{{name: "name", schema: topicNameSchema()}}
+	return []route{{
+		method: "GET", pattern: "/v1/topics", summary: "List topics",
+		description: "The list and its totals have only the topics that the caller may describe, sorted by name.",
+		parameters:  pageParameters("A part of the name.", stringSchema()),
+		read:        s.listTopics, responses: jsonOf[topicPageJSON](),
+	}, {
+		method: "POST", pattern: "/v1/topics", summary: "Create a topic",
+		description: "It needs the permission Create on the topic or the cluster.",
+		change:      changeBy(s.postTopic), status: http.StatusCreated,
+	}, {
+		method: "GET", pattern: "/v1/topics/{name}", summary: "Read a topic with its partitions and configs",
+		description: "It needs the permission Describe on the topic.",
+		parameters:  name, read: s.readTopic, responses: jsonOf[topicDetailJSON](),
+	}, {
+		method: "PATCH", pattern: "/v1/topics/{name}", summary: "Change the configs of a topic, or add partitions",
+		description: "If any part is refused, nothing changes. Configs need the permission AlterConfigs on the " +
+			"topic, and partitions need Alter.",
+		parameters: name, change: changeBy(s.patchTopic),
+	}, {
+		method: "DELETE", pattern: "/v1/topics/{name}", summary: "Delete a topic with all its data",
+		description: "It needs the permission Delete on the topic or the cluster.",
+		parameters:  name, change: changeBy(s.deleteTopic),
+	}}
+}
+
+type topicPageJSON struct {
+	pageJSON
+	TotalPartitions int                `json:"totalPartitions" doc:"Of the matches on all pages."`
+	Topics          []topicSummaryJSON `json:"topics"`
+}
+
+type topicSummaryJSON struct {
+	Name                      string       `json:"name"`
+	TopicID                   records.UUID `json:"topicId"`
+	Internal                  bool         `json:"internal" doc:"Kafka itself uses the topic."`
+	NumPartitions             int          `json:"numPartitions"`
+	ReplicationFactor         int          `json:"replicationFactor" doc:"Of the first partition."`
+	OfflinePartitions         int          `json:"offlinePartitions" doc:"They have no leader."`
+	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"Their ISR lacks a replica."`
+}
+
+func toTopicSummary(t *image.Topic) topicSummaryJSON {
+	j := topicSummaryJSON{
+		Name: t.Name, TopicID: t.ID, Internal: image.InternalTopic(t.Name), NumPartitions: t.NumPartitions(),
+	}
+	for id, p := range t.Partitions() {
+		factor := len(p.Replicas) - len(p.Adding) // as in Kafka, a reassignment does not raise it yet
+		if id == 0 {
+			j.ReplicationFactor = factor
+		}
+		if !p.HasLeader() {
+			j.OfflinePartitions++
+		}
+		if len(p.ISR) < factor {
+			j.UnderReplicatedPartitions++
+		}
+	}
+	return j
+}
+
+// listTopics returns one page. It looks at the name of each topic, but only at the partitions of
+// the page.
+func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
+	asked, p := parsePage(r)
+	if p != nil {
+		return p
+	}
+	visible := s.viewer(r)
+	page := topicPageJSON{pageJSON: pageJSON{Offset: visible.image.EndOffset()}}
+	inTurn(func() {
+		for t := range visible.image.Topics() {
+			if !asked.matches(t.Name) || !visible.topic(t.Name) {
+				continue
+			}
+			page.Total++
+			page.TotalPartitions += t.NumPartitions()
+			if len(page.Topics) <= asked.limit && t.Name > asked.after {
+				page.Topics = append(page.Topics, toTopicSummary(t))
+			}
+		}
+	})
+	page.Topics, page.Next = cut(page.Topics, asked, func(t topicSummaryJSON) string { return t.Name })
+	writeJSON(w, http.StatusOK, page)
+	return nil
+}
+
+// topicDetailJSON is what readTopic streams.
+type topicDetailJSON struct {
+	topicHeadJSON
+	Partitions []partitionJSON `json:"partitions"`
+}
+
+type topicHeadJSON struct {
+	topicSummaryJSON
+	Offset  int64             `json:"offset"`
+	Configs map[string]string `json:"configs" nullable:"true" doc:"Those that are set. Null without DescribeConfigs."`
+}
+
+func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
+	visible := s.viewer(r)
+	t, p := s.topicNamed(r, visible.image, parameter(r, "name"))
+	if p != nil {
+		return p
+	}
+	stream(w, func(o *objectWriter) {
+		configs := visible.configsOf(visible.image, image.ConfigTopic, t.Name)
+		o.fields(topicHeadJSON{toTopicSummary(t), visible.image.EndOffset(), configs})
+		list(o, "partitions", partitionsOf(t))
+	})
+	return nil
+}
+
+type postTopicBody struct {
+	Name              string       `json:"name"`
+	NumPartitions     *int32       `json:"numPartitions" doc:"The default is the controller's num.partitions."`
+	ReplicationFactor *int16       `json:"replicationFactor" doc:"The default is its default.replication.factor."`
+	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
+}
+
+func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJSON, error) {
+	values, p := body.Configs.texts()
+	if p != nil {
+		return createdTopicJSON{}, p
+	}
+	set := stringMap{}
+	for name, value := range values {
+		if value != nil {
+			set[name] = *value
+		}
+	}
+	return s.createTopic(r, createTopicBody{body.Name, body.NumPartitions, body.ReplicationFactor, set})
+}
+
+type patchTopicBody struct {
+	NumPartitions *int32       `json:"numPartitions" doc:"The number afterwards. It cannot shrink."`
+	Configs       configValues `json:"configs" doc:"The value null removes a config. Those not named stay."`
+}
+
+// changedTopicJSON is the response to a change of a topic. Images from offset on contain it.
+type changedTopicJSON struct {
+	Name    string       `json:"name"`
+	TopicID records.UUID `json:"topicId"`
+	Offset  int64        `json:"offset"`
+}
+
+// topicChanger is the part of the controller that PATCH needs. It is not in Controller, because
+// other programs may implement that interface.
+type topicChanger interface {
+	ChangeTopic(context.Context, access.Caller, plan.TopicChange) (plan.ManualResponse, error)
+}
+
+var _ topicChanger = (*controller.Controller)(nil)
+
+func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
+	values, p := body.Configs.texts()
+	changer, ok := s.config.Controller.(topicChanger)
+	switch {
+	case p != nil:
+		return changedTopicJSON{}, p
+	case values == nil && body.NumPartitions == nil:
+		return changedTopicJSON{}, badRequest("The body asks for no change; send numPartitions, configs or both.")
+	case !ok:
+		return changedTopicJSON{}, refuse(http.StatusInternalServerError,
+			"The controller of this server lacks the method ChangeTopic; use Kafka's protocol instead.")
+	}
+	change := plan.TopicChange{Name: parameter(r.Request, "name"), Configs: values, NumPartitions: body.NumPartitions}
+	a, err := changer.ChangeTopic(r.ctx, r.from, change)
+	return changedTopicJSON{change.Name, a.TopicID, a.Offset}, refused(a, err)
+}
+
+// deleteTopicsVersion is the newest version of DeleteTopics. Its response contains the topic id.
+const deleteTopicsVersion = 6
+
+func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, error) {
+	name := parameter(r.Request, "name")
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.SetVersion(deleteTopicsVersion)
+	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
+	resp, err := s.config.Controller.Handle(r.ctx, r.from, req)
+	if err != nil {
+		return changedTopicJSON{}, err
+	}
+	deleted := resp.(*kmsg.DeleteTopicsResponse).Topics[0]
+	offset := s.config.Controller.Image().EndOffset()
+	return changedTopicJSON{name, deleted.TopicID, offset}, kafkaError(deleted.ErrorCode, deleted.ErrorMessage)
+}
