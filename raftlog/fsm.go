@@ -59,6 +59,10 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			continue
 		}
 		counts, err := f.next(l)
+		if errors.Is(err, records.ErrHandBack) {
+			f.log.handedBack(l)
+			continue
+		}
 		if err != nil {
 			answers[i] = err
 			f.log.logger.Warn("raftlog: dropped a batch", "index", l.Index, "term", l.Term, "err", err)
@@ -116,7 +120,7 @@ func (f *fsm) next(l *raft.Log) ([]placed, error) {
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.seq.End == 0 {
+	if f.seq.End == 0 || f.log.ending.index.Load() > 0 { // a snapshot would hide the last entry
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if f.seq.Holding() {

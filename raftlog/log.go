@@ -14,6 +14,7 @@
 //	members.go      the members for quorum, link and the controller
 //	requests.go     requests about the quorum on a connection
 //	maintenance.go  snapshots by size and age; a nearly full disk
+//	handback.go     the last entry, after which Apache's controllers continue the log
 //	metrics.go      values for metrics
 //
 //	store/          raft's log, term and vote on Pebble; the identity of the data directory
@@ -113,6 +114,9 @@ type Config struct {
 	// Awaits is told which nodes Open waits for, and an empty reason when that wait is over. Optional.
 	Awaits func(reason string)
 
+	// HandedBack is called when the last entry is applied, see Log.HandBack. It must not block. Optional.
+	HandedBack func(*records.HandBack)
+
 	// LeaderTimeout is how long a follower waits for a silent leader; it stands for election after
 	// one to two times as long. A leader without a majority steps down after it. Default: 2 s, like
 	// Kafka. A leader whose process ends is replaced at once (docs/decisions/0011).
@@ -199,6 +203,7 @@ type Log struct {
 	leaders   leaders
 	replay    replay
 	proposals *proposals
+	ending    ending
 
 	woken          chan struct{} // something for the notifier
 	snapshotDue    chan struct{}

@@ -146,7 +146,7 @@ func (l *Log) RemoveVoter(ctx context.Context, id int32, directory records.UUID)
 // transfer has failed. Close does it too; a server calls it before it stops serving requests.
 func (l *Log) Resign() {
 	defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
-	l.quorum.Resign()
+	l.resign()
 }
 
 func splitHostPort(address string) (host string, port uint16, err error) {
@@ -286,6 +286,9 @@ func (n local) members(servers []raft.Server) []quorum.Member {
 
 // Change implements quorum.Log.
 func (n local) Change(c quorum.Change, version uint64) (uint64, error) {
+	if n.l.handsBack() {
+		return 0, errHandingBack
+	}
 	id, r := serverID(c.Server), n.l.raft
 	members, _ := n.Members()
 	address := raft.ServerAddress(quorum.UniqueAddress(members, c.Server, c.Address))

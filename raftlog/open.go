@@ -347,7 +347,7 @@ func (l *Log) stopped() bool {
 func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
-		l.quorum.Resign()
+		l.resign()
 		// raft forgets its queues when it stops, and a caller would wait forever. So all proposals
 		// are settled first.
 		l.proposals.close()

@@ -70,6 +70,8 @@ func (p *proposals) proposer() {
 			one.err = ErrClosed
 		case one.data == nil:
 			one.future = p.log.raft.Barrier(0)
+		case p.log.handsBack():
+			one.err = errHandingBack
 		default:
 			one.future = p.log.raft.ApplyLog(raft.Log{Data: one.data, Extensions: one.author}, 0)
 		}

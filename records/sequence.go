@@ -22,7 +22,8 @@ type Sequence struct {
 	End   int64 // offset of the next record
 	Epoch int32 // leader epoch of the last batch that counts, 0 before the first
 
-	held held
+	held  held
+	ended bool // by a HandBack
 }
 
 // held describes the batches that a Sequence holds back. All of them have its Epoch.
@@ -48,7 +49,8 @@ func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err err
 
 // Next takes the next batch that raft committed, and the term of its raft entry. It returns how
 // many batches count from now on: the batch and those held back before it. It returns 0 if it holds
-// the batch back too. After ErrNotNext the Sequence is unchanged.
+// the batch back too. After ErrNotNext the Sequence is unchanged, except that nothing counts after
+// ErrHandBack.
 //
 // A batch continues the log under three conditions:
 //   - Its base offset is the end of the log.
@@ -61,6 +63,8 @@ func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err err
 func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 	continues := s.continuesHeld(b, term)
 	switch {
+	case s.ended:
+		return 0, fmt.Errorf("%w: the log was handed back", ErrNotNext)
 	case continues:
 	case b.BaseOffset() != s.End:
 		return 0, fmt.Errorf("%w: its offset is %d, but the log ends at %d", ErrNotNext, b.BaseOffset(), s.End)
@@ -70,6 +74,9 @@ func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 		return 0, fmt.Errorf("%w: its term is %d, but the log has reached %d", ErrNotNext, term, s.Epoch)
 	case term > s.Epoch && !b.opensEpoch():
 		return 0, fmt.Errorf("%w: no LeaderChange has opened term %d", ErrNotNext, term)
+	case b.handBack() != nil:
+		s.ended = true
+		return 0, ErrHandBack
 	default:
 		s.held = held{}
 	}

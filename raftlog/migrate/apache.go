@@ -4,6 +4,7 @@
 //	in.go       writes a directory from which YAKt continues that log
 //	draft.go    that directory while its log grows
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
+//	handback.go does that on each node of a running quorum; handbackcheck.go rehearses it
 //	export.go   writes the files of Apache's log
 //	move.go     replaces one side by the other, so that at most one of them can start
 //	place.go    gives the new directory its name, also in a mount point

@@ -19,17 +19,21 @@ type note struct {
 }
 
 // WriteNote replaces a file by a value as JSON. After a crash, it has the old value or the new one.
-func WriteNote(path string, value any) error {
+func WriteNote(path string, value any) error { return writeNote(vfs.Default, path, value) }
+
+func writeNote(fs vfs.FS, path string, value any) error {
 	text, err := json.Marshal(note{noteVersion, value})
 	if err != nil {
 		return err
 	}
-	return store.ReplaceFile(vfs.Default, path, string(text)+"\n")
+	return store.ReplaceFile(fs, path, string(text)+"\n")
 }
 
 // ReadNote reads a file of WriteNote into a pointer. Without the file, the error is os.ErrNotExist.
-func ReadNote(path string, value any) error {
-	file, err := vfs.Default.Open(path)
+func ReadNote(path string, value any) error { return readNote(vfs.Default, path, value) }
+
+func readNote(fs vfs.FS, path string, value any) error {
+	file, err := fs.Open(path)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,18 +94,17 @@ func outTo(
 	if _, err := export(fs, from, metadata, SegmentBytes, progress, last); err != nil {
 		return err
 	}
-	// An epoch is then never used twice, even if an old node starts by mistake.
-	state := fmt.Sprintf(`{"leaderId":-1,"leaderEpoch":%d,"votedId":-1,"votedDirectoryId":"%s","data_version":1}`,
-		records.Restoration{Time: time.Now()}.Epoch(from.Term()), records.UUID{})
-	file, err := create(fs, fs.PathJoin(metadata, quorumState))
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(state)
-	if err := errors.Join(err, file.close(), store.SyncDir(fs, metadata)); err != nil {
+	if err := writeQuorumState(fs, metadata, records.Restoration{Time: time.Now()}.Epoch(from.Term())); err != nil {
 		return err
 	}
 	return id.Write(fs, dir)
+}
+
+// writeQuorumState lets Apache's controller start in an epoch far above YAKt's. An epoch is then
+// never used twice, even if an old node starts by mistake.
+func writeQuorumState(fs vfs.FS, metadata string, epoch int32) error {
+	return writeText(fs, fs.PathJoin(metadata, quorumState), fmt.Sprintf(
+		`{"leaderId":-1,"leaderEpoch":%d,"votedId":-1,"votedDirectoryId":"%s","data_version":1}`, epoch, records.UUID{}))
 }
 
 // UndoOut gives the directory old back to its node, and removes the new one, which Out has written.
@@ -141,13 +141,16 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		if err != nil {
 			return fmt.Errorf("%w; move the folders of all controllers back first", err)
 		}
-		for _, file := range files {
-			_, isCheckpoint := records.ParseSnapshotFileName(file)
-			if !isCheckpoint && !strings.HasSuffix(file, segmentSuffix) && file != quorumState {
-				return fmt.Errorf("a controller has started on %s since the migration; "+
-					"go back with `yakt migrate in`", folder)
-			}
+		if slices.ContainsFunc(files, ofStartedApache) {
+			return fmt.Errorf("a controller has started on %s since the migration; "+
+				"go back with `yakt migrate in`", folder)
 		}
 	}
 	return nil
+}
+
+// ofStartedApache reports whether a file beside the log is one that YAKt does not write.
+func ofStartedApache(file string) bool {
+	_, isCheckpoint := records.ParseSnapshotFileName(file)
+	return !isCheckpoint && !strings.HasSuffix(file, segmentSuffix) && file != quorumState
 }

@@ -45,6 +45,7 @@ type Directory struct {
 	dropped    int
 	lastTerm   int32 // of the last entry
 	members    []Member
+	handBack   *records.HandBack
 }
 
 // A Member is a member of the quorum.
@@ -200,6 +201,9 @@ func (d *Directory) EndOffset() int64 { return d.log.End }
 
 // Epoch returns the leader epoch of the last batch that counts.
 func (d *Directory) Epoch() int32 { return d.log.Epoch }
+
+// HandBack returns the last entry of a quorum that hands its log back, or nil. It may be uncommitted.
+func (d *Directory) HandBack() *records.HandBack { return d.handBack }
 
 // Dropped returns the number of batches in the log that do not count.
 func (d *Directory) Dropped() int { return d.dropped }

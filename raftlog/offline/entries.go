@@ -116,6 +116,8 @@ func (d *Directory) survey() error {
 			if e.Batch.LeaderChange() != nil {
 				d.epochStart = e.Batch.BaseOffset()
 			}
+		case errors.Is(e.Dropped, records.ErrHandBack):
+			d.handBack = records.ParseHandBack(e.Batch)
 		case e.Kind == KindBatch:
 			d.dropped++
 		}

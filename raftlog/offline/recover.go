@@ -35,6 +35,10 @@ func (d *Directory) Recover(r records.Restoration) error {
 		return fmt.Errorf("raftlog: by its own log, the node of %s is not a member of the quorum, so its log may be old. "+
 			"Use the directory of a member", d.dir)
 	}
+	if d.handBack != nil {
+		return fmt.Errorf("raftlog: the log in %[1]s ends with a hand-back to Apache's controllers. If none of them "+
+			"is left, write new directories for them with `yakt migrate out %[1]s --to OUT`", d.dir)
+	}
 	term, err := d.termAfterRecovery(r)
 	if err != nil {
 		return err

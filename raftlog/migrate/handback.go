@@ -1,0 +1,368 @@
+package migrate
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/raftlog/offline"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+const (
+	handBackNote = "handed-back.json"
+	takeOverNote = "take-over.json" // in Apache's directory
+	stageFolder  = ".yakt-back"     // in Apache's directory, until its entries have moved up
+	innerFolder  = "yakt"           // YAKt's files, if they were in Apache's directory itself
+)
+
+// HandBack is the part of one node in the hand-back of a running quorum. It is stored as a note in
+// the data directory, and each step can be interrupted and repeated:
+//
+//  1. Begin writes the note. No node starts on the data directory from then on.
+//  2. Finish writes the log into a folder inside Apache's directory, and notes that.
+//  3. It seals the data directory.
+//  4. It replaces Apache's old log, meta.properties last, and notes that.
+//  5. Clear removes the data directory's files after Apache has run, the note last.
+type HandBack struct {
+	Cluster   string `json:"cluster"`
+	Node      int32  `json:"node"`
+	Directory string `json:"directoryId"` // of the data directory
+	Entry     []byte `json:"entry"`       // the quorum's last one, see records.ParseHandBack
+	ApacheDir string `json:"apacheDir"`
+	InPlace   bool   `json:"inPlace"` // ApacheDir was the data directory
+	Staged    bool   `json:"staged"`
+	Empty     bool   `json:"empty"` // the node lacked the end of the log, so Apache fetches all of it
+	Done      bool   `json:"done"`
+
+	fs   vfs.FS
+	home string // has the note
+}
+
+// NewHandBack returns the hand-back of a running node, and changes nothing. Without apacheDir, the
+// data directory becomes Apache's.
+func NewHandBack(dataDir, apacheDir string, id store.Identity) *HandBack {
+	return newHandBack(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir), id)
+}
+
+func newHandBack(fs vfs.FS, dataDir, apacheDir string, id store.Identity) *HandBack {
+	h := &HandBack{
+		Cluster: id.Cluster, Node: id.Node, Directory: id.Directory.String(), ApacheDir: apacheDir,
+		fs: fs, home: dataDir,
+	}
+	if apacheDir == "" || resolved(apacheDir) == resolved(dataDir) {
+		h.ApacheDir, h.InPlace, h.home = dataDir, true, fs.PathJoin(dataDir, innerFolder)
+	}
+	return h
+}
+
+func absoluteOrEmpty(dir string) string {
+	if dir == "" {
+		return ""
+	}
+	return absolute(dir)
+}
+
+// ReadHandBack returns the hand-back that has begun in a data directory, or nil. apacheDir is where
+// the settings expect Apache's directory at present, or empty.
+func ReadHandBack(dataDir, apacheDir string) (*HandBack, error) {
+	return readHandBack(vfs.Default, absolute(dataDir), absoluteOrEmpty(apacheDir))
+}
+
+func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
+	for _, home := range []string{dataDir, fs.PathJoin(dataDir, innerFolder)} {
+		h := &HandBack{fs: fs, home: home}
+		path := fs.PathJoin(home, handBackNote)
+		if _, err := fs.Stat(path); err != nil && (home != dataDir || isMissing(err)) {
+			continue
+		}
+		if err := readNote(fs, path, h); err != nil {
+			return nil, err
+		}
+		switch _, err := records.ParseUUID(h.Directory); {
+		case err != nil || records.ParseHandBack(h.Entry) == nil:
+			return nil, fmt.Errorf("%s is damaged; restore it from a copy", path)
+		case h.InPlace:
+			h.ApacheDir = fs.PathDir(home)
+		case apacheDir != "":
+			h.ApacheDir = apacheDir
+		}
+		return h, nil
+	}
+	return nil, nil
+}
+
+// ApacheDirectoryID returns the id of the directory that a node hands back. It follows from the id
+// of its data directory, so a node that was down recognizes itself among Apache's voters. It differs
+// from that id, so that Apache never counts a controller that was started on YAKt's files.
+func ApacheDirectoryID(of records.UUID) records.UUID {
+	sum := sha256.Sum256(append([]byte("handed back "), of[:]...))
+	id := records.UUID(sum[:16])
+	id[0] &= 0x7f // Kafka avoids ids that begin with a dash
+	return id
+}
+
+// identity returns the content of Apache's meta.properties.
+func (h *HandBack) identity() store.Identity {
+	own, _ := records.ParseUUID(h.Directory)
+	return store.Identity{Cluster: h.Cluster, Node: h.Node, Directory: ApacheDirectoryID(own)}
+}
+
+func (h *HandBack) dataDir() string {
+	if h.InPlace {
+		return h.ApacheDir
+	}
+	return h.home
+}
+
+// note stores a change. If that fails, the change has not happened.
+func (h *HandBack) note(change func(*HandBack)) error {
+	next := *h
+	change(&next)
+	err := writeNote(h.fs, h.fs.PathJoin(h.home, handBackNote), &next)
+	if err == nil {
+		*h = next
+	}
+	return err
+}
+
+// Begin notes that the quorum has committed its last entry. The node may still run.
+func (h *HandBack) Begin(last *records.HandBack) error {
+	if err := store.MakeDir(h.fs, h.home); err != nil {
+		return err
+	}
+	return h.note(func(h *HandBack) { h.Entry = last.Entry() })
+}
+
+// Finish lets Apache's controller start on its directory, and nothing on the data directory. The
+// node must have stopped.
+func (h *HandBack) Finish() error {
+	if h.Done {
+		return nil
+	}
+	owner, err := h.owner()
+	if err != nil {
+		return err
+	}
+	if err := owner.makeDir(h.fs, h.ApacheDir); err != nil {
+		return err
+	}
+	lock, err := lockApache(h.fs, h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	if !h.Staged {
+		err = h.stage(owner)
+	}
+	if err == nil {
+		err = h.sealDataDir()
+	}
+	if err == nil {
+		err = h.install()
+	}
+	if err == nil {
+		err = h.note(func(h *HandBack) { h.Done = true })
+	}
+	return errors.Join(err, lock.Close())
+}
+
+// stage writes Apache's directory under another name.
+func (h *HandBack) stage(owner owner) (err error) {
+	fs, last := h.fs, records.ParseHandBack(h.Entry)
+	stage := fs.PathJoin(h.ApacheDir, stageFolder)
+	epoch, err := h.checkApacheDir()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fs.RemoveAll(stage), store.SyncDir(fs, h.ApacheDir)); err != nil {
+		return err
+	}
+	if epoch >= last.Epoch { // Apache has joined its new quorum from there, and may have voted
+		return h.note(func(h *HandBack) { h.Staged = true })
+	}
+	from, err := offline.OpenFS(fs, h.dataDir())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	// A majority has the entry, and so the whole log. Any other log may end with old voters, who
+	// could elect a leader of their own.
+	own := from.HandBack()
+	whole := own != nil && bytes.Equal(own.Entry(), h.Entry)
+	metadata := fs.PathJoin(stage, store.MetadataDir)
+	if whole {
+		_, err = export(fs, from, metadata, SegmentBytes, func(int64) {}, last.Last)
+	} else {
+		err = writeFirstCheckpoint(fs, metadata, last.Last)
+	}
+	if err == nil {
+		err = writeQuorumState(fs, metadata, last.Epoch)
+	}
+	if err == nil {
+		err = h.identity().Write(fs, stage)
+	}
+	if err == nil {
+		err = owner.give(fs, stage)
+	}
+	if err != nil {
+		return errors.Join(err, fs.RemoveAll(stage)) // the disk may be full
+	}
+	return h.note(func(h *HandBack) { h.Staged, h.Empty = true, !whole })
+}
+
+// writeFirstCheckpoint writes an empty log with the voters of a batch, as `kafka-storage format`
+// does with --initial-controllers.
+func writeFirstCheckpoint(fs vfs.FS, dir string, voters records.Batch) error {
+	if err := store.MakeDir(fs, dir); err != nil {
+		return err
+	}
+	var id records.SnapshotID
+	file, err := create(fs, fs.PathJoin(dir, id.FileName()))
+	if err != nil {
+		return err
+	}
+	w := records.NewCheckpointWriter(file, id, 0, voters.Timestamp(), &records.KRaftVersion{Version: 1},
+		voters.KRaftVoters())
+	return errors.Join(w.Close(), file.close())
+}
+
+// sealDataDir seals the data directory. If that is also Apache's, its files then move into a folder.
+func (h *HandBack) sealDataDir() error {
+	fs := h.fs
+	if !h.InPlace {
+		return locked(fs, h.home, seal)
+	}
+	// Once Apache's log has left the stage, the names in the directory are Apache's.
+	if staged, err := store.Exists(fs, fs.PathJoin(h.ApacheDir, stageFolder, store.MetadataDir)); !staged {
+		return err
+	}
+	names, err := fs.List(h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(names, store.DatabaseDir) {
+		if err := locked(fs, h.ApacheDir, seal); err != nil {
+			return err
+		}
+	}
+	if err := writeText(fs, fs.PathJoin(h.home, store.MetaFile), marker); err != nil {
+		return err
+	}
+	if names, err = fs.List(h.ApacheDir); err != nil {
+		return err
+	}
+	slices.Sort(names) // the database last: while it is there, a repeated seal finds its identity
+	for _, name := range slices.Backward(names) {
+		if ofNode(name) && name != store.MetaFile {
+			if err := renamePath(fs, fs.PathJoin(h.ApacheDir, name), fs.PathJoin(h.home, name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// ofNode reports whether a node writes a file of this name into its data directory.
+func ofNode(name string) bool {
+	name = strings.TrimSuffix(name, ".tmp")
+	return strings.HasPrefix(name, "jwks-") && strings.HasSuffix(name, ".json") || slices.Contains([]string{
+		store.MetaFile, store.SealedFile, markerPart, movedFile, store.DatabaseDir, store.MetadataDir, "set-aside",
+		"security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json",
+	}, name)
+}
+
+// install moves the staged files up. Until the last one, the marker keeps Apache from starting on
+// the directory, and from formatting it.
+func (h *HandBack) install() error {
+	fs, dir := h.fs, h.ApacheDir
+	stage := fs.PathJoin(dir, stageFolder)
+	names, err := fs.List(stage)
+	if err != nil && !isMissing(err) {
+		return err
+	}
+	if slices.Contains(names, store.MetaFile) {
+		if err := h.replaceLog(stage, slices.Contains(names, store.MetadataDir)); err != nil {
+			return err
+		}
+	}
+	if id, err := store.ReadIdentity(fs, dir); err != nil || id.Cluster != h.Cluster || id.Node != h.Node {
+		return fmt.Errorf("%s lacks the files that this node has written there; mount its volume, "+
+			"or correct the properties", dir)
+	}
+	return errors.Join(fs.RemoveAll(stage), store.SyncDir(fs, dir))
+}
+
+func (h *HandBack) replaceLog(stage string, logIsStaged bool) error {
+	fs, dir := h.fs, h.ApacheDir
+	if err := store.ReplaceFile(fs, fs.PathJoin(dir, store.MetaFile), marker); err != nil {
+		return err
+	}
+	old := []string{takeOverNote, movedFile, store.SealedFile, markerPart}
+	if logIsStaged {
+		old = append(old, store.MetadataDir)
+	}
+	if err := removeNames(fs, dir, old); err != nil {
+		return err
+	}
+	if logIsStaged {
+		err := renamePath(fs, fs.PathJoin(stage, store.MetadataDir), fs.PathJoin(dir, store.MetadataDir))
+		if err != nil {
+			return err
+		}
+	}
+	return renamePath(fs, fs.PathJoin(stage, store.MetaFile), fs.PathJoin(dir, store.MetaFile))
+}
+
+// removeNames durably removes files and folders of a directory.
+func removeNames(fs vfs.FS, dir string, names []string) error {
+	for _, name := range names {
+		if err := fs.RemoveAll(fs.PathJoin(dir, name)); err != nil {
+			return err
+		}
+	}
+	return store.SyncDir(fs, dir)
+}
+
+// ApacheHasRun reports whether Apache's controller has started on its directory since the hand-back.
+// It takes no lock, so it cannot disturb such a start.
+func (h *HandBack) ApacheHasRun() bool {
+	id, err := store.ReadIdentity(h.fs, h.ApacheDir)
+	if err != nil {
+		return false
+	}
+	names, _ := h.fs.List(h.fs.PathJoin(h.ApacheDir, store.MetadataDir))
+	if !slices.ContainsFunc(names, ofStartedApache) {
+		return false
+	}
+	epoch, _ := h.apacheEpoch()
+	return id.Cluster != h.Cluster && h.Done || epoch >= records.ParseHandBack(h.Entry).Epoch
+}
+
+// Clear removes the files of the sealed data directory, so that a node can take over again. It
+// refuses while Apache's controller runs.
+func (h *HandBack) Clear() error {
+	if err := h.Finish(); err != nil {
+		return err
+	}
+	lock, err := lockApache(h.fs, h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	names, err := h.fs.List(h.home)
+	if err == nil {
+		err = removeNames(h.fs, h.home, slices.DeleteFunc(names, func(name string) bool { return !ofNode(name) }))
+	}
+	if err == nil {
+		err = removeNames(h.fs, h.home, []string{handBackNote + ".tmp", handBackNote})
+	}
+	return errors.Join(err, lock.Close())
+}
+
+func isMissing(err error) bool { return errors.Is(err, os.ErrNotExist) }
