@@ -101,10 +101,16 @@ func (l *Log) PendingHandBack() *records.HandBack {
 	return nil
 }
 
-// HearsLeader reports whether this node leads, or has heard a leader within this time.
-func (l *Log) HearsLeader(within time.Duration) bool {
-	_, leads := l.Leading()
-	return leads || time.Since(l.raft.LastContact()) < within
+// MissedPeers returns the addresses of the other members, unless this node leads, has heard a leader
+// within this time, or is no member.
+func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
+	if _, leads := l.Leading(); leads || time.Since(l.raft.LastContact()) < within || !l.Member() {
+		return nil
+	}
+	for _, m := range (local{l}).others() {
+		addresses = append(addresses, m.Address)
+	}
+	return addresses
 }
 
 // resign lets another voter lead. After the last entry there is nothing to lead, so the leader only

@@ -34,14 +34,24 @@ func (c *server) run() error {
 	return logFailure(logger, s.LogFormat, serve(ctx, s, logger, os.Stdout))
 }
 
-// serve runs a node until ctx ends or the node fails.
+// serve runs a node until ctx ends or the node fails. After a hand-back it only reports that.
 func serve(ctx context.Context, s config.Settings, logger *slog.Logger, stdout io.Writer) error {
-	live := watchForSystemd(ctx, logger)
-	n, err := node.Start(ctx, s, node.Options{Logger: logger, Live: live, Fatal: func(err error) {
+	o := node.Options{Logger: logger, Live: watchForSystemd(ctx, logger), Fatal: func(err error) {
 		// No cleanup is needed. Each acknowledged change is on disk.
 		logger.Error("metadata log failed; exiting", "err", err)
 		os.Exit(1)
-	}})
+	}}
+	err := control(ctx, s, o, stdout)
+	if errors.Is(err, node.ErrHandedBack) {
+		err = node.Report(ctx, s, o)
+	}
+	return err
+}
+
+// control runs a controller until ctx ends, the node fails, or the quorum hands back.
+func control(ctx context.Context, s config.Settings, o node.Options, stdout io.Writer) error {
+	logger := o.Logger
+	n, err := node.Start(ctx, s, o)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // any other error has another cause
 		logger.Info("stopped before joining the quorum")
 		return nil

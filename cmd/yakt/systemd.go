@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"strings"
 	"time"
+
+	"yakt/cmd/internal/node"
 )
 
 // The pauses between two looks at a node's readiness, before and after it was first ready.
@@ -42,7 +45,9 @@ func reportToSystemd(ctx context.Context, socket string, ready func() error) err
 	pause, last := whileStarting, ""
 	for {
 		notice := "READY=1\nSTATUS=ready"
-		if err := ready(); err != nil {
+		if err := ready(); errors.Is(err, node.ErrHandedBack) { // it will not get any further
+			notice, pause = "READY=1\nSTATUS=handed back to Apache's controller", whileRunning
+		} else if err != nil {
 			// A reason can quote other nodes, and each line of a notice is an instruction.
 			notice = "STATUS=not ready: " + strings.Join(strings.Fields(err.Error()), " ")
 		} else {

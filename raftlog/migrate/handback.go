@@ -91,6 +91,8 @@ func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
 			return nil, fmt.Errorf("%s is damaged; restore it from a copy", path)
 		case h.InPlace:
 			h.ApacheDir = fs.PathDir(home)
+		case home != dataDir && resolved(h.ApacheDir) != resolved(dataDir): // the folder of another node
+			return nil, nil
 		case apacheDir != "":
 			h.ApacheDir = apacheDir
 		}
@@ -329,6 +331,9 @@ func removeNames(fs vfs.FS, dir string, names []string) error {
 	}
 	return store.SyncDir(fs, dir)
 }
+
+// Log reads Apache's directory without a lock, so that its controller can start at any moment.
+func (h *HandBack) Log() (*Apache, error) { return readApache(h.fs, h.ApacheDir) }
 
 // ApacheHasRun reports whether Apache's controller has started on its directory since the hand-back.
 // It takes no lock, so it cannot disturb such a start.

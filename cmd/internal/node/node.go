@@ -18,6 +18,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/httpapi"
@@ -57,6 +58,8 @@ type Node struct {
 	kafka      *wire.Server
 	web        *httpapi.Server
 	failed     chan error // receives the result of each Serve
+	handBack   *handback.Member
+	stopped    *handback.Stopped // only in Report
 
 	obstacle       atomic.Pointer[error] // see starting
 	oldControllers atomic.Int64          // see watchOldControllers
@@ -83,13 +86,8 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	olderCluster := n.stopForOlderCluster()
 	n.controller = controller.New(n.controllerConfig(registration, olderCluster))
 	n.security.Users.SetController(n.controller)
-	n.mux = newMux(n.ports.first, &n.settings, n.security, n.logger)
-	for i, l := range n.security.Others {
-		n.mux.Add(n.ports.others[i], wire.MuxConfig{
-			Name: l.ListenerName, TLS: l.TLS, SASL: l.SASL, Cleartext: s.CleartextPasswords,
-			CleartextPlain: s.CleartextPlain(),
-		})
-	}
+	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+	n.openMux()
 	n.awaits("")
 	n.serveHTTP()
 	if o.Live != nil {
@@ -114,6 +112,9 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 // prepare loads the security, checks the data directory and opens the ports.
 func (n *Node) prepare() (err error) {
 	s := &n.settings
+	if err := checkNoHandBack(*s); err != nil {
+		return err
+	}
 	if n.security, err = security.Load(*s); err != nil {
 		return err
 	}

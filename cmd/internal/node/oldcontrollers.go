@@ -8,18 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
 	"yakt/raftlog/migrate"
-	"yakt/wire"
 )
 
 // Apache's controllers can start again after a migration if their directories were not sealed. Brokers
 // ignore them, but tools could change their log and report success. Such a quorum may never contact
-// the new one. So the node that continues the log asks the old addresses for their APIs. That needs
-// no authentication, so no password reaches the next owner of an address.
+// the new one. So the node that continues the log asks the old addresses for their APIs.
 
 const oldControllersPace = 10 * time.Second
 
@@ -57,17 +53,8 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 	}
 }
 
-// findsApache reports whether one of Apache's controllers answers at an address. Only they serve
-// Vote.
 func (n *Node) findsApache(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, oldControllersPace/2)
 	defer cancel()
-	conn, err := security.Connect(ctx, addr, n.security.TLS)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	resp, err := wire.Ask(ctx, conn, "yakt-controller", kmsg.NewPtrApiVersionsRequest())
-	isVote := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == kmsg.Vote.Int16() }
-	return err == nil && slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote)
+	return security.IsApache(ctx, addr, n.security.TLS)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/metrics"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
@@ -50,6 +51,23 @@ func newMux(port net.Listener, s *config.Settings, secure *security.Node, logger
 		CleartextPlain:  s.CleartextPlain(),
 		User:            secure.User(),
 	})
+}
+
+// openMux serves all listeners.
+func (n *Node) openMux() {
+	s := &n.settings
+	n.mux = newMux(n.ports.first, s, n.security, n.logger)
+	for i, l := range n.security.Others {
+		n.mux.Add(n.ports.others[i], wire.MuxConfig{
+			Name: l.ListenerName, TLS: l.TLS, SASL: l.SASL, Cleartext: s.CleartextPasswords,
+			CleartextPlain: s.CleartextPlain(),
+		})
+	}
+}
+
+// sender recognizes the other end of a connection between controllers.
+func (n *Node) sender(nc net.Conn) raftlog.Sender {
+	return n.security.QuorumSender(nc, n.controller.Image())
 }
 
 func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger) *wire.Server {
@@ -100,7 +118,9 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster fu
 		Logger:           n.logger,
 		Fatal:            fatal,
 		Awaits:           n.awaits,
-		Sender:           func(nc net.Conn) raftlog.Sender { return n.security.QuorumSender(nc, n.controller.Image()) },
+		Sender:           n.sender,
+		Questions:        map[byte]raftlog.Answerer{handback.Kind: n.handBack.Answerer()},
+		HandedBack:       n.handBack.Committed,
 		Mistaken: func(by int32, host string) {
 			if n.controller.Unused() {
 				olderCluster(fmt.Sprintf("controller %d at %s", by, host))

@@ -20,6 +20,9 @@ func (n *Node) awaits(reason string) {
 
 // starting returns what keeps the node from starting. Once it is nil, the node has a log.
 func (n *Node) starting() error {
+	if n.stopped != nil {
+		return n.stopped.Reason()
+	}
 	if err := n.obstacle.Load(); err != nil {
 		return *err
 	}

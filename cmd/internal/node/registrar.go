@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/handback"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
@@ -59,7 +60,7 @@ func registrationOf(s *config.Settings) (*kmsg.ControllerRegistrationRequest, er
 			Name: l.ListenerName, Host: host, Port: port, SecurityProtocol: protocol,
 		})
 	}
-	for _, f := range records.SupportedFeatures() {
+	for _, f := range append(records.SupportedFeatures(), records.FeatureRange{Name: handback.Feature, Max: 1}) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{
 			Name:                f.Name,
 			MinSupportedVersion: f.Min,

@@ -12,7 +12,7 @@ import (
 type Commands struct {
 	Check  Check  `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
 	In     In     `cmd:"" help:"Continue the log of a stopped Apache controller."`
-	Out    Out    `cmd:"" help:"Write directories from which Apache's controllers continue the log."`
+	Out    Out    `cmd:"" help:"Hand the cluster back to Apache's controllers."`
 	Broker Broker `cmd:"" help:"Let a node that was broker and controller start as a broker only."`
 	Seal   Seal   `cmd:"" help:"Prevent an old controller from starting again on its directory."`
 }

@@ -18,21 +18,32 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// Out writes log directories for Apache's controllers, which continue the log of a
-// stopped node. Without --yes it only reports.
+// Out hands the log to Apache's controllers. With --server, each node of a running quorum writes its
+// own directory; see handback.go. Otherwise the command writes all of them from the log of a stopped
+// node. Without --yes it only reports.
 type Out struct {
-	Dir          string `arg:"" help:"The data directory with the highest last epoch, then the highest offset."`
-	To           string `required:"" placeholder:"OUT" help:"A new or empty directory, for one folder per controller."`
+	client.Flags `set:"server_help=Running controllers; one is enough. Each node then writes its own directory."`
+
+	Dir          string `arg:"" optional:"" help:"Without --server: the stopped data directory with the newest log."`
+	To           string `placeholder:"OUT" help:"A new or empty directory, for one folder per controller."`
 	Controllers  string `short:"c" placeholder:"ID@HOST:PORT,…" help:"Apache's controllers."`
 	ListenerName string `default:"CONTROLLER" placeholder:"NAME" help:"Name of their listener (default: CONTROLLER)."`
-	Yes          bool   `help:"Write the directories and seal that of the node."`
-	Undo         bool   `help:"Remove the directories, and let the node start again."`
+	Yes          bool   `help:"Write Apache's directories and seal YAKt's."`
+	Undo         bool   `help:"Remove the directories in --to, and let the node start again."`
 	AcceptLoss   bool   `help:"Continue although a majority of the other nodes still runs."`
 	cli.Format
 }
 
 // Run implements cli.Command.
-func (c *Out) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
+func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	switch {
+	case c.Server != "":
+		return c.handBack(ctx, screen)
+	case c.Dir == "":
+		return nil, errors.New("name a running controller with --server, or the directory of a stopped one")
+	case c.To == "":
+		return nil, errors.New("--to is missing; add a new directory for the folders of Apache's controllers")
+	}
 	if c.Undo {
 		if err := migrate.Reserve(c.To, func() error { return migrate.UndoOut(c.Dir, c.To) }); err != nil {
 			return nil, datadir.StopFirst(err)

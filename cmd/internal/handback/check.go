@@ -1,0 +1,108 @@
+package handback
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"yakt/cmd/internal/config"
+	"yakt/raftlog"
+	"yakt/records"
+)
+
+// check rehearses the hand-back on this node.
+func (m *Member) check() Node {
+	m.checking.Lock()
+	defer m.checking.Unlock()
+	log, own := m.log.Load(), m.own()
+	n := Node{ID: own.Node, State: Ready, Dir: own.ApacheDir, Problems: checkProperties(m.settings)}
+	size, err := logSize(log)
+	if err == nil {
+		_, epoch := log.Leader()
+		n.Owner, err = own.Check(epoch, size)
+	}
+	if err != nil {
+		n.Problems = append(n.Problems, err.Error())
+	}
+	if apacheDir(m.settings) == "" {
+		n.Notes = append(n.Notes, "its properties name no directory; give Apache's controller log.dirs="+n.Dir)
+	}
+	if len(n.Problems) > 0 {
+		n.State = NotReady
+	}
+	return n
+}
+
+// checkProperties finds the flags that make this node differ from the controller which Apache would
+// start with the same properties. Keys that they lack are left to Apache's own file.
+func checkProperties(s config.Settings) (problems []string) {
+	differs := func(key, own string) {
+		problems = append(problems, fmt.Sprintf("its properties have %s=%s, but Apache's controller needs %s; "+
+			"correct them, and restart the node", key, s.Properties[key], own))
+	}
+	value := func(key string) string { return strings.TrimSpace(s.Properties[key]) }
+	if id, err := strconv.Atoi(value("node.id")); err == nil && id != int(s.NodeID) {
+		differs("node.id", fmt.Sprint(s.NodeID))
+	}
+	if slices.Contains(config.List(value("process.roles")), "broker") {
+		differs("process.roles", "only the role controller")
+	}
+	if names := config.List(value("controller.listener.names")); len(names) > 0 &&
+		!strings.EqualFold(names[0], s.ListenerName) {
+		differs("controller.listener.names", s.ListenerName+" first")
+	}
+	_, port, _ := net.SplitHostPort(s.Addr)
+	isOwn := func(l string) bool {
+		return strings.HasPrefix(strings.ToUpper(l), s.ListenerName+"://") && strings.HasSuffix(l, ":"+port)
+	}
+	if all := config.List(value("listeners")); len(all) > 0 && !slices.ContainsFunc(all, isOwn) {
+		differs("listeners", s.ListenerName+"://"+s.Addr)
+	}
+	return problems
+}
+
+// logSize returns the bytes of the log and its checkpoints.
+func logSize(log *raftlog.Log) (size int64, err error) {
+	for _, id := range snapshots(log) {
+		file, err := log.OpenSnapshot(id)
+		if err != nil {
+			return 0, err
+		}
+		size += file.Size()
+		file.Close()
+	}
+	err = eachBatch(log, func(b records.Batch) { size += int64(len(b)) })
+	return size, err
+}
+
+func snapshots(log *raftlog.Log) []records.SnapshotID {
+	oldest, found := log.OldestSnapshot()
+	latest, _ := log.LatestSnapshot()
+	if !found {
+		return nil
+	}
+	return slices.Compact([]records.SnapshotID{oldest, latest})
+}
+
+// eachBatch calls f with the committed batches. It skips those that a snapshot replaces meanwhile.
+func eachBatch(log *raftlog.Log, f func(records.Batch)) error {
+	for offset, end := log.StartOffset(), log.EndOffset(); offset < end; {
+		data, err := log.Read(offset, 1<<20)
+		if start := log.StartOffset(); err != nil && offset < start {
+			offset, err = start, nil
+		}
+		for err == nil && len(data) > 0 {
+			var b records.Batch
+			if b, data, err = records.ParseBatch(data); err == nil {
+				f(b)
+				offset = b.EndOffset()
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

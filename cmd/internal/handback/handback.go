@@ -1,0 +1,61 @@
+// Package handback hands a running quorum back to Apache's controllers.
+//
+//	question.go  what the command and the nodes ask each other
+//	running.go   a node with a log: it rehearses, and the leader commits the last entry
+//	check.go     the rehearsal on one node; release.go finds the oldest Kafka that reads the log
+//	watch.go     a node without a leader asks its peers whether it has missed that entry
+//	stopped.go   a node that knows of the entry: it writes Apache's directory, and reports
+//
+// raftlog commits the entry, and raftlog/migrate has the steps on disk.
+package handback
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"yakt/cmd/internal/config"
+	"yakt/raftlog"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/store"
+)
+
+// Feature is in the registration of each controller whose release can hand back. It tells that of
+// a node that is down.
+const Feature = "yakt.hand.back"
+
+// Begun returns the hand-back that has begun on a node, or nil.
+func Begun(s config.Settings) (*migrate.HandBack, error) {
+	h, err := migrate.ReadHandBack(s.DataDir, apacheDir(s))
+	if h != nil && h.Node != s.NodeID {
+		return nil, fmt.Errorf("%s belongs to node %d, which has handed back, not to node %d; correct the node id "+
+			"or the directory", s.DataDir, h.Node, s.NodeID)
+	}
+	return h, err
+}
+
+// Retire reports whether a node may take over from Apache's controller. It may not after a
+// hand-back, until Apache has run on its directory. Retire then clears the sealed data directory.
+func Retire(dataDir, apacheDir string) (mayTakeOver bool, err error) {
+	h, err := migrate.ReadHandBack(dataDir, apacheDir)
+	if h == nil || !h.ApacheHasRun() {
+		return h == nil && err == nil, err
+	}
+	if err = h.Clear(); errors.Is(err, raftlog.ErrInUse) {
+		err = fmt.Errorf("%w; this node has handed back, so stop Apache's controller to take over again", err)
+	}
+	return err == nil, err
+}
+
+// apacheDir returns where a node hands back, or nothing for its data directory. Kafka's default is
+// a temporary folder, so it only counts if Apache has used it.
+func apacheDir(s config.Settings) string {
+	if s.TakeOver || s.Properties["metadata.log.dir"]+s.Properties["log.dirs"]+s.Properties["log.dir"] != "" {
+		return s.ApacheDir
+	}
+	if _, err := os.Stat(filepath.Join(s.ApacheDir, store.MetaFile)); err != nil {
+		return ""
+	}
+	return s.ApacheDir
+}

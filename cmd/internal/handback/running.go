@@ -1,0 +1,249 @@
+package handback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/controller/image"
+	"yakt/raftlog"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+// askTimeout limits a question to a peer.
+const askTimeout = 10 * time.Second
+
+// Member is the part of a running node in a hand-back.
+type Member struct {
+	settings   config.Settings
+	security   *security.Node
+	controller *controller.Controller
+	logger     *slog.Logger
+
+	log       atomic.Pointer[raftlog.Log]      // nil until Run
+	last      atomic.Pointer[records.HandBack] // nil until it is known to be committed
+	committed chan struct{}                    // closed then
+	checking  sync.Mutex                       // two checks would take each other's lock for Apache's
+}
+
+// NewMember returns the part of a node that is about to open its log.
+func NewMember(s config.Settings, secure *security.Node, c *controller.Controller, logger *slog.Logger) *Member {
+	return &Member{settings: s, security: secure, controller: c, logger: logger, committed: make(chan struct{})}
+}
+
+// Committed takes the last entry of the quorum. It is raftlog.Config.HandedBack.
+func (m *Member) Committed(last *records.HandBack) {
+	if m.last.CompareAndSwap(nil, last) {
+		close(m.committed)
+	}
+}
+
+// Run returns true once the quorum has handed back, and the data directory has a note of that. The
+// node must then stop, and continue as Stopped. It returns false if ctx ends first.
+func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
+	m.log.Store(log)
+	if !m.watch(ctx) {
+		return false
+	}
+	m.logger.Info("the quorum hands back to Apache's controllers")
+	for {
+		err := m.own().Begin(m.last.Load())
+		if err == nil {
+			return true
+		}
+		m.logger.Error("cannot hand back; retrying", "err", err)
+		if !pause(ctx, retryPause) {
+			return false
+		}
+	}
+}
+
+// own returns this node's steps on disk.
+func (m *Member) own() *migrate.HandBack {
+	log := m.log.Load()
+	id := store.Identity{Cluster: log.ClusterID(), Node: m.settings.NodeID, Directory: log.DirectoryID()}
+	return migrate.NewHandBack(m.settings.DataDir, apacheDir(m.settings), id)
+}
+
+// Answerer answers the questions of Kind.
+func (m *Member) Answerer() raftlog.Answerer { return answerer(m.answer) }
+
+func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) Answer {
+	a := Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
+	switch last := m.last.Load(); {
+	case last != nil:
+		a.Self.State, a.Entry = Unfinished, last.Entry()
+	case q == State:
+	case q == check && from.Stranger != nil:
+		a.Refusal = from.Stranger.Error()
+	case q != check && !from.Operator:
+		a.Refusal = "this requires the ALTER permission on the cluster"
+	case m.log.Load() == nil:
+		a.Refusal, a.Retry = fmt.Sprintf("node %d is starting; its /readyz says what it waits for", a.Self.ID), true
+	case q == check:
+		a.Self = m.check()
+	case q == Rehearse || q == Commit:
+		m.lead(ctx, q, &a)
+	default:
+		a.Refusal = fmt.Sprintf("node %d does not know the question %q; upgrade it", a.Self.ID, q)
+	}
+	return a
+}
+
+// lead rehearses on all nodes, and commits the last entry if that is wanted.
+func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
+	log, img := m.log.Load(), m.controller.Image()
+	if !m.controller.Active() || img.Voters() == nil {
+		a.Refusal, a.Retry = "no leader is known; check that a majority of the controllers is running", true
+		leader, _ := m.controller.Leader()
+		for _, v := range log.Voters() {
+			if v.ID == leader && leader != a.Self.ID {
+				a.Leader = Address(v)
+			}
+		}
+		return
+	}
+	voters := log.Voters()
+	a.Plan = m.rehearse(ctx, voters, img)
+	if q != Commit || !a.Plan.Ready() {
+		return
+	}
+	m.logger.Info("handing back to Apache's controllers; no further change is accepted")
+	if err := log.HandBack(apacheVoters(voters, img)); err != nil {
+		m.logger.Warn("the last entry is not known to be committed", "err", err)
+		a.Refusal, a.Retry = err.Error(), true
+		return
+	}
+	a.Self.State, a.Entry = Unfinished, m.last.Load().Entry()
+}
+
+// apacheVoters returns the voters with the ids of Apache's directories, and with the endpoints of
+// their further listeners.
+func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter) {
+	for _, v := range voters {
+		for _, known := range img.Voters().Voters {
+			if known.ID == v.ID && Endpoint(known) == Endpoint(v) {
+				v.Endpoints = known.Endpoints
+			}
+		}
+		v.DirectoryID = migrate.ApacheDirectoryID(v.DirectoryID)
+		all = append(all, v)
+	}
+	return all
+}
+
+func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *image.Image) *Plan {
+	log := m.log.Load()
+	p := &Plan{Cluster: log.ClusterID(), Nodes: make([]Node, len(voters))}
+	var asking sync.WaitGroup
+	for i, v := range voters {
+		asking.Go(func() {
+			p.Nodes[i] = m.checkVoter(ctx, v, img)
+			p.Nodes[i].ID, p.Nodes[i].Endpoint = v.ID, Endpoint(v)
+		})
+	}
+	var err error
+	if p.Kafka, err = oldestKafka(log, img); err != nil {
+		p.Problems = append(p.Problems, "cannot read the log: "+err.Error())
+	}
+	asking.Wait()
+	slices.SortFunc(p.Nodes, func(a, b Node) int { return int(a.ID) - int(b.ID) })
+	down := len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n Node) bool { return n.State != Down }))
+	if 2*down >= len(voters) {
+		p.Problems = append(p.Problems, "a majority of the voters must answer; start the ones that are down")
+	}
+	log.Progress(func(id int32, _ records.UUID, voter bool, _ int64, _, _ time.Time) {
+		if !voter {
+			p.Problems = append(p.Problems, fmt.Sprintf("node %d is joining the quorum; wait until it votes, "+
+				"or run `yakt quorum remove %[1]d`", id))
+		}
+	})
+	m.checkBrokers(p, img)
+	return p
+}
+
+// checkBrokers looks for brokers that know records which the log lacks. YAKt lets them wait, but
+// Apache's controllers would halt them.
+func (m *Member) checkBrokers(p *Plan, img *image.Image) {
+	const advice = `see "Brokers that know lost records" in docs/operations.md`
+	if ids := m.controller.WaitingBrokers(); len(ids) > 0 {
+		p.Problems = append(p.Problems, fmt.Sprintf(
+			"the brokers %v know records that are lost, and Apache's controllers would halt them; %s", ids, advice))
+	}
+	var latest *records.Continuation
+	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
+		latest = c
+	}
+	for b := range img.Brokers() {
+		if latest != nil && latest.Proven == 0 && b.Fenced && b.Epoch < latest.Offset {
+			p.Notes = append(p.Notes, fmt.Sprintf("broker %d is fenced, and may know records that this log lacks "+
+				"since offset %d; Apache's controllers would halt it, so start it first", b.ID, latest.Offset))
+		}
+	}
+}
+
+// checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
+func (m *Member) checkVoter(ctx context.Context, v records.Voter, img *image.Image) Node {
+	if v.ID == m.settings.NodeID {
+		return m.check()
+	}
+	a, err := m.ask(ctx, Address(v), check)
+	switch {
+	case errors.Is(err, ErrOlder):
+		return notReady(fmt.Sprintf("%v; upgrade it", err))
+	case errors.Is(err, os.ErrInvalid):
+		return notReady(fmt.Sprintf("it refuses the leader: %v", err))
+	case err != nil:
+		return down(v.ID, img)
+	case a.Self.ID != v.ID:
+		return notReady(fmt.Sprintf("node %d answers at its address; start it, or remove it", a.Self.ID))
+	case a.Refusal != "":
+		return notReady(a.Refusal)
+	}
+	return a.Self
+}
+
+func notReady(problem string) Node { return Node{State: NotReady, Problems: []string{problem}} }
+
+func down(id int32, img *image.Image) Node {
+	registered, ok := img.Controller(id)
+	if !ok || !slices.ContainsFunc(registered.Features, func(f records.FeatureRange) bool { return f.Name == Feature }) {
+		return Node{State: Down, Problems: []string{fmt.Sprintf("it does not answer, and may have a release that "+
+			"cannot hand back; start it with this release, or run `yakt quorum remove %d`", id)}}
+	}
+	return Node{State: Down, Notes: []string{"it is not checked; start YAKt there once more, so that it hands back"}}
+}
+
+// ask asks a peer.
+func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	c, err := m.security.Dial(ctx, addr)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer c.Close()
+	log := m.log.Load()
+	return Ask(ctx, c, Hello(log.ClusterID(), m.settings.NodeID, log.DirectoryID().String()), q)
+}
+
+// pause returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

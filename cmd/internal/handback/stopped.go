@@ -1,0 +1,115 @@
+package handback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"yakt/controller"
+	"yakt/raftlog"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+)
+
+const (
+	retryPause = 2 * time.Second
+	// apachePause is well below the time that Apache's controller needs from its log to its port.
+	apachePause = 100 * time.Millisecond
+)
+
+// Stopped is a node without a log whose quorum has handed back.
+type Stopped struct {
+	steps  *migrate.HandBack
+	last   *records.HandBack
+	logger *slog.Logger
+	state  atomic.Pointer[Node]
+}
+
+// NewStopped makes a first attempt to finish a hand-back.
+func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
+	s := &Stopped{steps: steps, last: records.ParseHandBack(steps.Entry), logger: logger}
+	s.finish()
+	return s
+}
+
+func (s *Stopped) finish() {
+	err := s.steps.Finish()
+	n := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir}
+	if s.steps.Empty {
+		n.Notes = []string{"it had missed the end of the log, so Apache's controller copies the log from its leader"}
+	}
+	if err != nil {
+		n.State, n.Problems = Unfinished, []string{err.Error()}
+	}
+	before := s.state.Swap(&n)
+	switch {
+	case err == nil:
+		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.last.Epoch,
+			"emptyLog", s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
+	case before == nil || before.Problems[0] != err.Error():
+		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
+	}
+}
+
+// Finished reports whether Apache's controller can start.
+func (s *Stopped) Finished() bool { return s.state.Load().State == HandedBack }
+
+// Reason tells people why the node serves nothing.
+func (s *Stopped) Reason() error {
+	n := s.state.Load()
+	if n.State == HandedBack {
+		return fmt.Errorf("this node has handed back; stop it, and start Apache's controller on %s", n.Dir)
+	}
+	return errors.New("this node hands back to Apache's controller, but cannot finish; its log says why")
+}
+
+// ApacheHasRun reports whether the addresses of this node belong to Apache's controller.
+func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
+
+// Run finishes the hand-back. It returns when Apache's controller starts, or ctx ends.
+func (s *Stopped) Run(ctx context.Context) {
+	for tried := time.Now(); !s.ApacheHasRun() && pause(ctx, apachePause); {
+		if !s.Finished() && time.Since(tried) > retryPause {
+			s.finish()
+			tried = time.Now()
+		}
+	}
+}
+
+// Voters returns Apache's controllers.
+func (s *Stopped) Voters() []records.Voter { return s.last.Last.KRaftVoters().Voters }
+
+// Answerer answers the questions of Kind. Call it before Run.
+func (s *Stopped) Answerer() raftlog.Answerer {
+	entry := s.steps.Entry
+	return answerer(func(context.Context, Question, raftlog.Sender) Answer {
+		return Answer{Self: *s.state.Load(), Entry: entry}
+	})
+}
+
+// LoadUsers gives a controller that never starts the users in the log, so that they can still ask.
+func (s *Stopped) LoadUsers(c *controller.Controller) error {
+	a, err := s.steps.Log()
+	if err != nil {
+		return err
+	}
+	if a.Checkpoint != nil {
+		file, err := a.OpenCheckpoint()
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.Restore(*a.Checkpoint, file), file.Close()); err != nil {
+			return err
+		}
+	}
+	for b, err := range a.Batches() {
+		if err != nil {
+			return err
+		}
+		c.Apply([]records.Batch{b})
+	}
+	return nil
+}

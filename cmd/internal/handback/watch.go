@@ -1,0 +1,171 @@
+package handback
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/security"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+	"yakt/wire"
+)
+
+// The nodes that know of the last entry stop raft, so a node that was down or cut off may never get
+// it that way. It cannot commit anything either, because it has no majority without the entry. So it
+// asks its peers from its start on, and whenever it hears no leader.
+
+// watchPause is the time without a leader after which a node asks, and between its questions.
+const watchPause = time.Second
+
+// watch returns true once the last entry is known to be committed, or false if ctx ends first.
+func (m *Member) watch(ctx context.Context) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	defer cancel()
+	var busy sync.Map // the addresses that are being asked
+	for {
+		peers := m.log.Load().MissedPeers(watchPause)
+		if len(peers) > 0 {
+			peers = append(peers, m.settings.ControllerAddrs()...) // those in the log may be old
+		}
+		for _, addr := range peers {
+			if _, is := busy.LoadOrStore(addr, true); !is {
+				asking.Go(func() {
+					defer busy.Delete(addr)
+					m.askPeer(ctx, addr)
+				})
+			}
+		}
+		select {
+		case <-m.committed:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(watchPause):
+		}
+	}
+}
+
+// askPeer passes the last entry to Committed if a peer proves it, and it lists this node.
+func (m *Member) askPeer(ctx context.Context, addr string) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var last *records.HandBack
+	if security.IsApache(ctx, addr, m.security.TLS) {
+		last = m.askApache(ctx, addr)
+	} else if a, err := m.ask(ctx, addr, State); err == nil {
+		last = records.ParseHandBack(a.Entry)
+	}
+	if last == nil {
+		return
+	}
+	own := migrate.ApacheDirectoryID(m.log.Load().DirectoryID())
+	isOwn := func(v records.Voter) bool { return v.ID == m.settings.NodeID && v.DirectoryID == own }
+	if !slices.ContainsFunc(last.Last.KRaftVoters().Voters, isOwn) {
+		m.logger.Warn("a peer belongs to a quorum of Apache's controllers without this node", "peer", addr,
+			"advice", "if the cluster has gone back to Apache, stop this node and run `yakt migrate seal DIR`")
+		return
+	}
+	m.Committed(last)
+}
+
+// askApache returns what stands for the last entry if Apache's controller at a peer's address shows
+// that it was committed. Its voters tell whether that quorum continues this one.
+func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
+	log := m.log.Load()
+	epoch, q, err := m.describeApache(ctx, addr, log.ClusterID())
+	if err != nil {
+		m.logger.Warn("a peer runs Apache's controller, which does not answer", "peer", addr, "err", err)
+		return nil
+	}
+	if _, own := log.Leader(); epoch <= own { // a controller from before the migration to YAKt
+		return nil
+	}
+	// Only a directory that was written from this very entry starts in its epoch.
+	pending := log.PendingHandBack()
+	if pending != nil && pending.Epoch == epoch {
+		return pending
+	}
+	if q == nil || q.End < 0 {
+		m.logger.Warn("a peer runs Apache's controller; waiting for their leader", "peer", addr, "epoch", epoch)
+		return nil
+	}
+	// Apache's leader has committed without this node, so a majority of the others has the whole log.
+	// This node needs none: the offset 0 matches no entry of its own.
+	var voters []records.Voter
+	for _, member := range q.Voters() {
+		voters = append(voters, records.Voter{
+			ID: member.ID, DirectoryID: member.DirectoryID, MaxKRaft: 1, Endpoints: endpoints(member),
+		})
+	}
+	last, err := records.NewHandBack(0, 0, records.Restoration{Time: time.Now()}, voters)
+	if err != nil {
+		return nil
+	}
+	last.Epoch = q.Epoch
+	return last
+}
+
+func endpoints(m client.Member) (all []records.VoterEndpoint) {
+	for _, e := range m.Endpoints {
+		name, addr, _ := strings.Cut(e, "://")
+		if host, port, err := config.SplitAddr(addr); err == nil {
+			all = append(all, records.VoterEndpoint{Name: name, Host: host, Port: port})
+		}
+	}
+	return all
+}
+
+// describeApache returns the epoch of Apache's controller, and its quorum if it leads.
+func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int32, *client.Quorum, error) {
+	conn, err := m.security.DialVoter(ctx, addr)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer conn.Close()
+	// Any controller refuses a Fetch of epoch 0, and names its own.
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.ClusterID = 17, &cluster
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.CurrentLeaderEpoch, partition.LastFetchedEpoch = 0, 0
+	fetch.Topics = []kmsg.FetchRequestTopic{{
+		TopicID: records.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{partition},
+	}}
+	resp, err := wire.Ask(ctx, conn, clientID, fetch)
+	if err != nil {
+		return 0, nil, err
+	}
+	fetched := resp.(*kmsg.FetchResponse)
+	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+		return 0, nil, err
+	}
+	if len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
+		return 0, nil, errors.New("the response to Fetch does not have the metadata log")
+	}
+	epoch := fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch
+	describe := kmsg.NewPtrDescribeQuorumRequest()
+	describe.Version = 2
+	describe.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: image.MetadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1),
+	}}
+	if resp, err = wire.Ask(ctx, conn, clientID, describe); err != nil {
+		return 0, nil, err
+	}
+	if q := new(client.Quorum); q.Fill(resp.(*kmsg.DescribeQuorumResponse)) == nil {
+		return epoch, q, nil
+	}
+	return epoch, nil, nil
+}
+
+const clientID = "yakt-controller"

@@ -1,0 +1,105 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/raftlog"
+	"yakt/raftlog/link"
+)
+
+// ErrHandedBack means that the quorum has handed back to Apache's controllers. Start and Wait
+// return it. The process then continues with Report.
+var ErrHandedBack = errors.New("the quorum has handed back to Apache's controllers")
+
+// awaitHandBack ends Wait when the quorum has handed back.
+func (n *Node) awaitHandBack(ctx context.Context) {
+	if n.handBack.Run(ctx, n.log) {
+		err := ErrHandedBack
+		n.obstacle.Store(&err)
+		n.failed <- err
+	}
+}
+
+// checkNoHandBack keeps a node from starting on a log that Apache continues.
+func checkNoHandBack(s config.Settings) error {
+	steps, err := handback.Begun(s)
+	if steps != nil {
+		return ErrHandedBack
+	}
+	return err
+}
+
+// Report finishes the hand-back of a node, and then only reports it, until ctx ends. It closes all
+// connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
+// belong to Apache's controller as soon as that starts on its directory.
+func Report(ctx context.Context, s config.Settings, o Options) error {
+	s.Others = slices.Clone(s.Others)
+	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
+	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	steps, err := handback.Begun(s)
+	if steps == nil {
+		return errors.Join(cmp.Or(err, fmt.Errorf("%s has no note of a hand-back", s.DataDir)), n.ports.close())
+	}
+	n.stopped = handback.NewStopped(steps, n.logger)
+	if o.Live != nil {
+		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, n.stopped.Reason()) })
+	}
+	if n.stopped.ApacheHasRun() {
+		err = n.ports.close()
+	} else {
+		err = n.report(ctx, handback.Hello(steps.Cluster, steps.Node, steps.Directory))
+	}
+	if err == nil && ctx.Err() == nil {
+		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
+			"dir", steps.ApacheDir, "advice", "stop and disable this node")
+		<-ctx.Done()
+	}
+	return err
+}
+
+// report answers HTTP and the questions of peers and commands, until Apache's controller starts.
+func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
+	s := &n.settings
+	s.Peers = slices.Clone(s.Peers)
+	for _, v := range n.stopped.Voters() { // their certificates are recognized at these addresses
+		s.Peers = append(s.Peers, raftlog.Peer{NodeID: v.ID, Addr: handback.Address(v)})
+	}
+	if n.security, err = security.Load(*s); err == nil {
+		err = n.openPorts()
+	}
+	if err != nil {
+		return errors.Join(err, n.ports.close())
+	}
+	n.controller = controller.New(controller.Config{NodeID: s.NodeID, Settings: s.Settings, Logger: n.logger})
+	if n.security.SASL != nil && n.stopped.Finished() {
+		if err := n.stopped.LoadUsers(n.controller); err != nil {
+			n.logger.Warn("cannot read the users of the cluster", "err", err)
+		}
+	}
+	n.security.Users.SetController(n.controller)
+	n.openMux()
+	n.mux.Kafka().Close() // the mux then closes all connections of this protocol
+	n.serveHTTP()
+	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{handback.Kind: n.stopped.Answerer()})
+	conns := link.Listen(n.mux.Raft(), nil, self, questions, n.sender, slog.New(slog.DiscardHandler))
+	n.background.Go(func() { // peers that have missed the last entry still try to speak raft
+		for c, err := conns.Accept(); err == nil; c, err = conns.Accept() {
+			c.Close()
+		}
+	})
+	n.stopped.Run(ctx)
+	err = errors.Join(conns.Close(), n.mux.Close())
+	n.background.Wait()
+	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
+	defer cancel()
+	return errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)))
+}
