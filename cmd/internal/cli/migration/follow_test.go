@@ -209,9 +209,9 @@ func TestOnlyOneCommandWritesADirectory(t *testing.T) {
 	q.save(t, 3)
 	for _, second := range []cli.Command{
 		&In{Dir: q.dirs[2], DataDir: q.cmd.DataDir + "/", Yes: true},
-		&Out{To: q.cmd.DataDir, Controllers: "1@node.example:5010", Yes: true},
+		&Out{Dir: "old", To: q.cmd.DataDir, Controllers: "1@node.example:5010", Yes: true},
 		&In{Dir: q.dirs[2], DataDir: q.cmd.DataDir, Undo: true},
-		&Out{To: q.cmd.DataDir, Undo: true},
+		&Out{Dir: "old", To: q.cmd.DataDir, Undo: true},
 		&data.Restore{DataDir: q.cmd.DataDir},
 		&data.Backup{File: q.cmd.DataDir},
 	} {
