@@ -160,7 +160,10 @@ func (h *HandBack) Finish() error {
 	if err != nil {
 		return err
 	}
-	if !h.Staged {
+	if err = owner.give(h.fs, h.fs.PathJoin(h.ApacheDir, lockFile)); isMissing(err) { // a kill would leave it
+		err = nil
+	}
+	if err == nil && !h.Staged {
 		err = h.stage(owner)
 	}
 	if err == nil {
@@ -260,7 +263,7 @@ func (h *HandBack) sealDataDir() error {
 	if names, err = fs.List(h.ApacheDir); err != nil {
 		return err
 	}
-	slices.Sort(names) // the database last: while it is there, a repeated seal finds its identity
+	slices.Sort(names) // the database moves before its identity, which a repeated seal needs
 	for _, name := range slices.Backward(names) {
 		if ofNode(name) && name != store.MetaFile {
 			if err := renamePath(fs, fs.PathJoin(h.ApacheDir, name), fs.PathJoin(h.home, name)); err != nil {

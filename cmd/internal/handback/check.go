@@ -1,8 +1,10 @@
 package handback
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,10 @@ func (m *Member) check() Node {
 	}
 	if apacheDir(m.settings) == "" {
 		n.Notes = append(n.Notes, "its properties name no directory; give Apache's controller log.dirs="+n.Dir)
+	}
+	if _, err := os.Stat(n.Dir); errors.Is(err, os.ErrNotExist) && len(n.Problems) == 0 {
+		n.Notes = append(n.Notes, fmt.Sprintf("%s does not exist; if it needs a volume, or another owner than %s, "+
+			"prepare it first", n.Dir, n.Owner))
 	}
 	if len(n.Problems) > 0 {
 		n.State = NotReady

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"yakt/raftlog"
@@ -72,6 +73,12 @@ type Node struct {
 	Owner    string   `json:"owner"`
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
+}
+
+// Address returns the HOST:PORT of the endpoint.
+func (n Node) Address() string {
+	_, addr, _ := strings.Cut(n.Endpoint, "://")
+	return addr
 }
 
 // The states of a Node.

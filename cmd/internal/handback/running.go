@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -21,8 +22,12 @@ import (
 	"yakt/records"
 )
 
-// askTimeout limits a question to a peer.
-const askTimeout = 10 * time.Second
+const (
+	// askTimeout limits a question to a peer.
+	askTimeout = 10 * time.Second
+	// dialTimeout keeps a machine that is down from using all the time of the command.
+	dialTimeout = 4 * time.Second
+)
 
 // Member is the part of a running node in a hand-back.
 type Member struct {
@@ -170,7 +175,21 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 		}
 	})
 	m.checkBrokers(p, img)
+	checkShared(p)
 	return p
+}
+
+// checkShared looks for nodes on one host that name the same directory. That is fine in containers.
+func checkShared(p *Plan) {
+	first := map[[2]string]int32{}
+	for _, n := range p.Nodes {
+		host, _, _ := net.SplitHostPort(n.Address())
+		if other, found := first[[2]string{host, n.Dir}]; found && n.Dir != "" {
+			p.Notes = append(p.Notes, fmt.Sprintf("the nodes %d and %d have the same host and directory; "+
+				"only one of them can hand back there, unless they run in containers", other, n.ID))
+		}
+		first[[2]string{host, n.Dir}] = n.ID
+	}
 }
 
 // checkBrokers looks for brokers that know records which the log lacks. YAKt lets them wait, but
@@ -229,7 +248,9 @@ func down(id int32, img *image.Image) Node {
 func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	c, err := m.security.Dial(ctx, addr)
+	dialing, stop := context.WithTimeout(ctx, dialTimeout)
+	defer stop()
+	c, err := m.security.Dial(dialing, addr)
 	if err != nil {
 		return Answer{}, err
 	}

@@ -21,9 +21,13 @@ import (
 	"yakt/records"
 )
 
-// absence is how long a node may not answer before it counts as down. Each node closes its port for
-// a moment when it hands back.
-const absence = 5 * time.Second
+const (
+	// absence is how long a node may not answer before it counts as down. Each node closes its port
+	// for a moment when it hands back.
+	absence = 5 * time.Second
+	// rehearsalTime limits one question to the leader, which waits for its slowest peer.
+	rehearsalTime = 15 * time.Second
+)
 
 // handBack is Out with --server.
 func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error) {
@@ -35,12 +39,14 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	if err != nil {
 		return nil, err
 	}
+	if len(cluster.Servers) == 0 {
+		return nil, errors.New("--server is empty; set it to the address of a running controller")
+	}
 	a, err := askLeader(ctx, cluster, handback.Rehearse)
 	if err == nil && a.Entry == nil && a.Plan.Ready() && c.Yes {
 		for _, n := range a.Plan.Nodes { // any of them may know the outcome if the leader fails
-			_, addr, _ := strings.Cut(n.Endpoint, "://")
-			if n.State != handback.Down && !slices.Contains(cluster.Servers, addr) {
-				cluster.Servers = append(cluster.Servers, addr)
+			if n.State != handback.Down && !slices.Contains(cluster.Servers, n.Address()) {
+				cluster.Servers = append(cluster.Servers, n.Address())
 			}
 		}
 		plan := a.Plan
@@ -75,42 +81,54 @@ func askNode(ctx context.Context, cluster *client.Client, addr string, q handbac
 
 var errApache = errors.New("this is one of Apache's controllers; name a node of YAKt")
 
-// askLeader returns an answer with a plan or the last entry. It waits while there is no leader.
-func askLeader(ctx context.Context, cluster *client.Client, q handback.Question) (a handback.Answer, err error) {
+// askLeader returns an answer with a plan or the last entry. It waits while there is no leader, and
+// after a lost answer to Commit.
+func askLeader(ctx context.Context, cluster *client.Client, q handback.Question) (handback.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	var waitsFor error // the last refusal that may pass
+	var waitsFor error // the last failure that may pass
 	for {
-		err = cluster.Ask(ctx, func(ctx context.Context, addr string) (err error) {
-			if a, err = askNode(ctx, cluster, addr, q); err == nil && a.Leader != "" {
-				addr = a.Leader
-				waitsFor = errors.New(a.Refusal)
-				a, err = askNode(ctx, cluster, addr, q)
+		var failures []error
+		for _, addr := range cluster.Servers {
+			a, passes, err := askOne(ctx, cluster, addr, q)
+			if err == nil {
+				return a, nil
 			}
-			if err == nil && a.Retry {
-				err = errors.New(a.Refusal)
+			if passes && (waitsFor == nil || ctx.Err() == nil) {
 				waitsFor = err
 			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", addr, err)
-			}
-			return nil
-		})
-		switch {
-		case err == nil && a.Refusal != "":
-			return a, errors.New(a.Refusal)
-		case err == nil && a.Entry == nil && a.Plan == nil:
-			return a, errors.New("the answer has no plan; use the same release for the command and the nodes")
-		case err == nil:
-			return a, nil
-		case errors.Is(err, handback.ErrOlder) && q == handback.Rehearse:
-			return a, fmt.Errorf("%w; upgrade all nodes, or stop them and use `yakt migrate out DIR`", err)
-		case waitsFor == nil && q == handback.Rehearse:
-			return a, err
-		case client.Pause(ctx) != nil:
-			return a, cmp.Or(waitsFor, err)
+			failures = append(failures, err)
+		}
+		if waitsFor == nil {
+			return handback.Answer{}, errors.Join(failures...)
+		}
+		if client.Pause(ctx) != nil {
+			return handback.Answer{}, waitsFor
 		}
 	}
+}
+
+// askOne asks a node, and then the leader that it names. passes tells whether a retry may succeed.
+func askOne(
+	ctx context.Context, cluster *client.Client, addr string, q handback.Question,
+) (a handback.Answer, passes bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, rehearsalTime)
+	defer cancel()
+	if a, err = askNode(ctx, cluster, addr, q); err == nil && a.Leader != "" {
+		addr, passes = a.Leader, true
+		a, err = askNode(ctx, cluster, addr, q)
+	}
+	switch {
+	case errors.Is(err, handback.ErrOlder) && q == handback.Rehearse:
+		return a, false, fmt.Errorf("%s: %w; upgrade all nodes first", addr, err)
+	case err != nil:
+		return a, passes || q == handback.Commit, fmt.Errorf("%s: %w", addr, err)
+	case a.Refusal != "":
+		return a, a.Retry, fmt.Errorf("%s: %s", addr, a.Refusal)
+	case a.Entry == nil && a.Plan == nil:
+		return a, false, fmt.Errorf("%s: the answer has no plan; use the command of the nodes' release", addr)
+	}
+	return a, false, nil
 }
 
 // awaitNodes asks the nodes until each one has handed back, has failed, or is down.

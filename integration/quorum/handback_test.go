@@ -1,0 +1,231 @@
+package quorum
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+const firstSegment = "__cluster_metadata-0/00000000000000000000.log"
+
+// handBack runs `yakt migrate out --server`, whose output must have these texts.
+func handBack(t *testing.T, at *harness.Yakt, succeeds bool, args []string, texts ...string) {
+	t.Helper()
+	out, err := harness.RunYakt(t, append([]string{"migrate", "out", "--server", at.Addr}, args...)...)
+	for _, text := range texts {
+		if (err == nil) != succeeds || !strings.Contains(out, text) {
+			t.Fatalf("migrate out %v: %v, want %q in:\n%s", args, err, text, out)
+		}
+	}
+}
+
+var yes = []string{"--yes"}
+
+func awaitLog(t *testing.T, y *harness.Yakt, text string) {
+	t.Helper()
+	harness.Eventually(t, stepTimeout, "the log of "+y.Addr, func() error {
+		if out := y.Process().Output().String(); !strings.Contains(out, text) {
+			return fmt.Errorf("no %q in:\n%s", text, out)
+		}
+		return nil
+	})
+}
+
+const handedBack = "handed back to Apache's controller"
+
+// sameLog returns the log that all these directories of Apache have.
+func sameLog(t *testing.T, dirs ...string) (log []byte) {
+	t.Helper()
+	for _, dir := range dirs {
+		own, err := os.ReadFile(filepath.Join(dir, firstSegment))
+		if err != nil || log != nil && !bytes.Equal(own, log) {
+			t.Fatalf("%s has another log than %s: %v", dir, dirs[0], err)
+		}
+		log = own
+	}
+	return log
+}
+
+// TestHandBackKeepsEachAcknowledgedChange hands back under load, from a quorum in which each node has
+// another layout. One node is down, and another one is restarted afterwards.
+func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
+	q := harness.ListedQuorum(t)
+	dirs := []string{q.Nodes[0].Dir, filepath.Join(harness.TempDir(t), "new"), filepath.Dir(q.Nodes[2].Dir)}
+	for i, y := range q.Nodes {
+		y.Configure(t, "log.dirs="+dirs[i])
+	}
+	q.StartAll(t)
+	register(t, q, q.Leader(t), 101)
+	handBack(t, q.Nodes[1], true, nil, "READY. Nothing has", "needs Kafka 4.3 or newer", dirs[1]+" does not exist")
+	harness.Eventually(t, stepTimeout, "the log shows the release of each node", func() error {
+		if m, err := q.Nodes[0].Metadata(); err != nil || len(m.Controllers) < 3 {
+			return fmt.Errorf("registered are %v: %v", m.Controllers, err)
+		}
+		return nil
+	})
+	q.Nodes[2].Stop(t)
+
+	var created []string
+	var load sync.WaitGroup
+	first := make(chan struct{})
+	load.Go(func() {
+		for i, end := 0, time.Now().Add(stepTimeout); time.Now().Before(end); i++ {
+			name := fmt.Sprintf("topic-%d-end", i)
+			resp, err := q.Nodes[0].Do("POST", "/create_topic", strings.NewReader(`{"name": "`+name+`"}`))
+			if err == nil && resp.Body.Close() == nil && resp.StatusCode/100 == 2 {
+				if created = append(created, name); len(created) == 1 {
+					close(first)
+				}
+			} else if strings.Contains(q.Nodes[0].Process().Output().String(), handedBack) {
+				return
+			}
+		}
+		t.Error("the load has not seen the hand-back")
+	})
+	select {
+	case <-first:
+	case <-time.After(stepTimeout):
+	}
+	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[1], "down")
+	load.Wait()
+	log := sameLog(t, dirs[:2]...)
+	for _, name := range created {
+		if !bytes.Contains(log, []byte(name)) {
+			t.Errorf("%s is lost", name)
+		}
+	}
+
+	q.Nodes[0].Kill()
+	q.Nodes[0].Launch()
+	q.Nodes[2].Launch()
+	awaitLog(t, q.Nodes[2], handedBack)
+	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[2], "missed the end of the log")
+	if err := q.Nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "this node has handed back") {
+		t.Errorf("/readyz: %v", err)
+	}
+	if _, err := q.Describe(t.Context()); err == nil || !bytes.Equal(log, sameLog(t, dirs[:2]...)) {
+		t.Errorf("after a restart, a node answers Kafka's protocol or has changed the log: %v", err)
+	}
+
+	// Apache starts although the node still runs, and a supervisor restarts that later.
+	trace := filepath.Join(dirs[0], "__cluster_metadata-0", "leader-epoch-checkpoint")
+	if err := os.WriteFile(trace, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		awaitLog(t, q.Nodes[0], "this node listens nowhere")
+		if _, err := q.Nodes[0].Get("/livez"); err == nil {
+			t.Error("the node keeps the address of Apache's controller")
+		}
+		q.Nodes[0].Stop(t)
+		q.Nodes[0].Launch()
+	}
+}
+
+// TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the
+// last entry. Whether or not that is committed, the repeated command gives one log, without HTTP.
+func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
+	harness.Long(t)
+	for _, moment := range []string{"no further change is accepted", "the last entry is committed"} {
+		q := harness.StartQuorum(t)
+		register(t, q, q.Leader(t), 101)
+		leader := q.Nodes[q.Leader(t)]
+		var command sync.WaitGroup
+		command.Go(func() { harness.RunYakt(t, "migrate", "out", "--server", leader.Addr, "--yes", "--timeout=3s") })
+		reached := func(log string) bool { return strings.Contains(log, moment) }
+		if err := leader.Process().Output().WaitFor(t.Context(), reached); err != nil {
+			t.Fatal(err)
+		}
+		leader.Kill()
+		for _, y := range q.Nodes {
+			y.Kill()
+		}
+		command.Wait()
+		for _, y := range q.Nodes {
+			y.Args = append(y.Args, "--http=off")
+			y.Launch()
+		}
+		harness.Eventually(t, stepTimeout, "the hand-back", func() error {
+			out, err := harness.RunYakt(t, "migrate", "out", "--server", leader.Addr, "--yes")
+			if err != nil || strings.Count(out, "handed back  /") < 3 {
+				return fmt.Errorf("%v: %s", err, out)
+			}
+			return nil
+		})
+		var whole []string
+		for _, y := range q.Nodes {
+			if _, err := os.Stat(filepath.Join(y.Dir, firstSegment)); err == nil {
+				whole = append(whole, y.Dir)
+			}
+		}
+		if sameLog(t, whole...); len(whole) < 2 {
+			t.Errorf("killed at %q: only %v have the log", moment, whole)
+		}
+	}
+}
+
+// TestHandBackNeedsPermission runs with certificates and with passwords. The command must reach the
+// nodes afterwards too.
+func TestHandBackNeedsPermission(t *testing.T) {
+	harness.Long(t)
+	for _, method := range harness.SecureMethods {
+		t.Run(method, func(t *testing.T) {
+			s := harness.NewSecured(t, method)
+			q := s.StartQuorum(t)
+			as := func(user string) []string { return []string{"--yes", "--command-config", s.File(user)} }
+			handBack(t, q.Nodes[1], false, yes, "add --command-config")
+			handBack(t, q.Nodes[1], false, as("alice"), "ALTER permission")
+			q.WaitVoters(t, 3)
+			handBack(t, q.Nodes[1], true, as("admin"),
+				"handed back  "+q.Nodes[0].Dir, "handed back  "+q.Nodes[1].Dir, "handed back  "+q.Nodes[2].Dir)
+		})
+	}
+}
+
+// TestHandBackNeedsItsReleaseOnAllNodes has a node of the last release without it: as a follower, as
+// the leader, and down.
+func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
+	harness.Long(t)
+	q := harness.ListedQuorum(t)
+	old := q.Nodes[2]
+	old.Program = harness.BinaryOf(t, "4080192")
+	q.StartAll(t)
+	u := &upgrade{Quorum: q, t: t}
+	u.lead(2)
+	handBack(t, q.Nodes[0], false, yes, old.Addr+": its release cannot hand back")
+	u.lead(0)
+	handBack(t, q.Nodes[0], false, yes, "node 3: its release cannot hand back", "NOT READY")
+	old.Stop(t)
+	handBack(t, q.Nodes[0], false, yes, "node 3: it does not answer, and may have a release", "NOT READY")
+	register(t, q, q.Leader(t), 101)
+	old.Program = ""
+	old.Start(t)
+	q.WaitVoters(t, 3)
+	handBack(t, q.Nodes[0], true, yes, "handed back  "+old.Dir)
+}
+
+// TestOlderReleaseStopsAtTheLastEntry covers a node that was downgraded while it was down.
+func TestOlderReleaseStopsAtTheLastEntry(t *testing.T) {
+	harness.Long(t)
+	y := harness.StartYakt(t)
+	handBack(t, y, true, yes, "handed back")
+	y.Stop(t)
+	dir := filepath.Join(y.Dir, "yakt")
+	if out, err := harness.RunYakt(t, "migrate", "seal", dir, "--undo"); err != nil {
+		t.Fatal(out, err)
+	}
+	old := harness.StartProcess(t, "yakt", exec.Command(harness.BinaryOf(t, "4080192"), "-a", y.Addr, "-d", dir))
+	err := old.Wait(stepTimeout)
+	if out := old.Output().String(); err == nil || !strings.Contains(out, "panic: image:") ||
+		strings.Contains(out, "now the active controller") {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}

@@ -1,0 +1,142 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"yakt/raftlog/offline"
+	"yakt/records"
+)
+
+func (n *node) handedBack() bool { return n.ending.index.Load() > 0 }
+
+// TestNothingIsCommittedAfterTheLastEntry cuts the leader off at each point of a hand-back: its
+// requests or the responses end after more and more bytes. Either the next leader continues, and no
+// node ever hands back, or no leader commits again.
+func TestNothingIsCommittedAfterTheLastEntry(t *testing.T) {
+	outcomes := map[[2]bool]int{} // whether the leader saw success, and whether the log ended
+	for limit, requests := 0, true; ; limit += 50 {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			old := c.leader(0, 1, 2)
+			old.set("a", "1")
+			c.converge()
+			at, end := c.index(old), old.EndOffset()
+			cut := c.others(old)
+			if requests {
+				cut = []int{at}
+			}
+			for _, i := range cut {
+				c.net.limitBytes(address(i), limit)
+			}
+			err := old.HandBack(old.Voters())
+			c.net.isolate(address(at), true)
+			for _, i := range cut {
+				c.net.limitBytes(address(i), -1)
+				c.net.closeConnections(address(i))
+			}
+			next := c.elected(c.others(old)...)
+			_, refused := next.takeOver()
+			ended := errors.Is(refused, errHandingBack)
+			if refused != nil && !ended || err == nil && !ended {
+				t.Fatalf("after %d bytes: the hand-back has %v, the next leader %v", limit, err, refused)
+			}
+			outcomes[[2]bool{err == nil, ended}]++
+			c.net.isolate(address(at), false)
+			time.Sleep(30 * time.Second) // virtual
+			for _, n := range c.nodes {
+				if n.handedBack() != ended || (n.EndOffset() == end) != ended {
+					t.Errorf("after %d bytes: ended %t, but node %d has %t at offset %d",
+						limit, ended, n.config.NodeID, n.handedBack(), n.EndOffset())
+				}
+			}
+		})
+		if succeeded := outcomes[[2]bool{true, true}]; t.Failed() || succeeded == 2 {
+			break
+		} else if succeeded == 1 && requests {
+			limit, requests = 0, false
+		}
+	}
+	if outcomes[[2]bool{false, false}] == 0 || outcomes[[2]bool{false, true}] == 0 {
+		t.Errorf("an outcome is missing: %v", outcomes)
+	}
+}
+
+// TestLastEntrySurvivesSnapshotsAndRestarts also has a node that was down, and a leader that appends
+// although it should not.
+func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		c.converge()
+		down := c.others(l)[0]
+		c.stop(down)
+		l.set("a", "1")
+		end := l.EndOffset()
+		if err := l.HandBack(l.Voters()); err != nil {
+			t.Fatal(err)
+		}
+		entry := l.PendingHandBack().Entry()
+		if err := l.append(l.build("a", "2")); !errors.Is(err, errHandingBack) {
+			t.Errorf("a change: %v", err)
+		}
+		err := l.RemoveVoter(t.Context(), int32(down+1), initialIdentity(down).Directory)
+		if !errors.Is(err, errHandingBack) {
+			t.Errorf("a change of the members: %v", err)
+		}
+		l.ending.epoch.Store(0)
+		if err := l.append(l.build("a", "3")); !errors.Is(err, ErrDropped) {
+			t.Errorf("a change without the refusal: %v", err)
+		}
+		for i, n := range c.nodes {
+			if n != nil {
+				await(t, n, "the last entry", n.handedBack)
+				if err := n.Snapshot(); err != nil {
+					t.Error(err)
+				}
+				c.stop(i)
+			}
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		if _, err := c.elected(0, 1, 2).takeOver(); !errors.Is(err, errHandingBack) {
+			t.Errorf("the next leader: %v", err)
+		}
+		for _, n := range c.nodes {
+			await(t, n, "the last entry", n.handedBack)
+		}
+		for i := range c.nodes {
+			c.stop(i)
+			d, err := offline.OpenFS(c.disks[i], "d")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if h := d.HandBack(); h == nil || !bytes.Equal(h.Entry(), entry) || d.EndOffset() != end {
+				t.Errorf("node %d ends at %d with %+v", i+1, d.EndOffset(), h)
+			}
+			if err := d.Recover(records.Restoration{Time: time.Now()}); !mentions(err, "ends with a hand-back") {
+				t.Errorf("recovery: %v", err)
+			}
+			d.Close()
+		}
+	})
+}
+
+func TestHandBackForOtherMembersChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		if err := l.HandBack(l.Voters()[1:]); !mentions(err, "members of the quorum have changed") {
+			t.Error(err)
+		}
+		if err := c.nodes[c.others(l)[0]].HandBack(l.Voters()); !mentions(err, "not the leader") {
+			t.Error(err)
+		}
+		l.set("a", "1")
+		c.converge()
+	})
+}

@@ -1,0 +1,301 @@
+package migrate
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/offline"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+// layout is a node whose quorum has committed its last entry.
+type layout struct {
+	data, apache string
+	missed       bool // the node lacks the entry
+
+	id   store.Identity
+	last *records.HandBack
+}
+
+// prepare returns a disk with the node, and the sealed directory "old" from which it came.
+func (l *layout) prepare(t *testing.T) *vfs.MemFS {
+	t.Helper()
+	disk := after(t, newApache(t, ""), func(fs vfs.FS) error {
+		return errors.Join(moveIn(fs, "old", "yakt"), writeText(fs, "old/"+takeOverNote, "{}"),
+			writeText(fs, "yakt/security.json", "{}"), renamePath(fs, "yakt", l.data))
+	})
+	l.end(t, disk)
+	return disk
+}
+
+// end appends the last entry, unless the node has missed it.
+func (l *layout) end(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	d, err := offline.OpenFS(fs, l.data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.id = store.Identity{Cluster: d.ClusterID(), Node: 1, Directory: d.Self().DirectoryID}
+	voters := []records.Voter{{ID: 1, DirectoryID: ApacheDirectoryID(l.id.Directory)}, {ID: 2}, {ID: 3}}
+	l.last, err = records.NewHandBack(d.EndOffset(), d.Epoch(), records.Restoration{Time: time.Now()}, voters)
+	if err := errors.Join(err, d.Close()); err != nil || l.missed {
+		check(t, err)
+		return
+	}
+	db, err := store.Open(fs, fs.PathJoin(l.data, store.DatabaseDir), nil, slog.New(slog.DiscardHandler), nil)
+	check(t, err)
+	index, _ := db.LastIndex()
+	check(t, db.StoreLog(&raft.Log{Index: index + 1, Term: db.Term(), Data: l.last.Entry()}), db.Close())
+}
+
+func check(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start does what a node does at its start, if its peers tell it of the entry.
+func (l *layout) start(fs vfs.FS) (*HandBack, error) {
+	h, err := readHandBack(fs, l.data, l.apache)
+	if h == nil && err == nil {
+		h = newHandBack(fs, l.data, l.apache, l.id)
+		err = h.Begin(l.last)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h, h.Finish()
+}
+
+func (l *layout) handBack(fs vfs.FS) error {
+	_, err := l.start(fs)
+	return err
+}
+
+func (l *layout) apacheStarts(fs vfs.FS) bool {
+	id, err := store.ReadIdentity(fs, l.apache)
+	return err == nil && id.Directory != l.id.Directory
+}
+
+// checkApache requires a complete directory, beside which nothing of YAKt starts.
+func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
+	t.Helper()
+	a := &Apache{fs: fs, dir: fs.PathJoin(l.apache, store.MetadataDir)}
+	err := errors.Join(a.survey(), a.readQuorumState())
+	wantEnd := l.last.Last.EndOffset()
+	if l.missed {
+		wantEnd, err = 0, nil // which survey refuses
+	}
+	id, isSealed, idErr := readIdentity(fs, l.apache)
+	if err != nil || idErr != nil || isSealed || a.End != wantEnd || a.Epoch != l.last.Epoch || a.Voters == nil ||
+		len(a.Voters.Voters) != 3 || a.Voters.Voters[0].DirectoryID != id.Directory {
+		t.Errorf("%s: Apache has %+v and %+v: %v, %v", at, id, a, err, idErr)
+	}
+	for _, name := range []string{takeOverNote, movedFile, store.DatabaseDir, "security.json"} {
+		if found, _ := store.Exists(fs, fs.PathJoin(l.apache, name)); found {
+			t.Errorf("%s: Apache's directory has %s", at, name)
+		}
+	}
+	h, err := readHandBack(fs, l.data, l.apache)
+	if h == nil || !mentionsSeal(store.CheckSealed(fs, h.home)) || starts(fs, h.home) {
+		t.Errorf("%s: YAKt's directory is not sealed: %v", at, err)
+	}
+}
+
+func mentionsSeal(err error) bool { return err != nil && strings.Contains(err.Error(), "sealed") }
+
+// runApache leaves the traces of a controller that has voted.
+func (l *layout) runApache(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	dir := fs.PathJoin(l.apache, store.MetadataDir)
+	check(t, writeText(fs, dir+"/leader-epoch-checkpoint", ""), writeQuorumState(fs, dir, l.last.Epoch+1))
+}
+
+func layouts() map[string]*layout {
+	return map[string]*layout{
+		"beside":          {data: "data", apache: "old"},
+		"inside":          {data: "old/yakt", apache: "old"},
+		"new":             {data: "data", apache: "var/kafka"},
+		"in place":        {data: "data", apache: "data"},
+		"missed":          {data: "old/yakt", apache: "old", missed: true},
+		"missed in place": {data: "data", apache: "data", missed: true},
+	}
+}
+
+// TestCrashedHandBackIsFinishedAtTheNextStart crashes before each operation that changes a file.
+// Whenever Apache can start, it does, and the next start must leave its votes alone.
+func TestCrashedHandBackIsFinishedAtTheNextStart(t *testing.T) {
+	for name, l := range layouts() {
+		t.Run(name, func(t *testing.T) {
+			crashes := crashEverywhere(t, l.prepare(t), l.handBack, func(at string, crashed func() *vfs.MemFS) {
+				for range 2 {
+					fs := crashed()
+					ran := l.apacheStarts(fs)
+					if ran {
+						l.checkApache(t, "crash at "+at, fs)
+						l.runApache(t, fs)
+					}
+					h, err := l.start(fs)
+					if err != nil || h.ApacheHasRun() != ran {
+						t.Fatalf("crash at %s: %v; Apache has run: %t", at, err, ran)
+					}
+					if !ran {
+						l.checkApache(t, "after a crash at "+at, fs)
+					}
+				}
+			})
+			if crashes < 40 {
+				t.Errorf("only %d crashes", crashes)
+			}
+		})
+	}
+}
+
+// TestFailedHandBackCanBeRetried lets each write fail once. The same process tries again.
+func TestFailedHandBackCanBeRetried(t *testing.T) {
+	for _, name := range []string{"inside", "in place"} {
+		l := layouts()[name]
+		prepared := l.prepare(t)
+		for failing, writes := 1, 1; failing <= writes; failing++ {
+			writes = 0
+			disk := prepared.CrashClone(vfs.CrashCloneCfg{})
+			fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && !strings.Contains(op.Path, "raft") &&
+					!strings.HasSuffix(op.Path, lockFile) {
+					if writes++; writes == failing {
+						return syscall.ENOSPC
+					}
+				}
+				return nil
+			}))
+			h := newHandBack(fs, l.data, l.apache, l.id)
+			if h.Begin(l.last) != nil {
+				check(t, h.Begin(l.last))
+			}
+			if h.Finish() != nil {
+				check(t, h.Finish())
+			}
+			l.checkApache(t, name, disk.CrashClone(vfs.CrashCloneCfg{}))
+		}
+	}
+}
+
+func TestCrashedClearIsRepeated(t *testing.T) {
+	for name, l := range layouts() {
+		disk := after(t, l.prepare(t), l.handBack)
+		l.runApache(t, disk)
+		h, err := readHandBack(disk, l.data, l.apache)
+		check(t, err, writeText(disk, h.home+"/notes.txt", "of the operator"))
+		clear := func(fs vfs.FS) error {
+			h, err := readHandBack(fs, l.data, l.apache)
+			if h == nil {
+				return err
+			}
+			return h.Clear()
+		}
+		crashEverywhere(t, disk, clear, func(at string, crashed func() *vfs.MemFS) {
+			for range 2 {
+				fs := crashed()
+				err := clear(fs)
+				if left, _ := fs.List(h.home); err != nil || !slices.Equal(left, []string{"notes.txt"}) ||
+					!l.apacheStarts(fs) {
+					t.Errorf("%s, crash at %s: %v are left: %v", name, at, left, err)
+				}
+			}
+		})
+	}
+}
+
+// TestHandBackLeavesOtherLogsAlone has directories that the rehearsal refuses. A node that was down
+// meets them only when it hands back.
+func TestHandBackLeavesOtherLogsAlone(t *testing.T) {
+	identity := func(cluster string, node int32) func(vfs.FS) error {
+		return func(fs vfs.FS) error {
+			return store.Identity{Cluster: cluster, Node: node, Directory: records.UUID{1}}.Write(fs, "other")
+		}
+	}
+	for want, write := range map[string]func(vfs.FS) error{
+		"belongs to node 7 of cluster c": identity("c", 7),
+		"belongs to node 1 of cluster d": identity("d", 1),
+		"its owner is unknown":           func(vfs.FS) error { return nil },
+		"another data directory": func(fs vfs.FS) error {
+			return errors.Join(identity("c", 1)(fs), store.MakeDir(fs, "other/raft"))
+		},
+		"newer than this quorum": func(fs vfs.FS) error {
+			return errors.Join(identity("c", 1)(fs), writeQuorumState(fs, "other/"+store.MetadataDir, 2_000_000_000))
+		},
+	} {
+		l := &layout{data: "data", apache: "other"}
+		disk := l.prepare(t)
+		kept := "other/" + store.MetadataDir + "/kept"
+		check(t, store.MakeDir(disk, disk.PathDir(kept)), writeText(disk, kept, ""), write(disk))
+		_, err := newHandBack(disk, l.data, l.apache, l.id).Check(l.last.Last.LeaderEpoch(), 0)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the rehearsal has %v, want %s", err, want)
+		}
+		err = l.handBack(disk)
+		if found, _ := store.Exists(disk, kept); !found || (err == nil) != (want == "newer than this quorum") {
+			t.Errorf("%s: kept %t, %v", want, found, err)
+		}
+	}
+}
+
+func TestRehearsalNeedsSpaceAndPermission(t *testing.T) {
+	l := &layout{data: "data", apache: "old"}
+	disk := l.prepare(t)
+	readOnly := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			return syscall.EROFS
+		}
+		return nil
+	}))
+	if _, err := newHandBack(readOnly, l.data, l.apache, l.id).Check(1, 0); !errors.Is(err, syscall.EROFS) {
+		t.Error(err)
+	}
+	dir := t.TempDir()
+	h := NewHandBack(dir, filepath.Join(dir, "new", "kafka"), l.id)
+	if _, err := h.Check(1, 1<<60); err == nil || !strings.Contains(err.Error(), "free some space") {
+		t.Error(err)
+	}
+	_, err := h.Check(1, 1)
+	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("the rehearsal leaves %v: %v", left, err)
+	}
+}
+
+func TestRootHandsBackToTheOwnerOfApachesFiles(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const kafka = 12345
+	dir := t.TempDir()
+	l := &layout{data: filepath.Join(dir, "data"), apache: filepath.Join(dir, "old")}
+	if _, err := vfs.Clone(newYakt(t), vfs.Default, "", dir); err != nil {
+		t.Fatal(err)
+	}
+	// The directory is a mount point of root, and a killed node has left its lock.
+	check(t, os.Rename(filepath.Join(dir, "yakt"), l.data), os.WriteFile(filepath.Join(l.apache, lockFile), nil, 0o600),
+		os.Chown(filepath.Join(l.apache, store.SealedFile), kafka, kafka))
+	l.end(t, vfs.Default)
+	check(t, l.handBack(vfs.Default))
+	l.checkApache(t, "as root", vfs.Default)
+	check(t, filepath.Walk(l.apache, func(path string, info os.FileInfo, err error) error {
+		if o, _ := ownerOf(info); err == nil && path != l.apache && o != (owner{kafka, kafka}) {
+			t.Errorf("%s belongs to %v", path, o)
+		}
+		return err
+	}))
+}
