@@ -29,7 +29,11 @@ func TestErrorsNameTheSubcommand(t *testing.T) {
 }
 
 func TestVersionNamesTheGoRelease(t *testing.T) {
-	if got := newParser().Model.Vars()["version"]; !strings.HasPrefix(got, "yakt ") || !strings.Contains(got, "go1.") {
+	var out strings.Builder
+	parser := newParser()
+	parser.Stdout, parser.Exit = &out, func(int) {}
+	parser.Parse([]string{"--version"})
+	if got := out.String(); !strings.HasPrefix(got, "yakt ") || !strings.Contains(got, "go1.") {
 		t.Error(got)
 	}
 }

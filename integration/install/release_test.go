@@ -70,8 +70,11 @@ func TestGoInstallServesABroker(t *testing.T) {
 	onDemand(t)
 	bin := harness.TempDir(t)
 	t.Setenv("GOBIN", bin)
-	// GOFLAGS may turn off what Go records by default.
-	run(t, clone(t, harness.TempDir(t)), "go", "install", "-buildvcs=auto", "./cmd/yakt")
+	dir := clone(t, harness.TempDir(t))
+	for _, flag := range []string{"-buildvcs=true", "-buildvcs=false"} { // GOFLAGS may have either
+		checkVersion(t, run(t, dir, "go", "run", flag, "./cmd/yakt", "--version"))
+	}
+	run(t, dir, "go", "install", "./cmd/yakt")
 	checkProgram(t, filepath.Join(bin, "yakt"))
 }
 
