@@ -74,7 +74,7 @@ nfpms:
         file_info: &packaged {mode: 0644, mtime: *time}
       - {src: LICENSE, dst: /usr/share/doc/yakt/copyright, file_info: *packaged}
       - {src: dist/THIRD-PARTY.txt, dst: /usr/share/doc/yakt/THIRD-PARTY.txt, file_info: *packaged}
-      - {src: docs/*.md, dst: /usr/share/doc/yakt/, file_info: *packaged}
+      - {src: docs/, dst: /usr/share/doc/yakt, file_info: *packaged}
       - src: cmd/internal/cli/completion/scripts/yakt.bash
         dst: /usr/share/bash-completion/completions/yakt
         file_info: *packaged

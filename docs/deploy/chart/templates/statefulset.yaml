@@ -1,4 +1,13 @@
 {{- $name := include "yakt.name" . }}
+{{- if and .Values.tls.combinedKey (not .Values.tls.secretName) }}
+{{- fail "tls.combinedKey is an entry of a Secret; name that with tls.secretName" }}
+{{- end }}
+{{- if and .Values.shrinkFrom (ge (int .Values.replicas) (int .Values.shrinkFrom)) }}
+{{- fail "shrinkFrom must be above replicas. If it is left from an earlier change, add --set shrinkFrom=0" }}
+{{- end }}
+{{- if eq (int .Values.port) (int .Values.healthPort) }}
+{{- fail "port and healthPort must differ" }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $present := int .spec.replicas }}
 {{- if and (lt (int $.Values.replicas) $present) (ne (int $.Values.shrinkFrom) $present) }}
