@@ -5,8 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"strings"
-
-	"yakt/cmd/internal/datadir"
 )
 
 // jsonFormat is the value of --log-format for collectors. They read standard output and error as
@@ -36,7 +34,7 @@ func logFailure(logger *slog.Logger, format string, err error) error {
 	if err == nil || format != jsonFormat {
 		return err
 	}
-	logger.Error("exiting", "err", datadir.WithRemedy(err))
+	logger.Error("exiting", "err", withRemedy(err))
 	return loggedError{err}
 }
 

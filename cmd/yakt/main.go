@@ -24,7 +24,6 @@ import (
 	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
 )
@@ -67,11 +66,17 @@ func main() {
 		}
 		return
 	}
-	line, err := parser.Parse(os.Args[1:])
+	args := os.Args[1:]
+	if config.InImage(os.Environ()) {
+		var err error
+		args, err = imageArgs(args)
+		parser.FatalIfErrorf(err)
+	}
+	line, err := parser.Parse(args)
 	parser.FatalIfErrorf(err)
 	if err := run(line.Selected().Target); err != nil {
 		if !errors.As(err, new(loggedError)) {
-			printError(os.Stderr, commandName(line.Command()), datadir.WithRemedy(err))
+			printError(os.Stderr, commandName(line.Command()), withRemedy(err))
 		}
 		os.Exit(exitCode(err))
 	}
@@ -113,8 +118,12 @@ func run(command reflect.Value) error {
 
 // printError prints each line of an error after the name of the failed command.
 func printError(w io.Writer, name string, err error) {
-	for line := range strings.SplitSeq(err.Error(), "\n") {
+	text, example, hasExample := strings.Cut(err.Error(), "\n\n")
+	for line := range strings.SplitSeq(text, "\n") {
 		fmt.Fprintf(w, "%s: %s\n", name, line)
+	}
+	if hasExample { // without the name, so that it can be pasted
+		fmt.Fprintf(w, "\n%s\n", example)
 	}
 }
 

@@ -10,12 +10,14 @@ import (
 // YAKt's image stands in for apache/kafka, which has more than variables: a place for a file, and a
 // volume. These defaults would be wrong on any other machine, so the image says when they count.
 const (
-	inImage      = "YAKT_IMAGE=true"
 	imageFile    = "/mnt/shared/config/server.properties"
 	imageAddr    = ":9093"
 	imageVolume  = "/var/lib/kafka/data"
 	kafkaDataDir = "/tmp/kafka-logs" // Kafka's default of log.dirs
 )
+
+// InImage reports whether a process with these variables runs in YAKt's image.
+func InImage(environ []string) bool { return slices.Contains(environ, "YAKT_IMAGE=true") }
 
 // mountedFile returns the properties file of a container, if it has one.
 func mountedFile() string {
@@ -38,19 +40,32 @@ func (s *Settings) useImageDefaults() {
 	s.DataDir = cmp.Or(s.DataDir, imageVolume)
 }
 
-// checkImageRoles refuses the variables of a broker, and shows what to write instead.
-func checkImageRoles(roles string) error {
-	if slices.Contains(List(roles), "broker") {
-		return errors.New(twoServices)
+// checkImageProperties refuses the variables of a broker and those for Bitnami's image. If they were
+// only ignored, each container would start a cluster of its own.
+func checkImageProperties(p map[string]string) error {
+	switch {
+	case slices.Contains(List(p["process.roles"]), "broker"):
+		return errors.New("process.roles includes broker" + twoServices)
+	case p["process.roles"] == "" && p["zookeeper.connect"] != "":
+		return errors.New("zookeeper.connect is a setting of a broker" + twoServices)
+	}
+	for _, key := range []string{
+		"process.roles", "node.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
+	} {
+		if p["cfg."+key] != "" && p[key] == "" {
+			return errors.New("the variables KAFKA_CFG_* are for Bitnami's image, and this one takes those of " +
+				"apache/kafka. Rename them to KAFKA_*; docs/install.md lists the other changes")
+		}
 	}
 	return nil
 }
 
-const twoServices = `process.roles includes broker, but YAKt is only a controller. Run two services instead:
+const twoServices = `, but YAKt is only a controller. Run two services instead:
 
   services:
     controller:
       image: yakt
+      volumes: ["controller:/var/lib/kafka/data"]
       environment:
         KAFKA_PROCESS_ROLES: controller
         KAFKA_NODE_ID: 100
@@ -68,6 +83,8 @@ const twoServices = `process.roles includes broker, but YAKt is only a controlle
         KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
         KAFKA_CONTROLLER_QUORUM_VOTERS: 100@controller:9093
         KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+  volumes:
+    controller:
 
 Keep your other variables and your volume with the broker, and give both the same CLUSTER_ID.
 If the volume already has a cluster, follow docs/migration-combined.md first.`

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -71,7 +70,7 @@ func read(f Flags) (s Settings, problems []error) {
 	if in.Environ == nil {
 		in.Environ = os.Environ()
 	}
-	image := bool(f.Environment) && slices.Contains(in.Environ, inImage)
+	image := bool(f.Environment) && InImage(in.Environ)
 	if image && in.File == "" {
 		in.File = mountedFile()
 	}
@@ -84,9 +83,6 @@ func read(f Flags) (s Settings, problems []error) {
 	s.Values = NewValues(list)
 	if f.HasProperties() {
 		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secret()
-		if err := checkImageRoles(s.Properties["process.roles"]); image && err != nil {
-			return s, []error{err} // the other errors would follow from this one
-		}
 		for _, err := range s.useProperties() {
 			problems = append(problems, s.withOrigin(err, in.File))
 		}
@@ -107,13 +103,17 @@ func read(f Flags) (s Settings, problems []error) {
 	}
 	s.MetadataVersionSet = s.flags["metadata-version"]
 	s.derive()
+	if err := checkImageProperties(s.Properties); image && err != nil {
+		s.badListeners = true
+		return s, []error{err} // the other errors follow from this one
+	}
 	if bool(f.Environment) && s.ClusterID == "" {
 		problems = append(problems, s.useImageClusterID(list.Variable("CLUSTER_ID")))
 	}
 	// A flag can change the name of the first listener, and with it the keys that apply.
 	problems = append(problems, s.useProtocols())
 	for _, err := range s.judgeKeys() {
-		problems = append(problems, s.withOrigin(err, f.Config))
+		problems = append(problems, s.withOrigin(err, in.File))
 	}
 	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
 }

@@ -1,0 +1,38 @@
+package config_test
+
+import (
+	"strings"
+	"testing"
+
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
+)
+
+func TestImageRefusesTheVariablesOfOtherPrograms(t *testing.T) {
+	const controller = "KAFKA_PROCESS_ROLES=controller "
+	for variables, want := range map[string]string{
+		"KAFKA_PROCESS_ROLES=broker,controller KAFKA_LISTENERS=PLAINTEXT://:9092": "image: apache/kafka",
+		"KAFKA_BROKER_ID=1 KAFKA_ZOOKEEPER_CONNECT=zk:2181":                       "image: apache/kafka",
+		"KAFKA_CFG_NODE_ID=2 KAFKA_CFG_PROCESS_ROLES=controller":                  "Bitnami",
+		controller + "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093":       "Bitnami",
+		controller + "KAFKA_CFG_NUM_PARTITIONS=2 KAFKA_ZOOKEEPER_CONNECT=zk:2181": "",
+	} {
+		t.Run(variables, func(t *testing.T) {
+			flags := config.NewFlags()
+			flags.Environment = true
+			flags.Environ = strings.Fields("YAKT_IMAGE=true KAFKA_YAKT_LOG_FORMAT=json " + variables)
+			s, err := config.Load(flags)
+			if want != "" {
+				cmdtest.CheckRefused(t, err, want)
+				if strings.Contains(err.Error(), "PLAINTEXT is") {
+					t.Errorf("the advice is followed by other errors: %v", err)
+				}
+			} else if err != nil {
+				t.Error(err)
+			}
+			if s.LogFormat != "json" {
+				t.Errorf("the outcome is logged as %s", s.LogFormat)
+			}
+		})
+	}
+}
