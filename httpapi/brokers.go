@@ -163,6 +163,10 @@ type registrationChangeBody struct {
 	LogDirs              uuidList `json:"logDirs"`
 }
 
+func (registrationChangeBody) refine(s *schema) {
+	s.needOneOf("fenced", "inControlledShutdown", "logDirs")
+}
+
 // changeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log
 // directories.
 func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBody) (brokerResult, error) {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"math"
 	"net/http"
 
 	"yakt/controller"
@@ -11,7 +12,10 @@ func (s *Server) classicRoutes() []route {
 	broker := []param{{name: "broker_id", schema: brokerIDSchema()}}
 	since := []param{
 		{name: "timestamp", description: "Milliseconds since 1970, or a time as in RFC 3339. Start with 0.",
-			schema: schema{AnyOf: []schema{integerFrom(0), {Type: types{"string"}, Format: "date-time"}}}},
+			schema: schema{AnyOf: []schema{
+				integerIn(0, math.MaxInt64),
+				{Type: types{"string"}, Format: "date-time", Pattern: "^(19[7-9]|[2-9])[0-9-]+T[0-9:.+Z-]+$"},
+			}}},
 		{name: "limit", description: "About how many changes to return.", schema: integerIn(1, controller.MaxChanges)},
 	}
 	return []route{{

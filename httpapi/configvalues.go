@@ -19,8 +19,7 @@ func (*configValues) expected() string {
 
 func (*configValues) schema() schema {
 	return schema{Type: types{"object"}, Others: &schema{AnyOf: []schema{
-		{Type: types{"string", "number", "boolean", "null"}},
-		{Type: types{"array"}, Items: new(stringSchema())},
+		stringSchema().orNull(), {Type: types{"number", "boolean"}}, {Type: types{"array"}, Items: new(stringSchema())},
 	}}}
 }
 

@@ -11,7 +11,8 @@ import (
 	"unicode"
 )
 
-// The types of this file are the parts of OpenAPI 3.1 that the routes need.
+// The types of this file are the parts of OpenAPI 3.0 that the routes need. Version 3.1 would
+// promise that 2.0 is an integer, which parseBody refuses.
 
 type openAPIDocument struct {
 	OpenAPI string `json:"openapi"`
@@ -86,7 +87,7 @@ func (s *Server) openAPIRoutes() []route {
 // openAPI describes some routes.
 func openAPI(table []route) openAPIDocument {
 	c := &schemas{components: map[string]schema{}, names: map[reflect.Type]string{}}
-	d := openAPIDocument{OpenAPI: "3.1.0", Paths: map[string]map[string]openAPIOperation{}}
+	d := openAPIDocument{OpenAPI: "3.0.3", Paths: map[string]map[string]openAPIOperation{}}
 	d.Info.Title, d.Info.Version = "YAKt", "1"
 	d.Info.Description = "The metadata of a Kafka cluster. Any controller accepts any request. " +
 		"Its listener decides whether a request needs credentials, a client certificate or neither."
@@ -103,6 +104,11 @@ func openAPI(table []route) openAPIDocument {
 			name := camelCase(http.StatusText(status))
 			d.Components.Responses[name] = openAPIBody{Description: cmp.Or(meanings[status], name), Content: problems}
 			op.Responses[strconv.Itoa(status)] = openAPIBody{Ref: "#/components/responses/" + name}
+		}
+		for _, status := range row.textErrors {
+			op.Responses[strconv.Itoa(status)] = openAPIBody{
+				Description: http.StatusText(status), Content: c.ofContents(textOf("text/plain")),
+			}
 		}
 		if d.Paths[row.path()] == nil {
 			d.Paths[row.path()] = map[string]openAPIOperation{}

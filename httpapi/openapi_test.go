@@ -107,11 +107,12 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},
 		{"Node":{"type":"object","required":["kind","parent","names","raw"],"properties":{
 			"kind":{"type":"string","enum":["a","b"],"description":"Its kind."},
-			"parent":{"anyOf":[{"$ref":"#/components/schemas/Node"},{"type":"null"}]},
+			"parent":{"allOf":[{"$ref":"#/components/schemas/Node"}],"nullable":true},
 			"size":{"type":"integer","minimum":0,"maximum":255},
-			"names":{"type":["object","null"],"additionalProperties":{"type":"boolean"}},
-			"raw":{}}}},
+			"names":{"type":"object","nullable":true,"additionalProperties":{"type":"boolean"}},
+			"raw":{"nullable":true}}}},
 		{"type":"object","required":["name"],"additionalProperties":false,"properties":{
 			"name":{"type":"string"},
-			"ids":{"type":["array","null"],"items":{"type":"integer","minimum":-2147483648,"maximum":2147483647}}}}]`)
+			"ids":{"type":"array","nullable":true,
+				"items":{"type":"integer","minimum":-2147483648,"maximum":2147483647}}}}]`)
 }

@@ -18,6 +18,7 @@ func (s *Server) profileRoutes() []route {
 			description: "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
 			serve:       localOnly(s.describing(serve)),
 			responses:   textOf("application/octet-stream", "text/plain", "text/html"),
+			textErrors:  []int{http.StatusBadRequest, http.StatusNotFound, http.StatusInternalServerError},
 		}
 	}
 	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}

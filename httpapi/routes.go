@@ -31,10 +31,11 @@ type route struct {
 	// parameters has those of the path and of the query string. read and change refuse any other.
 	parameters []param
 	// responses has the forms of a success. A route with change gets them from its handler.
-	responses []content
-	status    int   // of a success; 0 means 200
-	problems  []int // statuses of errors beyond those that all routes of its kind have
-	describes bool  // the caller needs permission to describe the cluster
+	responses  []content
+	status     int   // of a success; 0 means 200
+	problems   []int // statuses of errors beyond those that all routes of its kind have
+	textErrors []int // statuses of errors that are plain text instead of problems
+	describes  bool  // the caller needs permission to describe the cluster
 
 	// A route has one of three kinds of handlers.
 	read   func(http.ResponseWriter, *http.Request) error // needs metadata; may return a *problem

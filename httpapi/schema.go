@@ -21,14 +21,17 @@ import (
 //	enum:"a,b"       all values of a string
 //	nullable:"true"  a list or a map of a response may be null
 //
-// A type with its own encoding has a method schema. Libraries for this job know neither the rules
-// of parseBody nor unexported methods, and adapting one takes as much code as this file has.
+// A type with its own encoding has a method schema, and a body with further rules a method refine.
+// Libraries for this job know neither the rules of parseBody nor unexported methods, and adapting
+// one takes as much code as this file has.
 
-// schema is a JSON Schema, as far as the routes need it. The zero value allows any JSON.
+// schema is a Schema Object of OpenAPI, as far as the routes need it.
 type schema struct {
 	Ref         string   `json:"$ref,omitempty"`
 	Description string   `json:"description,omitempty"`
-	Type        types    `json:"type,omitempty"`
+	Type        types    `json:"-"`
+	Nullable    bool     `json:"nullable,omitempty"`
+	AllOf       []schema `json:"allOf,omitempty"`
 	AnyOf       []schema `json:"anyOf,omitempty"`
 	Not         *schema  `json:"not,omitempty"`
 
@@ -45,26 +48,30 @@ type schema struct {
 	Others     *schema           `json:"additionalProperties,omitempty"`
 }
 
-// MarshalJSON writes the schema that allows nothing as false, which more tools understand.
+// types names the JSON types that a value may have.
+type types []string
+
+// MarshalJSON implements json.Marshaler. OpenAPI allows only one name in the field type.
 func (s schema) MarshalJSON() ([]byte, error) {
 	if reflect.DeepEqual(s, nothing()) {
 		return []byte("false"), nil
 	}
-	type plain schema
-	return encode(plain(s))
-}
-
-// types names the JSON types that a value may have.
-type types []string
-
-// MarshalJSON writes a single type without a list, which more tools understand.
-func (t types) MarshalJSON() ([]byte, error) {
-	if len(t) == 1 {
-		return encode(t[0])
+	type fields schema
+	out := struct {
+		Type string `json:"type,omitempty"`
+		fields
+	}{fields: fields(s)}
+	if len(s.Type) == 1 {
+		out.Type = s.Type[0]
+	} else {
+		for _, name := range s.Type {
+			out.AnyOf = append(out.AnyOf, schema{Type: types{name}})
+		}
 	}
-	return encode([]string(t))
+	return encode(out)
 }
 
+// nothing returns the value of Others that forbids further fields.
 func nothing() schema { return schema{Not: new(schema)} }
 
 func stringSchema() schema { return schema{Type: types{"string"}} }
@@ -85,12 +92,10 @@ func topicNameSchema() schema {
 
 // orNull returns a schema that also allows null.
 func (s schema) orNull() schema {
-	switch {
-	case s.Ref != "" || s.Enum != nil || s.AnyOf != nil:
-		return schema{AnyOf: []schema{s, {Type: types{"null"}}}}
-	case s.Type != nil && !slices.Contains(s.Type, "null"):
-		s.Type = append(slices.Clip(s.Type), "null")
+	if s.Ref != "" { // a reference can have no other fields
+		s = schema{AllOf: []schema{s}}
 	}
+	s.Nullable = true
 	return s
 }
 
@@ -110,7 +115,19 @@ func (c *schemas) ofBody(t reflect.Type) schema {
 			s.Required = append(s.Required, name)
 		}
 	}
+	if body, ok := reflect.New(t).Interface().(interface{ refine(*schema) }); ok {
+		body.refine(&s)
+	}
 	return s
+}
+
+// needOneOf requires at least one of some fields, with another value than null.
+func (s *schema) needOneOf(fields ...string) {
+	for _, name := range fields {
+		given := s.Properties[name]
+		given.Nullable, given.Description = false, ""
+		s.AnyOf = append(s.AnyOf, schema{Required: []string{name}, Properties: map[string]schema{name: given}})
+	}
 }
 
 // of returns the schema of a type.
@@ -126,7 +143,7 @@ func (c *schemas) of(t reflect.Type) schema {
 	case *time.Time:
 		return schema{Type: types{"string"}, Format: "date-time"}
 	case json.Marshaler:
-		return schema{}
+		return schema{Nullable: true}
 	case interface{ MarshalText() ([]byte, error) }:
 		return stringSchema()
 	}

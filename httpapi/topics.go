@@ -151,6 +151,15 @@ type createTopicBody struct {
 	Configs           stringMap `json:"configs"`
 }
 
+func (createTopicBody) refine(s *schema) {
+	s.Properties["name"] = topicNameSchema()
+	for _, name := range []string{"numPartitions", "replicationFactor"} {
+		count := s.Properties[name]
+		count.Minimum = new(int64(-1)) // Kafka's way to ask for the default
+		s.Properties[name] = count
+	}
+}
+
 type createdTopicJSON struct {
 	Name              string       `json:"name"`
 	TopicID           records.UUID `json:"topicId"`
@@ -199,6 +208,8 @@ type createPartitionBody struct {
 	PartitionID *int32        `json:"partitionId"`
 	Replicas    idList        `json:"replicas"`
 }
+
+func (createPartitionBody) refine(s *schema) { s.needOneOf("topicName", "topicId") }
 
 type createdPartitionJSON struct {
 	TopicID     records.UUID `json:"topicId"`

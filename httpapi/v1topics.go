@@ -134,6 +134,8 @@ type postTopicBody struct {
 	Configs           configValues `json:"configs" doc:"A config with the value null keeps its default."`
 }
 
+func (postTopicBody) refine(s *schema) { createTopicBody{}.refine(s) }
+
 func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJSON, error) {
 	values, p := body.Configs.texts()
 	if p != nil {
@@ -152,6 +154,8 @@ type patchTopicBody struct {
 	NumPartitions *int32       `json:"numPartitions" doc:"The number afterwards. It cannot shrink."`
 	Configs       configValues `json:"configs" doc:"The value null removes a config. Those not named stay."`
 }
+
+func (patchTopicBody) refine(s *schema) { s.needOneOf("numPartitions", "configs") }
 
 // changedTopicJSON is the response to a change of a topic. Images from offset on contain it.
 type changedTopicJSON struct {

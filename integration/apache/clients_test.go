@@ -94,15 +94,20 @@ func librdkafka(t *testing.T, python, bootstrap, name string, login ...string) {
 	}
 }
 
-// pythonWithLibrdkafka returns the path of a Python with confluent-kafka. The first call installs
-// it into a virtual environment, which stays in the same cache as Kafka.
 func pythonWithLibrdkafka(t *testing.T) string {
+	t.Helper()
+	return pythonWith(t, "confluent_kafka", "confluent-kafka=="+librdkafkaVersion)
+}
+
+// pythonWith returns the path of a Python that can import a module. The first call installs the
+// requirements into a virtual environment, which stays in the same cache as Kafka.
+func pythonWith(t *testing.T, module string, requirements ...string) string {
 	t.Helper()
 	cache, err := cacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	home := filepath.Join(cache, "confluent-kafka-"+librdkafkaVersion)
+	home := filepath.Join(cache, strings.ReplaceAll(strings.Join(requirements, "-"), "==", "-"))
 	python := filepath.Join(home, "bin", "python")
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		t.Fatal(err)
@@ -112,19 +117,19 @@ func pythonWithLibrdkafka(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	if exec.Command(python, "-c", "import confluent_kafka").Run() == nil {
+	if exec.Command(python, "-c", "import "+module).Run() == nil {
 		return python
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), fetchTimeout)
 	defer cancel()
 	for _, args := range [][]string{
 		{"python3", "-m", "venv", "--clear", home},
-		{python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-			"--only-binary", ":all:", "confluent-kafka==" + librdkafkaVersion},
+		append([]string{python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
+			"--only-binary", ":all:"}, requirements...),
 	} {
 		if output, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
-			unavailable(t, "librdkafka needs python3 with venv and pip: %s: %v\n%s",
-				strings.Join(args, " "), err, output)
+			unavailable(t, "%s needs python3 with venv and pip: %s: %v\n%s",
+				module, strings.Join(args, " "), err, output)
 		}
 	}
 	return python

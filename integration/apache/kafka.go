@@ -9,12 +9,12 @@
 //
 // Every test that starts a JVM belongs to the long suites (YAKT_LONG=1), except quickTest.
 //
-// The tests need Java 17, and mvn for the download. Those of librdkafka also need python3 with venv
-// and pip. A test that lacks something is skipped with a message. With YAKT_REQUIRE_APACHE=1 it
-// fails instead.
+// The tests need Java 17, and mvn for the download. Those of librdkafka and /openapi.json need
+// python3 with venv and pip. A test that lacks something is skipped with a message. With
+// YAKT_REQUIRE_APACHE=1 it fails instead.
 //
 // Kafka and librdkafka stay in the directory YAKT_KAFKA_CACHE, by default in the user's cache
-// directory. pip installs librdkafka there, into a virtual environment.
+// directory. pip installs librdkafka and schemathesis there, into virtual environments.
 package apache
 
 import (

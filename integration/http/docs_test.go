@@ -67,6 +67,7 @@ func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
 		"POST register_broker", "GET get_all_brokers", "GET get_broker", "PUT delete_broker",
 		"PUT broker_registration_change", "POST register_producer", "GET get_producer_ids",
 		"POST create_topic", "GET get_topic", "POST create_partition", "GET get_partitions",
+		"GET v1", "POST v1", "PATCH v1", "DELETE v1",
 	} {
 		if !seen[r] {
 			t.Errorf("docs/http.md has no example of %s", r)

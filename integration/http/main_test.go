@@ -11,6 +11,8 @@
 //	kill_test.go     acknowledged changes survive kill -9
 //	load_test.go     mixed reads and writes of 64 clients
 //	web_test.go      sends requests and reads responses
+//
+// The test of /openapi.json is in integration/apache, beside the other tests that need Python.
 package http
 
 import (
