@@ -7,6 +7,7 @@
 //	gather.go       delays small batches under load
 //	senders.go      lets clients take turns, with internal/fair
 //	operation.go    one operation, from the queue to its response
+//	steps.go        counts what the steps of a large operation change, for the history
 //	transactions.go splits an operation that is too large for one batch
 //	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down

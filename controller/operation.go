@@ -41,6 +41,7 @@ type operation struct {
 	unwritable *plan.Refusal // if the records could not be written
 	ahead      int           // steps that have not settled, without the latest one
 	failed     error         // of the first step that failed
+	changed    tally         // by the steps before the last one
 
 	slow bool // the latest plan for its client or connection was slow, see mustWait
 }
@@ -114,7 +115,9 @@ type author struct {
 	Principal string `json:"principal,omitempty"`
 	ClientID  string `json:"client,omitempty"`
 	Host      string `json:"host,omitempty"`
-	Begin     int64  `json:"begin,omitempty"` // offset where the metadata transaction of the records begins
+	Begin     int64  `json:"begin,omitempty"`  // offset where the metadata transaction of the records begins
+	More      bool   `json:"more,omitempty"`   // another step of the operation follows
+	Earlier   tally  `json:"earlier,omitzero"` // in the last step: see authorOf
 }
 
 // author returns the author of n records that the operation wrote.

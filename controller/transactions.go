@@ -55,7 +55,7 @@ func (w *writer) transact(op *operation, result plan.Result, now time.Time) erro
 	if err != nil {
 		return err
 	}
-	by := op.author(0)
+	by := op.authorOf(result, w.head)
 	by.Begin = w.head.EndOffset()
 	edit := w.head.Edit()
 	for _, b := range batches {

@@ -351,10 +351,10 @@ func (w *writer) take(r *round, op *operation, result plan.Result) error {
 		if err := w.add(r.batch, head.MetadataVersion(), result.Records, w.maxBatch); err != nil {
 			return err
 		}
+		r.authors = append(r.authors, op.authorOf(result, head))
 		for i, record := range result.Records {
 			r.edit.Replay(record, next+int64(i))
 		}
-		r.authors = append(r.authors, op.author(n))
 	}
 	w.keep(result, next+int64(n))
 	return nil

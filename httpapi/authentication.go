@@ -58,7 +58,8 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 					"This node cannot authenticate requests right now. Ask another node of the quorum, or retry in a moment."))
 				return
 			}
-			r = r.WithContext(context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal}))
+			ctx := context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal})
+			r = r.WithContext(context.WithValue(ctx, loginKey{}, s.loginAgain(r, logins)))
 		}
 		if outdated && s.needsCurrentACLs(r, logins != nil) {
 			writeProblem(w, refuse(http.StatusServiceUnavailable,
@@ -72,6 +73,19 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 
 // isPublic reports whether a path needs no credentials.
 func isPublic(path string) bool { return path == livezPath || path == readyzPath }
+
+// loginKey is the key of the result of loginAgain in the context of a request.
+type loginKey struct{}
+
+// loginAgain returns a function that fails once the credentials of a request are no longer valid.
+func (s *Server) loginAgain(r *http.Request, logins *Logins) func() error {
+	again := r.WithContext(r.Context())
+	again.Header = http.Header{authorization: r.Header[authorization]}
+	return func() error {
+		_, err := s.authenticate(again, logins)
+		return err
+	}
+}
 
 // needsCurrentACLs reports whether an outdated node has to refuse a request. The leader believes
 // the principal of a forwarded change, so a deleted user must not get that far.

@@ -34,7 +34,9 @@ func (c *counters) measured(next http.Handler) http.Handler {
 			status = http.StatusOK
 		}
 		c.responses[status%maxStatus].Add(1)
-		c.times.ObserveTime(time.Since(start))
+		if w.Header().Get("Content-Type") != eventStream { // it lasts as long as the client likes
+			c.times.ObserveTime(time.Since(start))
+		}
 	})
 }
 

@@ -17,6 +17,7 @@ func (s *Server) table() []route {
 		s.topicRoutes(),
 		s.brokerRoutes(),
 		s.classicRoutes(),
+		s.eventRoutes(),
 		s.probeRoutes(),
 		s.profileRoutes(),
 		s.openAPIRoutes(),

@@ -9,6 +9,7 @@
 //	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
+//	events.go eventstream.go    /v1/events, as pages and as server-sent events
 //	pprof.go           Go's profiler, only for this machine
 //	metrics.go         counts responses
 //	browsers.go        refuses pages of other sites
@@ -42,6 +43,7 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 )
@@ -84,6 +86,8 @@ type Config struct {
 	Outdated func() bool
 	// ReadOnly refuses all changes.
 	ReadOnly bool
+	// History answers GET /v1/events. Nil: the node keeps none.
+	History events.History
 	// Metrics answers GET /metrics. Nil: the route does not exist.
 	Metrics http.Handler
 	// Authorizer checks the permissions of callers. Nil allows everything.
@@ -140,11 +144,13 @@ type Server struct {
 	counters counters
 	bodies   *semaphore.Weighted // MaxBodiesBytes
 
-	ctx     context.Context // parent of each request's context; ends when Shutdown stops waiting
-	cancel  context.CancelFunc
-	mu      sync.Mutex
-	stopped bool           // no further request may begin
-	running sync.WaitGroup // requests in progress
+	ctx      context.Context // parent of each request's context; ends when Shutdown stops waiting
+	cancel   context.CancelFunc
+	draining context.Context // ends when Shutdown begins, because a stream would never finish
+	drain    context.CancelFunc
+	mu       sync.Mutex
+	stopped  bool           // no further request may begin
+	running  sync.WaitGroup // requests in progress
 }
 
 // New returns a server that has no listener yet.
@@ -156,6 +162,7 @@ func New(config Config) *Server {
 		bodies:  semaphore.NewWeighted(config.MaxBodiesBytes),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.draining, s.drain = context.WithCancel(s.ctx)
 	s.toLeader.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
@@ -207,6 +214,7 @@ func serve(h *http.Server, l net.Listener) error {
 // after that.
 func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.toLeader.CloseIdleConnections()
+	s.drain()
 	err := errors.Join(s.http.Shutdown(ctx), s.health.Shutdown(ctx))
 	s.cancel()
 	if err != nil {

@@ -30,8 +30,9 @@ type fsm struct {
 
 // placed is a batch with the index of its entry.
 type placed struct {
-	batch records.Batch
-	index uint64
+	batch   records.Batch
+	index   uint64
+	authors []byte
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -73,6 +74,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			f.log.offsets.add(p.batch.LeaderEpoch(), position{p.batch.BaseOffset(), p.index})
 			batches = append(batches, p.batch)
 			size += len(p.batch)
+			if committed := f.log.config.Committed; committed != nil {
+				committed(p.batch, p.authors)
+			}
 			if !p.batch.Control() {
 				continue
 			}
@@ -114,7 +118,7 @@ func (f *fsm) next(l *raft.Log) ([]placed, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDropped, err)
 	}
 	var counts []placed
-	f.held, counts = records.Hold(f.held, placed{b, l.Index}, n)
+	f.held, counts = records.Hold(f.held, placed{b, l.Index, l.Extensions}, n)
 	return counts, nil
 }
 

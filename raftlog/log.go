@@ -88,6 +88,9 @@ type Config struct {
 	Dial      link.Dialer  // nil: this node connects to no other
 	// Sender recognizes the other end of an accepted connection. Nil: it may do everything.
 	Sender func(net.Conn) Sender
+	// Committed gets each batch that counts, with the authors that Append was given, just before the
+	// Machine does. It must not block, or change them. Optional.
+	Committed func(b records.Batch, authors []byte)
 	// Questions answers the kinds of questions from 128 on, also while Open waits. Optional.
 	Questions map[byte]Answerer
 

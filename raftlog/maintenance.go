@@ -127,6 +127,14 @@ func (l *Log) Snapshot() error {
 // reserve is used up.
 func (l *Log) Full() bool { return l.diskLow.Load() }
 
+// FreeBytes returns the free space of the disk at the last check, if it is known.
+func (l *Log) FreeBytes() (uint64, bool) {
+	if free := l.freeBytes.Load(); free != nil {
+		return *free, true
+	}
+	return 0, false
+}
+
 // floor returns the free bytes below which the reserve counts as used up. The database needs them
 // for its own files, and a failed write would end the process.
 func (l *Log) floor() int64 { return l.config.MinFreeBytes / 16 }

@@ -17,11 +17,6 @@ type History interface {
 var ErrAhead = errors.New("this node has not reached that event")
 
 // Query selects events. The zero value selects the newest ones.
-//
-// GET /v1/events has the parameters since, topic, broker, principal, type, after, before and limit,
-// and returns a Page. With Accept: text/event-stream, it sends each Event as a message without a
-// name, from Last-Event-ID, after, since or the present on. A message named end has the problem that
-// ends the stream.
 type Query struct {
 	Since     time.Time
 	Topic     string
@@ -38,8 +33,9 @@ type Query struct {
 	After, Before *Position
 	Limit         int // 0: 100. A page of large events has fewer.
 
-	// Follow makes Read wait until there is something after After, even if it does not match.
-	// Without After and Since, the page is empty and its Next is the present.
+	// Follow makes Read wait for something after After, even if it does not match, and at a gap that
+	// another node may fill. After a second it returns an empty page without Next. Without After and
+	// Since, the page is empty and its Next is the present.
 	Follow bool
 	// Hurry makes Read return a gap at once, although another node may be about to fill it.
 	Hurry bool

@@ -111,6 +111,8 @@ var routes = map[string]struct {
 	"GET /v1/brokers":          {url: "/v1/brokers"},
 	"GET /v1/brokers/{id}":     {url: "/v1/brokers/101"},
 
+	"GET /v1/events": {url: "/v1/events"},
+
 	"GET /openapi.json": {url: "/openapi.json", own: true},
 
 	"GET /debug/pprof/*":       {url: "/debug/pprof/"},

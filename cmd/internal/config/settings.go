@@ -51,6 +51,8 @@ type Settings struct {
 	LeaderTimeout    time.Duration
 	SnapshotBytes    int64
 	SnapshotInterval time.Duration
+	HistoryAge       time.Duration
+	HistoryBytes     int64 // 0: no history
 	MaxFrameBytes    int32
 	MaxConnections   int
 	IdleTimeout      time.Duration

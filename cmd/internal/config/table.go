@@ -164,6 +164,10 @@ func table(s *Settings) []section {
 			Default: "20971520", Meaning: "Take a snapshot after this much log."},
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
 			Default: "3600000", Meaning: "Take one at least this often. 0: only by size."},
+		{Key: "yakt.history.retention.ms", Value: duration(&s.HistoryAge, ms, 1000, maxLong), Default: "2592000000",
+			Meaning: "Keep the events of the [history](operations.md#history) for this time."},
+		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
+			Meaning: "Keep at most this much of them. 0: no history."},
 	}}, {title: "Security", guarded: true, rows: []row{
 		{Key: authorizerKey, Value: passed("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},

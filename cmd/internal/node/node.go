@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/httpapi"
@@ -55,6 +56,7 @@ type Node struct {
 	mux        *wire.Mux
 	controller *controller.Controller
 	log        *raftlog.Log
+	history    *history.History // nil: turned off
 	kafka      *wire.Server
 	web        *httpapi.Server
 	failed     chan error // receives the result of each Serve
@@ -86,6 +88,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	olderCluster := n.stopForOlderCluster()
 	n.controller = controller.New(n.controllerConfig(registration, olderCluster))
 	n.security.Users.SetController(n.controller)
+	n.newHistory()
 	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
 	n.openMux()
 	n.awaits("")
@@ -93,12 +96,13 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	if o.Live != nil {
 		o.Live(n.Ready)
 	}
-	if n.log, err = raftlog.Open(n.logConfig(ctx, o.Fatal, olderCluster)); err != nil {
+	if n.log, err = raftlog.Open(n.withHistory(n.logConfig(ctx, o.Fatal, olderCluster))); err != nil {
 		deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		return nil, errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)), n.mux.Close())
 	}
 	n.controller.Start(n.log)
+	n.startHistory()
 	n.security.Users.SetLog(n.log)
 	n.kafka = newKafkaServer(n.settings, Handler(n.controller), n.logger)
 	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
@@ -184,6 +188,7 @@ func (n *Node) Close() error {
 	serving.Go(func() { webErr = n.web.Shutdown(ctx) })
 	serving.Wait()
 	n.controller.Close()
+	n.closeHistory()
 	return errors.Join(
 		shutdownError("stop the Kafka server", kafkaErr),
 		shutdownError("stop the HTTP server", webErr),

@@ -139,6 +139,7 @@ func (n *Node) serveHTTP() {
 	n.web = httpapi.New(httpapi.Config{
 		NodeID:     s.NodeID,
 		Controller: n.controller,
+		History:    n.History(),
 		Ready:      n.Ready,
 		Starting:   n.starting,
 		Outdated:   n.security.Users.Outdated,

@@ -1,0 +1,256 @@
+package history
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// entry is a committed batch with the authors that its raft entry names.
+type entry struct {
+	batch   records.Batch
+	authors []byte
+	before  *image.Image // only if the previous entry of the queue does not precede this one
+}
+
+// author is the sender of some records, as the active controller has noted it. docs/formats.md
+// describes the fields. Batches from Apache's controllers or from a backup have no authors.
+type author struct {
+	Records   int    `json:"n"`
+	API       string `json:"api"`
+	Principal string `json:"principal"`
+	ClientID  string `json:"client"`
+	Host      string `json:"host"`
+	More      bool   `json:"more"`
+	Earlier   [3]int `json:"earlier"`
+}
+
+// maxClientID limits what a client can add to each of its events.
+const maxClientID = 256
+
+// row is an event as it is stored: without ID and Text.
+type row struct {
+	events.Event
+	epoch int32
+	scope scope
+}
+
+// scope tells which queries see a row. No query sees two rows with the same offset.
+type scope byte
+
+const (
+	always scope = iota
+	whole        // stands for many partitions; not for a query by topic
+	part         // one topic's share of such a row, or of a broker's; only for a query by topic
+)
+
+// state is the image before the next record. It replays only when an event needs the image. The
+// creation of a topic does not, and the follower soon moves on to the controller's own image.
+type state struct {
+	edit    *image.Edit
+	pending []func(*image.Edit)
+	size    int // of the pending records
+}
+
+// maxPending limits the records that wait for their replay.
+const maxPending = 100_000
+
+func newState(img *image.Image) *state { return &state{edit: img.Edit()} }
+
+// image returns the state for reading until the next call.
+func (s *state) image() *image.Image {
+	for _, replay := range s.pending {
+		replay(s.edit)
+	}
+	s.pending, s.size = nil, 0
+	return s.edit.View()
+}
+
+func (s *state) later(records int, replay func(*image.Edit)) {
+	s.pending = append(s.pending, replay)
+	if s.size += records; s.size > maxPending {
+		s.image()
+	}
+}
+
+// skip passes a batch whose events are not needed.
+func (s *state) skip(b records.Batch) { s.later(b.Count(), func(e *image.Edit) { e.ReplayBatch(b) }) }
+
+// derive returns the events of the first batch, or of all batches of a metadata transaction, and the
+// number of these batches. It moves the state past them. The result depends on nothing else, so all
+// nodes agree. If the transaction does not end in the entries, it takes none.
+func derive(s *state, entries []entry) (rows []row, taken int) {
+	first := entries[0].batch
+	if first.Control() {
+		rows = controlEvents(s, first)
+		s.skip(first)
+		return rows, 1
+	}
+	var all []records.Record
+	open, transaction, aborted := false, false, false
+	for taken == 0 || open {
+		if taken == len(entries) || taken > 0 && entries[taken].before != nil {
+			return nil, 0
+		}
+		b := entries[taken].batch
+		taken++
+		if b.Control() { // only Apache's controllers let a transaction outlive its epoch
+			aborted = true
+			continue
+		}
+		decoded := must(b.Decode())
+		for _, r := range decoded {
+			switch r.(type) {
+			case *records.BeginTransaction:
+				open, transaction = true, true
+			case *records.EndTransaction:
+				open = false
+			case *records.AbortTransaction:
+				open, aborted = false, true
+			}
+		}
+		all = append(all, decoded...)
+	}
+	if aborted {
+		for _, e := range entries[:taken] {
+			s.skip(e.batch)
+		}
+		return nil, taken
+	}
+	offset := first.BaseOffset()
+	for _, by := range authorsOf(entries[0].authors, len(all), transaction) {
+		op := operation{state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows}
+		rows = op.events()
+		all, offset = all[by.Records:], offset+int64(by.Records)
+	}
+	return rows, taken
+}
+
+// authorsOf returns authors whose records add up to n.
+func authorsOf(text []byte, n int, transaction bool) []author {
+	var all []author
+	if json.Unmarshal(text, &all) != nil || len(all) == 0 {
+		return []author{{Records: n}}
+	}
+	if transaction {
+		all = all[:1]
+		all[0].Records = n
+	}
+	left := n
+	for i := range all {
+		by := &all[i]
+		if left -= by.Records; by.Records < 0 {
+			return []author{{Records: n}}
+		}
+		if len(by.ClientID) > maxClientID {
+			by.ClientID = strings.ToValidUTF8(by.ClientID[:maxClientID], "") + "…"
+		}
+	}
+	if left != 0 {
+		return []author{{Records: n}}
+	}
+	return all
+}
+
+// operation derives the events of the records that one request, or one step of it, has written.
+type operation struct {
+	state   *state
+	batch   records.Batch
+	by      author
+	records []records.Record
+	base    int64 // offset of the first record
+	rows    []row
+
+	at       int                                          // the present record
+	replayed int                                          // the records before it are in the state
+	grown    map[records.UUID]int                         // the rows of topics that get partitions
+	subjects map[subject]int                              // the rows that collect values
+	acls     map[records.UUID]*records.AccessControlEntry // that the operation removes
+	changes  []change
+	broker   int // the row of the broker that has changed, plus one
+}
+
+// subject is an object whose changes within one operation are one event.
+type subject struct {
+	kind events.Type
+	name string
+}
+
+// events appends the events to the rows, by offset.
+func (op *operation) events() []row {
+	first := len(op.rows)
+	for op.at = range op.records {
+		op.record(op.records[op.at])
+	}
+	op.partitionEvents()
+	op.replayTo(len(op.records))
+	slices.SortStableFunc(op.rows[first:], func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) })
+	return op.rows
+}
+
+func (op *operation) replayTo(end int) {
+	if end <= op.replayed {
+		return
+	}
+	todo, base := op.records[op.replayed:end], op.base+int64(op.replayed)
+	op.replayed = end
+	op.state.later(len(todo), func(e *image.Edit) {
+		for i, r := range todo {
+			e.Replay(r, base+int64(i))
+		}
+	})
+}
+
+// before returns the image before the present record, and after the one that includes it.
+func (op *operation) before() *image.Image {
+	op.replayTo(op.at)
+	return op.state.image()
+}
+
+func (op *operation) after() *image.Image {
+	op.replayTo(op.at + 1)
+	return op.state.image()
+}
+
+// add appends an event at the present record. The result is valid until the next call.
+func (op *operation) add(e events.Event) *row {
+	e.Time, e.Offset = timeOf(op.batch.Timestamp()), op.base+int64(op.at)
+	e.Request, e.Principal, e.ClientID, e.Address = op.by.API, op.by.Principal, op.by.ClientID, op.by.Host
+	op.rows = append(op.rows, row{Event: e, epoch: op.batch.LeaderEpoch()})
+	return &op.rows[len(op.rows)-1]
+}
+
+// collect adds a value to the event of a subject. The first value creates that event from e.
+func (op *operation) collect(name string, e events.Event, v events.Value) {
+	key := subject{e.Type, name}
+	i, ok := op.subjects[key]
+	if !ok {
+		i = len(op.rows)
+		op.add(e)
+		put(&op.subjects, key, i)
+	}
+	op.rows[i].Values = append(op.rows[i].Values, v)
+}
+
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
+}
+
+func timeOf(ms int64) time.Time { return time.UnixMilli(ms).UTC() }
+
+// must is for batches that the controller has decoded already.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

@@ -1,0 +1,253 @@
+package history
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"yakt/raftlog"
+	"yakt/raftlog/link"
+	"yakt/wire"
+)
+
+// A node asks its peers for the events in a gap, one segment at a time and the newest first:
+//
+//	question   from int64 │ to int64 │ the oldest timestamp of interest int64
+//	answer     length int32; -1: ask again soon │ frames
+//
+// Question is the kind of this question on a connection between controllers.
+const Question byte = 129
+
+const (
+	// askTimeout limits one question with its answer.
+	askTimeout = 10 * time.Second
+	// patience is how long queries wait at a gap while a peer may still answer.
+	patience = 3 * time.Second
+	// The pause between attempts doubles up to one of these: the first while a peer does not answer.
+	maxPauseIfFailed = time.Minute
+	maxPause         = time.Hour
+	firstPause       = 200 * time.Millisecond
+	// olderPause is the time between questions to a release without a history, which logs each.
+	olderPause = 10 * time.Minute
+
+	maxAnswer = 16 << 20
+)
+
+// Peers are the other controllers.
+type Peers struct {
+	Addresses func() []string
+	// Dial returns an authenticated connection, as raftlog.Config.Dial does.
+	Dial link.Dialer
+}
+
+// filler has the gaps that the peers were asked for in vain.
+type filler struct {
+	settled atomic.Pointer[[]span]
+}
+
+// gapBefore returns the offsets between a segment and the one before it, with the segment's first
+// time.
+func (v *view) gapBefore(i int) span {
+	seg := v.segments[i]
+	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.first, seg.first}
+}
+
+// wants reports whether the store would keep the events of a gap.
+func (v *view) wants(gap span) bool { return gap.from < gap.to && (gap.from > 0 || v.roomy) }
+
+// gaps returns the gaps that the store wants to fill, the newest first.
+func (v *view) gaps() (all []span) {
+	for i := range slices.Backward(v.segments) {
+		if gap := v.gapBefore(i); v.wants(gap) {
+			all = append(all, gap)
+		}
+	}
+	return all
+}
+
+// pending reports whether a gap may be filled soon.
+func (f *filler) pending(v *view, gap span) bool {
+	settled := f.settled.Load()
+	includes := func(s span) bool { return s.from <= gap.from && gap.to <= s.to }
+	return v.wants(gap) && (settled == nil || !slices.ContainsFunc(*settled, includes))
+}
+
+// fillGaps asks the peers at once for each new gap, and ever more rarely for those that remain.
+func (h *History) fillGaps(ctx context.Context, peers Peers) {
+	older := map[string]time.Time{} // by address: when it closed the connection
+	for pause, began := firstPause, time.Now(); ctx.Err() == nil; {
+		gaps := h.store.view.Load().gaps()
+		filled, failed := h.attempt(ctx, peers, gaps, older)
+		if filled {
+			pause, began = firstPause, time.Now()
+			continue
+		}
+		longest := maxPause
+		if failed {
+			longest = maxPauseIfFailed
+		}
+		if pause = min(2*pause, longest); failed && time.Since(began) < patience {
+			sleep(ctx, pause)
+			continue
+		}
+		h.fill.settled.Store(&gaps)
+		h.store.change(func() {}) // wakes the queries that wait
+		if h.awaitGap(ctx, pause) {
+			pause, began = firstPause, time.Now()
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// awaitGap returns true when there is a new gap, or false after a pause.
+func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
+	for timeout := time.After(pause); ; {
+		v := h.store.view.Load()
+		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.fill.pending(v, gap) }) {
+			return true
+		}
+		select {
+		case <-v.changed:
+		case <-timeout:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// attempt asks each peer for each gap, until it has no more for that one.
+func (h *History) attempt(ctx context.Context, peers Peers, gaps []span, older map[string]time.Time) (
+	filled, failed bool,
+) {
+	if len(gaps) == 0 {
+		return false, false
+	}
+	for _, addr := range peers.Addresses() {
+		for ok := time.Since(older[addr]) >= olderPause; ok; {
+			seg, err := h.fetch(ctx, peers, addr)
+			if ok = seg != nil; ok {
+				h.store.change(func() { h.store.insert(seg) })
+				ok = slices.ContainsFunc(h.store.view.Load().segments, func(s *segment) bool { return s.file == seg.file })
+				filled = filled || ok
+			}
+			if errors.Is(err, errOlder) {
+				older[addr] = time.Now()
+			} else if err != nil {
+				h.config.Logger.Debug("cannot fetch events from a controller", "address", addr, "err", err)
+				failed = true
+			}
+		}
+	}
+	return filled, failed
+}
+
+// fetch returns a segment that a peer has for any gap, or nil.
+func (h *History) fetch(ctx context.Context, peers Peers, addr string) (*segment, error) {
+	var later error
+	for _, gap := range h.store.view.Load().gaps() {
+		seg, err := h.ask(ctx, peers, addr, gap)
+		if errors.Is(err, errNotYet) {
+			later = err
+		} else if seg != nil || err != nil {
+			return seg, err
+		}
+	}
+	return nil, later
+}
+
+var (
+	errOlder  = errors.New("it keeps no history")
+	errNotYet = errors.New("its history has not reached the gap")
+)
+
+func (h *History) ask(ctx context.Context, peers Peers, addr string, gap span) (*segment, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	c, err := peers.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	if _, err := link.Greet(c, link.Hello{}); err != nil {
+		return nil, err
+	}
+	if err = raftlog.BeginQuestion(c, Question); err == nil {
+		err = binary.Write(c, binary.BigEndian, [3]int64{gap.from, gap.to, time.Now().Add(-h.config.MaxAge).UnixMilli()})
+	}
+	var length int32
+	if err == nil {
+		err = binary.Read(c, binary.BigEndian, &length)
+	}
+	switch {
+	case wire.HungUp(err) && ctx.Err() == nil:
+		return nil, errOlder
+	case err != nil || length == 0:
+		return nil, err
+	case length < 0:
+		return nil, errNotYet
+	case length > maxAnswer:
+		return nil, fmt.Errorf("its answer has %d bytes", length)
+	}
+	data := make([]byte, length)
+	if _, err := io.ReadFull(c, data); err != nil {
+		return nil, err
+	}
+	seg := segmentOf(h.store.sum, h.store.sum.frames(data))
+	if seg == nil || seg.from < gap.from || seg.to > gap.to {
+		return nil, errDamaged
+	}
+	return seg, nil
+}
+
+// Answer is the raftlog.Answerer of Question. Only controllers get an answer.
+func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
+	var question [3]int64
+	if binary.Read(c, binary.BigEndian, &question) != nil {
+		return
+	}
+	data, err := []byte(nil), from.Stranger
+	if err == nil && !from.Unknown {
+		data, err = h.export(ctx, question[0], question[1], question[2])
+	}
+	length := int32(len(data))
+	if err != nil {
+		length = -1
+	}
+	c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(length)), data...)) // the peer notices a failure
+}
+
+// export returns the frames of the newest segment that has a part of a range.
+func (h *History) export(ctx context.Context, from, to, since int64) (data []byte, err error) {
+	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= max(to, 1) })
+	if v == nil {
+		return nil, errors.Join(err, errNotYet)
+	}
+	for _, seg := range slices.Backward(v.segments) {
+		if max(from, seg.from) >= min(to, seg.to) || seg.last < since {
+			continue
+		}
+		frames, err := h.store.framesOf(seg)
+		if isDamage(err) {
+			h.store.repair(seg)
+		}
+		for _, f := range clip(frames, from, to) {
+			data = h.store.sum.append(data, f)
+		}
+		return data, err
+	}
+	return nil, nil
+}

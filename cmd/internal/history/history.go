@@ -1,0 +1,267 @@
+// Package history keeps the events of a cluster beyond the life of its log.
+//
+//	history.go     History: follows the committed log
+//	derive.go      from a batch and the image before it to events, with records.go and partitions.go
+//	store.go       the folder of segments, and its limits
+//	segment.go     one file, with frames.go and codec.go
+//	read.go        queries
+//	fill.go        fetches what this node lacks from the others
+//
+// The log's apply goroutine only adds each batch to a bounded queue. All other work has goroutines
+// of its own, and no failure leaves the package: what is lost becomes a gap.
+package history
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const (
+	// Folder is the name of the history in a data directory.
+	Folder = "history"
+
+	// maxQueued limits the batches that wait for the follower. The largest transaction fits.
+	maxQueued = 96 << 20
+	// gather is the pause between two rounds of the follower, so that many batches share one.
+	gather = 50 * time.Millisecond
+	// upkeep is the time between two looks at the disk and at the age of events.
+	upkeep = time.Second
+	// maxRows limits the events that the follower holds before it stores them.
+	maxRows = 4096
+	// closeTimeout limits the wait for a disk that does not answer.
+	closeTimeout = 3 * time.Second
+
+	// reserve is the space that the log keeps for brokers.
+	reserve = 64 << 20
+	// leastBytes is what the history keeps when something else fills the disk.
+	leastBytes = 16 << 20
+)
+
+// Config has the settings of a History.
+type Config struct {
+	DataDir  string
+	Fresh    bool // the directory had no log, so any history in it is left over from another one
+	MaxAge   time.Duration
+	MaxBytes int64
+	Image    func() *image.Image // returns the committed image
+	Logger   *slog.Logger
+}
+
+// Log is the metadata log, as the history uses it.
+type Log interface {
+	ClusterID() string
+	// FreeBytes returns the free space of the disk, if it is known.
+	FreeBytes() (uint64, bool)
+}
+
+// History implements events.History for one node. Any goroutine may call its methods.
+type History struct {
+	config Config
+	store  store
+	fill   filler
+
+	mu     sync.Mutex
+	queue  []entry
+	queued int   // bytes
+	next   int64 // the offset after the queue's last batch; -1: the next entry needs an image
+
+	arrived chan struct{} // holds a token while the queue may have entries
+	urgent  chan struct{} // holds a token while a query waits for them
+	stuck   atomic.Pointer[view]
+	scans   chan struct{} // holds a token for each running scan of a segment
+
+	image *image.Image // before the queue's first entry; only the follower uses it
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// New returns a history that collects batches until Start. It does not touch the disk.
+func New(config Config) *History {
+	h := &History{
+		config: config, next: -1, arrived: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		scans: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+	}
+	h.store.dir, h.store.logger = filepath.Join(config.DataDir, Folder), config.Logger
+	h.store.limits = limits{bytes: config.MaxBytes, age: config.MaxAge}
+	h.store.publish()
+	return h
+}
+
+// Committed takes a batch just before the controller applies it. It never waits for the follower.
+func (h *History) Committed(b records.Batch, authors []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e, size := entry{batch: b, authors: authors}, len(b)+len(authors)
+	if h.queued+size > maxQueued {
+		return
+	}
+	if b.BaseOffset() != h.next { // after a snapshot, or after batches that had no room
+		if e.before = h.config.Image(); e.before.EndOffset() != b.BaseOffset() {
+			return
+		}
+	}
+	h.queue, h.queued, h.next = append(h.queue, e), h.queued+size, b.EndOffset()
+	signal(h.arrived)
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Start begins to follow the log, and to fill gaps from the peers.
+func (h *History) Start(log Log, peers Peers) {
+	ctx, cancel := context.WithCancel(context.Background())
+	h.stop = cancel
+	h.store.sum = checksumOf(log.ClusterID())
+	h.running.Go(func() { h.follow(ctx, log) })
+	h.running.Go(func() { h.fillGaps(ctx, peers) })
+}
+
+// Close stores the last events.
+func (h *History) Close() {
+	h.stop()
+	done := make(chan struct{})
+	go func() {
+		h.running.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(closeTimeout):
+		h.config.Logger.Warn("the history is still being written; stopping without it")
+	}
+}
+
+func (h *History) follow(ctx context.Context, log Log) {
+	h.store.load(h.config.Fresh)
+	defer h.store.close()
+	ticker := time.NewTicker(upkeep)
+	defer ticker.Stop()
+	var free uint64
+	checkDisk := func() {
+		now, known := log.FreeBytes()
+		h.store.change(func() {
+			if known && now != free { // an old value says nothing about the present size
+				free = now
+				h.store.limits = h.limitsFor(int64(free), h.store.size())
+			}
+		})
+	}
+	for checkDisk(); ctx.Err() == nil; {
+		h.round()
+		select {
+		case <-time.After(gather):
+		case <-h.urgent:
+			continue
+		case <-ctx.Done():
+		}
+		select {
+		case <-h.arrived:
+		case <-h.urgent:
+		case <-ticker.C:
+			checkDisk()
+		case <-ctx.Done():
+		}
+	}
+	h.round()
+}
+
+// limitsFor leaves the log its reserve, and at least half of the space above that.
+func (h *History) limitsFor(free, size int64) limits {
+	share := max(leastBytes, (size+free-reserve)/2)
+	return limits{bytes: min(h.config.MaxBytes, share), age: h.config.MaxAge, readOnly: free < reserve}
+}
+
+// take removes the entries below an offset from the queue.
+func (h *History) take(end int64) []entry {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := 0
+	for ; n < len(h.queue) && h.queue[n].batch.EndOffset() <= end; n++ {
+		h.queued -= len(h.queue[n].batch) + len(h.queue[n].authors)
+	}
+	taken := h.queue[:n]
+	if h.queue = slices.Clone(h.queue[n:]); len(h.queue) > 0 {
+		signal(h.arrived) // the controller is applying them
+	}
+	return taken
+}
+
+// round stores the events up to the controller's image. The next round starts from that image, so
+// the history needs no copy of the metadata.
+func (h *History) round() {
+	img := h.config.Image()
+	entries := h.take(img.EndOffset())
+	if len(entries) > 0 {
+		h.record(entries)
+	}
+	h.image = img
+	if end := img.EndOffset(); end > h.store.view.Load().end().to { // a snapshot has skipped batches
+		h.store.change(func() { h.store.keepEnd(span{to: end, epoch: img.Epoch(), last: img.Timestamp()}) })
+	}
+}
+
+// record derives and stores the events of some entries.
+func (h *History) record(entries []entry) {
+	defer func() {
+		if p := recover(); p != nil {
+			h.config.Logger.Error("cannot derive events; the history will have a gap",
+				"err", p, "stack", string(debug.Stack()))
+		}
+	}()
+	var s *state
+	var covers span
+	var rows []row
+	flush := func() {
+		if covers.to > covers.from {
+			h.store.change(func() { h.store.append(covers, rows) })
+		}
+		covers, rows = span{}, rows[:0]
+	}
+	for len(entries) > 0 {
+		b := entries[0].batch
+		switch {
+		case entries[0].before != nil:
+			flush()
+			s = newState(entries[0].before)
+		case s == nil && h.image.EndOffset() == b.BaseOffset():
+			s = newState(h.image)
+		case s == nil: // the rest of a transaction that had no room
+			entries = entries[1:]
+			continue
+		}
+		end, newest := h.store.view.Load().end(), entries[len(entries)-1].batch
+		if newest.EndOffset() <= end.to && newest.LeaderEpoch() <= end.epoch {
+			break // a start replays batches whose events are stored
+		}
+		if b.BaseOffset() < end.to && b.LeaderEpoch() > end.epoch {
+			h.config.Logger.Warn("the log has lost records; removing their events", "offset", b.BaseOffset())
+			h.store.change(func() { h.store.truncate(b.BaseOffset()) })
+		}
+		derived, n := derive(s, entries)
+		if n == 0 {
+			entries, s = entries[1:], nil
+			continue
+		}
+		last := entries[n-1].batch
+		covers = covers.then(span{b.BaseOffset(), last.EndOffset(), last.LeaderEpoch(), b.Timestamp(), last.Timestamp()})
+		if entries, rows = entries[n:], append(rows, derived...); len(rows) >= maxRows {
+			flush()
+		}
+	}
+	flush()
+}

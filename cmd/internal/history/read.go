@@ -1,0 +1,335 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"yakt/controller/events"
+)
+
+const (
+	// catchUp limits a query's wait for the follower, and for a position that is ahead of it.
+	catchUp = 3 * time.Second
+	// fillWait limits the wait of a page for a gap that another node may fill.
+	fillWait = 5 * time.Second
+	// followWait limits that of a stream, for anything.
+	followWait = time.Second
+
+	// These limit a page, by an estimate of its JSON. A stream holds its page while it is blocked.
+	pageBytes   = 1 << 20
+	streamBytes = 32 << 10
+)
+
+// Read implements events.History.
+func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error) {
+	if !q.Follow || q.After == nil {
+		if err := h.sync(ctx); err != nil {
+			return events.Page{}, err
+		}
+	}
+	from, err := h.startOf(ctx, q.After)
+	if err != nil {
+		return events.Page{}, err
+	}
+	longest := fillWait
+	if q.Follow {
+		longest = followWait
+	}
+	impatient := time.After(longest)
+	for {
+		v := h.store.view.Load()
+		s := newScan(ctx, h, v, q)
+		if q.After != nil && q.Follow && from >= v.end().to {
+			s.blocked = true
+		} else if err := s.run(from); isDamage(err) {
+			h.store.repair(s.at)
+			continue
+		} else if err != nil {
+			return events.Page{}, err
+		}
+		if !s.blocked {
+			return s.page, nil
+		}
+		select {
+		case <-v.changed:
+		case <-impatient:
+			if q.Hurry = true; q.Follow {
+				s.page.Next = ""
+				return s.page, nil
+			}
+		case <-ctx.Done():
+			return events.Page{}, ctx.Err()
+		}
+	}
+}
+
+// await returns the first view that satisfies a condition, or nil after catchUp.
+func (h *History) await(ctx context.Context, done func(*view) bool) (*view, error) {
+	v := h.store.view.Load()
+	if done(v) {
+		return v, nil
+	}
+	signal(h.urgent)
+	for timeout := time.After(catchUp); !done(v); v = h.store.view.Load() {
+		select {
+		case <-v.changed:
+		case <-timeout:
+			return nil, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return v, nil
+}
+
+// sync waits for the events of everything that is committed. While the follower hangs, only one
+// query waits for it.
+func (h *History) sync(ctx context.Context) error {
+	end, before := h.config.Image().EndOffset(), h.store.view.Load()
+	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= end || v == h.stuck.Load() })
+	if v == nil && err == nil {
+		h.stuck.Store(before)
+	}
+	if err == nil && h.store.view.Load().end().to == 0 {
+		return events.ErrAhead
+	}
+	return err
+}
+
+// startOf returns the first offset after a position. If a restore has lost that position, the events
+// continue where the restored log does.
+func (h *History) startOf(ctx context.Context, after *events.Position) (from int64, err error) {
+	if after == nil {
+		return 0, nil
+	}
+	v, err := h.await(ctx, func(v *view) bool {
+		from = after.Offset + 1
+		if c := h.config.Image().ContinuationAfter(after.Epoch); c != nil {
+			from = min(from, c.Offset)
+		}
+		return from <= v.end().to && after.Epoch <= v.end().epoch
+	})
+	if v == nil {
+		return 0, cmp.Or(err, events.ErrAhead)
+	}
+	return from, nil
+}
+
+// scan is one pass of a query over a view.
+type scan struct {
+	ctx     context.Context
+	history *History
+	view    *view
+	query   events.Query
+	since   int64
+	keys    [][]key  // a segment needs one key of each list
+	texts   [][]byte // a frame needs all
+
+	at      *segment
+	page    events.Page
+	room    int  // bytes
+	blocked bool // the query should wait for the next view
+}
+
+func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
+	q.Limit, q.ByTopic = cmp.Or(q.Limit, 100), q.ByTopic || q.Topic != ""
+	s := &scan{ctx: ctx, history: h, view: v, query: q, since: q.Since.UnixMilli(), room: pageBytes}
+	if q.Follow {
+		s.room = streamBytes
+	}
+	if q.Topic != "" {
+		s.keys, s.texts = append(s.keys, []key{topicKey(q.Topic)}), append(s.texts, []byte(q.Topic))
+	}
+	if q.Principal != "" {
+		s.keys, s.texts = append(s.keys, []key{principalKey(q.Principal)}), append(s.texts, []byte(q.Principal))
+	}
+	if q.Broker != nil {
+		s.keys = append(s.keys, []key{brokerKey(*q.Broker)})
+	}
+	if q.Types != nil {
+		var keys []key
+		for _, kind := range q.Types {
+			keys = append(keys, typeKey(kind))
+		}
+		s.keys = append(s.keys, keys)
+	}
+	cutoff := time.Now().Add(-h.config.MaxAge).UnixMilli()
+	if q.After == nil { // a consumer that resumes must miss nothing without a gap
+		s.since = max(s.since, cutoff)
+	}
+	oldest := v.segments[0]
+	s.page = events.Page{
+		Events: []events.Event{}, Next: v.end().position().String(),
+		Begins: timeOf(max(oldest.first, cutoff)), Whole: oldest.from == 0 && oldest.first >= cutoff,
+	}
+	return s
+}
+
+func (s *scan) run(from int64) error {
+	q, to := s.query, s.view.end().to
+	if q.Before != nil && q.Before.Offset < to {
+		to = q.Before.Offset
+		s.page.Next, s.page.More = events.Position{Epoch: q.Before.Epoch, Offset: max(0, to-1)}.String(), true
+	}
+	switch {
+	case q.After != nil, !q.Since.IsZero() && q.Before == nil:
+		return s.forward(from, to)
+	case q.Follow:
+		return nil
+	}
+	err := s.backward(to)
+	slices.Reverse(s.page.Events)
+	return err
+}
+
+func (s *scan) forward(from, to int64) error {
+	segments := s.view.segments
+	first := sort.Search(len(segments), func(i int) bool { return segments[i].to > from })
+	stop := func(at events.Position) { s.page.Next, s.page.More = at.String(), true }
+	for i := first; i < len(segments) && endOf(segments[:i]).to < to; i++ {
+		if gap, ok := s.gapBefore(i); ok && from < gap.to {
+			if s.waitsFor(gap) {
+				if s.blocked = len(s.page.Events) == 0; !s.blocked {
+					stop(segments[i-1].position())
+				}
+				return nil
+			}
+			if gap.from = max(gap.from, from); (i > 0 || s.query.After != nil) && s.addGap(gap) {
+				stop(gap.position())
+				return nil
+			}
+		}
+		full, err := s.segment(segments[i], from, to, false)
+		if full != nil {
+			stop(*full)
+		}
+		if full != nil || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scan) backward(to int64) error {
+	for i, seg := range slices.Backward(s.view.segments) {
+		full, err := s.segment(seg, 0, to, true)
+		if full != nil {
+			s.page.Previous = full.String()
+		}
+		if full != nil || err != nil {
+			return err
+		}
+		gap, ok := s.gapBefore(i)
+		if !ok || gap.from >= to {
+			continue
+		}
+		if s.blocked = s.waitsFor(gap); s.blocked {
+			return nil
+		}
+		if i > 0 && s.addGap(gap) {
+			s.page.Previous = events.Position{Epoch: gap.epoch, Offset: gap.from}.String()
+			return nil
+		}
+	}
+	return nil
+}
+
+// gapBefore returns the gap before a segment, if it can hide an event that is new enough.
+func (s *scan) gapBefore(i int) (span, bool) {
+	gap := s.view.gapBefore(i)
+	return gap, gap.from < gap.to && gap.last >= s.since
+}
+
+func (s *scan) waitsFor(gap span) bool { return !s.query.Hurry && s.history.fill.pending(s.view, gap) }
+
+func (s *scan) addGap(gap span) (full bool) {
+	return s.add(events.Event{Type: events.Gap, Time: timeOf(gap.last), Offset: gap.from}, gap.position())
+}
+
+func (s *scan) add(e events.Event, at events.Position) (full bool) {
+	e.ID = at.String()
+	e.Text = e.Sentence()
+	s.page.Events = append(s.page.Events, e)
+	s.room -= 200 + len(e.Text) + len(e.Principal) + len(e.ClientID) + 150*len(e.Partitions)
+	for _, v := range e.Values {
+		s.room -= 40 + len(v.Name) + len(*cmp.Or(v.Before, new(""))) + len(*cmp.Or(v.After, new("")))
+	}
+	return len(s.page.Events) >= s.query.Limit || s.room <= 0
+}
+
+// segment adds the matching events between two offsets. It returns the position of the one that has
+// filled the page. Scans take turns, so that queries leave processors to the controller.
+func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *events.Position, err error) {
+	if s.at = seg; seg.last < s.since || seg.from >= to {
+		return nil, nil
+	}
+	select {
+	case s.history.scans <- struct{}{}:
+		defer func() { <-s.history.scans }()
+	case <-s.ctx.Done():
+		return nil, s.ctx.Err()
+	}
+	if !seg.open && len(s.keys) > 0 {
+		keys, err := s.history.store.filterOf(seg)
+		lacks := func(one []key) bool { return !slices.ContainsFunc(one, keys.mayHave) }
+		if err != nil || slices.ContainsFunc(s.keys, lacks) {
+			return nil, err
+		}
+	}
+	frames := seg.frames
+	if !seg.inMemory() {
+		if frames, err = s.history.store.framesOf(seg); err != nil {
+			return nil, err
+		}
+	}
+	frames = frames[sort.Search(len(frames), func(i int) bool { return frames[i].to > from }):]
+	for i := range frames {
+		if backward {
+			i = len(frames) - 1 - i
+		}
+		if full, err = s.frame(frames[i], from, to, backward); full != nil || err != nil {
+			break
+		}
+	}
+	return full, err
+}
+
+func (s *scan) frame(f frame, from, to int64, backward bool) (full *events.Position, err error) {
+	lacks := func(text []byte) bool { return !bytes.Contains(f.payload, text) }
+	if f.from >= to || f.last < s.since || slices.ContainsFunc(s.texts, lacks) {
+		return nil, nil
+	}
+	rows, err := decodeRows(f.payload)
+	if backward {
+		slices.Reverse(rows)
+	}
+	for i := range rows {
+		r := &rows[i]
+		if r.Offset < from || r.Offset >= to || !s.matches(r) {
+			continue
+		}
+		if at := (events.Position{Epoch: r.epoch, Offset: r.Offset}); s.add(r.Event, at) {
+			return &at, nil
+		}
+	}
+	return nil, err
+}
+
+func (s *scan) matches(r *row) bool {
+	q := &s.query
+	switch {
+	case q.ByTopic && r.scope == whole, !q.ByTopic && r.scope == part:
+	case r.Time.UnixMilli() < s.since:
+	case q.Topic != "" && r.Topic != q.Topic:
+	case q.Principal != "" && r.Principal != q.Principal:
+	case q.Types != nil && !slices.Contains(q.Types, r.Type):
+	case q.Broker != nil && (r.Broker == nil || *r.Broker != *q.Broker) && !slices.Contains(r.Brokers, *q.Broker):
+	default:
+		return q.Show == nil || q.Show(&r.Event)
+	}
+	return false
+}
