@@ -1,0 +1,162 @@
+// Package agreement decides which of the sealed directories of Apache's controllers continues the
+// log. It is one pure function: each node stores its Note, shows its State to the others, and calls
+// Next with what it has seen of theirs. That may be old or incomplete.
+//
+// It is an election as in Raft, in an epoch that Apache never reaches:
+//
+//   - A sealed node votes for one candidate, whose log is at least as new as its own.
+//   - A candidate wins with the votes of a majority of the voters in its log. Each committed record
+//     is in one of their logs, so the winner has it, and Apache has no majority left.
+//   - A vote binds until its attempt can never win. Only then may the node vote again, or give its
+//     directory back to Apache.
+//
+// docs/decisions/0032-a-majority-of-sealed-directories.md has the reasons.
+package agreement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Log describes the log in one of Apache's directories.
+type Log struct {
+	Node      int32   `json:"nodeId"`
+	Directory string  `json:"directoryId"`
+	LastEpoch int32   `json:"lastEpoch"` // of the last batch
+	End       int64   `json:"endOffset"`
+	Epoch     int32   `json:"epoch"` // the highest one that its controller has heard of
+	Voters    []Voter `json:"voters"`
+}
+
+// Voter is a voter of Apache's quorum.
+type Voter struct {
+	ID        int32  `json:"id"`
+	Directory string `json:"directoryId,omitempty"` // empty in a static quorum
+	Address   string `json:"address"`
+}
+
+// Phase is how far a node has come.
+type Phase string
+
+// The phases, in their order.
+const (
+	Open   Phase = "open"   // Apache could start on the directory
+	Sealed Phase = "sealed" // it could not
+	Won    Phase = "won"    // this log continues
+	Done   Phase = "done"   // the node has left the agreement, or has no log; it only joins
+)
+
+// Note is what a node has promised. It must be on disk before another node sees it.
+type Note struct {
+	Phase Phase `json:"phase"`
+	// Attempt rises whenever the node gives up as a candidate, and with each seal.
+	Attempt int64 `json:"attempt"`
+	Vote    Vote  `json:"vote,omitzero"`
+}
+
+// Vote names one attempt of a candidate, and the end of its log.
+type Vote struct {
+	Node    int32 `json:"nodeId"`
+	Attempt int64 `json:"attempt"`
+	End     int64 `json:"endOffset"`
+}
+
+// State is what a node shows to the others.
+type State struct {
+	Log
+	Note
+	// Fit means that the node has checked its log and its settings. No other node takes part.
+	Fit bool `json:"fit"`
+}
+
+// View is what a node has seen.
+type View struct {
+	Peers []State // of the same cluster; at most one for each node id
+	// Rehearsed means that this node may seal while Apache still has its majority.
+	Rehearsed bool
+	// Committed is the highest high watermark that a leader of Apache's quorum has named.
+	Committed int64
+}
+
+// Next returns the note after one step of a node. It is the same note if there is nothing to do.
+func Next(own State, v View) Note { return rules{}.next(own, v) }
+
+// rules lets the simulation prove that it would notice a wrong majority.
+type rules struct{ short int }
+
+func (r rules) next(own State, v View) Note {
+	n := own.Note
+	all := append([]State{own}, v.Peers...)
+	switch {
+	case n.Phase == Open:
+		// A seal takes a voter from Apache, so it needs a reason.
+		if _, found := r.best(all, func(s State) bool { return s.Phase != Done }); own.Fit && (v.Rehearsed || found) {
+			n.Phase = Sealed
+		}
+		return n
+	case n.Phase != Sealed:
+		return n
+	case own.Bound(v):
+		return n
+	}
+	best, found := r.best(all, func(s State) bool { return s.Phase == Sealed })
+	switch {
+	case own.stands() && own.Fit && r.majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
+		n.Phase = Won
+	case own.stands() && (!own.Fit || found && best.Node != own.Node):
+		n.Attempt, n.Vote = n.Attempt+1, Vote{}
+	case own.stands():
+	case own.Fit && found && (best.Node == own.Node || best.stands() && compare(best.Log, own.Log) > 0):
+		n.Vote = best.candidacy()
+	default:
+		n.Vote = Vote{}
+	}
+	return n
+}
+
+func (s State) candidacy() Vote { return Vote{s.Node, s.Attempt, s.End} }
+
+func (s State) stands() bool { return s.Vote == s.candidacy() }
+
+// Bound reports whether another node may win, or have won, with this node's vote. That ends when
+// the candidate has given up, or when Apache has committed a record that the candidate lacks.
+func (s State) Bound(v View) bool {
+	if s.Vote == (Vote{}) || s.stands() || v.Committed > s.Vote.End {
+		return false
+	}
+	return !slices.ContainsFunc(v.Peers, func(p State) bool {
+		return p.Node == s.Vote.Node && p.Attempt > s.Vote.Attempt && (p.Phase == Open || p.Phase == Sealed)
+	})
+}
+
+// best returns the node with the newest log among those for which a majority could vote.
+func (r rules) best(all []State, takesPart func(State) bool) (best State, found bool) {
+	for _, c := range all {
+		couldVote := func(s State) bool { return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 }
+		if couldVote(c) && r.majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
+			best, found = c, true
+		}
+	}
+	return best, found
+}
+
+// majority reports whether more than half of the voters in a log are among the nodes that count.
+func (r rules) majority(of Log, all []State, counts func(State) bool) bool {
+	n := 0
+	for _, voter := range of.Voters {
+		if slices.ContainsFunc(all, func(s State) bool { return voter.Is(s.Log) && counts(s) }) {
+			n++
+		}
+	}
+	return n > len(of.Voters)/2-r.short
+}
+
+// Is reports whether a log is that of this voter.
+func (v Voter) Is(l Log) bool {
+	return v.ID == l.Node && (v.Directory == "" || v.Directory == l.Directory)
+}
+
+// compare orders logs as an election does. Among equals, the lower node id comes last.
+func compare(a, b Log) int {
+	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.End, b.End), cmp.Compare(b.Node, a.Node))
+}
