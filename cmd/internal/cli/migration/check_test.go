@@ -2,8 +2,6 @@ package migration
 
 import (
 	"bytes"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +10,6 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/raftlog/migrate"
 )
 
 // TestCheckPrintsOnePage rehearses the move of a small cluster. One properties file fits, and the
@@ -40,8 +37,7 @@ func TestCheckPrintsOnePage(t *testing.T) {
 	}
 	for _, want := range []string{
 		"2 brokers, 30 topics", "\nREADY", "are the same in YAKt", "broker.session.timeout.ms=7000",
-		"delegation.token.secret.key=(hidden)", "no effect in YAKt: unused", "node 1 last",
-		fmt.Sprintf("node 1:  yakt migrate in /old -a %s -d", addr),
+		"delegation.token.secret.key=(hidden)", "no effect in YAKt: unused", "--take-over",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
@@ -58,25 +54,4 @@ func TestCheckPrintsOnePage(t *testing.T) {
 	if left, err := filepath.Glob(filepath.Join(os.TempDir(), "yakt-check-*")); err != nil || len(left) > 0 {
 		t.Error("temporary files are left:", left, err)
 	}
-}
-
-// TestComparisonFindsDifferences compares a checkpoint with an image that has more topics.
-func TestComparisonFindsDifferences(t *testing.T) {
-	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
-	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
-	cmdtest.Snapshot(t, n)
-	dir := filepath.Join(t.TempDir(), "copy")
-	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir,
-		io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	old, err := migrate.OpenApache(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer old.Close()
-	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
-	_, err = compareCheckpoint(old, n.Controller().Image())
-	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Others: ")
 }

@@ -1,4 +1,4 @@
-package migration
+package rehearsal
 
 import (
 	"os"
@@ -18,25 +18,25 @@ func TestCheckReportsOldTopicKeys(t *testing.T) {
 		e.Replay(&records.Config{ResourceType: image.ConfigTopic, ResourceName: c[0], Name: c[1], Value: &value},
 			int64(i))
 	}
-	r := rehearsal{image: e.Image()}
+	r := Report{image: e.Image()}
 	r.checkOldKeys()
-	if len(r.problems) > 0 || len(r.notes) != 1 || !strings.Contains(r.notes[0], "2 of the topics") ||
-		!strings.HasSuffix(r.notes[0], "--entity-type topics --entity-name a --delete-config message.format.version") {
-		t.Error(r.problems, r.notes)
+	if len(r.Problems) > 0 || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "2 of the topics") ||
+		!strings.HasSuffix(r.Notes[0], "--entity-type topics --entity-name a --delete-config message.format.version") {
+		t.Error(r.Problems, r.Notes)
 	}
 }
 
-func checkFile(t *testing.T, text string) *rehearsal {
+func checkFile(t *testing.T, text string) *Report {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "controller.properties")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := readOldSettings(config.Flags{Config: file})
+	s, err := ReadSettings(config.Flags{Config: file})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rehearsal{settings: s}
+	r := &Report{settings: s}
 	r.checkSettings()
 	r.checkDifferences()
 	return r
@@ -50,7 +50,7 @@ func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 		listener + "controller.quorum.voters=1@c1:9094,3@c3:9093":     "or node.id",
 		listener + "advertised.listeners=CONTROLLER://0.0.0.0:9093\n": "advertised.listeners",
 	} {
-		problems := strings.Join(checkFile(t, file).problems, "\n")
+		problems := strings.Join(checkFile(t, file).Problems, "\n")
 		if !strings.Contains(problems, want) || flag.MatchString(problems) {
 			t.Errorf("%s\ngives: %s", file, problems)
 		}
@@ -61,11 +61,11 @@ func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	aliased := listener + "controller.quorum.voters=1@alias:9093,3@c3:9093\nlog.dirs=" + filepath.ToSlash(old)
-	if r := checkFile(t, aliased); len(r.problems) > 0 {
-		t.Error(r.problems)
+	if r := checkFile(t, aliased); len(r.Problems) > 0 {
+		t.Error(r.Problems)
 	}
 	wildcard := checkFile(t, "listeners=CONTROLLER://0.0.0.0:9093")
-	if problems := strings.Join(wildcard.problems, "\n"); flag.MatchString(problems) {
+	if problems := strings.Join(wildcard.Problems, "\n"); flag.MatchString(problems) {
 		t.Error(problems)
 	}
 }
@@ -73,7 +73,7 @@ func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 func TestCheckShowsSuperUsersAndDifferences(t *testing.T) {
 	r := checkFile(t, "listeners=CONTROLLER://c1:9093\nmax.connections=9\nsuper.users=User:admin\n"+
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
-	page := strings.Join(append(r.settings.applies(), r.notes...), "\n")
+	page := strings.Join(append(r.settings.applies(), r.Notes...), "\n")
 	for _, want := range []string{"super.users=User:admin", "socket.request.max.bytes=8388608", "any host can join"} {
 		if !strings.Contains(page, want) || strings.Count(page, "max.connections") != 1 {
 			t.Errorf("want %q and one max.connections:\n%s", want, page)

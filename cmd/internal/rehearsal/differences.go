@@ -1,4 +1,4 @@
-package migration
+package rehearsal
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ import (
 
 // checkOldKeys reports stored keys that Kafka 4 has removed, or that YAKt does not know. They block
 // nothing.
-func (r *rehearsal) checkOldKeys() {
+func (r *Report) checkOldKeys() {
 	if r.image == nil {
 		return
 	}
@@ -47,7 +47,7 @@ func (r *rehearsal) checkOldKeys() {
 }
 
 // checkDifferences reports what a node will do differently with a file that it accepts.
-func (r *rehearsal) checkDifferences() {
+func (r *Report) checkDifferences() {
 	if r.settings == nil || r.settings.refused != nil {
 		return
 	}

@@ -1,4 +1,4 @@
-package migration
+package rehearsal
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ func mustVersion(name string) records.MetadataVersion {
 
 // checkNodes finds ids that are used twice, features that YAKt does not have, and untested
 // releases.
-func (r *rehearsal) checkNodes() {
+func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
 		r.problem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
 			"remove the other voters first", config.MaxClusterIDBytes)

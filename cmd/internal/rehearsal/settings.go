@@ -1,4 +1,4 @@
-package migration
+package rehearsal
 
 import (
 	"cmp"
@@ -14,20 +14,26 @@ import (
 	"yakt/cmd/internal/security"
 )
 
-// oldSettings is the properties file of an Apache controller, as YAKt would use it.
-type oldSettings struct {
+// Settings is the properties file of an Apache controller, as YAKt would use it.
+type Settings struct {
 	file    string
 	applied config.Settings
 	refused error // the reasons for which YAKt would not start with the file
 }
 
-func readOldSettings(f config.Flags) (*oldSettings, error) {
+// Accepted returns the settings with which a node has started.
+func Accepted(s config.Settings) *Settings {
+	return &Settings{file: "the properties file", applied: s}
+}
+
+// ReadSettings reads the properties as a first start would.
+func ReadSettings(f config.Flags) (*Settings, error) {
 	if f.Config != "" {
 		if _, err := os.Stat(f.Config); err != nil {
 			return nil, err
 		}
 	}
-	s := &oldSettings{file: cmp.Or(f.Config, "the environment")}
+	s := &Settings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, err := security.Load(s.applied)
 		s.refused = errors.Join(err, checkFirstStart(f))
@@ -56,7 +62,7 @@ var keysForFlags = strings.NewReplacer(
 )
 
 // checkSettings compares the file with the cluster. Some data needs a setting that no log has.
-func (r *rehearsal) checkSettings() {
+func (r *Report) checkSettings() {
 	var acls, tokens bool
 	if r.image != nil {
 		acls = datadir.HasACLs(r.image)
@@ -92,7 +98,7 @@ func (r *rehearsal) checkSettings() {
 }
 
 // applies lists the settings that YAKt takes over, without secrets.
-func (s *oldSettings) applies() (list []string) {
+func (s *Settings) applies() (list []string) {
 	for _, v := range s.applied.Values.All {
 		key, value := v.Key, v.Text
 		switch {

@@ -1,4 +1,4 @@
-package migration
+package rehearsal
 
 import (
 	"maps"
@@ -11,7 +11,7 @@ import (
 
 // checkDynamicConfigs reports the dynamic configs of Apache's controllers that YAKt would not
 // apply. Stores prevent the migration, because the file may name one that has long expired.
-func (r *rehearsal) checkDynamicConfigs() {
+func (r *Report) checkDynamicConfigs() {
 	if r.image == nil {
 		return
 	}

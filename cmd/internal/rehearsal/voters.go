@@ -1,7 +1,8 @@
-package migration
+package rehearsal
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 const voterTimeout = 10 * time.Second
 
 // checkVoters connects to each voter as YAKt's nodes will.
-func (r *rehearsal) checkVoters(ctx context.Context) {
+func (r *Report) checkVoters(ctx context.Context) {
 	if r.settings == nil || r.settings.refused != nil {
 		return
 	}
@@ -37,7 +38,8 @@ func (r *rehearsal) checkVoters(ctx context.Context) {
 		case len(m.Endpoints) == 0:
 			r.note("The quorum does not tell the address of node %d, so the connection to it is not checked.", m.ID)
 		case failures[i] != nil && len(voters) > 1:
-			r.problem("YAKt's nodes could not connect to node %d at %s: %v", m.ID, m.Address(), failures[i])
+			r.Unreachable = append(r.Unreachable,
+				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", m.ID, m.Address(), failures[i]))
 		}
 	}
 	for _, l := range node.All() {

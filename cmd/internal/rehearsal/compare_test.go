@@ -1,0 +1,33 @@
+package rehearsal
+
+import (
+	"io"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/raftlog/migrate"
+)
+
+// TestComparisonFindsDifferences compares a checkpoint with an image that has more topics.
+func TestComparisonFindsDifferences(t *testing.T) {
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
+	cmdtest.Snapshot(t, n)
+	dir := filepath.Join(t.TempDir(), "copy")
+	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir,
+		io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	old, err := migrate.OpenApache(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Close()
+	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
+	_, err = compareCheckpoint(old, n.Controller().Image())
+	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Others: ")
+}

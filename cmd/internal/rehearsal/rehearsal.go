@@ -1,0 +1,151 @@
+// Package rehearsal checks whether YAKt can take over a cluster. It reads the log as a broker does,
+// and writes it to a temporary directory in YAKt's layout. The cluster does not change.
+//
+//	nodes.go        the controllers and brokers, and their releases
+//	compare.go      the comparison with Apache's own checkpoint
+//	settings.go     the settings that no log has
+//	voters.go       the connections to the other controllers
+//	dynamic.go      the dynamic configs of controllers
+//	differences.go  what YAKt will do differently
+//	report.go       the page
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/progress"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/raftlog/store"
+)
+
+// Report has the results of a rehearsal.
+type Report struct {
+	Problems    []string // each one prevents the migration
+	Unreachable []string // so does each voter that this node could not connect to
+	Notes       []string // untested cases and things to do
+
+	quorum   *client.Quorum
+	image    *image.Image // nil if YAKt cannot continue the log
+	behind   int64        // records after the newest checkpoint
+	bytes    int64        // of the files to copy
+	took     time.Duration
+	compared string // the result of the comparison, or empty
+	settings *Settings
+}
+
+// Ready reports whether nothing prevents the migration.
+func (r *Report) Ready() bool { return len(r.Problems)+len(r.Unreachable) == 0 }
+
+func (r *Report) problem(format string, args ...any) {
+	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) note(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+// Run rehearses with the running controllers of a cluster, in a temporary directory. settings may be
+// nil. An error means that it could not read their log.
+func Run(ctx context.Context, from *client.Client, settings *Settings, dir string, screen io.Writer) (*Report, error) {
+	copied := filepath.Join(dir, "copy")
+	if err := from.CopyLog(ctx, copied, screen); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, from.Timeout)
+	defer cancel()
+	quorum, err := from.Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{quorum: quorum, settings: settings}
+	if err := r.move(copied, filepath.Join(dir, "new"), screen); err != nil {
+		r.problem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
+			"keep Apache's controllers and report this line", err)
+	}
+	r.checkImage()
+	r.checkVoters(ctx)
+	return r, nil
+}
+
+// OfStopped is the part of a rehearsal that needs only the log of a stopped controller, and its image.
+func OfStopped(old *migrate.Apache, img *image.Image, settings *Settings) *Report {
+	r := &Report{quorum: &client.Quorum{Cluster: old.Cluster}, image: img, settings: settings}
+	for _, id := range old.VoterIDs() {
+		r.quorum.Members = append(r.quorum.Members, client.Member{ID: id, Votes: true})
+	}
+	r.checkImage()
+	return r
+}
+
+func (r *Report) checkImage() {
+	r.checkNodes()
+	r.checkSettings()
+	r.checkDynamicConfigs()
+	r.checkOldKeys()
+	r.checkDifferences()
+}
+
+// move runs the steps of `yakt migrate in` in a temporary directory.
+func (r *Report) move(copied, to string, screen io.Writer) (err error) {
+	steps := progress.New(screen)
+	old, err := datadir.OpenApache(copied, steps)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, old.Close()) }()
+	r.behind = old.End
+	if old.Checkpoint != nil {
+		r.behind -= old.Checkpoint.EndOffset
+	}
+	if r.bytes, err = sizeOf(filepath.Join(copied, store.MetadataDir)); err != nil {
+		return err
+	}
+	start := time.Now()
+	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
+		steps.Offset("rehearsed", offset, old.End)
+	})
+	if err != nil {
+		return err
+	}
+	s, err := datadir.OpenStopped(migrate.Unfinished(to))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	base, err := datadir.NewestSnapshot(s) // from Apache's checkpoint
+	if err != nil {
+		return err
+	}
+	if r.image, err = datadir.ReplayAfter(base, s, steps); err != nil {
+		return err
+	}
+	r.took = time.Since(start)
+	if old.Checkpoint == nil {
+		return nil
+	}
+	defer steps.During("comparing the checkpoint")()
+	r.compared, err = compareCheckpoint(old, base)
+	return err
+}
+
+// sizeOf returns the number of bytes in the files of a directory.
+func sizeOf(dir string) (total int64, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil {
+			return 0, err
+		}
+		total += info.Size()
+	}
+	return total, err
+}
