@@ -2,6 +2,7 @@
 //
 //	apache.go   reads the directory of a stopped Apache process
 //	in.go       writes a directory from which YAKt continues that log
+//	takeover.go the same in a rolling restart
 //	draft.go    that directory while its log grows
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
 //	handback.go does that on each node of a running quorum; handbackcheck.go rehearses it
@@ -59,9 +60,9 @@ type Apache struct {
 	dir   string    // the part of root with the log
 	lock  io.Closer // nil: another part of the program has locked it
 
-	openCopy bool     // see Copy.Read
-	others   []string // see Replaces
-	draft    *Draft   // see Adopt
+	staysAsItIs bool     // a move neither seals nor unseals it; see Copy.Read and TakeOver
+	others      []string // see Replaces
+	draft       *Draft   // see Adopt
 }
 
 const (

@@ -140,7 +140,7 @@ func (c *Copy) Close() error {
 func (c *Copy) Read() (*Apache, error) {
 	a, err := readApache(c.fs, c.root)
 	if err == nil {
-		a.openCopy = true
+		a.staysAsItIs = true // no controller starts on it, and a repeated command must open it
 	}
 	return a, err
 }

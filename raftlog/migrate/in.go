@@ -68,7 +68,7 @@ func (a *Apache) Replaces(all []*Apache) {
 }
 
 func (a *Apache) moveTo(dir string) move {
-	if a.openCopy { // no controller starts on it, and a repeated command must open it
+	if a.staysAsItIs {
 		return move{a.fs, a.others, dir}
 	}
 	return move{a.fs, append([]string{a.root}, a.others...), dir}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -88,7 +89,7 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 	}
 	// A removed or isolated controller may not know the leader, but its former peers may.
 	if q.LeaderAddr == "" {
-		others := slices.DeleteFunc(controllers, func(addr string) bool { return addr == server })
+		others := slices.DeleteFunc(slices.Collect(maps.Values(controllers)), func(addr string) bool { return addr == server })
 		if q, err = c.askPeers(ctx, others); err != nil {
 			return nil, err
 		}
@@ -147,7 +148,7 @@ func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) 
 
 // findLeader asks one controller for the leader. It also returns the addresses of all controllers
 // that this one knows.
-func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, controllers []string, err error) {
+func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, controllers map[int32]string, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version = 1
 	req.EndpointType = 2 // controllers
@@ -165,14 +166,18 @@ func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, contro
 		return nil, nil, fmt.Errorf("controller at %s: %w", addr, err)
 	}
 	q = &Quorum{Cluster: cluster.ClusterID, Leader: cluster.ControllerID}
+	controllers = map[int32]string{}
 	for _, node := range cluster.Brokers {
-		nodeAddr := net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
-		controllers = append(controllers, nodeAddr)
-		if node.NodeID == q.Leader {
-			q.LeaderAddr = nodeAddr
-		}
+		controllers[node.NodeID] = net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
 	}
+	q.LeaderAddr = controllers[q.Leader]
 	return q, controllers, nil
+}
+
+// Controllers returns the addresses of all controllers that one of them knows.
+func (c *Client) Controllers(ctx context.Context, addr string) (map[int32]string, error) {
+	_, controllers, err := c.findLeader(ctx, addr)
+	return controllers, err
 }
 
 // Fill takes the leader's response.

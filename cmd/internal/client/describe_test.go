@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
@@ -47,7 +48,7 @@ func TestDescribeWaitsForAStartingController(t *testing.T) {
 	go server.Serve(l)
 	defer server.Shutdown(t.Context())
 
-	q, err := (&Client{Servers: []string{l.Addr().String()}}).Describe(t.Context())
+	q, err := (&client.Client{Servers: []string{l.Addr().String()}}).Describe(t.Context())
 	if err != nil || q.LeaderAddr != addr {
 		t.Fatalf("got %+v, %v; want the leader at %s", q, err, addr)
 	}
@@ -69,7 +70,7 @@ func TestDescribeExplainsAMissingMajority(t *testing.T) {
 	cmdtest.StopNode(t, nodes[1])
 	cmdtest.StopNode(t, nodes[2])
 	harness.Eventually(t, time.Minute, "the error names the stopped controllers", func() error {
-		_, err := (&Client{Servers: []string{addr}}).DescribeOnce(t.Context())
+		_, err := (&client.Client{Servers: []string{addr}}).DescribeOnce(t.Context())
 		for _, want := range append([]string{"no leader is known", "majority"}, gone...) {
 			if !strings.Contains(fmt.Sprint(err), want) {
 				return fmt.Errorf("%q is missing: %v", want, err)
@@ -86,7 +87,7 @@ func TestDescribeExplainsASilentController(t *testing.T) {
 	}
 	defer l.Close()
 	said := make(lines, 1)
-	c := &Client{Servers: []string{l.Addr().String()}, Waiting: said}
+	c := &client.Client{Servers: []string{l.Addr().String()}, Waiting: said}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func(stop func()) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"yakt/cmd/internal/config"
+	"yakt/controller"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -141,6 +143,24 @@ func (m Member) Address() string {
 	}
 	_, addr, _ := strings.Cut(m.Endpoints[0], "://")
 	return addr
+}
+
+// LeaderAt returns the leader with its endpoint on a listener, or its only one.
+func (q *Quorum) LeaderAt(listener string) (l controller.LeaderAt, ok bool) {
+	var endpoints []string
+	for _, m := range q.Members {
+		if m.Leads {
+			endpoints = m.Endpoints
+		}
+	}
+	i := slices.IndexFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, listener+"://") })
+	if i < 0 && len(endpoints) != 1 {
+		return l, false
+	}
+	name, addr, _ := strings.Cut(endpoints[max(i, 0)], "://")
+	host, port, err := config.SplitAddr(addr)
+	endpoint := records.VoterEndpoint{Name: name, Host: host, Port: port}
+	return controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch, Endpoint: endpoint}, err == nil
 }
 
 // Assess completes Members with Brokers, and decides which of them are safe to stop.

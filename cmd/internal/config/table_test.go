@@ -58,6 +58,7 @@ func TestEachSupportedKeyChangesItsSetting(t *testing.T) {
 	} {
 		got := cmdtest.Settings(t, strings.Replace(line, "=", " = ", 1)+" ", "-d", "x") // Kafka trims values
 		want := cmdtest.SettingsIn("x")
+		want.ApacheDir = "/tmp/kafka-logs"
 		change(&want)
 		if got, want := got.Derived(), want.Derived(); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s gives\n%+v, want\n%+v", line, got, want)

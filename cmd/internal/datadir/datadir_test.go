@@ -39,7 +39,7 @@ func TestStartRecognizesEachKindOfDirectory(t *testing.T) {
 		meta   = "meta.properties"
 		zero   = datadir.MetadataDir + "/00000000000000000000-0000000000.checkpoint"
 		log    = datadir.MetadataDir + "/00000000000000000000.log"
-		apache = "yakt migrate in"
+		apache = "--take-over"
 	)
 	type files = map[string]string
 	for name, test := range map[string]struct {

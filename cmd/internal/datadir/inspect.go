@@ -85,13 +85,17 @@ func (d dataDir) ofApache() bool {
 }
 
 func apacheDirError(dir string) error {
+	if exists(filepath.Join(dir, store.SealedFile)) && exists(filepath.Join(dir, TakeOverFile)) {
+		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it; "+
+			"start this node with --take-over again", dir)
+	}
 	if to := migrate.MovedTo(dir); to != "" {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and `yakt migrate` has sealed it and "+
 			"moved its log to %s; name that directory with -d", dir, to)
 	}
-	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To continue its cluster, stop it and run "+
-		"`yakt migrate in %s -d NEW`. To join a migrated cluster or to start a new one, choose an empty "+
-		"directory with -d (log.dirs); YAKt needs no format", dir, ShellWord(dir))
+	return fmt.Errorf("the data directory %s belongs to Apache Kafka. To migrate its cluster, add --take-over "+
+		"(YAKT_TAKE_OVER=true); see docs/migration.md. To start a new cluster, choose an empty "+
+		"directory with -d (log.dirs); YAKt needs no format", dir)
 }
 
 // checkAccess finds the files that this user cannot use, before the database changes any.

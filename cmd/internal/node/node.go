@@ -21,6 +21,7 @@ import (
 	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/takeover"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
@@ -59,7 +60,8 @@ type Node struct {
 	history    *history.History // nil: turned off
 	kafka      *wire.Server
 	web        *httpapi.Server
-	failed     chan error // receives the result of each Serve
+	failed     chan error         // receives the result of each Serve
+	takeover   *takeover.Takeover // nil without --take-over
 	handBack   *handback.Member
 	stopped    *handback.Stopped // only in Report
 
@@ -90,27 +92,63 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	n.security.Users.SetController(n.controller)
 	n.newHistory()
 	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+	if s.TakeOver {
+		n.takeover = takeover.New(n.settings, n.security, n.logger)
+		n.security.AddAddresses(n.takeover.Addresses)
+	}
 	n.openMux()
 	n.awaits("")
 	n.serveHTTP()
 	if o.Live != nil {
 		o.Live(n.Ready)
 	}
-	if n.log, err = raftlog.Open(n.withHistory(n.logConfig(ctx, o.Fatal, olderCluster))); err != nil {
-		deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		return nil, errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)), n.mux.Close())
+	if err := n.openLog(ctx, n.withHistory(n.logConfig(ctx, o.Fatal, olderCluster))); err != nil {
+		return nil, errors.Join(err, n.abandon(ctx))
 	}
-	n.controller.Start(n.log)
-	n.startHistory()
-	n.security.Users.SetLog(n.log)
-	n.kafka = newKafkaServer(n.settings, Handler(n.controller), n.logger)
-	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
 	n.web.SetClusterID(n.log.ClusterID())
 	n.obstacle.Store(nil)
 	n.startBackground(context.WithoutCancel(ctx), registration)
 	n.rememberProtection()
 	return n, nil
+}
+
+// openLog opens the log, and starts the controller and its server.
+func (n *Node) openLog(ctx context.Context, c raftlog.Config) (err error) {
+	started := make(chan struct{})
+	if n.takeover != nil {
+		n.serveKafka(&front{n.takeover.Signpost, n.controller, started})
+		err = n.takeOver(ctx, &c)
+	}
+	if err == nil {
+		n.log, err = raftlog.Open(c)
+	}
+	if err != nil {
+		return err
+	}
+	n.controller.Start(n.log)
+	n.startHistory()
+	n.security.Users.SetLog(n.log)
+	if close(started); n.kafka == nil {
+		n.serveKafka(n.controller)
+	}
+	return nil
+}
+
+func (n *Node) serveKafka(to Receiver) {
+	n.kafka = newKafkaServer(n.settings, Handler(to), n.logger)
+	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
+}
+
+// abandon closes the ports of a start that has failed.
+func (n *Node) abandon(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	if n.kafka != nil {
+		err = shutdownError("stop the Kafka server", n.kafka.Shutdown(ctx))
+	}
+	err = errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(ctx)), n.mux.Close())
+	n.background.Wait()
+	return err
 }
 
 // prepare loads the security, checks the data directory and opens the ports.
@@ -122,13 +160,8 @@ func (n *Node) prepare() (err error) {
 	if n.security, err = security.Load(*s); err != nil {
 		return err
 	}
-	if n.newDir, err = datadir.Inspect(s.DataDir); err != nil {
-		return err
-	}
-	if n.newDir {
-		err = s.CheckFirstStart()
-	} else {
-		err = cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
+	if !s.TakeOver { // which decides first what the data directory is
+		err = n.checkDataDir()
 	}
 	if err != nil {
 		return err
@@ -142,6 +175,21 @@ func (n *Node) prepare() (err error) {
 	datadir.WarnOfOtherOwner(s.DataDir, n.logger)
 	for _, r := range n.security.Risks(n.isLocal) {
 		n.logger.Warn(r.Warning, "advice", r.Advice)
+	}
+	return nil
+}
+
+// checkDataDir refuses a data directory that the settings do not fit.
+func (n *Node) checkDataDir() error {
+	s := &n.settings
+	isNew, err := datadir.Inspect(s.DataDir)
+	switch n.newDir = isNew && !s.TakeOver; {
+	case err != nil:
+		return err
+	case n.newDir:
+		return s.CheckFirstStart()
+	case !isNew:
+		return cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
 	}
 	return nil
 }

@@ -39,8 +39,8 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 		n.oldControllers.Store(int64(len(running)))
 		for _, addr := range running {
 			if !slices.Contains(reported, addr) {
-				logger.Error("an old Apache controller runs again", "address", addr,
-					"step", "stop that controller, and run `yakt migrate seal DIR` there",
+				logger.Warn("an old Apache controller is running", "address", addr,
+					"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there",
 					"advice", "if it belongs to another cluster, delete "+file)
 			}
 		}

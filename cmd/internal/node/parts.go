@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/metrics"
 	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/takeover"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
@@ -119,8 +120,11 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster fu
 		Fatal:            fatal,
 		Awaits:           n.awaits,
 		Sender:           n.sender,
-		Questions:        map[byte]raftlog.Answerer{handback.Kind: n.handBack.Answerer()},
-		HandedBack:       n.handBack.Committed,
+		Questions: map[byte]raftlog.Answerer{
+			handback.Kind:     n.handBack.Answerer(),
+			takeover.Question: takeover.Answer(n.standing, nil),
+		},
+		HandedBack: n.handBack.Committed,
 		Mistaken: func(by int32, host string) {
 			if n.controller.Unused() {
 				olderCluster(fmt.Sprintf("controller %d at %s", by, host))

@@ -45,7 +45,16 @@ func (n *Node) otherVoters() string {
 
 // Ready returns nil if this node can serve requests, or the reason for /readyz.
 func (n *Node) Ready() error {
-	if err := cmp.Or(n.security.CheckCertificates(), n.starting()); err != nil {
+	if err := n.security.CheckCertificates(); err != nil {
+		return err
+	}
+	if n.takeover != nil {
+		// An automatic rolling update must go on, although this node has no log yet.
+		if waits, err := n.takeover.Ready(); waits {
+			return err
+		}
+	}
+	if err := n.starting(); err != nil {
 		return err
 	}
 	leader, _ := n.controller.Leader()

@@ -1,4 +1,4 @@
-package rehearsal
+package rehearsal_test
 
 import (
 	"io"
@@ -8,6 +8,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/rehearsal"
 	"yakt/raftlog/migrate"
 )
 
@@ -28,6 +29,6 @@ func TestComparisonFindsDifferences(t *testing.T) {
 	}
 	defer old.Close()
 	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
-	_, err = compareCheckpoint(old, n.Controller().Image())
+	_, err = rehearsal.CompareCheckpoint(old, n.Controller().Image())
 	cmdtest.CheckRefused(t, err, "Missing: broker 100, ", "Others: ")
 }

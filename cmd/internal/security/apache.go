@@ -14,14 +14,20 @@ import (
 // IsApache reports whether one of Apache's controllers answers at an address. Only they serve Vote.
 // The question needs no authentication, so no password reaches the next owner of an address.
 func IsApache(ctx context.Context, addr string, secure *ssl.TLS) bool {
+	isApache, _ := FindsApache(ctx, addr, secure)
+	return isApache
+}
+
+// FindsApache is IsApache with the reason why nothing has answered.
+func FindsApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error) {
 	conn, err := Connect(ctx, addr, secure)
 	if err != nil {
-		return false
+		return false, err
 	}
 	defer conn.Close()
 	resp, err := wire.Ask(ctx, conn, clientID, kmsg.NewPtrApiVersionsRequest())
 	isVote := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == kmsg.Vote.Int16() }
-	return err == nil && slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote)
+	return err == nil && slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote), err
 }
 
 // DialVoter opens a connection for Kafka's protocol to a voter, which may be one of Apache's.

@@ -22,7 +22,8 @@ type Node struct {
 	Others []*Listener
 	Users  *Users
 
-	settings config.Settings
+	settings      config.Settings
+	moreAddresses func() []string // see AddAddresses
 }
 
 // Listener secures the connections of one listener.

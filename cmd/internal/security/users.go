@@ -24,7 +24,8 @@ type Users struct {
 	otherKey   image.Secret // another reading of tokenKey; empty: none
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
-	log atomic.Pointer[raftlog.Log]
+	log     atomic.Pointer[raftlog.Log]
+	standIn atomic.Pointer[image.Image] // see SetStandIn
 }
 
 // errUsersUnknown lets a client try again after a failed login, for example at another controller.
@@ -77,10 +78,14 @@ func (u *Users) secret() []byte {
 // image returns the image of this node, and an error if it may lack the newest records. It reads
 // the image last, because the node may catch up at any moment.
 func (u *Users) image() (*image.Image, error) {
-	if !u.current() {
-		return u.controller.Image(), errUsersUnknown
+	if u.current() {
+		return u.controller.Image(), nil
 	}
-	return u.controller.Image(), nil
+	img := u.controller.Image()
+	if old := u.standIn.Load(); old != nil {
+		img = old
+	}
+	return img, errUsersUnknown
 }
 
 // Outdated reports whether this node has not replayed its log yet, or no longer receives it.
@@ -108,4 +113,7 @@ func (u *Users) hasPeers() bool {
 func (u *Users) SetController(c *controller.Controller) { u.controller = c }
 
 // SetLog reports that the controller has started on its log.
-func (u *Users) SetLog(log *raftlog.Log) { u.log.Store(log) }
+func (u *Users) SetLog(log *raftlog.Log) {
+	u.log.Store(log)
+	u.standIn.Store(nil)
+}

@@ -79,6 +79,9 @@ func (v *voters) knows(c credential) bool {
 func (n *Node) controllerAddresses() (all []string, complete bool) {
 	all = n.settings.ControllerAddrs()
 	log := n.Users.log.Load()
+	if n.moreAddresses != nil && (log == nil || !log.Replayed()) {
+		all = append(all, n.moreAddresses()...)
+	}
 	if log == nil {
 		return all, false
 	}

@@ -163,7 +163,7 @@ func (c *In) moveStopped(p *preparation, screen io.Writer) (_ cli.Result, err er
 		}
 	}
 	if p == nil {
-		if err := c.probe.checkStopped(voterAddresses(img, old.VoterIDs()), c.AcceptLoss, screen); err != nil {
+		if err := c.probe.checkStopped(datadir.VoterAddresses(img, old.VoterIDs()), c.AcceptLoss, screen); err != nil {
 			return nil, err
 		}
 	}
@@ -236,11 +236,7 @@ func (c *In) write(old *migrate.Apache, img *image.Image, lossy bool, steps *pro
 	if err := old.Restore(c.DataDir, *c.NodeID, c.Advertise, first, copied); err != nil {
 		return err
 	}
-	if err := datadir.NoteOldControllers(migrate.Unfinished(c.DataDir), img); err != nil {
-		return err
-	}
-	// Without the note, the first start would have to replay the log once more.
-	if err := datadir.ProtectionOf(img, *c.NodeID).Write(migrate.Unfinished(c.DataDir)); err != nil {
+	if err := datadir.NoteMigration(migrate.Unfinished(c.DataDir), img, *c.NodeID); err != nil {
 		return err
 	}
 	return old.Finish(c.DataDir)

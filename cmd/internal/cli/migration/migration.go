@@ -11,6 +11,7 @@ import (
 // Commands groups them below `yakt migrate`.
 type Commands struct {
 	Check  Check  `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
+	Status Status `cmd:"" help:"Show each controller of a migration, the brokers that follow, and the next step."`
 	In     In     `cmd:"" help:"Continue the log of a stopped Apache controller."`
 	Out    Out    `cmd:"" help:"Hand the cluster back to Apache's controllers."`
 	Broker Broker `cmd:"" help:"Let a node that was broker and controller start as a broker only."`

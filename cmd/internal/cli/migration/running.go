@@ -8,11 +8,9 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 
 	"yakt/cmd/internal/client"
-	"yakt/controller/image"
 )
 
 // A voterProbe asks a controller for its leader. The error is errNoAnswer if the port accepts a
@@ -56,17 +54,4 @@ func (probe voterProbe) checkStopped(voters map[int32]string, force bool, screen
 			"Stop them first, or add --accept-loss to leave them behind", running)
 	}
 	return nil
-}
-
-// voterAddresses returns an address of each voter with one of these ids that the image has one for.
-func voterAddresses(img *image.Image, ids []int32) map[int32]string {
-	all := map[int32]string{}
-	for _, id := range ids {
-		if addr, ok := img.Voters().Address(id); ok {
-			all[id] = addr
-		} else if c, ok := img.Controller(id); ok && len(c.EndPoints) > 0 {
-			all[id] = net.JoinHostPort(c.EndPoints[0].Host, strconv.Itoa(int(c.EndPoints[0].Port)))
-		}
-	}
-	return all
 }

@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/takeover"
 	"yakt/raftlog/migrate"
 )
 
@@ -23,7 +24,7 @@ type Seal struct {
 func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
 	change, done := migrate.Seal, seals{}
 	if c.Undo {
-		change = migrate.Unseal
+		change = takeover.GiveBack
 	}
 	for _, dir := range c.Dirs {
 		if err := change(dir); err != nil {

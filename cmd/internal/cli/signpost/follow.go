@@ -11,10 +11,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/config"
 	"yakt/controller"
 	"yakt/controller/access"
-	"yakt/records"
 )
 
 const (
@@ -67,35 +65,18 @@ func (f *redirector) update(ctx context.Context) {
 
 // take redirects brokers to a leader. Its id and epoch come from one response of that leader.
 func (f *redirector) take(q *client.Quorum) {
-	endpoint, ok := leaderEndpoint(q, f.listener)
+	leader, ok := q.LeaderAt(f.listener)
 	if !ok {
 		f.logger.Warn("the leader has no address for brokers", "leader", q.Leader, "listener", f.listener)
 		return
 	}
-	f.signpost.Follow(controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch, Endpoint: endpoint})
+	f.signpost.Follow(leader)
 	if q.Epoch > f.epoch {
 		f.leader, f.epoch = q.Leader, q.Epoch
 		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
-			"address", net.JoinHostPort(endpoint.Host, strconv.Itoa(int(endpoint.Port))))
+			"address", net.JoinHostPort(leader.Endpoint.Host, strconv.Itoa(int(leader.Endpoint.Port))))
 	}
 	f.report(q)
-}
-
-// leaderEndpoint returns the endpoint of the leader on a listener, or its only one.
-func leaderEndpoint(q *client.Quorum, listener string) (e records.VoterEndpoint, ok bool) {
-	var endpoints []string
-	for _, m := range q.Members {
-		if m.Leads {
-			endpoints = m.Endpoints
-		}
-	}
-	i := slices.IndexFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, listener+"://") })
-	if i < 0 && len(endpoints) != 1 {
-		return e, false
-	}
-	name, addr, _ := strings.Cut(endpoints[max(i, 0)], "://")
-	host, port, err := config.SplitAddr(addr)
-	return records.VoterEndpoint{Name: name, Host: host, Port: port}, err == nil
 }
 
 // note remembers a broker that was redirected.

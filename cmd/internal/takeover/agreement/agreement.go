@@ -90,7 +90,7 @@ func (r rules) next(own State, v View) Note {
 	switch {
 	case n.Phase == Open:
 		// A seal takes a voter from Apache, so it needs a reason.
-		if _, found := r.best(all, func(s State) bool { return s.Phase != Done }); own.Fit && (v.Rehearsed || found) {
+		if own.Fit && (v.Rehearsed || r.hasMajority(all)) {
 			n.Phase = Sealed
 		}
 		return n
@@ -112,6 +112,16 @@ func (r rules) next(own State, v View) Note {
 		n.Vote = Vote{}
 	}
 	return n
+}
+
+// HasMajority reports whether enough nodes take part to agree.
+func HasMajority(own State, v View) bool {
+	return rules{}.hasMajority(append([]State{own}, v.Peers...))
+}
+
+func (r rules) hasMajority(all []State) bool {
+	_, found := r.best(all, func(s State) bool { return s.Phase != Done })
+	return found
 }
 
 func (s State) candidacy() Vote { return Vote{s.Node, s.Attempt, s.End} }

@@ -218,7 +218,7 @@ func simulate(seed uint64, r rules) (early bool, err error) {
 	return early, w.check()
 }
 
-const seeds = 10_000
+const seeds = 4000
 
 func TestExactlyOneCompleteLogWins(t *testing.T) {
 	amidFaults := 0

@@ -1,0 +1,84 @@
+package migration
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"text/tabwriter"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/takeover"
+)
+
+// next returns the next step, and whether the migration to YAKt is complete.
+func (r *progressReport) next() (step string, complete bool) {
+	var c controllerState
+	has := func(fits func(controllerState) bool) bool {
+		i := slices.IndexFunc(r.Controllers, fits)
+		if i >= 0 {
+			c = r.Controllers[i]
+		}
+		return i >= 0
+	}
+	runs := func(role takeover.Role) bool { return has(func(c controllerState) bool { return c.Runs == role }) }
+	const replace = "On node %d, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
+	switch {
+	case runs(givenBack):
+		return fmt.Sprintf("On node %d, stop YAKt for good, and start Apache's controller.", c.NodeID), false
+	case runs(handback.Unfinished):
+		return fmt.Sprintf("Wait until node %d has handed back; see its line above.", c.NodeID), false
+	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.blocks }):
+		return fmt.Sprintf("Do not go on until node %d says so.", c.NodeID), false
+	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.Runs == silent && c.Votes }):
+		return fmt.Sprintf("Start node %d: with Apache's controller, or with `yakt server --take-over` if you are "+
+			"replacing it.", c.NodeID), false
+	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
+		return fmt.Sprintf(replace, c.NodeID), false
+	case runs(silent):
+		return fmt.Sprintf("Start the controller at %s with `yakt server --config FILE --take-over`.", c.Address), false
+	case runs(takeover.Waiting):
+		return fmt.Sprintf("Node %d waits; see its line above.", c.NodeID), false
+	case has(func(c controllerState) bool { return !c.Votes }):
+		return fmt.Sprintf("Wait until node %d votes; its /readyz says why it does not.", c.NodeID), false
+	case len(r.Missing) > 0:
+		return fmt.Sprintf("Start the brokers %s, or check that their files list a controller's address.",
+			idList(r.Missing)), false
+	}
+	return "Nothing. The migration to YAKt is complete.", true
+}
+
+// Text implements cli.Result.
+func (r *progressReport) Text(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS")
+	for _, c := range r.Controllers {
+		id, runs := "?", string(c.Runs)
+		if c.NodeID >= 0 {
+			id = strconv.Itoa(int(c.NodeID))
+		}
+		if c.Leads {
+			runs += ", active"
+		}
+		if c.Detail != "" {
+			runs += ": " + c.Detail
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\n", id, cli.Safe(c.Address), cli.Safe(runs))
+	}
+	table.Flush()
+	if r.Active == "" {
+		fmt.Fprintln(w, "\nNo controller is active, so topics and configs cannot change.")
+	} else {
+		fmt.Fprintf(w, "\nBrokers that follow %s: %s\n", r.Active, idList(r.Followed))
+	}
+	fmt.Fprintf(w, "Next: %s\n", r.Next)
+}
+
+func idList(ids []int32) string {
+	var names []string
+	for _, id := range ids {
+		names = append(names, strconv.Itoa(int(id)))
+	}
+	return cli.List(names)
+}

@@ -1,0 +1,3 @@
+package rehearsal
+
+var CompareCheckpoint = compareCheckpoint

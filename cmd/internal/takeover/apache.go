@@ -1,0 +1,148 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/rehearsal"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// rehearsalFolder is in Apache's directory, because a container may have no other place to write.
+const rehearsalFolder = "yakt-rehearsal"
+
+// apache returns a client for the controllers that still run Apache Kafka.
+func (t *Takeover) apache(f facts) *client.Client {
+	c := &client.Client{Timeout: askTimeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
+	for addr, s := range f.seen {
+		if s.Role == Apache {
+			c.Servers = append(c.Servers, addr)
+		}
+	}
+	slices.Sort(c.Servers)
+	return c
+}
+
+// watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it once.
+func (t *Takeover) watchApache(ctx context.Context) {
+	var failed time.Time
+	for {
+		select {
+		case <-time.After(longestPause):
+		case <-ctx.Done():
+			return
+		}
+		f := t.snapshot()
+		q, err := t.describeApache(ctx, f)
+		t.update(func(f *facts) {
+			if f.leads = err == nil; f.leads {
+				f.leader, f.committed = q.Leader, max(f.committed, q.End)
+			} else if !f.rehearsed {
+				f.hindrance = err
+			}
+		})
+		if err != nil {
+			continue
+		}
+		t.follow(q)
+		if !f.rehearsed && len(f.problems) == 0 && time.Since(failed) > retryInterval {
+			t.rehearse(ctx, q)
+			failed = time.Now()
+		}
+	}
+}
+
+var errNoApache = errors.New("none of Apache's controllers answers")
+
+func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum, error) {
+	c := t.apache(f)
+	if len(c.Servers) == 0 {
+		return nil, errNoApache
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	q, err := c.DescribeOnce(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Cluster != f.cluster:
+		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
+			q.LeaderAddr, q.Cluster, t.settings.ApacheDir, f.cluster)
+	case q.Epoch-f.log.Epoch >= records.RestoredGap: // the leader may be YAKt by now
+		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
+			"if this node is to join it later, empty that directory", q.Epoch, t.settings.ApacheDir)
+	}
+	return q, nil
+}
+
+// follow redirects brokers to a leader, and notes the addresses of voters that were added.
+func (t *Takeover) follow(q *client.Quorum) {
+	if leader, ok := q.LeaderAt(t.settings.ListenerName); ok {
+		t.Signpost.Follow(leader)
+	}
+	t.update(func(f *facts) {
+		for _, m := range q.Voters() {
+			_, known := f.seen[m.Address()]
+			if !known && m.ID != f.log.Node && len(m.Endpoints) > 0 && !config.SameAddr(m.Address(), t.settings.Advertise) {
+				f.seen[m.Address()] = sighting{}
+			}
+		}
+	})
+}
+
+// rehearse does what `yakt migrate check` does, with the credentials of this node.
+func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
+	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", q.Leader)
+	dir := filepath.Join(t.settings.ApacheDir, rehearsalFolder)
+	var r *rehearsal.Report
+	err := os.RemoveAll(dir)
+	if err == nil {
+		r, err = rehearsal.Run(ctx, t.apache(t.snapshot()), rehearsal.Accepted(t.settings), dir, io.Discard)
+	}
+	err = cmp.Or(err, os.RemoveAll(dir))
+	t.update(func(f *facts) {
+		if f.hindrance = err; err != nil {
+			return
+		}
+		// A controller that is down is no reason against this node, if the operator goes on anyway.
+		if f.objection = r.Problems; len(r.Unreachable) > 0 {
+			f.hindrance = errors.New(strings.Join(r.Unreachable, "; "))
+		}
+		f.rehearsed = r.Ready()
+	})
+}
+
+// depose calls an election among the controllers that still run Apache Kafka. One of them may lead
+// without a majority, and would keep its brokers until it notices that. The election is in one of
+// Apache's epochs, and nobody can win it with an empty log.
+func (t *Takeover) depose(ctx context.Context) {
+	f := t.snapshot()
+	c := t.apache(f)
+	for _, addr := range c.Servers {
+		req := kmsg.NewPtrVoteRequest()
+		req.ClusterID = &f.cluster
+		req.Topics = []kmsg.VoteRequestTopic{{Topic: image.MetadataTopic, Partitions: []kmsg.VoteRequestTopicPartition{
+			{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node},
+		}}}
+		t.watching.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, askTimeout)
+			defer cancel()
+			if _, err := c.Request(ctx, addr, req); err != nil {
+				t.logger.Debug("cannot call an election at Apache's controller", "address", addr, "err", err)
+			}
+		})
+	}
+}

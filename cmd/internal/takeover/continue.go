@@ -1,0 +1,68 @@
+package takeover
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/takeover/agreement"
+	"yakt/raftlog/migrate"
+)
+
+// win continues this node's log. It writes the data directory first: if that fails, the node has
+// not won yet, and releases the votes.
+func (t *Takeover) win(ctx context.Context, won note, f facts) error {
+	won.Epoch = f.log.Epoch
+	for _, p := range f.view().Peers {
+		won.Epoch = max(won.Epoch, p.Epoch)
+	}
+	if err := t.write(won.Epoch); err != nil {
+		t.update(func(f *facts) { f.unwritten = datadir.WithRemedy(err) })
+		time.AfterFunc(retryInterval, func() { t.update(func(f *facts) { f.unwritten = nil }) })
+		return nil
+	}
+	if err := t.store(won); err != nil {
+		return err
+	}
+	return t.publish(ctx)
+}
+
+// write writes the data directory under its unfinished name. Apache has reached the given epoch.
+func (t *Takeover) write(epoch int32) error {
+	s, old := t.settings, t.old
+	// A single voter commits each record at once, so nothing would show that its directory is an old copy.
+	old.Epoch, old.Complete = epoch, len(old.VoterIDs()) > 1
+	first := t.image.AfterMigration(time.Now())
+	if err := old.TakeOver(s.DataDir, s.Advertise, first); err != nil {
+		return err
+	}
+	t.update(func(f *facts) { f.epoch = first.Epoch(epoch) })
+	return datadir.NoteMigration(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
+}
+
+// publish gives the data directory its name.
+func (t *Takeover) publish(ctx context.Context) error {
+	if err := t.old.Finish(t.settings.DataDir); err != nil {
+		return err
+	}
+	t.logger.Info("a majority has sealed its directories; this node continues the log",
+		"dir", t.settings.DataDir, "end", t.old.End)
+	t.depose(context.WithoutCancel(ctx))
+	done := t.snapshot().note
+	done.Phase = agreement.Done
+	return t.store(done)
+}
+
+// checkWritable finds out before the seal whether the data directory could be written.
+func checkWritable(dir string) error {
+	if err := migrate.CheckMove(nil, dir); err != nil {
+		return err
+	}
+	err := os.MkdirAll(migrate.Unfinished(dir), 0o700)
+	if err != nil {
+		return fmt.Errorf("cannot write the data directory: %w", err)
+	}
+	return os.Remove(migrate.Unfinished(dir))
+}

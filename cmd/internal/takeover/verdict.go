@@ -1,0 +1,102 @@
+package takeover
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/cmd/internal/takeover/agreement"
+)
+
+// Ready reports whether Run is still waiting. If so, the error is nil when the operator may replace
+// the next controller.
+func (t *Takeover) Ready() (waits bool, err error) {
+	f := t.snapshot()
+	return !f.over, t.whyNot(f)
+}
+
+// Standing returns the answer of this node to Question, until its log is open.
+func (t *Takeover) Standing() Standing {
+	f := t.snapshot()
+	s := Standing{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.epoch, Voters: f.note.Voters}
+	if !f.over {
+		s.Role, s.State, s.Rehearsed = Waiting, f.state(), f.rehearsed
+		if err := t.whyNot(f); err != nil {
+			s.WhyNot = err.Error()
+		}
+	}
+	return s
+}
+
+func (t *Takeover) whyNot(f facts) error {
+	s, own, view := t.settings, f.state(), f.view()
+	switch {
+	case !f.checked:
+		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
+	case len(f.problems)+len(f.objection) > 0:
+		return errors.New(strings.Join(slices.Concat(f.problems, f.objection), "; "))
+	case f.unwritten != nil:
+		return fmt.Errorf("this node cannot continue the log: %w", f.unwritten)
+	case own.End == 0:
+		return fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
+			"once YAKt has taken over. If a volume is missing, stop this node and mount it%s", s.ApacheDir, f.others())
+	case own.Phase == agreement.Done:
+		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
+			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.others())
+	case own.Bound(view):
+		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
+			own.Vote.Node, f.others())
+	case agreement.HasMajority(own, view):
+		return errors.New("the controllers are agreeing on one log")
+	case f.rehearsed && own.Phase == agreement.Sealed:
+		return nil
+	case f.leads && f.hindrance == nil:
+		return errors.New("this node is rehearsing the migration")
+	case !f.leads && slices.ContainsFunc(slices.Collect(maps.Values(f.seen)), func(p sighting) bool {
+		return p.Rehearsed && p.Cluster == f.cluster
+	}):
+		return nil // neither side has a majority, and only the next controller can change that
+	case f.hindrance != nil:
+		return fmt.Errorf("this node cannot rehearse: %w%s", f.hindrance, f.others())
+	}
+	return errors.New("this node is looking for the other controllers")
+}
+
+// others describes the other controllers, as the end of a sentence.
+func (f facts) others() (text string) {
+	for _, addr := range slices.Sorted(maps.Keys(f.seen)) {
+		switch s := f.seen[addr]; {
+		case s.failure != "":
+			text += fmt.Sprintf("; %s does not answer (%s)", addr, s.failure)
+		case s.Role != Apache && s.Cluster != f.cluster && s.Cluster != "" && f.cluster != "":
+			text += fmt.Sprintf("; %s belongs to the cluster %q", addr, s.Cluster)
+		case s.Role == Running:
+			text += fmt.Sprintf("; %s runs YAKt, but does not continue this log", addr)
+		case s.Role != "":
+			text += fmt.Sprintf("; %s: %s", addr, s.Role)
+		}
+	}
+	return text
+}
+
+// report logs the verdict if its beginning differs from the last one, and returns that beginning.
+func (t *Takeover) report(last string) string {
+	f := t.snapshot()
+	err := t.whyNot(f)
+	verdict, _, _ := strings.Cut(fmt.Sprint(err), "; ")
+	switch {
+	case verdict == last:
+	case err == nil && !f.leads:
+		t.logger.Warn("go on at once: neither Apache's controllers nor YAKt's have a majority")
+	case err == nil:
+		t.logger.Info("go on: stop Apache's controller on the next host, and start YAKt there with --take-over",
+			"advice", fmt.Sprintf("node %d leads; leave it until the end for the shortest pause", f.leader))
+	case strings.Contains(err.Error(), "; "), !f.state().Fit:
+		t.logger.Warn("do not go on yet", "why", err)
+	default:
+		t.logger.Info("taking over", "step", err)
+	}
+	return verdict
+}
