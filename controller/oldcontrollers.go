@@ -41,7 +41,7 @@ func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRe
 		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && observers.IsKafkaNode(from) {
 			asked := req.Topics[0].Partitions[0]
 			c.logger.Warn("an old Apache controller asks for votes", "controller", asked.CandidateID, "host", from.Host,
-				"step", "stop that controller, and run `yakt migrate seal DIR` there")
+				"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there")
 			if asked.LastOffset > 0 {
 				c.reportOlderCluster(fmt.Sprintf("the Apache controller %d at %s", asked.CandidateID, from.Host))
 			}

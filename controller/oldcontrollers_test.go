@@ -61,3 +61,22 @@ func TestNoAnswerRaisesTheEpochOfAnOldController(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeThatCatchesUpTellsNoEpoch asks a node that has heard of the new epoch, but lacks its records.
+func TestNodeThatCatchesUpTellsNoEpoch(t *testing.T) {
+	c, l := start(t)
+	reelect(t, c, l, oldEpoch)
+	l.depose()
+	l.mu.Lock()
+	l.epoch = continuedEpoch
+	l.mu.Unlock()
+	req := fetchRequest(18, oldEpoch, l.EndOffset(), oldEpoch)
+	req.ReplicaState.ID, req.MaxWaitMillis = 2, 1
+	resp, err := c.Handle(t.Context(), kafkaNode, req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := effect(resp.(*kmsg.FetchResponse)); got != kerr.BrokerNotAvailable.Message {
+		t.Errorf("the Fetch of an old controller: %s", got)
+	}
+}

@@ -37,7 +37,7 @@ func (s *Server) Fetch(
 	wait := FetchWait(req)
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if IsKafkaNode(from) && s.isOldController(replica, asked) {
+	if IsKafkaNode(from) && (!s.awaitContinuation(ctx, asked) || s.isOldController(replica, asked)) {
 		<-ctx.Done() // it would ask again at once
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp, false

@@ -1,6 +1,7 @@
 package observers
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -133,4 +134,19 @@ func (s *Server) isOldController(id int32, asked *kmsg.FetchRequestTopicPartitio
 	_, wasController := img.Controller(id)
 	hasID := func(v records.Voter) bool { return v.ID == id }
 	return !isBroker && (wasController || id == s.nodeID || slices.ContainsFunc(s.node.Voters(), hasID))
+}
+
+// awaitContinuation reports whether this node can tell brokers from old controllers. One that has just
+// joined or started knows the new epoch before it has the records, and waits for them until ctx ends.
+func (s *Server) awaitContinuation(ctx context.Context, asked *kmsg.FetchRequestTopicPartition) bool {
+	for {
+		end, img := s.log.EndOffset(), s.node.Image()
+		leader, epoch := s.log.Leader()
+		if asked.FetchOffset == 0 || epoch-max(asked.CurrentLeaderEpoch, img.Epoch()) < records.RestoredGap {
+			return true
+		}
+		if s.log.Wait(ctx, end, leader, epoch) != nil || ctx.Err() != nil {
+			return false
+		}
+	}
 }
