@@ -1,6 +1,7 @@
 package apache
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -15,8 +16,8 @@ import (
 	"yakt/integration/harness"
 )
 
-// Controllers is a quorum of three controllers, YAKt's or Apache's. Their node ids are 1 to 3, so
-// node i+1 has index i.
+// Controllers is a quorum of controllers, YAKt's or Apache's. Their node ids count from 1, so node
+// i+1 has index i.
 type Controllers struct {
 	ClusterID string
 	Addrs     []string
@@ -53,6 +54,7 @@ var kafkaDefaults = []string{
 // Apache describes a quorum of Apache's controllers.
 type Apache struct {
 	Version    string
+	Voters     int      // 0: three
 	Dynamic    bool     // the log names the voters, not the properties
 	Properties []string // of each controller
 	Format     []string // further options of the format tool
@@ -69,12 +71,12 @@ func StartApacheControllers(t testing.TB) *Controllers {
 	return Apache{Version: Current, JVM: kafkaDefaults}.Start(t)
 }
 
-// Start formats and starts three controllers. They log warnings only.
+// Start formats and starts the controllers. They log warnings only.
 func (a Apache) Start(t testing.TB) *Controllers {
 	t.Helper()
 	c := &Controllers{ClusterID: "MkU3OEVBNTcwNTJENDM2Qk", Login: a.Login, version: a.Version, jvm: a.JVM}
 	var voters []string
-	for i := range 3 {
+	for i := range cmp.Or(a.Voters, 3) {
 		addr := harness.FreeAddr(t)
 		if a.Network != nil {
 			addr = a.Network.Addr(i)
@@ -91,8 +93,8 @@ func (a Apache) Start(t testing.TB) *Controllers {
 		}
 		format = append(slices.Clone(format), "--initial-controllers", strings.Join(voters, ","))
 	}
-	processes := make([]*harness.Process, 3)
-	files := make([]string, 3)
+	processes := make([]*harness.Process, len(c.Addrs))
+	files := make([]string, len(c.Addrs))
 	c.start = func(i int) {
 		args := append(slices.Clone(a.JVM), brokerMain, files[i])
 		cmd := java(t, a.Version, brokerHeap, toolLogLevel, logToStdout, args...)
@@ -142,13 +144,13 @@ func (c *Controllers) Describe(ctx context.Context) (kmsg.DescribeQuorumResponse
 // WaitInSync waits until each voter is at most 10 records behind. It returns the leader's index.
 func (c *Controllers) WaitInSync(t testing.TB) (leader int) {
 	t.Helper()
-	harness.Eventually(t, 2*time.Minute, "three controllers are in sync", func() error {
+	harness.Eventually(t, 2*time.Minute, "all controllers are in sync", func() error {
 		p, err := c.Describe(t.Context())
 		if err != nil {
 			return err
 		}
 		leader = int(p.LeaderID) - 1
-		if len(p.CurrentVoters) != 3 {
+		if len(p.CurrentVoters) != len(c.Addrs) {
 			return fmt.Errorf("voters: %+v", p.CurrentVoters)
 		}
 		for _, v := range p.CurrentVoters {

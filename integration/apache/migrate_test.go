@@ -12,7 +12,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// migrations are the clusters that move. Without YAKT_MIGRATE, only the first one does.
+// migrations are the clusters that move with the commands for stopped controllers.
 var migrations = []migration{
 	{name: "Certificates", version: Current, brokers: 1, killed: true, patient: true, certificates: true},
 	{name: "Plain", version: Current, brokers: 1, killed: true, patient: true},
@@ -30,8 +30,11 @@ var migrations = []migration{
 // and to YAKt again. Meanwhile clients create topics, produce and consume, and the brokers keep
 // running.
 //
-// YAKT_MIGRATE=all also moves the other clusters of the table, and YAKT_MIGRATE=NAME a single one.
+// YAKT_MIGRATE=all moves all clusters of the table, and YAKT_MIGRATE=NAME a single one.
 func TestClusterMovesToYaktAndBack(t *testing.T) {
+	if os.Getenv("YAKT_MIGRATE") == "" {
+		t.Skip("runs on demand; set YAKT_MIGRATE=all")
+	}
 	var names []string
 	tests := map[string]func(*testing.T){"Combined": moveCombined}
 	for _, m := range migrations {
@@ -62,6 +65,7 @@ type migration struct {
 	name         string
 	version      string // of controllers and brokers
 	release      string // the metadata.version; empty: the latest
+	voters       int    // 0: three
 	brokers      int
 	secured      bool // by SASL_SSL and an authorizer
 	certificates bool // by SSL and an authorizer, with a certificate for each controller

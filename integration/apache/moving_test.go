@@ -44,7 +44,7 @@ type movingCluster struct {
 // start starts the controllers, the brokers and the clients.
 func (m migration) start(t *testing.T) *movingCluster {
 	t.Helper()
-	quorum := Apache{Version: m.version, Dynamic: m.dynamic, JVM: []string{shortLivedFlags}}
+	quorum := Apache{Version: m.version, Voters: m.voters, Dynamic: m.dynamic, JVM: []string{shortLivedFlags}}
 	var properties []string // of the brokers
 	var asAdmin []string
 	if m.release != "" {
@@ -81,7 +81,7 @@ func (m migration) start(t *testing.T) *movingCluster {
 		quorum.Own = func(i int) []string {
 			return []string{
 				"ssl.keystore.location=" + strings.TrimSuffix(s.Issue(t, fmt.Sprint("c", i+1)), ".pem") + ".p12",
-				"super.users=User:c1;User:c2;User:c3;User:broker;User:admin",
+				"super.users=User:c1;User:c2;User:c3;User:c4;User:c5;User:broker;User:admin",
 			}
 		}
 		properties = lines(t, s.File("broker"))

@@ -46,7 +46,7 @@ func TestBrokersStayWithTheNewQuorum(t *testing.T) {
 	y := start()
 	c.checkBrokersFollow(t, y, "redirected")
 	waitOutput(t, signpost, "all redirected brokers follow the new controllers")
-	const warning = `"an old Apache controller runs again" address=`
+	const warning = `"an old Apache controller is running" address=`
 	if log := y.Process().Output().String(); strings.Contains(log, warning) {
 		t.Errorf("no old controller runs, but the node has logged:\n%s", log)
 	}

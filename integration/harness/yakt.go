@@ -88,9 +88,14 @@ func Attach(t testing.TB, p *Process, addr, dir string) *Yakt {
 // Attach is the function Attach for a server that needs a login.
 func (l Login) Attach(t testing.TB, p *Process, addr, dir string) *Yakt {
 	t.Helper()
-	y := &Yakt{Addr: addr, Dir: dir, Login: l, life: t, process: p}
+	y := l.Adopt(t, p, addr, dir)
 	y.WaitReady(t)
 	return y
+}
+
+// Adopt is Attach without the wait.
+func (l Login) Adopt(t testing.TB, p *Process, addr, dir string) *Yakt {
+	return &Yakt{Addr: addr, Dir: dir, Login: l, life: t, process: p}
 }
 
 // WaitReady waits until /readyz succeeds.

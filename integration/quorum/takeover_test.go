@@ -1,0 +1,210 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/integration/harness"
+)
+
+// recordedApache has the directories of three of Apache's controllers with static voters. The third
+// one lacks the last record.
+const recordedApache = "../apache/testdata/controllers"
+
+// apacheHosts are three hosts on which Apache's controllers have stopped.
+type apacheHosts struct {
+	t                  *testing.T
+	addrs, dirs, files []string
+	nodes              []*harness.Yakt
+}
+
+func newApacheHosts(t *testing.T) *apacheHosts {
+	t.Parallel()
+	h := &apacheHosts{t: t, nodes: make([]*harness.Yakt, 3)}
+	h.addrs = []string{harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)}
+	for i, addr := range h.addrs {
+		root := harness.TempDir(t)
+		dir, file := filepath.Join(root, "kafka"), filepath.Join(root, "controller.properties")
+		h.dirs, h.files = append(h.dirs, dir), append(h.files, file)
+		h.must(os.CopyFS(dir, os.DirFS(filepath.Join(recordedApache, fmt.Sprint("c", i+1)))))
+		h.must(os.WriteFile(file, fmt.Appendf(nil, "node.id=%d\nlisteners=CONTROLLER://%s\nlog.dirs=%s\n"+
+			"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\n%s\n",
+			i+1, addr, filepath.ToSlash(dir), h.addrs[0], h.addrs[1], h.addrs[2], harness.SteadyLeader), 0o600))
+	}
+	return h
+}
+
+func (h *apacheHosts) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// start runs the nodes with these indexes, and does not wait.
+func (h *apacheHosts) start(indexes ...int) {
+	for _, i := range indexes {
+		p := harness.StartServer(h.t, "--config", h.files[i], "--take-over")
+		h.nodes[i] = harness.Login{}.Adopt(h.t, p, h.addrs[i], filepath.Join(h.dirs[i], "yakt"))
+	}
+}
+
+func (h *apacheHosts) waitServing(indexes ...int) {
+	h.t.Helper()
+	for _, i := range indexes {
+		h.nodes[i].WaitReady(h.t)
+	}
+}
+
+// waitUnready waits until /readyz of a node gives a reason.
+func (h *apacheHosts) waitUnready(i int, reason string) {
+	h.t.Helper()
+	harness.Eventually(h.t, time.Minute, "/readyz says: "+reason, func() error {
+		if err := h.nodes[i].Ready(); err == nil || !strings.Contains(err.Error(), reason) {
+			return fmt.Errorf("it says: %w", err)
+		}
+		return nil
+	})
+}
+
+func (h *apacheHosts) waitStatus(i int, text string) {
+	h.t.Helper()
+	harness.Eventually(h.t, time.Minute, "the status has: "+text, func() error {
+		if page, _ := harness.RunYakt(h.t, "migrate", "status", "--server", h.addrs[i]); !strings.Contains(page, text) {
+			return errors.New(page)
+		}
+		return nil
+	})
+}
+
+func (h *apacheHosts) sealed(i int) bool {
+	text, _ := os.ReadFile(filepath.Join(h.dirs[i], "meta.properties"))
+	return strings.Contains(string(text), "version=99")
+}
+
+// winners returns the indexes of the nodes that have continued their own log.
+func (h *apacheHosts) winners() (all []int) {
+	for i, dir := range h.dirs {
+		if _, err := os.Stat(filepath.Join(dir, "yakt", "old-controllers.json")); err == nil {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+func TestTakeOverContinuesTheNewestLog(t *testing.T) {
+	h := newApacheHosts(t)
+	h.start(2) // it lags
+	h.waitUnready(2, h.addrs[0]+" does not answer")
+	if h.sealed(2) {
+		t.Error("a node has sealed its directory without a rehearsal or a majority")
+	}
+	h.start(1)
+	h.waitServing(1, 2)
+	h.waitStatus(2, "Start the controller at "+h.addrs[0])
+	h.start(0)
+	h.waitServing(0)
+	if won := h.winners(); len(won) != 1 || won[0] != 1 || !h.sealed(0) || !h.sealed(1) || !h.sealed(2) {
+		t.Errorf("the winners are %v, or a directory is not sealed", won)
+	}
+
+	h.nodes[1].Stop(t)
+	page, err := harness.RunYakt(t, "migrate", "seal", h.dirs[1], "--undo")
+	if err == nil || !strings.Contains(page, "migrate out") || !h.sealed(1) {
+		t.Errorf("the directory was given back after the take-over: %v: %s", err, page)
+	}
+	if page, err = harness.RunYakt(t, "server", "--config", h.files[1]); !strings.Contains(page, "--take-over again") {
+		t.Errorf("a start without the flag: %v: %s", err, page)
+	}
+	h.start(1) // the flag stays
+	h.waitServing(1)
+
+	// Without their data, the nodes must not agree on the old logs a second time.
+	for _, y := range h.nodes {
+		y.Kill()
+		h.must(os.RemoveAll(y.Dir))
+	}
+	h.start(0, 1, 2)
+	for i := range h.nodes {
+		h.waitUnready(i, h.addrs[(i+1)%3]+": waiting")
+		h.waitUnready(i, "only joins a running quorum")
+	}
+}
+
+func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
+	h := newApacheHosts(t)
+	h.must(os.RemoveAll(filepath.Join(h.dirs[0], "__cluster_metadata-0"))) // formatted again
+	h.must(os.Rename(h.dirs[1], h.dirs[1]+".volume"))
+	h.start(0, 1, 2)
+	h.waitUnready(0, "counts for no majority")
+	h.waitUnready(1, "counts for no majority")
+	h.waitUnready(2, h.addrs[0]+": waiting")
+	h.waitUnready(2, h.addrs[1]+": waiting")
+	if len(h.winners()) > 0 || h.sealed(2) {
+		t.Fatal("one log has counted as a majority")
+	}
+	h.nodes[1].Stop(t)
+	h.must(os.Rename(h.dirs[1]+".volume", h.dirs[1]))
+	h.start(1)
+	h.waitServing(0, 1, 2)
+	if !h.sealed(0) {
+		t.Error("Apache could start on the formatted directory")
+	}
+}
+
+func TestTakeOverIgnoresANewClusterWithTheSameID(t *testing.T) {
+	h := newApacheHosts(t)
+	harness.LaunchYakt(t, h.addrs[0], harness.TempDir(t), "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qk").WaitReady(t)
+	h.start(1)
+	h.waitUnready(1, "does not continue this log")
+	if h.sealed(1) {
+		t.Error("the node has sealed its directory for that cluster")
+	}
+}
+
+func TestTakeOverRefusesAWrongFile(t *testing.T) {
+	h := newApacheHosts(t)
+	trial := harness.StartYakt(t)
+	trial.Stop(t)
+	for want, args := range map[string][]string{
+		"add --config":            {},
+		"belongs to node 2":       {"--config", h.files[0], "--override", "log.dirs=" + h.dirs[1]},
+		"correct CLUSTER_ID":      {"--config", h.files[0], "--cluster-id", "another"},
+		"is left from a trial":    {"--config", h.files[0], "-d", trial.Dir},
+		"belongs to Apache Kafka": {"--config", h.files[0], "-d", h.dirs[0]},
+		"Mount its volume": {"--config", h.files[0], "--override", "log.dirs=" + harness.TempDir(t),
+			"--override", "controller.quorum.voters=1@" + h.addrs[0]},
+	} {
+		page, err := harness.RunYakt(t, append([]string{"server", "--take-over"}, args...)...)
+		if err == nil || !strings.Contains(page, want) || h.sealed(0) || h.sealed(1) {
+			t.Errorf("%v: want %q, and no seal: %v: %s", args, want, err, page)
+		}
+	}
+}
+
+// TestTakeOverSurvivesKills starts all nodes at once, and kills them at random moments.
+func TestTakeOverSurvivesKills(t *testing.T) {
+	harness.Long(t)
+	for round := range 6 {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			h := newApacheHosts(t)
+			h.start(0, 1, 2)
+			for range 12 {
+				i := rand.IntN(3)
+				<-time.After(rand.N(120 * time.Millisecond))
+				h.nodes[i].Kill()
+				h.start(i)
+			}
+			h.waitServing(0, 1, 2)
+			if won := h.winners(); len(won) != 1 || won[0] == 2 {
+				t.Errorf("the winners are %v", won)
+			}
+		})
+	}
+}
