@@ -125,7 +125,7 @@ func TestContainerRefusesBrokersAndApachesData(t *testing.T) {
 	})
 	run(t, "", "chown", "-R", "1000", c.mounts[dataDir])
 	before := run(t, c.mounts[dataDir], "find", "-printf", "%p %T@\n")
-	mustContain(t, c.refusal(t), "belongs to Apache Kafka", "yakt migrate in")
+	mustContain(t, c.refusal(t), "belongs to Apache Kafka", "YAKT_TAKE_OVER=true")
 	if after := run(t, c.mounts[dataDir], "find", "-printf", "%p %T@\n"); after != before {
 		t.Errorf("the volume had\n%s\nand has\n%s", before, after)
 	}

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"os"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/integration/harness"
 )
@@ -17,7 +18,7 @@ func TestCommandConfigNeverFallsBackToPlainText(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := Flags{CommandConfig: file}.Client()
+		c, err := client.Flags{CommandConfig: file}.Client()
 		return err == nil && c.TLS != nil, err
 	}
 	for text, want := range map[string]bool{

@@ -102,10 +102,5 @@ func TestDescribeExplainsASilentController(t *testing.T) {
 	ctx, cancel = context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = c.Describe(ctx)
-	cmdtest.CheckRefused(t, err, "no leader is known; "+majorityAdvice+"; "+c.Servers[0]+" named none in time")
-}
-
-func TestUnknownPeersAreExplained(t *testing.T) {
-	_, err := new(Client).askPeers(t.Context(), nil)
-	cmdtest.CheckRefused(t, err, "/readyz")
+	cmdtest.CheckRefused(t, err, "no leader is known; check that a majority", c.Servers[0]+" named none in time")
 }

@@ -1,4 +1,4 @@
-package client
+package client_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/config"
 
@@ -18,9 +19,9 @@ import (
 )
 
 // clientWith returns a client with these properties, or without a file.
-func clientWith(t *testing.T, properties ...string) *Client {
+func clientWith(t *testing.T, properties ...string) *client.Client {
 	t.Helper()
-	var flags Flags
+	var flags client.Flags
 	if len(properties) > 0 {
 		flags.CommandConfig = filepath.Join(t.TempDir(), "client.properties")
 		if err := os.WriteFile(flags.CommandConfig, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
@@ -75,12 +76,12 @@ func TestGetSaysWhyAServerLacksARoute(t *testing.T) {
 		other.Listener.Addr().String(): "not a YAKt controller",
 	} {
 		_, err := clientWith(t).Get(t.Context(), addr, "/v9/future", nil)
-		if !errors.Is(err, ErrNoRoute) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, client.ErrNoRoute) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
 	_, err := clientWith(t).Get(t.Context(), current, "/get_topic/none", nil)
-	if p := new(Problem); !errors.As(err, &p) || p.Name != "UNKNOWN_TOPIC_OR_PARTITION" {
+	if p := new(client.Problem); !errors.As(err, &p) || p.Name != "UNKNOWN_TOPIC_OR_PARTITION" {
 		t.Errorf("an unknown topic: %v", err)
 	}
 }
