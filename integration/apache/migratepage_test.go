@@ -19,7 +19,7 @@ import (
 // the last record. They have no file quorum-state, because a leader that restarts lets another win.
 const recordedApache = "testdata/controllers"
 
-// machine is one of those in docs/migration.md. Its files are below root.
+// machine is one of those in the pages on migration. Its files are below root.
 type machine struct {
 	*network
 	name   string
@@ -38,10 +38,26 @@ type network struct {
 	quorum    Controllers
 }
 
-// TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After each
+// TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After the
 // way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
 	blocks := readPage(t, "../../docs/migration.md")
+	if len(blocks) < 4 {
+		t.Fatalf("the page has %d blocks", len(blocks))
+	}
+	n := startNetwork(t)
+	for i, b := range blocks {
+		if n.run(t, b); b.wayBack {
+			n.waitForLeader(t)
+			n.run(t, blocks[i-1])
+		}
+	}
+	n.waitForLeader(t)
+}
+
+// TestMigrationByHandWorks does the same for docs/migration-by-hand.md.
+func TestMigrationByHandWorks(t *testing.T) {
+	blocks := readPage(t, "../../docs/migration-by-hand.md")
 	commands := 0
 	runSections := func(n *network, names ...string) {
 		for len(blocks) > 0 && slices.Contains(names, blocks[0].section) {
@@ -189,6 +205,16 @@ func (m *machine) run(t *testing.T, c pageCommand) (output string, err error) {
 	case line == "wait":
 		err := m.job.Wait(time.Minute)
 		return m.job.Output().Since(m.seen), err
+	case line == "systemctl enable --now yakt": // with the drop-in; it returns when the node is ready
+		p := harness.StartServer(t, "--config", m.path("/etc/kafka/controller.properties"), "--take-over")
+		m.yakt = harness.Login{}.Adopt(t, p, m.addr, m.path("/var/lib/kafka/yakt"))
+		return "", harness.Poll(2*time.Minute, m.yakt.Ready)
+	case strings.HasPrefix(line, "yakt migrate status "): // the page shows it once everything has settled
+		_ = harness.Poll(time.Minute, func() error {
+			output, err = harness.RunYakt(t, args[1:]...)
+			return compareText(c.shown, m.asShown(output))
+		})
+		return output, err
 	case args[0] == "yakt":
 		return harness.RunYakt(t, args[1:]...)
 	case args[0] == "mv":

@@ -76,7 +76,9 @@ var incidental = regexp.MustCompile(`^(time=|waiting until |(folder \d+: )?(copi
 // compareText returns an error if a program printed other lines than the document shows. Log lines
 // and progress do not count.
 func compareText(shown []string, printed string) error {
-	plain := func(line string) string { return variable.ReplaceAllString(strings.TrimRight(line, " "), "N") }
+	plain := func(line string) string {
+		return variable.ReplaceAllString(strings.Join(strings.Fields(line), " "), "N") // columns vary in width
+	}
 	var lines []string
 	for line := range strings.Lines(printed) {
 		if !incidental.MatchString(line) {

@@ -101,7 +101,8 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	defer d.Close()
 	if !d.Unused() {
 		return fmt.Errorf("a node has started on %s since the migration; go back with `yakt migrate out`. "+
-			"If it continues the wrong log, see \"After a migration from the wrong directory\" in docs/migration.md", dir)
+			"If it continues the wrong log, see \"After a migration from the wrong directory\" in "+
+			"docs/migration-by-hand.md", dir)
 	}
 	return nil
 }

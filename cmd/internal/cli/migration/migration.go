@@ -1,5 +1,5 @@
 // Package migration has the commands that migrate a cluster between Apache's controllers and YAKt.
-// docs/migration.md has the whole procedure, and package raftlog/migrate does the work on disk.
+// docs/migration.md leads to the procedures, and package raftlog/migrate does the work on disk.
 package migration
 
 import (
