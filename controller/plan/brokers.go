@@ -39,7 +39,8 @@ func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
 //
 // The epoch is the offset of the operation's first record. The same process may register again and
 // keeps its epoch and state. Another process must wait until the session of the previous one ends.
-// It need not wait if the previous process is fenced and stopped cleanly.
+// It need not wait if the previous process is fenced and stopped cleanly, or if that has crashed
+// and the new one has its log directories.
 //
 // A new process first leaves the ISRs that its predecessor was in. After an unclean stop (v3,
 // KIP-966) it leaves the ELRs too. If that takes more than 10,000 records, the plan takes several
@@ -185,7 +186,7 @@ func (v *View) blocksRegistration(old *image.Broker, req *kmsg.BrokerRegistratio
 	if old.Manual() || old.IncarnationID == records.UUID(req.IncarnationID) {
 		return false
 	}
-	gone := old.Fenced && stoppedCleanly(req, old)
+	gone := old.Fenced && stoppedCleanly(req, old) || v.crashed(old) && hasDirectoriesOf(req, old)
 	return !gone && v.Sessions.Alive(old.ID, old.Epoch, v.Now)
 }
 

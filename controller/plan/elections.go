@@ -21,7 +21,8 @@ import (
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR
 //     have them too. Among these the current leader comes first, then the order of the replicas.
 //   - If ISR and ELR are empty, the last known leader may lead.
-//   - In topics with unclean elections any replica may lead.
+//   - In topics with unclean elections any replica may lead, but not while the session of a
+//     replica that seems to have crashed lasts (crashes.go).
 //   - The last two rules can lose records. The ISR then shrinks to the new leader, and the
 //     partition counts as recovering (KIP-704).
 //   - Without ELR, the last member never leaves the ISR, because only that replica may lead again.
@@ -262,7 +263,7 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	if c.elrOn && len(c.isr) == 0 && len(c.elr) == 0 && len(known) == 1 && c.canLead(known[0]) {
 		return known[0], true
 	}
-	if c.election == electUnclean {
+	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
 		if i := slices.IndexFunc(c.replicas, c.canLead); i >= 0 {
 			return c.replicas[i], true
 		}
@@ -361,6 +362,15 @@ func changesNothing(r *records.PartitionChange) bool {
 
 // eachPartition iterates over partitions of the image, as [image.Image.EachPartition] does.
 type eachPartition func(yield func(t *image.Topic, partition int32, p *image.Partition) bool)
+
+// moreThan reports whether there are more than n partitions.
+func (each eachPartition) moreThan(n int) bool {
+	each(func(*image.Topic, int32, *image.Partition) bool {
+		n--
+		return n >= 0
+	})
+	return n < 0
+}
 
 // partitionsOf iterates over the broker's partitions that satisfy which.
 func (v *View) partitionsOf(broker int32, which func(p *image.Partition) bool) eachPartition {

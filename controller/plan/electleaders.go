@@ -197,6 +197,8 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	switch {
 	case r != nil && len(e.recs) <= maxRecords:
 		e.recs = append(e.recs, r)
+	case r == nil && e.unclean && c.awaitedReplica() != records.NoLeader:
+		return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, c.awaitedReplica())
 	case r == nil && e.unclean:
 		return errNotEligible
 	case r == nil:

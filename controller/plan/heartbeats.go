@@ -180,7 +180,7 @@ func (v *View) lowestActiveOffset() int64 {
 // partitions again, because other operations may have returned the broker to an ISR meanwhile.
 func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, left *image.Place) {
 	limit := v.stepRecords()
-	recs, left = v.moveLeaders(nil, limit, leaving(b.ID), v.partitionsFrom(from, b.ID, inSync(b.ID)))
+	recs, left = v.vacate(nil, b.ID, from)
 	switch {
 	case left != nil:
 		return recs, left
@@ -188,6 +188,24 @@ func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, 
 		return recs, &from
 	}
 	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1}), nil
+}
+
+// vacate appends a step of the changes that take a broker out of its partitions. left is the place
+// of the next step, or nil.
+//
+// If it takes several steps, the partitions that the broker leads come first: they serve nobody,
+// while the others still serve consumers.
+func (v *View) vacate(recs []records.Record, broker int32, from image.Place) (_ []records.Record, left *image.Place) {
+	limit, all := v.stepRecords(), v.partitionsFrom(from, broker, inSync(broker))
+	if v.Image.NumLed(broker) == 0 || !all.moreThan(limit-len(recs)) {
+		return v.moveLeaders(recs, limit, leaving(broker), all)
+	}
+	leads := func(p *image.Partition) bool { return p.Leader == broker }
+	if recs, left = v.moveLeaders(recs, limit, leaving(broker), v.partitionsFrom(from, broker, leads)); left != nil {
+		return recs, left
+	}
+	follows := func(p *image.Partition) bool { return p.Leader != broker && p.InISR(broker) }
+	return v.moveLeaders(recs, limit, leaving(broker), v.partitionsFrom(from, broker, follows))
 }
 
 // unfence returns the records that unfence a broker, followed by elections of partitions that it
@@ -207,14 +225,11 @@ func (v *View) stepRecords() int { return cmp.Or(v.Settings.StepRecords, maxReco
 func (v *View) beginShutdown(
 	b *image.Broker, now brokerState, from image.Place,
 ) (recs []records.Record, left *image.Place, moved bool) {
-	if now == controlledShutdown && v.Image.NumLed(b.ID) == 0 {
-		return nil, nil, false
-	}
 	if !b.InControlledShutdown {
 		recs = append(recs, startShutdown(b))
 	}
-	recs, left = v.moveLeaders(recs, v.stepRecords(), leaving(b.ID), v.partitionsFrom(from, b.ID, inSync(b.ID)))
-	return recs, left, true
+	recs, left = v.vacate(recs, b.ID, from)
+	return recs, left, now != controlledShutdown || len(recs) > 0
 }
 
 // startShutdown returns the record that starts the controlled shutdown of a broker.
@@ -302,7 +317,7 @@ func sameDirectories(a, b []records.UUID) bool {
 	return slices.Equal(a, b) || slices.Equal(set(a), set(b))
 }
 
-// FenceBroker fences a broker whose session has ended.
+// FenceBroker fences a broker whose session or process has ended.
 //
 // The partitions change first. If one operation cannot change all of them, Rest continues and the
 // last step fences the broker and ends the session. An unknown broker changes nothing. A fenced

@@ -61,6 +61,14 @@ type View struct {
 	// directory as failed. Nil means that none did.
 	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
 
+	// Crashed reports whether the process of a broker epoch is known to have ended, although its
+	// session may last. Nil means that none is.
+	Crashed func(broker int32, epoch int64) bool
+
+	// Awaited reports whether a broker may have been taken for crashed within its session, which has
+	// not ended yet. Nil means that none was.
+	Awaited func(broker int32) bool
+
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 }

@@ -154,6 +154,9 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 				"No earlier replica of partition %d is in sync; wait for one, or allow unclean elections.",
 				c.partition)
 		}
+		if id := c.awaitedReplica(); id != records.NoLeader {
+			return refuseWhileAwaited(kerr.InvalidReplicaAssignment, id)
+		}
 		c.isr = []int32{c.replicas[0]}
 	}
 	c.removing, c.adding = nil, nil
