@@ -41,6 +41,8 @@ type answer struct {
 	// notController reports that only the active controller can serve the request, and that it is
 	// another node. A broker that forwarded the request learns this from the envelope alone.
 	notController bool
+	// end is the end offset of the metadata that the response to a change depends on, or 0.
+	end int64
 }
 
 // apis is the table of APIs by key. The node advertises nothing else.

@@ -12,6 +12,7 @@
 //	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down
 //	sessions.go     knows which brokers are alive, with heartbeats.go
+//	crashes.go      fences a broker as soon as its process has ended
 //	mutations.go    knows which quotas on metadata changes are used up
 //	leaderless.go   elects leaders as soon as partitions can have one
 //	maintenance.go  does periodic work, such as fencing silent brokers
@@ -86,6 +87,11 @@ type Config struct {
 	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
 	// a client. With nil, clients have to turn to a broker themselves.
 	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
+	// ProbeBroker opens a TCP connection to a listener of a broker and closes it without sending
+	// anything. It must not block. It calls done later, with the IP address and port that accepted,
+	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
+	// fenced only at the end of its session.
+	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
@@ -114,6 +120,8 @@ type Controller struct {
 	changing     sync.Mutex   // held during a change of the quorum
 	counters     counters
 	olderCluster func(witness string)
+	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
+	early        earlyFencing
 
 	// The run loop alone uses these.
 	lastTick        time.Time
@@ -151,6 +159,7 @@ func New(cfg Config) *Controller {
 		sessions:     newSessions(cfg.Settings.SessionTimeout),
 		fencing:      map[int32]bool{},
 		olderCluster: cfg.OlderCluster,
+		probeBroker:  cfg.ProbeBroker,
 	}
 	c.writer = &writer{
 		logger:    cfg.Logger,
@@ -176,6 +185,7 @@ func New(cfg Config) *Controller {
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c, cfg)
+	c.sessions.fetchedEnd = c.observers.FetchedEnd
 	c.referrals.askBroker = cfg.AskBroker
 	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
 	if cfg.Settings.ControllerIDs == nil {
@@ -189,6 +199,7 @@ func (c *Controller) Attach(log Log) {
 	c.log, c.writer.log = log, log
 	c.clusterID, c.writer.settings.ClusterID = log.ClusterID(), log.ClusterID()
 	c.observers.Attach(log)
+	c.watchBrokers(context.Background(), nil)
 	log.Notify(func() { c.writer.mail.post(c.leadershipChanged) })
 }
 
@@ -197,6 +208,7 @@ func (c *Controller) Start(log Log) {
 	c.Attach(log)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
+	c.watchBrokers(ctx, c.examineSoon)
 	c.running.Go(func() { c.run(ctx) })
 }
 
@@ -306,6 +318,7 @@ func (c *Controller) submit(
 	ctx context.Context, row *api, from access.Caller, req kmsg.Request, respond func(answer),
 ) {
 	now := c.clock()
+	c.noteConnection(ctx, req)
 	h, heartbeat := req.(*kmsg.BrokerHeartbeatRequest)
 	if heartbeat {
 		if resp := c.steadyHeartbeat(h, from.Host, now); resp != nil {
@@ -326,6 +339,7 @@ func (c *Controller) submit(
 		c.sessions.hold(h.BrokerID)
 		op.respond = func(a answer) {
 			c.sessions.release(h.BrokerID)
+			c.examineSoon(h.BrokerID) // it may be unfenced now
 			respond(a)
 		}
 	}
@@ -345,6 +359,9 @@ func (c *Controller) Begin(
 	answered, ready := c.begin(ctx, from, req)
 	return func() (kmsg.Response, error) {
 		a, err := answered()
+		if a.end > 0 && directWaits {
+			c.observers.AwaitBrokers(ctx, a.end, -1)
+		}
 		return a.response, err
 	}, ready
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +16,8 @@ import (
 )
 
 // envelope serves Envelope v0 (KIP-590). A broker forwards a client's request in it, with the
-// client's principal and address. The inner request runs as if the client had sent it here.
+// client's principal and address. The inner request runs as if the client had sent it here. The
+// response to a change waits until the brokers have fetched it, because the client reads from them.
 func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finish {
 	resp := req.ResponseKind().(*kmsg.EnvelopeResponse)
 	refuse := func(e *kerr.Error, err error) finish {
@@ -51,10 +53,21 @@ func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 		case a.notController:
 			resp.ErrorCode = kerr.NotController.Code
 		default:
+			c.observers.AwaitBrokers(ctx, a.end, forwarderOf(from))
 			resp.ResponseData = inner.encode(a.response)
 		}
 		return answer{response: &envelopeResponse{resp, a.response}}, nil
 	}
+}
+
+// forwarderOf returns the id of the broker that sends an envelope, or -1. Brokers use it as their
+// client id.
+func forwarderOf(from access.Caller) int32 {
+	id, err := strconv.ParseInt(from.ClientID, 10, 32)
+	if err != nil {
+		return -1
+	}
+	return int32(id)
 }
 
 // envelopeResponse also has the response to the client, so that its errors count in the metrics.

@@ -168,6 +168,7 @@ func (c *Controller) activated() {
 		}
 	}
 	w.sessions.restart(unfenced, now)
+	c.resumeEarlyFencing(now)
 	c.lastTick, c.lastBalance = now, now
 	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
 	w.active = true

@@ -18,12 +18,14 @@ func (c *Controller) maintain() {
 	now := c.clock()
 	if gap := now.Sub(c.lastTick); gap > stall {
 		c.sessions.extend(gap, now)
+		c.early.calm = now.Add(stall)
 	}
 	c.lastTick = now
 	c.writer.search.failed = false
 	if !c.writer.active {
 		return
 	}
+	c.examineAll(now)
 	c.fenceSilent(now)
 	if every := c.writer.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
 		c.lastBalance = now
@@ -104,25 +106,44 @@ func (c *Controller) fenceSilent(now time.Time) {
 			c.counters.expired.Add(1)
 			c.logger.Warn("broker session expired; fencing the broker", "broker", id, "timeout", c.sessions.timeout)
 		}
-		c.fencing[id] = true
-		c.sessions.hold(id)
-		fence := whileSilent(id, epoch, func(v *plan.View) plan.Result { return plan.FenceBroker(v, id) }, false)
-		c.schedule("BrokerSessionExpiry", fence, func(error) {
-			delete(c.fencing, id)
-			c.sessions.release(id)
-		})
+		c.fence("BrokerSessionExpiry", whileSilent(id, epoch), func() {})
 	}
 }
 
-// whileSilent returns a plan that runs decide, and its later steps, only while the broker stays
-// silent. A heartbeat or a new registration may arrive while the operation is in the queue. If it
+// fencing is an operation that fences a broker without its request.
+type fencing struct {
+	id          int32
+	epoch       int64
+	gone        func(*plan.View) bool // the reason still holds
+	keepSession bool
+}
+
+// whileSilent returns the fencing of a broker whose session has ended.
+func whileSilent(id int32, epoch int64) fencing {
+	silent := func(v *plan.View) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
+	return fencing{id: id, epoch: epoch, gone: silent}
+}
+
+// fence queues a fencing. The heartbeats of the broker wait for the writer until it has settled.
+func (c *Controller) fence(name string, f fencing, settled func()) {
+	c.fencing[f.id] = true
+	c.sessions.hold(f.id)
+	c.observers.ForgetBroker(f.id)
+	first := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
+	c.schedule(name, f.whileGone(first, false), func(error) {
+		delete(c.fencing, f.id)
+		c.sessions.release(f.id)
+		settled()
+	})
+}
+
+// whileGone returns a plan that runs decide, and its later steps, only while the broker stays
+// away. A heartbeat or a new registration may arrive while the operation is in the queue. If it
 // arrives after the first step (begun), partitions may lack a leader, so the plan elects them.
-func whileSilent(
-	id int32, epoch int64, decide func(*plan.View) plan.Result, begun bool,
-) func(*plan.View) plan.Result {
+func (f fencing) whileGone(decide func(*plan.View) plan.Result, begun bool) func(*plan.View) plan.Result {
 	return func(v *plan.View) plan.Result {
-		b, ok := v.Image.Broker(id)
-		heard := !ok || b.Epoch != epoch || v.Sessions.Alive(id, epoch, v.Now)
+		b, ok := v.Image.Broker(f.id)
+		heard := !ok || b.Epoch != f.epoch || !f.gone(v)
 		switch {
 		case heard && begun:
 			return plan.ElectLeaderless(v)
@@ -130,8 +151,11 @@ func whileSilent(
 			return plan.Result{}
 		}
 		result := decide(v)
+		if f.keepSession {
+			result.Session = nil
+		}
 		if result.Rest != nil {
-			result.Rest = whileSilent(id, epoch, result.Rest, true)
+			result.Rest = f.whileGone(result.Rest, true)
 		}
 		return result
 	}

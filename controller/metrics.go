@@ -20,6 +20,7 @@ type Metrics struct {
 	Busy       time.Duration           // the run loop was working
 	Heartbeats map[int32]time.Duration // time since the last one of each broker; nil unless active
 	Expired    uint64                  // broker sessions that ended without a heartbeat
+	Crashed    uint64                  // brokers fenced within their session, because their process had ended
 	Observers  int                     // brokers and other nodes that fetch the log
 	Restored   uint64                  // checkpoints loaded
 	Elections  image.Elections         // since the start, on any node
@@ -30,7 +31,7 @@ type counters struct {
 	queued, processed             histogram.Histogram
 	busy                          atomic.Int64 // in nanoseconds
 	overloaded, expired, restored atomic.Uint64
-	unclean, fromELR              atomic.Uint64
+	unclean, fromELR, crashed     atomic.Uint64
 }
 
 // planned notes that a flight has the plans of its operations.
@@ -75,7 +76,7 @@ func (c *Controller) Metrics() Metrics {
 		Active: c.Active(), Waiting: c.writer.mail.waiting(), Overloaded: n.overloaded.Load(),
 		Queued: n.queued.Values(), Processed: n.processed.Values(), Busy: time.Duration(n.busy.Load()),
 		Expired: n.expired.Load(), Observers: c.observers.Count(), Restored: n.restored.Load(),
-		Elections: image.Elections{Unclean: n.unclean.Load(), FromELR: n.fromELR.Load()},
+		Elections: image.Elections{Unclean: n.unclean.Load(), FromELR: n.fromELR.Load()}, Crashed: n.crashed.Load(),
 	}
 	if m.Active {
 		m.Heartbeats = c.sessions.silences(c.clock())

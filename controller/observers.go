@@ -13,6 +13,9 @@ import (
 
 // fetch serves Fetch v4–18.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
+	if c.Active() && c.early.detector != nil {
+		c.early.detector.Fetched(ctx, observers.ReplicaID(req))
+	}
 	return func() (answer, error) { return observerAnswer(c.observers.Fetch(ctx, from, req)) }
 }
 

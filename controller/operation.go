@@ -81,7 +81,7 @@ func (op *operation) finish(err error) {
 	case err != nil:
 		op.respond(op.refused(refusalFor(err)))
 	default:
-		op.respond(answer{response: op.response})
+		op.respond(answer{response: op.response, end: op.end})
 	}
 }
 

@@ -33,24 +33,31 @@ func (c *Controller) clientOf(from access.Caller) fair.Client {
 
 // shareOf returns the share that a request belongs to.
 func (c *Controller) shareOf(req kmsg.Request) fair.Share {
-	var id int32
-	var epoch int64
-	switch r := req.(type) {
-	case *kmsg.BrokerHeartbeatRequest:
-		id, epoch = r.BrokerID, r.BrokerEpoch
-	case *kmsg.AlterPartitionRequest:
-		id, epoch = r.BrokerID, r.BrokerEpoch
-	case *kmsg.AllocateProducerIDsRequest:
-		id, epoch = r.BrokerID, r.BrokerEpoch
-	case *kmsg.AssignReplicasToDirsRequest:
-		id, epoch = r.BrokerID, r.BrokerEpoch
+	switch req.(type) {
 	case *kmsg.BrokerRegistrationRequest, *kmsg.ControllerRegistrationRequest:
 		return shareJoining
-	default:
+	}
+	id, epoch, named := brokerEpochOf(req)
+	if !named {
 		return shareClients
 	}
 	if b, ok := c.Image().Broker(id); !ok || b.Epoch != epoch {
 		return shareJoining
 	}
 	return shareBrokers
+}
+
+// brokerEpochOf returns the broker and the epoch that a request names as its sender.
+func brokerEpochOf(req kmsg.Request) (id int32, epoch int64, named bool) {
+	switch r := req.(type) {
+	case *kmsg.BrokerHeartbeatRequest:
+		return r.BrokerID, r.BrokerEpoch, true
+	case *kmsg.AlterPartitionRequest:
+		return r.BrokerID, r.BrokerEpoch, true
+	case *kmsg.AllocateProducerIDsRequest:
+		return r.BrokerID, r.BrokerEpoch, true
+	case *kmsg.AssignReplicasToDirsRequest:
+		return r.BrokerID, r.BrokerEpoch, true
+	}
+	return 0, 0, false
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,11 +17,15 @@ import (
 // Any goroutine may use it. The goroutine that receives a heartbeat calls touch before the request
 // enters the writer's queue. So a long queue does not fence a broker.
 type sessions struct {
-	timeout time.Duration
+	timeout    time.Duration
+	fetchedEnd func(broker int32) int64 // the end of its log, or -1
 
 	mu   sync.Mutex
 	by   map[int32]*session
 	held map[int32]int // operations in the writer that may change a broker's state
+	// awaited has the ends of the sessions of brokers that were taken for crashed. An entry outlasts
+	// the registration of the next process.
+	awaited map[int32]time.Time
 }
 
 type session struct {
@@ -28,12 +33,16 @@ type session struct {
 	contact        time.Time  // of the latest heartbeat
 	host           string     // IP address that sent it
 	metadataOffset int64      // -1: unknown
+	applies        bool       // at the latest heartbeat, the broker had published all that it had fetched
 	shutdownOffset int64      // -1: no controlled shutdown
 	failedDirs     [][16]byte // of the latest heartbeat
 }
 
 func newSessions(timeout time.Duration) *sessions {
-	return &sessions{timeout: timeout, by: map[int32]*session{}, held: map[int32]int{}}
+	return &sessions{
+		timeout: timeout, fetchedEnd: func(int32) int64 { return -1 },
+		by: map[int32]*session{}, held: map[int32]int{}, awaited: map[int32]time.Time{},
+	}
 }
 
 // get returns the session of a broker in this epoch. It creates a missing one. The caller holds mu.
@@ -49,6 +58,7 @@ func (s *sessions) get(id int32, epoch int64) *session {
 // touch notes a heartbeat from an address, and the last offset that the broker has published, or
 // -1. It returns true while an operation holds the broker.
 func (s *sessions) touch(id int32, epoch, metadataOffset int64, host string, now time.Time) (held bool) {
+	fetched := s.fetchedEnd(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.get(id, epoch)
@@ -56,7 +66,7 @@ func (s *sessions) touch(id int32, epoch, metadataOffset int64, host string, now
 		e.contact, e.host = now, host
 	}
 	if metadataOffset >= 0 {
-		e.metadataOffset = metadataOffset
+		e.metadataOffset, e.applies = metadataOffset, fetched >= 0 && metadataOffset >= fetched-1
 	}
 	return s.held[id] > 0
 }
@@ -110,6 +120,7 @@ func (s *sessions) restart(brokers map[int32]int64, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.by = make(map[int32]*session, len(brokers))
+	clear(s.awaited)
 	for id, epoch := range brokers {
 		s.get(id, epoch).contact = now
 	}
@@ -129,6 +140,41 @@ func (s *sessions) extend(by time.Duration, now time.Time) {
 			e.contact = now
 		}
 	}
+	for id, end := range s.awaited {
+		s.awaited[id] = end.Add(min(by, now.Add(s.timeout).Sub(end)))
+	}
+}
+
+// await lets unclean elections wait for a broker for a full session.
+func (s *sessions) await(id int32, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.awaited[id] = now.Add(s.timeout)
+}
+
+// awaitEnd lets unclean elections wait for a broker until its present session ends.
+func (s *sessions) awaitEnd(id int32, epoch int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.awaited[id] = s.get(id, epoch).contact.Add(s.timeout)
+}
+
+// isAwaited is plan.View.Awaited.
+func (s *sessions) isAwaited(id int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, ok := s.awaited[id]
+	return ok
+}
+
+// endAwaited ends the waits whose time is over, and reports whether there were any. A broker whose
+// heartbeat is in the writer has returned in the last moment, so that heartbeat comes first.
+func (s *sessions) endAwaited(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := len(s.awaited)
+	maps.DeleteFunc(s.awaited, func(id int32, end time.Time) bool { return !now.Before(end) && s.held[id] == 0 })
+	return len(s.awaited) < before
 }
 
 // change applies the decision of a plan. End is the end offset of its operation.
@@ -178,14 +224,20 @@ func (s *sessions) Alive(id int32, epoch int64, now time.Time) bool {
 	return e != nil && e.epoch == epoch && !e.contact.IsZero() && now.Sub(e.contact) < s.timeout
 }
 
-// MetadataOffset implements plan.Sessions.
+// MetadataOffset implements plan.Sessions. A broker that keeps up publishes records a moment after
+// it has fetched them, but would report that only with its next heartbeat, up to two seconds later.
 func (s *sessions) MetadataOffset(id int32, epoch int64) int64 {
+	fetched := s.fetchedEnd(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.by[id]; e != nil && e.epoch == epoch {
+	switch e := s.by[id]; {
+	case e == nil || e.epoch != epoch:
+		return -1
+	case e.applies:
+		return max(e.metadataOffset, fetched-1)
+	default:
 		return e.metadataOffset
 	}
-	return -1
 }
 
 // ShutdownOffset implements plan.Sessions.

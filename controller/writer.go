@@ -74,7 +74,8 @@ type writer struct {
 	mail      mailbox
 	counters  *counters
 	tokens    *atomic.Pointer[image.TokenIndex]
-	maxBatch  int // bytes of one operation in a batch
+	crashed   func(broker int32, epoch int64) bool // nil without early fencing
+	maxBatch  int                                  // bytes of one operation in a batch
 
 	active     bool  // this node is the active controller, so operations are planned
 	term       int32 // of the present leadership or takeover; 0 on a standby
@@ -239,7 +240,7 @@ func (w *writer) round() bool {
 		now: now, edit: w.head.Edit(), flight: &flight{planned: now},
 		view: plan.View{
 			Now: now, Sessions: w.sessions, Mutations: w.mutations.byKey, Rand: w.rand, Settings: w.settings,
-			DirectoryFailed: w.sessions.directoryFailed,
+			DirectoryFailed: w.sessions.directoryFailed, Crashed: w.crashed, Awaited: w.sessions.isAwaited,
 		},
 	}
 	for latest := now; op != nil; op = w.next() {

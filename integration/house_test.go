@@ -151,7 +151,9 @@ var mayImport = map[string][]string{
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
+		"controller/internal/crash",
 	},
+	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},

@@ -129,8 +129,7 @@ type Settings struct {
 type Sessions interface {
 	// Alive reports whether the broker sent a heartbeat in this epoch within the session timeout.
 	Alive(id int32, epoch int64, now time.Time) bool
-	// MetadataOffset returns the last offset that the broker reported as published in this epoch,
-	// or -1.
+	// MetadataOffset returns the last offset that the broker has published in this epoch, or -1.
 	MetadataOffset(id int32, epoch int64) int64
 	// ShutdownOffset returns the end offset that every active broker must publish before this
 	// broker may stop. It returns false unless the broker is shutting down.

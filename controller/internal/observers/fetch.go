@@ -48,6 +48,9 @@ func (s *Server) Fetch(
 	for {
 		partitions, immediate := s.read(replica, from, req.MaxWaitMillis, asked, maxBytes)
 		p := &partitions[0]
+		if p.HighWatermark >= 0 && p.DivergingEpoch.EndOffset < 0 {
+			s.noteProgress(replica, p.CurrentLeader.LeaderEpoch, asked.FetchOffset, p.HighWatermark)
+		}
 		if immediate || expired {
 			if p.HighWatermark >= 0 {
 				s.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)

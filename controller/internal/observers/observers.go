@@ -6,6 +6,7 @@
 //	responses.go  the parts of Fetch that need no log, which a signpost uses too
 //	snapshot.go   FetchSnapshot
 //	quorum.go     DescribeQuorum, and the positions of the observers
+//	catchup.go    lets the response to a change wait until the brokers have fetched it
 //	restored.go   recognizes a broker whose log has committed records that this log lacks
 //	waiting.go    remembers such brokers, which get empty responses so that they do not halt
 //
@@ -94,6 +95,7 @@ type Server struct {
 	confirmedWithin time.Duration
 	checkpoints     shared.Cache[checkpointPart]
 	waiting         *waiting
+	catchUp         *catchUp
 
 	mu sync.Mutex
 	by map[records.ReplicaKey]*observer
@@ -104,6 +106,7 @@ func New(cfg Config) *Server {
 	return &Server{
 		nodeID: cfg.NodeID, node: cfg.Node, reader: cfg.Reader, clock: cfg.Clock, logger: cfg.Logger,
 		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), by: map[records.ReplicaKey]*observer{},
+		catchUp: newCatchUp(),
 	}
 }
 

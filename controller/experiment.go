@@ -1,0 +1,5 @@
+package controller
+
+import "os"
+
+var directWaits = os.Getenv("DIRECT") != ""
