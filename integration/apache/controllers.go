@@ -33,7 +33,11 @@ type Controllers struct {
 // StartYaktControllers starts three of YAKt's controllers with their defaults.
 func StartYaktControllers(t testing.TB) *Controllers {
 	t.Helper()
-	q := harness.StartQuorum(t)
+	return controllersOf(t, harness.StartQuorum(t))
+}
+
+// controllersOf returns the running nodes of a quorum.
+func controllersOf(t testing.TB, q *harness.Quorum) *Controllers {
 	c := &Controllers{
 		ClusterID: q.Nodes[0].ClusterID, version: Current, jvm: kafkaDefaults, quorum: ByVoters(q.Nodes...),
 	}

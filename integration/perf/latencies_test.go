@@ -113,8 +113,10 @@ func endOffset(batches []byte, offset int64) int64 {
 	for len(batches) >= 27 {
 		base, length := binary.BigEndian.Uint64(batches), 12+int(binary.BigEndian.Uint32(batches[8:]))
 		lastDelta := binary.BigEndian.Uint32(batches[23:])
-		offset = int64(base) + int64(lastDelta) + 1
-		batches = batches[min(length, len(batches)):]
+		if length > len(batches) { // Apache cuts the last batch off
+			break
+		}
+		offset, batches = int64(base)+int64(lastDelta)+1, batches[length:]
 	}
 	return offset
 }

@@ -6,6 +6,8 @@
 //	requests_test.go      the requests of that load
 //	latencies_test.go     its rows that measure times instead of rates
 //	cluster_test.go       its nodes and brokers
+//	leaving_test.go       a broker with many leaders crashes or shuts down
+//	simulated_test.go     brokers with the sockets and the timing of real ones
 //	endurance_test.go     a mixed load for hours
 //	attack_test.go        hostile clients beside a broker and a client
 //	secure_test.go        clients that do not log in; the processor time of TLS

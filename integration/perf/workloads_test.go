@@ -20,6 +20,7 @@ var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
+	fleetFlag  = flag.Int("fleet", 0, "simulated brokers that send heartbeats and fetch the log during Workloads")
 )
 
 // workload is a row of the table. Its clients send one request after another, each on a connection
@@ -45,6 +46,7 @@ var workloads = []workload{
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
 	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartition},
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, client: createTopics(1)},
+	{name: "CreateTopics in envelopes, 64 brokers, one topic each", clients: 64, client: forwardTopics},
 	{name: "CreateTopics, 256 clients, one topic each", clients: 256, client: createTopics(1)},
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, client: heartbeats},
@@ -87,6 +89,7 @@ func BenchmarkWorkloads(b *testing.B) {
 		for _, s := range systems {
 			b.Run(s.name, func(b *testing.B) {
 				c := newCluster(b, s)
+				c.simulate(b, 10_000, *fleetFlag)
 				for _, w := range rows {
 					c.leader = c.Addrs[c.WaitInSync(b)]
 					r, err := w.measure(b, c, s.warmUp)

@@ -35,9 +35,11 @@ type broker struct {
 	fenced      bool
 	stopping    bool          // the broker wants a controlled shutdown
 	silentUntil time.Duration // the broker sends nothing until then
+	cutUntil    time.Duration // it does not even fetch, and its listener seems to refuse
 	heartbeats  *conn
 	changes     *conn
-	busy        bool // a request on changes has no response yet
+	connection  *connection // nil: the next Fetch opens one
+	busy        bool        // a request on changes has no response yet
 	node        int32
 }
 
@@ -105,6 +107,10 @@ func (b *broker) stop(clean bool, down time.Duration) {
 	if clean {
 		b.previousEpoch = b.epoch
 	}
+	if b.id%5 != 0 { // the machine of that broker vanishes, and its connection stays open
+		b.disconnect()
+	}
+	b.connection = nil
 	b.incarnation++
 	b.state = brokerDown
 	b.after(down, b.start)

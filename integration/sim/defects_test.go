@@ -100,6 +100,18 @@ var defects = []struct {
 		New:  `case "NoOp", "BrokerSessionExpiry", `,
 	}, "reserve-is-for-brokers"},
 	{harness.Defect{
+		Name: "elect-unclean-at-once", // an unclean election does not wait for a broker that was fenced early
+		File: "controller/plan/crashes.go",
+		Old:  "if v.Awaited == nil {",
+		New:  "if true {",
+	}, "unclean-elections-await-the-session"},
+	{harness.Defect{
+		Name: "end-session-early", // any process may take the id of a broker that was fenced early
+		File: "controller/crashes.go",
+		Old:  "keepSession: true",
+		New:  "keepSession: false",
+	}, "crashed-brokers-keep-their-id"},
+	{harness.Defect{
 		Name: "stay-ahead", // the time of a clock that was ahead stays in the log
 		File: "controller/timestamps.go",
 		Old:  "const maxAhead = 10 * time.Second",

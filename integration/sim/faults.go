@@ -160,10 +160,10 @@ var faults = []fault{
 
 // scheduleFaults schedules each fault at random times until the faults are over.
 func (w *world) scheduleFaults() {
-	for _, f := range slices.Concat(faults, quorumFaults, directoryFaults, brokerFaults, mistakes) {
+	for _, f := range slices.Concat(faults, quorumFaults, directoryFaults, brokerFaults, crashFaults, mistakes) {
 		var next func()
 		next = func() {
-			pause := float64(w.between(f.every/5, 2*f.every))
+			pause := float64(w.between(f.every/5, 2*f.every)) * w.rarity(f)
 			w.after(time.Duration(w.pace.faults*w.faultInterval*pause), func() {
 				if w.faultsOver {
 					return

@@ -69,7 +69,7 @@ func (f *follower) commit(o *oracle) {
 // fetchLoop follows the metadata log.
 func (b *broker) fetchLoop() {
 	b.after(b.w.around(b.w.pace.fetch), func() {
-		if b.w.now >= b.silentUntil || b.w.chance(0.3) {
+		if b.w.now >= b.silentUntil || b.w.now >= b.cutUntil && b.w.chance(0.3) {
 			b.fetch()
 		}
 		b.fetchLoop()
@@ -103,7 +103,7 @@ func (b *broker) fetch() {
 		b.fetchSnapshot(n)
 		return
 	}
-	resp := n.answerFetch(b.id, b.fetchRequest())
+	resp := n.answerFetch(b.connect(), b.id, b.fetchRequest())
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		violate("observers-read-the-log",
 			"node %d answers the Fetch of broker %d with error %d and %d topics, expected one partition",
@@ -117,8 +117,8 @@ func raftClient(broker int32) access.Caller {
 	return access.Caller{Principal: "User:broker", ClientID: fmt.Sprint("raft-client-", broker)}
 }
 
-func (n *node) answerFetch(broker int32, req *kmsg.FetchRequest) *kmsg.FetchResponse {
-	answer, err := n.ctl.Handle(context.Background(), raftClient(broker), req)
+func (n *node) answerFetch(ctx context.Context, broker int32, req *kmsg.FetchRequest) *kmsg.FetchResponse {
+	answer, err := n.ctl.Handle(ctx, raftClient(broker), req)
 	if err != nil {
 		violate("observers-read-the-log", "node %d cannot answer the Fetch of broker %d: %v", n.id, broker, err)
 	}

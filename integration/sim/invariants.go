@@ -11,6 +11,7 @@ import (
 // checkRecord checks a record before the oracle replays it on the image now. The record belongs to
 // an operation that begins at the offset start.
 func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start int64, by author) {
+	o.noteCrashes(now, r, by)
 	switch r := r.(type) {
 	case *records.Partition:
 		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {
@@ -61,7 +62,8 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 func (o *oracle) countChange(r *records.PartitionChange, offset int64, by author) {
 	key := partitionKey{r.TopicID, r.PartitionID}
 	e := o.epochs[key]
-	fencingStep := o.w.settings.StepRecords > 0 && (by.API == "BrokerSessionExpiry" || by.API == "BrokerHeartbeat")
+	fencingStep := o.w.settings.StepRecords > 0 &&
+		(by.API == "BrokerSessionExpiry" || by.API == "BrokerCrash" || by.API == "BrokerHeartbeat")
 	leaderless := r.Leader == records.NoLeader || r.Leader == records.LeaderUnchanged && e.leader == records.NoLeader
 	reported := by.API == "AssignReplicasToDirs" && e.leader == records.NoLeader
 	o.mayLackLeader[key] = reported || fencingStep && leaderless

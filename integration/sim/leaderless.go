@@ -34,7 +34,9 @@ func (n *node) checkIdle() {
 		if p.HasLeader() {
 			return true
 		}
-		all := candidates(img, p, n.w.oracle.rulesOf(img, t.Name))
+		rules := n.w.oracle.rulesOf(img, t.Name)
+		rules.unclean = rules.unclean && n.guesses.awaitsUntil == 0
+		all := candidates(img, p, rules)
 		if i := slices.IndexFunc(all, func(id int32) bool { return replicaOnline(img, p, id) }); i >= 0 {
 			violate("elections-need-no-timer", "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
 				n.id, img.EndOffset(), t.Name, id, *p, all[i])

@@ -46,7 +46,7 @@ func (n *node) boot() {
 	w := n.w
 	n.incarnation++
 	n.up, n.impostor = true, nil
-	n.process = process{pending: map[string]bool{}}
+	n.process = process{pending: map[string]bool{}, guesses: newGuesses()}
 	n.ctl = controller.New(controller.Config{
 		NodeID:       n.id,
 		ListenerName: "CONTROLLER",
@@ -56,6 +56,7 @@ func (n *node) boot() {
 		Logger:       slog.New(traceLog{n}),
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
+		ProbeBroker:  n.prober(),
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))
@@ -119,15 +120,20 @@ func (n *node) tickTimer() {
 		d = n.w.between(0, 3*time.Second)
 	}
 	n.after(max(d, n.busyUntil-n.w.now), func() {
-		n.ctl.Tick()
-		if n.retry == retryAtTick {
-			n.retry = noRetry
-		}
-		n.noteSessions()
-		n.checkPublished()
-		n.stepSoon()
+		n.tick()
 		n.tickTimer()
 	})
+}
+
+func (n *node) tick() {
+	n.ctl.Tick()
+	n.noteTick()
+	if n.retry == retryAtTick {
+		n.retry = noRetry
+	}
+	n.noteSessions()
+	n.checkPublished()
+	n.stepSoon()
 }
 
 // ClusterID implements controller.Log.

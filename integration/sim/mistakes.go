@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -266,7 +267,7 @@ func (b *broker) fetchFromImpostor(address *node) {
 		return
 	}
 	active := n.ctl.Active()
-	resp := n.answerFetch(b.id, b.fetchRequest())
+	resp := n.answerFetch(context.Background(), b.id, b.fetchRequest())
 	switch {
 	case resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].HighWatermark >= 0:
 		violate("histories-never-mix", "the second cluster at node %d serves broker %d", n.id, b.id)
@@ -287,7 +288,7 @@ func fetchAsStranger(w *world) {
 		req := fetchRequest(otherClusterID, 900)
 		p := &req.Topics[0].Partitions[0]
 		p.CurrentLeaderEpoch, p.LastFetchedEpoch, p.FetchOffset, p.HighWatermark = 50, 50, 1_000_000, 1_000_000
-		n.answerFetch(900, req)
+		n.answerFetch(context.Background(), 900, req)
 	}
 }
 

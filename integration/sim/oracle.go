@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/records"
@@ -41,6 +42,9 @@ type oracle struct {
 	// Apache's controller, an election does not follow at once when a broker reports a directory.
 	// And while a broker is fenced in steps, it may lead until the last step.
 	mayLackLeader map[partitionKey]bool
+
+	sessionEnds map[registration]time.Duration // of the brokers whose early fencing was proposed
+	crashed     map[int32]crashed
 }
 
 // state is the committed metadata after an operation.
@@ -61,6 +65,7 @@ func newOracle(w *world) *oracle {
 		w: w, head: empty, states: []state{{Image: empty}}, images: map[int64]*image.Image{0: empty},
 		epochs: map[partitionKey]partitionEpochs{}, changed: map[partitionKey]bool{},
 		blocks: map[int64]int64{}, returned: map[int32]int64{}, mayLackLeader: map[partitionKey]bool{},
+		sessionEnds: map[registration]time.Duration{}, crashed: map[int32]crashed{},
 	}
 }
 

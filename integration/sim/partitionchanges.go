@@ -83,6 +83,8 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	c.checkISR()
 	if clean {
 		c.checkELR(now)
+	} else {
+		c.checkAwaited(now)
 	}
 	c.checkReassignment()
 	c.checkDirectories()

@@ -263,6 +263,9 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 	case kerr.EligibleLeadersNotAvailable.Code:
 		o.checkClaim(k, "no replica can lead", func(s state) bool {
 			p, ok := partition(s)
+			if ok && !p.HasLeader() && k.node.guesses.awaitsUntil > 0 {
+				return true // a replica may still return
+			}
 			return ok && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return replicaOnline(s.Image, &p, id) })
 		})
 	case kerr.UnknownTopicOrPartition.Code:

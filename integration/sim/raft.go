@@ -95,6 +95,7 @@ type process struct {
 
 	verifying int // calls of Verify without a result
 	retry     retry
+	guesses   guesses
 	reported  []int32 // brokers that know lost records, by the controller's log
 
 	ctl      *controller.Controller

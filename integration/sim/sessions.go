@@ -10,8 +10,8 @@ import (
 )
 
 // brokerSessions has the heartbeats that have reached an active controller. The controller may
-// fence a broker only after a whole session without a heartbeat. The session starts again when the
-// controller becomes active.
+// fence a broker for its silence only after a whole session without a heartbeat. The session starts
+// again when the controller becomes active.
 type brokerSessions struct {
 	active        bool
 	since         time.Time // when the controller became active
@@ -42,6 +42,7 @@ func (n *node) noteSessions() {
 	s := &n.sessions
 	active := n.ctl.Active()
 	if active && !s.active {
+		n.mayAwait()
 		*s = brokerSessions{
 			since: n.clock(), lastHeartbeat: map[registration]time.Time{}, expired: map[registration]bool{},
 		}
@@ -83,6 +84,9 @@ func (n *node) checkFencing(b records.Batch, authors []byte) {
 		}
 		for _, r := range all[next : next+a.Records] {
 			c, ok := r.(*records.BrokerRegistrationChange)
+			if ok && a.API == "BrokerCrash" && c.Fenced > 0 {
+				n.checkEarlyFencing(registration{c.BrokerID, c.BrokerEpoch}, a.Begin > 0)
+			}
 			if !ok || a.API != "BrokerSessionExpiry" || c.Fenced <= 0 {
 				continue
 			}

@@ -21,6 +21,7 @@
 //	faults.go        faults that happen from time to time
 //	faultpoints.go   faults that can happen at a certain place in the model
 //	brokerfaults.go  brokers that send outdated facts
+//	crashes.go       true and false signs that a broker has crashed, and their invariants
 //	clocks.go        clocks that jump
 //	reserve.go       disks that are nearly full
 //	mistakes.go      empty and older directories, migrations and recoveries
@@ -216,6 +217,9 @@ func newWorld(o Options) *world {
 	}
 	if o.Seed%2 == 0 { // without a draw, so that odd seeds keep the histories they had before this setting
 		w.settings.StepRecords = 1 + int(o.Seed/2%3)
+	}
+	if w.calm() {
+		w.settings.UncleanElection = w.chance(0.5)
 	}
 	w.drawOdds()
 	w.faultInterval = 0.05 + 0.9*w.rand.Float64()

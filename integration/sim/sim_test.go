@@ -138,6 +138,8 @@ func options(seed uint64) Options {
 
 // mustHappen lists statistics that must not be zero after many simulations.
 var mustHappen = []string{
+	"running brokers fenced early", "strangers at the id of a crashed broker",
+	"registrations within the session of a crashed broker",
 	"batches dropped", "proposals refused", "proposals buffered", "committed after an error", "entries lost",
 	"verifications failed", "leases lost", "leadership regained", "signals lost", "crashes",
 	"checkpoints loaded", "checkpoints installed", "checkpoints fetched",

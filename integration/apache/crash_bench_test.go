@@ -1,0 +1,221 @@
+package apache
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"yakt/integration/harness"
+)
+
+const (
+	crashPartitions = 6
+	// defaultSession is broker.session.timeout.ms. Without racks, one broker is fenced early in it.
+	defaultSession = 9 * time.Second
+)
+
+// BenchmarkBrokerCrash ends one of three brokers with kill -9 in each iteration, and starts it
+// again. Producers send 100 records a second meanwhile, with acks=all. It reports the longest wait
+// for an acknowledgement of each, and fails if an acknowledged record is lost. All settings are the
+// defaults, except that a second franz-go producer has short back-offs. Use -benchtime 10x.
+func BenchmarkBrokerCrash(b *testing.B) {
+	clients := []string{"java", "franz-go", "franz-go-short-back-off"}
+	waits := map[string][]time.Duration{} // by system and client, sorted
+	for _, system := range []struct {
+		name  string
+		start func(testing.TB) *Controllers
+	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
+		b.Run(system.name, func(b *testing.B) {
+			for i, w := range crashBrokers(b, system.start(b), clients) {
+				slices.Sort(w)
+				waits[system.name+clients[i]] = w
+				b.ReportMetric(float64(w[len(w)/2].Milliseconds()), "ms/median-"+clients[i])
+				b.Logf("%s: %v", clients[i], w)
+			}
+		})
+	}
+	fmt.Println("\n| producer | Apache, median | maximum | YAKt, median | maximum | ratio of the medians |")
+	fmt.Println("| --- | --- | --- | --- | --- | --- |")
+	for _, client := range clients {
+		if theirs, ours := waits["apache"+client], waits["yakt"+client]; len(theirs) > 0 && len(ours) > 0 {
+			a, y := theirs[len(theirs)/2], ours[len(ours)/2]
+			fmt.Printf("| %s | %v | %v | %v | %v | 1/%.1f |\n",
+				client, a, slices.Max(theirs), y, slices.Max(ours), a.Seconds()/y.Seconds())
+		}
+	}
+}
+
+// crashBrokers returns the longest wait of each client in each iteration. Its name is its topic.
+func crashBrokers(b *testing.B, c *Controllers, clients []string) [][]time.Duration {
+	c.WaitInSync(b)
+	var brokers []*Broker
+	var addrs []string
+	for i := range int32(3) {
+		brokers = append(brokers, c.StartBroker(b, 101+i))
+		addrs = append(addrs, brokers[i].Addr)
+	}
+	for _, broker := range brokers {
+		broker.WaitServing(b)
+	}
+	admin := kadm.NewClient(brokers[0].Client(b, kgo.SeedBrokers(addrs...)))
+	if _, err := admin.CreateTopics(b.Context(), crashPartitions, 3, nil, clients...); err != nil {
+		b.Fatal(err)
+	}
+	producers := []*acknowledgements{
+		startJavaProducer(b, addrs, clients[0]),
+		startGoProducer(b, addrs, clients[1]),
+		startGoProducer(b, addrs, clients[2], kgo.MetadataMinAge(50*time.Millisecond),
+			kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })),
+	}
+	waits := make([][]time.Duration, len(producers))
+	for n := 0; b.Loop(); n++ {
+		restoreLeaders(b, admin, clients)
+		for _, p := range producers {
+			p.awaitMore(b, 600) // franz-go looks for new leaders at most every five seconds
+		}
+		victim, session := brokers[n%len(brokers)], time.After(defaultSession)
+		for _, p := range producers {
+			p.takeLongest(b)
+		}
+		victim.Kill()
+		for i, p := range producers {
+			waits[i] = append(waits[i], p.awaitMore(b, 200).Round(time.Millisecond))
+		}
+		victim.Start(b)
+		waitStarted(b, victim.Process())
+		<-session
+	}
+	for i, p := range producers {
+		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+		p.checkStored(ctx, b, brokers[0].Client(b, kgo.ConsumeTopics(clients[i])))
+		cancel()
+	}
+	return waits
+}
+
+// restoreLeaders waits until all replicas are in sync, and the preferred ones lead.
+func restoreLeaders(b *testing.B, admin *kadm.Client, topics []string) {
+	harness.Eventually(b, runningTimeout, "preferred leaders", func() error {
+		all, err := admin.ListTopics(b.Context(), topics...)
+		all.EachPartition(func(p kadm.PartitionDetail) {
+			if err == nil && (len(p.ISR) < 3 || p.Leader != p.Replicas[0]) {
+				err = fmt.Errorf("%+v", p)
+			}
+		})
+		if err != nil {
+			admin.ElectLeaders(b.Context(), kadm.ElectPreferredReplica, all.TopicsSet())
+		}
+		return err
+	})
+}
+
+// acknowledgements follows a producer of numbered records.
+type acknowledgements struct {
+	lines    func() string // new ones, in the form of testdata/Producer.java
+	has      map[int]bool
+	complete int // all records below this number are acknowledged
+	highest  int
+	longest  time.Duration
+}
+
+// takeLongest returns the longest wait since the previous call.
+func (a *acknowledgements) takeLongest(b *testing.B) time.Duration {
+	a.read(b)
+	longest := a.longest
+	a.longest = 0
+	return longest
+}
+
+func (a *acknowledgements) read(b *testing.B) {
+	for line := range strings.Lines(a.lines()) {
+		var n, micros int
+		if _, err := fmt.Sscanf(line, "acknowledged %d %d", &n, &micros); err == nil {
+			a.has[n], a.highest = true, max(a.highest, n)
+			a.longest = max(a.longest, time.Duration(micros)*time.Microsecond)
+		} else if strings.HasPrefix(line, "failed") {
+			b.Fatal(line)
+		}
+	}
+	for a.has[a.complete] {
+		a.complete++
+	}
+}
+
+// awaitMore waits until this many further records are acknowledged, with all before them. It returns
+// the result of takeLongest.
+func (a *acknowledgements) awaitMore(b *testing.B, n int) time.Duration {
+	a.read(b)
+	enough := a.highest + n
+	harness.Eventually(b, 2*time.Minute, "acknowledgements", func() error {
+		if a.read(b); a.complete < enough {
+			return fmt.Errorf("%d of %d", a.complete, enough)
+		}
+		return nil
+	})
+	return a.takeLongest(b)
+}
+
+// checkStored consumes until it has each acknowledged record.
+func (a *acknowledgements) checkStored(ctx context.Context, b *testing.B, client *kgo.Client) {
+	for len(a.has) > 0 {
+		for r := range client.PollFetches(ctx).RecordsAll() {
+			n, _ := strconv.Atoi(string(r.Value))
+			delete(a.has, n)
+		}
+		if ctx.Err() != nil {
+			b.Fatalf("%d acknowledged records are lost", len(a.has))
+		}
+	}
+}
+
+func startJavaProducer(b *testing.B, brokers []string, topic string) *acknowledgements {
+	cmd := java(b, Current, toolHeap, "error", logToStderr, shortLivedFlags, filepath.Join("testdata", "Producer.java"),
+		strings.Join(brokers, ","), topic, strconv.Itoa(crashPartitions))
+	output, read := harness.StartProcess(b, "Java producer", cmd).Output(), 0
+	return &acknowledgements{has: map[int]bool{}, lines: func() string {
+		text := output.Since(read)
+		text = text[:strings.LastIndexByte(text, '\n')+1]
+		read += len(text)
+		return text
+	}}
+}
+
+func startGoProducer(b *testing.B, brokers []string, topic string, options ...kgo.Opt) *acknowledgements {
+	client, err := kgo.NewClient(
+		append(options, kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(client.Close)
+	results, ctx := make(chan string, 100_000), b.Context()
+	go func() {
+		pace := time.NewTicker(10 * time.Millisecond)
+		defer pace.Stop()
+		for n := 0; ctx.Err() == nil; n++ {
+			began := <-pace.C
+			record := &kgo.Record{Topic: topic, Partition: int32(n % crashPartitions), Value: fmt.Append(nil, n)}
+			client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+				if err != nil {
+					results <- fmt.Sprintln("failed", err)
+					return
+				}
+				results <- fmt.Sprintln("acknowledged", n, time.Since(began).Microseconds())
+			})
+		}
+	}()
+	return &acknowledgements{has: map[int]bool{}, lines: func() string {
+		var text strings.Builder
+		for range len(results) {
+			text.WriteString(<-results)
+		}
+		return text.String()
+	}}
+}

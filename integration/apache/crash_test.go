@@ -1,0 +1,143 @@
+package apache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"yakt/integration/harness"
+)
+
+// TestOnlyBothSignsOfACrashFenceABroker runs two brokers whose sessions outlast the test, so each
+// fencing is an early one. Both reach the controller through a proxy. The listener of one is behind
+// a second proxy, and the other one also has a listener that refuses from the start.
+func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
+	needJava(t)
+	controllerAddr, brokerAddr, otherAddr := harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)
+	toController, toBroker := startRelay(t, controllerAddr), startRelay(t, brokerAddr)
+	y := harness.LaunchYakt(t, controllerAddr, filepath.Join(harness.TempDir(t), "yakt"),
+		"--advertise", toController.addr, "--config", propertiesFile(t, "broker.session.timeout.ms=3600000"))
+	y.WaitReady(t)
+	start := func(id int32, listeners, advertised string) *Broker {
+		return StartBroker(t, Current, id, y, "controller.quorum.bootstrap.servers="+toController.addr,
+			"broker.rack=a", "broker.heartbeat.interval.ms=1000", "listeners="+listeners,
+			"advertised.listeners="+advertised,
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT")
+	}
+	proxied := start(101, "PLAINTEXT://"+brokerAddr, "PLAINTEXT://"+toBroker.addr)
+	direct := start(102, "PLAINTEXT://"+otherAddr+",OUTSIDE://"+harness.FreeAddr(t),
+		"PLAINTEXT://"+otherAddr+",OUTSIDE://"+harness.FreeAddr(t))
+	proxied.Addr, direct.Addr = brokerAddr, otherAddr
+	proxied.WaitRunning(t)
+	direct.WaitRunning(t)
+	steady := startSteadyProducer(t, direct, 4, 2)
+
+	fencings := func() int { return strings.Count(y.Process().Output().String(), "fencing the broker") }
+	await := func(event string, happened func() bool) {
+		t.Helper()
+		harness.Eventually(t, runningTimeout, event, func() error {
+			if !happened() {
+				return errors.New("not yet")
+			}
+			return nil
+		})
+	}
+	// settle returns when both brokers have forwarded a change, so they are connected again.
+	topics := 0
+	settle := func(after string, wantFencings int) {
+		t.Helper()
+		for _, b := range []*Broker{proxied, direct} {
+			await("a create after "+after, func() bool {
+				topics++
+				return tryCreate(t, b, fmt.Sprint("settled-", topics)) == nil
+			})
+			b.WaitUnfenced(t)
+		}
+		steady.waitFor(t, aFew)
+		if got := fencings(); got != wantFencings {
+			t.Fatalf("after %s: %d fencings, want %d", after, got, wantFencings)
+		}
+	}
+	settle("the start", 0)
+	if got := toBroker.silent.Load(); got < 1 {
+		t.Errorf("%d connections without data, want the controller's probe", got)
+	}
+
+	probes := toBroker.silent.Load()
+	toController.refuse()
+	toController.drop()
+	await("probes", func() bool { return toBroker.silent.Load() >= probes+3 })
+	toController.accept(t)
+	settle("a restart of the proxy", 0)
+
+	toBroker.refuse()
+	settle("a firewall began to reject", 0)
+	toBroker.accept(t)
+
+	if thaw, err := proxied.Process().Freeze(); err == nil {
+		<-time.After(3 * time.Second) // longer than the broker's timeouts, so it reconnects
+		if err := thaw(); err != nil {
+			t.Fatal(err)
+		}
+		settle("a long pause", 0)
+	}
+
+	for _, want := range []string{"fencing the broker", "already fenced early in this epoch"} {
+		toBroker.refuse()
+		toController.refuse()
+		toController.drop()
+		await(want, func() bool { return strings.Contains(y.Process().Output().String(), want) })
+		toBroker.accept(t)
+		toController.accept(t)
+		settle("a fault on both paths", 1)
+		waitInSync(t, y, steady.topic, 2)
+	}
+
+	direct.Kill()
+	await("the fencing of the killed broker", func() bool { return !y.MustMetadata(t).Unfenced(direct.ID) })
+	steady.waitFor(t, aFew)
+	direct.Start(t)
+	settle("a crash", 2)
+	if strings.Contains(direct.Log(), "DUPLICATE_BROKER_REGISTRATION") {
+		t.Error("the restarted broker had to wait")
+	}
+
+	y.Kill()
+	y.Start(t)
+	settle("a restart of the controller", 0)
+
+	sent := steady.stop(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	consume(t, ctx, direct.Client(t, kgo.ConsumeTopics(steady.topic)), sent)
+}
+
+// tryCreate creates a topic through exactly this broker.
+func tryCreate(t testing.TB, b *Broker, topic string) error {
+	conn, err := harness.DialKafka(t.Context(), b.Addr, "create")
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return createTopicAt(conn, topic)
+}
+
+// waitInSync waits until each partition of a topic has this many replicas in sync.
+func waitInSync(t *testing.T, y *harness.Yakt, name string, replicas int) {
+	t.Helper()
+	harness.Eventually(t, runningTimeout, "all replicas of "+name+" are in sync", func() error {
+		topic, _ := y.MustMetadata(t).Topic(name)
+		for _, p := range topic.Partitions {
+			if len(p.ISR) < replicas {
+				return fmt.Errorf("%+v", p)
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,87 @@
+package apache
+
+import (
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// relay passes TCP connections on, like a proxy. It can end them, and refuse like a firewall.
+type relay struct {
+	addr, to string
+	silent   atomic.Int32 // connections that the client closed without sending anything
+
+	mu       sync.Mutex
+	listener net.Listener
+	conns    []net.Conn
+}
+
+func startRelay(t testing.TB, to string) *relay {
+	t.Helper()
+	r := &relay{addr: harness.FreeAddr(t), to: to}
+	r.accept(t)
+	t.Cleanup(func() {
+		r.refuse()
+		r.drop()
+	})
+	return r
+}
+
+// accept opens the port.
+func (r *relay) accept(t testing.TB) {
+	t.Helper()
+	l, err := net.Listen("tcp", r.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.listener = l
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go r.serve(client)
+		}
+	}()
+}
+
+func (r *relay) serve(client net.Conn) {
+	defer client.Close()
+	first := make([]byte, 1)
+	if _, err := client.Read(first); err != nil {
+		r.silent.Add(1)
+		return
+	}
+	server, err := net.Dial("tcp", r.to)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	r.mu.Lock()
+	r.conns = append(r.conns, client, server)
+	r.mu.Unlock()
+	go func() {
+		defer client.Close()
+		io.Copy(client, server)
+	}()
+	server.Write(first)
+	io.Copy(server, client)
+}
+
+// refuse closes the port. Open connections stay.
+func (r *relay) refuse() { r.listener.Close() }
+
+// drop ends the open connections.
+func (r *relay) drop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.conns {
+		c.Close()
+	}
+	r.conns = nil
+}

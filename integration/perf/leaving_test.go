@@ -1,0 +1,145 @@
+package perf
+
+import (
+	"crypto/rand"
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+	"yakt/records"
+)
+
+var leadersFlag = flag.Int("leaders", 0, "partitions that the broker of BrokerLeaves leads; 0: 1,000 and 100,000")
+
+// BenchmarkBrokerLeaves ends one of three simulated brokers, with a crash or a controlled shutdown.
+// It leads a third of the partitions and follows the others. The times run from the closing of its
+// sockets, or from its wish to stop, until another broker has fetched:
+//
+//	ms/elections  the last election
+//	ms/fenced     the record that fences it, which follows all changes of ISRs
+//
+// Each iteration has a new quorum of three nodes. The results are medians. Use -benchtime 3x.
+func BenchmarkBrokerLeaves(b *testing.B) {
+	sizes := []int{1000, 100_000}
+	if *leadersFlag > 0 {
+		sizes = []int{*leadersFlag}
+	}
+	for _, s := range systems {
+		for _, way := range []string{"crash", "shutdown"} {
+			for _, leaders := range sizes {
+				b.Run(fmt.Sprintf("%s/%s/%d", s.name, way, leaders), func(b *testing.B) {
+					var elections, fenced []time.Duration
+					for b.Loop() {
+						e, f := leave(b, s, way == "crash", leaders)
+						elections, fenced = append(elections, e), append(fenced, f)
+					}
+					for unit, all := range map[string][]time.Duration{"ms/elections": elections, "ms/fenced": fenced} {
+						slices.Sort(all)
+						b.ReportMetric(all[len(all)/2].Seconds()*1000, unit)
+					}
+				})
+			}
+		}
+	}
+}
+
+func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced time.Duration) {
+	c := &cluster{Controllers: s.start(b)}
+	c.leader = c.Addrs[c.WaitInSync(b)]
+	brokers := c.simulate(b, 101, 3)
+	defer func() {
+		for i, broker := range brokers {
+			broker.crash()
+			c.Process(i).Kill()
+		}
+	}()
+	c.spread(b, 3*leaders)
+	<-time.After(heartbeatInterval + time.Second) // each broker reports that it has all topics
+
+	type arrival struct {
+		at      time.Time
+		batches []byte
+	}
+	arrivals := make(chan arrival, 10_000)
+	note := func(batches []byte) { arrivals <- arrival{time.Now(), batches} }
+	brokers[1].onFetch.Store(&note)
+	began := time.Now()
+	if crash {
+		brokers[0].crash()
+	} else {
+		close(brokers[0].stopping)
+	}
+	// Decoding must not compete with the controllers, so it waits until no other leader is expected.
+	harness.Eventually(b, time.Minute, "the changes", func() error {
+		if len(arrivals) == 0 {
+			return fmt.Errorf("none after %v", time.Since(began))
+		}
+		return nil
+	})
+	<-time.After(2 * time.Second)
+	elected := 0
+	for timeout := time.After(time.Minute); fenced == 0; {
+		var a arrival
+		select {
+		case a = <-arrivals:
+		case <-timeout:
+			b.Fatal("the broker is not fenced")
+		}
+		for _, r := range decodeBatches(b, a.batches) {
+			switch r := r.(type) {
+			case *records.PartitionChange:
+				if r.Leader >= 0 {
+					elected, elections = elected+1, a.at.Sub(began)
+				}
+			case *records.BrokerRegistrationChange:
+				if r.Fenced > 0 && r.BrokerID == brokers[0].id {
+					fenced = a.at.Sub(began)
+				}
+			}
+		}
+	}
+	if elected != leaders {
+		b.Fatalf("%d elections, want %d", elected, leaders)
+	}
+	return elections, fenced
+}
+
+// spread creates partitions on the brokers 101 to 103, which take turns as leaders.
+func (c *cluster) spread(b *testing.B, partitions int) {
+	conn := c.dial(b)
+	defer conn.Close()
+	for ; partitions > 0; partitions -= 3000 {
+		topic := newTopic(rand.Text(), -1)
+		topic.ReplicationFactor = -1
+		for p := range int32(min(partitions, 3000)) {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				Partition: p, Replicas: []int32{101 + p%3, 101 + (p+1)%3, 101 + (p+2)%3},
+			})
+		}
+		if _, err := create(conn, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// decodeBatches returns the metadata records of some batches. Apache may cut the last one off.
+func decodeBatches(b *testing.B, batches []byte) (all []records.Record) {
+	for {
+		batch, rest, err := records.ParseBatch(batches)
+		if err != nil {
+			return all
+		}
+		if batches = rest; !batch.Control() {
+			decoded, err := batch.Decode()
+			if err != nil {
+				b.Fatal(err)
+			}
+			all = append(all, decoded...)
+		}
+	}
+}
