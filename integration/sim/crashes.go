@@ -29,12 +29,15 @@ var crashFaults = []fault{
 }
 
 // rarity multiplies the time between two faults of a kind. A controller guesses little in its first
-// session, so every sixth simulation has a calm quorum and little else than faults of brokers.
+// session, so every sixth simulation has few faults other than those of brokers.
 func (w *world) rarity(f fault) float64 {
-	if !w.calm() || f.name == "a broker dies" || f.name == crashFaults[0].name {
+	switch {
+	case !w.calm():
 		return 1
+	case f.name == "a broker dies", f.name == crashFaults[0].name:
+		return 0.4 / w.faultInterval
 	}
-	return 20
+	return 8 / w.faultInterval
 }
 
 func (w *world) calm() bool { return w.seed%6 == 1 }
@@ -165,6 +168,9 @@ func (n *node) checkEarlyFencing(key registration, inTransaction bool) {
 	w.after(w.between(0, w.pace.session/10), func() { n.sendStranger(b) })
 	if b.state == brokerRunning && b.epoch == key.epoch {
 		w.count("running brokers fenced early")
+		if !w.faultsOver && w.chance(0.4) { // a supervisor takes it for dead, too
+			b.stop(false, w.between(0, w.pace.session/2))
+		}
 	}
 	if last, ok := n.sessions.lastHeartbeat[key]; ok && !inTransaction {
 		w.oracle.sessionEnds[key] = w.now + w.pace.session - n.clock().Sub(last)
