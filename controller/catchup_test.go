@@ -62,6 +62,21 @@ func TestResponseWaitsForTheLastBrokerThatKeepsUp(t *testing.T) {
 	})
 }
 
+func TestDirectChangesWaitUnlessTheyComeOverHTTP(t *testing.T) {
+	inSite(t, longSessions, func(s *site) {
+		s.startBroker(11, "").follow(7 * time.Millisecond)
+		began := time.Now()
+		finish, ready := s.c.Begin(s.t.Context(), access.Caller{ClientID: "admin"}, createTopics("kafka"))
+		if _, err := finish(); err != nil || ready {
+			s.t.Fatal(ready, err)
+		}
+		handle[*kmsg.CreateTopicsResponse](s.t, s.c, createTopics("http"))
+		if got := time.Since(began); got != 7*time.Millisecond {
+			s.t.Errorf("both take %v, want one wait of 7ms", got)
+		}
+	})
+}
+
 func TestFrozenBrokerDelaysOneResponse(t *testing.T) {
 	inSite(t, longSessions, func(s *site) {
 		a, b := s.startBroker(11, ""), s.startBroker(12, "")

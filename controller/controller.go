@@ -357,13 +357,29 @@ func (c *Controller) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
 	answered, ready := c.begin(ctx, from, req)
+	awaits := c.awaitsBrokers(from, req)
 	return func() (kmsg.Response, error) {
 		a, err := answered()
-		if a.end > 0 && directWaits {
+		if awaits {
 			c.observers.AwaitBrokers(ctx, a.end, -1)
 		}
 		return a.response, err
-	}, ready
+	}, ready && !(awaits && c.Active())
+}
+
+// awaitsBrokers reports whether a request is a client's change, whose response waits until the
+// brokers have fetched it. A broker sends CreateTopics for its internal topics, too.
+func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
+	row, ok := apis[req.Key()]
+	if !ok || row.plan == nil || !row.forwardable {
+		return false
+	}
+	id := brokerIDOf(from)
+	if id < 0 {
+		return true
+	}
+	_, isBroker := c.Image().Broker(id)
+	return !isBroker
 }
 
 // begin is Begin with the whole answer, which an envelope needs.
@@ -401,10 +417,12 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	}, len(answers) == 1
 }
 
-// Handle answers one request. It is for callers that have no connection to close.
+// Handle answers one request. It is for callers that have no connection to close. Unless the
+// request is an envelope, the response does not wait for brokers.
 func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
-	finish, _ := c.Begin(ctx, from, req)
-	resp, err := finish()
+	finish, _ := c.begin(ctx, from, req)
+	a, err := finish()
+	resp := a.response
 	if err == errAskAnotherNode {
 		err = nil
 	}

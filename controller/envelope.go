@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,21 +52,11 @@ func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 		case a.notController:
 			resp.ErrorCode = kerr.NotController.Code
 		default:
-			c.observers.AwaitBrokers(ctx, a.end, forwarderOf(from))
+			c.observers.AwaitBrokers(ctx, a.end, brokerIDOf(from))
 			resp.ResponseData = inner.encode(a.response)
 		}
 		return answer{response: &envelopeResponse{resp, a.response}}, nil
 	}
-}
-
-// forwarderOf returns the id of the broker that sends an envelope, or -1. Brokers use it as their
-// client id.
-func forwarderOf(from access.Caller) int32 {
-	id, err := strconv.ParseInt(from.ClientID, 10, 32)
-	if err != nil {
-		return -1
-	}
-	return int32(id)
 }
 
 // envelopeResponse also has the response to the client, so that its errors count in the metrics.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"strconv"
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
@@ -60,4 +61,16 @@ func brokerEpochOf(req kmsg.Request) (id int32, epoch int64, named bool) {
 		return r.BrokerID, r.BrokerEpoch, true
 	}
 	return 0, 0, false
+}
+
+// brokerIDOf returns the client id as a number, or -1. Brokers send their id there.
+func brokerIDOf(from access.Caller) int32 {
+	if from.ClientID == "" || from.ClientID[0] > '9' { // most clients, for which an error would be garbage
+		return -1
+	}
+	id, err := strconv.ParseInt(from.ClientID, 10, 32)
+	if err != nil {
+		return -1
+	}
+	return int32(id)
 }

@@ -204,7 +204,9 @@ func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64) {
 // AwaitBrokers waits until the brokers that keep up have fetched the committed records below end.
 // It waits longer for the broker that forwarded the request; that id is -1 if none did.
 func (s *Server) AwaitBrokers(ctx context.Context, end int64, forwarder int32) {
-	s.catchUp.wait(ctx, end, forwarder)
+	if end > 0 {
+		s.catchUp.wait(ctx, end, forwarder)
+	}
 }
 
 // ForgetBroker ends the waits for a broker that is gone.

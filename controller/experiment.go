@@ -1,5 +1,0 @@
-package controller
-
-import "os"
-
-var directWaits = os.Getenv("DIRECT") != ""
