@@ -40,7 +40,8 @@ func (b *brokerProcess) wantWaits(ms ...time.Duration) {
 	for i, want := range ms {
 		began := time.Now()
 		from := access.Caller{ClientID: fmt.Sprint(b.id)}
-		if _, err := b.c.Handle(b.t.Context(), from, forward(createTopics(fmt.Sprint("t", b.l.EndOffset())))); err != nil {
+		req := forward(createTopics(fmt.Sprint("t", b.l.EndOffset())))
+		if _, err := b.c.Handle(b.t.Context(), from, req); err != nil {
 			b.t.Fatal(err)
 		}
 		if got := time.Since(began); got != want*time.Millisecond {

@@ -339,7 +339,9 @@ func (c *Controller) submit(
 		c.sessions.hold(h.BrokerID)
 		op.respond = func(a answer) {
 			c.sessions.release(h.BrokerID)
-			c.examineSoon(h.BrokerID) // it may be unfenced now
+			if c.probeBroker != nil {
+				c.examineSoon(h.BrokerID) // it may be unfenced now
+			}
 			respond(a)
 		}
 	}

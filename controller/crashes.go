@@ -132,7 +132,7 @@ func (c *Controller) examine(b *image.Broker, now time.Time) {
 	}
 	switch limit := e.limit(b, now); {
 	case limit == "":
-		c.logger.Warn("broker has crashed: its connections ended and its listener refuses; fencing the broker", facts...)
+		c.logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", facts...)
 		c.fenceCrashed(b, evidence)
 	case news:
 		c.logger.Warn("broker seems to have crashed, but is not fenced yet", append(facts, "reason", limit)...)

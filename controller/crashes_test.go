@@ -361,7 +361,7 @@ func TestLeadersMoveBeforeFollowersLeave(t *testing.T) {
 				})
 				leave(a)
 				if elections != outagePartitions || shrinks != outagePartitions {
-					s.t.Errorf("%d elections, then %d other changes; want %d each", elections, shrinks, outagePartitions)
+					s.t.Errorf("%d elections, then %d others; want %d each", elections, shrinks, outagePartitions)
 				}
 			})
 		})

@@ -23,8 +23,8 @@ type sessions struct {
 	mu   sync.Mutex
 	by   map[int32]*session
 	held map[int32]int // operations in the writer that may change a broker's state
-	// awaited has the ends of the sessions of brokers that were taken for crashed. An entry outlasts
-	// the registration of the next process.
+	// awaited has the ends of the sessions of brokers that were taken for crashed. An entry
+	// outlasts the registration of the next process.
 	awaited map[int32]time.Time
 }
 

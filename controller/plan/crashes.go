@@ -45,5 +45,5 @@ func (c *partitionChange) awaitedReplica() int32 {
 
 // refuseWhileAwaited refuses a request for an unclean election.
 func refuseWhileAwaited(err *kerr.Error, broker int32) *Refusal {
-	return refuse(err, "Broker %d may still return with all records; try again after broker.session.timeout.ms.", broker)
+	return refuse(err, "Broker %d may return with all records; try again after broker.session.timeout.ms.", broker)
 }

@@ -65,8 +65,8 @@ type View struct {
 	// session may last. Nil means that none is.
 	Crashed func(broker int32, epoch int64) bool
 
-	// Awaited reports whether a broker may have been taken for crashed within its session, which has
-	// not ended yet. Nil means that none was.
+	// Awaited reports whether a broker may have been taken for crashed within its session, which
+	// has not ended yet. Nil means that none was.
 	Awaited func(broker int32) bool
 
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.

@@ -149,8 +149,8 @@ func (a *acknowledgements) read(b *testing.B) {
 	}
 }
 
-// awaitMore waits until this many further records are acknowledged, with all before them. It returns
-// the result of takeLongest.
+// awaitMore waits until this many further records are acknowledged, with all before them. It
+// returns the result of takeLongest.
 func (a *acknowledgements) awaitMore(b *testing.B, n int) time.Duration {
 	a.read(b)
 	enough := a.highest + n

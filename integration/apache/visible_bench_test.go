@@ -69,6 +69,9 @@ func BenchmarkReadYourWrites(b *testing.B) {
 	fmt.Println("| --- | --- | --- | --- | --- | --- |")
 	for _, name := range rows {
 		theirs, ours := results["apache"+name], results["yakt"+name]
+		if theirs.median == 0 || ours.median == 0 {
+			continue // only one system was selected
+		}
 		fmt.Printf("| %s | %.1f %% | %.1f %% | %.1f ms | %.1f ms | %.2f |\n", name, theirs.missing, ours.missing,
 			theirs.median.Seconds()*1000, ours.median.Seconds()*1000, ours.median.Seconds()/theirs.median.Seconds())
 	}

@@ -74,7 +74,7 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 	} else {
 		close(brokers[0].stopping)
 	}
-	// Decoding must not compete with the controllers, so it waits until no other leader is expected.
+	// Decoding must not compete with the controllers, so it begins after they are done.
 	harness.Eventually(b, time.Minute, "the changes", func() error {
 		if len(arrivals) == 0 {
 			return fmt.Errorf("none after %v", time.Since(began))
@@ -121,7 +121,8 @@ func (c *cluster) spread(b *testing.B, partitions int) {
 				Partition: p, Replicas: []int32{101 + p%3, 101 + (p+1)%3, 101 + (p+2)%3},
 			})
 		}
-		if _, err := create(conn, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}); err != nil {
+		req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+		if _, err := create(conn, req); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -89,8 +89,8 @@ func (s *simulatedBroker) fetch(conn *harness.Conn, cluster string, epoch int32)
 	}
 }
 
-// beat registers and sends heartbeats. A broker that wants to stop sends one at once, the next after
-// 50 ms, and all others at the normal interval.
+// beat registers and sends heartbeats. A broker that wants to stop sends one at once, the next
+// after 50 ms, and all others at the normal interval.
 func (s *simulatedBroker) beat(ctx context.Context, conn *harness.Conn, cluster, addr string, serves func()) error {
 	var incarnation, dir [16]byte
 	rand.Read(incarnation[:])

@@ -224,7 +224,7 @@ func (c *changeCheck) checkAwaited(now *image.Image) {
 	}
 	for _, id := range c.before.Replicas {
 		if b, ok := now.Broker(id); ok && c.o.awaits(b) {
-			c.fail("unclean-elections-await-the-session", fmt.Sprintf("no such election while broker %d may return", id))
+			c.fail("unclean-elections-await-the-session", fmt.Sprintf("no election while broker %d may return", id))
 		}
 	}
 }

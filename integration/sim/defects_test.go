@@ -100,7 +100,7 @@ var defects = []struct {
 		New:  `case "NoOp", "BrokerSessionExpiry", `,
 	}, "reserve-is-for-brokers"},
 	{harness.Defect{
-		Name: "elect-unclean-at-once", // an unclean election does not wait for a broker that was fenced early
+		Name: "elect-unclean-at-once", // unclean elections ignore early fencing
 		File: "controller/plan/crashes.go",
 		Old:  "if v.Awaited == nil {",
 		New:  "if true {",

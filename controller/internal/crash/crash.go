@@ -27,8 +27,8 @@ const (
 	// maxListeners limits the addresses that one registration makes this node connect to.
 	maxListeners = 8
 
-	// A broker opens its listeners shortly after it is unfenced. Some are never within reach, so the
-	// pause between attempts doubles.
+	// A broker opens its listeners shortly after it is unfenced. Some are never within reach, so
+	// the pause between attempts doubles.
 	firstSearchPause, maxSearchPause = 50 * time.Millisecond, 10 * time.Minute
 	// The kernel closes the sockets of a process one by one, so a listener can outlast the
 	// connections for a moment.
@@ -250,8 +250,8 @@ func (d *Detector) Holds(broker int32, epoch int64, e *Evidence) bool {
 	return p != nil && p.evidence == e
 }
 
-// Crashed reports whether Examine has returned evidence for a broker epoch, and no request has named
-// that epoch since then.
+// Crashed reports whether Examine has returned evidence for a broker epoch, and no request has
+// named that epoch since then.
 func (d *Detector) Crashed(broker int32, epoch int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
