@@ -53,8 +53,10 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 	c.leader = c.Addrs[c.WaitInSync(b)]
 	brokers := c.simulate(b, 101, 3)
 	defer func() {
-		for i, broker := range brokers {
+		for _, broker := range brokers {
 			broker.crash()
+		}
+		for i := range c.Addrs {
 			c.Process(i).Kill()
 		}
 	}()
