@@ -107,6 +107,10 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	if strings.Contains(direct.Log(), "DUPLICATE_BROKER_REGISTRATION") {
 		t.Error("the restarted broker had to wait")
 	}
+	const counted = `yakt_brokers_fenced_total{reason="crash"} 2`
+	if page, err := y.Get("/metrics"); err != nil || !strings.Contains(string(page), counted) {
+		t.Errorf("the metrics lack %s: %v", counted, err)
+	}
 
 	y.Kill()
 	y.Start(t)

@@ -40,6 +40,7 @@ type Settings struct {
 	HTTP           string // HTTPOff, HTTPRead or HTTPFull
 	Health         string // an address or HealthOff; empty: the node chooses
 	ListController bool
+	EarlyFencing   bool
 	LogLevel       string
 	LogFormat      string
 

@@ -137,6 +137,8 @@ func table(s *Settings) []section {
 	}}, {title: "Brokers and topics", rows: []row{
 		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
 			Meaning: "A broker that is silent for longer is fenced."},
+		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
+			Meaning: "Fence a broker as soon as its connections have ended and its listener refuses."},
 		{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "For topics that do not set it."},
 		{Key: "default.replication.factor", Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),

@@ -39,6 +39,9 @@ func (s *scrape) addYakt() {
 	if free := s.log.FreeBytes; free != nil {
 		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.", float64(*free))
 	}
+	const fenced = "Brokers that this node has fenced: early after a crash, or at the timeout of their session."
+	s.counter("yakt_brokers_fenced_total", fenced, float64(s.controller.Crashed), "reason", "crash")
+	s.counter("yakt_brokers_fenced_total", fenced, float64(s.controller.Expired), "reason", "timeout")
 	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
 		float64(s.node.OldControllers))
 	s.addProcess()

@@ -93,6 +93,9 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		Settings:       s.Settings,
 		Logger:         n.logger,
 	}
+	if s.EarlyFencing {
+		c.ProbeBroker = probeBroker
+	}
 	rememberWaiting(&c, s.DataDir, n.logger)
 	return c
 }
