@@ -34,7 +34,7 @@ func (b *brokerProcess) follow(each time.Duration) *atomic.Int64 {
 }
 
 // wantWaits creates a topic through the broker for each time, a second apart. Each response must
-// take this many virtual milliseconds.
+// take this many virtual milliseconds. Ten of them are the time that brokers get to apply it.
 func (b *brokerProcess) wantWaits(ms ...time.Duration) {
 	b.t.Helper()
 	for i, want := range ms {
@@ -59,7 +59,7 @@ func TestResponseWaitsForTheLastBrokerThatKeepsUp(t *testing.T) {
 		a.follow(time.Millisecond)
 		b.follow(7 * time.Millisecond)
 		c.follow(3 * time.Millisecond)
-		a.wantWaits(7, 7, 7)
+		a.wantWaits(17, 17, 17)
 	})
 }
 
@@ -72,8 +72,53 @@ func TestDirectChangesWaitUnlessTheyComeOverHTTP(t *testing.T) {
 			s.t.Fatal(ready, err)
 		}
 		handle[*kmsg.CreateTopicsResponse](s.t, s.c, createTopics("http"))
-		if got := time.Since(began); got != 7*time.Millisecond {
-			s.t.Errorf("both take %v, want one wait of 7ms", got)
+		if got := time.Since(began); got != 17*time.Millisecond {
+			s.t.Errorf("both take %v, want one wait of 17ms", got)
+		}
+	})
+}
+
+func TestNothingWaitsWithoutBrokersThatFetch(t *testing.T) {
+	inSite(t, longSessions, func(s *site) { s.startBroker(11, "").wantWaits(250, 0, 0) })
+}
+
+// beginCreates sends direct requests, and returns the functions that wait for their responses.
+func (s *site) beginCreates(count int) (all []func() (kmsg.Response, error)) {
+	for i := range count {
+		finish, _ := s.c.Begin(s.t.Context(), access.Caller{}, createTopics(fmt.Sprint("t", i)))
+		all = append(all, finish)
+	}
+	synctest.Wait()
+	return all
+}
+
+func TestPipelinedChangesShareOneWait(t *testing.T) {
+	inSite(t, longSessions, func(s *site) {
+		s.startBroker(11, "").follow(0)
+		began := time.Now()
+		for _, finish := range s.beginCreates(100) {
+			finish()
+		}
+		if got := time.Since(began); got != 10*time.Millisecond {
+			s.t.Errorf("all take %v, want one wait of 10ms", got)
+		}
+	})
+}
+
+func TestBulkLoadOfDirectChangesDoesNotWait(t *testing.T) {
+	inSite(t, longSessions, func(s *site) {
+		s.startBroker(11, "").follow(0)
+		var waiting atomic.Int32
+		for _, finish := range s.beginCreates(64) {
+			waiting.Add(1)
+			go func() {
+				finish()
+				waiting.Add(-1)
+			}()
+			synctest.Wait()
+		}
+		if got := waiting.Load(); got != maxDirectWaits {
+			s.t.Errorf("%d responses wait, want %d", got, maxDirectWaits)
 		}
 	})
 }
@@ -82,9 +127,9 @@ func TestFrozenBrokerDelaysOneResponse(t *testing.T) {
 	inSite(t, longSessions, func(s *site) {
 		a, b := s.startBroker(11, ""), s.startBroker(12, "")
 		a.follow(time.Millisecond)
-		a.wantWaits(50, 1, 1)
+		a.wantWaits(60, 11, 11)
 		b.follow(5 * time.Millisecond)
-		a.wantWaits(5, 5)
+		a.wantWaits(15, 15)
 	})
 }
 
@@ -93,12 +138,12 @@ func TestSlowBrokerIsLeftOutUntilItIsPrompt(t *testing.T) {
 		a, b := s.startBroker(11, ""), s.startBroker(12, "")
 		a.follow(time.Millisecond)
 		delay := b.follow(80 * time.Millisecond)
-		a.wantWaits(50, 50, 1, 1)
-		b.wantWaits(80, 80) // its own clients still read their writes
+		a.wantWaits(60, 60, 11, 11)
+		b.wantWaits(90, 90) // its own clients still read their writes
 		delay.Store(int64(400 * time.Millisecond))
-		b.wantWaits(250, 1, 1)
+		b.wantWaits(260, 11, 11)
 		delay.Store(int64(5 * time.Millisecond))
-		a.wantWaits(1, 5, 5)
+		a.wantWaits(11, 15, 15)
 	})
 }
 
@@ -113,7 +158,7 @@ func TestFencedBrokersAndOtherObserversDelayNobody(t *testing.T) {
 		tool.fetches = s.t.Context()
 		tool.follow(20 * time.Millisecond)
 		s.pass(time.Second)
-		a.wantWaits(1, 1)
+		a.wantWaits(11, 11)
 	})
 }
 

@@ -122,6 +122,7 @@ type Controller struct {
 	olderCluster func(witness string)
 	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
 	early        earlyFencing
+	directWaits  atomic.Int32 // see maxDirectWaits
 
 	// The run loop alone uses these.
 	lastTick        time.Time
@@ -363,11 +364,18 @@ func (c *Controller) Begin(
 	return func() (kmsg.Response, error) {
 		a, err := answered()
 		if awaits {
-			c.observers.AwaitBrokers(ctx, a.end, -1)
+			if c.directWaits.Add(1) <= maxDirectWaits {
+				c.observers.AwaitBrokers(ctx, a.end, -1)
+			}
+			c.directWaits.Add(-1)
 		}
 		return a.response, err
 	}, ready && !(awaits && c.Active())
 }
+
+// maxDirectWaits limits the responses to direct requests that wait for the brokers at one time. More
+// concurrent changes are a bulk load, which brokers apply far too slowly for the wait to help.
+const maxDirectWaits = 8
 
 // awaitsBrokers reports whether a request is a client's change, whose response waits until the
 // brokers have fetched it. A broker sends CreateTopics for its internal topics, too.

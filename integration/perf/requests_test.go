@@ -236,28 +236,3 @@ func repeated(b *testing.B, c *cluster, reads bool, req kmsg.Request, check func
 		return err
 	}
 }
-
-// forwardTopics creates a topic in an envelope, as a broker does for a client.
-func forwardTopics(*testing.B, *cluster, int) request {
-	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("perf"))
-	return func(conn *harness.Conn) error {
-		req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000}
-		req.Topics = append(req.Topics, newTopic(rand.Text(), 1))
-		answer, err := conn.Request(&kmsg.EnvelopeRequest{
-			RequestData:       formatter.AppendRequest(nil, req, 1)[4:], // without the length
-			RequestPrincipal:  []byte("\x00\x00\x05User\x0aANONYMOUS\x00\x00"),
-			ClientHostAddress: []byte{127, 0, 0, 1},
-		})
-		if err != nil {
-			return err
-		}
-		envelope, resp := answer.(*kmsg.EnvelopeResponse), &kmsg.CreateTopicsResponse{Version: 7}
-		if err := kerr.ErrorForCode(envelope.ErrorCode); err != nil {
-			return err
-		}
-		if err := resp.ReadFrom(envelope.ResponseData[5:]); err != nil { // after the header
-			return err
-		}
-		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	}
-}

@@ -9,6 +9,7 @@ import (
 
 // A response to a change waits until the brokers that keep up have fetched it, so that the client's
 // next request finds it on any of them. A broker shows that it has a record by asking for the next.
+// Nothing shows when it has applied the record, so a fixed pause follows.
 //
 // The wait holds no lock and no part of the writer, and ends after a fixed time whatever happens.
 // A broker that lets it run out is left out until it has caught up. After the second time in a
@@ -18,6 +19,10 @@ const (
 	maxForwarderWait = 250 * time.Millisecond
 	// promptFetch is half of the wait, because a change can just miss the previous Fetch.
 	promptFetch = maxBrokersWait / 2
+	// applyTime is the pause. A broker publishes a change within a millisecond if it is idle. But
+	// the same thread then creates the logs of new partitions, and the client's next change would
+	// queue behind that.
+	applyTime = 10 * time.Millisecond
 )
 
 // catchUp knows how far the unfenced brokers have fetched.
@@ -28,6 +33,7 @@ type catchUp struct {
 	ends    map[int64]int // number of awaited brokers at each end offset
 	lowest  int64         // of these offsets
 	raised  signal        // lowest has risen
+	applied int64         // the awaited brokers reached this offset at least applyTime ago
 }
 
 // progress is the position of one broker.
@@ -164,6 +170,29 @@ func (c *catchUp) wait(ctx context.Context, end int64, forwarder int32) {
 		}
 		return &p.moved
 	})
+	c.letApply(ctx, end, forwarder)
+}
+
+// letApply gives the brokers time to apply what they have fetched. One pause serves all changes
+// that were fetched before it, so the requests in a connection's pipeline do not add theirs up.
+func (c *catchUp) letApply(ctx context.Context, end int64, forwarder int32) {
+	c.mu.Lock()
+	fetched, p := c.lowest, c.brokers[forwarder]
+	if len(c.ends) == 0 {
+		fetched = 0
+	}
+	needed := fetched >= end && c.applied < end || p != nil && p.end >= end && !p.awaited
+	c.mu.Unlock()
+	if !needed {
+		return
+	}
+	select {
+	case <-time.After(applyTime):
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.applied = max(c.applied, fetched)
+	case <-ctx.Done():
+	}
 }
 
 // until calls check under mu, and again after each signal that it returns. It ends when check
@@ -201,8 +230,9 @@ func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64) {
 	}
 }
 
-// AwaitBrokers waits until the brokers that keep up have fetched the committed records below end.
-// It waits longer for the broker that forwarded the request; that id is -1 if none did.
+// AwaitBrokers waits until the brokers that keep up have fetched the committed records below end,
+// and a moment longer. It has more patience with the broker that forwarded the request; that id is
+// -1 if none did.
 func (s *Server) AwaitBrokers(ctx context.Context, end int64, forwarder int32) {
 	if end > 0 {
 		s.catchUp.wait(ctx, end, forwarder)
