@@ -1,8 +1,9 @@
 package controller
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"

@@ -74,7 +74,7 @@ func (c *large) register(id int32) {
 	req := &kmsg.BrokerRegistrationRequest{
 		Version: 4, BrokerID: id, ClusterID: c.controller.ClusterID(), PreviousBrokerEpoch: -1,
 		IncarnationID: [16]byte{1, byte(id)}, LogDirs: [][16]byte{{2, byte(id)}},
-		Listeners: []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}},
+		Listeners: []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 20000}},
 	}
 	for _, f := range records.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{

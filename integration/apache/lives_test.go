@@ -157,8 +157,7 @@ func (l *lifecycle) stoppedAndStarted(t *testing.T, b *Broker) {
 	}
 }
 
-// killed kills a broker. At the end of its session YAKt must fence it. The broker then leads no
-// partition and is in no ISR.
+// killed kills a broker. YAKt must fence it. The broker then leads no partition and is in no ISR.
 func (l *lifecycle) killed(t *testing.T, b *Broker) {
 	at := time.Now()
 	b.Kill()

@@ -60,7 +60,7 @@ func request(clusterID string, in model.Input) kmsg.Request {
 		return req
 	case model.RegisterBroker:
 		id := brokerID(in.Object)
-		return harness.Registration(clusterID, id, "127.0.0.1:9092", in.ID, in.ID)
+		return harness.Registration(clusterID, id, "127.0.0.1:20000", in.ID, in.ID) // as a fake broker's port
 	case model.UnregisterBroker:
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = brokerID(in.Object)

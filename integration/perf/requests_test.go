@@ -128,7 +128,8 @@ func heartbeats(b *testing.B, c *cluster, _ int) request {
 	rand.Read(dir[:])
 	c.registered++
 	id := 1000 + c.registered
-	answer, err := conn.Request(harness.Registration(c.ClusterID, id, fmt.Sprint("127.0.0.1:", id), incarnation, dir))
+	addr := fmt.Sprint("127.0.0.1:", 20000+id) // as for a fake broker, nothing listens there
+	answer, err := conn.Request(harness.Registration(c.ClusterID, id, addr, incarnation, dir))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -46,7 +46,6 @@ var workloads = []workload{
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
 	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartition},
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, client: createTopics(1)},
-	{name: "CreateTopics in envelopes, 64 brokers, one topic each", clients: 64, client: forwardTopics},
 	{name: "CreateTopics, 256 clients, one topic each", clients: 256, client: createTopics(1)},
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, client: createTopics(100)},
 	{name: "heartbeats, 1 connection", clients: 1, client: heartbeats},
