@@ -48,15 +48,13 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 			return nil
 		})
 	}
-	// settle returns when both brokers have forwarded a change, so they are connected again.
+	// settle returns when both brokers show a new topic, so they are connected again.
 	topics := 0
 	settle := func(after string, wantFencings int) {
 		t.Helper()
+		topics++
 		for _, b := range []*Broker{proxied, direct} {
-			await("a create after "+after, func() bool {
-				topics++
-				return tryCreate(t, b, fmt.Sprint("settled-", topics)) == nil
-			})
+			await("a new topic after "+after, func() bool { return showsNewTopic(t, b, fmt.Sprint("new-", topics)) })
 			b.WaitUnfenced(t)
 		}
 		steady.waitFor(t, aFew)
@@ -113,8 +111,10 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	}
 
 	y.Kill()
+	toBroker.refuse()
 	y.Start(t)
-	settle("a restart of the controller", 0)
+	settle("a restart of the controller behind a firewall", 0)
+	toBroker.accept(t)
 
 	sent := steady.stop(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -122,14 +122,17 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	consume(t, ctx, direct.Client(t, kgo.ConsumeTopics(steady.topic)), sent)
 }
 
-// tryCreate creates a topic through exactly this broker.
-func tryCreate(t testing.TB, b *Broker, topic string) error {
+// showsNewTopic creates a topic through exactly this broker, unless it exists, and reports whether
+// the broker knows it.
+func showsNewTopic(t testing.TB, b *Broker, topic string) bool {
 	conn, err := harness.DialKafka(t.Context(), b.Addr, "create")
 	if err != nil {
-		return err
+		return false
 	}
 	defer conn.Close()
-	return createTopicAt(conn, topic)
+	createTopicAt(conn, topic)
+	found, _ := hasTopic(conn, topic)
+	return found
 }
 
 // waitInSync waits until each partition of a topic has this many replicas in sync.

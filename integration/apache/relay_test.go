@@ -15,9 +15,11 @@ type relay struct {
 	addr, to string
 	silent   atomic.Int32 // connections that the client closed without sending anything
 
-	mu       sync.Mutex
-	listener net.Listener
-	conns    []net.Conn
+	listener  net.Listener
+	accepting sync.WaitGroup
+
+	mu    sync.Mutex
+	conns []net.Conn // of clients
 }
 
 func startRelay(t testing.TB, to string) *relay {
@@ -39,15 +41,18 @@ func (r *relay) accept(t testing.TB) {
 		t.Fatal(err)
 	}
 	r.listener = l
-	go func() {
+	r.accepting.Go(func() {
 		for {
 			client, err := l.Accept()
 			if err != nil {
 				return
 			}
+			r.mu.Lock()
+			r.conns = append(r.conns, client)
+			r.mu.Unlock()
 			go r.serve(client)
 		}
-	}()
+	})
 }
 
 func (r *relay) serve(client net.Conn) {
@@ -62,9 +67,6 @@ func (r *relay) serve(client net.Conn) {
 		return
 	}
 	defer server.Close()
-	r.mu.Lock()
-	r.conns = append(r.conns, client, server)
-	r.mu.Unlock()
 	go func() {
 		defer client.Close()
 		io.Copy(client, server)
@@ -74,7 +76,10 @@ func (r *relay) serve(client net.Conn) {
 }
 
 // refuse closes the port. Open connections stay.
-func (r *relay) refuse() { r.listener.Close() }
+func (r *relay) refuse() {
+	r.listener.Close()
+	r.accepting.Wait()
+}
 
 // drop ends the open connections.
 func (r *relay) drop() {
