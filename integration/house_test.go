@@ -204,7 +204,7 @@ var mayImport = map[string][]string{
 	".ci":                 {},
 	"integration":         {},
 	"integration/harness": {"records", "controller/image"},
-	"integration/apache":  {"integration/harness"},
+	"integration/apache":  {"records", "integration/harness"},
 	"integration/install": {"integration/apache", "integration/harness"},
 	"integration/clients": {"integration/harness"},
 	"integration/quorum":  {"integration/harness"},

@@ -172,7 +172,10 @@ func (m *machine) asShown(text string) string {
 	for shown, addr := range m.addresses {
 		text = strings.ReplaceAll(text, addr, shown)
 	}
-	return strings.ReplaceAll(text, m.root, "")
+	for _, each := range m.machines {
+		text = strings.ReplaceAll(text, each.root, "")
+	}
+	return text
 }
 
 // run runs one command of the document and returns its output.

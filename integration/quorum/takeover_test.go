@@ -160,7 +160,7 @@ func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
 
 func TestTakeOverIgnoresANewClusterWithTheSameID(t *testing.T) {
 	h := newApacheHosts(t)
-	harness.LaunchYakt(t, h.addrs[0], harness.TempDir(t), "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qk").WaitReady(t)
+	harness.LaunchYakt(t, h.addrs[0], harness.TempDir(t), "--cluster-id", "recordedAAAAAAAAAAAAAA").WaitReady(t)
 	h.start(1)
 	h.waitUnready(1, "does not continue this log")
 	if h.sealed(1) {
@@ -186,6 +186,30 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 			t.Errorf("%v: want %q, and no seal: %v: %s", args, want, err, page)
 		}
 	}
+}
+
+// TestWinnerIsFoundAfterARestart stops the winner while no other node has joined it.
+func TestWinnerIsFoundAfterARestart(t *testing.T) {
+	h := newApacheHosts(t)
+	h.start(0, 2)
+	h.waitServing(0, 2)
+	for _, i := range []int{0, 2} {
+		h.nodes[i].Kill()
+	}
+	// This is the state after its victory: the winner's directory is unused, and the other one is empty.
+	h.must(os.RemoveAll(h.nodes[0].Dir))
+	h.must(os.RemoveAll(h.nodes[2].Dir))
+	file := filepath.Join(h.dirs[0], "take-over.json")
+	text, err := os.ReadFile(file)
+	h.must(err)
+	h.must(os.WriteFile(file, []byte(strings.Replace(string(text), `"done"`, `"won"`, 1)), 0o600))
+	for range 2 {
+		h.start(0)
+		h.waitUnready(0, "waits for the voters [2 3] to join")
+		h.nodes[0].Kill()
+	}
+	h.start(0, 2)
+	h.waitServing(0, 2)
 }
 
 // TestTakeOverSurvivesKills starts all nodes at once, and kills them at random moments.

@@ -78,6 +78,9 @@ func repeatedVoters(voters []raftlog.Peer) []error {
 // the address of this node if they list it, and -e must also list another node. The file of
 // --add-scram must exist.
 func (s *Settings) CheckFirstStart() error {
+	if s.TakeOver { // Apache's log names the voters
+		return nil
+	}
 	if s.MissingUsers != nil {
 		return s.MissingUsers
 	}

@@ -43,7 +43,7 @@ const replayWait = 500 * time.Millisecond
 // false: advice on formatting a broker could harm a cluster that is in use.
 func (n *Node) needsBroker() bool {
 	s := n.settings
-	created := n.newDir && len(s.Peers) == 0 && len(s.Voters) <= 1
+	created := n.newDir && !s.TakeOver && len(s.Peers) == 0 && len(s.Voters) <= 1
 	deadline := time.Now().Add(replayWait)
 	for {
 		known := created || n.log.Replayed()

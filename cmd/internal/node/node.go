@@ -180,18 +180,15 @@ func (n *Node) prepare() (err error) {
 }
 
 // checkDataDir refuses a data directory that the settings do not fit.
-func (n *Node) checkDataDir() error {
+func (n *Node) checkDataDir() (err error) {
 	s := &n.settings
-	isNew, err := datadir.Inspect(s.DataDir)
-	switch n.newDir = isNew && !s.TakeOver; {
-	case err != nil:
+	if n.newDir, err = datadir.Inspect(s.DataDir); err != nil {
 		return err
-	case n.newDir:
-		return s.CheckFirstStart()
-	case !isNew:
-		return cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
 	}
-	return nil
+	if n.newDir {
+		return s.CheckFirstStart()
+	}
+	return cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
 }
 
 // Addr returns the address at which the first listener listens.

@@ -18,7 +18,7 @@ func (t *Takeover) win(ctx context.Context, won note, f facts) error {
 	for _, p := range f.view().Peers {
 		won.Epoch = max(won.Epoch, p.Epoch)
 	}
-	if err := t.write(won.Epoch); err != nil {
+	if err := t.write(&won); err != nil {
 		t.update(func(f *facts) { f.unwritten = datadir.WithRemedy(err) })
 		time.AfterFunc(retryInterval, func() { t.update(func(f *facts) { f.unwritten = nil }) })
 		return nil
@@ -29,16 +29,16 @@ func (t *Takeover) win(ctx context.Context, won note, f facts) error {
 	return t.publish(ctx)
 }
 
-// write writes the data directory under its unfinished name. Apache has reached the given epoch.
-func (t *Takeover) write(epoch int32) error {
+// write writes the data directory under its unfinished name, and notes the new epoch.
+func (t *Takeover) write(won *note) error {
 	s, old := t.settings, t.old
 	// A single voter commits each record at once, so nothing would show that its directory is an old copy.
-	old.Epoch, old.Complete = epoch, len(old.VoterIDs()) > 1
+	old.Epoch, old.Complete = won.Epoch, len(old.VoterIDs()) > 1
 	first := t.image.AfterMigration(time.Now())
 	if err := old.TakeOver(s.DataDir, s.Advertise, first); err != nil {
 		return err
 	}
-	t.update(func(f *facts) { f.epoch = first.Epoch(epoch) })
+	won.NewEpoch = first.Epoch(won.Epoch)
 	return datadir.NoteMigration(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
 }
 

@@ -22,8 +22,9 @@ import (
 type note struct {
 	agreement.Note
 	Voters []agreement.Voter `json:"voters"`
-	// Epoch is the highest one among the directories that the winner has seen.
-	Epoch int32 `json:"epoch,omitempty"`
+	// Only the winner has these: the highest epoch among the sealed directories, and the new one.
+	Epoch    int32 `json:"epoch,omitempty"`
+	NewEpoch int32 `json:"newEpoch,omitempty"`
 }
 
 func notePath(dir string) string { return filepath.Join(dir, datadir.TakeOverFile) }

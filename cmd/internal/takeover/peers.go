@@ -37,11 +37,19 @@ func (t *Takeover) snapshot() facts {
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note}
-	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil
+	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil && !f.mayNotBeAlone()
 	if s.End == 0 {
 		s.Note = agreement.Note{Phase: agreement.Done}
 	}
 	return s
+}
+
+// mayNotBeAlone reports whether the log names a single voter, while Apache may run at another address
+// in the settings. The directory may have been formatted with --standalone by mistake.
+func (f facts) mayNotBeAlone() bool {
+	return len(f.log.Voters) == 1 && slices.ContainsFunc(slices.Collect(maps.Values(f.seen)), func(s sighting) bool {
+		return s.Role == Apache || s.Role == "" && s.failure == ""
+	})
 }
 
 func (f facts) view() agreement.View {
@@ -97,7 +105,7 @@ func (t *Takeover) watch(ctx context.Context) {
 	for _, addr := range addresses {
 		if t.polls[addr] == nil {
 			now := make(chan struct{}, 1)
-			t.polls[addr] = now
+			t.polls[addr], t.facts.seen[addr] = now, sighting{}
 			t.watching.Go(func() { t.poll(ctx, addr, now) })
 		}
 	}
@@ -126,7 +134,7 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 		default:
 			s.Standing, told = standing, before.note.Note
 		}
-		if last, known := before.seen[addr]; !known || !reflect.DeepEqual(s.Standing, last.Standing) {
+		if !reflect.DeepEqual(s.Standing, before.seen[addr].Standing) {
 			pause = shortestPause
 		}
 		t.update(func(f *facts) { f.seen[addr] = s })

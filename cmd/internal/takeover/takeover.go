@@ -68,8 +68,7 @@ type facts struct {
 	cluster string // empty: Apache's directory is not formatted
 	log     agreement.Log
 	note    note
-	epoch   int32 // of the log that this node has continued
-	over    bool  // Run has returned
+	over    bool // Run has returned
 
 	seen      map[string]sighting // by address
 	leads     bool                // Apache's quorum has a leader
@@ -236,10 +235,12 @@ func (t *Takeover) check() (err error) {
 		return err
 	}
 	t.security.Users.SetStandIn(t.image)
-	log, report := describe(t.old, t.image, s), rehearsal.OfStopped(t.old, t.image, rehearsal.Accepted(s))
-	if t.snapshot().note.Phase == agreement.Done {
-		report = new(rehearsal.Report)
+	log := describe(t.old, t.image, s)
+	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
+		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })
+		return nil // it is too late for objections
 	}
+	report := rehearsal.OfStopped(t.old, t.image, rehearsal.Accepted(s))
 	for _, n := range report.Notes {
 		t.logger.Info("note on the migration", "note", n)
 	}
@@ -257,7 +258,7 @@ func (t *Takeover) check() (err error) {
 			f.note.Attempt = time.Now().UnixMilli()
 		}
 	})
-	if err := migrate.CheckSeal(s.ApacheDir); err != nil || t.snapshot().note.Phase == agreement.Won {
+	if err := migrate.CheckSeal(s.ApacheDir); err != nil {
 		return err
 	}
 	return checkWritable(s.DataDir)
@@ -266,7 +267,7 @@ func (t *Takeover) check() (err error) {
 // step takes the next step of the agreement, if there is one.
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
 	if f.note.Phase == agreement.Won { // before a crash
-		if err := t.write(f.note.Epoch); err != nil {
+		if err := t.write(&f.note); err != nil {
 			return false, err
 		}
 		return true, t.publish(ctx)

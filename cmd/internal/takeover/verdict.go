@@ -20,7 +20,8 @@ func (t *Takeover) Ready() (waits bool, err error) {
 // Standing returns the answer of this node to Question, until its log is open.
 func (t *Takeover) Standing() Standing {
 	f := t.snapshot()
-	s := Standing{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.epoch, Voters: f.note.Voters}
+	s := Standing{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.note.NewEpoch}
+	s.Voters = f.note.Voters
 	if !f.over {
 		s.Role, s.State, s.Rehearsed = Waiting, f.state(), f.rehearsed
 		if err := t.whyNot(f); err != nil {
@@ -45,6 +46,9 @@ func (t *Takeover) whyNot(f facts) error {
 	case own.Phase == agreement.Done:
 		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
 			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.others())
+	case f.mayNotBeAlone():
+		return fmt.Errorf("the log in %s has a single voter, so no other controller may run Apache Kafka. Stop it; "+
+			"or if it has the real log, empty this directory%s", s.ApacheDir, f.others())
 	case own.Bound(view):
 		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
 			own.Vote.Node, f.others())
