@@ -103,6 +103,9 @@ func parseBody(body []byte, into any) *problem {
 	if !utf8.Valid(body) {
 		return badRequest("The body is not valid text; encode it as UTF-8.")
 	}
+	if bytes.TrimSpace(body)[0] != '{' && len(names) > 0 && !json.Valid(body) { // such as a form
+		return badRequest("The body is not valid JSON; send a JSON object with %s.", strings.Join(names, ", "))
+	}
 	seen := map[string]bool{}
 	err := eachMember(body, func(name string, value json.RawMessage) error {
 		field, ok := fields[name]

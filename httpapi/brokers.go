@@ -105,7 +105,8 @@ func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
 	}
 	b, ok := img.Broker(id)
 	if !ok {
-		return nil, kafkaProblem(kerr.BrokerIDNotRegistered, fmt.Sprintf("Broker %d is not registered; check the id.", id))
+		message := fmt.Sprintf("Broker %d is not registered; check the id.", id)
+		return nil, kafkaProblem(kerr.BrokerIDNotRegistered, message)
 	}
 	return b, nil
 }

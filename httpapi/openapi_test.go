@@ -34,7 +34,8 @@ func TestOpenAPIHasTheRoutesOfTheRouter(t *testing.T) {
 		for method, op := range operations {
 			name := strings.ToUpper(method) + " " + path
 			described = append(described, name)
-			if op.Summary == "" || ids[op.OperationID] || len(op.Responses["200"].Content)+len(op.Responses["201"].Content) == 0 {
+			forms := len(op.Responses["200"].Content) + len(op.Responses["201"].Content)
+			if op.Summary == "" || ids[op.OperationID] || forms == 0 {
 				t.Errorf("%s lacks a summary, an id of its own or a response", name)
 			}
 			ids[op.OperationID] = true

@@ -45,7 +45,8 @@ func parsePage(r *http.Request) (pageRequest, *problem) {
 	if query.Has("limit") {
 		n, ok := natural(query.Get("limit"))
 		if !ok || n == 0 {
-			return p, badRequest("The parameter limit must be an integer of 1 or more, not %s.", quoted(query.Get("limit")))
+			return p, badRequest("The parameter limit must be an integer of 1 or more, not %s.",
+				quoted(query.Get("limit")))
 		}
 		p.limit = int(min(n, maxPageSize))
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// profileRoutes returns the routes of Go's profiler. A profile shows names of topics and clients, and
-// taking one costs CPU time. So only this machine gets them, with permission to describe the
+// profileRoutes returns the routes of Go's profiler. A profile shows names of topics and clients,
+// and taking one costs CPU time. So only this machine gets them, with permission to describe the
 // cluster. pprof.Cmdline is missing, because --add-scram may have passwords.
 func (s *Server) profileRoutes() []route {
 	row := func(name, summary string, serve http.HandlerFunc, parameters ...param) route {

@@ -201,7 +201,8 @@ func (c *schemas) withFields(s schema, t reflect.Type) schema {
 		case f.IsExported() && name != "-":
 			name = cmp.Or(name, f.Name)
 			omitted := strings.Contains(options, "omit")
-			s.Properties[name] = c.ofField(f, !omitted && (f.Type.Kind() == reflect.Pointer || f.Tag.Get("nullable") != ""))
+			nullable := f.Type.Kind() == reflect.Pointer || f.Tag.Get("nullable") != ""
+			s.Properties[name] = c.ofField(f, nullable && !omitted)
 			if !omitted && !slices.Contains(s.Required, name) {
 				s.Required = append(s.Required, name)
 			}

@@ -199,7 +199,9 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 		return createdTopicJSON{}, err
 	}
 	offset := s.config.Controller.Image().EndOffset()
-	return createdTopicJSON{created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset}, nil
+	return createdTopicJSON{
+		created.Topic, created.TopicID, created.NumPartitions, created.ReplicationFactor, offset,
+	}, nil
 }
 
 type createPartitionBody struct {
@@ -225,7 +227,8 @@ func (s *Server) createPartition(r *changeRequest, body createPartitionBody) (cr
 	}
 	if body.TopicID != nil {
 		if *body.TopicID == records.ZeroUUID {
-			return createdPartitionJSON{}, badRequest("The field topicId is zero, which no topic has; correct or omit it.")
+			return createdPartitionJSON{}, badRequest(
+				"The field topicId is zero, which no topic has; correct or omit it.")
 		}
 		partition.TopicID = *body.TopicID
 	}

@@ -107,7 +107,8 @@ func TestChangesBetweenPagesHideNoTopic(t *testing.T) {
 	s := serverOf(fake)
 	page := read[topicPageJSON](t, s, "/v1/topics?limit=2")
 	seen := page.names()
-	fake.image = with(fake.image, &records.RemoveTopic{TopicID: topicID("a")}, &records.RemoveTopic{TopicID: topicID("b")})
+	fake.image = with(fake.image,
+		&records.RemoveTopic{TopicID: topicID("a")}, &records.RemoveTopic{TopicID: topicID("b")})
 	for page.Next != nil {
 		page = read[topicPageJSON](t, s, "/v1/topics?limit=2&after="+*page.Next)
 		seen = append(append(seen, "|"), page.names()...)
@@ -138,7 +139,8 @@ func TestTopicsAreSearchedAndLimited(t *testing.T) {
 	} {
 		page := read[topicPageJSON](t, s, "/v1/topics?"+query)
 		if len(page.Topics) != want[0] || page.Total != want[1] || page.TotalPartitions != 2*want[1] {
-			t.Errorf("%s: %d of %d topics, with %d partitions", query, len(page.Topics), page.Total, page.TotalPartitions)
+			t.Errorf("%s: %d of %d topics, with %d partitions",
+				query, len(page.Topics), page.Total, page.TotalPartitions)
 		}
 	}
 }
@@ -233,7 +235,7 @@ func TestInvalidPatchIsExplained(t *testing.T) {
 	for body, message := range map[string]string{
 		``:                          "send a JSON object with numPartitions, configs",
 		`{}`:                        "asks for no change",
-		`numPartitions=3`:           "not valid JSON",
+		`numPartitions=3`:           "not valid JSON; send a JSON object with numPartitions",
 		`{"partitions":3}`:          "accepts numPartitions, configs",
 		`{"configs":["a=1"]}`:       "configs must be an object",
 		`{"configs":{"a":1,"a":2}}`: "each name once",

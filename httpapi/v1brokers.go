@@ -104,7 +104,8 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 	case asked.after == "":
 		after = -1
 	case !ok:
-		return badRequest("The parameter after must be the field next of the previous page, not %s.", quoted(asked.after))
+		return badRequest("The parameter after must be the field next of the previous page, not %s.",
+			quoted(asked.after))
 	}
 	visible := s.viewer(r)
 	matches := slices.DeleteFunc(slices.Collect(visible.image.Brokers()), func(b *image.Broker) bool {

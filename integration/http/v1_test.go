@@ -18,7 +18,8 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 	standby := q.Nodes[(q.Leader(t)+1)%len(q.Nodes)]
 	expect := func(user, method, path, body string, status int, part string) {
 		t.Helper()
-		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: files.Client(t, user)}}
+		transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: files.Client(t, user)}
+		client := &http.Client{Transport: transport}
 		a, err := ask(t.Context(), client, method, "https://"+standby.Addr+path, body)
 		if err != nil || a.Status != status || !strings.Contains(string(a.Body), part) {
 			t.Fatalf("%s %s %s by %s: %v %v, want %d with %s", method, path, body, user, a, err, status, part)
@@ -28,8 +29,9 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrCreateACLsRequest()
 		req.Version, req.Creations = 3, []kmsg.CreateACLsRequestCreation{{
-			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-			Principal: "User:alice", Host: "*", Operation: op, PermissionType: kmsg.ACLPermissionTypeAllow,
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", Principal: "User:alice", Host: "*",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Operation:           op, PermissionType: kmsg.ACLPermissionTypeAllow,
 		}}
 		resp, err := q.Ask(t.Context(), q.Leader(t), req)
 		if err != nil || resp.(*kmsg.CreateACLsResponse).Results[0].ErrorCode != 0 {
