@@ -10,6 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/internal/observers"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // An Apache controller that was forgotten in a migration keeps asking the addresses of the old
@@ -38,7 +39,8 @@ func withoutVote(all []query.APIVersion) []query.APIVersion {
 // vote serves Vote v0–2.
 func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) finish {
 	return func() (answer, error) {
-		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && observers.IsKafkaNode(from) {
+		if len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 && observers.IsKafkaNode(from) &&
+			!c.wasSucceededBy(req.Topics[0].Partitions[0].CandidateEpoch) {
 			asked := req.Topics[0].Partitions[0]
 			c.logger.Warn("an old Apache controller asks for votes", "controller", asked.CandidateID, "host", from.Host,
 				"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there")
@@ -48,6 +50,13 @@ func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRe
 		}
 		return answer{response: denyVote(req)}, nil
 	}
+}
+
+// wasSucceededBy reports whether Apache's controllers in this epoch continue the log. This node has
+// then missed a hand-back, and must not advise anyone to stop them.
+func (c *Controller) wasSucceededBy(epoch int32) bool {
+	_, own := c.Leader()
+	return !c.Unused() && epoch-own >= records.RestoredGap
 }
 
 // denyVote returns a response that tells the candidate nothing new.

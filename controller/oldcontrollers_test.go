@@ -3,12 +3,14 @@ package controller
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/internal/observers"
+	"yakt/records"
 )
 
 func voteRequest(epoch int32, lastOffset int64) *kmsg.VoteRequest {
@@ -78,5 +80,15 @@ func TestNodeThatCatchesUpTellsNoEpoch(t *testing.T) {
 	}
 	if got := effect(resp.(*kmsg.FetchResponse)); got != kerr.BrokerNotAvailable.Message {
 		t.Errorf("the Fetch of an old controller: %s", got)
+	}
+}
+
+func TestControllersAfterAHandBackAreNotCalledOld(t *testing.T) {
+	c, l := start(t)
+	continueLog(t, c, l, oldEpoch)
+	_, own := c.Leader()
+	handedBack := records.Restoration{Time: time.Now()}.Epoch(own)
+	if c.wasSucceededBy(oldEpoch) || c.wasSucceededBy(own+1) || !c.wasSucceededBy(handedBack) {
+		t.Errorf("in epoch %d, only %d follows a hand-back", own, handedBack)
 	}
 }

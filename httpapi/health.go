@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -61,6 +62,10 @@ func (s *Server) started(next http.Handler) http.Handler {
 		err := s.config.Starting()
 		if path := r.URL.Path; err == nil || isPublic(path) || path == metricsPath {
 			next.ServeHTTP(w, r)
+			return
+		}
+		if errors.Is(err, net.ErrClosed) {
+			writeProblem(w, refuse(http.StatusServiceUnavailable, "%v", err))
 			return
 		}
 		writeProblem(w, refuse(http.StatusServiceUnavailable,

@@ -80,7 +80,8 @@ type Config struct {
 	// Ready returns nil when this node can serve requests, or the reason why it cannot.
 	Ready func() error
 	// Starting returns the reason why this node has no log yet, and nil from then on. Until then only
-	// health checks and metrics are served. Nil: the node has started.
+	// health checks and metrics are served. Nil: the node has started. The error is net.ErrClosed if
+	// it never will.
 	Starting func() error
 	// Outdated reports whether the users and ACLs of this node may be long out of date. Nil: never.
 	Outdated func() bool

@@ -108,8 +108,10 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	q.Nodes[2].Launch()
 	awaitLog(t, q.Nodes[2], handedBack)
 	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[2], "missed the end of the log")
-	if err := q.Nodes[0].Ready(); err == nil || !strings.Contains(err.Error(), "this node has handed back") {
-		t.Errorf("/readyz: %v", err)
+	for _, path := range []string{"/readyz", "/get_metadata"} {
+		if _, err := q.Nodes[0].Get(path); !strings.Contains(fmt.Sprint(err), `"this node has handed back`) {
+			t.Errorf("%s: %v", path, err)
+		}
 	}
 	if _, err := q.Describe(t.Context()); err == nil || !bytes.Equal(log, sameLog(t, dirs[:2]...)) {
 		t.Errorf("after a restart, a node answers Kafka's protocol or has changed the log: %v", err)

@@ -50,8 +50,8 @@ type Plan struct {
 	Cluster  string   `json:"clusterId"`
 	Kafka    string   `json:"oldestKafka"` // the oldest release that can read the log
 	Nodes    []Node   `json:"nodes"`
-	Problems []string `json:"problems"` // of the whole cluster
-	Notes    []string `json:"notes"`
+	Problems []string `json:"problems,omitempty"` // of the whole cluster
+	Notes    []string `json:"notes,omitempty"`
 }
 
 // Ready reports whether nothing prevents the hand-back.
@@ -71,8 +71,8 @@ type Node struct {
 	State    string   `json:"state"`
 	Dir      string   `json:"directory"` // of Apache's controller
 	Owner    string   `json:"owner"`
-	Problems []string `json:"problems"`
-	Notes    []string `json:"notes"`
+	Problems []string `json:"problems,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
 }
 
 // Address returns the HOST:PORT of the endpoint.

@@ -174,6 +174,10 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 				"or run `yakt quorum remove %[1]d`", id))
 		}
 	})
+	if named := m.settings.NamedVoters(); named > len(voters) {
+		p.Notes = append(p.Notes, fmt.Sprintf("the leader's settings name %d controllers, but only the %d voters "+
+			"hand back; add the others first, or to Apache's quorum later", named, len(voters)))
+	}
 	m.checkBrokers(p, img)
 	checkShared(p)
 	return p

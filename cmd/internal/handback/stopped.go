@@ -3,8 +3,8 @@ package handback
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -54,17 +54,19 @@ func (s *Stopped) finish() {
 	}
 }
 
-// Finished reports whether Apache's controller can start.
-func (s *Stopped) Finished() bool { return s.state.Load().State == HandedBack }
-
-// Reason tells people why the node serves nothing.
+// Reason tells people why the node serves nothing. It is net.ErrClosed, because that will not pass.
 func (s *Stopped) Reason() error {
-	n := s.state.Load()
-	if n.State == HandedBack {
-		return fmt.Errorf("this node has handed back; stop it, and start Apache's controller on %s", n.Dir)
+	if n := s.state.Load(); n.State == HandedBack {
+		return reason("this node has handed back; stop it, and start Apache's controller on " + n.Dir)
 	}
-	return errors.New("this node hands back to Apache's controller, but cannot finish; its log says why")
+	return reason("this node hands back to Apache's controller, but cannot finish; its log says why")
 }
+
+type reason string
+
+func (r reason) Error() string { return string(r) }
+
+func (reason) Unwrap() error { return net.ErrClosed }
 
 // ApacheHasRun reports whether the addresses of this node belong to Apache's controller.
 func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
@@ -72,7 +74,7 @@ func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 // Run finishes the hand-back. It returns when Apache's controller starts, or ctx ends.
 func (s *Stopped) Run(ctx context.Context) {
 	for tried := time.Now(); !s.ApacheHasRun() && pause(ctx, apachePause); {
-		if !s.Finished() && time.Since(tried) > retryPause {
+		if !s.steps.Done && time.Since(tried) > retryPause {
 			s.finish()
 			tried = time.Now()
 		}
@@ -92,6 +94,9 @@ func (s *Stopped) Answerer() raftlog.Answerer {
 
 // LoadUsers gives a controller that never starts the users in the log, so that they can still ask.
 func (s *Stopped) LoadUsers(c *controller.Controller) error {
+	if !s.steps.Done || s.steps.Empty {
+		return nil
+	}
 	a, err := s.steps.Log()
 	if err != nil {
 		return err

@@ -85,7 +85,7 @@ func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
 		return errors.Join(err, n.ports.close())
 	}
 	n.controller = controller.New(controller.Config{NodeID: s.NodeID, Settings: s.Settings, Logger: n.logger})
-	if n.security.SASL != nil && n.stopped.Finished() {
+	if n.security.SASL != nil {
 		if err := n.stopped.LoadUsers(n.controller); err != nil {
 			n.logger.Warn("cannot read the users of the cluster", "err", err)
 		}

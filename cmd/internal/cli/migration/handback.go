@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -43,6 +45,11 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 		return nil, errors.New("--server is empty; set it to the address of a running controller")
 	}
 	a, err := askLeader(ctx, cluster, handback.Rehearse)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		err = fmt.Errorf("%w; set --server to a running controller", err)
+	} else if errors.Is(err, os.ErrInvalid) && c.CommandConfig == "" { // the handshake was refused
+		err = errors.New("the controllers require authentication; add --command-config")
+	}
 	if err == nil && a.Entry == nil && a.Plan.Ready() && c.Yes {
 		for _, n := range a.Plan.Nodes { // any of them may know the outcome if the leader fails
 			if n.State != handback.Down && !slices.Contains(cluster.Servers, n.Address()) {
