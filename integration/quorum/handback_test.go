@@ -97,6 +97,9 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	handBack(t, q.Nodes[1], true, yes, "handed back  "+dirs[0], "handed back  "+dirs[1], "down")
 	load.Wait()
 	log := sameLog(t, dirs[:2]...)
+	if left, err := os.ReadDir(dirs[0]); len(left) != 3 { // meta.properties, the log and the folder yakt
+		t.Errorf("YAKt's files are among Apache's: %v, %v", left, err)
+	}
 	for _, name := range created {
 		if !bytes.Contains(log, []byte(name)) {
 			t.Errorf("%s is lost", name)

@@ -279,7 +279,7 @@ func ofNode(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	return strings.HasPrefix(name, "jwks-") && strings.HasSuffix(name, ".json") || slices.Contains([]string{
 		store.MetaFile, store.SealedFile, markerPart, movedFile, store.DatabaseDir, store.MetadataDir, "set-aside",
-		"security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json",
+		"history", "security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json",
 	}, name)
 }
 

@@ -93,7 +93,7 @@ const (
 )
 
 // ErrOlder means that a node does not know the question.
-var ErrOlder = errors.New("its release cannot hand back, or it has just stopped")
+var ErrOlder = errors.New("its release cannot hand back, or it is stopping or still taking over")
 
 // Hello returns how a node introduces itself.
 func Hello(cluster string, node int32, directory string) link.Hello {

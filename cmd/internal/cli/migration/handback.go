@@ -127,7 +127,7 @@ func askOne(
 	}
 	switch {
 	case errors.Is(err, handback.ErrOlder) && q == handback.Rehearse:
-		return a, false, fmt.Errorf("%s: %w; upgrade all nodes first", addr, err)
+		return a, false, fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
 	case err != nil:
 		return a, passes || q == handback.Commit, fmt.Errorf("%s: %w", addr, err)
 	case a.Refusal != "":
