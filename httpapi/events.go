@@ -25,7 +25,12 @@ const (
 )
 
 func (s *Server) eventRoutes() []route {
-	id := schema{Type: types{"string"}, Pattern: "^[0-9]{1,9}-[0-9]{1,18}$"}
+	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
+	id, kind := matching(idPattern), "("+strings.ReplaceAll(strings.Join(events.TypeNames(), "|"), ".", `\.`)+")"
+	sinceSchema := schema{AnyOf: []schema{
+		matching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
+		{Type: types{"string"}, Format: "date"}, {Type: types{"string"}, Format: "date-time"},
+	}}
 	return []route{{
 		method: "GET", pattern: "/v1/events", summary: "Read or follow the history of changes",
 		description: "A page has the newest events, or with `after` or `since` the oldest ones from there. With " +
@@ -34,16 +39,17 @@ func (s *Server) eventRoutes() []route {
 			"problem that ends it. Callers see what their ACLs allow; authors need Describe on the cluster.",
 		parameters: []param{
 			{name: "since", description: "A time in RFC 3339, a date in UTC, or an age such as 90m or 7d.",
-				schema: stringSchema()},
+				schema: sinceSchema},
 			{name: "topic", description: "Only events of this topic, which may be deleted.", schema: topicNameSchema()},
 			{name: "broker", description: "Only events that involve this broker.", schema: brokerIDSchema()},
 			{name: "principal", description: "Only changes by this principal, such as User:alice.",
 				schema: stringSchema()},
-			{name: "type", description: "Only events of these types, separated by commas.", schema: stringSchema()},
+			{name: "type", description: "Only events of these types, separated by commas.",
+				schema: matching(kind + "(," + kind + ")*")},
 			{name: "after", description: "The id of an event, or `next` of a page.", schema: id},
 			{name: "before", description: "The id of an event, or `previous` of a page. Not for streams.", schema: id},
 			{name: "limit", description: "The most events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
-			{name: lastEventID, description: "Replaces `after`.", schema: id, header: true},
+			{name: lastEventID, description: "Replaces `after`.", schema: matching("(" + idPattern + ")?"), header: true},
 		},
 		responses: append(jsonOf[events.Page](), textOf(eventStream)...),
 		problems:  []int{http.StatusNotFound, http.StatusConflict},
@@ -89,9 +95,6 @@ func historyError(err error, q events.Query) error {
 
 // eventQuery returns the query of a request.
 func eventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
-	if lastID != "" {
-		values.Set("after", lastID)
-	}
 	parse := func(name string, parse func(string) error) {
 		if values.Has(name) && p == nil {
 			if err := parse(values.Get(name)); err != nil {
@@ -107,6 +110,10 @@ func eventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
 		}
 	}
 	parse("after", position(&q.After))
+	if lastID != "" {
+		values.Set("after", lastID)
+		parse("after", position(&q.After))
+	}
 	parse("before", position(&q.Before))
 	parse("since", func(text string) (err error) {
 		q.Since, err = events.ParseSince(text, time.Now().UTC())

@@ -76,6 +76,11 @@ func nothing() schema { return schema{Not: new(schema)} }
 
 func stringSchema() schema { return schema{Type: types{"string"}} }
 
+// matching returns the schema of the strings that a regular expression matches as a whole.
+func matching(pattern string) schema {
+	return schema{Type: types{"string"}, Pattern: "^" + pattern + "$"}
+}
+
 func booleanSchema() schema { return schema{Type: types{"boolean"}} }
 
 func integerFrom(least int64) schema { return schema{Type: types{"integer"}, Minimum: &least} }
@@ -87,7 +92,9 @@ func integerIn(least, most int64) schema {
 func brokerIDSchema() schema { return integerIn(0, math.MaxInt32) }
 
 func topicNameSchema() schema {
-	return schema{Type: types{"string"}, Pattern: "^[a-zA-Z0-9._-]+$", MaxLength: 249}
+	s := matching("[a-zA-Z0-9._-]+")
+	s.MaxLength, s.Not = 249, &schema{Enum: []string{".", ".."}}
+	return s
 }
 
 // orNull returns a schema that also allows null.

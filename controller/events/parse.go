@@ -37,6 +37,16 @@ var allTypes = []Type{
 	GroupConfigured, MetricsConfigured, Gap,
 }
 
+// TypeNames returns all names that ParseTypes accepts, sorted.
+func TypeNames() (names []string) {
+	for _, t := range allTypes {
+		family, _, _ := strings.Cut(string(t), ".")
+		names = append(names, family, string(t))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // ParseTypes reads a list of types with commas. The first word of some types, such as topic, stands
 // for all of them.
 func ParseTypes(list string) (types []Type, err error) {
