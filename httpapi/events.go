@@ -64,7 +64,8 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	v := &eventViewer{viewer: s.viewer(r)}
 	if p := v.admit(&q); p != nil {
-		s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host, "path", r.URL.Path)
+		s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
+			"path", r.URL.Path)
 		return p
 	}
 	if s.config.History == nil {

@@ -20,7 +20,13 @@ const (
 	keepAlive = 10 * time.Second
 	// withoutLeader ends the streams of a node that is cut off, so that they move to another one.
 	withoutLeader = 15 * time.Second
+	// socketBuffer limits what the kernel holds for a client that does not read. By itself, it lets
+	// that grow to megabytes.
+	socketBuffer = 64 << 10
 )
+
+// connKey is the key of the net.Conn in the context of its requests.
+type connKey struct{}
 
 // eventWriter writes one stream of server-sent events. It holds one small page at a time, and reads
 // the next one only after the client has taken that.
@@ -58,6 +64,9 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, q events.Q
 	now := time.Now()
 	e := &eventWriter{server: s, w: w, r: r, query: q, viewer: v, checked: now, led: now}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // its end would cancel the request
+	if c, ok := ctx.Value(connKey{}).(interface{ SetWriteBuffer(int) error }); ok {
+		_ = c.SetWriteBuffer(socketBuffer)
+	}
 	err := e.run(ctx)
 	var p *problem
 	switch {

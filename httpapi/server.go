@@ -173,7 +173,7 @@ func New(config Config) *Server {
 	s.toLeader.IdleConnTimeout = idleTimeout / 2
 	s.http = s.server(s.router())
 	s.http.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
-		return context.WithValue(ctx, senderKey{}, config.Sender(nc))
+		return context.WithValue(context.WithValue(ctx, connKey{}, nc), senderKey{}, config.Sender(nc))
 	}
 	s.health = s.server(s.healthRoutes())
 	return s

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/cli/completion"
 	"yakt/cmd/internal/cli/data"
+	"yakt/cmd/internal/cli/events"
 	"yakt/cmd/internal/cli/migration"
 	"yakt/cmd/internal/cli/probe"
 	"yakt/cmd/internal/cli/quorum"
@@ -35,6 +36,8 @@ type commandLine struct {
 	Dump   data.Dump        `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
 	Export data.Export      `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 	Quorum quorum.Commands  `cmd:"" help:"Show or change the quorum of controllers."`
+
+	Events events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
 
 	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
 	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`

@@ -3,6 +3,7 @@
 //	events.go   Event and its types
 //	text.go     the sentence of an event
 //	query.go    History, with its queries and pages
+//	parse.go    the filters that users write
 //	lookups.go  the last change of a partition or a broker
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.

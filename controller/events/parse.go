@@ -12,7 +12,8 @@ import (
 // such as 90m or 7d.
 func ParseSince(text string, now time.Time) (time.Time, error) {
 	const day = 24 * time.Hour
-	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+	number, inDays := strings.CutSuffix(text, "d")
+	if days, err := strconv.ParseUint(number, 10, 16); err == nil && inDays {
 		return now.Add(-time.Duration(days) * day), nil
 	}
 	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
@@ -26,7 +27,8 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%.40q is neither an age such as 90m or 7d, nor a time such as 2026-03-01T12:00:00Z", text)
+	return time.Time{}, fmt.Errorf("%.40q is neither an age such as 90m or 7d, nor a time such as %s",
+		text, "2026-03-01T12:00:00Z")
 }
 
 var allTypes = []Type{

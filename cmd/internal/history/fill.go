@@ -140,7 +140,8 @@ func (h *History) attempt(ctx context.Context, peers Peers, gaps []span, older m
 			seg, err := h.fetch(ctx, peers, addr)
 			if ok = seg != nil; ok {
 				h.store.change(func() { h.store.insert(seg) })
-				ok = slices.ContainsFunc(h.store.view.Load().segments, func(s *segment) bool { return s.file == seg.file })
+				kept := func(s *segment) bool { return s.file == seg.file }
+				ok = slices.ContainsFunc(h.store.view.Load().segments, kept)
 				filled = filled || ok
 			}
 			if errors.Is(err, errOlder) {
@@ -186,7 +187,7 @@ func (h *History) ask(ctx context.Context, peers Peers, addr string, gap span) (
 		return nil, err
 	}
 	if err = raftlog.BeginQuestion(c, Question); err == nil {
-		err = binary.Write(c, binary.BigEndian, [3]int64{gap.from, gap.to, time.Now().Add(-h.config.MaxAge).UnixMilli()})
+		err = binary.Write(c, binary.BigEndian, [3]int64{gap.from, gap.to, cutoff(h.config.MaxAge)})
 	}
 	var length int32
 	if err == nil {

@@ -89,7 +89,8 @@ type History struct {
 // New returns a history that collects batches until Start. It does not touch the disk.
 func New(config Config) *History {
 	h := &History{
-		config: config, next: -1, arrived: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		config: config, next: -1, image: new(image.Image),
+		arrived: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
 		scans: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	h.store.dir, h.store.logger = filepath.Join(config.DataDir, Folder), config.Logger
@@ -258,7 +259,8 @@ func (h *History) record(entries []entry) {
 			continue
 		}
 		last := entries[n-1].batch
-		covers = covers.then(span{b.BaseOffset(), last.EndOffset(), last.LeaderEpoch(), b.Timestamp(), last.Timestamp()})
+		passed := span{b.BaseOffset(), last.EndOffset(), last.LeaderEpoch(), b.Timestamp(), last.Timestamp()}
+		covers = covers.then(passed)
 		if entries, rows = entries[n:], append(rows, derived...); len(rows) >= maxRows {
 			flush()
 		}

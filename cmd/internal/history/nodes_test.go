@@ -23,8 +23,8 @@ import (
 )
 
 var (
-	admin = access.Caller{Principal: "User:admin", ClientID: "tool", Host: "192.0.2.1", Forwarder: "192.0.2.2", Internal: true}
-	alice = access.Caller{Principal: "User:alice", ClientID: "her\x1b[2J\u009b\nscript", Host: "192.0.2.7", Internal: true}
+	admin = access.Caller{Principal: "User:admin", Host: "192.0.2.1", Forwarder: "192.0.2.2", Internal: true}
+	alice = access.Caller{Principal: "User:alice", ClientID: "her\x1b[2J\u009b\nscript", Host: "::1", Internal: true}
 )
 
 // running is a node that the end of the test stops.
@@ -54,7 +54,7 @@ func single(t testing.TB, properties string, brokers int32) *running {
 	t.Helper()
 	n := start(t, settingsWith(t, properties))
 	for id := range brokers {
-		n.manual(n.Controller().RegisterManually(t.Context(), admin, plan.ManualBroker{BrokerID: 101 + id, Host: "h", Port: 1}))
+		n.register(101 + id)
 	}
 	return n
 }
@@ -73,6 +73,10 @@ func (n *running) manual(resp plan.ManualResponse, err error) {
 	if err != nil || resp.Refusal != nil {
 		n.t.Fatal(resp.Refusal, err)
 	}
+}
+
+func (n *running) register(id int32) {
+	n.manual(n.Controller().RegisterManually(n.t.Context(), admin, plan.ManualBroker{BrokerID: id, Host: "h", Port: 1}))
 }
 
 // do sends a request in its newest version. It must change something.
@@ -113,7 +117,8 @@ func (n *running) delete(from access.Caller, name string) {
 }
 
 func (n *running) fence(id int32, fenced bool) {
-	n.manual(n.Controller().ChangeRegistration(n.t.Context(), admin, plan.RegistrationChange{BrokerID: id, Fenced: &fenced}))
+	change := plan.RegistrationChange{BrokerID: id, Fenced: &fenced}
+	n.manual(n.Controller().ChangeRegistration(n.t.Context(), admin, change))
 }
 
 func (n *running) configure(kind kmsg.ConfigResourceType, name, key, value string) {
@@ -146,7 +151,8 @@ func (n *running) all(q events.Query) (all []events.Event) {
 		var page events.Page
 		harness.Eventually(n.t, time.Minute, "the history has caught up", func() (err error) {
 			end := n.Controller().Image().EndOffset()
-			if page, err = n.History().Read(n.t.Context(), q); err == nil && !page.More && position(n.t, page.Next).Offset < end-1 {
+			page, err = n.History().Read(n.t.Context(), q)
+			if err == nil && !page.More && position(n.t, page.Next).Offset < end-1 {
 				return fmt.Errorf("it is at %s", page.Next)
 			}
 			return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/controller/events"
+	"yakt/records"
 )
 
 const (
@@ -42,6 +43,9 @@ func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error)
 	impatient := time.After(longest)
 	for {
 		v := h.store.view.Load()
+		if len(v.segments) == 0 { // the history is loading, or has just been truncated
+			return events.Page{}, events.ErrAhead
+		}
 		s := newScan(ctx, h, v, q)
 		if q.After != nil && q.Follow && from >= v.end().to {
 			s.blocked = true
@@ -94,9 +98,6 @@ func (h *History) sync(ctx context.Context) error {
 	if v == nil && err == nil {
 		h.stuck.Store(before)
 	}
-	if err == nil && h.store.view.Load().end().to == 0 {
-		return events.ErrAhead
-	}
 	return err
 }
 
@@ -106,14 +107,18 @@ func (h *History) startOf(ctx context.Context, after *events.Position) (from int
 	if after == nil {
 		return 0, nil
 	}
+	foreign := false
 	v, err := h.await(ctx, func(v *view) bool {
+		img := h.config.Image()
 		from = after.Offset + 1
-		if c := h.config.Image().ContinuationAfter(after.Epoch); c != nil {
+		if c := img.ContinuationAfter(after.Epoch); c != nil {
 			from = min(from, c.Offset)
 		}
-		return from <= v.end().to && after.Epoch <= v.end().epoch
+		// This log will never reach such a position, so waiting would not help.
+		foreign = after.Epoch < img.Epoch() && from > img.EndOffset() || after.Epoch-img.Epoch() >= records.RestoredGap
+		return foreign || from <= v.end().to && after.Epoch <= v.end().epoch
 	})
-	if v == nil {
+	if v == nil || foreign {
 		return 0, cmp.Or(err, events.ErrAhead)
 	}
 	return from, nil
@@ -157,7 +162,7 @@ func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 		}
 		s.keys = append(s.keys, keys)
 	}
-	cutoff := time.Now().Add(-h.config.MaxAge).UnixMilli()
+	cutoff := cutoff(h.config.MaxAge)
 	if q.After == nil { // a consumer that resumes must miss nothing without a gap
 		s.since = max(s.since, cutoff)
 	}

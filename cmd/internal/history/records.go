@@ -90,6 +90,7 @@ func (op *operation) config(r *records.Config) {
 			v.Before = &before
 		}
 	}
+	// A value that is public stays as it is, even an empty one.
 	if v.Secret = query.PublicConfig(r.ResourceType, r.Name, "") != ""; v.Secret {
 		v.Before, v.After = blank(v.Before), blank(v.After)
 	}
@@ -308,8 +309,10 @@ func list[T any](items []T, text func(T) string) *string {
 
 // listeners sorts by name, as an image does for brokers.
 func listeners(all []records.Endpoint) *string {
-	all = slices.SortedFunc(slices.Values(all), func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) })
-	return list(all, func(e records.Endpoint) string { return e.Name + "://" + net.JoinHostPort(e.Host, decimal(e.Port)) })
+	byName := func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) }
+	return list(slices.SortedFunc(slices.Values(all), byName), func(e records.Endpoint) string {
+		return e.Name + "://" + net.JoinHostPort(e.Host, decimal(e.Port))
+	})
 }
 
 func directories(all []records.UUID) *string { return list(all, records.UUID.String) }

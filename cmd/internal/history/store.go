@@ -25,7 +25,7 @@ const (
 )
 
 // store keeps the events in segments. Readers load a view without a lock, and see an event before
-// it is written. So a slow or failing disk keeps no new event from them.
+// it is written. So a full or failing disk keeps no new event from them.
 type store struct {
 	dir    string
 	sum    checksum
@@ -257,10 +257,13 @@ func (s *store) keepEnd(end span) {
 	}
 }
 
+// cutoff returns the timestamp before which events have expired.
+func cutoff(age time.Duration) int64 { return time.Now().Add(-age).UnixMilli() }
+
 // trim drops the oldest segments that exceed the limits.
 func (s *store) trim() {
 	end, size, unsaved := endOf(s.segments), s.size(), 0
-	cutoff := time.Now().Add(-s.limits.age).UnixMilli()
+	cutoff := cutoff(s.limits.age)
 	for len(s.segments) > 0 {
 		oldest := s.segments[0]
 		if oldest.from == oldest.to || oldest.last >= cutoff && (size <= s.limits.bytes || len(s.segments) == 1) {
@@ -271,7 +274,8 @@ func (s *store) trim() {
 	}
 	s.keepEnd(end)
 	for i := len(s.segments) - 1; i >= 0 && (s.failing || s.limits.readOnly); i-- {
-		if unsaved += len(s.segments[i].data); unsaved > maxUnsaved && s.segments[i].data != nil && !s.segments[i].open {
+		seg := s.segments[i]
+		if unsaved += len(seg.data); unsaved > maxUnsaved && seg.data != nil && !seg.open {
 			s.replace(i, nil)
 		}
 	}

@@ -81,7 +81,7 @@ func TestBadQueriesNameTheRemedy(t *testing.T) {
 		"limit=0":         "from 1 to 1000",
 		"topic=a*":        "characters other than",
 		"type=deleted":    "such as topic.deleted",
-		"after=2-9999":    "from another cluster",
+		"after=1-9999":    "from another cluster",
 	} {
 		if _, status, detail := n.page(query); status/100 != 4 || !strings.Contains(detail, want) {
 			t.Errorf("%s: %d %s", query, status, detail)
@@ -117,8 +117,8 @@ func TestCallersSeeWhatTheirACLsAllow(t *testing.T) {
 	s := mustFollow(t, n.Addr(), "since=1h")
 	n.delete(alice, "hidden")
 	n.delete(alice, "mine")
-	for _, text := range []string{"Topic mine was created with 1 partition.", "Topic mine was deleted with its 1 partition."} {
-		if e := s.want(t, text); e.Principal+e.ClientID+e.Address != "" || e.Values != nil {
+	for _, text := range []string{"created with 1 partition.", "deleted with its 1 partition."} {
+		if e := s.want(t, "Topic mine was "+text); e.Principal+e.ClientID+e.Address != "" || e.Values != nil {
 			t.Errorf("a reader of the topic sees %+v", e)
 		}
 	}

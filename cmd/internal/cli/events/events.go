@@ -1,0 +1,296 @@
+// Package events has the command that prints and follows the history of a cluster.
+package events
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/events"
+)
+
+// Command is `yakt events`.
+type Command struct {
+	client.Flags
+
+	Since     string `placeholder:"AGE|TIME" help:"Start at this age or time, such as 90m, 7d or 2026-03-01T12:00."`
+	After     string `placeholder:"ID" help:"Start after the event with this id."`
+	Topic     string `placeholder:"NAME" help:"Only events of this topic, which may be deleted."`
+	Broker    *int32 `placeholder:"ID" help:"Only events that involve this broker."`
+	Principal string `placeholder:"User:NAME" help:"Only changes by this principal."`
+	Type      string `placeholder:"TYPE,…" help:"Only events of these types, such as topic.deleted or acl."`
+	Limit     *int   `short:"n" placeholder:"N" help:"Print the newest N (default: 100), or the first N from a start."`
+	Follow    bool   `short:"f" help:"Keep printing new events, from another of the servers if one fails."`
+	JSON      bool   `help:"Print each event as one line of JSON."`
+
+	notes io.Writer // nil: standard error
+}
+
+const (
+	defaultLimit = 100
+	pageLimit    = 1000
+	// silence ends a stream. A node sends something every ten seconds.
+	silence = 30 * time.Second
+)
+
+// Run implements cli.Command. It prints the events as they arrive, and has no result.
+func (c *Command) Run(ctx context.Context, stdout io.Writer) (cli.Result, error) {
+	filters, err := c.filters()
+	if err != nil {
+		return nil, err
+	}
+	to, err := c.OrLocal().Client()
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{Command: c, client: to, filters: filters, out: bufio.NewWriter(stdout), after: c.After}
+	return nil, r.run(ctx)
+}
+
+// filters checks the flags, and returns the parameters of all requests.
+func (c *Command) filters() (url.Values, error) {
+	filters := url.Values{}
+	for name, value := range map[string]string{"topic": c.Topic, "principal": c.Principal, "type": c.Type} {
+		if value != "" {
+			filters.Set(name, value)
+		}
+	}
+	if c.Broker != nil {
+		filters.Set("broker", strconv.Itoa(int(*c.Broker)))
+	}
+	if c.Since != "" {
+		since, err := events.ParseSince(c.Since, time.Now())
+		if err != nil {
+			return nil, fmt.Errorf("--since: %w", err)
+		}
+		filters.Set("since", since.UTC().Format(time.RFC3339Nano))
+	}
+	if _, err := events.ParsePosition(c.After); c.After != "" && err != nil {
+		return nil, fmt.Errorf("--after: %w", err)
+	}
+	if c.Limit != nil && (*c.Limit < 0 || *c.Limit == 0 && !c.Follow) {
+		return nil, errors.New("--limit must be 1 or more, or 0 with --follow")
+	}
+	if c.Limit != nil && c.Follow && c.hasStart() {
+		return nil, errors.New("--follow prints every event from --since or --after on; remove --limit")
+	}
+	return filters, nil
+}
+
+func (c *Command) hasStart() bool { return c.Since != "" || c.After != "" }
+
+// reader prints the events of one run.
+type reader struct {
+	*Command
+	client  *client.Client
+	filters url.Values
+	out     *bufio.Writer
+	after   string // the id up to which everything is printed
+	printed int
+}
+
+func (r *reader) run(ctx context.Context) error {
+	read := r.newest
+	if r.hasStart() {
+		read = r.fromStart
+	}
+	page, err := read(ctx)
+	if err = cmp.Or(err, r.out.Flush()); err != nil {
+		return err
+	}
+	since, _ := time.Parse(time.RFC3339, r.filters.Get("since"))
+	begins := page.Begins.Local().Format(time.RFC3339)
+	switch {
+	case r.Follow && !r.hasStart():
+	case page.Previous != "":
+		r.note("There may be earlier events; add --since or --limit.")
+	case page.More && r.hasStart():
+		r.note("There may be more events; continue with --after " + r.after + ".")
+	case !page.Whole && r.After == "" && since.Before(page.Begins):
+		r.note("The history of this node begins at " + begins + "; earlier changes are unknown.")
+	case r.printed == 0 && !r.Follow:
+		r.note("No event matches.")
+	}
+	if !r.Follow {
+		return nil
+	}
+	return r.follow(ctx)
+}
+
+func (r *reader) note(text string) { fmt.Fprintln(cmp.Or(r.notes, io.Writer(os.Stderr)), text) }
+
+// path returns the request with the filters and some more parameters, as names and values.
+func (r *reader) path(more ...string) string {
+	query := url.Values{}
+	for name, values := range r.filters {
+		query[name] = values
+	}
+	for i := 0; i < len(more); i += 2 {
+		if more[i+1] != "" {
+			query.Set(more[i], more[i+1])
+		}
+	}
+	return "/v1/events?" + query.Encode()
+}
+
+func (r *reader) page(ctx context.Context, limit int, direction, id string) (page events.Page, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	path := r.path("limit", strconv.Itoa(min(limit, pageLimit)), direction, id)
+	err = r.client.Ask(ctx, func(ctx context.Context, addr string) error {
+		page = events.Page{}
+		return r.client.GetJSON(ctx, addr, path, &page)
+	})
+	return page, err
+}
+
+// newest prints the newest events, and returns the oldest page.
+func (r *reader) newest(ctx context.Context) (page events.Page, err error) {
+	limit := *cmp.Or(r.Limit, new(defaultLimit))
+	var all []events.Event
+	for r.after == "" || len(all) < limit && page.Previous != "" {
+		if page, err = r.page(ctx, max(1, limit-len(all)), "before", page.Previous); err != nil {
+			return page, err
+		}
+		all, r.after = append(page.Events, all...), cmp.Or(r.after, page.Next, "0-0")
+	}
+	return page, r.print(all[max(0, len(all)-limit):]...)
+}
+
+// fromStart prints the events from --since or --after on, and returns the last page.
+func (r *reader) fromStart(ctx context.Context) (page events.Page, err error) {
+	for limit := pageLimit; ; {
+		if r.Limit != nil {
+			limit = *r.Limit - r.printed
+		}
+		if page, err = r.page(ctx, limit, "after", r.after); err != nil {
+			return page, err
+		}
+		r.after = page.Next
+		if err := r.print(page.Events...); err != nil || !page.More || r.Limit != nil && r.printed >= *r.Limit {
+			return page, err
+		}
+	}
+}
+
+// follow prints new events until no server has answered for the timeout, or all refuse the caller.
+func (r *reader) follow(ctx context.Context) error {
+	answered, refusals := time.Now(), 0
+	for i := 0; ; i++ {
+		began, err := r.stream(ctx, r.client.Servers[i%len(r.client.Servers)])
+		if began {
+			answered, refusals = time.Now(), 0
+		}
+		if err := cmp.Or(r.out.Flush(), ctx.Err()); err != nil {
+			return err
+		}
+		var p *client.Problem
+		if errors.As(err, &p) && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden) {
+			refusals++
+		}
+		if refusals >= len(r.client.Servers) || time.Since(answered) >= r.Timeout {
+			return fmt.Errorf("%w\nto continue without missing an event, add --after %s", err, r.after)
+		}
+		if err := client.Pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// stream prints the server-sent events of one node until that fails.
+func (r *reader) stream(ctx context.Context, addr string) (began bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watchdog := time.AfterFunc(min(r.Timeout, 10*time.Second), cancel)
+	defer watchdog.Stop()
+	body, err := r.client.Get(ctx, addr, r.path("after", r.after), map[string]string{"Accept": "text/event-stream"})
+	if err != nil {
+		return false, err
+	}
+	defer body.Close()
+	var id, name, data string
+	for lines := bufio.NewReader(body); ; {
+		if lines.Buffered() == 0 && r.out.Flush() != nil {
+			return true, nil // the writer keeps its error
+		}
+		watchdog.Reset(silence)
+		line, err := lines.ReadString('\n')
+		if watchdog.Stop(); err != nil {
+			return true, fmt.Errorf("%s: the stream has ended: %w", addr, err)
+		}
+		switch field, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": "); {
+		case field == "id":
+			id = value
+		case field == "event":
+			name = value
+		case field == "data":
+			data = value
+		case line == "\n":
+			if err := r.message(id, name, data); err != nil {
+				return true, fmt.Errorf("%s: %w", addr, err)
+			}
+			id, name, data = "", "", ""
+		}
+	}
+}
+
+// message prints a message of a stream. After one named end, the node closes the stream, and the
+// next request learns the reason again.
+func (r *reader) message(id, name, data string) error {
+	if name == "" && data != "" {
+		var e events.Event
+		if err := json.Unmarshal([]byte(data), &e); err != nil {
+			return err
+		}
+		if err := r.print(e); err != nil {
+			return err
+		}
+	}
+	if _, err := events.ParsePosition(id); err == nil {
+		r.after = id
+	}
+	return nil
+}
+
+func (r *reader) print(all ...events.Event) (err error) {
+	for _, e := range all {
+		if r.printed++; r.JSON {
+			err = cli.WriteJSON(r.out, e, "")
+		} else {
+			_, err = fmt.Fprintln(r.out, line(e))
+		}
+	}
+	return err
+}
+
+// line returns an event for a terminal. The client id comes last and in quotes, because anyone can
+// choose it.
+func line(e events.Event) string {
+	var author []string
+	if e.Principal != "" {
+		author = append(author, "by "+e.Principal)
+	}
+	if e.Address != "" {
+		author = append(author, "from "+e.Address)
+	}
+	if e.ClientID != "" {
+		author = append(author, "with client "+strconv.Quote(e.ClientID))
+	}
+	text := fmt.Sprintf("%s  %-9s %s", e.Time.Local().Format(time.RFC3339), e.ID, e.Text)
+	if author != nil {
+		text += "  (" + strings.Join(author, " ") + ")"
+	}
+	return cli.Safe(text)
+}

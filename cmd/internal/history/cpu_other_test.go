@@ -1,0 +1,8 @@
+//go:build !unix
+
+package history
+
+import "time"
+
+// CPUTime is unknown on this system.
+func CPUTime() time.Duration { return 0 }
