@@ -21,15 +21,15 @@ func describeQuorum(c *Controller, _ context.Context, _ access.Caller, req *kmsg
 		if !asked || notLeader || !c.Active() {
 			return a, nil
 		}
-		risks, err := json.Marshal(query.StopRisks(c.Image(), c.silentBrokers()))
+		risks, err := json.Marshal(query.StopRisks(c.Image(), c.SilentBrokers()))
 		resp.UnknownTags.Set(query.StopRisksTag, risks)
 		return a, err
 	}
 }
 
-// silentBrokers returns the brokers whose session is half over. A broker that has died stays in its
+// SilentBrokers returns the brokers whose session is half over. A broker that has died stays in its
 // ISRs until it is fenced.
-func (c *Controller) silentBrokers() map[int32]bool {
+func (c *Controller) SilentBrokers() map[int32]bool {
 	silent := map[int32]bool{}
 	for id, silence := range c.sessions.silences(c.clock()) {
 		b, ok := c.Image().Broker(id)

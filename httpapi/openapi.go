@@ -129,7 +129,8 @@ func (r route) operation(c *schemas) openAPIOperation {
 	}
 	for _, p := range r.parameters {
 		in := r.place(p)
-		op.Parameters = append(op.Parameters, openAPIParameter{p.name, in, p.description, in == "path", p.schema})
+		op.Parameters = append(op.Parameters,
+			openAPIParameter{p.name, in, p.description, in == "path" || p.required, p.schema})
 	}
 	responses := r.responses
 	if r.change.serve != nil {

@@ -18,6 +18,7 @@ func (s *Server) table() []route {
 		s.brokerRoutes(),
 		s.classicRoutes(),
 		s.eventRoutes(),
+		s.statusRoutes(),
 		s.probeRoutes(),
 		s.profileRoutes(),
 		s.openAPIRoutes(),
@@ -49,6 +50,7 @@ type param struct {
 	name, description string
 	schema            schema
 	header            bool // it is a header of the request
+	required          bool // although it is not part of the path
 }
 
 // content is one form of a response.

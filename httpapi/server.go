@@ -5,6 +5,7 @@
 //	routes.go          the table of routes, and the router that is made from it
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
 //	v1topics.go v1brokers.go    /v1/topics and /v1/brokers
+//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	pages.go           paging and search for their lists
 //	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1
@@ -85,6 +86,8 @@ type Config struct {
 	Starting func() error
 	// Outdated reports whether the users and ACLs of this node may be long out of date. Nil: never.
 	Outdated func() bool
+	// Facts asks the members of the quorum about themselves. Nil: /v1/health and its like fail.
+	Facts func(context.Context) (Facts, error)
 	// ReadOnly refuses all changes.
 	ReadOnly bool
 	// History answers GET /v1/events. Nil: the node keeps none.

@@ -157,7 +157,7 @@ var mayImport = map[string][]string{
 	"controller/internal/fair":      {},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
-	"httpapi/internal/health":       {"records", "controller/image", "controller/query"},
+	"httpapi/internal/health":       {"records", "controller/events", "controller/image", "controller/query"},
 	"httpapi": {
 		"httpapi/internal/health",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
@@ -176,12 +176,15 @@ var mayImport = map[string][]string{
 	"cmd/internal/datadir":       {"progress"},
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/handback":      {"client", "config", "security"},
-	"cmd/internal/node":          {"config", "datadir", "handback", "history", "metrics", "security", "takeover"},
-	"cmd/internal/client":        {"cli", "config", "config/source", "progress", "security"},
-	"cmd/internal/cli":           {},
-	"cmd/internal/cli/events":    {"cli", "client"},
-	"cmd/internal/cli/data":      {"cli", "client", "datadir", "progress"},
-	"cmd/internal/cli/quorum":    {"cli", "cli/data", "client", "config", "security"},
+	"cmd/internal/node": {
+		"client", "config", "datadir", "handback", "history", "metrics", "security", "takeover",
+	},
+	"cmd/internal/client":     {"cli", "config", "config/source", "progress", "security"},
+	"cmd/internal/cli":        {},
+	"cmd/internal/cli/events": {"cli", "client"},
+	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress"},
+	"cmd/internal/cli/status": {"cli", "client", "config"},
+	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
 		"cli", "client", "config", "config/source", "datadir", "handback", "progress", "rehearsal", "security", "takeover",
 	},
@@ -198,7 +201,7 @@ var mayImport = map[string][]string{
 	"cmd/yakt": {
 		"cli/events",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "cli/signpost", "config", "datadir", "node",
-		"cli/completion", "cli/probe", "version",
+		"cli/completion", "cli/probe", "cli/status", "version",
 	},
 
 	".ci":                 {},
@@ -260,7 +263,10 @@ var libraries = map[string][]string{
 	"github.com/xdg-go/scram":           {"wire/sasl"},
 	"github.com/go-jose/go-jose":        {"wire/sasl"},
 
-	"net/http": {"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl"},
+	"net/http": {
+		"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl",
+		"cmd/internal/cli/status",
+	},
 
 	"github.com/anishathalye/porcupine":    {"integration"},
 	"github.com/prometheus/client_golang/": {"cmd"},

@@ -24,6 +24,7 @@ import (
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/signpost"
+	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
@@ -37,7 +38,10 @@ type commandLine struct {
 	Export data.Export      `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 	Quorum quorum.Commands  `cmd:"" help:"Show or change the quorum of controllers."`
 
-	Events events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
+	Status  status.Status  `cmd:"" help:"Show whether the cluster is healthy, and what to do if it is not."`
+	Why     status.Why     `cmd:"" help:"Explain why partitions lack a leader or in-sync replicas."`
+	CanStop status.CanStop `cmd:"" help:"Check whether brokers and controllers are safe to stop."`
+	Events  events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
 
 	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
 	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`
@@ -123,7 +127,9 @@ func run(command reflect.Value) error {
 func printError(w io.Writer, name string, err error) {
 	text, example, hasExample := strings.Cut(err.Error(), "\n\n")
 	for line := range strings.SplitSeq(text, "\n") {
-		fmt.Fprintf(w, "%s: %s\n", name, line)
+		if line != "" { // see cli.Exit
+			fmt.Fprintf(w, "%s: %s\n", name, cli.Safe(line))
+		}
 	}
 	if hasExample { // without the name, so that it can be pasted
 		fmt.Fprintf(w, "\n%s\n", example)
@@ -142,8 +148,12 @@ func commandName(command string) string {
 	return name
 }
 
-// exitCode returns 2 if a running node uses the data directory. A script can then stop the node.
+// exitCode returns the code that a command has chosen, or 2 if a running node uses the data
+// directory. A script can then stop the node.
 func exitCode(err error) int {
+	if exit, ok := errors.AsType[cli.Exit](err); ok {
+		return exit.Code
+	}
 	if errors.Is(err, raftlog.ErrInUse) {
 		return 2
 	}

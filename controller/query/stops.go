@@ -30,69 +30,115 @@ type StopRisk struct {
 // brokers in gone count as stopped already, although they may still be in an ISR.
 func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
 	risks := make([]StopRisk, 0, img.NumBrokers())
-	at, serves := map[int32]int{}, map[int32]bool{}
+	at := map[int32]int{}
 	for b := range img.Brokers() {
-		at[b.ID], serves[b.ID] = len(risks), !b.Fenced && !b.InControlledShutdown && !gone[b.ID]
+		at[b.ID] = len(risks)
 		risks = append(risks,
 			StopRisk{Broker: b.ID, Fenced: b.Fenced, Stopping: b.InControlledShutdown, Manual: b.Manual()})
 	}
-	defaults := brokersMinISR(img)
-	for t := range img.Topics() {
-		own := minISR(img, image.ConfigTopic, t.Name)
-		for _, p := range t.Partitions() {
-			inSync := 0
-			for _, id := range p.ISR {
-				if serves[id] {
-					inSync++
-				}
-			}
-			needed, known := neededReplicas(own, defaults, p.Replicas)
-			for _, id := range p.Replicas {
-				i, registered := at[id]
-				eligible := p.Leader < 0 && (slices.Contains(p.ELR, id) || slices.Contains(p.LastKnownELR, id))
-				if !registered || !eligible && !slices.Contains(p.ISR, id) {
-					continue
-				}
-				left := inSync
-				if serves[id] && !eligible {
-					left--
-				}
-				switch {
-				case left == 0:
-					risks[i].Offline++
-				case left < needed:
-					risks[i].BelowMinISR++
-				case !known:
-					risks[i].Unknown++
+	marginOf := Margins(img, gone)
+	img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
+		margin := marginOf(t, p)
+		for _, id := range p.Replicas {
+			if harm := margin.Harm(p, id); harm != Harmless {
+				if i, registered := at[id]; registered {
+					risks[i].Add(harm)
 				}
 			}
 		}
-	}
+		return true
+	})
 	return risks
 }
 
-// neededReplicas returns how many in-sync replicas a partition needs, whichever replica leads it.
-// own is the topic's min.insync.replicas, or 0. Brokers never demand more than all replicas.
-func neededReplicas(own int, defaults map[int32]int, replicas []int32) (needed int, known bool) {
-	if own > 0 {
-		return min(own, len(replicas)), true
+// Add counts a partition.
+func (r *StopRisk) Add(harm Harm) {
+	switch harm {
+	case GoesOffline:
+		r.Offline++
+	case FallsBelowMinISR:
+		r.BelowMinISR++
+	case MayFallBelowMinISR:
+		r.Unknown++
 	}
-	known = true
-	for _, id := range replicas {
-		if n, registered := defaults[id]; registered {
-			needed, known = max(needed, n), known && n > 0
-		}
-	}
-	return min(needed, len(replicas)), known
 }
 
-// brokersMinISR returns the dynamic min.insync.replicas of each broker, or 0.
-func brokersMinISR(img *image.Image) map[int32]int {
-	all, cluster := map[int32]int{}, minISR(img, image.ConfigBroker, "")
-	for b := range img.Brokers() {
-		all[b.ID] = cmp.Or(minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID))), cluster)
+// Harm is what a stop of brokers does to a partition.
+type Harm int8
+
+// The harms, as StopRisk counts them.
+const (
+	Harmless Harm = iota
+	MayFallBelowMinISR
+	FallsBelowMinISR
+	GoesOffline
+)
+
+// Margin compares the in-sync replicas of a partition with those that it needs.
+type Margin struct {
+	Serving []int32 // the members of the ISR that run; valid until the next partition
+	// Needed is min.insync.replicas, whichever replica leads. Brokers never demand more than all
+	// replicas. Unless it is Known, the brokers' own files may have a higher value.
+	Needed int
+	Known  bool
+}
+
+// Margins returns a function that finds the margin of a partition, for one goroutine. It is
+// quickest topic by topic. The brokers in gone count as stopped.
+func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
+	type broker struct {
+		registered, serves bool
+		minISR             int
 	}
-	return all
+	brokers, cluster := map[int32]broker{}, minISR(img, image.ConfigBroker, "")
+	for b := range img.Brokers() {
+		own := minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID)))
+		brokers[b.ID] = broker{true, b.Active() && !gone[b.ID], cmp.Or(own, cluster)}
+	}
+	var topic *image.Topic
+	var own int
+	var serving []int32
+	return func(t *image.Topic, p *image.Partition) Margin {
+		if t != topic {
+			topic, own = t, minISR(img, image.ConfigTopic, t.Name)
+		}
+		serving = serving[:0]
+		needed, known := own, true
+		for _, id := range p.Replicas {
+			b := brokers[id]
+			if b.serves && p.InISR(id) {
+				serving = append(serving, id)
+			}
+			if own == 0 && b.registered {
+				needed, known = max(needed, b.minISR), known && b.minISR > 0
+			}
+		}
+		return Margin{serving, min(needed, len(p.Replicas)), known}
+	}
+}
+
+// Harm returns what happens to the partition if these brokers stop together. One that is offline
+// already suffers from the stop of a broker that it waits for.
+func (m Margin) Harm(p *image.Partition, stopping ...int32) Harm {
+	left, involved := len(m.Serving), false
+	for _, id := range stopping {
+		if slices.Contains(m.Serving, id) {
+			left--
+		}
+		involved = involved || p.InISR(id) ||
+			!p.HasLeader() && (slices.Contains(p.ELR, id) || slices.Contains(p.LastKnownELR, id))
+	}
+	switch {
+	case !involved:
+		return Harmless
+	case left == 0:
+		return GoesOffline
+	case left < m.Needed:
+		return FallsBelowMinISR
+	case !m.Known:
+		return MayFallBelowMinISR
+	}
+	return Harmless
 }
 
 // minISR returns the min.insync.replicas that is set for a resource, or 0.

@@ -111,7 +111,10 @@ var routes = map[string]struct {
 	"GET /v1/brokers":          {url: "/v1/brokers"},
 	"GET /v1/brokers/{id}":     {url: "/v1/brokers/101"},
 
-	"GET /v1/events": {url: "/v1/events"},
+	"GET /v1/events":      {url: "/v1/events"},
+	"GET /v1/health":      {url: "/v1/health"},
+	"GET /v1/why/{topic}": {url: "/v1/why/t"},
+	"GET /v1/can-stop":    {url: "/v1/can-stop?ids=1"},
 
 	"GET /openapi.json": {url: "/openapi.json", own: true},
 

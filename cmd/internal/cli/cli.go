@@ -24,6 +24,27 @@ type Result interface {
 	Text(w io.Writer)
 }
 
+// A Stream is a result that writes itself piece by piece, as text or as JSON.
+type Stream func(stdout io.Writer) error
+
+// Text implements Result. Execute calls the function instead.
+func (Stream) Text(io.Writer) {}
+
+// Exit is an error that sets the exit code. Without Err, the result has said everything.
+type Exit struct {
+	Code int
+	Err  error
+}
+
+func (e Exit) Error() string {
+	if e.Err == nil {
+		return ""
+	}
+	return e.Err.Error()
+}
+
+func (e Exit) Unwrap() error { return e.Err }
+
 // Format gives a command the flag --json.
 type Format struct {
 	JSON bool `help:"Print the result as JSON. Progress then goes to standard error."`
@@ -40,6 +61,9 @@ func Execute(ctx context.Context, c Command, stdout, stderr io.Writer) error {
 		screen = stderr
 	}
 	result, err := c.Run(ctx, screen)
+	if stream, ok := result.(Stream); ok {
+		return errors.Join(err, stream(stdout))
+	}
 	switch {
 	case result == nil:
 		return err

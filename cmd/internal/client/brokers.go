@@ -18,13 +18,11 @@ import (
 const firstToolID = math.MaxInt32 - 10_000
 
 // readRisks takes the brokers from the leader's response, if it has them.
-func (q *Quorum) readRisks(resp *kmsg.DescribeQuorumResponse) (err error) {
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == query.StopRisksTag {
-			err = json.Unmarshal(value, &q.Brokers)
-		}
-	})
-	return err
+func (q *Quorum) readRisks(resp *kmsg.DescribeQuorumResponse) error {
+	if risks := Tag(&resp.UnknownTags, query.StopRisksTag); risks != nil {
+		return json.Unmarshal(risks, &q.Brokers)
+	}
+	return nil
 }
 
 // addBrokers marks the observers that are brokers, and adds the brokers that do not fetch. It drops

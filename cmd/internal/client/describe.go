@@ -94,21 +94,37 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 			return nil, err
 		}
 	}
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Version = 2
+	req := NewDescribeQuorum()
 	for _, tag := range tags {
 		req.UnknownTags.Set(tag, nil)
 	}
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = image.MetadataTopic
-	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
 	resp, err := c.Request(ctx, q.LeaderAddr, req)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s; the last leader, node %d, does not answer: %w",
 			errNoLeader, majorityAdvice, q.Leader, err)
 	}
 	return q, q.Fill(resp.(*kmsg.DescribeQuorumResponse))
+}
+
+// NewDescribeQuorum returns the request whose response Fill takes.
+func NewDescribeQuorum() *kmsg.DescribeQuorumRequest {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Version = 2
+	topic := kmsg.NewDescribeQuorumRequestTopic()
+	topic.Topic = image.MetadataTopic
+	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
+	return req
+}
+
+// Tag returns the value of a tagged field, or nil.
+func Tag(tags *kmsg.Tags, wanted uint32) (found []byte) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == wanted {
+			found = value
+		}
+	})
+	return found
 }
 
 // askPeers asks controllers for the leader, all at once. Its error names those that do not answer.

@@ -75,8 +75,8 @@ func (m Member) state() string {
 // recentlyCaughtUp is how long a voter counts as caught up after it had the whole log.
 const recentlyCaughtUp = 5 * time.Second
 
-// caughtUp reports whether a member votes and recently had the whole log.
-func (m Member) caughtUp() bool {
+// CaughtUp reports whether a member votes and recently had the whole log.
+func (m Member) CaughtUp() bool {
 	recent := m.CaughtAgo >= 0 && m.CaughtAgo < recentlyCaughtUp.Milliseconds()
 	return m.Votes && (m.Leads || recent)
 }
@@ -90,7 +90,7 @@ func (q *Quorum) checkStops() {
 		if m.Votes {
 			voters++
 		}
-		if m.caughtUp() {
+		if m.CaughtUp() {
 			caughtUp++
 		}
 	}
@@ -98,7 +98,7 @@ func (q *Quorum) checkStops() {
 	for i := range q.Members {
 		m := &q.Members[i]
 		remaining := caughtUp
-		if m.caughtUp() {
+		if m.CaughtUp() {
 			remaining--
 		}
 		switch {

@@ -10,7 +10,7 @@ import (
 	"yakt/wire"
 )
 
-// A Receiver takes Kafka requests. It is a controller or a signpost.
+// A Receiver takes Kafka requests. It is a node, a controller or a signpost.
 type Receiver interface {
 	Begin(context.Context, access.Caller, kmsg.Request) (finish func() (kmsg.Response, error), ready bool)
 }

@@ -65,8 +65,9 @@ type Node struct {
 	handBack   *handback.Member
 	stopped    *handback.Stopped // only in Report
 
-	obstacle       atomic.Pointer[error] // see starting
-	oldControllers atomic.Int64          // see watchOldControllers
+	obstacle       atomic.Pointer[error]    // see starting
+	surveys        surveys                  // see facts
+	oldControllers atomic.Pointer[[]string] // see watchOldControllers
 	loggedErrors   atomic.Uint64
 
 	background     sync.WaitGroup // see startBackground

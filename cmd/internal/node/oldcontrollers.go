@@ -23,7 +23,7 @@ const oldControllersPace = 10 * time.Second
 // note has expired or is missing.
 func (n *Node) watchOldControllers(ctx context.Context) {
 	s, logger := n.settings, n.logger
-	defer n.oldControllers.Store(0)
+	defer n.oldControllers.Store(nil)
 	file := filepath.Join(s.DataDir, datadir.OldControllersFile)
 	var reported []string
 	for {
@@ -36,7 +36,7 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 			return
 		}
 		running := slices.DeleteFunc(old.Addrs, func(addr string) bool { return !n.findsApache(ctx, addr) })
-		n.oldControllers.Store(int64(len(running)))
+		n.oldControllers.Store(&running)
 		for _, addr := range running {
 			if !slices.Contains(reported, addr) {
 				logger.Warn("an old Apache controller is running", "address", addr,
@@ -51,6 +51,14 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// runningOldControllers returns the addresses at which the last look has found one.
+func (n *Node) runningOldControllers() []string {
+	if addrs := n.oldControllers.Load(); addrs != nil {
+		return *addrs
+	}
+	return nil
 }
 
 func (n *Node) findsApache(ctx context.Context, addr string) bool {

@@ -150,6 +150,7 @@ func (n *Node) serveHTTP() {
 		Ready:      n.Ready,
 		Starting:   n.starting,
 		Outdated:   n.security.Users.Outdated,
+		Facts:      n.facts,
 		ReadOnly:   s.HTTP == config.HTTPRead,
 		Authorizer: s.Authorizer,
 		Dial:       n.security.Dial,

@@ -8,6 +8,7 @@
 //	partitions.go  the checks of partitions
 //	why.go         the explanation of one partition
 //	stop.go        whether nodes can stop
+//	words.go       sentences and bounded lists
 package health
 
 import "time"
@@ -29,29 +30,29 @@ const (
 
 // Source says where an answer comes from.
 type Source struct {
-	NodeID   int32     `json:"nodeId"`   // the node that has answered
-	LeaderID int32     `json:"leaderId"` // -1: no majority
-	Offset   int64     `json:"offset"`   // the end of the metadata; 0: the node has none
+	NodeID   int32     `json:"nodeId" doc:"The node that has answered."`
+	LeaderID int32     `json:"leaderId" doc:"-1: no majority."`
+	Offset   int64     `json:"offset" doc:"The end of the metadata; 0: the node has none."`
 	Time     time.Time `json:"time"`
-	Stale    bool      `json:"stale"` // the node may lack the newest metadata
+	Stale    bool      `json:"stale" doc:"The node may lack the newest metadata."`
 }
 
 // Report is the health of a cluster.
 type Report struct {
-	Verdict   Severity `json:"verdict"` // ok, warning or failure
+	Verdict   Severity `json:"verdict" enum:"ok,warning,failure"`
 	Summary   string   `json:"summary"`
 	ClusterID string   `json:"clusterId"`
 	Source
-	Checks      []Check      `json:"checks"` // those that have found something, the worst first
+	Checks      []Check      `json:"checks" doc:"Those that have found something, the worst first."`
 	Controllers []Controller `json:"controllers"`
 	Counts      Counts       `json:"counts"`
-	Partitions  []Partition  `json:"partitions"` // of Counts.Troubled, the worst first
+	Partitions  []Partition  `json:"partitions" doc:"Those in trouble, the worst first."`
 }
 
 // Check is one finding.
 type Check struct {
-	Code     string   `json:"code"` // stable, such as PARTITIONS_OFFLINE
-	Severity Severity `json:"severity"`
+	Code     string   `json:"code" doc:"Stable, such as PARTITIONS_OFFLINE."`
+	Severity Severity `json:"severity" enum:"note,warning,failure"`
 	Summary  string   `json:"summary"`
 	Objects  []Object `json:"objects"`
 	Total    int      `json:"total"`
@@ -60,8 +61,8 @@ type Check struct {
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind"` // controller, broker, partition or address
-	Name   string `json:"name"` // a node id, TOPIC-PARTITION or HOST:PORT
+	Kind   string `json:"kind" enum:"controller,broker,partition,address"`
+	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION or HOST:PORT."`
 	Detail string `json:"detail"`
 }
 
@@ -69,10 +70,10 @@ type Object struct {
 type Controller struct {
 	ID        int32  `json:"id"`
 	Address   string `json:"address"`
-	Role      string `json:"role"`      // leader, voter or observer
-	Lag       int64  `json:"lag"`       // in records; -1: unknown
-	Reachable bool   `json:"reachable"` // it has just answered
-	CaughtUp  bool   `json:"caughtUp"`  // it had the whole log within the last seconds
+	Role      string `json:"role" enum:"leader,voter,observer"`
+	Lag       int64  `json:"lag" doc:"In records; -1: unknown."`
+	Reachable bool   `json:"reachable" doc:"It has just answered."`
+	CaughtUp  bool   `json:"caughtUp" doc:"It had the whole log within the last seconds."`
 }
 
 // Counts has the size of a cluster.
@@ -81,7 +82,7 @@ type Counts struct {
 	ActiveBrokers int `json:"activeBrokers"`
 	Topics        int `json:"topics"`
 	Partitions    int `json:"partitions"`
-	Troubled      int `json:"troubled"` // partitions whose state is neither ok nor reassigning
+	Troubled      int `json:"troubled" doc:"Partitions whose state is neither ok nor reassigning."`
 }
 
 // State is the worst that holds for a partition.
@@ -101,22 +102,22 @@ const (
 type Partition struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
-	State     State    `json:"state"`
-	Severity  Severity `json:"severity"`
+	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,reassigning,ok"`
+	Severity  Severity `json:"severity" enum:"ok,warning,failure"`
 	Reason    string   `json:"reason"`
-	Remedy    string   `json:"remedy"` // empty if there is nothing to do
+	Remedy    string   `json:"remedy" doc:"Empty if there is nothing to do."`
 
-	Leader   int32   `json:"leader"` // -1: none
+	Leader   int32   `json:"leader" doc:"-1: none."`
 	Replicas []int32 `json:"replicas"`
 	ISR      []int32 `json:"isr"`
 	ELR      []int32 `json:"eligibleLeaderReplicas"`
-	MinISR   int     `json:"minIsr,omitzero"` // missing: unknown, or the caller may not describe configs
+	MinISR   int     `json:"minIsr,omitzero" doc:"Missing: unknown, or the caller may not describe configs."`
 
 	// WaitsFor has the brokers that have to return or catch up. If it is offline, one is enough.
 	WaitsFor []int32 `json:"waitsFor"`
 	// UncleanElection says what such an election would risk. Only offline partitions have it.
 	UncleanElection string `json:"uncleanElection,omitzero"`
-	// LastChange is missing if it is older than the history, or the node has no history.
+	// LastChange has led to the state. Only Why has it, unless it is older than the history.
 	LastChange *Change `json:"lastChange,omitzero"`
 }
 
@@ -124,20 +125,20 @@ type Partition struct {
 type Change struct {
 	Time   time.Time `json:"time"`
 	Offset int64     `json:"offset"`
-	Cause  string    `json:"cause"`  // in words
-	Broker int32     `json:"broker"` // that has caused it; -1: none
+	Cause  string    `json:"cause" doc:"In words."`
+	Broker int32     `json:"broker" doc:"That has caused it; -1: none."`
 }
 
 // Why explains the partitions of a topic.
 type Why struct {
-	Verdict Severity `json:"verdict"`
+	Verdict Severity `json:"verdict" enum:"ok,warning,failure"`
 	Summary string   `json:"summary"`
 	Topic   string   `json:"topic"`
 	Source
-	// Partitions has the one that was asked for. Otherwise it has those that are not ok, the worst first.
+	// Partitions has the one that was asked for. Otherwise it has the worst that are not ok.
 	Partitions []Partition `json:"partitions"`
 	Total      int         `json:"total"`
-	// HistoryBegins is missing if the node has no history.
+	// HistoryBegins is set if the change of a partition is older than the history.
 	HistoryBegins time.Time `json:"historyBegins,omitzero"`
 }
 
@@ -153,7 +154,7 @@ const (
 
 // Stop says what would happen if some nodes stopped together.
 type Stop struct {
-	Answer      Answer  `json:"answer"`
+	Answer      Answer  `json:"answer" enum:"yes,no,unknown"`
 	Summary     string  `json:"summary"`
 	Brokers     []int32 `json:"brokers"`
 	Controllers []int32 `json:"controllers"`

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/httpapi"
+)
+
+// CanStop says whether brokers and controllers can stop together.
+type CanStop struct {
+	client.Flags
+	cli.Format
+	IDs []string `arg:"" name:"ID" help:"Brokers and controllers that would be down at the same time."`
+}
+
+// Help implements kong.HelpProvider.
+func (*CanStop) Help() string {
+	return "The exit code is 0 if the stop is safe, 1 if that is unknown, 2 if it is not safe, and 3 without an answer."
+}
+
+// Run implements cli.Command.
+func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	ids := config.List(strings.Join(c.IDs, ","))
+	for _, id := range ids {
+		if _, err := strconv.ParseUint(id, 10, 31); err != nil {
+			return nil, noAnswer(fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", id))
+		}
+	}
+	a, err := newAsker(c.Flags)
+	if err != nil {
+		return nil, noAnswer(err)
+	}
+	stop, err := ask(ctx, a, "/v1/can-stop?ids="+strings.Join(ids, ","),
+		func(s *httpapi.CanStop) (bool, int64) { return s.Stale, s.Offset })
+	if err != nil {
+		return nil, noAnswer(err)
+	}
+	return prediction{stop}, exit(stop.Answer)
+}
+
+// prediction is the result of CanStop.
+type prediction struct{ *httpapi.CanStop }
+
+func (p prediction) Text(w io.Writer) {
+	line(w, "%s: %s", strings.ToUpper(string(p.Answer)), p.Summary)
+	printChecks(w, p.Checks)
+}

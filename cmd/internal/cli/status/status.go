@@ -1,0 +1,213 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/httpapi"
+)
+
+const healthPath = "/v1/health"
+
+// pace is the time between two questions of --watch and --wait.
+var pace = time.Second
+
+// Status prints the health of a cluster.
+type Status struct {
+	client.Flags
+	cli.Format
+	Watch bool `xor:"repeat" help:"Keep running, and print the status whenever it changes."`
+	Wait  bool `xor:"repeat" help:"Wait until all is well, for at most --timeout."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Status) Help() string {
+	return "The exit code is 0 if all is well, 1 after a warning, 2 after a failure, and 3 without an answer."
+}
+
+// Run implements cli.Command.
+func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	a, err := newAsker(c.Flags)
+	switch {
+	case err != nil:
+		return nil, noAnswer(err)
+	case c.Watch:
+		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, a, w) }), nil
+	}
+	r := askHealth(ctx, a)
+	if c.Wait {
+		r = c.wait(ctx, a, r, screen)
+	}
+	if r.err != nil {
+		return r.failed(c.JSON), noAnswer(r.err)
+	}
+	return r, exit(r.Verdict)
+}
+
+// report is the result of Status.
+type report struct {
+	*httpapi.Health
+	err error
+}
+
+func askHealth(ctx context.Context, a *asker) report {
+	health, err := ask(ctx, a, healthPath, func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset })
+	return report{health, err}
+}
+
+// silence is the JSON of a status without an answer.
+type silence struct {
+	Verdict string    `json:"verdict"`
+	Summary string    `json:"summary"`
+	Time    time.Time `json:"time"`
+}
+
+func (s silence) Text(w io.Writer) {
+	fmt.Fprintln(w, "NO ANSWER:", cli.Safe(strings.ReplaceAll(s.Summary, "\n", "; ")))
+}
+
+// failed returns the result without an answer. People only need the error.
+func (r report) failed(wanted bool) cli.Result {
+	if !wanted {
+		return nil
+	}
+	return silence{"no-answer", r.err.Error(), time.Now().UTC().Truncate(time.Millisecond)}
+}
+
+// gist changes when the status has changed in more than details.
+func (r report) gist() string {
+	if r.err != nil {
+		return "no answer"
+	}
+	gist := fmt.Sprint(r.Summary, r.LeaderID)
+	for _, check := range r.Checks {
+		gist += check.Summary
+	}
+	return gist
+}
+
+// wait asks again until all is well, and returns the last answer. It ends early if waiting cannot
+// help.
+func (c *Status) wait(ctx context.Context, a *asker, r report, screen io.Writer) report {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	for said := ""; r.err == nil && r.Verdict != "ok" || r.err != nil && !hopeless(r.err); {
+		reason := "no controller answers"
+		if r.err == nil {
+			reason = r.Summary
+		}
+		if reason != said {
+			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, cli.Safe(reason))
+			said = reason
+		}
+		if !pause(ctx) {
+			break
+		}
+		if next := askHealth(ctx, a); next.err == nil || !over(ctx) {
+			r = next
+		}
+	}
+	return r
+}
+
+// over reports whether ctx has ended. A dial may notice a deadline before ctx does.
+func over(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
+}
+
+// hopeless reports whether an error is that of a wrong command line.
+func hopeless(err error) bool {
+	p := new(client.Problem)
+	return errors.As(err, &p) && p.Status == 401
+}
+
+// watch prints each new status, until ctx ends.
+func (c *Status) watch(ctx context.Context, a *asker, w io.Writer) (err error) {
+	for last := ""; err == nil; {
+		r := askHealth(ctx, a)
+		var result cli.Result = r
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case r.err != nil && hopeless(r.err):
+			return noAnswer(r.err)
+		case r.err != nil:
+			result = r.failed(true)
+		}
+		switch {
+		case r.gist() == last:
+		case c.JSON:
+			err = cli.WriteJSON(w, result, "")
+		default:
+			var text strings.Builder
+			result.Text(&text)
+			_, err = fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), &text)
+		}
+		last = r.gist()
+		pause(ctx)
+	}
+	return noAnswer(err)
+}
+
+// pause waits before the next question, and reports whether ctx still runs.
+func pause(ctx context.Context) bool {
+	select {
+	case <-time.After(pace):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r report) Text(w io.Writer) {
+	line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), r.Summary)
+	printChecks(w, r.Checks)
+	var controllers []string
+	for _, c := range r.Controllers {
+		state := c.Role
+		if !c.Reachable {
+			state = "no answer"
+		}
+		controllers = append(controllers, fmt.Sprintf("%d (%s)", c.ID, state))
+	}
+	line(w, "")
+	line(w, "controllers: %s", cli.List(controllers))
+	if n := r.Counts; r.Offset > 0 {
+		line(w, "brokers:     %d of %d active", n.ActiveBrokers, n.Brokers)
+		line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
+	}
+	line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
+}
+
+// maxShown limits the objects of a check on a terminal.
+const maxShown = 5
+
+func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
+	for _, check := range checks {
+		line(w, "")
+		line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)
+		shown := check.Objects[:min(len(check.Objects), maxShown)]
+		for _, o := range shown {
+			line(w, "    %s %s: %s", o.Kind, o.Name, o.Detail)
+		}
+		switch more := check.Total - len(shown); {
+		case more > 0 && len(shown) == len(check.Objects):
+			line(w, "    %d in topics that you may not describe", more)
+		case more > 0:
+			line(w, "    and %d more", more)
+		}
+		line(w, "    Remedy: %s", check.Remedy)
+	}
+}
+
+// line writes one line. All its text may come from strangers.
+func line(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, cli.Safe(fmt.Sprintf(format, args...)))
+}

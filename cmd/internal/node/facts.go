@@ -1,0 +1,235 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/controller/access"
+	"yakt/httpapi"
+	"yakt/records"
+	"yakt/wire"
+)
+
+// The verdict of /v1/health must not depend on the node that is asked. So that node sends
+// DescribeQuorum to all voters, with a tagged field of YAKt's own. Each adds what only it knows,
+// and the leader also has the positions of all. This works with --http=off, and an older leader
+// still tells the positions.
+
+const (
+	factsTag = 0x59414c // follows query.StopRisksTag
+	// factsTimeout is how long a controller may take before it counts as down.
+	factsTimeout = 3 * time.Second
+	// catchUpTimeout is how long this node waits for the records that the leader has committed.
+	catchUpTimeout = 2 * time.Second
+)
+
+// Begin implements Receiver. It adds the facts of this node to the controller's responses.
+func (n *Node) Begin(
+	ctx context.Context, from access.Caller, req kmsg.Request,
+) (_ func() (kmsg.Response, error), ready bool) {
+	finish, ready := n.controller.Begin(ctx, from, req)
+	if describe, ok := req.(*kmsg.DescribeQuorumRequest); !ok || client.Tag(&describe.UnknownTags, factsTag) == nil {
+		return finish, ready
+	}
+	return func() (kmsg.Response, error) {
+		resp, err := finish()
+		if described, ok := resp.(*kmsg.DescribeQuorumResponse); ok && described.ErrorCode == 0 { // it is permitted
+			text, _ := json.Marshal(n.ownFacts()) // plain data
+			described.UnknownTags.Set(factsTag, text)
+		}
+		return resp, err
+	}, ready
+}
+
+func (n *Node) ownFacts() httpapi.NodeFacts {
+	f := httpapi.NodeFacts{
+		ID: n.controller.NodeID(), ClusterID: n.log.ClusterID(), NamedVoters: n.settings.NamedVoters(),
+		FreeBytes: n.log.Metrics().FreeBytes, DiskFull: n.log.Full(),
+		Certificates: n.security.Expiries(), OldControllers: n.runningOldControllers(),
+	}
+	if f.Active = n.controller.Active(); f.Active {
+		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()
+		maps.DeleteFunc(f.SilentBrokers, func(_ int32, silent bool) bool { return !silent })
+		n.log.Progress(func(id int32, _ records.UUID, voter bool, _ int64, _, _ time.Time) {
+			if !voter {
+				f.Learners = append(f.Learners, id)
+			}
+		})
+	}
+	return f
+}
+
+// surveys lets requests share the work of asking the voters.
+type surveys struct {
+	running sync.Mutex
+	began   time.Time
+	facts   httpapi.Facts
+}
+
+// facts returns facts that are not older than the call. Only one survey runs at a time, however
+// many clients ask.
+func (n *Node) facts(ctx context.Context) (httpapi.Facts, error) {
+	s, asked := &n.surveys, time.Now()
+	s.running.Lock()
+	defer s.running.Unlock()
+	if s.began.After(asked) || ctx.Err() != nil {
+		return s.facts, ctx.Err()
+	}
+	began := time.Now()
+	if facts := n.survey(ctx); ctx.Err() == nil {
+		s.began, s.facts = began, facts
+	}
+	return s.facts, ctx.Err()
+}
+
+// reply is what a voter has said.
+type reply struct {
+	httpapi.MemberFacts
+	quorum *client.Quorum // nil: it does not lead
+}
+
+// survey asks the voters, and lets this node catch up with the leader.
+func (n *Node) survey(ctx context.Context) httpapi.Facts {
+	addrs := map[int32]string{}
+	for _, v := range n.log.Voters() {
+		addrs[v.ID] = net.JoinHostPort(v.Endpoints[0].Host, strconv.Itoa(int(v.Endpoints[0].Port)))
+	}
+	replies := map[int32]*reply{}
+	n.askAll(ctx, addrs, replies)
+	var q *client.Quorum
+	for _, r := range replies {
+		if r.quorum != nil && (q == nil || r.quorum.Epoch > q.Epoch) {
+			q = r.quorum
+		}
+	}
+	f := httpapi.Facts{ClusterID: n.log.ClusterID()}
+	f.NodeID, f.LeaderID = n.controller.NodeID(), -1
+	if q == nil {
+		for _, r := range replies {
+			f.Members = append(f.Members, r.MemberFacts)
+		}
+	} else {
+		f.LeaderID, f.Members = q.Leader, n.membersOf(ctx, q, replies)
+		waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		f.Stale = !n.log.Member() || n.controller.WaitFor(waiting, q.End) != nil
+	}
+	slices.SortStableFunc(f.Members, func(a, b httpapi.MemberFacts) int { return cmp.Compare(a.ID, b.ID) })
+	f.Time = time.Now().UTC().Truncate(time.Millisecond)
+	return f
+}
+
+// membersOf returns the members as the leader knows them. This node may have known others.
+func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int32]*reply) (all []httpapi.MemberFacts) {
+	addrs := map[int32]string{}
+	for _, v := range q.Voters() {
+		if r := replies[v.ID]; r == nil || !r.Reachable && r.Address != v.Address() {
+			addrs[v.ID] = v.Address()
+		}
+	}
+	n.askAll(ctx, addrs, replies)
+	var learners []int32
+	if leader := replies[q.Leader]; leader != nil && leader.Node != nil {
+		learners = leader.Node.Learners
+	}
+	for _, member := range q.Members {
+		var m httpapi.MemberFacts
+		switch {
+		case member.Votes:
+			m = replies[member.ID].MemberFacts
+		case slices.Contains(learners, member.ID):
+			m.ID, m.Role, m.Reachable = member.ID, "observer", member.Lag >= 0
+		default:
+			continue
+		}
+		if m.Lag, m.CaughtUp = member.Lag, member.CaughtUp(); member.Leads {
+			m.Role = "leader"
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// askAll asks some voters at once, and adds their replies.
+func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[int32]*reply) {
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for id, addr := range addrs {
+		r := new(reply)
+		r.ID, r.Address, r.Role, r.Lag = id, addr, "voter", -1
+		replies[id] = r
+		asking.Go(func() {
+			if err := n.ask(ctx, r); err != nil {
+				var invalid x509.CertificateInvalidError
+				r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// ask fills a reply, and returns the reason if it lacks the facts of the node.
+func (n *Node) ask(ctx context.Context, r *reply) error {
+	req := client.NewDescribeQuorum()
+	req.UnknownTags.Set(factsTag, []byte{1})
+	answer, err := n.request(ctx, r.ID, r.Address, req)
+	if err != nil {
+		return err
+	}
+	resp := answer.(*kmsg.DescribeQuorumResponse)
+	var facts *httpapi.NodeFacts
+	if json.Unmarshal(client.Tag(&resp.UnknownTags, factsTag), &facts) != nil {
+		facts = nil
+	}
+	if facts != nil && (facts.ID != r.ID || facts.ClusterID != n.log.ClusterID()) {
+		return fmt.Errorf("node %d of cluster %.40s answers instead", facts.ID, facts.ClusterID)
+	}
+	r.Reachable, r.Node = true, facts
+	if q := new(client.Quorum); q.Fill(resp) == nil && q.Leader == r.ID {
+		r.quorum = q
+	}
+	if facts == nil {
+		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("it runs an older YAKt"))
+	}
+	return nil
+}
+
+// request sends a request to a controller, which may be this one.
+func (n *Node) request(ctx context.Context, id int32, addr string, req kmsg.Request) (kmsg.Response, error) {
+	if id == n.controller.NodeID() {
+		finish, _ := n.Begin(ctx, access.Caller{Internal: true}, req)
+		return finish()
+	}
+	conn, err := n.security.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return wire.Ask(ctx, conn, "yakt-controller", req)
+}
+
+// cause returns the text of an error without the addresses of the connection.
+func cause(err error) string {
+	for failed := new(net.OpError); errors.As(err, &failed); {
+		err = failed.Err
+	}
+	if timeout := interface{ Timeout() bool }(nil); errors.As(err, &timeout) && timeout.Timeout() {
+		return fmt.Sprintf("no answer within %v", factsTimeout)
+	}
+	return err.Error()
+}

@@ -1,0 +1,272 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+const (
+	// stuckAfter is how long the reassignment of one partition may take. Controllers cannot see its
+	// progress.
+	stuckAfter = time.Hour
+	// maxMoving limits the reassignments whose age one answer looks up.
+	maxMoving = 1000
+)
+
+// states has the states, the worst first.
+var states = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Reassigning, Well}
+
+func (s State) severity() Severity {
+	switch s {
+	case Offline, BelowMinISR:
+		return Failure
+	case Stuck, UnderReplicated:
+		return Warning
+	}
+	return OK
+}
+
+// predicate says of n partitions that they are in this state.
+func (s State) predicate(n int) string {
+	if s == Offline {
+		return plural(n, "has", "have") + " no leader"
+	}
+	return plural(n, "is ", "are ") + map[State]string{
+		BelowMinISR: "below min.insync.replicas", Stuck: "stuck in a reassignment",
+		UnderReplicated: "under-replicated", Reassigning: "being reassigned", Well: "healthy",
+	}[s]
+}
+
+// partition is a partition with its state. It is valid until the next one is judged.
+type partition struct {
+	*image.Partition
+	topic  *image.Topic
+	id     int32
+	margin query.Margin
+	state  State
+}
+
+func (p *partition) name() string { return fmt.Sprintf("%s-%d", p.topic.Name, p.id) }
+
+// judge finds the state of a partition.
+func (c *cluster) judge(t *image.Topic, id int32, in *image.Partition) partition {
+	p := partition{in, t, id, c.marginOf(t, in), Well}
+	switch {
+	case !p.HasLeader():
+		p.state = Offline
+	case len(p.ISR) < p.margin.Needed:
+		p.state = BelowMinISR
+	case !p.Reassigning():
+		if len(p.ISR) < len(p.Replicas) {
+			p.state = UnderReplicated
+		}
+	case c.blocked(&p) || c.overdue[events.PartitionID{Topic: t.Name, Partition: id}]:
+		p.state = Stuck
+	case slices.ContainsFunc(p.Replicas, func(id int32) bool { return !p.InISR(id) && !slices.Contains(p.Adding, id) }):
+		p.state = UnderReplicated
+	default:
+		p.state = Reassigning
+	}
+	return p
+}
+
+// holdsUp reports whether a reassignment cannot end without a replica. One that shrinks the
+// partition waits for all replicas that remain.
+func (p *partition) holdsUp(id int32) bool {
+	return !p.InISR(id) && (slices.Contains(p.Adding, id) ||
+		len(p.Adding) < len(p.Removing) && !slices.Contains(p.Removing, id))
+}
+
+// blocked reports whether a reassignment waits for a replica that cannot catch up.
+func (c *cluster) blocked(p *partition) bool {
+	return slices.ContainsFunc(p.Replicas, func(id int32) bool { return p.holdsUp(id) && !c.canServe(p, id) })
+}
+
+// canServe reports whether the broker and the log directory of a replica are online.
+func (c *cluster) canServe(p *partition, id int32) bool {
+	b := c.able[id]
+	dir, ok := p.Directory(id)
+	return b != nil && ok && b.HasOnlineDir(dir)
+}
+
+// waitsFor appends the brokers that have to return or catch up. An offline partition needs one of
+// them, by the rules of plan's elections.
+func (p *partition) waitsFor(ids []int32) []int32 {
+	switch {
+	case p.state == Offline && len(p.ISR) > 0:
+		return append(ids, p.ISR...)
+	case p.state == Offline && len(p.ELR) > 0:
+		return append(ids, p.ELR...)
+	case p.state == Offline && len(p.LastKnownELR) == 1:
+		return append(ids, p.LastKnownELR...)
+	case p.state == Offline:
+		return ids
+	}
+	for _, id := range p.Replicas {
+		if p.state == Stuck && p.holdsUp(id) || p.state != Stuck && !p.InISR(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// group collects the partitions of one state.
+type group struct {
+	listed   []Partition
+	total    int
+	waitsFor map[int32]bool
+	scratch  []int32
+}
+
+// groups has a group for each of states.
+type groups [len(states)]group
+
+func (all *groups) of(s State) *group { return &all[slices.Index(states[:], s)] }
+
+func (c *cluster) collect(all *groups, p *partition) {
+	g := all.of(p.state)
+	if g.total++; g.total == 1 {
+		g.waitsFor = map[int32]bool{}
+	}
+	g.scratch = p.waitsFor(g.scratch[:0])
+	for _, id := range g.scratch {
+		g.waitsFor[id] = true
+	}
+	if len(g.listed) < MaxListed && c.visible(p.topic) {
+		g.listed = append(g.listed, c.explain(p))
+	}
+}
+
+// scan judges some partitions. If the history then shows that a reassignment is overdue, it begins
+// again.
+func (c *cluster) scan(each func(func(*image.Topic, int32, *image.Partition) bool)) (*groups, *nextFailure) {
+	found, next := new(groups), &nextFailure{risks: map[int32]*query.StopRisk{}}
+	var moving []events.PartitionID
+	each(func(t *image.Topic, id int32, in *image.Partition) bool {
+		p := c.judge(t, id, in)
+		if p.state != Well {
+			c.collect(found, &p)
+		}
+		if p.Reassigning() && len(moving) < maxMoving {
+			moving = append(moving, events.PartitionID{Topic: t.Name, Partition: id})
+		}
+		next.add(&p)
+		return true
+	})
+	if moving == nil || c.History == nil || c.overdue != nil {
+		return found, next
+	}
+	c.overdue = map[events.PartitionID]bool{}
+	starts := c.History.ReassignmentStarts(moving)
+	for _, id := range moving {
+		start := starts.Since // at the latest
+		if e, ok := starts.Events[id]; ok {
+			start = e.Time
+		}
+		if !start.IsZero() && c.Time.Sub(start) > stuckAfter {
+			c.overdue[id] = true
+		}
+	}
+	if len(c.overdue) == 0 {
+		return found, next
+	}
+	return c.scan(each)
+}
+
+// worst returns the first partitions of some groups, and the number of all.
+func worst(all []group) (listed []Partition, total int) {
+	listed = []Partition{}
+	for _, g := range all {
+		listed = append(listed, g.listed[:min(len(g.listed), MaxListed-len(listed))]...)
+		total += g.total
+	}
+	return listed, total
+}
+
+// summary describes the partitions of a state in a sentence.
+func (g *group) summary(s State) string {
+	text := amount(g.total, "partition") + " " + s.predicate(g.total)
+	if len(g.waitsFor) > 0 {
+		text += ", waiting for " + named("broker", slices.Sorted(maps.Keys(g.waitsFor)), "and")
+	}
+	return text + "."
+}
+
+// checkPartitions returns the worst partitions, and the number of all that are in trouble.
+func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
+	found, next := c.scan(c.img.EachPartition)
+	check := func(code string, s State, severity Severity, remedy string) {
+		g := found.of(s)
+		f := finding{total: g.total}
+		for _, p := range g.listed {
+			f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
+		}
+		all.add(code, severity, f, g.summary(s), remedy)
+	}
+	check("PARTITIONS_OFFLINE", Offline, Failure,
+		"Start these brokers with their data. `yakt why TOPIC` says what an unclean election would risk.")
+	check("PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure,
+		"Start these brokers, or find out why they lag. Until then, producers with acks=all fail.")
+	check("REASSIGNMENT_STUCK", Stuck, Warning, stuckRemedy)
+	check("PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, "Start these brokers, or find out why they lag.")
+	check("REASSIGNMENT_RUNNING", Reassigning, Note, "Wait until the new replicas have caught up.")
+	next.check(all)
+	return worst(found[:slices.Index(states[:], Reassigning)])
+}
+
+const stuckRemedy = "Start the brokers that it waits for, raise the replication throttle, " +
+	"or run `kafka-reassign-partitions.sh --cancel`."
+
+// nextFailure counts what the failure of one more broker would do.
+type nextFailure struct {
+	risks    map[int32]*query.StopRisk
+	degraded bool // a partition has lost its spare replica, as opposed to never having had one
+}
+
+func (n *nextFailure) add(p *partition) {
+	serving := p.margin.Serving
+	if len(serving) == 0 || len(serving) > max(p.margin.Needed, 1) || !p.HasLeader() {
+		return
+	}
+	n.degraded = n.degraded || len(serving) < len(p.Replicas)-len(p.Adding)
+	harm := p.margin.Harm(p.Partition, serving[0]) // the same for each
+	for _, id := range serving {
+		risk := n.risks[id]
+		if risk == nil {
+			risk = new(query.StopRisk)
+			n.risks[id] = risk
+		}
+		risk.Add(harm)
+	}
+}
+
+func (n *nextFailure) check(all *checks) {
+	var f finding
+	for _, id := range slices.Sorted(maps.Keys(n.risks)) {
+		f.addNode("broker", id, "without it, "+harms(*n.risks[id]))
+	}
+	severity, remedy := Note, "In production, give each topic more replicas than its min.insync.replicas."
+	if n.degraded {
+		severity, remedy = Warning, "Bring the missing replicas back before you stop a broker."
+	}
+	all.add("NEXT_BROKER_FAILURE", severity, f,
+		fmt.Sprintf("If %s fails, partitions go offline or refuse writes.", named("broker", f.ids, "or")), remedy)
+}
+
+// harms describes a risk as a part of a sentence.
+func harms(r query.StopRisk) string {
+	var words []string
+	if r.Offline > 0 {
+		words = append(words, amount(r.Offline, "partition")+" would have no in-sync replica")
+	}
+	if r.BelowMinISR > 0 {
+		words = append(words, amount(r.BelowMinISR, "partition")+" would be below min.insync.replicas")
+	}
+	return joined(words, "and")
+}

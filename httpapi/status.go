@@ -1,0 +1,135 @@
+package httpapi
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/httpapi/internal/health"
+)
+
+// The answers of /v1/health, /v1/why and /v1/can-stop, with the parts that commands show.
+type (
+	Health      = health.Report
+	HealthCheck = health.Check
+	Why         = health.Why
+	CanStop     = health.Stop
+)
+
+// What these answers need beside the image. See Config.Facts.
+type (
+	Facts       = health.Facts
+	MemberFacts = health.Member
+	NodeFacts   = health.Node
+)
+
+// maxStopping limits the ids of one question.
+const maxStopping = 1000
+
+func (s *Server) statusRoutes() []route {
+	return []route{{
+		method: "GET", pattern: "/v1/health", summary: "Check the health of the cluster",
+		description: "The status is 200 whatever the verdict, also without a majority.",
+		describes:   true, serve: s.getHealth, responses: jsonOf[Health](), problems: []int{http.StatusBadRequest},
+	}, {
+		method: "GET", pattern: "/v1/why/{topic}", summary: "Explain the state of a topic's partitions",
+		parameters: []param{
+			{name: "topic", schema: topicNameSchema()},
+			{name: "partition", description: "Explain only this one.", schema: integerIn(0, math.MaxInt32)},
+		},
+		read: s.getWhy, responses: jsonOf[Why](),
+	}, {
+		method: "GET", pattern: "/v1/can-stop", summary: "Ask whether brokers and controllers can stop together",
+		parameters: []param{{
+			name: "ids", description: "Node ids, with commas between them.", required: true,
+			schema: schema{Type: types{"string"}, Pattern: "^[0-9]{1,9}(,[0-9]{1,9})*$", MaxLength: 2*maxStopping - 1},
+		}},
+		describes: true, read: s.getCanStop, responses: jsonOf[CanStop](), problems: []int{http.StatusNotFound},
+	}}
+}
+
+// examine returns the input of package health. The image comes last, because a node may catch up
+// while it collects the facts.
+func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, error) {
+	if s.config.Facts == nil {
+		p := refuse(http.StatusServiceUnavailable, "This server does not know its quorum.")
+		return nil, Facts{}, health.Sight{}, p
+	}
+	facts, err := s.config.Facts(r.Context())
+	v := s.viewer(r)
+	configs := func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) }
+	return v.image, facts, health.Sight{Topic: v.topic, Configs: configs}, err
+}
+
+// getHealth answers without metadata too. A node that has restarted without a majority has none.
+func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) {
+	if p := checkParameters(r, nil); p != nil {
+		writeProblem(w, p)
+		return
+	}
+	img, facts, sight, err := s.examine(r)
+	if err != nil {
+		s.fail(w, r, err, unreadable())
+		return
+	}
+	writeJSON(w, http.StatusOK, health.Status(img, facts, sight))
+}
+
+func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
+	name, partition := parameter(r, "topic"), int32(health.AllPartitions)
+	if query := r.URL.Query(); query.Has("partition") {
+		n, err := strconv.ParseUint(query.Get("partition"), 10, 31)
+		if err != nil {
+			return badRequest("%s is not a partition; use a number from 0 on.", quoted(query.Get("partition")))
+		}
+		partition = int32(n)
+	}
+	if p := s.needs(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
+		return p
+	}
+	img, facts, sight, err := s.examine(r)
+	if err != nil {
+		return err
+	}
+	t, p := s.topicNamed(r, img, name)
+	if p != nil {
+		return p
+	}
+	if _, ok := t.Partition(partition); !ok && partition != health.AllPartitions {
+		return kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
+			"Topic %s has no partition %d; its last one is %d.", quoted(name), partition, t.NumPartitions()-1))
+	}
+	writeJSON(w, http.StatusOK, health.Explain(img, facts, sight, t, partition))
+	return nil
+}
+
+func (s *Server) getCanStop(w http.ResponseWriter, r *http.Request) error {
+	var ids []int32
+	for text := range strings.SplitSeq(r.URL.Query().Get("ids"), ",") {
+		id, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			return badRequest("%s is not a node id; name brokers and controllers as in ?ids=101,102.", quoted(text))
+		}
+		ids = append(ids, int32(id))
+	}
+	if len(ids) > maxStopping {
+		return badRequest("The request has %d ids; ask for at most %d.", len(ids), maxStopping)
+	}
+	img, facts, sight, err := s.examine(r)
+	if err != nil {
+		return err
+	}
+	answer, unknown := health.CanStop(img, facts, sight, ids)
+	if len(unknown) > 0 {
+		return kafkaProblem(kerr.ResourceNotFound,
+			fmt.Sprintf("Node %d is neither a registered broker nor a controller; check the id.", unknown[0]))
+	}
+	writeJSON(w, http.StatusOK, answer)
+	return nil
+}
