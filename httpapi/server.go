@@ -5,7 +5,7 @@
 //	routes.go          the table of routes, and the router that is made from it
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
 //	v1topics.go v1brokers.go    /v1/topics and /v1/brokers
-//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
+//	status.go past.go  /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	pages.go           paging and search for their lists
 //	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1

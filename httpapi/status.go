@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -62,6 +63,9 @@ func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, er
 		return nil, Facts{}, health.Sight{}, p
 	}
 	facts, err := s.config.Facts(r.Context())
+	if s.config.History != nil {
+		facts.History = past{r.Context(), s.config.History, time.Now().Add(lookupTimeout)}
+	}
 	v := s.viewer(r)
 	configs := func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) }
 	return v.image, facts, health.Sight{Topic: v.topic, Configs: configs}, err

@@ -157,7 +157,9 @@ var mayImport = map[string][]string{
 	"controller/internal/fair":      {},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
-	"httpapi/internal/health":       {"records", "controller/events", "controller/image", "controller/query"},
+	"httpapi/internal/health": {
+		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
+	},
 	"httpapi": {
 		"httpapi/internal/health",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",

@@ -28,10 +28,14 @@ type Flags struct {
 	Server        string        `aliases:"from" placeholder:"HOST:PORT,…" help:"${server_help}"`
 	Timeout       time.Duration `default:"30s" help:"Fail after this time without a leader (default: 30s)."`
 	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
+
+	local bool // Server is the default
 }
 
-// OrLocal returns flags whose server defaults to a node that runs here without flags.
+// OrLocal returns flags whose server defaults to a node that runs here without flags, or to
+// the controller whose own file is the --command-config.
 func (f Flags) OrLocal() Flags {
+	f.local = f.local || f.Server == ""
 	f.Server = cmp.Or(f.Server, config.Default().Addr)
 	return f
 }
@@ -45,6 +49,7 @@ type Client struct {
 	Waiting io.Writer       // gets a line if Describe has to wait; may be nil
 
 	hasConfig bool
+	own       string // the address in a controller's own file
 }
 
 // Client checks the flags and reads the file of --command-config.
@@ -59,6 +64,9 @@ func (f Flags) Client() (*Client, error) {
 		if err := c.load(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
 			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
 		}
+	}
+	if f.local && c.own != "" {
+		c.Servers = []string{c.own}
 	}
 	return c, nil
 }

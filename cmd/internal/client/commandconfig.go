@@ -16,7 +16,7 @@ import (
 	"yakt/wire/ssl"
 )
 
-// load reads a file that Kafka's tools take as --command-config.
+// load reads a file that Kafka's tools take as --command-config, or that of a controller.
 func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 	list, err := source.Read(source.Input{File: file, Environ: environ, Client: true})
 	if err != nil {
@@ -24,6 +24,11 @@ func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 	}
 	values := config.NewValues(list)
 	keys := values.Properties()
+	if isControllers(keys) {
+		if s, err := config.Load(config.Flags{Config: file, Sources: config.Sources{Environ: environ}}); err == nil {
+			return c.actAs(s)
+		}
+	}
 	unused, err := removeUnused(keys)
 	if err = errors.Join(list.Check(unused), err); err == nil {
 		err = c.secure(keys, values.InUTF8())

@@ -46,6 +46,9 @@ func (l *Listener) User() string {
 	return l.login.User()
 }
 
+// Login returns the credentials of this node at other controllers. Nil: its certificate is enough.
+func (l *Listener) Login() *Login { return l.login }
+
 // clientID names this node in its requests to other controllers.
 const clientID = "yakt-controller"
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 const healthPath = "/v1/health"
 
 // pace is the time between two questions of --watch and --wait.
-var pace = time.Second
+const pace = time.Second
 
 // Status prints the health of a cluster.
 type Status struct {
@@ -122,10 +123,10 @@ func over(ctx context.Context) bool {
 	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
 }
 
-// hopeless reports whether an error is that of a wrong command line.
+// hopeless reports whether an error is that of wrong credentials.
 func hopeless(err error) bool {
 	p := new(client.Problem)
-	return errors.As(err, &p) && p.Status == 401
+	return errors.As(err, &p) && p.Status == http.StatusUnauthorized
 }
 
 // watch prints each new status, until ctx ends.

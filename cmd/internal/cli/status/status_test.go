@@ -1,0 +1,147 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/node"
+	"yakt/controller/access"
+	"yakt/controller/plan"
+	"yakt/integration/harness"
+	"yakt/raftlog"
+)
+
+func at(addrs ...string) client.Flags {
+	return client.Flags{Server: strings.Join(addrs, ","), Timeout: time.Minute}
+}
+
+// expect runs a command until it has an exit code and has printed some fragments.
+func expect(t *testing.T, c cli.Command, code int, fragments ...string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "the command says "+strings.Join(fragments, ", "), func() error {
+		var out strings.Builder
+		err := cmdtest.Execute(t, c, &out)
+		exit, _ := errors.AsType[cli.Exit](err)
+		text := out.String() + exit.Error()
+		for _, fragment := range fragments {
+			if exit.Code != code || !strings.Contains(text, fragment) || strings.Contains(text, "\x1b") {
+				return errors.Join(errors.New(text), err)
+			}
+		}
+		return nil
+	})
+}
+
+func fence(t *testing.T, n *node.Node, fenced bool) {
+	change := plan.RegistrationChange{BrokerID: 101, Fenced: &fenced}
+	r, err := n.Controller().ChangeRegistration(t.Context(), access.Caller{}, change)
+	if err != nil || r.Refusal != nil {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+// writerFunc takes each piece of a stream.
+type writerFunc func(string)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
+	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1, Rack: new("a\x1b[2J")}
+	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	cmdtest.CreateTopicOn(t, n.Controller(), "t", 101)
+	flags := at(harness.FreeAddr(t), addr)
+	expect(t, &Status{Flags: flags}, 0, "OK: The cluster is healthy")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"1,101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"7"}}, 3, "Node 7 is neither")
+	expect(t, &Why{Flags: flags, Topic: "t", Partition: new(uint32(1))}, 3, "has no partition 1")
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var lines []string
+	watch := &Status{Flags: flags, Format: cli.Format{JSON: true}, Watch: true}
+	err := cli.Execute(ctx, watch, writerFunc(func(l string) {
+		if lines = append(lines, l); len(lines) == 1 {
+			fence(t, n, true)
+		} else {
+			cancel()
+		}
+	}), io.Discard)
+	if err != nil || len(lines) != 2 || !strings.HasPrefix(lines[1], `{"verdict":"failure"`) {
+		t.Errorf("--watch printed %q: %v", lines, err)
+	}
+	expect(t, &Status{Flags: flags}, 2, "1 partition has no leader, waiting for broker 101", `rack a\x1b[2J, since 20`)
+	expect(t, &Why{Flags: flags, Topic: "t"}, 2, "Start broker 101", " ago), offset ")
+
+	err = cmdtest.Execute(t, &Status{Flags: flags, Wait: true}, writerFunc(func(text string) {
+		if strings.HasPrefix(text, "waiting") {
+			fence(t, n, false)
+		}
+	}))
+	if err != nil {
+		t.Errorf("--wait: %v", err)
+	}
+}
+
+// TestEachNodeKnowsTheFaultsOfAll gives the controllers certificates for one day. The commands use
+// the controllers' own file.
+func TestEachNodeKnowsTheFaultsOfAll(t *testing.T) {
+	properties := cmdtest.SecureFile(t, harness.NewCA(t))
+	var nodes []*node.Node
+	defer func() {
+		for _, n := range nodes {
+			cmdtest.StopNode(t, n)
+		}
+	}()
+	for id := int32(1); id <= 3; id++ {
+		s := cmdtest.Settings(t, properties)
+		s.NodeID, s.DataDir = id, t.TempDir()
+		if id > 1 {
+			s.Peers = []raftlog.Peer{{NodeID: 1, Addr: nodes[0].Addr()}}
+		}
+		if id == 3 {
+			s.HTTP = config.HTTPOff
+		}
+		n, _ := cmdtest.RunNode(t, s)
+		nodes = append(nodes, n)
+	}
+	file := filepath.Join(t.TempDir(), "controller.properties")
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	of := func(i int) client.Flags {
+		flags := at(nodes[i].Addr())
+		flags.CommandConfig = file
+		return flags
+	}
+	for i := range 2 {
+		expect(t, &Status{Flags: of(i)}, 1, "WARNING: Controllers 1, 2 and 3 have a certificate that expires")
+	}
+	expect(t, &Status{Flags: of(2)}, 3, "--http=off")
+	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 0, "safe to stop controller 1")
+	stopLast := func() {
+		cmdtest.StopNode(t, nodes[len(nodes)-1])
+		nodes = nodes[:len(nodes)-1]
+	}
+	stopLast()
+	expect(t, &Status{Flags: of(1)}, 1, "Controller 3 does not answer", "If controller 1 or 2 fails")
+	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 2, "1 of 3 voters would remain")
+	stopLast()
+	expect(t, &Status{Flags: of(0)}, 2, "NO_QUORUM: Only 1 of 3 voters answers")
+}
