@@ -117,7 +117,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 func (n *Node) openLog(ctx context.Context, c raftlog.Config) (err error) {
 	started := make(chan struct{})
 	if n.takeover != nil {
-		n.serveKafka(&front{n.takeover.Signpost, n.controller, started})
+		n.serveKafka(&front{n.takeover.Signpost, n, started})
 		err = n.takeOver(ctx, &c)
 	}
 	if err == nil {
@@ -130,7 +130,7 @@ func (n *Node) openLog(ctx context.Context, c raftlog.Config) (err error) {
 	n.startHistory()
 	n.security.Users.SetLog(n.log)
 	if close(started); n.kafka == nil {
-		n.serveKafka(n.controller)
+		n.serveKafka(n)
 	}
 	return nil
 }
