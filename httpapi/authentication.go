@@ -90,8 +90,8 @@ func (s *Server) loginAgain(r *http.Request, logins *Logins) func() error {
 // needsCurrentACLs reports whether an outdated node has to refuse a request. The leader believes
 // the principal of a forwarded change, so a deleted user must not get that far.
 func (s *Server) needsCurrentACLs(r *http.Request, authenticated bool) bool {
-	if r.URL.Path == metricsPath {
-		return false // operators need them most while the quorum has no leader
+	if r.URL.Path == metricsPath || isPage(r.URL.Path) {
+		return false // operators need both most while the quorum has no leader
 	}
 	from := senderOf(r)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead

@@ -53,14 +53,14 @@ func (s *Server) probeRoutes() []route {
 	})
 }
 
-// started passes on only health checks and metrics while the node is starting.
+// started passes on only health checks, metrics and the web page while the node is starting.
 func (s *Server) started(next http.Handler) http.Handler {
 	if s.config.Starting == nil {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := s.config.Starting()
-		if path := r.URL.Path; err == nil || isPublic(path) || path == metricsPath {
+		if path := r.URL.Path; err == nil || isPublic(path) || isPage(path) || path == metricsPath {
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -22,6 +22,7 @@ func (s *Server) table() []route {
 		s.probeRoutes(),
 		s.profileRoutes(),
 		s.openAPIRoutes(),
+		s.pageRoutes(),
 	)
 }
 

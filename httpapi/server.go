@@ -11,6 +11,7 @@
 //	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
 //	events.go eventstream.go    /v1/events, as pages and as server-sent events
+//	webpage.go         the web page, from internal/page
 //	pprof.go           Go's profiler, only for this machine
 //	metrics.go         counts responses
 //	browsers.go        refuses pages of other sites

@@ -160,8 +160,9 @@ var mayImport = map[string][]string{
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
 	},
+	"httpapi/internal/page": {},
 	"httpapi": {
-		"httpapi/internal/health",
+		"httpapi/internal/health", "httpapi/internal/page",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
 		"controller/events", "controller/query",
 		"wire/shares",
@@ -211,6 +212,7 @@ var mayImport = map[string][]string{
 	"integration/harness": {"records", "controller/image"},
 	"integration/apache":  {"records", "integration/harness"},
 	"integration/install": {"integration/apache", "integration/harness"},
+	"integration/browser": {"integration/apache", "integration/harness"},
 	"integration/clients": {"integration/harness"},
 	"integration/quorum":  {"integration/harness"},
 	"integration/perf":    {"records", "integration/apache", "integration/harness"},

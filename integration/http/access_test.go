@@ -117,6 +117,8 @@ var routes = map[string]struct {
 	"GET /v1/can-stop":    {url: "/v1/can-stop?ids=1"},
 
 	"GET /openapi.json": {url: "/openapi.json", own: true},
+	"GET /":             {url: "/", own: true},
+	"GET /page/{file}":  {url: "/page/main.js", own: true},
 
 	"GET /debug/pprof/*":       {url: "/debug/pprof/"},
 	"GET /debug/pprof/profile": {url: "/debug/pprof/profile?seconds=1"},

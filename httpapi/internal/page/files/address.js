@@ -1,0 +1,70 @@
+// Keeps the search, the filters and the open topic in the query of the page's address, so that a
+// link, a reload and the back button all work.
+
+import { h } from './dom.js';
+
+const watchers = [];
+
+export const parameter = (name) => new URLSearchParams(location.search).get(name) ?? '';
+
+// watch calls a function now, and whenever one of these parameters changes.
+export function watch(names, changed) {
+  let seen;
+  const check = () => {
+    const now = JSON.stringify(names.map(parameter));
+    if (now === seen) return;
+    seen = now;
+    changed();
+  };
+  watchers.push(check);
+  check();
+}
+
+// change sets parameters and keeps the others. An empty value removes one. Only a step can be undone
+// with the back button.
+export function change(values, { step = false } = {}) {
+  const query = new URLSearchParams(location.search);
+  for (const [name, value] of Object.entries(values)) {
+    if (value === '') query.delete(name);
+    else query.set(name, value);
+  }
+  const address = new URL(document.URL);
+  address.search = query;
+  address.hash = '';
+  history[step ? 'pushState' : 'replaceState'](null, '', address);
+  notify();
+}
+
+const notify = () => watchers.forEach((check) => check());
+
+// link returns a link that changes parameters.
+export const link = (values, ...children) => h('a', { href: `?${new URLSearchParams(values)}` }, children);
+
+export const topicLink = (name) => link({ show: name }, name);
+
+// bind keeps a field and the parameter of its name equal.
+export function bind(field) {
+  let typing;
+  const store = () => {
+    clearTimeout(typing);
+    change({ [field.name]: field.value.trim() });
+  };
+  field.addEventListener('input', () => {
+    clearTimeout(typing);
+    typing = setTimeout(store, 200);
+  });
+  field.addEventListener('change', store);
+  watch([field.name], () => {
+    if (field.value.trim() !== parameter(field.name)) field.value = parameter(field.name);
+  });
+}
+
+addEventListener('popstate', notify);
+addEventListener('submit', (event) => event.preventDefault());
+addEventListener('click', (event) => {
+  const target = event.target.closest('a[href^="?"]');
+  if (!target || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  event.preventDefault();
+  change(Object.fromEntries(new URLSearchParams(target.search)), { step: true });
+  if (target.hash) document.querySelector(target.hash).scrollIntoView({ block: 'nearest' });
+});

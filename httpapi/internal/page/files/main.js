@@ -1,0 +1,124 @@
+// Asks for the cluster's health, shows the verdict, and tells the other parts when to refresh.
+
+import { askForCredentials, get, noAnswer, Poller } from './api.js';
+import { brokers, showChecks, showControllers } from './cluster.js';
+import { byId, h, set, show } from './dom.js';
+import { nodeChanged } from './history.js';
+import { showTrouble } from './partitions.js';
+import { badge, button, number, onAction, time, visible } from './parts.js';
+import { topic, topics } from './topics.js';
+
+// icons has the color and the strokes of each tone.
+const icons = {
+  ok: ['#1a8a4a', 'M9 17l5 5 9-11'],
+  warning: ['#c77700', 'M16 8v10m0 6v.1'],
+  failure: ['#d1303a', 'M10 10l12 12m0-12L10 22'],
+  unknown: ['#6b7380', 'M11 12a5 5 0 1 1 7 4.5c-1.5.7-2 1.3-2 2.5m0 5.5v.1'],
+};
+
+let answered = 0; // when the last report arrived
+let seen = { outdated: false }; // by the other parts
+
+const health = new Poller({
+  every: 2000,
+  always: true, // the title and the icon matter most in a hidden tab
+  async load(signal) {
+    if (health.value && !health.problem && Date.now() - answered > 30000) health.fail(noAnswer); // the computer slept
+    const report = await get('v1/health', {}, signal);
+    answered = Date.now();
+    return report;
+  },
+  show({ value: report, problem }) {
+    // The style sheet takes the color out of whatever is not fresh.
+    const outdated = problem ? problem.status !== 403 : report.stale;
+    document.body.classList.toggle('outdated', outdated);
+    document.body.classList.toggle('silent', outdated && problem !== null);
+    showVerdict(judge(report, problem), report, problem);
+    showChecks(report);
+    showTrouble(report);
+    showControllers(report);
+    const now = { offset: report?.offset, status: problem?.status, outdated };
+    const changed = now.status !== seen.status || now.outdated !== seen.outdated;
+    if (changed) nodeChanged(outdated);
+    if (changed || now.offset !== seen.offset) [brokers, topics, topic].forEach((poller) => poller.soon());
+    seen = now;
+  },
+});
+
+// judge returns the verdict. It is only green for a fresh report.
+function judge(report, problem) {
+  const unknown = (word, title, text) => ({ tone: 'unknown', word, title, text });
+  switch (problem?.status) {
+    case undefined:
+      break;
+    case 0:
+      return unknown('No answer', `${report ? `Controller ${report.nodeId}` : 'This node'} does not answer`,
+        'The node is down, or this browser cannot reach it. The state of the cluster is unknown.');
+    case 401:
+      return unknown('Not signed in', 'You are not signed in', 'The node has not accepted your user and password.');
+    case 403:
+      return unknown('No permission', 'You may not see the health of this cluster', problem.message);
+    default:
+      return unknown('Unknown', 'This node cannot tell how the cluster is', problem.message);
+  }
+  const text = report.summary;
+  if (report.leaderId < 0) return { tone: 'failure', word: 'No majority', title: 'This node has no majority', text };
+  switch (report.verdict) {
+    case 'ok':
+      return { tone: 'ok', word: 'Healthy', title: 'The cluster is healthy', text: 'Nothing needs your attention.' };
+    case 'warning':
+      return { tone: 'warning', word: 'Warning', title: 'The cluster needs attention', text };
+    default:
+      return { tone: 'failure', word: 'Failure', title: 'The cluster has a failure', text };
+  }
+}
+
+function showVerdict({ tone, word, title, text }, report, problem) {
+  const name = `${word} · ${location.host} · YAKt`;
+  if (document.title !== name) document.title = name;
+  const [color, strokes] = icons[tone];
+  set(byId('icon'), 'href', `data:image/svg+xml,${encodeURIComponent(
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><circle cx="16" cy="16" r="16" fill="${color}"/>` +
+    `<path d="${strokes}" fill="none" stroke="#fff" stroke-width="4" stroke-linecap="round"/></svg>`)}`);
+
+  set(byId('verdict'), 'class', tone);
+  show(byId('state'), badge(tone, word));
+  show(byId('source'), report?.clusterId && `Cluster ${visible(report.clusterId)} · `,
+    report && `controller ${report.nodeId}`);
+  show(byId('verdict-words'), h('h1', null, title), h('p', null, visible(text)));
+  show(byId('verdict-more'), advice(report, problem), report?.offset > 0 && totals(report));
+}
+
+function advice(report, problem) {
+  if (problem?.status === 401) return h('p', null, button('sign-in', 'Sign in'));
+  const links = report && (problem || report.stale) && elsewhere(report);
+  return (problem || links) && h('p', null,
+    problem && ['This page keeps trying', report && [', and shows the last answer, from ', time(answered)], '. '],
+    links);
+}
+
+// elsewhere links to the pages of the other controllers, unless a proxy has served this one.
+function elsewhere({ controllers, nodeId }) {
+  const others = controllers.filter((c) => c.id !== nodeId && /^[\w.:[\]-]+$/.test(c.address));
+  const direct = location.pathname === '/' && controllers.some((c) => c.address.endsWith(`:${location.port}`));
+  return direct && others.length > 0 && ['You can also ask ', others.map((c, i) => [i > 0 && ' or ',
+    h('a', { href: `${location.protocol}//${c.address}/${location.search}` }, `controller ${c.id}`)]), '.'];
+}
+
+function totals({ controllers, counts }) {
+  const total = (name, value, of) => h('div', null, h('dt', null, name),
+    h('dd', null, number(value), of !== undefined && h('span', null, ` of ${number(of)}`)));
+  return h('dl.totals', null,
+    total('Controllers up', controllers.filter((c) => c.reachable).length, controllers.length),
+    total('Brokers active', counts.activeBrokers, counts.brokers),
+    total('Partitions in sync', counts.partitions - counts.troubled, counts.partitions),
+    total('Topics', counts.topics));
+}
+
+onAction(byId('verdict'), 'sign-in', () => {
+  askForCredentials();
+  health.now();
+});
+addEventListener('online', () => health.now());
+document.addEventListener('freeze', () => health.fail(noAnswer)); // the browser suspends this tab
+health.now();

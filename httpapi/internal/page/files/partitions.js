@@ -1,0 +1,57 @@
+// Shows partitions in trouble. Those of one topic that share their reason share a row.
+
+import { topicLink } from './address.js';
+import { byId, h, show } from './dom.js';
+import { badge, empty, heading, number, prose, time } from './parts.js';
+
+const states = {
+  offline: 'Offline',
+  'below-min-isr': 'Below min ISR',
+  'reassignment-stuck': 'Stuck',
+  'under-replicated': 'Under-replicated',
+  reassigning: 'Reassigning',
+};
+
+export const stateBadge = ({ severity, state }) => badge(severity === 'ok' ? 'note' : severity, states[state] ?? state);
+
+export function showTrouble(report) {
+  const [listed, total] = [report?.partitions ?? [], report?.counts.troubled ?? 0];
+  byId('trouble').hidden = total === 0;
+  const rows = findings(listed, false);
+  const first = 3;
+  show(byId('trouble'), heading('Partitions in trouble', number(total)),
+    h('ul.rows', null, rows.slice(0, first)),
+    rows.length > first && h('details.more', null,
+      h('summary', null, `${rows.length - first} more`), h('ul.rows', null, rows.slice(first))),
+    total > listed.length && empty(`${number(total - listed.length)} more are not listed here. `,
+      'Open a topic to see its own.'));
+}
+
+// findings returns the rows for some partitions. In full, they include what to do.
+export function findings(partitions, full) {
+  const groups = new Map();
+  for (const p of partitions) {
+    const key = JSON.stringify([p.topic, p.state, p.reason, full && p.remedy]);
+    groups.set(key, [...groups.get(key) ?? [], p]);
+  }
+  return [...groups].map(([key, group]) => {
+    const [p] = group;
+    const numbers = group.map((one) => one.partition);
+    const shown = full ? numbers : numbers.slice(0, 8);
+    return h('li.finding', { key }, stateBadge(p), h('div', null,
+      h('p.title', null, !full && [topicLink(p.topic), ' '], h(full ? 'span' : 'span.faint', null,
+        `${full ? 'P' : 'p'}artition${numbers.length > 1 ? 's' : ''} ${shown.join(', ')}`,
+        numbers.length > shown.length && ` and ${numbers.length - shown.length} more`)),
+      h('p', null, p.reason),
+      full && p.remedy && h('p', null, prose(p.remedy)),
+      full && p.uncleanElection && h('p.faint', null,
+        `An unclean election${group.length > 1 ? ` for partition ${p.partition}` : ''}: `, prose(p.uncleanElection)),
+      lastChange(group, full)));
+  });
+}
+
+function lastChange(group, full) {
+  const changes = group.map((p) => p.lastChange).filter(Boolean).sort((a, b) => b.offset - a.offset);
+  if (changes.length === 0) return full && h('p.faint', null, 'The history of this node lacks the last change.');
+  return h('p.faint', null, 'Last change at ', time(changes[0].time), full && [': ', changes[0].cause]);
+}

@@ -1,0 +1,117 @@
+// The small parts that all sections share.
+
+import { h } from './dom.js';
+
+const numbers = new Intl.NumberFormat('en');
+const clock = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
+const calendar = new Intl.DateTimeFormat('en', { dateStyle: 'medium' });
+
+export const number = (n) => numbers.format(n);
+
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
+
+export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export const day = (when) => calendar.format(new Date(when));
+
+// time shows a moment in the browser's time zone, with its date unless that is today.
+export function time(when, { dated = day(when) !== day(Date.now()) } = {}) {
+  const date = new Date(when);
+  return h('time', { datetime: date.toISOString(), title: date.toISOString() },
+    (dated ? `${day(date)}, ` : '') + clock.format(date));
+}
+
+// plain isolates a stranger's text, and spells out the characters that would be invisible or
+// reverse their surroundings.
+export const plain = (text) => h('bdi', null, visible(text));
+
+export const visible = (text) =>
+  text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);
+
+// prose shows a remedy, in which backquotes enclose commands.
+export const prose = (text) => visible(text).split('`').map((part, i) => (i % 2 ? h('code', null, part) : part));
+
+export const ids = (brokers) => (brokers?.length ? brokers.join(', ') : 'none');
+
+// badge shows a state by shape, color and word. The tone is ok, note, warning, failure or unknown.
+export const badge = (tone, text) => h('span', { class: `badge ${tone}` }, text);
+
+export const heading = (title, remark) =>
+  h('div.heading', null, h('h2', null, title), remark && h('span.faint', null, remark));
+
+export const empty = (...text) => h('p.empty', null, text);
+
+// notice says why a section lacks its content or is out of date.
+export function notice(problem, outdated) {
+  if (!problem) return null;
+  const cause = { 401: 'You are not signed in.', 403: 'You may not see this.' }[problem.status];
+  return h('p.notice', { key: 'notice' }, cause && h('strong', null, `${cause} `),
+    problem.status !== 401 && plain(problem.message), outdated && ' This is the last known state.');
+}
+
+// table has columns such as 'Leaders.number', whose classes go to their cells. A row is a key and
+// its cells.
+export function table(columns, rows) {
+  const parsed = columns.map((column) => column.split('.'));
+  const cell = (tag, i, content) =>
+    h([tag, ...parsed[i].slice(1)].join('.'), { scope: tag === 'th' && 'col' }, content);
+  return h('div.table', { key: 'table' }, h('table', null,
+    h('thead', null, h('tr', null, parsed.map(([title], i) => cell('th', i, title)))),
+    h('tbody', null, rows.map(([key, ...cells]) => h('tr', { key }, cells.map((c, i) => cell('td', i, c)))))));
+}
+
+// facts lists pairs of a name and a value, without those that have no value.
+export const facts = (pairs) => h('dl.facts', null,
+  pairs.filter(([, value]) => value).map(([name, value]) => [h('dt', null, name), h('dd', null, value)]));
+
+// onAction calls a function when a button of that action is pressed inside an element.
+export function onAction(element, action, pressed) {
+  element.addEventListener('click', (event) => {
+    const target = event.target.closest(`[data-action="${action}"]`);
+    if (target && target.getAttribute('aria-disabled') !== 'true') pressed();
+  });
+}
+
+// button stays focusable while it is disabled, so that the keyboard keeps its place.
+export const button = (action, text, enabled = true) =>
+  h('button', { type: 'button', key: action, 'data-action': action, 'aria-disabled': !enabled && 'true' }, text);
+
+// Pager steps through a list whose pages each name the cursor of the next.
+export class Pager {
+  #size;
+  #cursors = [];
+  #next = null;
+
+  constructor(element, size, turned) {
+    this.#size = size;
+    onAction(element, 'previous', () => {
+      this.#cursors.pop();
+      this.#next = null;
+      turned();
+    });
+    onAction(element, 'next', () => {
+      if (this.#next === null) return; // the page is still loading
+      this.#cursors.push(this.#next);
+      this.#next = null;
+      turned();
+    });
+  }
+
+  get query() {
+    return { limit: this.#size, after: this.#cursors.at(-1) };
+  }
+
+  reset() {
+    this.#cursors = [];
+    this.#next = null;
+  }
+
+  buttons({ total, next }) {
+    this.#next = next;
+    const page = this.#cursors.length + 1;
+    const pages = next === null ? page : Math.max(page + 1, Math.ceil(total / this.#size));
+    return pages > 1 && h('div.pager', { key: 'pager' },
+      h('span.faint', null, `Page ${number(page)} of ${number(pages)}`),
+      button('previous', 'Previous', page > 1), button('next', 'Next', next !== null));
+  }
+}

@@ -1,0 +1,41 @@
+// Package page has the web page of a node. Its files are served as they are, without a build step.
+// They use relative addresses only, so a proxy may put them below any path.
+//
+//	index.html style.css  the frame and its look
+//	main.js        the verdict, also in the title and the icon; tells the other parts to refresh
+//	cluster.js     checks, controllers and brokers
+//	partitions.js  partitions in trouble
+//	topics.js      the list of topics, and one topic in a dialog
+//	history.js     the live history
+//	api.js         requests, polling and the stream of events
+//	address.js     the state in the page's address
+//	dom.js         builds elements from text, and updates them in place
+//	parts.js       numbers, times, badges, tables and paging
+package page
+
+import (
+	"embed"
+	"path"
+)
+
+// Policy is the page's Content-Security-Policy. It allows no inline code, no other host, and no
+// assignment of markup by a script. Icons are data URLs, because they must change when the node
+// is down.
+const Policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; " +
+	"trusted-types 'none'"
+
+// Index is the name of the page itself.
+const Index = "index.html"
+
+//go:embed files
+var files embed.FS
+
+// mediaTypes replaces package mime, whose answers depend on the machine.
+var mediaTypes = map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
+
+// File returns a file of the page with its Content-Type.
+func File(name string) (text []byte, contentType string, ok bool) {
+	text, err := files.ReadFile("files/" + name)
+	return text, mediaTypes[path.Ext(name)] + "; charset=utf-8", err == nil
+}

@@ -1,0 +1,17 @@
+// Package browser tests the web page in Chromium, against the built program.
+//
+//	chromium_test.go  starts and drives the browser
+//	page_test.go      failures, strangers' text, credentials and size
+//
+// All tests belong to the long suites. They are skipped without Debian's packages chromium and
+// libnss3-tools, or their equivalents.
+package browser
+
+import (
+	"os"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }

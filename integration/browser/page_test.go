@@ -1,0 +1,324 @@
+package browser
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/apache"
+	"yakt/integration/harness"
+)
+
+// serving has the verdicts of a cluster without a failure. The disk of this machine or a
+// short-lived certificate may cause a warning.
+var serving = []string{"Healthy", "Warning"}
+
+// waitVerdict waits until the title and the header both show one of some verdicts.
+func (c *chromium) waitVerdict(t testing.TB, words ...string) {
+	t.Helper()
+	c.wait(t, "document.title.split(' · ')[0] + '|' + document.getElementById('state').innerText",
+		fmt.Sprintf("is one of %q", words), func(got string) bool {
+			title, header, _ := strings.Cut(got, "|")
+			return title == header && slices.Contains(words, title)
+		})
+}
+
+// ask sends a request as a client with some id. It repeats the request until the response has no
+// error or one of an earlier success.
+func ask(t testing.TB, y *harness.Yakt, clientID string, req kmsg.Request) {
+	t.Helper()
+	harness.Eventually(t, patience, kmsg.NameForKey(req.Key()), func() error {
+		conn, err := y.Dial(t.Context(), clientID)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		resp, err := conn.Request(req)
+		switch resp := resp.(type) {
+		case *kmsg.CreateTopicsResponse:
+			for _, topic := range resp.Topics {
+				if err == nil && topic.ErrorCode != kerr.TopicAlreadyExists.Code {
+					err = kerr.ErrorForCode(topic.ErrorCode)
+				}
+			}
+		case *kmsg.CreateACLsResponse:
+			err = kerr.ErrorForCode(resp.Results[0].ErrorCode)
+		case *kmsg.DeleteACLsResponse:
+			err = kerr.ErrorForCode(resp.Results[0].ErrorCode)
+		}
+		return err
+	})
+}
+
+// topics returns a request for topics with one partition on one broker.
+func topics(broker int32, names ...string) *kmsg.CreateTopicsRequest {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.TimeoutMillis = 7, 30_000
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
+			Topic: name, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{broker}}},
+		})
+	}
+	return req
+}
+
+// register adds a broker that needs no heartbeats, so that no stall of the machine fences it.
+func register(t testing.TB, y *harness.Yakt, id int, rack string) {
+	t.Helper()
+	body := fmt.Sprintf(`{"brokerId": %d, "brokerHost": "127.0.0.1", "brokerPort": %d, "rackId": %q}`,
+		id, 20000+id, rack)
+	harness.Eventually(t, patience, "register a broker", func() error {
+		resp, err := y.Do("POST", "/register_broker", strings.NewReader(body))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return errors.New(resp.Status)
+		}
+		return nil
+	})
+}
+
+// behindProxy returns the address of a node's page below a path of a proxy.
+func behindProxy(t testing.TB, y *harness.Yakt) string {
+	t.Helper()
+	proxy := httptest.NewServer(http.StripPrefix("/kafka/one", &httputil.ReverseProxy{
+		Rewrite:  func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: y.Addr}) },
+		ErrorLog: log.New(io.Discard, "", 0),
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.URL + "/kafka/one/"
+}
+
+func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	file := filepath.Join(harness.TempDir(t), "controller.properties")
+	check(t, os.WriteFile(file, []byte("broker.session.timeout.ms=4000"), 0o644))
+	y := harness.StartYakt(t, "--config", file)
+	broker := apache.StartBroker(t, apache.Current, 101, y, apache.ByBootstrapServers(y),
+		"broker.heartbeat.interval.ms=500")
+	register(t, y, 102, "left")
+	broker.WaitUnfenced(t)
+	ask(t, y, "test", topics(101, "orders"))
+	ask(t, y, "test", topics(102, "payments"))
+
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitVerdict(t, serving...)
+	c.waitText(t, `#brokers [data-key="101"]`, "Active", "50%")
+	c.waitText(t, "#topics", "orders", "payments")
+	c.press(t, "/", "o", "r", "d")
+	c.waitFor(t, "location.search + ' ' + document.querySelectorAll('#topics tbody tr').length", "?search=ord 1")
+	c.press(t, "Tab")
+	c.run(t, `getSelection().selectAllChildren(document.querySelector('#brokers [data-key="101"] bdi'))`)
+	c.run(t, "window.iconBefore = document.getElementById('icon').href")
+
+	broker.Kill()
+	c.waitVerdict(t, "Failure")
+	c.waitText(t, `#brokers [data-key="101"]`, "Fenced")
+	c.waitText(t, "#checks", "PARTITIONS_OFFLINE")
+	c.waitText(t, "#trouble", "Offline", "orders", "101")
+	c.waitText(t, "#topics", "1 offline")
+	c.waitText(t, "#events", "Broker 101 was fenced")
+	c.waitFor(t, "iconBefore !== document.getElementById('icon').href", "true") // a reload would have lost it
+	c.waitFor(t, "document.activeElement.innerText + ' ' + getSelection()", "orders "+broker.Addr)
+
+	c.press(t, "Enter")
+	c.waitText(t, "#topic", "orders", "Why", "Offline")
+	c.waitFor(t, "location.search", "?search=ord&show=orders")
+	c.press(t, "Escape")
+	c.waitFor(t, "location.search + ' ' + document.activeElement.innerText", "?search=ord orders")
+
+	c.resize(t, 360, 740)
+	c.waitFor(t, "[document.documentElement, ...document.querySelectorAll('main .table')]"+
+		".every(e => e.scrollWidth <= e.clientWidth)", "true")
+}
+
+func TestPageShowsStrangersTextAsText(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	const markup = `<img src=x onerror="document.title='broken'"><b>&amp;</b>`
+	y := harness.StartYakt(t)
+	page := behindProxy(t, y)
+	c := startChromium(t, profile{}) // it ends before the proxy, which waits for its streams
+	register(t, y, 101, markup)
+	ask(t, y, markup, topics(101, "before"))
+
+	c.open(t, page)
+	c.waitText(t, "#brokers", markup)
+	c.waitText(t, "#events .event", "Topic before was created", markup)
+	ask(t, y, "\u202e"+markup+"\n\nevent: end\n\n", topics(101, "streamed"))
+	c.waitText(t, "#events .event", "Topic streamed was created", `\u{202e}`+markup)
+	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
+
+	c.open(t, page+"?"+url.Values{"show": {markup}, "search": {markup}, "principal": {markup}}.Encode())
+	c.waitText(t, "#topic", markup, "not a valid topic name")
+	c.waitText(t, "#events", "No event matches")
+	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
+
+	y.Kill()
+	c.waitVerdict(t, "No answer") // although the proxy answers
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, request := range c.requests {
+		if !strings.HasPrefix(request, page) {
+			t.Errorf("the page has requested %s", request)
+		}
+	}
+}
+
+func TestPageSaysWhatItsNodeCannotKnowAndRecovers(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	q := harness.StartQuorum(t)
+	own := q.Nodes[0]
+	register(t, own, 101, "left")
+	c.open(t, "http://"+own.Addr+"/")
+	c.waitVerdict(t, serving...)
+	c.waitText(t, "#controllers", "Controller 3", "Active", "Standby")
+
+	q.Nodes[1].Kill()
+	q.Nodes[2].Kill()
+	c.waitVerdict(t, "No majority")
+	c.waitText(t, `#controllers [data-key="2"]`, "No answer")
+	q.Nodes[1].Start(t)
+	q.Nodes[2].Start(t)
+	c.waitVerdict(t, serving...)
+
+	thaw, err := own.Process().Freeze() // its connections stay open
+	check(t, err)
+	c.waitVerdict(t, "No answer")
+	c.waitText(t, "#verdict", "Controller 1 does not answer", "ask controller 2 or controller 3")
+	c.waitFor(t, "[...document.querySelectorAll('#history-state .badge')].every(e => e.innerText !== 'Live')", "true")
+	check(t, thaw())
+	c.waitVerdict(t, serving...)
+
+	own.Kill()
+	c.waitVerdict(t, "No answer")
+	register(t, q.Nodes[1], 102, "right")
+	own.Start(t)
+	c.waitVerdict(t, serving...)
+	register(t, own, 103, "right")
+	c.waitText(t, "#events", "Broker 101 registered", "Broker 102 registered", "Broker 103 registered")
+	c.waitText(t, "#brokers", "102", "103")
+}
+
+func TestPageWorksWithPasswordsAndCertificates(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	for _, method := range harness.SecureMethods {
+		t.Run(method, func(t *testing.T) {
+			files := harness.NewSecured(t, method)
+			alice, args := profile{ca: files.CA, certificate: "alice"}, []string{"--config", files.File("controller")}
+			if method == "scram" {
+				alice, args = profile{ca: files.CA, user: files.Login(t, "alice").User}, append(args, files.AddUsers()...)
+			}
+			c := startChromium(t, alice)
+			y := harness.LaunchYakt(t, harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "yakt"), args...)
+			y.Login = files.Login(t, "admin")
+			y.WaitReady(t)
+			register(t, y, 101, "left")
+			ask(t, y, "test", topics(101, "orders", "salaries"))
+
+			c.open(t, "https://"+y.Addr+"/")
+			c.waitVerdict(t, "No permission")
+			c.waitText(t, "#brokers", "You may not see this")
+
+			grant := kmsg.NewPtrCreateACLsRequest()
+			grant.Version = 3
+			for kind, name := range map[kmsg.ACLResourceType]string{
+				kmsg.ACLResourceTypeCluster: "kafka-cluster", kmsg.ACLResourceTypeTopic: "orders",
+			} {
+				grant.Creations = append(grant.Creations, kmsg.CreateACLsRequestCreation{
+					ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+					Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationDescribe,
+					PermissionType: kmsg.ACLPermissionTypeAllow,
+				})
+			}
+			ask(t, y, "test", grant)
+			c.waitVerdict(t, serving...)
+			c.waitText(t, "#topics", "orders")
+			register(t, y, 102, "right")
+			c.waitText(t, "#events", "Topic orders was created", "Broker 102 registered", "User:admin")
+			c.waitText(t, "#brokers", "102")
+			c.waitFor(t, "document.body.textContent.includes('salaries')", "false")
+
+			revoke := kmsg.NewPtrDeleteACLsRequest()
+			revoke.Version = 3
+			revoke.Filters = []kmsg.DeleteACLsRequestFilter{{
+				ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+			}}
+			ask(t, y, "test", revoke)
+			c.waitVerdict(t, "No permission")
+			c.waitFor(t, "/orders|User:admin|right/.test(document.querySelector('main').textContent)", "false")
+
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if want := map[string]int{"scram": 1}[method]; c.prompts != want {
+				t.Errorf("the browser has asked for a password %d times, want %d", c.prompts, want)
+			}
+		})
+	}
+}
+
+func TestPageStaysSmallWithManyTopicsAndEvents(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t)
+	register(t, y, 101, "left")
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitText(t, "#history-state", "Live")
+	for i := range 20 {
+		var names []string
+		for j := range 5000 {
+			names = append(names, fmt.Sprintf("t%05d", 5000*i+j))
+		}
+		ask(t, y, "test", topics(101, names...))
+	}
+	c.waitText(t, "#topics", "100,000", "t00000", "Page 1 of 6,667")
+	c.waitText(t, "#events .event", "Topic t99999 was created")
+	c.waitFor(t, "document.querySelectorAll('*').length < 3000", "true")
+
+	c.run(t, `document.querySelector('#topics [data-action="next"]').click()`)
+	c.waitText(t, "#topics", "t00015", "Page 2 of")
+	c.press(t, "/", "t", "5", "4", "3", "2")
+	c.waitText(t, "#topics", "10 found", "t54320", "t54329")
+
+	// The history stands still for a reader.
+	c.run(t, `document.querySelector('[data-action="earlier"]').click()`)
+	c.waitText(t, "#events", "t99999", "t99900")
+	c.run(t, "document.getElementById('events').scrollTop = 300")
+	ask(t, y, "test", topics(101, "latest"))
+	c.waitText(t, "#history-new", "Show 1 new event")
+	c.waitFor(t, "document.getElementById('events').scrollTop", "300")
+	c.waitText(t, "#events .event", "t99999")
+	c.run(t, `document.querySelector('[data-action="newest"]').click()`)
+	c.waitText(t, "#events .event", "Topic latest was created")
+
+	c.open(t, "http://"+y.Addr+"/?topic=t00007&kind=topics")
+	c.waitText(t, "#events .event", "Topic t00007 was created")
+	c.waitFor(t, "document.querySelectorAll('.event').length + document.forms.filters.topic.value", "1t00007")
+	for _, kind := range []string{"deletions", "partitions", "brokers", "quorum", "configs", "security"} {
+		c.open(t, "http://"+y.Addr+"/?kind="+kind)
+		c.waitText(t, "#history-state", "Live") // the node knows all types of this kind
+	}
+}
