@@ -2,7 +2,9 @@ package clients
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -46,6 +48,24 @@ func TestServerWithJSONLogsPrintsNothingElse(t *testing.T) {
 	lines := logLines(t, p.Output().String())
 	if up := lines["controller is up"]; string(up["address"]) != `"`+addr+`"` || len(up["cluster"]) != 24 {
 		t.Errorf("the log lacks address and cluster id:\n%s", p.Output())
+	}
+}
+
+func TestSignpostWithJSONLogsPrintsNothingElse(t *testing.T) {
+	args := []string{"signpost", "-a", harness.FreeAddr(t), "--to", harness.StartYakt(t).Addr, "--log-format", "json"}
+	p := harness.StartProcess(t, "signpost", exec.Command(harness.Binary(t), args...))
+	harness.Eventually(t, supervisorTimeout, "the signpost has started", func() error {
+		if !strings.Contains(p.Output().String(), "redirects brokers") {
+			return errors.New(p.Output().String())
+		}
+		return nil
+	})
+	output, err := harness.RunYakt(t, args...)
+	if got := string(logLines(t, output)["exiting"]["err"]); err == nil || !strings.Contains(got, "in use") {
+		t.Errorf("a second signpost logs %q: %v", output, err)
+	}
+	if err := p.Stop(supervisorTimeout); err != nil || logLines(t, p.Output().String())["started"] == nil {
+		t.Errorf("the signpost has logged %s: %v", p.Output(), err)
 	}
 }
 

@@ -29,9 +29,18 @@ const (
 
 // object has the fields of the chart's objects that decide what a pod runs.
 type object struct {
-	Kind string
-	Data map[string]string
-	Spec struct {
+	Kind     string
+	Data     map[string]string
+	Metadata struct{ Labels map[string]string }
+	Spec     struct {
+		Selector struct {
+			Labels map[string]string `yaml:"matchLabels"`
+		}
+		Endpoints []endpoint
+		Ports     []struct {
+			Name   string
+			Target string `yaml:"targetPort"`
+		}
 		Ordinals     struct{ Start int }
 		Policy       string `yaml:"podManagementPolicy"`
 		PublishEarly bool   `yaml:"publishNotReadyAddresses"`
@@ -65,8 +74,10 @@ type podContainer struct {
 }
 
 type probe struct {
-	Get struct{ Path, Port string } `yaml:"httpGet"`
+	Get endpoint `yaml:"httpGet"`
 }
+
+type endpoint struct{ Path, Port string }
 
 // manifests has the objects of a rendered chart by their kind.
 type manifests map[string]object
@@ -201,14 +212,40 @@ func tlsSecret(t *testing.T) map[string]string {
 	return map[string]string{"ca.crt": certPEM, "tls.crt": certPEM, "tls.key": keyPEM, "both.pem": keyPEM + certPEM}
 }
 
-func TestChartPassesLint(t *testing.T) {
+func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
 	inCI(t)
 	run(t, "", "helm", "lint", "--strict", chart)
-	if _, stderr, err := try(t, "", "helm", "template", chart, "--set", "tls.secret=x"); err == nil {
-		t.Error("a mistyped value leaves the controllers without TLS")
-	} else {
-		mustContain(t, stderr, "secret")
+	for values, advice := range map[string]string{
+		"tls.secret=x":               "secret",
+		"tls.combinedKey=x":          "tls.secretName",
+		"resources.limit.memory=1Gi": "limit",
+		"replicas=5,shrinkFrom=5":    "shrinkFrom=0",
+		"port=8080":                  "healthPort",
+	} {
+		_, stderr, _ := try(t, "", "helm", "template", chart, "--set", values)
+		mustContain(t, stderr, advice)
 	}
+}
+
+// checkScrape follows the ServiceMonitor through the Service to the metrics of a pod.
+func (m manifests) checkScrape(t *testing.T, c *container) {
+	t.Helper()
+	monitor, service := m["ServiceMonitor"].Spec, m["Service"]
+	if len(monitor.Selector.Labels) == 0 || len(monitor.Endpoints) != 1 {
+		t.Fatalf("the ServiceMonitor has %+v", monitor)
+	}
+	for name, value := range monitor.Selector.Labels {
+		if service.Metadata.Labels[name] != value {
+			t.Errorf("the Service lacks the label %s=%s", name, value)
+		}
+	}
+	scrape := probe{Get: endpoint{Path: monitor.Endpoints[0].Path}}
+	for _, port := range service.Spec.Ports {
+		if port.Name == monitor.Endpoints[0].Port {
+			scrape.Get.Port = port.Target
+		}
+	}
+	m.waitForProbe(t, c, scrape, http.StatusOK)
 }
 
 func TestPodsOfTheChartFormAQuorum(t *testing.T) {
@@ -219,7 +256,7 @@ func TestPodsOfTheChartFormAQuorum(t *testing.T) {
 		"CombinedPEM": "tls.secretName=tls,tls.combinedKey=both.pem",
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, pods, secret := render(t, values), newPods(t, 3), tlsSecret(t)
+			m, pods, secret := render(t, values+",serviceMonitor.enabled=true"), newPods(t, 3), tlsSecret(t)
 			if m["StatefulSet"].Spec.Policy != "Parallel" || !m["Service"].Spec.PublishEarly {
 				t.Error("pods that are not ready cannot find each other")
 			}
@@ -232,6 +269,7 @@ func TestPodsOfTheChartFormAQuorum(t *testing.T) {
 				m.waitForProbe(t, c, m.container().Readiness, http.StatusOK)
 			}
 			waitForVoters(t, pods[0], values, 3)
+			m.checkScrape(t, pods[0])
 
 			pods[1].process.Kill()
 			pods[2].process.Kill()

@@ -58,6 +58,7 @@ func image(t *testing.T) imageConfig {
 type container struct {
 	name, host string
 	root       string // its files on this machine
+	network    *harness.Network
 	prefix     []string
 	env        map[string]string
 	mounts     map[string]string // the folder or file on this machine for each path
@@ -75,7 +76,7 @@ func newContainers(t *testing.T, n int) []*container {
 	}
 	var all []*container
 	for i := range n {
-		c := &container{env: map[string]string{}, mounts: map[string]string{}}
+		c := &container{network: network, env: map[string]string{}, mounts: map[string]string{}}
 		c.host, c.prefix = network.Node(i)
 		// buildah's default limits can be above those of this process.
 		c.name = run(t, "", buildah("from", "--pull-never", "--dns", "none",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
 
@@ -27,6 +28,27 @@ func composeVariables(t *testing.T, service string) map[string]string {
 		})
 	}
 	return variables
+}
+
+// checkComposeBroker runs the first broker of compose.yaml outside a container. hosts has pairs of a
+// controller's name and address.
+func checkComposeBroker(t *testing.T, y *harness.Yakt, hosts []string) {
+	t.Helper()
+	internal, published := harness.FreeAddr(t), harness.FreeAddr(t)
+	places := strings.NewReplacer(append(hosts, "//:9092", "//"+internal, "broker-1:9092", internal,
+		"//:9094", "//"+published, "localhost:19092", published, dataDir, harness.TempDir(t))...)
+	var properties []string
+	for name, value := range composeVariables(t, "broker-1") {
+		if key, ok := strings.CutPrefix(strings.ToLower(name), "kafka_"); ok {
+			properties = append(properties, strings.ReplaceAll(key, "_", ".")+"="+places.Replace(value))
+		} else if value != y.ClusterID {
+			t.Errorf("the broker has %s=%s, and the controllers the cluster id %s", name, value, y.ClusterID)
+		}
+	}
+	b := apache.StartBroker(t, apache.Current, 101, y, "", properties...)
+	b.Addr = published
+	b.WaitRunning(t)
+	b.Kill()
 }
 
 func TestImageIsSmallAndLikeApaches(t *testing.T) {
@@ -77,7 +99,7 @@ func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
 		q.Nodes = append(q.Nodes, harness.Attach(t, c.process, c.host+":9093", dataDir))
 	}
 	q.WaitVoters(t, 3)
-	checkBroker(t, q.Nodes...)
+	checkComposeBroker(t, q.Nodes[0], hosts)
 
 	first := containers[0] // it has started the cluster, and must not start another
 	first.process.Kill()
@@ -99,6 +121,7 @@ func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
 	const limit = `mount -t tmpfs tmpfs /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory
 		echo 500000000 | tee memory.max >memory/memory.limit_in_bytes; exec "$@"`
 	c.prefix = append(c.prefix, "unshare", "--mount", "--propagation", "private", "sh", "-ec", limit, "sh")
+	c.args = []string{"/etc/kafka/docker/run"} // a service may repeat the command of apache/kafka
 	c.start(t)
 	c.waitHealthy(t)
 	y := harness.Attach(t, c.process, c.host+":9093", "")
@@ -111,14 +134,17 @@ func TestContainerWithoutSettingsRunsWithinItsMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestContainerRefusesBrokersAndApachesData(t *testing.T) {
+func TestContainerRefusesBrokersAndUnusableVolumes(t *testing.T) {
 	inCI(t)
 	c := newContainers(t, 1)[0]
 	c.env = composeVariables(t, "controller-1")
 	c.env["KAFKA_PROCESS_ROLES"] = "broker,controller"
-	mustContain(t, c.refusal(t), "services:", "image: apache/kafka", "KAFKA_PROCESS_ROLES: broker\n")
+	mustContain(t, c.refusal(t), "\n  services:\n", "image: apache/kafka", "KAFKA_PROCESS_ROLES: broker\n")
 
 	c.env["KAFKA_PROCESS_ROLES"] = "controller"
+	c.mountFiles(t, dataDir, nil) // as Docker creates a folder of the host
+	mustContain(t, c.refusal(t), "permission denied", "chown -R 1000")
+
 	c.mountFiles(t, dataDir, map[string]string{
 		"meta.properties":                   "version=1\nnode.id=1\ncluster.id=" + c.env["CLUSTER_ID"] + "\n",
 		"__cluster_metadata-0/quorum-state": "{}",

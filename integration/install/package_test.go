@@ -16,6 +16,7 @@ import (
 
 const (
 	unitFile     = "/usr/lib/systemd/system/yakt.service"
+	dropIns      = "/etc/systemd/system/yakt.service.d"
 	settingsFile = "/etc/yakt/controller.properties"
 )
 
@@ -50,12 +51,23 @@ func (m machine) sh(t *testing.T, script string) string {
 	return run(t, "", append(m.enter, "sh", "-ec", script)...)
 }
 
+// checkUnit lets systemd judge the unit with its drop-ins.
+func (m machine) checkUnit(t *testing.T) {
+	t.Helper()
+	if complaints := m.sh(t, "systemd-analyze verify --recursive-errors=no "+unitFile+" 2>&1"); complaints != "" {
+		t.Error(complaints)
+	}
+	report := m.sh(t, "systemd-analyze security --offline=true --threshold=30 "+unitFile) // 3.0 of 10
+	t.Log(report[strings.LastIndex(report, "\n")+1:])
+}
+
 // startService runs the unit's command as the unit's user, and waits until it reports readiness.
 func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
 	t.Helper()
-	unit := m.sh(t, "cat "+unitFile)
+	unit := m.sh(t, "cat "+unitFile+"; cat "+dropIns+"/*.conf || true")
 	field := func(name string) string {
-		return regexp.MustCompile("(?m)^" + name + "=(.*)").FindStringSubmatch(unit)[1]
+		all := regexp.MustCompile("(?m)^"+name+"=(.*)").FindAllStringSubmatch(unit, -1)
+		return all[len(all)-1][1]
 	}
 	socket := filepath.Join(openDir(t), "notify")
 	notices, err := net.ListenPacket("unixgram", socket)
@@ -64,8 +76,8 @@ func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
 	}
 	t.Cleanup(func() { notices.Close() })
 	run(t, "", "chmod", "777", socket)
-	script := "umask " + field("UMask") + "; . " + strings.TrimPrefix(field("EnvironmentFile"), "-") +
-		"; exec " + field("ExecStart")
+	script := "umask " + field("UMask") + "\n" + m.sh(t, "cat "+strings.TrimPrefix(field("EnvironmentFile"), "-")) +
+		"\nexec " + field("ExecStart")
 	p := harness.StartProcess(t, "yakt.service", command(slices.Concat(m.enter, []string{
 		"setpriv", "--reuid", field("User"), "--regid", field("Group"), "--init-groups", "--no-new-privs",
 		"--pdeathsig", "keep", "env", "-i", "NOTIFY_SOCKET=" + socket, "sh", "-ec", script,
@@ -91,10 +103,7 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 	if got := m.sh(t, "stat -c '%U:%G %a' "+settingsFile+" /var/lib/yakt"); got != modes {
 		t.Errorf("settings and data have\n%s\nwant\n%s", got, modes)
 	}
-	if complaints := m.sh(t, "systemd-analyze verify --recursive-errors=no "+unitFile+" 2>&1"); complaints != "" {
-		t.Error(complaints)
-	}
-	m.sh(t, "systemd-analyze security --offline=true --threshold=30 "+unitFile) // 3.0 of 10
+	m.checkUnit(t)
 
 	addr := harness.FreeAddr(t)
 	m.sh(t, "sed -i s/127.0.0.1:5010/"+addr+"/ "+settingsFile)

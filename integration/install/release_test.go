@@ -61,6 +61,20 @@ func TestArchiveHasAStaticProgramAndItsLicenses(t *testing.T) {
 	}
 }
 
+func TestZshAndFishComplete(t *testing.T) {
+	onDemand(t)
+	dir := unpack(t)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	// zsh only completes on a terminal. After the tab, the script turns the line into a print command.
+	const zsh = `zmodload zsh/zpty; zpty z zsh -f -i
+		zpty -w z 'bindkey -e; autoload -U compinit; compinit -D -u; eval "$(yakt completion zsh)"'
+		zpty -w z $'yakt quorum tr\t\C-aprint $((6*7))= '
+		zpty -r z line $'*42=*\n'; print -r -- ${line##*42=}`
+	mustContain(t, run(t, dir, "timeout", "120", "zsh", "-fc", zsh), "yakt quorum transfer")
+	const fish = `yakt completion fish | source; complete -C 'yakt quorum tr'`
+	mustContain(t, run(t, dir, "fish", "--no-config", "-c", fish), "transfer")
+}
+
 func TestUnpackedArchiveServesABroker(t *testing.T) {
 	onDemand(t)
 	checkProgram(t, filepath.Join(unpack(t), "yakt"))
