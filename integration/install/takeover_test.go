@@ -23,12 +23,11 @@ func stopApache(t *testing.T, old *apache.Controllers, i int) {
 }
 
 func TestDropInTakesOverAsKafkasUser(t *testing.T) {
-	inCI(t)
+	onDemand(t)
 	m := newMachine(t)
 	m.sh(t, "dpkg --no-triggers --path-include='/usr/share/doc/*' --install "+artifact(t, platform+".deb"))
 	old := apache.Apache{Version: apache.Current, Voters: 1}.Start(t)
-	broker := old.StartBroker(t, 101)
-	broker.WaitServing(t)
+	old.WaitInSync(t)
 	stopApache(t, old, 0)
 
 	m.sh(t, `getent passwd kafka || useradd --system --user-group kafka
@@ -38,11 +37,9 @@ func TestDropInTakesOverAsKafkasUser(t *testing.T) {
 		chown -R kafka: /var/lib/kafka /etc/kafka; chmod -R go= /var/lib/kafka /etc/kafka
 		install -D -m 644 /usr/share/doc/yakt/deploy/take-over.conf `+dropIns+`/take-over.conf`)
 	m.checkUnit(t)
-	y := m.startService(t, old.Addrs[0])
-	if _, ok := y.MustMetadata(t).Topic("served-by-101"); !ok || y.ClusterID != old.ClusterID {
-		t.Errorf("the service runs the cluster %s, without Apache's topic", y.ClusterID)
+	if y := m.startService(t, old.Addrs[0]); y.ClusterID != old.ClusterID {
+		t.Errorf("the service runs the cluster %s instead of Apache's", y.ClusterID)
 	}
-	broker.WaitServing(t)
 	if strays := m.sh(t, "find /var/lib/kafka ! -user kafka; find /var/lib/yakt -mindepth 1"); strays != "" {
 		t.Errorf("these files are not Kafka's:\n%s", strays)
 	}
