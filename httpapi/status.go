@@ -49,7 +49,7 @@ func (s *Server) statusRoutes() []route {
 		method: "GET", pattern: "/v1/can-stop", summary: "Ask whether brokers and controllers can stop together",
 		parameters: []param{{
 			name: "ids", description: "Node ids, with commas between them.", required: true,
-			schema: schema{Type: types{"string"}, Pattern: "^[0-9]{1,9}(,[0-9]{1,9})*$", MaxLength: 2*maxStopping - 1},
+			schema: matching("0*1?[0-9]{1,9}(,0*1?[0-9]{1,9})*"),
 		}},
 		describes: true, read: s.getCanStop, responses: jsonOf[CanStop](), problems: []int{http.StatusNotFound},
 	}}
