@@ -269,7 +269,7 @@ var libraries = map[string][]string{
 
 	"net/http": {
 		"cmd/internal/client", "cmd/internal/cli/probe", "cmd/internal/metrics", "httpapi", "integration", "wire/sasl",
-		"cmd/internal/cli/status",
+		"cmd/internal/cli/status", "cmd/internal/cli/events",
 	},
 
 	"github.com/anishathalye/porcupine":    {"integration"},
