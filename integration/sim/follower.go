@@ -104,12 +104,22 @@ func (b *broker) fetch() {
 		return
 	}
 	resp := n.answerFetch(b.connect(), b.id, b.fetchRequest())
+	if resp.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch() {
+		return
+	}
 	if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		violate("observers-read-the-log",
 			"node %d answers the Fetch of broker %d with error %d and %d topics, expected one partition",
 			n.id, b.id, resp.ErrorCode, len(resp.Topics))
 	}
 	b.fetched(n, &resp.Topics[0].Partitions[0])
+}
+
+// catchesUpWithNewEpoch reports whether a node is in the epoch of a continued log, but has not applied
+// any of its records. It cannot tell brokers from old controllers then.
+func (n *node) catchesUpWithNewEpoch() bool {
+	_, epoch := n..Leader()
+	return epoch-n..Image().Epoch() >= records.RestoredGap
 }
 
 // raftClient returns the sender of a broker's Fetch and FetchSnapshot.

@@ -145,7 +145,7 @@ func (s *Server) awaitContinuation(ctx context.Context, asked *kmsg.FetchRequest
 		if asked.FetchOffset == 0 || epoch-max(asked.CurrentLeaderEpoch, img.Epoch()) < records.RestoredGap {
 			return true
 		}
-		if s.log.Wait(ctx, end, leader, epoch) != nil || ctx.Err() != nil {
+		if ctx.Err() != nil || s.log.Wait(ctx, end, leader, epoch) != nil {
 			return false
 		}
 	}
