@@ -87,4 +87,4 @@ const twoServices = `, but YAKt is only a controller. Run two services instead:
     controller:
 
 Keep your other variables and your volume with the broker, and give both the same CLUSTER_ID.
-If the volume already has a cluster, follow docs/migration-combined.md first.`
+If the volume already has a cluster, first follow docs/migration-combined.md`
