@@ -118,8 +118,8 @@ func (b *broker) fetch() {
 // catchesUpWithNewEpoch reports whether a node is in the epoch of a continued log, but has not applied
 // any of its records. It cannot tell brokers from old controllers then.
 func (n *node) catchesUpWithNewEpoch() bool {
-	_, epoch := n..Leader()
-	return epoch-n..Image().Epoch() >= records.RestoredGap
+	_, epoch := n.ctl.Leader()
+	return epoch-n.ctl.Image().Epoch() >= records.RestoredGap
 }
 
 // raftClient returns the sender of a broker's Fetch and FetchSnapshot.
