@@ -34,8 +34,8 @@ func newApacheHosts(t *testing.T) *apacheHosts {
 		h.dirs, h.files = append(h.dirs, dir), append(h.files, file)
 		h.must(os.CopyFS(dir, os.DirFS(filepath.Join(recordedApache, fmt.Sprint("c", i+1)))))
 		h.must(os.WriteFile(file, fmt.Appendf(nil, "node.id=%d\nlisteners=CONTROLLER://%s\nlog.dirs=%s\n"+
-			"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\n%s\n",
-			i+1, addr, filepath.ToSlash(dir), h.addrs[0], h.addrs[1], h.addrs[2], harness.SteadyLeader), 0o600))
+			"controller.listener.names=CONTROLLER\ncontroller.quorum.voters=1@%s,2@%s,3@%s\n",
+			i+1, addr, filepath.ToSlash(dir), h.addrs[0], h.addrs[1], h.addrs[2]), 0o600))
 	}
 	return h
 }
