@@ -36,7 +36,8 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	proxied.Addr, direct.Addr = brokerAddr, otherAddr
 	proxied.WaitRunning(t)
 	direct.WaitRunning(t)
-	steady := startSteadyProducer(t, direct, 4, 2)
+	// A client forgets a broker while it is fenced, so it needs both addresses.
+	steady := startSteadyProducer(t, direct, 4, 2, kgo.SeedBrokers(otherAddr, toBroker.addr))
 
 	fencings := func() int { return strings.Count(y.Process().Output().String(), "fencing the broker") }
 	await := func(event string, happened func() bool) {

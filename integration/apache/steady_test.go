@@ -28,10 +28,10 @@ type steadyProducer struct {
 	err     error
 }
 
-func startSteadyProducer(t testing.TB, b *Broker, partitions int32, replicas int16) *steadyProducer {
+func startSteadyProducer(t testing.TB, b *Broker, partitions int32, replicas int16, options ...kgo.Opt) *steadyProducer {
 	t.Helper()
 	s := &steadyProducer{topic: "steady", done: make(chan struct{}), last: time.Now()}
-	client := b.Client(t)
+	client := b.Client(t, options...)
 	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), partitions, replicas, nil, s.topic); err != nil {
 		t.Fatal(err)
 	}
