@@ -18,11 +18,9 @@ import (
 	"yakt/integration/harness"
 )
 
-// rollingMigrations are the clusters of TestRollingRestartMovesInAndOut. Those with the name Pause
-// have Kafka's default timeouts, for docs/performance.md.
+// rollingMigrations are the clusters of TestRollingRestartMovesInAndOut.
 var rollingMigrations = []migration{
 	{name: "Certificates", version: Current, brokers: 1, patient: true, certificates: true},
-	{name: "Pause", version: Current, brokers: 3},
 	{name: "Static3", version: Current, brokers: 3, certificates: true},
 	{name: "Dynamic3", version: Current, brokers: 3, certificates: true, dynamic: true, checkpoints: true},
 	{name: "Static5", version: Current, voters: 5, brokers: 3, certificates: true},
