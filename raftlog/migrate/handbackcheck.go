@@ -147,7 +147,11 @@ func (o owner) give(fs vfs.FS, path string) error {
 	if o.uid == os.Geteuid() {
 		return nil
 	}
-	names, _ := fs.List(path) // a file has none
+	var names []string
+	// Opening the lock file would release the lock, and a link may lead out of the directory.
+	if info, err := os.Lstat(path); err == nil && info.IsDir() {
+		names, _ = fs.List(path)
+	}
 	for _, name := range names {
 		if err := o.give(fs, fs.PathJoin(path, name)); err != nil {
 			return err

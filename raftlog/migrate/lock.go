@@ -122,19 +122,14 @@ func (l fileLock) Close() error {
 	return l.lock.Close()
 }
 
-// checkLock returns an error if this user could not take a lock that another process holds now.
+// checkLock returns an error if this user could not take a lock that is held now. Only lockPath may
+// open the file: closing any descriptor of it would release a lock of this process.
 func checkLock(path string) error {
-	if err := store.CheckLockFile(path); err != nil {
-		return err
-	}
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if errors.Is(err, os.ErrNotExist) {
+	lock, err := lockPath(vfs.Default, path)
+	if errors.Is(err, store.ErrInUse) {
 		return nil
 	}
-	if err != nil {
-		return cannotLock(err)
-	}
-	return file.Close()
+	return errors.Join(err, lock.Close())
 }
 
 func cannotLock(err error) error { return fmt.Errorf("cannot take the lock: %w", err) }
