@@ -3,6 +3,7 @@
 // directory or a quorum to join.
 //
 //	takeover.go   the steps of one node; package agreement decides on them
+//	open.go       locks, tidies and checks Apache's directory at the start
 //	directory.go  Apache's directory and the note in it; giving it back
 //	continue.go   writes the data directory of the winner
 //	peers.go      watches the other controllers
@@ -15,21 +16,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/handback"
-	"yakt/cmd/internal/progress"
-	"yakt/cmd/internal/rehearsal"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/takeover/agreement"
 	"yakt/controller"
@@ -38,7 +32,6 @@ import (
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
-	"yakt/raftlog/store"
 	"yakt/records"
 )
 
@@ -147,123 +140,6 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 // Wait returns when the goroutines of Run have ended. A rehearsal can outlast it.
 func (t *Takeover) Wait() { t.watching.Wait() }
 
-// open reads Apache's directory, and reports whether the data directory has a log already.
-func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
-	s := t.settings
-	if s.ApacheDir == s.DataDir && migrate.BelongsToYakt(s.DataDir) {
-		return true, nil
-	}
-	if hasLog(s.ApacheDir) && !exists(s.DataDir, store.MetaFile) {
-		if err := t.lock(ctx); err != nil {
-			return false, err
-		}
-	}
-	n, id, err := readNote(s.ApacheDir)
-	if err != nil {
-		return false, err
-	}
-	if id != nil {
-		if err := t.checkIdentity(*id); err != nil {
-			return false, err
-		}
-	}
-	t.update(func(f *facts) {
-		if f.note = n; id != nil {
-			f.cluster = id.Cluster
-		}
-	})
-	if n.Phase == agreement.Sealed { // the rest of an attempt that has not won
-		if err := os.RemoveAll(migrate.Unfinished(s.DataDir)); err != nil {
-			return false, err
-		}
-	}
-	if n.Phase != agreement.Won || t.old == nil {
-		switch isNew, err := datadir.Inspect(s.DataDir); {
-		case err != nil:
-			return false, err
-		case !isNew && n.Phase == agreement.Open && hasLog(s.ApacheDir):
-			return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s is left from "+
-				"a trial, empty it. If it continues Apache's log, run: yakt migrate seal %[3]s",
-				s.DataDir, s.ApacheDir, datadir.ShellWord(s.ApacheDir))
-		case !isNew:
-			return true, t.leave()
-		}
-	}
-	if t.old != nil {
-		return false, t.check()
-	}
-	if len(t.Addresses()) == 0 {
-		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
-			"Mount its volume, or correct log.dirs. To start a new cluster, leave out --take-over", s.ApacheDir)
-	}
-	t.update(func(f *facts) { f.checked = true })
-	return false, nil
-}
-
-// lock reads Apache's log. A controller closes its port a moment before it releases the directory.
-func (t *Takeover) lock(ctx context.Context) (err error) {
-	for first := true; ; first = false {
-		if t.old, err = migrate.OpenApache(t.settings.ApacheDir); !errors.Is(err, store.ErrInUse) {
-			return err
-		}
-		if first {
-			t.logger.Warn("waiting until Apache's controller has stopped", "dir", t.settings.ApacheDir)
-		}
-		if err := client.Pause(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-func (t *Takeover) checkIdentity(id store.Identity) error {
-	s := t.settings
-	switch {
-	case id.Node != s.NodeID:
-		return fmt.Errorf("%s belongs to node %d, but node.id is %d; use the file of that controller",
-			s.ApacheDir, id.Node, s.NodeID)
-	case s.ClusterID != "" && s.ClusterID != id.Cluster:
-		return fmt.Errorf("%s belongs to cluster %s, not to %s; correct CLUSTER_ID or --cluster-id",
-			s.ApacheDir, id.Cluster, s.ClusterID)
-	}
-	return nil
-}
-
-// check replays Apache's log, and looks for reasons not to continue it.
-func (t *Takeover) check() (err error) {
-	s := t.settings
-	if t.image, err = datadir.ReplayApache(t.old, progress.New(io.Discard)); err != nil {
-		return err
-	}
-	t.security.Users.SetStandIn(t.image)
-	log := describe(t.old, t.image, s)
-	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
-		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })
-		return nil // it is too late for objections
-	}
-	report := rehearsal.OfStopped(t.old, t.image, rehearsal.Accepted(s))
-	for _, n := range report.Notes {
-		t.logger.Info("note on the migration", "note", n)
-	}
-	var listed []int32
-	for _, v := range s.Voters {
-		listed = append(listed, v.NodeID)
-	}
-	if slices.Sort(listed); t.old.Voters == nil && len(listed) > 0 && !slices.Equal(listed, t.old.VoterIDs()) {
-		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but "+
-			"Apache last ran with %v; use the file of that run", listed, t.old.VoterIDs()))
-	}
-	t.update(func(f *facts) {
-		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		if f.note.Phase == agreement.Open {
-			f.note.Attempt = time.Now().UnixMilli()
-		}
-	})
-	if err := migrate.CheckSeal(s.ApacheDir); err != nil {
-		return err
-	}
-	return checkWritable(s.DataDir)
-}
-
 // step takes the next step of the agreement, if there is one.
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
 	if f.note.Phase == agreement.Won { // before a crash
@@ -280,7 +156,7 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 		if err := migrate.WriteNote(notePath(t.settings.ApacheDir), next); err != nil {
 			return false, err
 		}
-		if err := t.old.Seal(t.settings.DataDir); err != nil {
+		if err := t.seal(); err != nil {
 			return false, err
 		}
 		t.logger.Info("sealed Apache's directory", "dir", t.settings.ApacheDir, "epoch", f.log.LastEpoch, "end", f.log.End)
@@ -303,7 +179,7 @@ func (t *Takeover) store(n note) error {
 
 // leave ends the part of this node in the agreement, and keeps Apache away from its directory.
 func (t *Takeover) leave() error {
-	dir, f := t.settings.ApacheDir, t.snapshot()
+	f := t.snapshot()
 	if f.cluster == "" || f.note.Phase == agreement.Done {
 		return nil
 	}
@@ -312,10 +188,7 @@ func (t *Takeover) leave() error {
 	if err := t.store(f.note); err != nil || !wasOpen {
 		return err
 	}
-	if t.old != nil {
-		return t.old.Seal(t.settings.DataDir)
-	}
-	return migrate.Seal(dir)
+	return t.seal()
 }
 
 // result names the members of a running quorum first, and then the controllers that may become some.
