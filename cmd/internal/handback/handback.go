@@ -35,17 +35,17 @@ func Begun(s config.Settings) (*migrate.HandBack, error) {
 	return h, err
 }
 
-// Retire reports whether a node may take over from Apache's controller. It may not after a
-// hand-back, until Apache has run on its directory. Retire then clears the sealed data directory.
-func Retire(dataDir, apacheDir string) (mayTakeOver bool, err error) {
+// Retire clears the sealed data directory of a hand-back after which Apache has run. The node may
+// then take over again.
+func Retire(dataDir, apacheDir string) error {
 	h, err := migrate.ReadHandBack(dataDir, apacheDir)
 	if h == nil || !h.ApacheHasRun() {
-		return h == nil && err == nil, err
+		return err
 	}
 	if err = h.Clear(); errors.Is(err, raftlog.ErrInUse) {
 		err = fmt.Errorf("%w; this node has handed back, so stop Apache's controller to take over again", err)
 	}
-	return err == nil, err
+	return err
 }
 
 // apacheDir returns where a node hands back, or nothing for its data directory. Kafka's default is

@@ -160,8 +160,9 @@ func TestNodeTakesOverAgainOnlyAfterApacheHasRun(t *testing.T) {
 		s := m.settings
 		retire := func(when, dataDir string, want bool) {
 			t.Helper()
-			if may, err := Retire(dataDir, s.ApacheDir); may != want || err != nil {
-				t.Fatalf("%s, in place %t: %t, %v", when, inPlace, may, err)
+			must(t, Retire(dataDir, s.ApacheDir))
+			if begun, err := migrate.ReadHandBack(dataDir, s.ApacheDir); (begun == nil) != want || err != nil {
+				t.Fatalf("%s, in place %t: %+v, %v", when, inPlace, begun, err)
 			}
 		}
 		retire("before the hand-back", s.DataDir, true)
@@ -177,8 +178,8 @@ func TestNodeTakesOverAgainOnlyAfterApacheHasRun(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(s.ApacheDir, "__cluster_metadata-0", "partition.metadata"), nil, 0o600))
 		running, err := migrate.OpenApache(s.ApacheDir)
 		must(t, err)
-		if may, err := Retire(s.DataDir, s.ApacheDir); may || !errors.Is(err, raftlog.ErrInUse) {
-			t.Errorf("while Apache runs: %t, %v", may, err)
+		if err := Retire(s.DataDir, s.ApacheDir); !errors.Is(err, raftlog.ErrInUse) {
+			t.Errorf("while Apache runs: %v", err)
 		}
 		must(t, running.Close())
 		retire("after Apache has run", s.DataDir, true)

@@ -14,7 +14,6 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/security"
-	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 	"yakt/wire"
@@ -154,12 +153,7 @@ func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int3
 		return 0, nil, errors.New("the response to Fetch does not have the metadata log")
 	}
 	epoch := fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch
-	describe := kmsg.NewPtrDescribeQuorumRequest()
-	describe.Version = 2
-	describe.Topics = []kmsg.DescribeQuorumRequestTopic{{
-		Topic: image.MetadataTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1),
-	}}
-	if resp, err = wire.Ask(ctx, conn, clientID, describe); err != nil {
+	if resp, err = wire.Ask(ctx, conn, clientID, client.NewDescribeQuorum()); err != nil {
 		return 0, nil, err
 	}
 	if q := new(client.Quorum); q.Fill(resp.(*kmsg.DescribeQuorumResponse)) == nil {

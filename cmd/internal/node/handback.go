@@ -32,7 +32,7 @@ func (n *Node) awaitHandBack(ctx context.Context) {
 // checkNoHandBack keeps a node from starting on a log that Apache continues.
 func checkNoHandBack(s config.Settings) error {
 	if s.TakeOver { // it clears a hand-back after which Apache has run
-		if _, err := handback.Retire(s.DataDir, s.ApacheDir); err != nil {
+		if err := handback.Retire(s.DataDir, s.ApacheDir); err != nil {
 			return err
 		}
 	}

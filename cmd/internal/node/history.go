@@ -28,9 +28,6 @@ func (n *Node) History() events.History {
 // withHistory lets the log pass its batches, and the questions of peers, to the history.
 func (n *Node) withHistory(c raftlog.Config) raftlog.Config {
 	if n.history != nil {
-		if c.Questions == nil {
-			c.Questions = map[byte]raftlog.Answerer{}
-		}
 		c.Committed, c.Questions[history.Question] = n.history.Committed, n.history.Answer
 	}
 	return c

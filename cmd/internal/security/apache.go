@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 
@@ -18,7 +19,10 @@ func IsApache(ctx context.Context, addr string, secure *ssl.TLS) bool {
 	return isApache
 }
 
-// FindsApache is IsApache with the reason why nothing has answered.
+// ErrBroker is the error for the address of a broker instead of a controller.
+var ErrBroker = errors.New("this is a broker")
+
+// FindsApache is IsApache with the reason why no controller has answered.
 func FindsApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error) {
 	conn, err := Connect(ctx, addr, secure)
 	if err != nil {
@@ -26,20 +30,30 @@ func FindsApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error
 	}
 	defer conn.Close()
 	resp, err := wire.Ask(ctx, conn, clientID, kmsg.NewPtrApiVersionsRequest())
-	isVote := func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == kmsg.Vote.Int16() }
-	return err == nil && slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys, isVote), err
+	if err != nil {
+		return false, err
+	}
+	serves := func(key kmsg.Key) bool {
+		return slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys,
+			func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == key.Int16() })
+	}
+	if serves(kmsg.Produce) {
+		return false, ErrBroker
+	}
+	return serves(kmsg.Vote), nil
 }
 
 // DialVoter opens a connection for Kafka's protocol to a voter, which may be one of Apache's.
-func (l *Listener) DialVoter(ctx context.Context, addr string) (net.Conn, error) {
-	if l.login == nil {
-		return l.Dial(ctx, addr)
+func (n *Node) DialVoter(ctx context.Context, addr string) (net.Conn, error) {
+	login := n.LoginAtApache()
+	if login == nil {
+		return n.Dial(ctx, addr)
 	}
-	conn, err := Connect(ctx, addr, l.TLS)
+	conn, err := Connect(ctx, addr, n.TLS)
 	if err != nil {
 		return nil, err
 	}
-	if err := wire.LogIn(ctx, conn, clientID, l.login.kafkas()); err != nil {
+	if err := wire.LogIn(ctx, conn, clientID, login.kafkas()); err != nil {
 		conn.Close()
 		return nil, err
 	}
