@@ -10,7 +10,8 @@
 //	simulated_test.go     brokers with the sockets and the timing of real ones
 //	endurance_test.go     a mixed load for hours
 //	attack_test.go        hostile clients beside a broker and a client
-//	secure_test.go        clients that do not log in; the processor time of TLS
+//	secure_test.go        clients that do not log in
+//	costs_test.go         what TLS and the history add to a change
 package perf
 
 import (

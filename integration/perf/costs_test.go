@@ -1,0 +1,97 @@
+package perf
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"yakt/integration/harness"
+)
+
+// BenchmarkSecureCreates measures what mutual TLS adds to CreateTopics.
+func BenchmarkSecureCreates(b *testing.B) {
+	compareCreates(b, 16, harness.StartQuorum(b), harness.StartSecureQuorum(b, harness.NewCA(b)))
+}
+
+// BenchmarkHistoryCreates measures what the history adds to CreateTopics.
+func BenchmarkHistoryCreates(b *testing.B) {
+	start := func(properties ...string) *harness.Quorum {
+		q := harness.ListedQuorum(b)
+		for _, y := range q.Nodes {
+			y.Configure(b, properties...)
+		}
+		q.StartAll(b)
+		return q
+	}
+	compareCreates(b, 64, start("yakt.history.retention.bytes=0"), start())
+}
+
+// compareCreates lets clients create one topic a request in two quorums, in turn. It reports the
+// rate and the processor time of the three nodes, and how much worse the second quorum is.
+func compareCreates(b *testing.B, clients int, without, with *harness.Quorum) {
+	quorums := [2]*harness.Quorum{without, with}
+	for _, q := range quorums {
+		registerBrokers(b, q.Nodes[q.Leader(b)])
+	}
+	var creates [2]float64
+	var cpu [2]time.Duration
+	for round := 0; b.Loop(); round++ {
+		for turn := range 2 {
+			i := (round + turn) % 2
+			before := cpuOf(b, quorums[i])
+			creates[i] += createForWindow(b, quorums[i], clients)
+			cpu[i] += cpuOf(b, quorums[i]) - before
+		}
+	}
+	each := func(i int) float64 { return float64(cpu[i].Microseconds()) / creates[i] }
+	b.ReportMetric(creates[0]/float64(b.N)/windowFlag.Seconds(), "topics/s-without")
+	b.ReportMetric(each(0), "cpu-µs/topic-without")
+	b.ReportMetric(100*(each(1)/each(0)-1), "%-more-cpu")
+	b.ReportMetric(100*(1-creates[1]/creates[0]), "%-fewer-topics")
+}
+
+// createForWindow returns the number of topics that the clients have created.
+func createForWindow(b *testing.B, q *harness.Quorum, clients int) (topics float64) {
+	leader := q.Nodes[q.Leader(b)]
+	ctx, stop := context.WithTimeout(b.Context(), *windowFlag)
+	defer stop()
+	counts := make([]float64, clients)
+	var all errgroup.Group
+	for c := range clients {
+		all.Go(func() error {
+			conn, err := leader.Dial(ctx, "perf")
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			create := createTopics(1)(b, nil, c)
+			for ; ctx.Err() == nil; counts[c]++ {
+				if err := create(conn); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	if err := all.Wait(); err != nil {
+		b.Fatal(err)
+	}
+	for _, n := range counts {
+		topics += n
+	}
+	return topics
+}
+
+func cpuOf(b *testing.B, q *harness.Quorum) (sum time.Duration) {
+	b.Helper()
+	for _, y := range q.Nodes {
+		used, err := y.Process().CPUTime()
+		if err != nil {
+			b.Fatal(err)
+		}
+		sum += used
+	}
+	return sum
+}
