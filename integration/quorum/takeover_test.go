@@ -137,6 +137,48 @@ func TestTakeOverContinuesTheNewestLog(t *testing.T) {
 	}
 }
 
+func TestWaitingNodeKeepsApachesDirectoryLocked(t *testing.T) {
+	h := newApacheHosts(t)
+	h.start(0)
+	h.waitUnready(0, h.addrs[1]+" does not answer")
+	for _, args := range [][]string{{"migrate", "seal", h.dirs[0]}, {"migrate", "seal", h.dirs[0], "--undo"}} {
+		if page, err := harness.RunYakt(t, args...); err == nil || !strings.Contains(page, "is using") {
+			t.Errorf("%v beside the node: %v: %s", args, err, page)
+		}
+	}
+	for want, args := range map[string][]string{
+		"waits to take over":       {"migrate", "check", "--server", h.addrs[0]},
+		"stop Apache's controller": {"server", "--config", h.files[0], "--take-over"}, // its port is in use
+	} {
+		if page, err := harness.RunYakt(t, args...); err == nil || !strings.Contains(page, want) {
+			t.Errorf("%v: want %q: %v: %s", args, want, err, page)
+		}
+	}
+}
+
+func TestTakeOverTidiesAfterAKill(t *testing.T) {
+	h := newApacheHosts(t)
+	left := []string{filepath.Join(h.dirs[0], "yakt-rehearsal"), filepath.Join(h.dirs[0], "yakt.yakt-part")}
+	for _, dir := range left {
+		h.must(os.MkdirAll(dir, 0o700))
+		h.must(os.WriteFile(filepath.Join(dir, "half-written"), nil, 0o600))
+	}
+	h.start(0, 1)
+	h.waitServing(0, 1)
+	for _, dir := range left {
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s is left", dir)
+		}
+	}
+
+	h.nodes[1].Kill()
+	h.must(os.Remove(filepath.Join(h.dirs[1], "meta.properties"))) // as between the two renames of a seal
+	h.start(1)
+	if h.waitServing(1); !h.sealed(1) {
+		t.Error("Apache's image would format the directory")
+	}
+}
+
 func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
 	h := newApacheHosts(t)
 	h.must(os.RemoveAll(filepath.Join(h.dirs[0], "__cluster_metadata-0"))) // formatted again

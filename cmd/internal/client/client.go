@@ -100,7 +100,7 @@ func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr str
 func (c *Client) hint(err error) error {
 	if !c.hasConfig && wire.HungUp(err) {
 		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
-			"if it is starting or waits for its quorum, its /readyz says why", err)
+			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
 	}
 	return err
 }

@@ -10,13 +10,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/security"
-	"yakt/wire"
 	"yakt/wire/sasl"
 )
 
@@ -143,28 +139,16 @@ func (c *Client) refusal(addr string, status int, body io.Reader) error {
 
 // withoutHTTP asks a server that has not answered HTTP for its Kafka APIs, and says what it is.
 func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
-	conn, err := security.Connect(ctx, addr, c.TLS)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	resp, err := wire.Ask(ctx, conn, "yakt", kmsg.NewPtrApiVersionsRequest())
-	switch {
+	switch isApache, err := security.FindsApache(ctx, addr, c.TLS); {
+	case isApache:
+		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
+	case errors.Is(err, security.ErrBroker):
+		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
 	case err != nil && c.TLS == nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol; "+
 			"if it uses TLS, add --command-config with security.protocol=SSL or SASL_SSL", addr)
 	case err != nil:
 		return fmt.Errorf("%s answers neither HTTP nor Kafka's protocol: %w", addr, err)
-	}
-	serves := func(key kmsg.Key) bool {
-		return slices.ContainsFunc(resp.(*kmsg.ApiVersionsResponse).ApiKeys,
-			func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == key.Int16() })
-	}
-	switch {
-	case serves(kmsg.Vote):
-		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
-	case !serves(kmsg.BrokerHeartbeat):
-		return fmt.Errorf("%s is a broker; %w; set --server to one", addr, ErrNoRoute)
 	}
 	return fmt.Errorf("%s runs with --http=off, or is a signpost; %w; restart it with --http=read, "+
 		"or use `yakt quorum status`", addr, ErrNoRoute)

@@ -17,7 +17,11 @@ import (
 // ignore them, but tools could change their log and report success. Such a quorum may never contact
 // the new one. So the node that continues the log asks the old addresses for their APIs.
 
-const oldControllersPace = 10 * time.Second
+const (
+	oldControllersPace = 10 * time.Second
+	// replacedPace applies while one runs, so that the warning ends soon after its replacement.
+	replacedPace = time.Second
+)
 
 // watchOldControllers logs and counts the old controllers that run. It ends with ctx, or when the
 // note has expired or is missing.
@@ -44,9 +48,12 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 					"advice", "if it belongs to another cluster, delete "+file)
 			}
 		}
-		reported = running
+		pace := oldControllersPace
+		if reported = running; len(running) > 0 {
+			pace = replacedPace
+		}
 		select {
-		case <-time.After(oldControllersPace):
+		case <-time.After(pace):
 		case <-ctx.Done():
 			return
 		}

@@ -22,7 +22,11 @@ type ports struct {
 func (n *Node) openPorts() (err error) {
 	s := &n.settings
 	if n.ports.first == nil {
-		if n.ports.first, err = listen(s.Addr); err != nil {
+		n.ports.first, err = listen(s.Addr)
+		if s.TakeOver && errors.Is(err, errPortInUse) {
+			return fmt.Errorf("the address %s is in use; stop Apache's controller on this host first", s.Addr)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -70,12 +74,13 @@ func advertised(l config.Listener, port net.Listener) string {
 	return l.Addr // keeps a host name, unlike port.Addr
 }
 
+var errPortInUse = errors.New("is in use; stop the other process, or choose another address with -a")
+
 // listen opens the port of this node.
 func listen(addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, fmt.Errorf("the address %s is in use; stop the other process, "+
-			"or choose another address with -a", addr)
+		return nil, fmt.Errorf("the address %s %w", addr, errPortInUse)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; choose another address with -a", err)

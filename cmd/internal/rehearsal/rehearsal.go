@@ -22,6 +22,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -34,6 +35,7 @@ type Report struct {
 	Notes       []string // untested cases and things to do
 
 	quorum   *client.Quorum
+	migrated bool         // YAKt leads it
 	image    *image.Image // nil if YAKt cannot continue the log
 	behind   int64        // records after the newest checkpoint
 	bytes    int64        // of the files to copy
@@ -66,7 +68,8 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{quorum: quorum, settings: settings}
+	isApache, err := security.FindsApache(ctx, quorum.LeaderAddr, from.TLS)
+	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
 	if err := r.move(copied, filepath.Join(dir, "new"), screen); err != nil {
 		r.problem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
 			"keep Apache's controllers and report this line", err)

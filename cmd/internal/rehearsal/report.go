@@ -34,13 +34,16 @@ func (r *Report) Text(w io.Writer) {
 	fmt.Fprintf(w, "cluster %s, controllers %s, leader %d, epoch %d\n",
 		q.Cluster, strings.Join(ids, ", "), q.Leader, q.Epoch)
 	if img := r.image; img != nil {
-		fmt.Fprintf(w, "%d brokers, %d topics, metadata.version %v\n",
+		fmt.Fprintf(w, "brokers %d, topics %d, metadata.version %v\n",
 			img.NumBrokers(), img.NumTopics(), img.MetadataVersion())
 	}
-	if !r.Ready() {
+	switch {
+	case !r.Ready():
 		fmt.Fprintf(w, "\nNOT READY. Solve these problems first:\n")
 		printList(w, slices.Concat(r.Problems, r.Unreachable))
-	} else {
+	case r.migrated:
+		fmt.Fprintf(w, "\nREADY. YAKt leads this cluster already; `yakt migrate status` says whether a step is left.\n")
+	default:
 		fmt.Fprintf(w, "\nREADY. YAKt can take over this cluster.\n")
 	}
 	printList(w, r.Notes)
@@ -56,7 +59,7 @@ func (r *Report) Text(w io.Writer) {
 			fmt.Fprintf(w, "These have no effect in YAKt: %s\n", strings.Join(s.applied.Ignored, ", "))
 		}
 	}
-	if r.Ready() {
+	if r.Ready() && !r.migrated {
 		r.printSteps(w)
 	}
 }

@@ -199,8 +199,8 @@ func (c *cluster) checkOldControllers(all *checks) {
 		f.add("address", addr, "one of Apache's controllers answers")
 	}
 	all.add("OLD_CONTROLLER", Warning, f,
-		amount(f.total, "old Apache controller")+plural(f.total, " runs", " run")+" again after the migration.",
-		"Stop it, and run `yakt migrate seal DIR` there.")
+		amount(f.total, "old Apache controller")+plural(f.total, " runs", " run")+" beside YAKt.",
+		"Stop it. Then run `yakt server --take-over` there, or `yakt migrate seal DIR` if the host is no longer needed.")
 }
 
 func (c *cluster) checkBrokers(all *checks) {

@@ -3,6 +3,7 @@ package migration
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -10,6 +11,8 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/rehearsal"
+	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/takeover"
 )
 
 // Check rehearses the migration of a running cluster to YAKt, and reports on one page.
@@ -37,6 +40,9 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
+	if err := checkServer(ctx, cluster); err != nil {
+		return nil, err
+	}
 	r, err := rehearsal.Run(ctx, cluster, settings, dir, screen)
 	switch {
 	case err != nil:
@@ -45,4 +51,22 @@ func (c *Check) Run(ctx context.Context, screen io.Writer) (_ cli.Result, err er
 		return r, errors.New("this cluster cannot migrate to YAKt yet; see above")
 	}
 	return r, nil
+}
+
+// checkServer refuses a single server that would never serve the log. The rehearsal reports all
+// other failures.
+func checkServer(ctx context.Context, cluster *client.Client) error {
+	if len(cluster.Servers) != 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(statusPatience, cluster.Timeout))
+	defer cancel()
+	addr := cluster.Servers[0]
+	switch standing, err := takeover.Ask(ctx, cluster, addr); {
+	case errors.Is(err, security.ErrBroker):
+		return fmt.Errorf("%s: %w; set --server to a running controller", addr, err)
+	case standing.Role == takeover.Waiting:
+		return fmt.Errorf("%s runs YAKt and waits to take over; `yakt migrate status` has the result of its check", addr)
+	}
+	return nil
 }

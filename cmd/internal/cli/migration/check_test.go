@@ -36,8 +36,8 @@ func TestCheckPrintsOnePage(t *testing.T) {
 		t.Fatal(err, page)
 	}
 	for _, want := range []string{
-		"2 brokers, 30 topics", "\nREADY", "are the same in YAKt", "broker.session.timeout.ms=7000",
-		"delegation.token.secret.key=(hidden)", "no effect in YAKt: unused", "--take-over",
+		"brokers 2, topics 30", "\nREADY. YAKt leads this cluster already", "are the same in YAKt", "broker.session.timeout.ms=7000",
+		"delegation.token.secret.key=(hidden)", "no effect in YAKt: unused", "no readable directory of a controller in /old",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)

@@ -80,8 +80,14 @@ func askNode(ctx context.Context, cluster *client.Client, addr string, q handbac
 		a, err = handback.Ask(ctx, conn, link.Hello{}, q)
 		return err
 	})
-	if err != nil && !errors.Is(err, handback.ErrOlder) && security.IsApache(ctx, addr, cluster.TLS) {
+	if err == nil || errors.Is(err, handback.ErrOlder) {
+		return a, err
+	}
+	switch isApache, other := security.FindsApache(ctx, addr, cluster.TLS); {
+	case isApache:
 		return a, errApache
+	case errors.Is(other, security.ErrBroker):
+		return a, fmt.Errorf("%w; name a node of YAKt", other)
 	}
 	return a, err
 }

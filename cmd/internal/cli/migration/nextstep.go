@@ -32,8 +32,13 @@ func (r *progressReport) next() (step string, complete bool) {
 	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.blocks }):
 		return fmt.Sprintf("Do not go on until node %d says so.", c.NodeID), false
 	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.Runs == silent && c.Votes }):
-		return fmt.Sprintf("Start node %d: with Apache's controller, or with `yakt server --take-over` if you are "+
-			"replacing it.", c.NodeID), false
+		return fmt.Sprintf("Start node %d with `yakt server --take-over`, or with Apache's controller. If its directory "+
+			"is sealed, Apache needs `yakt migrate seal DIR --undo` first.", c.NodeID), false
+	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && c.NodeID < 0 }):
+		return fmt.Sprintf("Wait until Apache's controller at %s has a leader; it may still be starting.", c.Address), false
+	case r.Active == takeover.Apache && !has(func(c controllerState) bool { return c.Runs != takeover.Apache }):
+		has(func(c controllerState) bool { return !c.Leads || len(r.Controllers) == 1 })
+		return "Nothing, if the cluster stays with Apache's controllers. To migrate: " + fmt.Sprintf(replace, c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
 		return fmt.Sprintf(replace, c.NodeID), false
 	case runs(silent):
