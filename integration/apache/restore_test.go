@@ -53,6 +53,7 @@ func TestRestoreLeavesTopicDataOnBrokers(t *testing.T) {
 		}
 	}
 	checkNamed(true)
+	waitCheck(t, y, "BROKER_KNOWS_LOST_RECORDS")
 	b.CheckUp(t)
 
 	b.Stop(t)

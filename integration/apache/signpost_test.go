@@ -66,6 +66,7 @@ func TestBrokersStayWithTheNewQuorum(t *testing.T) {
 	if page, err := y.Get("/metrics"); !strings.Contains(string(page), "\nyakt_old_controllers 2\n") {
 		t.Errorf("the metrics do not count two old controllers: %v", err)
 	}
+	waitCheck(t, y, "OLD_CONTROLLER", c.asAdmin...)
 	c.checkBrokersFollow(t, y, "beside-the-old")
 
 	// Without their leader, brokers ask the addresses in their files.

@@ -98,4 +98,19 @@ func TestStatusExplainsFaults(t *testing.T) {
 		}
 	}
 	expect("status --server "+first.Addr, 3, "is a broker")
+	if out, err := harness.RunYakt(t, "migrate", "check", "--server", first.Addr); !strings.Contains(out, "is a broker") {
+		t.Error(out, err)
+	}
+}
+
+// waitCheck waits until `yakt status` fails with a code.
+func waitCheck(t *testing.T, y *harness.Yakt, code string, flags ...string) {
+	t.Helper()
+	args := append([]string{"status", "--server", y.Addr}, flags...)
+	harness.Eventually(t, time.Minute, "yakt status has "+code, func() error {
+		if out, err := harness.RunYakt(t, args...); err == nil || !strings.Contains(out, code) {
+			return errors.New(out)
+		}
+		return nil
+	})
 }
