@@ -72,8 +72,10 @@ func BinaryOf(t testing.TB, commit string) string {
 	if _, err := os.Stat(program); err == nil {
 		return program
 	}
-	// -trimpath lets the next build, in another directory, use Go's build cache.
-	if out, err := runIn(t, SourceOf(t, commit), "go", "build", "-trimpath", "-o", program, "./cmd/yakt"); err != nil {
+	// With these options, the dependencies come from Go's build cache after a release or another commit.
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", program, "./cmd/yakt")
+	build.Dir, build.Env = SourceOf(t, commit), append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
 	}
 	return program
