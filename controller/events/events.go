@@ -122,6 +122,7 @@ type Cause string
 // The causes. Those of the first group come with a broker.
 const (
 	SessionExpired  Cause = "session-expired" // the broker sent no heartbeats, and was fenced
+	Crashed         Cause = "crashed"         // its connections ended and its listener refused, so it was fenced
 	Fenced          Cause = "fenced"          // at its own request or that of an operator
 	Shutdown        Cause = "shutdown"        // its controlled shutdown
 	Unfenced        Cause = "unfenced"

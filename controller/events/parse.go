@@ -27,7 +27,7 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("%.40q is neither an age such as 90m, 36h or 7d, nor a time such as %s",
+	return time.Time{}, fmt.Errorf("%.40q is neither an age such as 90m or 7d, nor a time such as %s",
 		text, "2026-03-01T12:00:00Z")
 }
 

@@ -38,7 +38,9 @@ func (e *Event) Sentence() string {
 	case BrokerUnregistered:
 		return subject + " was unregistered" + e.effect() + "."
 	case BrokerFenced:
-		why := map[Cause]string{SessionExpired: " because its heartbeats stopped", Shutdown: " to shut down"}
+		why := map[Cause]string{
+			SessionExpired: " because its heartbeats stopped", Crashed: " because it crashed", Shutdown: " to shut down",
+		}
 		return subject + " was fenced" + why[e.Cause] + e.effect() + "."
 	case BrokerUnfenced:
 		return subject + " was unfenced" + e.effect() + "."
@@ -84,6 +86,7 @@ var sentences = map[Type]string{
 
 var reasons = map[Cause]string{
 	SessionExpired:  " because the heartbeats of broker ID stopped",
+	Crashed:         " because broker ID crashed",
 	Fenced:          " because broker ID was fenced",
 	Shutdown:        " because broker ID shut down",
 	Unfenced:        " because broker ID was unfenced",

@@ -100,6 +100,13 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 
 	direct.Kill()
 	await("the fencing of the killed broker", func() bool { return !y.MustMetadata(t).Unfenced(direct.ID) })
+	for filter, want := range map[string]string{
+		"--broker=102": "Broker 102 was fenced because it crashed; ", "--topic=" + steady.topic: "because broker 102 crashed",
+	} {
+		if page := runYakt(t, "events", "--server", y.Addr, filter); !strings.Contains(page, want) {
+			t.Errorf("the events do not name the crash:\n%s", page)
+		}
+	}
 	steady.waitFor(t, aFew)
 	direct.Start(t)
 	settle("a crash", 2)

@@ -13,20 +13,19 @@ const (
 	maxPartitions = 100
 	// maxListed is the number of such events from which an operation gets one that stands for all.
 	maxListed = 10
-
-	sessionExpiry = "BrokerSessionExpiry"
 )
 
 // brokerCauses has the operations that take a broker out of its partitions. They may need several
 // steps, and only the last one has the record of the broker.
 var brokerCauses = map[string]events.Cause{
-	sessionExpiry:        events.SessionExpired,
-	"BrokerHeartbeat":    events.Fenced,
-	"ChangeRegistration": events.Fenced,
-	"BrokerRegistration": events.Registered,
-	"RegisterManually":   events.Registered,
-	"UnregisterBroker":   events.Unregistered,
-	"UnregisterManually": events.Unregistered,
+	"BrokerSessionExpiry": events.SessionExpired,
+	"BrokerCrash":         events.Crashed,
+	"BrokerHeartbeat":     events.Fenced,
+	"ChangeRegistration":  events.Fenced,
+	"BrokerRegistration":  events.Registered,
+	"RegisterManually":    events.Registered,
+	"UnregisterBroker":    events.Unregistered,
+	"UnregisterManually":  events.Unregistered,
 }
 
 var otherCauses = map[string]events.Cause{

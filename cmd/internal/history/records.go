@@ -157,8 +157,8 @@ func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
 	switch {
 	case r.Fenced > 0 && !b.Fenced:
 		cause := events.Fenced
-		if op.by.API == sessionExpiry {
-			cause = events.SessionExpired
+		if why := brokerCauses[op.by.API]; why == events.SessionExpired || why == events.Crashed {
+			cause = why
 		} else if b.InControlledShutdown {
 			cause = events.Shutdown
 		}
