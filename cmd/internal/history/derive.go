@@ -2,9 +2,7 @@ package history
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"yakt/controller/events"
@@ -18,21 +16,6 @@ type entry struct {
 	authors []byte
 	before  *image.Image // only if the previous entry of the queue does not precede this one
 }
-
-// author is the sender of some records, as the active controller has noted it. docs/formats.md
-// describes the fields. Batches from Apache's controllers or from a backup have no authors.
-type author struct {
-	Records   int    `json:"n"`
-	API       string `json:"api"`
-	Principal string `json:"principal"`
-	ClientID  string `json:"client"`
-	Host      string `json:"host"`
-	More      bool   `json:"more"`
-	Earlier   [3]int `json:"earlier"`
-}
-
-// maxClientID limits what a client can add to each of its events.
-const maxClientID = 256
 
 // row is an event as it is stored: without ID and Text.
 type row struct {
@@ -56,12 +39,13 @@ type state struct {
 	edit    *image.Edit
 	pending []func(*image.Edit)
 	size    int // of the pending records
+	authors knownAuthors
 }
 
 // maxPending limits the records that wait for their replay.
 const maxPending = 100_000
 
-func newState(img *image.Image) *state { return &state{edit: img.Edit()} }
+func newState(img *image.Image) *state { return &state{edit: img.Edit(), authors: knownAuthors{}} }
 
 // image returns the state for reading until the next call.
 func (s *state) image() *image.Image {
@@ -82,13 +66,13 @@ func (s *state) later(records int, replay func(*image.Edit)) {
 // skip passes a batch whose events are not needed.
 func (s *state) skip(b records.Batch) { s.later(b.Count(), func(e *image.Edit) { e.ReplayBatch(b) }) }
 
-// derive returns the events of the first batch, or of all batches of a metadata transaction, and the
-// number of these batches. It moves the state past them. The result depends on nothing else, so all
-// nodes agree. If the transaction does not end in the entries, it takes none.
-func derive(s *state, entries []entry) (rows []row, taken int) {
+// derive appends the events of the first batch, or of all batches of a metadata transaction, and
+// returns the number of these batches. It moves the state past them. The result depends on nothing
+// else, so all nodes agree. If the transaction does not end in the entries, it takes none.
+func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 	first := entries[0].batch
 	if first.Control() {
-		rows = controlEvents(s, first)
+		rows = append(rows, controlEvents(s, first)...)
 		s.skip(first)
 		return rows, 1
 	}
@@ -96,7 +80,7 @@ func derive(s *state, entries []entry) (rows []row, taken int) {
 	open, transaction, aborted := false, false, false
 	for taken == 0 || open {
 		if taken == len(entries) || taken > 0 && entries[taken].before != nil {
-			return nil, 0
+			return rows, 0
 		}
 		b := entries[taken].batch
 		taken++
@@ -115,47 +99,28 @@ func derive(s *state, entries []entry) (rows []row, taken int) {
 				open, aborted = false, true
 			}
 		}
-		all = append(all, decoded...)
+		if taken == 1 {
+			all = decoded
+		} else {
+			all = append(all, decoded...)
+		}
 	}
 	if aborted {
 		for _, e := range entries[:taken] {
 			s.skip(e.batch)
 		}
-		return nil, taken
+		return rows, taken
 	}
 	offset := first.BaseOffset()
-	for _, by := range authorsOf(entries[0].authors, len(all), transaction) {
-		op := operation{state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows}
+	var op operation
+	for _, by := range s.authors.of(entries[0].authors, len(all), transaction) {
+		op = operation{
+			state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows, grown: emptied(op.grown),
+		}
 		rows = op.events()
 		all, offset = all[by.Records:], offset+int64(by.Records)
 	}
 	return rows, taken
-}
-
-// authorsOf returns authors whose records add up to n.
-func authorsOf(text []byte, n int, transaction bool) []author {
-	var all []author
-	if json.Unmarshal(text, &all) != nil || len(all) == 0 {
-		return []author{{Records: n}}
-	}
-	if transaction {
-		all = all[:1]
-		all[0].Records = n
-	}
-	left := n
-	for i := range all {
-		by := &all[i]
-		if left -= by.Records; by.Records < 0 {
-			return []author{{Records: n}}
-		}
-		if len(by.ClientID) > maxClientID {
-			by.ClientID = strings.ToValidUTF8(by.ClientID[:maxClientID], "") + "…"
-		}
-	}
-	if left != 0 {
-		return []author{{Records: n}}
-	}
-	return all
 }
 
 // operation derives the events of the records that one request, or one step of it, has written.
@@ -236,6 +201,15 @@ func (op *operation) collect(name string, e events.Event, v events.Value) {
 		put(&op.subjects, key, i)
 	}
 	op.rows[i].Values = append(op.rows[i].Values, v)
+}
+
+// emptied returns a map for the next operation. Emptying a large one would cost more than a new one.
+func emptied[K comparable, V any](m map[K]V) map[K]V {
+	if len(m) > 8 {
+		return nil
+	}
+	clear(m)
+	return m
 }
 
 func put[K comparable, V any](m *map[K]V, key K, value V) {

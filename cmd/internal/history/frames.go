@@ -99,7 +99,7 @@ func (c checksum) frames(b []byte) (all []frame) {
 // encode returns a frame with the first rows of a span, and the other rows. Without other rows, the
 // frame reaches the end of the span.
 func encode(s span, rows []row) (frame, []row) {
-	var c codec
+	c := codec{data: make([]byte, 0, min(64*len(rows), framePayload+512))}
 	for i := range rows {
 		if len(c.data) >= framePayload && rows[i].Offset > c.last.Offset {
 			s.to = rows[i].Offset

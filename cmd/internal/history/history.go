@@ -2,6 +2,7 @@
 //
 //	history.go     History: follows the committed log
 //	derive.go      from a batch and the image before it to events, with records.go and partitions.go
+//	authors.go     who has sent the records of a batch
 //	store.go       the folder of segments, and its limits
 //	segment.go     one file, with frames.go and codec.go
 //	read.go        queries
@@ -34,6 +35,11 @@ const (
 	maxQueued = 96 << 20
 	// gather is the pause between two rounds of the follower, so that many batches share one.
 	gather = 50 * time.Millisecond
+	// Large batches come from operations such as the fencing of a broker, for which clients wait. The
+	// follower leaves them the processors until none has come for a lull, but at most maxLulls times.
+	largeBatch = 128 << 10
+	lull       = 250 * time.Millisecond
+	maxLulls   = 12
 	// upkeep is the time between two looks at the disk and at the age of events.
 	upkeep = time.Second
 	// maxRows limits the events that the follower holds before it stores them.
@@ -74,13 +80,16 @@ type History struct {
 	queue  []entry
 	queued int   // bytes
 	next   int64 // the offset after the queue's last batch; -1: the next entry needs an image
+	large  bool  // such a batch has arrived since the follower last looked
 
 	arrived chan struct{} // holds a token while the queue may have entries
 	urgent  chan struct{} // holds a token while a query waits for them
 	stuck   atomic.Pointer[view]
 	scans   chan struct{} // holds a token for each running scan of a segment
 
-	image *image.Image // before the queue's first entry; only the follower uses it
+	// Only the follower uses these.
+	image *image.Image // before the queue's first entry
+	rows  []row        // empty; each round uses its memory again
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -113,6 +122,7 @@ func (h *History) Committed(b records.Batch, authors []byte) {
 		}
 	}
 	h.queue, h.queued, h.next = append(h.queue, e), h.queued+size, b.EndOffset()
+	h.large = h.large || len(b) >= largeBatch
 	signal(h.arrived)
 }
 
@@ -172,6 +182,7 @@ func (h *History) follow(ctx context.Context, log Log) {
 		}
 		select {
 		case <-h.arrived:
+			h.standBack(ctx)
 		case <-h.urgent:
 		case <-ticker.C:
 			checkDisk()
@@ -179,6 +190,26 @@ func (h *History) follow(ctx context.Context, log Log) {
 		}
 	}
 	h.round()
+}
+
+// standBack waits while large batches arrive, unless a query needs them or the queue fills up.
+func (h *History) standBack(ctx context.Context) {
+	for range maxLulls {
+		h.mu.Lock()
+		busy := h.large && h.queued < maxQueued/4
+		h.large = false
+		h.mu.Unlock()
+		if !busy {
+			return
+		}
+		select {
+		case <-time.After(lull):
+		case <-h.urgent:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // limitsFor leaves the log its reserve, and at least half of the space above that.
@@ -226,12 +257,15 @@ func (h *History) record(entries []entry) {
 	}()
 	var s *state
 	var covers span
-	var rows []row
+	rows := h.rows
 	flush := func() {
 		if covers.to > covers.from {
 			h.store.change(func() { h.store.append(covers, rows) })
 		}
-		covers, rows = span{}, rows[:0]
+		clear(rows)
+		if covers, rows = (span{}), rows[:0]; cap(rows) <= 2*maxRows {
+			h.rows = rows
+		}
 	}
 	for len(entries) > 0 {
 		b := entries[0].batch
@@ -253,15 +287,15 @@ func (h *History) record(entries []entry) {
 			h.config.Logger.Warn("the log has lost records; removing their events", "offset", b.BaseOffset())
 			h.store.change(func() { h.store.truncate(b.BaseOffset()) })
 		}
-		derived, n := derive(s, entries)
-		if n == 0 {
+		var n int
+		if rows, n = derive(rows, s, entries); n == 0 {
 			entries, s = entries[1:], nil
 			continue
 		}
 		last := entries[n-1].batch
 		passed := span{b.BaseOffset(), last.EndOffset(), last.LeaderEpoch(), b.Timestamp(), last.Timestamp()}
 		covers = covers.then(passed)
-		if entries, rows = entries[n:], append(rows, derived...); len(rows) >= maxRows {
+		if entries = entries[n:]; len(rows) >= maxRows {
 			flush()
 		}
 	}

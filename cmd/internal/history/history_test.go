@@ -240,7 +240,6 @@ func BenchmarkTopicAmongAMillion(b *testing.B) {
 	l.Close()
 	for name, want := range map[string]int{"orders-5000": 100, "unknown": 0} {
 		b.Run(name, func(b *testing.B) {
-			used := CPUTime()
 			for b.Loop() {
 				again := open(b, dir, l.image.Load())
 				page, err := again.Read(b.Context(), events.Query{Topic: name, Limit: 1000})
@@ -248,7 +247,6 @@ func BenchmarkTopicAmongAMillion(b *testing.B) {
 					b.Fatal(len(page.Events), err)
 				}
 			}
-			b.ReportMetric((CPUTime()-used).Seconds()*1000/float64(b.N), "cpu-ms/op")
 			b.ReportMetric(float64(l.store.size())/1e6, "B/event")
 		})
 	}
