@@ -87,17 +87,19 @@ type Margin struct {
 // quickest topic by topic. The brokers in gone count as stopped.
 func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
 	type broker struct {
+		id                 int32
 		registered, serves bool
 		minISR             int
 	}
 	brokers, cluster := map[int32]broker{}, minISR(img, image.ConfigBroker, "")
 	for b := range img.Brokers() {
 		own := minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID)))
-		brokers[b.ID] = broker{true, b.Active() && !gone[b.ID], cmp.Or(own, cluster)}
+		brokers[b.ID] = broker{b.ID, true, b.Active() && !gone[b.ID], cmp.Or(own, cluster)}
 	}
 	var topic *image.Topic
 	var own int
 	var serving []int32
+	var recent [256]broker // by the id's lowest byte; much quicker than the map
 	return func(t *image.Topic, p *image.Partition) Margin {
 		if t != topic {
 			topic, own = t, minISR(img, image.ConfigTopic, t.Name)
@@ -105,7 +107,10 @@ func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Pa
 		serving = serving[:0]
 		needed, known := own, true
 		for _, id := range p.Replicas {
-			b := brokers[id]
+			b := &recent[byte(id)]
+			if b.id != id || !b.registered {
+				*b = brokers[id]
+			}
 			if b.serves && p.InISR(id) {
 				serving = append(serving, id)
 			}
