@@ -14,6 +14,7 @@ type cluster struct {
 	ofApache bool
 	leader   string // address of the active controller
 	brokers  []*harness.FakeBroker
+	fleet    []*simulatedBroker
 	reader   *apache.Broker // answers reads for Apache; nil while no row needs it
 	filled   bool           // the topics of fill exist
 

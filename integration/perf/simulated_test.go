@@ -3,6 +3,7 @@ package perf
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -67,6 +68,22 @@ func (c *cluster) simulate(b *testing.B, first int32, count int) (all []*simulat
 	}
 	unfenced.Wait()
 	return all
+}
+
+// awaitFleet waits until the simulated brokers have all committed records.
+func (c *cluster) awaitFleet(b *testing.B) {
+	p, err := c.Describe(b.Context())
+	if err != nil {
+		b.Fatal(err)
+	}
+	harness.Eventually(b, time.Minute, "the fleet has the log", func() error {
+		for _, s := range c.fleet {
+			if s.fetched.Load() < p.HighWatermark {
+				return fmt.Errorf("broker %d is behind", s.id)
+			}
+		}
+		return nil
+	})
 }
 
 func (s *simulatedBroker) fetch(conn *harness.Conn, cluster string, epoch int32) error {

@@ -88,7 +88,7 @@ func BenchmarkWorkloads(b *testing.B) {
 		for _, s := range systems {
 			b.Run(s.name, func(b *testing.B) {
 				c := newCluster(b, s)
-				c.simulate(b, 10_000, *fleetFlag)
+				c.fleet = c.simulate(b, 10_000, *fleetFlag)
 				for _, w := range rows {
 					c.leader = c.Addrs[c.WaitInSync(b)]
 					r, err := w.measure(b, c, s.warmUp)
@@ -138,6 +138,9 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 	failed := make(chan error, w.clients)
 	for i := range w.clients {
 		send := w.client(b, c, i)
+		if i == 0 {
+			c.awaitFleet(b) // it would still fetch the topics of this row or of the one before
+		}
 		conn, err := harness.DialKafka(ctx, c.addr(w.reads), "perf")
 		if err != nil {
 			b.Fatal(err)
