@@ -41,17 +41,18 @@ func TestEventsNameWhoDeletedATopic(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for i, y := range q.Nodes {
-		seen, n := y.Process().Output().Len(), 0
-		harness.Eventually(t, time.Minute, "three snapshots", func() error {
-			n++
-			create(fmt.Sprint("later-", i, "-", n))
-			if took := strings.Count(y.Process().Output().Since(seen), "took a snapshot"); took < 3 {
+	snapshots := func(y *harness.Yakt) int { return strings.Count(y.Process().Output().String(), "took a snapshot") }
+	before, later := []int{snapshots(q.Nodes[0]), snapshots(q.Nodes[1]), snapshots(q.Nodes[2])}, 0
+	harness.Eventually(t, time.Minute, "three snapshots on each node", func() error {
+		later++
+		create(fmt.Sprint("later-", later))
+		for i, y := range q.Nodes {
+			if took := snapshots(y) - before[i]; took < 3 {
 				return fmt.Errorf("node %d has taken %d", i+1, took)
 			}
-			return nil
-		})
-	}
+		}
+		return nil
+	})
 	for i, y := range q.Nodes {
 		y.Kill()
 		if err := os.RemoveAll(y.Dir); err != nil {

@@ -56,7 +56,7 @@ func TestRollingRestartMovesInAndOut(t *testing.T) {
 func (c *movingCluster) measure(t *testing.T, way string, move func()) {
 	t.Helper()
 	began := time.Now()
-	stop := c.createThroughBroker(t)
+	stop := c.createThroughBroker(t, way == "out" && c.Login.User != nil)
 	move()
 	c.topics.waitFor(t, 10)
 	c.steady.waitFor(t, aFew)
@@ -69,8 +69,9 @@ func (c *movingCluster) measure(t *testing.T, way string, move func()) {
 }
 
 // createThroughBroker creates five topics a second. stop waits for one more, checks that all of them
-// exist, and returns the longest wait.
-func (c *movingCluster) createThroughBroker(t *testing.T) (stop func() time.Duration) {
+// exist, and returns the longest wait. With refusals, Apache's controllers start and use SCRAM: they
+// refuse the broker's login until they have read their log, and it reports an unknown error.
+func (c *movingCluster) createThroughBroker(t *testing.T, refusals bool) (stop func() time.Duration) {
 	c.moves++
 	admin := kadm.NewClient(c.brokers[0].Client(t))
 	admin.SetTimeoutMillis(120_000)
@@ -86,7 +87,7 @@ func (c *movingCluster) createThroughBroker(t *testing.T) (stop func() time.Dura
 			var topic kadm.CreateTopicResponse
 			for again := true; again && t.Context().Err() == nil; { // the broker gives up after a minute
 				topic, err = admin.CreateTopic(t.Context(), 1, 1, nil, name)
-				again = kerr.IsRetriable(err)
+				again = kerr.IsRetriable(err) || refusals && errors.Is(err, kerr.UnknownServerError)
 			}
 			if longest = max(longest, time.Since(began)); err == nil {
 				created[name] = base64.RawURLEncoding.EncodeToString(topic.ID[:])
