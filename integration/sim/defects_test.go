@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -131,10 +133,19 @@ func TestDefectsMatchTheSources(t *testing.T) {
 
 // TestDefectsAreCaught builds the simulator with one defect at a time. One of the default seeds must
 // break the invariant. Earlier ones may break another.
+//
+// Each build takes several seconds, so CI sets YAKT_DEFECTS to a number that selects a third of them.
 func TestDefectsAreCaught(t *testing.T) {
 	harness.Long(t)
 	named := regexp.MustCompile(`seed (\d+), step \d+: invariant ([a-z-]+) is broken`)
-	for _, d := range defects {
+	third, selected := os.LookupEnv("YAKT_DEFECTS")
+	if selected && !slices.Contains([]string{"0", "1", "2"}, third) {
+		t.Fatalf("YAKT_DEFECTS=%s: use 0, 1 or 2", third)
+	}
+	for i, d := range defects {
+		if selected && strconv.Itoa(i%3) != third {
+			continue
+		}
 		t.Run(d.Name, func(t *testing.T) {
 			overlay, err := d.Overlay(t.TempDir())
 			if err != nil {
