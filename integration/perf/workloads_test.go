@@ -139,7 +139,7 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 	for i := range w.clients {
 		send := w.client(b, c, i)
 		if i == 0 {
-			c.awaitFleet(b) // it would still fetch the topics of this row or of the one before
+			c.awaitFleet(b) // it may still fetch the changes of the row before
 		}
 		conn, err := harness.DialKafka(ctx, c.addr(w.reads), "perf")
 		if err != nil {
