@@ -18,7 +18,6 @@ import (
 // Settings is the properties file of an Apache controller, as YAKt would use it.
 type Settings struct {
 	file    string
-	untried bool // no node has started with the file, so nothing has checked its directory
 	applied config.Settings
 	refused error // the reasons for which YAKt would not start with the file
 }
@@ -35,7 +34,7 @@ func ReadSettings(f config.Flags) (*Settings, error) {
 			return nil, err
 		}
 	}
-	s := &Settings{file: cmp.Or(f.Config, "the environment"), untried: true}
+	s := &Settings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, err := security.Load(s.applied)
 		s.refused = errors.Join(err, checkFirstStart(f))
@@ -78,7 +77,7 @@ func (r *Report) checkSettings() {
 		for _, warning := range s.applied.Values.Warnings {
 			r.note("%s.", warning)
 		}
-		if dir := s.applied.ApacheDir; s.refused == nil && s.untried {
+		if dir := s.applied.ApacheDir; s.refused == nil {
 			if _, _, err := migrate.ReadIdentity(dir); err != nil {
 				r.note("This machine has no readable directory of a controller in %s, where --take-over would look. "+
 					"On the controller's own machine, correct log.dirs or mount its volume.", dir)

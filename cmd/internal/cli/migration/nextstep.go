@@ -23,6 +23,7 @@ func (r *progressReport) next() (step string, complete bool) {
 		return i >= 0
 	}
 	runs := func(role takeover.Role) bool { return has(func(c controllerState) bool { return c.Runs == role }) }
+	notApache := func(c controllerState) bool { return c.Runs != takeover.Apache }
 	const replace = "On node %d, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
 	switch {
 	case runs(givenBack):
@@ -36,11 +37,12 @@ func (r *progressReport) next() (step string, complete bool) {
 			"is sealed, Apache needs `yakt migrate seal DIR --undo` first.", c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && c.NodeID < 0 }):
 		return fmt.Sprintf("Wait until Apache's controller at %s has a leader; it may still be starting.", c.Address), false
-	case r.Active == takeover.Apache && !has(func(c controllerState) bool { return c.Runs != takeover.Apache }):
-		has(func(c controllerState) bool { return !c.Leads || len(r.Controllers) == 1 })
-		return "Nothing, if the cluster stays with Apache's controllers. To migrate: " + fmt.Sprintf(replace, c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
-		return fmt.Sprintf(replace, c.NodeID), false
+		step = fmt.Sprintf(replace, c.NodeID)
+		if r.Active == takeover.Apache && !slices.ContainsFunc(r.Controllers, notApache) {
+			step = "Nothing, if the cluster stays with Apache's controllers. To migrate: " + step
+		}
+		return step, false
 	case runs(silent):
 		return fmt.Sprintf("Start the controller at %s with `yakt server --config FILE --take-over`.", c.Address), false
 	case runs(takeover.Waiting):
