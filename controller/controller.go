@@ -168,6 +168,7 @@ func New(cfg Config) *Controller {
 		rand:      cfg.Rand,
 		settings:  &cfg.Settings,
 		sessions:  c.sessions,
+		impaired:  c.impaired,
 		mutations: newMutationBuckets(),
 		maxBatch:  cfg.MaxBatch,
 		search:    leaderSearch{vacating: map[*operation]bool{}},
@@ -319,7 +320,7 @@ func (c *Controller) submit(
 	ctx context.Context, row *api, from access.Caller, req kmsg.Request, respond func(answer),
 ) {
 	now := c.clock()
-	c.noteConnection(ctx, req)
+	respond = c.watchRequest(ctx, req, respond)
 	h, heartbeat := req.(*kmsg.BrokerHeartbeatRequest)
 	if heartbeat {
 		if resp := c.steadyHeartbeat(h, from.Host, now); resp != nil {

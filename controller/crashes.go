@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,9 +12,10 @@ import (
 	"yakt/controller/plan"
 )
 
-// earlyFencing fences a broker as soon as its process has ended, and limits the harm of a wrong
-// guess (docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md). The session of such a broker
-// goes on: it keeps other processes from the id, and unclean elections wait for its end.
+// earlyFencing fences a broker as soon as its process has ended and its partitions have successors
+// that are alive (docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md). It also limits the
+// harm of a wrong guess. The session of such a broker goes on: it keeps other processes from the
+// id, and unclean elections wait for its end.
 //
 // Any goroutine may use the detector. The rest belongs to the run loop.
 type earlyFencing struct {
@@ -52,23 +54,61 @@ func (c *Controller) watchBrokers(ctx context.Context, wake func(broker int32)) 
 	c.early.detector = crash.New(crash.Config{
 		Probe: func(addr string, done func(string, error)) { c.probeBroker(ctx, addr, done) },
 		Wake:  wake, Clock: c.clock,
+		Unreachable: func(broker int32, listeners []string) {
+			c.logger.Warn("cannot reach any listener of the broker, so early fencing is off for it",
+				"broker", broker, "listeners", listeners)
+		},
 	})
-	c.writer.crashed = c.early.detector.Crashed
+	c.writer.crashes = c.early.detector
 }
 
 // examineSoon lets the run loop examine a broker.
 func (c *Controller) examineSoon(id int32) { c.writer.mail.post(func() { c.examineID(id) }) }
 
-// noteConnection tells the detector of an authorized request, if it comes from a broker.
-func (c *Controller) noteConnection(ctx context.Context, req kmsg.Request) {
+// watched returns the registration of a broker whose requests matter to the detector.
+func (c *Controller) watched(id int32) (*image.Broker, bool) {
+	b, ok := c.Image().Broker(id)
+	return b, ok && !b.Manual() && c.Active() && c.early.detector != nil
+}
+
+// watchRequest tells the detector of an authorized request, if it comes from a broker. The result
+// replaces respond, and tells it of the response.
+func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, respond func(answer)) func(answer) {
 	id, epoch, named := brokerEpochOf(req)
-	if !named || !c.Active() || c.early.detector == nil {
-		return
+	if !named {
+		return respond
 	}
-	if b, ok := c.Image().Broker(id); ok && b.Epoch == epoch && !b.Manual() && c.early.detector.Heard(ctx, b) {
+	b, ok := c.watched(id)
+	if !ok || b.Epoch != epoch {
+		return respond
+	}
+	answered, mistaken := c.early.detector.Heard(ctx, b, req.Key() == kmsg.BrokerHeartbeat.Int16())
+	if mistaken {
 		c.logger.Warn("broker that seemed to have crashed is alive; check the network between it and this node",
 			"broker", id, "epoch", epoch)
 	}
+	return func(a answer) {
+		answered()
+		respond(a)
+	}
+}
+
+// watchFetch is [crash.Detector.Fetched] for any observer.
+func (c *Controller) watchFetch(ctx context.Context, id int32) (wait context.Context, answered func()) {
+	if b, ok := c.watched(id); ok {
+		return c.early.detector.Fetched(ctx, b)
+	}
+	return ctx, func() {}
+}
+
+// impaired is plan.View.Impaired.
+func (c *Controller) impaired(id int32, now time.Time) bool {
+	b, ok := c.Image().Broker(id)
+	if !ok || b.Manual() {
+		return false
+	}
+	return c.early.detector != nil && c.early.detector.Crashed(id, b.Epoch) ||
+		!c.sessions.Alive(id, b.Epoch, now.Add(c.sessions.timeout/2))
 }
 
 // resumeEarlyFencing begins a term. The previous leader may just have fenced any of the fenced
@@ -114,7 +154,7 @@ func (c *Controller) examineID(id int32) {
 	}
 }
 
-// examine fences a broker if its process has ended and the limits allow it.
+// examine fences a broker if its process has ended, and both the limits and its partitions allow it.
 func (c *Controller) examine(b *image.Broker, now time.Time) {
 	e := &c.early
 	// While this process stood still, brokers gave up their connections to it. That is no sign.
@@ -130,12 +170,19 @@ func (c *Controller) examine(b *image.Broker, now time.Time) {
 		"broker", b.ID, "epoch", b.Epoch, "disconnected", now.Sub(evidence.Disconnected), "refusing", evidence.Listener,
 		"accepted", evidence.Accepted,
 	}
-	switch limit := e.limit(b, now); {
-	case limit == "":
+	reason := e.limit(b, now)
+	if reason == "" {
+		head := c.writer.view(now)
+		if awaited := plan.AwaitedSuccessors(&head, b.ID); awaited != nil {
+			reason = fmt.Sprint("one of the brokers ", awaited, " must first show that it is alive")
+		}
+	}
+	switch {
+	case reason == "":
 		c.logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", facts...)
 		c.fenceCrashed(b, evidence)
 	case news:
-		c.logger.Warn("broker seems to have crashed, but is not fenced yet", append(facts, "reason", limit)...)
+		c.logger.Warn("broker seems to have crashed, but is not fenced yet", append(facts, "reason", reason)...)
 	}
 }
 
@@ -156,7 +203,13 @@ func (c *Controller) fenceCrashed(b *image.Broker, evidence *crash.Evidence) {
 	e.fenced[id], e.domain = epoch, domainOf(b)
 	e.open++
 	c.counters.crashed.Add(1)
-	gone := func(*plan.View) bool { return e.detector.Holds(id, epoch, evidence) }
+	// Other operations may change the partitions before the first step. After that step, a missing
+	// proof must not leave the broker fenced in part.
+	examined, begun := c.writer.head.EndOffset(), false
+	gone := func(v *plan.View) bool {
+		begun = begun || v.NextOffset == examined || plan.AwaitedSuccessors(v, id) == nil
+		return begun && e.detector.Holds(id, epoch, evidence)
+	}
 	c.fence("BrokerCrash", fencing{id: id, epoch: epoch, gone: gone, keepSession: true}, func() {
 		e.open--
 		e.until = c.clock().Add(c.sessions.timeout)

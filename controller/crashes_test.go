@@ -18,7 +18,7 @@ const testSession = 9 * time.Second
 
 func TestCrashedBrokerIsFencedWithoutATick(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		a, b := s.startBroker(11, ""), s.startBroker(12, "")
+		a, b := s.startFollower(11, ""), s.startFollower(12, "")
 		createOn(s.t, s.c, "orders", 11, 12)
 		s.run(time.Minute, a, b)
 		if a.probed() != 1 {
@@ -345,7 +345,7 @@ func TestLeadersMoveBeforeFollowersLeave(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 5 }, func(s *site) {
-				a, _ := s.startBroker(11, ""), s.startBroker(12, "")
+				a, _ := s.startFollower(11, ""), s.startFollower(12, "")
 				createOn(s.t, s.c, "followed", 12, 11)
 				createOn(s.t, s.c, "orders", 11, 12)
 				var elections, shrinks int

@@ -13,10 +13,11 @@ import (
 
 // fetch serves Fetch v4–18.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
-	if c.Active() && c.early.detector != nil {
-		c.early.detector.Fetched(ctx, observers.ReplicaID(req))
+	ctx, answered := c.watchFetch(ctx, observers.ReplicaID(req))
+	return func() (answer, error) {
+		defer answered()
+		return observerAnswer(c.observers.Fetch(ctx, from, req))
 	}
-	return func() (answer, error) { return observerAnswer(c.observers.Fetch(ctx, from, req)) }
 }
 
 // fetchSnapshot serves FetchSnapshot v0–1.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -71,6 +72,7 @@ type brokerProcess struct {
 
 	beats, fetches       context.Context
 	endBeats, endFetches context.CancelFunc
+	frozen               atomic.Bool // it sends no further Fetch
 }
 
 // newBroker returns a process that has not connected yet.
@@ -133,6 +135,29 @@ func (b *brokerProcess) connect() {
 	synctest.Wait()
 }
 
+// startFollower returns a broker in service that always has a Fetch waiting, until its connection
+// ends, it freezes or the leader changes.
+func (s *site) startFollower(id int32, rack string) *brokerProcess {
+	s.t.Helper()
+	b := s.startBroker(id, rack)
+	conn, term := b.fetches, s.c.activeTerm.Load()
+	go func() {
+		for conn.Err() == nil && !b.frozen.Load() && s.c.leads(term) {
+			b.fetchOn(conn, b.l.EndOffset(), 500)
+		}
+	}()
+	b.beat(nil)
+	b.beat(nil)
+	synctest.Wait()
+	return b
+}
+
+// losePower ends the process without any sign.
+func (b *brokerProcess) losePower() {
+	b.frozen.Store(true)
+	b.listen(unreachable)
+}
+
 func (b *brokerProcess) disconnect() {
 	b.endBeats()
 	b.endFetches()
@@ -163,11 +188,15 @@ func (b *brokerProcess) beat(change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.Br
 func (b *brokerProcess) fetch(offset int64) int64 { return b.fetchWithin(offset, 0) }
 
 func (b *brokerProcess) fetchWithin(offset int64, waitMs int32) int64 {
+	return b.fetchOn(b.fetches, offset, waitMs)
+}
+
+func (b *brokerProcess) fetchOn(conn context.Context, offset int64, waitMs int32) int64 {
 	_, epoch := b.l.Leader()
 	req := fetchRequest(18, epoch, offset, epoch)
 	req.ReplicaState.ID, req.MaxWaitMillis = b.id, waitMs
 	req.Topics[0].Partitions[0].HighWatermark = offset
-	resp, err := b.c.Handle(b.fetches, access.Caller{}, req)
+	resp, err := b.c.Handle(conn, access.Caller{}, req)
 	if err != nil {
 		b.t.Error(err)
 		return offset

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/crash"
 	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -74,8 +75,9 @@ type writer struct {
 	mail      mailbox
 	counters  *counters
 	tokens    *atomic.Pointer[image.TokenIndex]
-	crashed   func(broker int32, epoch int64) bool // nil without early fencing
-	maxBatch  int                                  // bytes of one operation in a batch
+	crashes   *crash.Detector // nil without early fencing
+	impaired  func(broker int32, now time.Time) bool
+	maxBatch  int // bytes of one operation in a batch
 
 	active     bool  // this node is the active controller, so operations are planned
 	term       int32 // of the present leadership or takeover; 0 on a standby
@@ -236,13 +238,7 @@ func (w *writer) round() bool {
 		w.postponed = op
 		return false
 	}
-	r := &round{
-		now: now, edit: w.head.Edit(), flight: &flight{planned: now},
-		view: plan.View{
-			Now: now, Sessions: w.sessions, Mutations: w.mutations.byKey, Rand: w.rand, Settings: w.settings,
-			DirectoryFailed: w.sessions.directoryFailed, Crashed: w.crashed, Awaited: w.sessions.isAwaited,
-		},
-	}
+	r := &round{now: now, edit: w.head.Edit(), flight: &flight{planned: now}, view: w.view(now)}
 	for latest := now; op != nil; op = w.next() {
 		if w.mustWait(op, r.flight) {
 			w.postponed = op
@@ -262,6 +258,28 @@ func (w *writer) round() bool {
 		w.seal(r)
 	}
 	return true
+}
+
+// view returns the view of the head. It judges each broker once, since a plan may hold thousands of
+// elections.
+func (w *writer) view(now time.Time) plan.View {
+	judged := map[int32]bool{}
+	v := plan.View{
+		Image: w.head, Now: now, Sessions: w.sessions, Mutations: w.mutations.byKey, Rand: w.rand, Settings: w.settings,
+		DirectoryFailed: w.sessions.directoryFailed, Awaited: w.sessions.isAwaited,
+		Impaired: func(broker int32) bool {
+			impaired, ok := judged[broker]
+			if !ok {
+				impaired = w.impaired(broker, now)
+				judged[broker] = impaired
+			}
+			return impaired
+		},
+	}
+	if w.crashes != nil {
+		v.Crashed, v.Survivors = w.crashes.Crashed, w.crashes.Survivors
+	}
+	return v
 }
 
 // plan plans an operation in the round. It returns false if the round takes no further one. If the

@@ -39,8 +39,8 @@ func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
 //
 // The epoch is the offset of the operation's first record. The same process may register again and
 // keeps its epoch and state. Another process must wait until the session of the previous one ends.
-// It need not wait if the previous process is fenced and stopped cleanly, or if that has crashed
-// and the new one has its log directories.
+// It need not wait if the previous process is fenced and stopped cleanly, or if that has crashed,
+// could be fenced early, and the new one has its log directories.
 //
 // A new process first leaves the ISRs that its predecessor was in. After an unclean stop (v3,
 // KIP-966) it leaves the ELRs too. If that takes more than 10,000 records, the plan takes several
@@ -67,12 +67,12 @@ func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Pla
 		reg.InControlledShutdown = old.InControlledShutdown
 	} else {
 		clean := known && stoppedCleanly(req, old)
+		if known {
+			v, session = v.afterCrash(old), endSession(old)
+		}
 		var left *image.Place
 		if recs, left = v.forgetIncarnation(req.BrokerID, clean, from); left != nil {
 			return Result{Records: recs, Rest: func(v *View) Result { return registerBroker(v, req, *left) }}
-		}
-		if known {
-			session = endSession(old)
 		}
 	}
 	resp.BrokerEpoch = reg.BrokerEpoch
@@ -186,8 +186,13 @@ func (v *View) blocksRegistration(old *image.Broker, req *kmsg.BrokerRegistratio
 	if old.Manual() || old.IncarnationID == records.UUID(req.IncarnationID) {
 		return false
 	}
-	gone := old.Fenced && stoppedCleanly(req, old) || v.crashed(old) && hasDirectoriesOf(req, old)
-	return !gone && v.Sessions.Alive(old.ID, old.Epoch, v.Now)
+	switch {
+	case !v.Sessions.Alive(old.ID, old.Epoch, v.Now), old.Fenced && stoppedCleanly(req, old):
+		return false
+	case v.crashed(old) && hasDirectoriesOf(req, old):
+		return !old.Fenced && AwaitedSuccessors(v, old.ID) != nil
+	}
+	return true
 }
 
 // checkLogDirs refuses missing or ambiguous log directories (KIP-858).

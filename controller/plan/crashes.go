@@ -15,6 +15,53 @@ import (
 
 func (v *View) crashed(b *image.Broker) bool { return v.Crashed != nil && v.Crashed(b.ID, b.Epoch) }
 
+// afterCrash returns the view for a plan that takes a broker out of its partitions. If that broker
+// has crashed, the elections of this view prefer its survivors.
+func (v *View) afterCrash(b *image.Broker) *View {
+	if v.Survivors == nil || !v.crashed(b) {
+		return v
+	}
+	after := *v
+	after.survivors = v.Survivors(b.ID, b.Epoch)
+	return &after
+}
+
+func (v *View) survived(broker int32) bool {
+	epoch, alive := v.survivors[broker]
+	b, ok := v.Image.Broker(broker)
+	return alive && ok && b.Epoch == epoch
+}
+
+// AwaitedSuccessors returns the brokers of which one has to prove that it is alive, before a crashed
+// broker may leave its partitions ahead of its session. It returns nil if no partition lacks such a
+// proof.
+//
+// The last member of an ISR is trusted to have all records. Sessions end in about the order in which
+// brokers have died, so the one that died last stays. An early fencing must keep that order: a
+// replica that died unnoticed before may have lost its page cache.
+func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
+	b, ok := v.Image.Broker(crashed)
+	if !ok {
+		return nil
+	}
+	v = v.afterCrash(b)
+	v.eachChange(leaving(crashed), v.partitionsOf(crashed, inSyncOrEligible(crashed)),
+		func(_ *image.Topic, c *partitionChange) bool {
+			c.completeReassignment()
+			c.keepEligible()
+			if slices.ContainsFunc(c.replicas, func(id int32) bool { return v.survived(id) && c.eligible(id) }) {
+				return true
+			}
+			for _, id := range slices.Concat(c.old.ISR, c.old.ELR) {
+				if other, ok := v.Image.Broker(id); ok && !other.Fenced && id != crashed {
+					awaited = append(awaited, id)
+				}
+			}
+			return awaited == nil
+		})
+	return awaited
+}
+
 // hasDirectoriesOf reports whether a new process has all log directories of the registered one. A
 // broker locks its directories before it registers, so the two cannot run side by side.
 func hasDirectoriesOf(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool {

@@ -20,6 +20,7 @@ import (
 //     online.
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR
 //     have them too. Among these the current leader comes first, then the order of the replicas.
+//     A broker that may be dead or out of date comes last (bestLeader).
 //   - If ISR and ELR are empty, the last known leader may lead.
 //   - In topics with unclean elections any replica may lead, but not while the session of a
 //     replica that seems to have crashed lasts (crashes.go).
@@ -248,14 +249,16 @@ func (c *partitionChange) keepEligible() {
 
 // elect returns the new leader, or NoLeader. unclean reports whether it may lack records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
-	if c.election == electPreferred && len(c.replicas) > 0 && c.eligible(c.replicas[0]) {
-		return c.replicas[0], false
+	if c.election == electPreferred && len(c.replicas) > 0 {
+		if first := c.replicas[0]; c.eligible(first) && c.view.doubts(first) == 0 {
+			return first, false
+		}
 	}
 	if c.eligible(c.old.Leader) {
 		return c.old.Leader, false
 	}
-	if i := slices.IndexFunc(c.replicas, c.eligible); i >= 0 {
-		return c.replicas[i], false
+	if best := c.view.bestLeader(c.replicas, c.eligible); best != records.NoLeader {
+		return best, false
 	}
 	// Kafka writes one last known replica, the last leader. Among several, the one with most
 	// records is unknown.
@@ -264,11 +267,40 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return known[0], true
 	}
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
-		if i := slices.IndexFunc(c.replicas, c.canLead); i >= 0 {
-			return c.replicas[i], true
+		if best := c.view.bestLeader(c.replicas, c.canLead); best != records.NoLeader {
+			return best, true
 		}
 	}
 	return records.NoLeader, false
+}
+
+// bestLeader returns the first of the possible brokers with the fewest doubts, or NoLeader.
+func (v *View) bestLeader(brokers []int32, possible func(int32) bool) int32 {
+	best, fewest := records.NoLeader, math.MaxInt
+	for _, id := range brokers {
+		if !possible(id) {
+			continue
+		}
+		if doubts := v.doubts(id); doubts < fewest {
+			best, fewest = id, doubts
+		}
+		if fewest == 0 {
+			break
+		}
+	}
+	return best
+}
+
+// doubts weighs what speaks against a broker as a new leader. A missing proof of life after a crash
+// weighs most, because it can cost records.
+func (v *View) doubts(broker int32) (weight int) {
+	if v.survivors != nil && !v.survived(broker) {
+		weight += 2
+	}
+	if v.Impaired != nil && v.Impaired(broker) {
+		weight++
+	}
+	return weight
 }
 
 // eligible reports whether the broker can lead and has every acknowledged record.
@@ -397,15 +429,9 @@ func inSyncOrEligible(broker int32) func(p *image.Partition) bool {
 	return func(p *image.Partition) bool { return p.InISR(broker) || slices.Contains(p.ELR, broker) }
 }
 
-// moveLeaders appends the changes of partitions that follow from a transition. A leaving
-// broker is removed from the ISRs, and the partitions elect new leaders where necessary.
-//
-// It stops at limit records. left is then the place of the first remaining partition, otherwise
-// nil. Any iteration over an image with these records finds the remaining partitions again. One
-// that starts at that place finds them soonest.
-func (v *View) moveLeaders(
-	recs []records.Record, limit int, moving transition, each eachPartition,
-) (_ []records.Record, left *image.Place) {
+// eachChange yields the wanted state of partitions in a transition, without the leaving broker in
+// their ISRs.
+func (v *View) eachChange(moving transition, each eachPartition, yield func(*image.Topic, *partitionChange) bool) {
 	var last *image.Topic
 	var rules topicRules
 	c := &partitionChange{view: v, elrOn: v.Image.ELREnabled(), level: v.level()}
@@ -419,12 +445,26 @@ func (v *View) moveLeaders(
 		if p.InISR(moving.leaving) || p.InISR(moving.lost) {
 			c.isr = without(p.ISR, moving.leaving, moving.lost)
 		}
+		return yield(t, c)
+	})
+}
+
+// moveLeaders appends the changes of partitions that follow from a transition. A leaving
+// broker is removed from the ISRs, and the partitions elect new leaders where necessary.
+//
+// It stops at limit records. left is then the place of the first remaining partition, otherwise
+// nil. Any iteration over an image with these records finds the remaining partitions again. One
+// that starts at that place finds them soonest.
+func (v *View) moveLeaders(
+	recs []records.Record, limit int, moving transition, each eachPartition,
+) (_ []records.Record, left *image.Place) {
+	v.eachChange(moving, each, func(t *image.Topic, c *partitionChange) bool {
 		r := c.record()
 		if r == nil {
 			return true
 		}
 		if len(recs) >= limit {
-			left = &image.Place{Topic: t.Name, Partition: id}
+			left = &image.Place{Topic: t.Name, Partition: c.partition}
 			return false
 		}
 		if len(recs) == cap(recs) {

@@ -329,7 +329,7 @@ func fenceBroker(v *View, id int32, from image.Place) Result {
 	if !ok {
 		return Result{}
 	}
-	recs, left := v.fence(b, from)
+	recs, left := v.afterCrash(b).fence(b, from)
 	if left != nil {
 		return Result{Records: recs, Rest: func(v *View) Result { return fenceBroker(v, id, *left) }}
 	}

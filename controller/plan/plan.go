@@ -65,12 +65,22 @@ type View struct {
 	// session may last. Nil means that none is.
 	Crashed func(broker int32, epoch int64) bool
 
+	// Survivors returns the epochs of the brokers that were alive after the process of a broker epoch
+	// had crashed. Nil means that none is known to have been.
+	Survivors func(broker int32, epoch int64) map[int32]int64
+
+	// Impaired reports whether an unfenced broker would be a bad leader, for example because it is
+	// silent or lacks current metadata. Nil means that none would.
+	Impaired func(broker int32) bool
+
 	// Awaited reports whether a broker may have been taken for crashed within its session, which
 	// has not ended yet. Nil means that none was.
 	Awaited func(broker int32) bool
 
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
+
+	survivors map[int32]int64 // of the crash that the plan deals with; nil: there is none
 }
 
 // Settings are the active controller's own settings. The comments give their names in Apache's

@@ -319,18 +319,16 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int) *R
 }
 
 // newPartition returns the record of a new partition. All active replicas are in sync, and the
-// first of them leads. Without active replicas it has no leader, which callers refuse. The record
-// keeps the slice replicas.
+// first of them that is not impaired leads. Without active replicas it has no leader, which callers
+// refuse. The record keeps the slice replicas.
 func (v *View) newPartition(topic records.UUID, partition int32, replicas []int32) *records.Partition {
-	p := &records.Partition{PartitionID: partition, TopicID: topic, Replicas: replicas, Leader: records.NoLeader}
+	p := &records.Partition{PartitionID: partition, TopicID: topic, Replicas: replicas}
 	for _, id := range replicas {
 		if b, ok := v.Image.Broker(id); ok && b.Active() {
 			p.ISR = append(p.ISR, id)
 		}
 	}
-	if len(p.ISR) > 0 {
-		p.Leader = p.ISR[0]
-	}
+	p.Leader = v.bestLeader(p.ISR, func(int32) bool { return true })
 	if v.level().HasDirectories() {
 		p.Directories = make([]records.UUID, len(replicas))
 		for i, id := range replicas {

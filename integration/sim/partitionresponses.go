@@ -258,7 +258,9 @@ func (o *oracle) checkElection(k *call, unclean bool, partition findPartition, c
 		o.checkClaim(k, "the preferred leader cannot lead", func(s state) bool {
 			p, ok := partition(s)
 			eligible := p.InISR(p.Preferred()) && replicaOnline(s.Image, &p, p.Preferred())
-			return ok && p.Leader != p.Preferred() && !eligible
+			// Under faults, any broker may look silent or crashed. Another leader then stays.
+			spared := p.HasLeader() && (!o.w.faultsOver || o.w.now < o.w.recovery.began+2*o.w.pace.session)
+			return ok && p.Leader != p.Preferred() && (!eligible || spared)
 		})
 	case kerr.EligibleLeadersNotAvailable.Code:
 		o.checkClaim(k, "no replica can lead", func(s state) bool {

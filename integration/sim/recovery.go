@@ -12,6 +12,7 @@ import (
 // recovery checks the cluster after the last fault: everything has to work again, within a bound
 // and without help.
 type recovery struct {
+	began     time.Duration
 	faultsEnd int   // step of the last fault
 	stage     int   // index of the current stage in recoveryStages
 	sent      bool  // this stage has sent its request, or stopped its broker
@@ -50,7 +51,7 @@ func (w *world) stopFaults() {
 	for _, b := range w.brokers {
 		b.silentUntil, b.dirs.cordoned = 0, nil
 	}
-	w.recovery = recovery{faultsEnd: w.step, node: 1, conn: newConn(w, "final")}
+	w.recovery = recovery{faultsEnd: w.step, began: w.now, node: 1, conn: newConn(w, "final")}
 }
 
 // recoverWithin runs events until the cluster has recovered. It fails after the given time or

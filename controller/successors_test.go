@@ -1,0 +1,285 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/records"
+)
+
+// restart starts the next process of a broker that has not stopped cleanly.
+func (b *brokerProcess) restart() *brokerProcess { return b.startFollower(b.id, "") }
+
+// TestBrokerThatDiedLastLeadsAgain lets 12 lose power, and with it its page cache. Only 11, whose
+// process is killed later, has all records. The two come back in the worse order.
+func TestBrokerThatDiedLastLeadsAgain(t *testing.T) {
+	for _, level := range []records.MetadataVersion{21, records.DefaultMetadataVersion} {
+		for _, replicas := range [][]int32{{11, 12}, {12, 11}} {
+			for _, between := range []time.Duration{time.Second, 5 * time.Second} {
+				inSite(t, func(cfg *Config) { cfg.Settings.MetadataVersion = level }, func(s *site) {
+					whole, emptied := s.startFollower(11, ""), s.startFollower(12, "")
+					createOn(s.t, s.c, "orders", replicas...)
+					emptied.losePower()
+					s.run(between, whole)
+					whole.crash()
+					s.pass(2 * testSession)
+					emptied.restart()
+					s.wantLeader(records.NoLeader)
+					whole.restart()
+					s.wantLeader(11)
+				})
+			}
+		}
+	}
+}
+
+// TestEligibleReplicaThatDiedLastLeadsAgain has the survivor of the power failure only in the ELR.
+func TestEligibleReplicaThatDiedLastLeadsAgain(t *testing.T) {
+	inSite(t, func(cfg *Config) { cfg.Settings.MinISR = 2 }, func(s *site) {
+		whole, emptied := s.startFollower(11, ""), s.startFollower(12, "")
+		createOn(s.t, s.c, "orders", 12, 11)
+		whole.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		whole.beat(nil)
+		if p := s.partition(); !slices.Equal(p.ELR, []int32{11}) {
+			s.t.Fatalf("the partition is %+v", p)
+		}
+		emptied.losePower()
+		s.run(time.Second, whole)
+		whole.crash()
+		s.pass(2 * testSession)
+		emptied.restart()
+		s.wantLeader(records.NoLeader)
+		whole.restart()
+		s.wantLeader(11)
+	})
+}
+
+func TestLivingEligibleReplicaSucceedsAtOnce(t *testing.T) {
+	inSite(t, func(cfg *Config) { cfg.Settings.MinISR = 2 }, func(s *site) {
+		a, b := s.startFollower(11, ""), s.startFollower(12, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+		b.beat(nil)
+		a.crash()
+		s.wantLeader(12)
+	})
+}
+
+func TestOnePartitionWithoutASuccessorDelaysTheWholeFencing(t *testing.T) {
+	inSite(t, func(cfg *Config) { cfg.Settings.StepRecords = 2 }, func(s *site) {
+		a, _, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		createOn(s.t, s.c, "payments", 11, 13)
+		c.frozen.Store(true)
+		end := s.l.EndOffset()
+		a.crash()
+		s.pass(time.Second)
+		if s.l.EndOffset() != end {
+			s.t.Fatalf("%d records were written", s.l.EndOffset()-end)
+		}
+		c.fetch(end) // it has only paused
+		synctest.Wait()
+		a.wantFenced(true)
+		s.wantLeader(12)
+	})
+}
+
+func TestSurvivorLeadsBeforeABrokerThatJustDied(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b, _ := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		b.losePower()
+		a.crash()
+		s.wantLeader(13)
+	})
+}
+
+func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b := s.startFollower(11, ""), s.startFollower(12, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		b.frozen.Store(true)
+		a.crash()
+		next := s.newBroker(11, "")
+		next.fetches = s.t.Context()
+		next.fetch(s.l.EndOffset())
+		if err := next.register(); !errors.Is(err, kerr.DuplicateBrokerRegistration) {
+			s.t.Fatalf("without a successor: %v; the partition is %+v", err, s.partition())
+		}
+		b.fetch(s.l.EndOffset())
+		next.start()
+		if p := s.partition(); p.Leader != 12 || !slices.Equal(p.ISR, []int32{12}) {
+			s.t.Errorf("the partition is %+v", p)
+		}
+	})
+}
+
+// TestWhatProvesThatASuccessorIsAlive has a successor that sends only what each case says.
+func TestWhatProvesThatASuccessorIsAlive(t *testing.T) {
+	twice := func(b *brokerProcess, conn context.Context) {
+		b.fetchOn(conn, b.l.EndOffset(), 0)
+		b.fetchOn(conn, b.l.EndOffset(), 0)
+	}
+	for name, test := range map[string]struct {
+		send   func(b *brokerProcess, other context.Context, crash func())
+		proves bool
+	}{
+		"two heartbeats": {func(b *brokerProcess, _ context.Context, crash func()) {
+			crash()
+			b.beat(nil)
+			b.beat(nil)
+		}, true},
+		"a Fetch that is answered without a wait, and the next": {func(b *brokerProcess, _ context.Context, crash func()) {
+			crash()
+			b.fetchWithin(b.l.EndOffset(), 1000)
+			b.fetch(b.l.EndOffset())
+		}, true},
+		"requests that may have been on their way": {func(b *brokerProcess, _ context.Context, crash func()) {
+			crash()
+			b.beat(nil)
+			b.fetch(b.l.EndOffset())
+		}, false},
+		"Fetches on a new connection": {func(b *brokerProcess, other context.Context, crash func()) {
+			crash()
+			twice(b, other)
+		}, false},
+		"Fetches of a process that started after a power failure": {func(b *brokerProcess, other context.Context, crash func()) {
+			twice(b, other)
+			crash()
+			twice(b, other)
+		}, false},
+		"Fetches of a second process with the id": {func(b *brokerProcess, other context.Context, crash func()) {
+			for range 3 {
+				twice(b, b.fetches)
+				twice(b, other)
+				b.beat(nil)
+			}
+			crash()
+			twice(b, other)
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, nil, func(s *site) {
+				a, b := s.startFollower(11, ""), s.startFollower(12, "")
+				createOn(s.t, s.c, "orders", 11, 12)
+				b.frozen.Store(true)
+				s.pass(time.Second)
+				other, end := context.WithCancel(s.t.Context())
+				defer end()
+				began := time.Now()
+				test.send(b, other, a.crash)
+				synctest.Wait()
+				if a.wantFenced(test.proves); !time.Now().Equal(began) {
+					s.t.Error("a Fetch has waited for records")
+				}
+			})
+		})
+	}
+}
+
+func TestSilentBrokerLeadsOnlyIfNoOtherCan(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		b.losePower()
+		s.run(testSession-2*time.Second, a, c)
+		createOn(s.t, s.c, "new", 12, 13)
+		topic, _ := s.c.Image().TopicByName("new")
+		if p, _ := topic.Partition(0); p.Leader != 13 {
+			s.t.Errorf("a new partition is %+v", p)
+		}
+		elect := &kmsg.ElectLeadersRequest{Version: 2}
+		elect.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "new", Partitions: []int32{0}}}
+		resp := handle[*kmsg.ElectLeadersResponse](s.t, s.c, elect)
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != kerr.PreferredLeaderNotAvailable.Code {
+			s.t.Errorf("a preferred election: %+v", p)
+		}
+		stop := func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true }
+		a.beat(stop)
+		s.wantLeader(13)
+		c.beat(stop)
+		s.wantLeader(12)
+	})
+}
+
+// startWithListeners returns a broker in service whose listeners are at the ports 1 to n.
+func (s *site) startWithListeners(n int) *brokerProcess {
+	b := s.newBroker(11, "")
+	b.registration.Listeners = nil
+	for port := 1; port <= n; port++ {
+		b.addr = fmt.Sprint("b:", port)
+		b.listen(nil)
+		b.registration.Listeners = append(b.registration.Listeners,
+			kmsg.BrokerRegistrationRequestListener{Name: fmt.Sprint("L", port), Host: "b", Port: uint16(port)})
+	}
+	b.start()
+	return b
+}
+
+func TestBrokerGetsTimeToReconnectIfItsListenersDisagree(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a := s.startWithListeners(2)
+		for range 3 {
+			a.crash() // only the last listener refuses
+			s.pass(5 * tickInterval)
+			a.wantFenced(false)
+			a.connect()
+		}
+		a.crash() // a load balancer keeps accepting
+		s.pass(testSession / 4)
+		a.wantFenced(true)
+	})
+}
+
+func TestRegistrationCannotMakeTheControllerScanPorts(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		s.startWithListeners(100)
+		if n := len(s.probes); n == 0 || n > 10 {
+			s.t.Errorf("%d addresses were probed", n)
+		}
+	})
+}
+
+// TestNameOfACrashedBrokerIsNotResolvedAgain lets the name move to another machine, which refuses.
+func TestNameOfACrashedBrokerIsNotResolvedAgain(t *testing.T) {
+	var moved atomic.Bool
+	inSite(t, func(cfg *Config) {
+		cfg.ProbeBroker = func(_ context.Context, addr string, done func(string, error)) {
+			if moved.Load() && addr == "b:11" {
+				go done("", syscall.ECONNREFUSED)
+			} else {
+				go done("192.0.2.1:11", nil)
+			}
+		}
+	}, func(s *site) {
+		a := s.startFollower(11, "")
+		moved.Store(true)
+		a.disconnect()
+		s.pass(testSession / 2)
+		a.wantFenced(false)
+	})
+}
+
+func TestBrokerOutOfReachIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	inSite(t, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) }, func(s *site) {
+		reached, hidden := s.startFollower(11, ""), s.newBroker(12, "")
+		hidden.start()
+		s.run(time.Minute, reached, hidden)
+		if n := strings.Count(log.String(), "early fencing is off"); n != 1 || !strings.Contains(log.String(), "[b:12]") {
+			s.t.Errorf("the log is:\n%s", log.String())
+		}
+	})
+}
