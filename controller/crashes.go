@@ -174,7 +174,7 @@ func (c *Controller) examine(b *image.Broker, now time.Time) {
 	if reason == "" {
 		head := c.writer.view(now)
 		if awaited := plan.AwaitedSuccessors(&head, b.ID); awaited != nil {
-			reason = fmt.Sprint("one of the brokers ", awaited, " must first show that it is alive")
+			reason = fmt.Sprint("its successors ", awaited, " have not yet shown that they are alive")
 		}
 	}
 	switch {

@@ -66,14 +66,21 @@ func TestEligibleReplicaThatDiedLastLeadsAgain(t *testing.T) {
 	})
 }
 
-func TestLivingEligibleReplicaSucceedsAtOnce(t *testing.T) {
+func TestEligibleReplicaOnAFailedDiskDelaysNoFencing(t *testing.T) {
 	inSite(t, func(cfg *Config) { cfg.Settings.MinISR = 2 }, func(s *site) {
-		a, b := s.startFollower(11, ""), s.startFollower(12, "")
+		a, b := s.startFollower(11, ""), s.newBroker(12, "")
+		b.registration.LogDirs = b.registration.LogDirs[:1]
+		b.start()
 		createOn(s.t, s.c, "orders", 11, 12)
-		b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-		b.beat(nil)
+		b.registration.LogDirs = append(b.registration.LogDirs, [16]byte{9})
+		b.start()
+		b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.Version, r.OfflineLogDirs = 1, b.registration.LogDirs[:1] })
+		if p := s.partition(); !slices.Equal(p.ELR, []int32{12}) {
+			s.t.Fatalf("the partition is %+v", p)
+		}
 		a.crash()
-		s.wantLeader(12)
+		a.wantFenced(true)
+		s.wantLeader(records.NoLeader)
 	})
 }
 
@@ -96,10 +103,44 @@ func TestOnePartitionWithoutASuccessorDelaysTheWholeFencing(t *testing.T) {
 	})
 }
 
-func TestSurvivorLeadsBeforeABrokerThatJustDied(t *testing.T) {
+// TestOneSurvivorIsNotEnough stops the survivor, so that the ISR keeps only one of the two dead.
+func TestOneSurvivorIsNotEnough(t *testing.T) {
 	inSite(t, nil, func(s *site) {
-		a, b, _ := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		whole, emptied, survivor := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
 		createOn(s.t, s.c, "orders", 11, 12, 13)
+		emptied.losePower()
+		s.run(3*time.Second, whole, survivor)
+		whole.crash()
+		survivor.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+		s.pass(2 * testSession)
+		emptied.restart()
+		s.wantLeader(records.NoLeader)
+		whole.restart()
+		s.wantLeader(11)
+	})
+}
+
+func TestCrashedBrokerIsFencedRightAfterASilentOne(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		b.losePower()
+		s.run(testSession-time.Second, a, c)
+		a.crash()
+		s.run(2*time.Second, c)
+		s.wantLeader(13)
+	})
+}
+
+func TestSurvivorInTheELRLeadsBeforeABrokerThatJustDied(t *testing.T) {
+	inSite(t, func(cfg *Config) { cfg.Settings.MinISR = 3 }, func(s *site) {
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		for _, follower := range []*brokerProcess{b, c} {
+			follower.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
+			follower.beat(nil)
+		}
+		synctest.Wait()
 		b.losePower()
 		a.crash()
 		s.wantLeader(13)
@@ -122,6 +163,20 @@ func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
 		next.start()
 		if p := s.partition(); p.Leader != 12 || !slices.Equal(p.ISR, []int32{12}) {
 			s.t.Errorf("the partition is %+v", p)
+		}
+	})
+}
+
+func TestProofOfASuccessorThatHasSinceDiedIsVoid(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		first, a, b := s.startFollower(10, ""), s.startFollower(11, ""), s.startFollower(12, "")
+		createOn(s.t, s.c, "orders", 11, 12)
+		first.crash()
+		a.crash() // it is of another rack, so it waits
+		b.losePower()
+		s.pass(2 * time.Second)
+		if err := s.newBroker(11, "").register(); !errors.Is(err, kerr.DuplicateBrokerRegistration) {
+			s.t.Errorf("the registration: %v; the partition is %+v", err, s.partition())
 		}
 	})
 }

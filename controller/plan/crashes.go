@@ -32,9 +32,8 @@ func (v *View) survived(broker int32) bool {
 	return alive && ok && b.Epoch == epoch
 }
 
-// AwaitedSuccessors returns the brokers of which one has to prove that it is alive, before a crashed
-// broker may leave its partitions ahead of its session. It returns nil if no partition lacks such a
-// proof.
+// AwaitedSuccessors returns brokers that have yet to prove that they are alive, before a crashed
+// broker may leave its partitions ahead of its session. It returns nil if no partition lacks a proof.
 //
 // The last member of an ISR is trusted to have all records. Sessions end in about the order in which
 // brokers have died, so the one that died last stays. An early fencing must keep that order: a
@@ -47,19 +46,40 @@ func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
 	v = v.afterCrash(b)
 	v.eachChange(leaving(crashed), v.partitionsOf(crashed, inSyncOrEligible(crashed)),
 		func(_ *image.Topic, c *partitionChange) bool {
-			c.completeReassignment()
-			c.keepEligible()
-			if slices.ContainsFunc(c.replicas, func(id int32) bool { return v.survived(id) && c.eligible(id) }) {
-				return true
-			}
-			for _, id := range slices.Concat(c.old.ISR, c.old.ELR) {
-				if other, ok := v.Image.Broker(id); ok && !other.Fenced && id != crashed {
-					awaited = append(awaited, id)
-				}
-			}
+			awaited = c.awaitedSuccessors()
 			return awaited == nil
 		})
 	return awaited
+}
+
+// awaitedSuccessors is AwaitedSuccessors for one partition. Any member that stays in the ISR could
+// become its last one. If none stays, one member of the ELR is elected, and a survivor comes first.
+func (c *partitionChange) awaitedSuccessors() (awaited []int32) {
+	for _, id := range c.isr {
+		if !c.succeeds(id) {
+			awaited = append(awaited, id)
+		}
+	}
+	if len(c.isr) > 0 || slices.ContainsFunc(c.elr, c.succeeds) {
+		return awaited
+	}
+	for _, id := range c.elr {
+		if c.canLead(id) {
+			awaited = append(awaited, id)
+		}
+	}
+	return awaited
+}
+
+// succeeds reports whether a broker has outlived the crash, and its replica works. A heartbeat that
+// reports a failed directory may still be in the writer's queue.
+func (c *partitionChange) succeeds(broker int32) bool {
+	v := c.view
+	if !v.survived(broker) || !c.canLead(broker) {
+		return false
+	}
+	dir, _ := c.old.Directory(broker)
+	return v.DirectoryFailed == nil || !v.DirectoryFailed(broker, v.survivors[broker], dir)
 }
 
 // hasDirectoriesOf reports whether a new process has all log directories of the registered one. A

@@ -87,16 +87,17 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 		settle("a long pause", 0)
 	}
 
-	for _, want := range []string{"fencing the broker", "already fenced early in this epoch"} {
-		toBroker.refuse()
-		toController.refuse()
-		toController.drop()
-		await(want, func() bool { return strings.Contains(y.Process().Output().String(), want) })
-		toBroker.accept(t)
-		toController.accept(t)
-		settle("a fault on both paths", 1)
-		waitInSync(t, y, steady.topic, 2)
-	}
+	// Both signs hold for one broker. But the other is cut off too, so it cannot be the successor.
+	toBroker.refuse()
+	toController.refuse()
+	toController.drop()
+	await("the wait for a successor", func() bool {
+		return strings.Contains(y.Process().Output().String(), "its successors [102] have not yet shown")
+	})
+	toBroker.accept(t)
+	toController.accept(t)
+	settle("a fault on both paths", 0)
+	waitInSync(t, y, steady.topic, 2)
 
 	direct.Kill()
 	await("the fencing of the killed broker", func() bool { return !y.MustMetadata(t).Unfenced(direct.ID) })
@@ -109,11 +110,11 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	}
 	steady.waitFor(t, aFew)
 	direct.Start(t)
-	settle("a crash", 2)
+	settle("a crash", 1)
 	if strings.Contains(direct.Log(), "DUPLICATE_BROKER_REGISTRATION") {
 		t.Error("the restarted broker had to wait")
 	}
-	const counted = `yakt_brokers_fenced_total{reason="crash"} 2`
+	const counted = `yakt_brokers_fenced_total{reason="crash"} 1`
 	if page, err := y.Get("/metrics"); err != nil || !strings.Contains(string(page), counted) {
 		t.Errorf("the metrics lack %s: %v", counted, err)
 	}

@@ -3,6 +3,7 @@ package crash
 import (
 	"context"
 	"maps"
+	"time"
 
 	"yakt/controller/image"
 )
@@ -17,13 +18,18 @@ import (
 // which that process would have fetched too.
 const ownFetchBeats = 2
 
+// proofAge is how long a proof counts without a further request. A fencing or a registration can come
+// seconds after the crash, and a running broker fetches twice in this time.
+const proofAge = time.Second
+
 // connection is one that a broker has opened to this controller.
 type connection struct {
-	opened   moment // its first request
-	answered moment // its latest response
-	alive    moment // the latest response that a request has followed
-	named    bool   // its requests name the broker's epoch
-	hurry    func() // lets its Fetch return at once; nil: none waits
+	opened   moment    // its first request
+	answered moment    // its latest response
+	alive    moment    // the latest response that a request has followed
+	provedAt time.Time // of that request
+	named    bool      // its requests name the broker's epoch
+	hurry    func()    // lets its Fetch return at once; nil: none waits
 }
 
 // Heard notes a request that names the epoch of a broker. ctx ends with its connection. Call
@@ -90,7 +96,7 @@ func (d *Detector) requested(ctx context.Context, p *process) *connection {
 			}
 			clear(d.unfenced) // one examination sees all proofs that arrive until it begins
 		}
-		c.alive = c.answered
+		c.alive, c.provedAt = c.answered, d.cfg.Clock()
 		return c
 	}
 	c := &connection{opened: d.now()}
@@ -137,8 +143,8 @@ func (d *Detector) askForProofs(crash moment) {
 	}
 }
 
-// Survivors returns the epochs of the brokers that were alive after the crash of a broker, and are
-// still connected. It returns nil unless that broker has [Detector.Crashed].
+// Survivors returns the epochs of the brokers that were alive after the crash of a broker, and
+// still seem to be. It returns nil unless that broker has [Detector.Crashed].
 func (d *Detector) Survivors(broker int32, epoch int64) map[int32]int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -146,12 +152,12 @@ func (d *Detector) Survivors(broker int32, epoch int64) map[int32]int64 {
 	if dead == nil || dead.crashed == 0 {
 		return nil
 	}
-	survivors := map[int32]int64{}
+	survivors, now := map[int32]int64{}, d.cfg.Clock()
 	for _, p := range d.by {
 		p.prune()
 		for _, c := range p.open {
 			own := c.named || c == p.fetcher && p.beats >= ownFetchBeats
-			if own && c.opened < dead.crashed && c.alive > dead.crashed {
+			if own && c.opened < dead.crashed && c.alive > dead.crashed && now.Sub(c.provedAt) < proofAge {
 				survivors[p.id] = p.epoch
 			}
 		}
