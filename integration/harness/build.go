@@ -72,16 +72,37 @@ func BinaryOf(t testing.TB, commit string) string {
 	if _, err := os.Stat(program); err == nil {
 		return program
 	}
-	// With these options, the dependencies come from Go's build cache after a release or another commit.
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", program, "./cmd/yakt")
-	build.Dir, build.Env = SourceOf(t, commit), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
+	// With the options of Binary, the dependencies come from Go's build cache.
+	if out, err := runIn(t, KeptSourceOf(t, commit), "go", "build", "-o", program, "./cmd/yakt"); err != nil {
 		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
 	}
 	return program
 }
 
 var buildingEarlier sync.Mutex
+
+// KeptSourceOf is [SourceOf] for a commit id, in a directory that all tests share and none may
+// change. Go's build cache only serves packages that stay at the same path.
+func KeptSourceOf(t testing.TB, commit string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := filepath.Join(cache, "yakt", "source", commit)
+	if _, err := os.Stat(kept); err == nil {
+		return kept
+	}
+	source, part := SourceOf(t, commit), fmt.Sprint(kept, "-", os.Getpid())
+	defer os.RemoveAll(part)
+	if err := os.CopyFS(part, os.DirFS(source)); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(part, kept); err != nil && !errors.Is(err, os.ErrExist) { // another process was quicker
+		t.Fatal(err)
+	}
+	return kept
+}
 
 // SourceOf unpacks an earlier commit and returns its directory. It skips the test if the repository
 // lacks the commit. With YAKT_REQUIRE_APACHE=1 the test fails instead, except in a shallow clone.

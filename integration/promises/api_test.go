@@ -19,19 +19,20 @@ import (
 )
 
 func TestReleasedGoAPIStillCompiles(t *testing.T) {
-	long(t)
-	old := exportedAPI(t, harness.SourceOf(t, released), "./...")
-	if len(old.Packages) != 20 {
-		t.Fatalf("found %d importable packages in commit %s, want 20", len(old.Packages), released)
-	}
-	for _, change := range breaks(old, exportedAPI(t, today, "./...")) {
-		t.Errorf("breaks programs written for commit %s: %s", released, change)
-	}
+	eachRelease(t, func(t *testing.T, commit string) {
+		old := exportedAPI(t, harness.KeptSourceOf(t, commit), "./...")
+		if want := map[string]int{released: 20, lastReleased: 22}[commit]; len(old.Packages) != want {
+			t.Fatalf("found %d importable packages, want %d", len(old.Packages), want)
+		}
+		for _, change := range breaks(old, exportedAPI(t, today, "./...")) {
+			t.Errorf("breaks programs written for commit %s: %s", commit, change)
+		}
+	})
 }
 
 func TestFirstRecordsAPIStillCompiles(t *testing.T) {
 	long(t)
-	old := exportedAPI(t, harness.SourceOf(t, firstReleased), "./records")
+	old := exportedAPI(t, harness.KeptSourceOf(t, firstReleased), "./records")
 	// The later release gave these names another meaning, and that one counts.
 	replaced := []string{"./records.(*Voter).Endpoint", "./records.LatestMetadataVersion"}
 	for _, change := range breaks(old, exportedAPI(t, today, "./records")) {
@@ -93,9 +94,6 @@ func exportedAPI(t *testing.T, dir, pattern string) *apidiff.Module {
 		}
 	}
 	args := []string{"-json=ImportPath,Export", "-export", "-deps"}
-	if dir != today {
-		args = append(args, "-trimpath") // so that Go's build cache serves each temporary copy
-	}
 	compiled := map[string]string{}
 	for _, p := range goList(t, dir, append(args, paths...)...) {
 		compiled[p.ImportPath] = p.Export

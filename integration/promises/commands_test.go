@@ -8,19 +8,20 @@ import (
 )
 
 var (
-	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z]+)?)  +[A-Z]`)
+	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z]+)?)  +[A-Z]`)
 	helpFlag     = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(=?)`)
 	helpArgument = regexp.MustCompile(`(?m)^  \[?<`)
 )
 
 // TestReleasedCommandsAndFlagsAreAccepted gives each command of the released help all its flags and
 // arguments. With --help the program parses them and runs nothing.
-func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) {
-	long(t)
-	old, current := programOf(t, released), todaysProgram(t)
+func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) { eachRelease(t, acceptsCommands) }
+
+func acceptsCommands(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
-	if len(commands) != 16 {
-		t.Fatalf("found %d commands in the released help, want 16", len(commands))
+	if want := map[string]int{released: 16, lastReleased: 24}[commit]; len(commands) != want {
+		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)
 	}
 	if version := current.run(t, "--version"); !strings.HasPrefix(version, "yakt") {
 		t.Errorf("--version prints %q", version)

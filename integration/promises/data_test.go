@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -138,7 +139,7 @@ func TestDirectoryOfTheFirstReleaseOpensWhole(t *testing.T) {
 // TestTransactionOfAReleaseOpensWhole covers a topic that is too large for one batch.
 func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
 	long(t)
-	for _, commit := range []string{firstReleased, released} {
+	for _, commit := range []string{firstReleased, released, lastReleased} {
 		y := programOf(t, commit).serve(t, newDir(t))
 		harness.RegisterForLarge(t, y)
 		must(t, harness.CreateLarge(t.Context(), y.Addr, "large"))
@@ -157,12 +158,43 @@ func TestTransactionOfAReleaseOpensWhole(t *testing.T) {
 func TestReleaseOpensTodaysDirectory(t *testing.T) {
 	long(t)
 	s := store(t, todaysProgram(t), false)
-	opensWhole(t, programOf(t, released), s.dir, s.metadata, byRestart)
+	eachRelease(t, func(t *testing.T, commit string) {
+		opensWhole(t, programOf(t, commit), s.copied(t).dir, s.metadata, byRestart)
+	})
 }
 
-func TestDataOfTheReleaseOpensWhole(t *testing.T) {
-	long(t)
-	old, current := programOf(t, released), todaysProgram(t)
+// historyStaysWhole compares the events that both programs read from the files of the released one.
+// The log has lost its start, so today's program cannot derive them again.
+func historyStaysWhole(t *testing.T, old, current program, dir string) {
+	read := func(p program) names {
+		y, all := p.serve(t, dir, withSecurity...), names{}
+		for _, filter := range []string{"", "&topic=kept-1", "&type=acl", "&broker=211", "&principal=User:kept-1"} {
+			var page struct{ Events []json.RawMessage }
+			_, body := call(t, y, "GET", "/v1/events?limit=1000"+filter, "")
+			must(t, json.Unmarshal([]byte(body), &page))
+			if len(page.Events) == 0 {
+				t.Errorf("%s finds no events with %q: %s", p, filter, body)
+			}
+			for _, text := range page.Events {
+				var event struct{ ID string }
+				must(t, json.Unmarshal(text, &event))
+				for value := range values(t, string(text), regexp.MustCompile(`^\.text$`)) {
+					all["event "+event.ID+filter+": "+value] = true
+				}
+			}
+		}
+		y.Stop(t)
+		return all
+	}
+	want := read(old)
+	want.keptIn(t, read(current), "today's history lacks")
+	want.keptIn(t, read(current), "after a restart, today's history lacks")
+}
+
+func TestDataOfTheReleaseOpensWhole(t *testing.T) { eachRelease(t, dataOpensWhole) }
+
+func dataOpensWhole(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	original := store(t, old, false)
 
 	t.Run("directory", func(t *testing.T) {
@@ -178,6 +210,10 @@ func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 		changed := opensWhole(t, current, s.dir, s.metadata, byRestart)
 		opensWhole(t, old, s.dir, changed, byRestart)
 	})
+
+	if commit != released {
+		t.Run("history", func(t *testing.T) { historyStaysWhole(t, old, current, original.copied(t).dir) })
+	}
 
 	t.Run("backup", func(t *testing.T) {
 		y := old.serve(t, original.copied(t).dir, withSecurity...)

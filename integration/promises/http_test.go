@@ -33,9 +33,10 @@ var undocumented = []request{
 
 // TestReleasedRoutesFieldsAndMetricsAreServed sends the examples of the released manual to both
 // programs. Today's must answer with the same status and at least the same fields and metrics.
-func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
-	long(t)
-	source := harness.SourceOf(t, released)
+func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) { eachRelease(t, servesRoutes) }
+
+func servesRoutes(t *testing.T, commit string) {
+	source := harness.KeptSourceOf(t, commit)
 	curl := regexp.MustCompile(`curl (?:-X (\w+) )?"?http://127.0.0.1:5010([^\s"]+)"?(?:[\s\\]+-d '([^']*)')?`)
 	var requests []request
 	for _, match := range curl.FindAllStringSubmatch(readFile(t, source, "docs/http.md"), -1) {
@@ -43,8 +44,13 @@ func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
 	}
 	requests = append(requests, undocumented...)
 
-	old := observe(t, programOf(t, released), requests)
-	old.keptIn(t, observe(t, todaysProgram(t), requests), "today's program lacks")
+	old := observe(t, programOf(t, commit), commit, requests)
+	old.keptIn(t, observe(t, todaysProgram(t), commit, requests), "today's program lacks")
+	if commit != released { // its /openapi.json has all routes and fields
+		matches(t, `"((?:yakt|kafka)_\w+)"`, sourceFiles(t, source, "cmd/internal/metrics/*.go")).
+			keptIn(t, matches(t, `"(\w+)"`, sourceTree(t, today, "cmd")), "today's source lacks the metric")
+		return
+	}
 
 	// The requests are enough if they have shown every name that the released source has.
 	seen := names{}
@@ -63,8 +69,8 @@ func TestReleasedRoutesFieldsAndMetricsAreServed(t *testing.T) {
 	matches(t, `"(yakt_\w+)"`, commands).keptIn(t, seen, "this test misses the metric")
 }
 
-// observe returns what scripts can rely on in the answers of a program.
-func observe(t *testing.T, p program, requests []request) names {
+// observe returns what the scripts for a release can rely on in the answers of a program.
+func observe(t *testing.T, p program, commit string, requests []request) names {
 	facts := names{}
 	y := p.serve(t, newDir(t), withSecurity...)
 	send := func(r request) {
@@ -86,8 +92,18 @@ func observe(t *testing.T, p program, requests []request) names {
 	_, page := call(t, y, "GET", "/metrics", "")
 	facts.addMetrics(t, page)
 	facts.addFields(t, "quorum status", p.run(t, "quorum", "status", "--json", "--server", y.Addr))
+	if commit != released {
+		for _, r := range readsOfV1 {
+			send(r)
+		}
+		facts.addOpenAPI(t, y)
+		facts.addResultsOfRunning(t, p, y)
+	}
 	y.Stop(t)
 	facts.addFields(t, "dump", p.run(t, "dump", y.Dir))
+	if commit != released {
+		facts.addResultsOfStopped(t, p, y)
+	}
 
 	// A NoOpRecord with an unknown tagged field, and a value that is too short.
 	hex := exec.CommandContext(t.Context(), string(p), "dump", "--hex")

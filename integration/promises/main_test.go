@@ -5,7 +5,8 @@
 //	commands_test.go    commands and flags
 //	properties_test.go  keys of the properties file
 //	http_test.go        routes, JSON fields and metrics
-//	data_test.go        data directories and backups
+//	v1_test.go          /openapi.json, --json and the codes of checks
+//	data_test.go        data directories, their history, and backups
 //	migration_test.go   seals and the notes of a migration
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
@@ -21,11 +22,21 @@ import (
 )
 
 const (
-	// released has the promised interfaces, backups, seals and migration notes.
-	released = "4080192"
 	// firstReleased has the promised data directory and package records.
 	firstReleased = "6af455c"
+	// released has the promised interfaces, backups, seals and migration notes.
+	released = "4080192"
+	// lastReleased adds /v1, --json and the history to these.
+	lastReleased = "d1c5545"
 )
+
+// eachRelease runs a test for each commit whose interfaces are promised.
+func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
+	long(t)
+	for _, commit := range []string{released, lastReleased} {
+		t.Run(commit, func(t *testing.T) { test(t, commit) })
+	}
+}
 
 // today is the root of the module.
 const today = "../.."

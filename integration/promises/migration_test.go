@@ -40,16 +40,27 @@ func (m migration) refuses(t *testing.T, args ...string) {
 	}
 }
 
+func (m migration) refusesToStart(t *testing.T, dir string) {
+	t.Helper()
+	m.refuses(t, "server", "-a", harness.FreeAddr(t), "-d", dir, "--config", writeProperties(t, withSecurity))
+}
+
 // continues checks that today's program migrates an Apache directory with all its metadata.
 func (m migration) continues(t *testing.T, apache string) {
 	t.Helper()
 	dir := newDir(t)
 	m.current.run(t, "migrate", "in", apache, "-d", dir, "--yes")
+	if skipped := m.opensMigrated(t, dir); skipped <= 0 {
+		t.Errorf("producer ids move by %d, without a range of their own", skipped)
+	}
+}
+
+// opensMigrated is opensWhole after a migration. It returns the number of skipped producer ids.
+func (m migration) opensMigrated(t *testing.T, dir string) int64 {
+	t.Helper()
 	served := opensWhole(t, m.current, dir, m.original.metadata,
 		regexp.MustCompile(byMigration.String()+`|^\.producerIds\.nextProducerId$`))
-	if before, after := nextProducerID(t, m.original.metadata), nextProducerID(t, served); after <= before {
-		t.Errorf("producer ids continue at %d after %d, without a range of their own", after, before)
-	}
+	return nextProducerID(t, served) - nextProducerID(t, m.original.metadata)
 }
 
 func nextProducerID(t *testing.T, metadata string) int64 {
@@ -62,7 +73,7 @@ func nextProducerID(t *testing.T, metadata string) int64 {
 
 func (m migration) sealOfMigrateOut(t *testing.T) {
 	sealed, apache := m.out(t)
-	m.refuses(t, "server", "-a", harness.FreeAddr(t), "-d", sealed)
+	m.refusesToStart(t, sealed)
 	m.current.run(t, "migrate", "out", sealed, "--to", filepath.Dir(apache), "--undo")
 	opensWhole(t, m.current, sealed, m.original.metadata, byRestart)
 }
@@ -90,7 +101,7 @@ func (m migration) sealOfMigrateSeal(t *testing.T) {
 				m.current.run(t, "migrate", "seal", dir)
 			}
 			if dir == node {
-				m.refuses(t, "server", "-a", harness.FreeAddr(t), "-d", dir)
+				m.refusesToStart(t, dir)
 			}
 			m.current.run(t, "migrate", "seal", dir, "--undo")
 			if got := readFile(t, dir, "meta.properties"); got != identity {
@@ -106,7 +117,9 @@ func (m migration) resultOfMigrateIn(t *testing.T) {
 	_, apache := m.out(t)
 	dir := newDir(t)
 	m.old.run(t, "migrate", "in", apache, "-d", dir, "--yes")
-	opensWhole(t, m.current, dir, m.original.metadata, byMigration)
+	if skipped := m.opensMigrated(t, dir); skipped < 0 {
+		t.Errorf("%d producer ids would be used again", -skipped)
+	}
 
 	answerAsApache(t, m.original.addr)
 	y := m.current.serve(t, dir, withSecurity...)

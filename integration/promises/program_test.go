@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -104,6 +105,19 @@ func sourceFiles(t *testing.T, pattern ...string) []string {
 	files, err := filepath.Glob(filepath.Join(pattern...))
 	must(t, err)
 	return slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
+}
+
+// sourceTree returns the Go files in some folders of a module and below them, without tests.
+func sourceTree(t *testing.T, root string, folders ...string) (files []string) {
+	for _, folder := range folders {
+		must(t, filepath.WalkDir(filepath.Join(root, folder), func(path string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.IsDir() {
+				files = append(files, sourceFiles(t, path, "*.go")...)
+			}
+			return err
+		}))
+	}
+	return files
 }
 
 // matches returns the first group of each match of an expression in some files.

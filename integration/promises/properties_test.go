@@ -13,19 +13,38 @@ import (
 
 // TestReleasedPropertiesAreNotIgnored starts the server with a value for each key in the tables of
 // the released source. It must neither refuse one, nor warn that it ignores one.
-func TestReleasedPropertiesAreNotIgnored(t *testing.T) {
-	long(t)
-	source := harness.SourceOf(t, released)
-	promised := declared(t, filepath.Join(source, "cmd/yakt"),
+func TestReleasedPropertiesAreNotIgnored(t *testing.T) { eachRelease(t, ignoresNoKey) }
+
+// keysOf returns the keys that have an effect in a release.
+func keysOf(t *testing.T, commit string) names {
+	source := harness.KeptSourceOf(t, commit)
+	if commit != released { // this page is generated from the table
+		page := readFile(t, source, "docs/settings.md")
+		keys := names{}
+		for _, listed := range regexp.MustCompile("(?m)^\\| `[a-z0-9.]+`|^(`[a-z0-9.]+` ?)+$").FindAllString(page, -1) {
+			for _, key := range regexp.MustCompile(`[a-z0-9.]+`).FindAllString(listed, -1) {
+				keys[key] = true
+			}
+		}
+		return keys
+	}
+	keys := declared(t, filepath.Join(source, "cmd/yakt"),
 		"supported", "listenerKeys", "authorizerKeys", "dirKeys", "topicDefaults")
-	maps.Copy(promised, declared(t, filepath.Join(source, "wire/ssl"), "setters"))
-	maps.Copy(promised, declared(t, filepath.Join(source, "wire/sasl"), "bearerKeys", "otherKeys"))
-	files := sourceFiles(t, "testdata", "*.properties")
+	maps.Copy(keys, declared(t, filepath.Join(source, "wire/ssl"), "setters"))
+	maps.Copy(keys, declared(t, filepath.Join(source, "wire/sasl"), "bearerKeys", "otherKeys"))
+	return keys
+}
+
+func ignoresNoKey(t *testing.T, commit string) {
+	promised, files := keysOf(t, commit), sourceFiles(t, "testdata", "*.properties")
+	if commit == lastReleased {
+		files = append(files, sourceFiles(t, "testdata", commit, "*.properties")...)
+	}
 	promised.keptIn(t, matches(t, `(?m)^(?:listener\.name\.controller\.plain\.)?([a-z0-9.]+)=`, files),
 		"testdata has no value for the key")
 
 	for _, file := range files {
-		for _, p := range []program{programOf(t, released), todaysProgram(t)} {
+		for _, p := range []program{programOf(t, commit), todaysProgram(t)} {
 			// The warning about this key shows that the test would see one about the others.
 			const unknown = "an.unknown.key"
 			server := p.launch(t, "--config", writeProperties(t, []string{fillIn(t, file), unknown + "=1"}))
