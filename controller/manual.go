@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
+	"yakt/records"
 )
 
 // Manual operations are changes that Kafka has no request for. HTTP offers them. Each method here
@@ -38,6 +41,33 @@ func (c *Controller) UnregisterManually(
 	return c.manual(ctx, from, "UnregisterManually", func(v *plan.View) (plan.ManualResponse, plan.Result) {
 		return plan.UnregisterManually(v, broker)
 	})
+}
+
+// RetireBroker is UnregisterManually, unless the broker runs or a partition depends on it.
+func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broker int32) (plan.ManualResponse, error) {
+	return c.manual(ctx, from, "UnregisterManually", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		return plan.RetireBroker(v, broker)
+	})
+}
+
+// PlanElections returns the response and the records of a request that names its partitions, and
+// changes nothing. It checks no permission.
+func (c *Controller) PlanElections(
+	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest,
+) (*kmsg.ElectLeadersResponse, []records.Record, error) {
+	var planned plan.Result
+	done, err := c.manual(ctx, from, "PlanElections", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		planned = plan.ElectLeaders(v, req)
+		return plan.ManualResponse{}, plan.Result{}
+	})
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case done.Refusal != nil:
+		return plan.ElectLeadersRefusal(req, done.Refusal), nil, nil
+	}
+	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
+	return resp, planned.Records, nil
 }
 
 // CreatePartition adds the next partition to a topic.

@@ -16,6 +16,7 @@ func (s *Server) table() []route {
 	return slices.Concat(
 		s.topicRoutes(),
 		s.brokerRoutes(),
+		s.electionRoutes(),
 		s.classicRoutes(),
 		s.eventRoutes(),
 		s.statusRoutes(),

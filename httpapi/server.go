@@ -4,7 +4,7 @@
 //	server.go          Server: configuration, limits, the checks of reads and changes
 //	routes.go          the table of routes, and the router that is made from it
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
-//	v1topics.go v1brokers.go    /v1/topics and /v1/brokers
+//	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	status.go past.go  /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	pages.go           paging and search for their lists
 //	configvalues.go    from JSON's values to those of Kafka's configs

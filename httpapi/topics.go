@@ -123,10 +123,14 @@ func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*im
 	}
 	t, ok := img.TopicByName(name)
 	if !ok {
-		message := fmt.Sprintf("Topic %s does not exist; check the name.", quoted(name))
-		return nil, kafkaProblem(kerr.UnknownTopicOrPartition, message)
+		return nil, unknownTopic(name)
 	}
 	return t, nil
+}
+
+func unknownTopic(name string) *problem {
+	message := fmt.Sprintf("Topic %s does not exist; check the name.", quoted(name))
+	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
 }
 
 func partitions(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {

@@ -1,10 +1,15 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller"
+	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -21,6 +26,11 @@ func (s *Server) brokerRoutes() []route {
 		method: "GET", pattern: "/v1/brokers/{id}", summary: "Read a broker with its directories and configs",
 		parameters: []param{{name: "id", schema: brokerIDSchema()}},
 		describes:  true, read: s.readBroker, responses: jsonOf[brokerDetailJSON](),
+	}, {
+		method: "DELETE", pattern: "/v1/brokers/{id}", summary: "Unregister a broker that will not return",
+		description: "It needs the permission Alter on the cluster. The status is 409 while the broker runs, " +
+			"or while one of its partitions has no other in-sync replica.",
+		parameters: []param{{name: "id", schema: brokerIDSchema()}}, change: changeBy(s.retireBroker),
 	}}
 }
 
@@ -164,4 +174,38 @@ func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
 		Configs:           visible.configsOf(visible.image, image.ConfigBroker, idText(b.ID)),
 	})
 	return nil
+}
+
+type retiredBrokerJSON struct {
+	BrokerID    int32 `json:"brokerId"`
+	NumReplicas int   `json:"numReplicas" doc:"They stay assigned to its id. Of the topics that the caller may describe."`
+	Offset      int64 `json:"offset"`
+}
+
+// brokerRetirer is the part of the controller that DELETE needs. See topicChanger.
+type brokerRetirer interface {
+	RetireBroker(context.Context, access.Caller, int32) (plan.ManualResponse, error)
+}
+
+var _ brokerRetirer = (*controller.Controller)(nil)
+
+func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
+	id, p := brokerID(parameter(r.Request, "id"))
+	if p != nil {
+		return retiredBrokerJSON{}, p
+	}
+	retirer, ok := s.config.Controller.(brokerRetirer)
+	if !ok {
+		return retiredBrokerJSON{}, lacksMethod("RetireBroker")
+	}
+	a, err := retirer.RetireBroker(r.ctx, r.from, id)
+	if err == nil && a.Refusal != nil && a.Refusal.Err == kerr.PolicyViolation { // the request itself is valid
+		p = refuse(http.StatusConflict, "%s", a.Refusal.Message)
+		p.Name = a.Refusal.Err.Message
+		return retiredBrokerJSON{}, p
+	}
+	if err := refused(a, err); err != nil {
+		return retiredBrokerJSON{}, err
+	}
+	return retiredBrokerJSON{id, s.viewer(r.Request).summaries(&image.Broker{ID: id})[0].NumReplicas, a.Offset}, nil
 }

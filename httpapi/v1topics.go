@@ -172,6 +172,11 @@ type topicChanger interface {
 
 var _ topicChanger = (*controller.Controller)(nil)
 
+func lacksMethod(name string) *problem {
+	return refuse(http.StatusInternalServerError,
+		"The controller of this server lacks the method %s; use Kafka's protocol instead.", name)
+}
+
 func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopicJSON, error) {
 	values, p := body.Configs.texts()
 	changer, ok := s.config.Controller.(topicChanger)
@@ -181,8 +186,7 @@ func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopic
 	case values == nil && body.NumPartitions == nil:
 		return changedTopicJSON{}, badRequest("The body asks for no change; send numPartitions, configs or both.")
 	case !ok:
-		return changedTopicJSON{}, refuse(http.StatusInternalServerError,
-			"The controller of this server lacks the method ChangeTopic; use Kafka's protocol instead.")
+		return changedTopicJSON{}, lacksMethod("ChangeTopic")
 	}
 	change := plan.TopicChange{Name: parameter(r.Request, "name"), Configs: values, NumPartitions: body.NumPartitions}
 	a, err := changer.ChangeTopic(r.ctx, r.from, change)

@@ -185,6 +185,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/client":     {"cli", "config", "config/source", "progress", "security"},
 	"cmd/internal/cli":        {},
 	"cmd/internal/cli/events": {"cli", "client"},
+	"cmd/internal/cli/remedy": {"cli", "client"},
 	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress"},
 	"cmd/internal/cli/status": {"cli", "client", "config"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
@@ -202,7 +203,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/completion":     {"cli"},
 	"cmd/internal/cli/probe":          {"cli", "config", "node"},
 	"cmd/yakt": {
-		"cli/events",
+		"cli/events", "cli/remedy",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "cli/signpost", "config", "datadir", "node",
 		"cli/completion", "cli/probe", "cli/status", "version",
 	},

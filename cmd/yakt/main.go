@@ -22,6 +22,7 @@ import (
 	"yakt/cmd/internal/cli/migration"
 	"yakt/cmd/internal/cli/probe"
 	"yakt/cmd/internal/cli/quorum"
+	"yakt/cmd/internal/cli/remedy"
 	"yakt/cmd/internal/cli/settings"
 	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/cli/status"
@@ -42,6 +43,9 @@ type commandLine struct {
 	Why     status.Why     `cmd:"" help:"Explain why partitions lack a leader or in-sync replicas."`
 	CanStop status.CanStop `cmd:"" help:"Check whether brokers and controllers are safe to stop."`
 	Events  events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
+
+	Elect      remedy.Elect      `cmd:"" help:"Elect preferred leaders, or any leader for offline partitions."`
+	Unregister remedy.Unregister `cmd:"" help:"Remove a stopped broker that will not return."`
 
 	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
 	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`

@@ -63,9 +63,19 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 		expect("alice", "GET", topic, "", 200, part)
 	}
 
+	// Broker 5 has the only replicas, so their partitions stay offline.
+	const elections, broker, notHers = "/v1/elections", "/v1/brokers/5", "CLUSTER_AUTHORIZATION_FAILED"
+	expect("admin", "PUT", "/broker_registration_change", `{"brokerId":5,"fenced":true}`, 200, "")
+	expect("alice", "POST", elections, `{"topic":"t","unclean":true}`, 403, notHers)
+	expect("alice", "DELETE", broker, "", 403, notHers)
+	expect("admin", "POST", elections, `{"unclean":true}`, 200, `"dryRun":true,"elected":0,"failed":3`)
+	expect("admin", "DELETE", broker, "", 409, "such as t-0")
+
 	expect("alice", "DELETE", topic, "", 403, denied)
 	allow(kmsg.ACLOperationDelete)
 	expect("alice", "DELETE", topic, "", 200, `"name":"t"`)
 	expect("alice", "GET", topic, "", 404, "UNKNOWN_TOPIC_OR_PARTITION")
 	expect("alice", "DELETE", topic, "", 404, "UNKNOWN_TOPIC_OR_PARTITION")
+	expect("admin", "DELETE", broker, "", 200, `"brokerId":5`)
+	expect("admin", "GET", broker, "", 404, "BROKER_ID_NOT_REGISTERED")
 }

@@ -48,8 +48,9 @@ func (n names) addResultsOfRunning(t *testing.T, p program, y *harness.Yakt) {
 func (n names) addResultsOfStopped(t *testing.T, p program, y *harness.Yakt) {
 	out := newDir(t)
 	for _, command := range []string{
-		"config --override num.partitions=2 --config PROPERTIES", "export DIR --to NEW", "quorum recover DIR", "restore FILE -d NEW --yes",
-		"migrate out DIR --to OUT -c 1@127.0.0.1:1 --yes", "migrate in APACHE -d NEW --yes", "migrate seal APACHE",
+		"config --override num.partitions=2 --config PROPERTIES", "export DIR --to NEW", "quorum recover DIR",
+		"restore FILE -d NEW --yes", "migrate out DIR --to OUT -c 1@127.0.0.1:1 --yes",
+		"migrate in APACHE -d NEW --yes", "migrate seal APACHE",
 	} {
 		n.addResult(t, p, command, "DIR", y.Dir, "FILE", y.Dir+".backup", "NEW", newDir(t),
 			"PROPERTIES", writeProperties(t, []string{"node.id=1", "log.dirs=" + out}),

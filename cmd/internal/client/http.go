@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -52,7 +53,14 @@ func (c *Client) GetJSON(ctx context.Context, addr, path string, into any) error
 // may have a query. The caller closes the body, whose reads fail once ctx ends. Any status but 200
 // is a *Problem or ErrNoRoute. Use Ask to try each server.
 func (c *Client) Get(ctx context.Context, addr, path string, header map[string]string) (io.ReadCloser, error) {
-	req, err := http.NewRequest(http.MethodGet, "http://node"+path, nil)
+	return c.do(ctx, addr, http.MethodGet, path, header, nil)
+}
+
+// do is Get with any method and a body.
+func (c *Client) do(ctx context.Context, addr, method, path string, header map[string]string, content []byte) (
+	io.ReadCloser, error,
+) {
+	req, err := http.NewRequest(method, "http://node"+path, bytes.NewReader(content))
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +109,7 @@ func (c *Client) send(ctx context.Context, addr string, req *http.Request, login
 		}
 		req.Header.Set("Authorization", value)
 	}
+	req.Body, _ = req.GetBody() // an earlier attempt has read it; bytes cannot fail
 	var resp *http.Response
 	if err = req.Write(conn); err == nil {
 		resp, err = http.ReadResponse(bufio.NewReader(conn), req)
@@ -129,7 +138,7 @@ func (c *Client) refusal(addr string, status int, body io.Reader) error {
 	switch err := json.NewDecoder(io.LimitReader(body, maxProblem)).Decode(p); {
 	case err != nil || p.Detail == "":
 		return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
-	case status == http.StatusNotFound && p.Name == "":
+	case status == http.StatusNotFound && p.Name == "", status == http.StatusMethodNotAllowed:
 		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w", addr, ErrNoRoute)
 	case status == http.StatusUnauthorized && c.Login == nil:
 		p.Detail = "it requires authentication; add --command-config with security.protocol=SASL_SSL or SASL_PLAINTEXT"

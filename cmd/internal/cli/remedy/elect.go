@@ -1,0 +1,124 @@
+// Package remedy has the commands that the health checks advise: elect and unregister. The active
+// controller decides; the commands only ask it and show its answer.
+package remedy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/image"
+)
+
+// Elect elects the leaders of partitions.
+type Elect struct {
+	client.Flags
+	cli.Format
+	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
+	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all partitions)."`
+	Unclean   bool    `help:"Give each offline partition any running replica as its leader. This loses records."`
+	Yes       bool    `help:"Accept that loss. Without this flag, --unclean only shows what is at risk."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Elect) Help() string {
+	return "The preferred leader of a partition is its first replica. " +
+		"The exit code is 0 only if each partition has such a leader afterwards, or any leader with --unclean."
+}
+
+// Run implements cli.Command.
+func (c *Elect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	if c.Topic != nil { // an empty variable of a script must not stand for all topics
+		if err := image.CheckTopicName(*c.Topic); err != nil {
+			return nil, err
+		}
+	}
+	body := struct {
+		Topic      *string `json:"topic"`
+		Partition  *int32  `json:"partition"`
+		Unclean    bool    `json:"unclean"`
+		AcceptLoss bool    `json:"acceptLoss"`
+	}{c.Topic, c.Partition, c.Unclean, c.Yes}
+	result := &elections{unclean: c.Unclean}
+	if err := change(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
+		return nil, err
+	}
+	switch {
+	case result.DryRun && result.Elected > 0:
+		return result, errors.New("nothing has changed; if those brokers will not return with their data, add --yes")
+	case result.Failed > 0:
+		return result, cli.Exit{Code: 1}
+	}
+	return result, nil
+}
+
+func change(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
+	cluster, err := flags.OrLocal().Client()
+	if err != nil {
+		return err
+	}
+	return cluster.Change(ctx, method, path, body, result)
+}
+
+// elections is the result of Elect.
+type elections struct {
+	DryRun     bool `json:"dryRun"`
+	Elected    int  `json:"elected"`
+	Failed     int  `json:"failed"`
+	Partitions []struct {
+		Topic     string `json:"topic"`
+		Partition int32  `json:"partition"`
+		Elected   bool   `json:"elected"`
+		Leader    int32  `json:"leader"`
+		Detail    string `json:"detail"`
+	} `json:"partitions"`
+	Offset int64 `json:"offset"`
+
+	unclean bool
+}
+
+func (e *elections) Text(w io.Writer) {
+	leads, elected, failed := "leads", "got a new leader", "could not get a new leader"
+	if e.DryRun {
+		leads, elected, failed = "would lead", "would get a leader", "would stay offline"
+	}
+	names := map[string][]string{} // by outcome
+	for _, p := range e.Partitions {
+		outcome := p.Detail
+		if p.Elected {
+			outcome = strings.TrimSpace(fmt.Sprintf("Broker %d %s. %s", p.Leader, leads, outcome))
+		}
+		names[outcome] = append(names[outcome], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+	}
+	for _, outcome := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(w, "%s\n    %s\n", cli.Safe(outcome), cli.Safe(cli.List(names[outcome])))
+	}
+	if more := e.Elected + e.Failed - len(e.Partitions); more > 0 {
+		fmt.Fprintf(w, "Not listed: %s.\n", partitions(more))
+	}
+	if e.Elected > 0 {
+		fmt.Fprintf(w, "%s %s.\n", partitions(e.Elected), elected)
+	}
+	switch {
+	case e.Failed > 0:
+		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", partitions(e.Failed), failed)
+	case e.Elected > 0:
+	case e.unclean:
+		fmt.Fprintln(w, "Each partition has a leader, so none needs an unclean election.")
+	default:
+		fmt.Fprintln(w, "Each partition has its preferred leader already.")
+	}
+}
+
+func partitions(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprintf("%d partitions", n)
+}

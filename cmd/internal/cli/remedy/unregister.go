@@ -1,0 +1,46 @@
+package remedy
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+)
+
+// Unregister removes a broker that will not return.
+type Unregister struct {
+	client.Flags
+	cli.Format
+	Broker uint32 `arg:"" name:"BROKER" help:"The id of a stopped broker."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Unregister) Help() string {
+	return "The command refuses a broker that runs, and one with a partition that has no other in-sync replica."
+}
+
+// Run implements cli.Command.
+func (c *Unregister) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	var result unregistered
+	if err := change(ctx, c.Flags, "DELETE", fmt.Sprint("/v1/brokers/", c.Broker), nil, &result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// unregistered is the result of Unregister.
+type unregistered struct {
+	BrokerID    int32 `json:"brokerId"`
+	NumReplicas int   `json:"numReplicas"`
+	Offset      int64 `json:"offset"`
+}
+
+func (u unregistered) Text(w io.Writer) {
+	fmt.Fprintf(w, "Broker %d is unregistered.\n", u.BrokerID)
+	if u.NumReplicas > 0 {
+		fmt.Fprintf(w, "It is still a replica of %s. To end that under-replication, move the replicas with "+
+			"`kafka-reassign-partitions.sh`, or start a new broker with this id.\n", partitions(u.NumReplicas))
+	}
+}

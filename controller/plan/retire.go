@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+)
+
+// RetireBroker is [UnregisterManually] for a broker that the cluster can do without. Its process
+// must have ended, and each of its partitions needs another replica that is in sync and serves.
+// Without one, even a replica that is out of sync may be the best copy that is left.
+func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
+	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
+		return refuseManual(denied)
+	}
+	b, err := v.registered(broker)
+	switch {
+	case err != nil && v.isController(broker):
+		err = refuse(err.Err, "Node %d is a controller; remove it with `yakt quorum remove %[1]d`.", broker)
+	case err != nil:
+	case !b.Manual() && (!b.Fenced || v.Sessions.Alive(b.ID, b.Epoch, v.Now)):
+		err = refuse(kerr.PolicyViolation, "Broker %d is running, or its session has not ended yet. Move its "+
+			"partitions to other brokers, stop it, and repeat this once it has been silent for %v.",
+			b.ID, v.Settings.SessionTimeout)
+	default:
+		err = v.checkOtherCopies(b.ID)
+	}
+	if err != nil {
+		return refuseManual(err)
+	}
+	return UnregisterManually(v, broker)
+}
+
+// checkOtherCopies refuses if a partition of the broker has no other in-sync replica that serves.
+func (v *View) checkOtherCopies(broker int32) *Refusal {
+	serves := map[int32]bool{}
+	for b := range v.Image.Brokers() {
+		serves[b.ID] = b.ID != broker && b.Active() && v.doubts(b.ID) == 0
+	}
+	count, example, topic := 0, "", "TOPIC"
+	v.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if !slices.Contains(p.Replicas, broker) || slices.ContainsFunc(p.ISR, func(id int32) bool { return serves[id] }) {
+			return true
+		}
+		count++
+		if example == "" && v.allowed(access.Describe, access.Topic(t.Name)) {
+			example, topic = fmt.Sprintf(", such as %s-%d", t.Name, id), t.Name
+		}
+		return true
+	})
+	if count == 0 {
+		return nil
+	}
+	partitions := fmt.Sprintf("%d partitions", count)
+	if count == 1 {
+		partitions = "1 partition"
+	}
+	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync "+
+		"and serves. Start the brokers that `yakt why %s` names, then move the partitions with "+
+		"`kafka-reassign-partitions.sh`. If the data is lost for good, run `yakt elect %[4]s --unclean`, "+
+		"or delete the topic.", broker, partitions, example, topic)
+}

@@ -1,0 +1,226 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/httpapi/internal/health"
+	"yakt/records"
+)
+
+func (s *Server) electionRoutes() []route {
+	return []route{{
+		method: "POST", pattern: "/v1/elections", summary: "Elect preferred leaders, or any for offline partitions",
+		description: "It needs the permission Alter on the cluster. The status is 200 even if some elections fail.",
+		change:      changeBy(s.elect),
+	}}
+}
+
+type electBody struct {
+	Topic      *string `json:"topic" doc:"The default is all topics."`
+	Partition  *int32  `json:"partition" doc:"The default is all of the topic."`
+	Unclean    *bool   `json:"unclean" doc:"Give partitions without a leader any running replica. It loses records."`
+	AcceptLoss *bool   `json:"acceptLoss" doc:"Without it, unclean elections are only a dry run."`
+}
+
+type electionsJSON struct {
+	DryRun     bool           `json:"dryRun" doc:"Nothing has changed; the rest says what would happen."`
+	Elected    int            `json:"elected"`
+	Failed     int            `json:"failed"`
+	Partitions []electionJSON `json:"partitions" doc:"Up to 100 elected and 100 failed ones, of visible topics."`
+	Offset     int64          `json:"offset"`
+}
+
+type electionJSON struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Elected   bool   `json:"elected"`
+	Leader    int32  `json:"leader" doc:"Afterwards; -1: none."`
+	Detail    string `json:"detail" doc:"What is at risk, or why the election has failed."`
+}
+
+// electionPlanner is the part of the controller that a dry run needs. See topicChanger.
+type electionPlanner interface {
+	PlanElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest) (
+		*kmsg.ElectLeadersResponse, []records.Record, error)
+}
+
+var _ electionPlanner = (*controller.Controller)(nil)
+
+const (
+	electLeadersVersion = 2
+	// electionsAtOnce is below the number of partitions that one request of Kafka's may change.
+	electionsAtOnce = 5000
+)
+
+func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) {
+	if p := s.needs(r.Request, access.Alter, access.Cluster); p != nil {
+		return electionsJSON{}, p
+	}
+	e := elections{server: s, request: r, before: s.viewer(r.Request), unclean: isTrue(body.Unclean)}
+	e.result = electionsJSON{DryRun: e.unclean && !isTrue(body.AcceptLoss), Partitions: []electionJSON{}}
+	due, p := e.due(body)
+	if p != nil {
+		return electionsJSON{}, p
+	}
+	for some := range slices.Chunk(due, electionsAtOnce) {
+		if err := e.hold(some); err != nil {
+			if e.result.Elected > 0 && !e.result.DryRun { // err may say that nothing was changed
+				err = refuse(http.StatusGatewayTimeout,
+					"%d partitions have a new leader, but then: %v", e.result.Elected, err)
+			}
+			return electionsJSON{}, err
+		}
+	}
+	e.result.Offset = s.config.Controller.Image().EndOffset()
+	return e.result, nil
+}
+
+func isTrue(flag *bool) bool { return flag != nil && *flag }
+
+// elections holds the elections of one request.
+type elections struct {
+	server  *Server
+	request *changeRequest
+	before  viewer
+	unclean bool
+	result  electionsJSON
+	listed  struct{ elected, failed int }
+}
+
+// due returns the partitions that a request covers and that need its kind of election.
+func (e *elections) due(body electBody) (due []image.Place, _ *problem) {
+	img := e.before.image
+	add := func(t *image.Topic, id int32, p *image.Partition) bool {
+		needed := !p.HasLeader() || !e.unclean && p.Leader != p.Preferred()
+		if needed && (body.Partition == nil || id == *body.Partition) {
+			due = append(due, image.Place{Topic: t.Name, Partition: id})
+		}
+		return true
+	}
+	if body.Topic == nil {
+		if body.Partition != nil {
+			return nil, badRequest("A partition needs its topic; add the field topic.")
+		}
+		img.EachUnpreferred(image.Place{}, add)
+		return due, nil
+	}
+	t, ok := img.TopicByName(*body.Topic)
+	if !ok {
+		return nil, unknownTopic(*body.Topic)
+	}
+	if id := body.Partition; id != nil && (*id < 0 || int(*id) >= t.NumPartitions()) {
+		return nil, kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
+			"Topic %s has no partition %d; its last one is %d.", quoted(t.Name), *id, t.NumPartitions()-1))
+	}
+	for id, p := range t.Partitions() {
+		add(t, id, &p)
+	}
+	return due, nil
+}
+
+// hold holds the elections of some partitions, and adds them to the result.
+func (e *elections) hold(places []image.Place) error {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.SetVersion(electLeadersVersion)
+	if e.unclean {
+		req.ElectionType = 1
+	}
+	for i, at := range places {
+		if i == 0 || at.Topic != places[i-1].Topic {
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: at.Topic})
+		}
+		last := &req.Topics[len(req.Topics)-1]
+		last.Partitions = append(last.Partitions, at.Partition)
+	}
+	resp, planned, err := e.send(req)
+	if err != nil {
+		return err
+	}
+	if err := kafkaError(resp.ErrorCode, nil); err != nil {
+		return err
+	}
+	after := e.server.config.Controller.Image()
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			at := image.Place{Topic: t.Topic, Partition: p.Partition}
+			one := electionJSON{Topic: at.Topic, Partition: at.Partition, Leader: partitionAt(after, at).Leader}
+			switch refusal := kafkaError(p.ErrorCode, p.ErrorMessage); {
+			case p.ErrorCode == kerr.ElectionNotNeeded.Code: // the controller was quicker
+				continue
+			case refusal != nil:
+				one.Detail = refusal.Error()
+			default:
+				if e.result.DryRun { // each success has one record
+					one.Leader, planned = planned[0].(*records.PartitionChange).Leader, planned[1:]
+				}
+				one.Elected, one.Detail = true, risk(partitionAt(e.before.image, at), one.Leader)
+			}
+			e.add(one)
+		}
+	}
+	return nil
+}
+
+// send returns the response to a request, and in a dry run the records that it would write.
+func (e *elections) send(req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, []records.Record, error) {
+	c, r := e.server.config.Controller, e.request
+	if !e.result.DryRun {
+		resp, err := c.Handle(r.ctx, r.from, req)
+		answered, _ := resp.(*kmsg.ElectLeadersResponse)
+		return answered, nil, err
+	}
+	planner, ok := c.(electionPlanner)
+	if !ok {
+		return nil, nil, lacksMethod("PlanElections")
+	}
+	return planner.PlanElections(r.ctx, r.from, req)
+}
+
+func (e *elections) add(one electionJSON) {
+	total, listed := &e.result.Failed, &e.listed.failed
+	if one.Elected {
+		total, listed = &e.result.Elected, &e.listed.elected
+	}
+	*total++
+	if *listed < health.MaxListed && e.before.topic(one.Topic) {
+		*listed++
+		e.result.Partitions = append(e.result.Partitions, one)
+	}
+}
+
+// partitionAt returns a partition, or one without replicas if it has been deleted.
+func partitionAt(img *image.Image, at image.Place) image.Partition {
+	if t, ok := img.TopicByName(at.Topic); ok {
+		if p, ok := t.Partition(at.Partition); ok {
+			return p
+		}
+	}
+	return image.Partition{Leader: records.NoLeader}
+}
+
+// risk says which records a partition loses with a new leader, or "" if that has all of them.
+func risk(p image.Partition, leader int32) string {
+	holders := slices.Concat(p.ISR, p.ELR)
+	if p.HasLeader() || slices.Contains(holders, leader) {
+		return ""
+	}
+	if len(holders) == 0 {
+		return "No replica is known to have all acknowledged records. Those that it lacks are lost for good."
+	}
+	var names []string
+	for _, id := range holders {
+		names = append(names, idText(id))
+	}
+	return "It was out of sync, so acknowledged records that only broker " + strings.Join(names, " or ") +
+		" has are lost for good."
+}
