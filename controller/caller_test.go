@@ -68,6 +68,7 @@ func TestEveryDecisionKnowsItsCaller(t *testing.T) {
 	}
 	want := alice
 	want.Port, want.Forwarder, want.TokenAuthenticated = broker.Port, broker.Host, true
+	want.ForwarderPrincipal = broker.Principal
 	for key, row := range apis {
 		if !row.forwardable {
 			continue

@@ -41,7 +41,7 @@ func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 	}
 	client := access.Caller{
 		Principal: principal, TokenAuthenticated: token, Host: host.String(), ClientID: inner.clientID,
-		Listener: from.Listener, Port: from.Port, Forwarder: from.Host,
+		Listener: from.Listener, Port: from.Port, Forwarder: from.Host, ForwarderPrincipal: from.Principal,
 	}
 	finish, _ := c.begin(ctx, client, inner.request)
 	return func() (answer, error) {

@@ -37,8 +37,7 @@ func senderOf(r *http.Request) Sender {
 }
 
 // caller returns the sender of a request. If another controller forwarded it, that is the client of
-// the other controller. Without authentication, the other one needs the permission CLUSTER_ACTION,
-// like a broker with an envelope.
+// the other controller.
 func (s *Server) caller(r *http.Request) access.Caller {
 	const maxAgent = 100
 	agent := r.UserAgent()
@@ -56,12 +55,26 @@ func (s *Server) caller(r *http.Request) access.Caller {
 	if err != nil || r.Header.Get(forwardedBy) == "" {
 		return from
 	}
-	if sender.Controller ||
-		s.config.Authorizer.Allowed(s.config.Controller.Image(), from, access.ClusterAction, access.Cluster) {
-		from.Forwarder, from.Host = from.Host, client.Unmap().String()
-		from.Principal, from.Internal = forwardedPrincipal(r), false
+	if !sender.Controller {
+		if !s.mayForward(from) {
+			return from
+		}
+		from.ForwarderPrincipal = from.Principal
 	}
+	from.Forwarder, from.Host = from.Host, client.Unmap().String()
+	from.Principal, from.Internal = forwardedPrincipal(r), false
 	return from
+}
+
+// mayForward reports whether a sender may speak for others although it has not proved to be a
+// controller. It needs the permission CLUSTER_ACTION, like a broker with an envelope. Without an
+// authorizer everybody has that, so it must have come by a listener on which no controller can prove
+// anything.
+func (s *Server) mayForward(from access.Caller) bool {
+	if s.config.Authorizer == nil {
+		return from.Principal == access.Anonymous
+	}
+	return s.config.Authorizer.Allowed(s.config.Controller.Image(), from, access.ClusterAction, access.Cluster)
 }
 
 // forwardedPrincipal returns the client of the controller that forwarded a request. An older one

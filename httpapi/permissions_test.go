@@ -120,3 +120,25 @@ func TestDescribeShowsNoQuotasOrTokens(t *testing.T) {
 		t.Error(body)
 	}
 }
+
+// TestNobodySpeaksForOthersUnnamed has no authorizer, so each sender has all permissions.
+func TestNobodySpeaksForOthersUnnamed(t *testing.T) {
+	for from, want := range map[Sender]access.Caller{
+		{Principal: "User:alice"}:                {Principal: "User:alice", Host: "192.0.2.1"},
+		{Principal: "User:k2", Controller: true}: {Principal: "User:bob", Host: "192.0.2.7"},
+		{Principal: access.Anonymous}: {
+			Principal: "User:bob", Host: "192.0.2.7", ForwarderPrincipal: access.Anonymous,
+		},
+	} {
+		fake := new(fakeController)
+		r := httptest.NewRequest("DELETE", "/v1/topics/orders", nil) // from 192.0.2.1
+		r.Header.Set(forwardedBy, "2")
+		r.Header.Set(forwardedFor, "User:bob")
+		r.Header.Set("X-Forwarded-For", "192.0.2.7")
+		serverOf(fake).ServeHTTP(httptest.NewRecorder(), r.WithContext(context.WithValue(r.Context(), senderKey{}, from)))
+		got := fake.from
+		if got.Principal != want.Principal || got.Host != want.Host || got.ForwarderPrincipal != want.ForwarderPrincipal {
+			t.Errorf("%+v has deleted the topic as %+v", from, got)
+		}
+	}
+}

@@ -27,6 +27,9 @@ type Caller struct {
 	// Forwarder is the IP address of the broker that forwarded the request. Port is then that of
 	// the broker. It is empty without a broker.
 	Forwarder string
+	// ForwarderPrincipal is the principal of that broker. Principal and Host are only its word. It
+	// is empty if the forwarder has proved to be a controller.
+	ForwarderPrincipal string
 	// ClientID is the name that the client gives itself. It proves nothing.
 	ClientID string
 	// Listener is the name of this node's listener that received the request.
