@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -18,25 +19,29 @@ import (
 //
 // Other clients may use any name, because they run no foreign code.
 
-// namedByBrowsers passes on the requests of browsers only if their Host is an IP address, localhost
-// or the advertised name of a controller.
+// namedByBrowsers passes on the requests of browsers only if their Host is an IP address, localhost,
+// the advertised name of a controller, or one of Config.HostNames.
 func (s *Server) namedByBrowsers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fromBrowser(r) && !s.ownName(r.Host) {
 			writeProblem(w, refuse(http.StatusForbidden,
 				"A browser sent this request to %s, which is not an advertised name of a controller. "+
-					"Use the IP address or an advertised name instead.", quoted(r.Host)))
+					"Use an IP address or an advertised name, or add this one to yakt.http.host.names.", quoted(r.Host)))
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// fromBrowser reports whether a browser sent a request. Browsers omit the first two headers when a
-// page reads from its own site without TLS.
+// fromBrowser reports whether a browser may have sent a request. Without TLS, browsers send neither
+// Origin nor Sec-Fetch-Site when a page reads from its own site, and Firefox lets the page choose the
+// User-Agent. A page can also change Accept-Language and Priority, but cannot remove them.
+//
+// Node's fetch sends Accept-Language too. No page can imitate its Sec-Fetch-Mode.
 func fromBrowser(r *http.Request) bool {
-	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" ||
-		strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	has := func(name string) bool { return r.Header[name] != nil } // even if it is empty
+	return has("Origin") || has("Sec-Fetch-Site") || strings.HasPrefix(r.UserAgent(), "Mozilla/") ||
+		(has("Accept-Language") || has("Priority")) && !has("Sec-Fetch-Mode")
 }
 
 // ownName reports whether no other site can have this host.
@@ -45,7 +50,9 @@ func (s *Server) ownName(host string) bool {
 		host = name
 	}
 	host = strings.TrimSuffix(host, ".")
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || strings.EqualFold(host, "localhost") {
+	same := func(name string) bool { return name != "" && strings.EqualFold(host, strings.TrimSuffix(name, ".")) }
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	if err == nil || same("localhost") || slices.ContainsFunc(s.config.HostNames, same) {
 		return true
 	}
 	voters := s.config.Controller.Image().Voters()
@@ -54,7 +61,7 @@ func (s *Server) ownName(host string) bool {
 	}
 	for _, v := range voters.Voters {
 		for _, e := range v.Endpoints {
-			if strings.EqualFold(host, strings.TrimSuffix(e.Host, ".")) {
+			if same(e.Host) {
 				return true
 			}
 		}

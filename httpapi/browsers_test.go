@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http/httptest"
+	"strings"
 	"testing"
 )
 
@@ -46,6 +47,35 @@ func TestRebindingPageReadsNothing(t *testing.T) {
 		s.ServeHTTP(w, r)
 		if w.Code != status {
 			t.Errorf("Host %q: status %d, want %d", host, w.Code, status)
+		}
+	}
+}
+
+// TestPageCannotPassForATool has the headers that remain when a page in Firefox changes all that it
+// can, and those of tools.
+func TestPageCannotPassForATool(t *testing.T) {
+	s := testServer(func(c *Config) { c.HostNames = []string{"Kafka.example"} })
+	for _, test := range []struct {
+		host, headers string
+		status        int
+	}{
+		{"evil.example", "User-Agent=x;Accept-Language=en-US,en", 403},
+		{"evil.example", "User-Agent=curl/8.5.0;Accept-Language=", 403},
+		{"evil.example", "User-Agent=node;Accept-Language=*", 403},
+		{"evil.example", "User-Agent=;Priority=u=4", 403},
+		{"alias.example", "User-Agent=node;Accept-Language=*;Sec-Fetch-Mode=cors", 200},
+		{"alias.example", "User-Agent=python-requests/2.32;Accept-Encoding=gzip, deflate;Connection=keep-alive", 200},
+		{"kafka.example.:443", "User-Agent=Mozilla/5.0;Sec-Fetch-Site=same-origin", 200},
+		{"evil.kafka.example", "User-Agent=Mozilla/5.0", 403},
+	} {
+		r, w := httptest.NewRequest("GET", "/livez", nil), httptest.NewRecorder()
+		r.Host = test.host
+		for header := range strings.SplitSeq(test.headers, ";") {
+			name, value, _ := strings.Cut(header, "=")
+			r.Header.Set(name, value)
+		}
+		if s.ServeHTTP(w, r); w.Code != test.status {
+			t.Errorf("%+v: status %d", test, w.Code)
 		}
 	}
 }

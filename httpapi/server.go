@@ -89,6 +89,8 @@ type Config struct {
 	Outdated func() bool
 	// Facts asks the members of the quorum about themselves. Nil: /v1/health and its like fail.
 	Facts func(context.Context) (Facts, error)
+	// HostNames are the names by which browsers may reach this node, besides those of the voters.
+	HostNames []string
 	// ReadOnly refuses all changes.
 	ReadOnly bool
 	// History answers GET /v1/events. Nil: the node keeps none.

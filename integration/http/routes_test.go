@@ -2,6 +2,7 @@ package http
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -136,5 +137,25 @@ func TestNodeWithoutHTTPServesKafka(t *testing.T) {
 	}
 	if err := p.Stop(webTimeout); err != nil {
 		t.Errorf("stop the node: %v\n%s", err, p.Output())
+	}
+}
+
+func TestBrowsersMayUseTheNamesOfTheSetting(t *testing.T) {
+	y := harness.StartYakt(t, "--override", "yakt.http.host.names=one.example, two.example")
+	for host, want := range map[string]int{"two.example": 200, "three.example": 403} {
+		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+y.Addr+"/v1/topics", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Host, req.Close = host, true
+		req.Header.Set("Accept-Language", "en")
+		resp, err := http.DefaultTransport.RoundTrip(req)
+		if err != nil || resp.Body.Close() != nil || resp.StatusCode != want {
+			t.Errorf("%s: %v, %v", host, resp, err)
+		}
+	}
+	out, err := harness.RunYakt(t, "config", "--override", "yakt.http.host.names=https://one.example")
+	if err == nil || !strings.Contains(out, "is not a host name") {
+		t.Errorf("a URL as a name: %v: %s", err, out)
 	}
 }

@@ -76,6 +76,7 @@ type inputs struct {
 	ownEntryAt   string          // the address of this node in -e; empty: -e does not list this node
 	voters       []raftlog.Peer
 	bootstrap    []string
+	hostNames    []string
 	addScram     []string
 	firstUsers   []firstUser
 	rebalance    bool

@@ -90,6 +90,8 @@ func table(s *Settings) []section {
 			Meaning: "Maps each listener to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."},
 		{Flag: "--http=off|read|full", Value: choice(&s.HTTP, HTTPOff, HTTPRead, HTTPFull), Default: HTTPFull,
 			Meaning: "Allowed HTTP requests: none, only reads, or all."},
+		{Key: "yakt.http.host.names", Value: optional(list(&s.hostNames, "host names", parseHostName)),
+			Meaning: "Further names by which browsers may reach this node, such as that of a proxy or an Ingress."},
 		{Key: HealthKey, Flag: "--health=HOST:PORT|off", Value: parsed(&s.Health, "HOST:PORT or off", parseHealth),
 			Otherwise: "on 127.0.0.1 if clients need certificates",
 			Meaning:   "Separate address for /livez, /readyz and /metrics, without authentication."},

@@ -151,6 +151,7 @@ func (n *Node) serveHTTP() {
 		Starting:   n.starting,
 		Outdated:   n.security.Users.Outdated,
 		Facts:      n.facts,
+		HostNames:  s.HostNames(),
 		ReadOnly:   s.HTTP == config.HTTPRead,
 		Authorizer: s.Authorizer,
 		Dial:       n.security.Dial,

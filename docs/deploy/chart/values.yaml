@@ -25,6 +25,8 @@ port: 9093
 # For the probes and Prometheus, without TLS or authentication.
 healthPort: 8080
 clusterDomain: cluster.local
+# The names by which browsers reach the web page through an Ingress or another proxy.
+hostNames: []
 
 # text or json.
 logFormat: text

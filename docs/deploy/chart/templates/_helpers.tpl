@@ -56,6 +56,9 @@ controller.listener.names=CONTROLLER
 listeners=CONTROLLER://:{{ int .Values.port }}
 yakt.health.address=:{{ int .Values.healthPort }}
 log.dirs=/var/lib/kafka/data
+{{- with .Values.hostNames }}
+yakt.http.host.names={{ join "," . }}
+{{- end }}
 {{- if .Values.tls.secretName }}
 listener.security.protocol.map=CONTROLLER:SSL
 ssl.client.auth={{ .Values.tls.clientAuth }}
