@@ -94,6 +94,7 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 		pageJSON `json:"-"`
 		Kind     string           `json:"kind" enum:"a,b" doc:"Its kind."`
 		Parent   *node            `json:"parent"`
+		Side     *string          `json:"side" enum:"left"`
 		Size     *uint8           `json:"size,omitempty"`
 		Names    map[string]bool  `json:"names" nullable:"true"`
 		Raw      *json.RawMessage `json:"raw"`
@@ -106,14 +107,44 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 	w := httptest.NewRecorder()
 	writeJSON(w, 200, []any{c.of(reflect.TypeFor[node]()), c.components, c.ofBody(reflect.TypeFor[body]())})
 	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},
-		{"Node":{"type":"object","required":["kind","parent","names","raw"],"properties":{
+		{"Node":{"type":"object","required":["kind","parent","side","names","raw"],"properties":{
 			"kind":{"type":"string","enum":["a","b"],"description":"Its kind."},
-			"parent":{"allOf":[{"$ref":"#/components/schemas/Node"}],"nullable":true},
+			"parent":{"anyOf":[{"$ref":"#/components/schemas/Node"},{"type":"object","nullable":true,"enum":[null]}]},
+			"side":{"type":"string","nullable":true,"enum":["left",null]},
 			"size":{"type":"integer","minimum":0,"maximum":255},
 			"names":{"type":"object","nullable":true,"additionalProperties":{"type":"boolean"}},
-			"raw":{"nullable":true}}}},
+			"raw":{}}}},
 		{"type":"object","required":["name"],"additionalProperties":false,"properties":{
 			"name":{"type":"string"},
 			"ids":{"type":"array","nullable":true,
 				"items":{"type":"integer","minimum":-2147483648,"maximum":2147483647}}}}]`)
+}
+
+func TestNullableAlwaysStandsBesideAType(t *testing.T) {
+	found := 0
+	var walk func(path string, value any)
+	walk = func(path string, value any) {
+		switch value := value.(type) {
+		case map[string]any:
+			if value["nullable"] == true {
+				if found++; value["type"] == nil {
+					t.Errorf("%s allows no null", path)
+				}
+			}
+			for name, member := range value {
+				walk(path+"."+name, member)
+			}
+		case []any:
+			for _, element := range value {
+				walk(path, element)
+			}
+		}
+	}
+	var document any
+	if err := json.Unmarshal(get(serverOf(new(fakeController)), "/openapi.json").Body.Bytes(), &document); err != nil {
+		t.Fatal(err)
+	}
+	if walk("", document); found == 0 {
+		t.Error("the document has no nullable field")
+	}
 }

@@ -31,12 +31,11 @@ type schema struct {
 	Description string   `json:"description,omitempty"`
 	Type        types    `json:"-"`
 	Nullable    bool     `json:"nullable,omitempty"`
-	AllOf       []schema `json:"allOf,omitempty"`
 	AnyOf       []schema `json:"anyOf,omitempty"`
 	Not         *schema  `json:"not,omitempty"`
 
 	Format    string   `json:"format,omitempty"`
-	Enum      []string `json:"enum,omitempty"`
+	Enum      []string `json:"-"`
 	Pattern   string   `json:"pattern,omitempty"`
 	MaxLength int      `json:"maxLength,omitempty"`
 	Minimum   *int64   `json:"minimum,omitempty"`
@@ -51,22 +50,34 @@ type schema struct {
 // types names the JSON types that a value may have.
 type types []string
 
-// MarshalJSON implements json.Marshaler. OpenAPI allows only one name in the field type.
+// MarshalJSON implements json.Marshaler. OpenAPI allows only one name in the field type. nullable
+// counts only beside that field, and does not override enum or anyOf.
 func (s schema) MarshalJSON() ([]byte, error) {
 	if reflect.DeepEqual(s, nothing()) {
 		return []byte("false"), nil
 	}
 	type fields schema
 	out := struct {
-		Type string `json:"type,omitempty"`
+		Type string    `json:"type,omitempty"`
+		Enum []*string `json:"enum,omitempty"`
 		fields
 	}{fields: fields(s)}
+	for _, value := range s.Enum {
+		out.Enum = append(out.Enum, &value)
+	}
+	if s.Nullable && s.Enum != nil {
+		out.Enum = append(out.Enum, nil)
+	}
 	if len(s.Type) == 1 {
 		out.Type = s.Type[0]
-	} else {
-		for _, name := range s.Type {
-			out.AnyOf = append(out.AnyOf, schema{Type: types{name}})
-		}
+		return encode(out)
+	}
+	out.Nullable, out.AnyOf = false, slices.Clone(s.AnyOf)
+	for _, name := range s.Type {
+		out.AnyOf = append(out.AnyOf, schema{Type: types{name}})
+	}
+	if s.Nullable && out.AnyOf != nil { // a schema without any type allows null anyway
+		out.AnyOf = append(out.AnyOf, schema{Type: types{"object"}, Nullable: true, Enum: []string{}})
 	}
 	return encode(out)
 }
@@ -100,7 +111,7 @@ func topicNameSchema() schema {
 // orNull returns a schema that also allows null.
 func (s schema) orNull() schema {
 	if s.Ref != "" { // a reference can have no other fields
-		s = schema{AllOf: []schema{s}}
+		s = schema{AnyOf: []schema{s}}
 	}
 	s.Nullable = true
 	return s
@@ -150,7 +161,7 @@ func (c *schemas) of(t reflect.Type) schema {
 	case *time.Time:
 		return schema{Type: types{"string"}, Format: "date-time"}
 	case json.Marshaler:
-		return schema{Nullable: true}
+		return schema{}
 	case interface{ MarshalText() ([]byte, error) }:
 		return stringSchema()
 	}
