@@ -6,10 +6,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"golang.org/x/sync/semaphore"
 
@@ -206,7 +211,26 @@ func (v *values) encode(value any) ([]byte, error) {
 	if err := v.encoder.Encode(value); err != nil {
 		return nil, err
 	}
-	return bytes.TrimRight(v.buffer.Bytes(), "\n"), nil
+	return escapeInvisible(bytes.TrimRight(v.buffer.Bytes(), "\n")), nil
+}
+
+// escapeInvisible escapes the characters in JSON that encoding/json leaves to a terminal: further
+// control characters, and those that reorder or hide text.
+func escapeInvisible(text []byte) []byte {
+	if !slices.ContainsFunc(text, func(b byte) bool { return b >= unicode.MaxASCII }) {
+		return text
+	}
+	var safe []byte
+	for _, r := range string(text) {
+		if r < unicode.MaxASCII || unicode.IsGraphic(r) {
+			safe = utf8.AppendRune(safe, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			safe = fmt.Appendf(safe, `\u%04x`, unit)
+		}
+	}
+	return safe
 }
 
 // encode returns a value as JSON, like values.

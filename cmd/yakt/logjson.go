@@ -5,6 +5,8 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+
+	"yakt/cmd/internal/cli"
 )
 
 // jsonFormat is the value of --log-format for collectors. They read standard output and error as
@@ -14,7 +16,7 @@ const jsonFormat = "json"
 // newHandler returns the handler for a value of --log-format.
 func newHandler(w io.Writer, format string, level slog.Level) slog.Handler {
 	if format == jsonFormat {
-		return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText})
+		return slog.NewJSONHandler(cli.SafeJSON{To: w}, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText})
 	}
 	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 }

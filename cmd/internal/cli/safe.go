@@ -36,8 +36,17 @@ func WriteJSON(w io.Writer, value any, indent string) error {
 	if err := encoder.Encode(value); err != nil {
 		return err
 	}
-	var safe []byte
-	for _, r := range text.String() {
+	_, err := io.WriteString(SafeJSON{w}, text.String())
+	return err
+}
+
+// SafeJSON escapes the same characters as Safe in JSON. Each write must have whole characters.
+type SafeJSON struct{ To io.Writer }
+
+// Write implements io.Writer.
+func (s SafeJSON) Write(text []byte) (int, error) {
+	safe := make([]byte, 0, len(text))
+	for _, r := range string(text) {
 		if r < unicode.MaxASCII || unicode.IsGraphic(r) {
 			safe = utf8.AppendRune(safe, r)
 			continue
@@ -46,6 +55,8 @@ func WriteJSON(w io.Writer, value any, indent string) error {
 			safe = fmt.Appendf(safe, `\u%04x`, unit)
 		}
 	}
-	_, err := w.Write(safe)
-	return err
+	if _, err := s.To.Write(safe); err != nil {
+		return 0, err
+	}
+	return len(text), nil
 }
