@@ -218,9 +218,9 @@ func TestConfigValuesBecomeKafkasTexts(t *testing.T) {
 	} {
 		fake := new(fakeController)
 		s := serverOf(fake)
-		configs := `"configs": {"a": ` + value + `, "b": null}}`
+		configs := `"configs": {"a": ` + value + `, "retention.ms": null}}`
 		send(s, "PATCH", "/v1/topics/t/", "\ufeff{"+configs)
-		change := plan.TopicChange{Name: "t", Configs: map[string]*string{"a": &want, "b": nil}}
+		change := plan.TopicChange{Name: "t", Configs: map[string]*string{"a": &want, "retention.ms": nil}}
 		if !reflect.DeepEqual(fake.asked, change) {
 			t.Errorf("PATCH with %s: the controller got %+v", value, fake.asked)
 		}

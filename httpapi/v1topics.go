@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller"
 	"yakt/controller/access"
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -145,6 +146,8 @@ func (s *Server) postTopic(r *changeRequest, body postTopicBody) (createdTopicJS
 	for name, value := range values {
 		if value != nil {
 			set[name] = *value
+		} else if _, known := configs.Topic(name); !known {
+			set[name] = "" // the controller refuses it in its own words
 		}
 	}
 	return s.createTopic(r, createTopicBody{body.Name, body.NumPartitions, body.ReplicationFactor, set})

@@ -164,7 +164,7 @@ var mayImport = map[string][]string{
 	"httpapi": {
 		"httpapi/internal/health", "httpapi/internal/page",
 		"records", "records/histogram", "controller", "controller/access", "controller/image", "controller/plan",
-		"controller/events", "controller/query",
+		"controller/configs", "controller/events", "controller/query",
 		"wire/shares",
 	},
 
