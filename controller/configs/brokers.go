@@ -6,11 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// brokerTypes lists the documented broker configs of Apache Kafka 4.4.0 by type.
+// brokerTypes lists the documented and the dynamic broker configs of Apache Kafka 4.4.0 by type.
 var brokerTypes = parseTypes(map[kmsg.ConfigType]string{
 	boolean: `
 		auto.create.topics.enable auto.leader.rebalance.enable controlled.shutdown.enable
 		controller.quorum.auto.join.enable delete.topic.enable errors.deadletterqueue.auto.create.topics.enable
+		group.consumer.assignor.offload.enable group.share.assignor.offload.enable group.streams.assignor.offload.enable
 		follower.fetch.last.tiered.offset.enable log.cleaner.enable log.preallocate remote.log.storage.system.enable
 		sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer
 		sasl.oauthbearer.assertion.claim.jti.include ssl.allow.dn.changes ssl.allow.san.changes
@@ -104,6 +105,8 @@ var brokerTypes = parseTypes(map[kmsg.ConfigType]string{
 	long: `
 		connections.max.idle.ms connections.max.reauth.ms delegation.token.expiry.check.interval.ms
 		delegation.token.expiry.time.ms delegation.token.max.lifetime.ms leader.imbalance.check.interval.seconds
+		follower.replication.throttled.rate leader.replication.throttled.rate
+		replica.alter.log.dirs.io.max.bytes.per.second
 		log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size log.cleaner.delete.retention.ms
 		log.cleaner.max.compaction.lag.ms log.cleaner.min.compaction.lag.ms log.dir.failure.timeout.ms
 		log.flush.interval.messages log.flush.interval.ms log.flush.scheduler.interval.ms log.local.retention.bytes

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestDynamicConfigsAreCheckedLikeInABroker compares with Apache's classes, see
@@ -64,6 +66,15 @@ func TestClientMetricsPatternsHaveJavasSyntax(t *testing.T) {
 	} {
 		if CheckMatch("client_id="+pattern) == "" {
 			t.Errorf("%s is accepted", pattern)
+		}
+	}
+}
+
+// TestOnlyPasswordsAmongDynamicConfigsAreHidden includes the throttle rates, which tools read back.
+func TestOnlyPasswordsAmongDynamicConfigsAreHidden(t *testing.T) {
+	for name := range dynamic {
+		if BrokerSensitive(name) && BrokerType(name) != kmsg.ConfigTypePassword {
+			t.Errorf("%s is hidden", name)
 		}
 	}
 }
