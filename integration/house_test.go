@@ -127,9 +127,10 @@ var mayImport = map[string][]string{
 	},
 	"wire/internal/connlimit": {"wire/shares"},
 	"wire/internal/frame":     {},
-	"wire/sasl":               {"wire/shares", "wire/ssl"},
+	"wire/internal/smallfile": {},
+	"wire/sasl":               {"wire/internal/smallfile", "wire/shares", "wire/ssl"},
 	"wire/shares":             {},
-	"wire/ssl":                {"wire/ssl/internal/keystore"},
+	"wire/ssl":                {"wire/internal/smallfile", "wire/ssl/internal/keystore"},
 
 	"wire/ssl/internal/keystore": {},
 

@@ -213,6 +213,23 @@ func TestOAuthBearerLogsIn(t *testing.T) {
 	}
 }
 
+func TestKeysComeOverPlainHTTPIfTheirURLIsListed(t *testing.T) {
+	i := newIssuer(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(i.published(t, 1))
+	}))
+	defer server.Close()
+	b, err := NewBearer(map[string]string{
+		keysURL: server.URL, allowedURLs: server.URL, expectedIssuer: "https://i", expectedAudience: "kafka",
+	}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if keys, _, err := b.keys.load(t.Context()); len(keys) != 1 {
+		t.Errorf("got %d keys: %v", len(keys), err)
+	}
+}
+
 func TestKeysOfTokensAreFetched(t *testing.T) {
 	i := newIssuer(t)
 	var count, requests atomic.Int32

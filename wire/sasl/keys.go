@@ -8,13 +8,13 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"yakt/wire/internal/smallfile"
 	"yakt/wire/ssl"
 )
 
@@ -115,7 +115,7 @@ func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte,
 
 // readFile returns a reader of a local file.
 func readFile(path string) func(context.Context) ([]byte, error) {
-	return func(context.Context) ([]byte, error) { return os.ReadFile(path) }
+	return func(context.Context) ([]byte, error) { return smallfile.Read(path) }
 }
 
 // issuerClient returns a client for an issuer of tokens. secure is nil for the CAs of the system.
@@ -134,7 +134,7 @@ func issuerClient(secure *ssl.TLS) *http.Client {
 	return &http.Client{Transport: transport, CheckRedirect: onlyHTTPS}
 }
 
-// readURL returns a reader of an https URL.
+// readURL returns a reader of a URL.
 func readURL(url string, client *http.Client) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -147,7 +147,7 @@ func readURL(url string, client *http.Client) func(context.Context) ([]byte, err
 		}
 		defer response.Body.Close()
 		if response.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("%s answers %s", url, response.Status)
+			return nil, fmt.Errorf("%s answers %s", request.URL.Redacted(), response.Status)
 		}
 		return io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
 	}

@@ -9,11 +9,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
 	franz "github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"yakt/wire/internal/smallfile"
 )
 
 // The keys for a client's token. The login module has the same values in older files.
@@ -68,7 +69,7 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 	}
 	if source.Scheme == "file" {
 		return func(context.Context) (string, error) {
-			text, err := os.ReadFile(source.Path)
+			text, err := smallfile.Read(source.Path)
 			return strings.TrimSpace(string(text)), err
 		}, nil
 	}
@@ -140,23 +141,23 @@ func requestToken(client *http.Client, request *http.Request) (string, error) {
 	return token, nil
 }
 
-// allowedURL returns the URL of a key: a file, or a host with https. A file must be in the list of
-// allowed URLs. Otherwise a wrong setting could send any file to another host.
+// allowedURL returns the URL of a key. Unless it has https, it must be in the list of allowed URLs.
+// Otherwise a wrong setting could send any file to another host, or trust a network with the keys.
 func allowedURL(properties map[string]string, key string) (*url.URL, error) {
 	text := strings.TrimSpace(properties[key])
 	if text == "" {
 		return nil, fmt.Errorf("%s is missing; set it to a URL with https, or to a file", key)
 	}
 	source, err := url.Parse(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", key, err)
+	if err != nil { // the error would quote a password in the URL
+		return nil, fmt.Errorf("%s is not a valid URL; correct it", key)
+	}
+	if !slices.Contains([]string{"https", "http", "file"}, source.Scheme) {
+		return nil, fmt.Errorf("%s: %s is not supported; use a URL with https, or a file", key, source.Redacted())
 	}
 	allowed := list(properties[allowedURLs])
-	if (len(allowed) > 0 || source.Scheme == "file") && !slices.Contains(allowed, text) {
-		return nil, fmt.Errorf("%s: %s is not allowed; add it to %s", key, text, allowedURLs)
-	}
-	if source.Scheme != "file" && source.Scheme != "https" {
-		return nil, fmt.Errorf("%s: %s is not supported; use a URL with https, or a file", key, text)
+	if (len(allowed) > 0 || source.Scheme != "https") && !slices.Contains(allowed, text) {
+		return nil, fmt.Errorf("%s: %s is not allowed; add it to %s", key, source.Redacted(), allowedURLs)
 	}
 	return source, nil
 }

@@ -60,7 +60,7 @@ func TestClientGetsItsToken(t *testing.T) {
 		{"another CA", "", map[string]string{tokenURL: issuer.URL, clientID: "yakt", clientSecret: "client-secret"},
 			"", "certificate"},
 		{"forbidden file", "", map[string]string{tokenURL: "file://" + file}, "", "not allowed"},
-		{"plain text", "", map[string]string{tokenURL: "http://issuer", allowedURLs: "http://issuer"}, "", "https"},
+		{"plain text", "", map[string]string{tokenURL: "http://issuer"}, "", "not allowed"},
 		{"no URL", "", nil, "", "missing"},
 		{"no secret", trust, map[string]string{tokenURL: issuer.URL, clientID: "yakt"}, "", "no id or secret"},
 	} {

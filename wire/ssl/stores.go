@@ -4,11 +4,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"yakt/wire/internal/smallfile"
 	"yakt/wire/ssl/internal/keystore"
 )
 
@@ -62,7 +62,7 @@ func (s *store) check() error {
 func (s *store) entries() (entries keystore.Store, err error) {
 	content := []byte(s.certificates + "\n" + s.key)
 	if !s.inline() {
-		if content, err = os.ReadFile(s.location); err != nil {
+		if content, err = smallfile.Read(s.location); err != nil {
 			return entries, err
 		}
 	}
