@@ -73,8 +73,11 @@ func (s *Settings) Effective(f Flags) (all []Setting) {
 
 const hidden = "(hidden)"
 
+// urlCredentials matches the user and the password in a URL.
+var urlCredentials = regexp.MustCompile(`://[^/\s]*@`)
+
 func settingOf(v source.Value) Setting {
-	text := v.Text
+	text := urlCredentials.ReplaceAllString(v.Text, "://"+hidden+"@")
 	if v.Secret || IsSecret(v.Key) || swallowedSecret.MatchString(text) {
 		text = hidden
 	}

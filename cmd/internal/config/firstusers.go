@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"hash"
 	"io/fs"
-	"os"
 	"strconv"
 	"strings"
 
@@ -20,6 +19,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/plan"
 	"yakt/records"
+	"yakt/records/properties"
 	"yakt/wire/sasl"
 )
 
@@ -61,7 +61,7 @@ func (s *Settings) useFirstUsers() []error {
 			add(flag, "entry", i+1)
 			continue
 		}
-		text, err := os.ReadFile(file)
+		text, err := properties.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			s.MissingUsers = fmt.Errorf("--add-scram: %w; create the file, or omit the flag if the cluster exists", err)
 			continue

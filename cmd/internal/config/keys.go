@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/access"
+	"yakt/raftlog/migrate"
 )
 
 const (
@@ -68,9 +70,15 @@ func (s *Settings) loadAuthorizer() (err error) {
 // listedDataDir returns the first directory in the properties, or "". Kafka also keeps the metadata
 // log in the first of log.dirs.
 func (s *Settings) listedDataDir() string {
-	for _, key := range []string{"metadata.log.dir", "log.dirs", "log.dir"} {
-		dirs := List(s.Properties[key])
-		if len(dirs) > 0 {
+	// A released YAKt reads this key as a list too, so its data may be at the part before a comma.
+	if dir := strings.TrimSpace(s.Properties["metadata.log.dir"]); dir != "" {
+		if cut := List(dir); len(cut) > 0 && migrate.BelongsToYakt(cut[0]) && !migrate.BelongsToYakt(dir) {
+			return cut[0]
+		}
+		return dir
+	}
+	for _, key := range []string{"log.dirs", "log.dir"} {
+		if dirs := List(s.Properties[key]); len(dirs) > 0 {
 			return dirs[0]
 		}
 	}

@@ -110,12 +110,26 @@ func read(f Flags) (s Settings, problems []error) {
 	if bool(f.Environment) && s.ClusterID == "" {
 		problems = append(problems, s.useImageClusterID(list.Variable("CLUSTER_ID")))
 	}
+	if in.File != "" && unreadable == nil && len(s.Properties) == 0 {
+		problems = append(problems, s.checkEmptyFile(in.File))
+	}
 	// A flag can change the name of the first listener, and with it the keys that apply.
 	problems = append(problems, s.useProtocols())
 	for _, err := range s.judgeKeys() {
 		problems = append(problems, s.withOrigin(err, in.File))
 	}
 	return s, append([]error{unreadable, list.Check(s.Ignored)}, problems...)
+}
+
+// checkEmptyFile refuses a file without properties if a new cluster would start from the defaults,
+// open to everybody. A template that has failed leaves such a file.
+func (s *Settings) checkEmptyFile(file string) error {
+	problem := file + " has no properties; write the controller's settings into it, or omit the file"
+	if s.isNew() && s.peers == nil && !s.flags["addr"] {
+		return errors.New(problem)
+	}
+	s.Values.Warnings = append(s.Values.Warnings, problem)
+	return nil
 }
 
 // withOrigin names the place of the key that an error begins with, or else the file.

@@ -7,9 +7,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"yakt/controller/configs"
 	"yakt/wire/sasl"
 )
 
@@ -107,33 +104,4 @@ func misspelling(meant string) error {
 }
 
 // swallowedSecret matches a value that a stray backslash has joined with the line of a secret.
-var swallowedSecret = regexp.MustCompile(`\w\.(password|secret\.key|jaas\.config)\s*=`)
-
-// doubts returns warnings about keys that Kafka accepts, but probably not as they were meant.
-func (s *Settings) doubts() (all []string) {
-	for _, key := range s.Ignored {
-		for row := range rows(new(Settings)) {
-			if configs.BrokerType(key) == kmsg.ConfigTypeUnknown && row.Key != "" && row.Key != key &&
-				edits(key, row.Key, maxEdits+1) <= maxEdits {
-				all = append(all, fmt.Sprintf("%s is unknown; did you mean %s?", key, row.Key))
-				break
-			}
-		}
-	}
-	if s.Protocol == Plaintext && slices.Contains(s.Ignored, "ssl.client.auth") && s.Properties[switches[2]] == "" {
-		all = append(all, fmt.Sprintf("the listener %s uses PLAINTEXT in spite of the keys for TLS; add %s=%[1]s:SSL",
-			s.ListenerName, switches[2]))
-	}
-	if s.Authorizer == nil {
-		return all
-	}
-	if strings.Contains(s.Properties[superUsersKey], ",User:") {
-		all = append(all, superUsersKey+" has a comma between two principals; separate them with semicolons")
-	}
-	if value := s.Properties[allowEveryoneKey]; value != "" {
-		if _, ok := configs.ParseBool(value); !ok {
-			all = append(all, allowEveryoneKey+" is neither true nor false, and counts as false")
-		}
-	}
-	return all
-}
+var swallowedSecret = regexp.MustCompile(`\w\.(password|passphrase|secret|(secret|keystore)\.key|jaas\.config)\s*=`)

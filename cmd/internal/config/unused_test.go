@@ -115,6 +115,9 @@ func TestPastedOrSwallowedSecurityKeysStopTheStart(t *testing.T) {
 func TestDoubtfulKeysGetAWarning(t *testing.T) {
 	for file, want := range map[string]string{
 		"controller.quorum.voter=1@k:1":                               "did you mean controller.quorum.voters?",
+		"cluster.id=abc":                                              "use --cluster-id",
+		"broker.session.timeout.ms=3000":                              "broker.session.timeout.ms to at least 4000",
+		"broker.heartbeat.interval.ms=6000":                           "broker.session.timeout.ms to at least 12000",
 		"ssl.client.auth=required":                                    "add listener.security.protocol.map=CONTROLLER:SSL",
 		cmdtest.WithAuthorizer + "super.users=User:a,User:b":          "semicolons",
 		cmdtest.WithAuthorizer + "allow.everyone.if.no.acl.found=yes": "counts as false",

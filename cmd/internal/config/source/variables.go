@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -14,13 +15,17 @@ var notProperties = []string{
 	"KAFKA_TOOLS_LOG4J_LOGLEVEL",
 }
 
+// serviceLink matches the variables that Kubernetes adds for each Service. They begin with KAFKA_ if
+// its name does.
+var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+
 // addVariables adds the KAFKA_* variables. The image appends each as a line to the properties file,
 // so backslashes, line breaks and the encoding count as they do there.
 func (l *List) addVariables() error {
 	var problems []error
 	for _, name := range slices.Sorted(maps.Keys(l.env)) {
 		key, ok := strings.CutPrefix(name, "KAFKA_")
-		if !ok || slices.Contains(notProperties, name) {
+		if !ok || slices.Contains(notProperties, name) || serviceLink.MatchString(name+"="+l.env[name]) {
 			continue
 		}
 		key = strings.ReplaceAll(strings.ToLower(key), "_", ".")
