@@ -61,7 +61,7 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 		}
 	}()
 	c.spread(b, 3*leaders)
-	<-time.After(heartbeatInterval + time.Second) // each broker reports that it has all topics
+	<-time.After(2*heartbeatInterval + time.Second) // each broker reports all topics, and its Fetches count as proof
 
 	type arrival struct {
 		at      time.Time
