@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -18,5 +19,13 @@ func TestJSONLogHasTheValuesOfTheTextLog(t *testing.T) {
 	const want = `"level":"WARN","msg":"event","node":1,"took":"1s","user":"[hidden]","err":"two\n\"lines\""}` + "\n"
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %s, want %s", out.String(), want)
+	}
+}
+
+func TestJSONLogEscapesWhatActsOnATerminal(t *testing.T) {
+	var log strings.Builder
+	slog.New(newHandler(&log, jsonFormat, slog.LevelInfo)).Info("refused", "client", "süd\u009b\u202e")
+	if !strings.Contains(log.String(), `"client":"süd\u009b\u202e"`) {
+		t.Errorf("%q", log.String())
 	}
 }

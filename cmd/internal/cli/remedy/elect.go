@@ -110,9 +110,9 @@ func (e *elections) Text(w io.Writer) {
 		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", partitions(e.Failed), failed)
 	case e.Elected > 0:
 	case e.unclean:
-		fmt.Fprintln(w, "Each partition has a leader, so none needs an unclean election.")
+		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
 	default:
-		fmt.Fprintln(w, "Each partition has its preferred leader already.")
+		fmt.Fprintln(w, "Each of these partitions has its preferred leader already.")
 	}
 }
 
