@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -64,7 +63,7 @@ func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, er
 	}
 	facts, err := s.config.Facts(r.Context())
 	if s.config.History != nil {
-		facts.History = past{r.Context(), s.config.History, time.Now().Add(lookupTimeout)}
+		facts.History = s.past(r)
 	}
 	v := s.viewer(r)
 	configs := func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) }

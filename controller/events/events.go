@@ -5,6 +5,7 @@
 //	query.go    History, with its queries and pages
 //	parse.go    the filters that users write
 //	lookups.go  the last change of a partition or a broker
+//	risk.go     which changes may lose records
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.
 // The package has no state. A node keeps its events with cmd/internal/history.
@@ -85,6 +86,7 @@ const (
 
 	PartitionsAdded     Type = "partitions.added"
 	PartitionsChanged   Type = "partitions.changed"
+	PartitionsUnclean   Type = "partitions.unclean" // a change that may lose records, see RiskOf
 	ReassignmentStarted Type = "reassignment.started"
 	ReassignmentEnded   Type = "reassignment.ended"
 
@@ -134,6 +136,14 @@ const (
 	Election     Cause = "election" // on request, or because a partition could get a leader again
 	Balancing    Cause = "balancing"
 	Reassignment Cause = "reassignment"
+)
+
+// The causes of PartitionsUnclean. They say why the next leader may lack records.
+const (
+	OutOfSync         Cause = "out-of-sync"        // it was neither in the ISR nor in the ELR
+	LastKnownLeader   Cause = "last-known-leader"  // it has left the ELR, as after an unclean shutdown
+	UncleanShutdown   Cause = "unclean-shutdown"   // it has stayed in the ISR, as its last member
+	DirectoryReplaced Cause = "directory-replaced" // its replica is in another log directory
 )
 
 // Position is a record of the metadata log. Offsets can repeat after a restore, but epochs do not.

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -29,7 +30,7 @@ func LastChanges(
 	ctx context.Context, h History, topic string, partitions []int32, counts func(Partition) bool,
 ) (Found[int32], error) {
 	q := Query{Topic: topic, Types: []Type{
-		TopicCreated, PartitionsAdded, PartitionsChanged, ReassignmentStarted, ReassignmentEnded,
+		TopicCreated, PartitionsAdded, PartitionsChanged, PartitionsUnclean, ReassignmentStarted, ReassignmentEnded,
 	}}
 	return lookUp(ctx, h, q, partitions, func(e Event, found func(int32, Event)) {
 		if e.Type == TopicCreated || e.Type == PartitionsAdded {
@@ -65,6 +66,16 @@ func LastFencings(ctx context.Context, h History, brokers []int32) (Found[int32]
 	return lookUp(ctx, h, Query{Types: []Type{BrokerFenced}}, brokers, func(e Event, found func(int32, Event)) {
 		found(*e.Broker, e)
 	})
+}
+
+// UncleanElections returns the PartitionsUnclean events since a time, the oldest first. Of more than
+// 1,000, it returns the newest. An event without a Topic stands for partitions of many topics.
+func UncleanElections(ctx context.Context, h History, since time.Time) ([]Event, error) {
+	end := Position{Offset: math.MaxInt64}
+	page, err := h.Read(ctx, Query{
+		Types: []Type{PartitionsUnclean}, Since: since, Before: &end, Limit: 1000, Hurry: true,
+	})
+	return slices.DeleteFunc(page.Events, func(e Event) bool { return e.Type == Gap }), err
 }
 
 // only returns the event as if it had changed one partition.

@@ -32,8 +32,9 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 }
 
 var allTypes = []Type{
-	TopicCreated, TopicDeleted, TopicConfigured, PartitionsAdded, PartitionsChanged, ReassignmentStarted,
-	ReassignmentEnded, BrokerRegistered, BrokerUnregistered, BrokerFenced, BrokerUnfenced, BrokerStopping,
+	TopicCreated, TopicDeleted, TopicConfigured, PartitionsAdded, PartitionsChanged, PartitionsUnclean,
+	ReassignmentStarted, ReassignmentEnded,
+	BrokerRegistered, BrokerUnregistered, BrokerFenced, BrokerUnfenced, BrokerStopping,
 	BrokerChanged, BrokerConfigured, ControllerRegistered, ControllerUnregistered, ControllerElected, VotersChanged,
 	ClusterContinued, FeatureChanged, ACLCreated, ACLDeleted, UserChanged, TokenChanged, QuotaChanged,
 	GroupConfigured, MetricsConfigured, Gap,
