@@ -15,7 +15,7 @@ func TestOnlyNewUncleanElectionsCount(t *testing.T) {
 	edit.Replay(&records.Topic{Name: "a", TopicID: topic}, 0)
 	edit.Replay(&records.Partition{TopicID: topic, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1}, 1)
 	before := edit.Image()
-	unclean := &records.PartitionChange{TopicID: topic, ISR: []int32{2}, Leader: 2}
+	unclean := &records.PartitionChange{TopicID: topic, ISR: []int32{2}, Leader: 2, LeaderRecoveryState: image.Recovering}
 	edit.Replay(unclean, 2)
 	start := time.UnixMilli(1000)
 	var c counters

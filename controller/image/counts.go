@@ -36,7 +36,7 @@ type load struct {
 // Elections counts elections with a risk since the image was created from an empty one or from a
 // checkpoint. A checkpoint does not keep these counts, so they differ between nodes.
 type Elections struct {
-	Unclean uint64 // the new leader was neither in the ISR nor in the ELR, so records may be lost
+	Unclean uint64 // the new leader has to recover (KIP-704), so records may be lost
 	FromELR uint64 // the new leader was in the ELR (KIP-966)
 }
 
@@ -87,12 +87,15 @@ func (c *counts) change(o *owner, before, after *partition) {
 		c.addLoad(o, before, -1)
 		c.addLoad(o, after, 1)
 	}
-	switch {
-	case after.leader == before.leader, after.leader == records.NoLeader, before.isr.has(after.leader):
-	case before.extras != nil && before.extras.elr.has(after.leader):
-		c.elections.FromELR++
-	default:
+}
+
+// elect counts a record that changes an existing partition, by the rule of Apache's metrics.
+func (c *counts) elect(before *partition, leader int32, recoveryState int8) {
+	if recoveryState == Recovering {
 		c.elections.Unclean++
+	}
+	if before.extras != nil && before.extras.elr.has(leader) {
+		c.elections.FromELR++
 	}
 }
 

@@ -303,6 +303,7 @@ func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
 		t.count++
 	} else {
 		e.head.topics.counts.add(o, &c.parts[i], -1)
+		e.head.topics.counts.elect(&c.parts[i], r.Leader, r.LeaderRecoveryState)
 	}
 	c.parts[i] = p
 	e.head.topics.counts.add(o, &p, 1)
@@ -326,6 +327,7 @@ func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offse
 	before := *p
 	p.change(&e.head.topics.lists, o, r, offset)
 	e.head.topics.counts.change(o, &before, p)
+	e.head.topics.counts.elect(&before, r.Leader, r.LeaderRecoveryState)
 }
 
 func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {

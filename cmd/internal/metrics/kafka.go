@@ -74,7 +74,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 	s.gauge(kc+"lastappliedrecordlagms", "Time since this node last had all committed records, in ms. "+
 		"It grows while the node is cut off from the quorum, and is NaN until it joins one.",
 		s.lag(img, s.node.Log.Member()))
-	s.meter(stats+"uncleanleaderelections", "New leaders that were not in sync. Records may be lost. "+
+	s.meter(stats+"uncleanleaderelections", "New leaders that may lack records, as Apache counts them. "+
 		"This node counts them since its start.", s.controller.Elections.Unclean)
 	s.meter(stats+"electionfromeligibleleaderreplicas",
 		"New leaders from the eligible leader replicas. They have all committed records.",
