@@ -115,9 +115,10 @@ type author struct {
 	Principal string `json:"principal,omitempty"`
 	ClientID  string `json:"client,omitempty"`
 	Host      string `json:"host,omitempty"`
-	Begin     int64  `json:"begin,omitempty"`  // offset where the metadata transaction of the records begins
-	More      bool   `json:"more,omitempty"`   // another step of the operation follows
-	Earlier   tally  `json:"earlier,omitzero"` // in the last step: see authorOf
+	Begin     int64  `json:"begin,omitempty"`   // offset where the metadata transaction of the records begins
+	More      bool   `json:"more,omitempty"`    // another step of the operation follows
+	Earlier   tally  `json:"earlier,omitzero"`  // in the last step: see authorOf
+	Unclean   bool   `json:"unclean,omitempty"` // registers a broker after an unclean shutdown
 }
 
 // author returns the author of n records that the operation wrote.

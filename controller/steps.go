@@ -18,6 +18,7 @@ func (op *operation) authorOf(step plan.Result, before *image.Image) author {
 	by := op.author(len(step.Records))
 	if by.More = step.Rest != nil; !by.More {
 		by.Earlier = op.changed
+		_, by.Unclean = op.afterUncleanShutdown(step, before)
 		return by
 	}
 	for _, r := range step.Records {

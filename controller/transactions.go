@@ -55,6 +55,7 @@ func (w *writer) transact(op *operation, result plan.Result, now time.Time) erro
 	if err != nil {
 		return err
 	}
+	w.warnOfLosses(op, result, w.head)
 	by := op.authorOf(result, w.head)
 	by.Begin = w.head.EndOffset()
 	edit := w.head.Edit()

@@ -371,6 +371,7 @@ func (w *writer) take(r *round, op *operation, result plan.Result) error {
 			return err
 		}
 		r.authors = append(r.authors, op.authorOf(result, head))
+		w.warnOfLosses(op, result, head)
 		for i, record := range result.Records {
 			r.edit.Replay(record, next+int64(i))
 		}
