@@ -35,6 +35,9 @@ type Event struct {
 	Count   int `json:"count,omitempty"`   // partitions that were created, deleted or changed
 	Leaders int `json:"leaders,omitempty"` // those of them that have got a new leader
 	Offline int `json:"offline,omitempty"` // those of them that have lost their leader
+	// With the cause LeaderRequest: those of them whose ISR has lost a member, or gained one.
+	Shrank int `json:"shrank,omitempty"`
+	Grew   int `json:"grew,omitempty"`
 	// Brokers have gained or lost a role in these partitions.
 	Brokers []int32 `json:"brokers,omitempty"`
 
@@ -48,6 +51,8 @@ type Event struct {
 	Principal string `json:"principal,omitempty"`
 	ClientID  string `json:"clientId,omitempty"`
 	Address   string `json:"address,omitempty"`
+	// ForwardedBy has sent the request in the author's name, as a broker does.
+	ForwardedBy string `json:"forwardedBy,omitempty"`
 }
 
 // Value is a config, a quota or another property before and after an event. Nil means not set.

@@ -81,12 +81,13 @@ func UncleanElections(ctx context.Context, h History, since time.Time) ([]Event,
 // only returns the event as if it had changed one partition.
 func (e Event) only(p Partition) Event {
 	e.Partitions, e.Count = []Partition{p}, 1
+	e.Shrank, e.Grew = 0, 0
 	e.Text = e.Sentence()
 	return e
 }
 
 // lookUp reads the history backwards until each key has an event. It stops at a gap, which may hide
-// newer events than those before it.
+// newer events than those before it, and where events of its types have been dropped.
 func lookUp[K comparable](
 	ctx context.Context, h History, q Query, keys []K, visit func(Event, func(K, Event)),
 ) (Found[K], error) {
@@ -107,7 +108,14 @@ func lookUp[K comparable](
 			return result, err
 		}
 		result.Since, result.Whole = page.Begins, page.Whole
+		thinned := !page.Thinned.IsZero() && slices.Contains(q.Types, PartitionsChanged)
+		if thinned {
+			result.Since, result.Whole = page.Thinned, false
+		}
 		for _, e := range slices.Backward(page.Events) {
+			if thinned && !e.Time.After(page.Thinned) {
+				return result, nil
+			}
 			if e.Type == Gap {
 				result.Since, result.Whole = e.Time, false
 				return result, nil

@@ -17,6 +17,9 @@ type History interface {
 var ErrAhead = errors.New("this node has not reached that event")
 
 // Query selects events. The zero value selects the newest ones.
+//
+// Without Topic, Principal, Types and Follow, many changes of ISRs in a row become one event. It
+// stands for those from its Offset to the offset in its id.
 type Query struct {
 	Since     time.Time
 	Topic     string
@@ -57,4 +60,7 @@ type Page struct {
 	// creation of the cluster.
 	Begins time.Time `json:"begins"`
 	Whole  bool      `json:"whole"`
+	// Thinned is the time up to which this node has dropped the changes of ISRs and leaders, to
+	// make room. It has kept all other events.
+	Thinned time.Time `json:"thinned,omitzero"`
 }

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -22,7 +23,9 @@ func (e *Event) Sentence() string {
 		return fmt.Sprintf("Topic %s grew from %s to %s partitions.",
 			word(e.Topic), e.before("partitions"), e.after("partitions"))
 	case PartitionsChanged:
-		return e.partitions("Partition") + " changed" + e.because() + e.changes() + "."
+		return cmp.Or(e.isrs(), e.partitions("Partition")+" changed") + e.because() + e.changes() + "."
+	case PartitionsUnclean:
+		return "Records of " + e.partitions("partition") + " may be lost" + e.because() + e.changes() + "."
 	case ReassignmentStarted:
 		return "A reassignment of " + e.partitions("partition") + " started" + e.changes() + "."
 	case ReassignmentEnded:
@@ -34,6 +37,10 @@ func (e *Event) Sentence() string {
 		}
 		return "The reassignment of " + e.partitions("partition") + verb + e.changes() + "."
 	case BrokerRegistered:
+		if n := len(e.Values); e.after("previousShutdown") == "unclean" {
+			others := Event{Values: e.Values[:n-1]}
+			return subject + " registered after an unclean shutdown" + others.values() + e.effect() + "."
+		}
 		return subject + " registered" + e.values() + e.effect() + "."
 	case BrokerUnregistered:
 		return subject + " was unregistered" + e.effect() + "."
@@ -43,6 +50,9 @@ func (e *Event) Sentence() string {
 		}
 		return subject + " was fenced" + why[e.Cause] + e.effect() + "."
 	case BrokerUnfenced:
+		if e.after("crashed") == "false" {
+			subject += " had not crashed after all, and"
+		}
 		return subject + " was unfenced" + e.effect() + "."
 	case BrokerStopping:
 		return subject + " began a controlled shutdown" + e.effect() + "."
@@ -97,9 +107,44 @@ var reasons = map[Cause]string{
 	Election:        " in an election",
 	Balancing:       " to balance the leaders",
 	Reassignment:    " in a reassignment",
+
+	OutOfSync:         " in an unclean election of a replica that was out of sync",
+	LastKnownLeader:   " in an unclean election of the last known leader",
+	UncleanShutdown:   " because the last in-sync replica leads again after an unclean shutdown",
+	DirectoryReplaced: " because a replica that may lead has a new log directory",
 }
 
-func (e *Event) because() string { return strings.Replace(reasons[e.Cause], "ID", e.broker(), 1) }
+func (e *Event) because() string {
+	if e.Cause == LeaderRequest && e.Broker == nil {
+		return " at the request of their leaders"
+	}
+	return strings.Replace(reasons[e.Cause], "ID", e.broker(), 1)
+}
+
+// isrs says how leaders have changed their ISRs, if the event knows that.
+func (e *Event) isrs() string {
+	if e.Cause != LeaderRequest {
+		return ""
+	}
+	if len(e.Partitions) == 1 {
+		verbs := map[int]string{-1: " shrank", 0: " changed", 1: " grew"}
+		p := e.Partitions[0]
+		return "The ISR of " + e.partitions("partition") + verbs[cmp.Compare(len(p.After.ISR), len(p.Before.ISR))]
+	}
+	topic := ""
+	if e.Topic != "" {
+		topic = " of topic " + word(e.Topic)
+	}
+	switch {
+	case e.Shrank+e.Grew < e.Count:
+		return ""
+	case e.Shrank == 0:
+		return count(e.Grew, "ISR") + topic + " grew"
+	case e.Grew == 0:
+		return count(e.Shrank, "ISR") + topic + " shrank"
+	}
+	return count(e.Shrank, "ISR") + topic + " shrank and " + number(e.Grew) + " grew"
+}
 
 func (e *Event) broker() string {
 	if e.Broker == nil {

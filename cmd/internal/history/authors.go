@@ -15,8 +15,10 @@ type author struct {
 	Principal string `json:"principal"`
 	ClientID  string `json:"client"`
 	Host      string `json:"host"`
+	Via       string `json:"via"`
 	More      bool   `json:"more"`
 	Earlier   [3]int `json:"earlier"`
+	Unclean   bool   `json:"unclean"`
 }
 
 // maxClientID limits what a client can add to each of its events.

@@ -1,24 +1,28 @@
 package history
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"yakt/controller/events"
+	"yakt/records"
 )
 
 // codec writes or reads the rows of a frame. One list of fields serves both directions.
 type codec struct {
 	data    []byte
 	reading bool
+	full    bool // the format of fullFrame
 	failed  bool
-	last    row // a row stores its differences from the one before it
+	last    *row // a row stores its differences from the one before it
 }
 
 var errDamaged = errors.New("the data is damaged")
 
-func decodeRows(data []byte) (rows []row, err error) {
-	c := codec{data: data, reading: true}
+func decodeRows(f frame) (rows []row, err error) {
+	c := codec{data: f.payload, reading: true, full: f.kind == fullFrame}
 	for len(c.data) > 0 && !c.failed {
 		rows = append(rows, row{})
 		c.row(&rows[len(rows)-1])
@@ -29,16 +33,53 @@ func decodeRows(data []byte) (rows []row, err error) {
 	return rows, nil
 }
 
+var noRow = row{Event: events.Event{Time: timeOf(0)}}
+
 func (c *codec) row(r *row) {
-	last := &c.last
-	ms := r.Time.UnixMilli()
-	lastMs := int64(0)
-	if !last.Time.IsZero() {
-		lastMs = last.Time.UnixMilli()
-	}
+	last := cmp.Or(c.last, &noRow)
 	delta(c, &r.Offset, last.Offset)
+	if !c.repeats(!c.reading && sameOrigin(r, last)) {
+		c.origin(r, last)
+	} else if text(c, &r.Topic, last.Topic); c.reading {
+		r.epoch, r.Time, r.scope, r.Type, r.Name = last.epoch, last.Time, last.scope, last.Type, last.Name
+		r.Cause, r.Request, r.Broker = last.Cause, last.Request, last.Broker
+		r.Principal, r.ClientID, r.Address, r.ForwardedBy = last.Principal, last.ClientID, last.Address, last.ForwardedBy
+	}
+	if !c.repeats(!c.reading && sameEffect(r, last)) {
+		c.effect(r)
+	} else if c.reading {
+		r.Count, r.Leaders, r.Offline, r.Brokers = last.Count, last.Leaders, last.Offline, last.Brokers
+		r.Shrank, r.Grew = last.Shrank, last.Grew
+	}
+	items(c, &r.Values, c.value)
+	items(c, &r.Partitions, c.partition)
+	if c.full && c.reading {
+		for i := range r.Partitions {
+			r.countISR(&r.Partitions[i])
+		}
+	}
+	c.last = r
+}
+
+// repeats codes whether some fields are those of the last row.
+func (c *codec) repeats(same bool) bool {
+	if c.full {
+		return false
+	}
+	c.flag(&same)
+	return same
+}
+
+func sameOrigin(a, b *row) bool {
+	return a.epoch == b.epoch && a.Time.Equal(b.Time) && a.scope == b.scope && a.Type == b.Type && a.Name == b.Name &&
+		a.Cause == b.Cause && a.Request == b.Request && same(a.Broker, b.Broker) &&
+		a.Principal == b.Principal && a.ClientID == b.ClientID && a.Address == b.Address && a.ForwardedBy == b.ForwardedBy
+}
+
+func (c *codec) origin(r, last *row) {
+	ms := r.Time.UnixMilli()
 	delta(c, &r.epoch, last.epoch)
-	delta(c, &ms, lastMs)
+	delta(c, &ms, last.Time.UnixMilli())
 	r.Time = timeOf(ms)
 	delta(c, &r.scope, 0)
 	text(c, &r.Type, last.Type)
@@ -50,13 +91,25 @@ func (c *codec) row(r *row) {
 	text(c, &r.ClientID, last.ClientID)
 	text(c, &r.Address, last.Address)
 	optional(c, &r.Broker, c.id)
+	if !c.full {
+		text(c, &r.ForwardedBy, last.ForwardedBy)
+	}
+}
+
+func sameEffect(a, b *row) bool {
+	return a.Count == b.Count && a.Leaders == b.Leaders && a.Offline == b.Offline && a.Shrank == b.Shrank &&
+		a.Grew == b.Grew && slices.Equal(a.Brokers, b.Brokers)
+}
+
+func (c *codec) effect(r *row) {
 	delta(c, &r.Count, 0)
 	delta(c, &r.Leaders, 0)
 	delta(c, &r.Offline, 0)
-	items(c, &r.Brokers, c.id)
-	items(c, &r.Values, c.value)
-	items(c, &r.Partitions, c.partition)
-	c.last = *r
+	c.ids(&r.Brokers)
+	if !c.full {
+		delta(c, &r.Shrank, 0)
+		delta(c, &r.Grew, 0)
+	}
 }
 
 func (c *codec) value(v *events.Value) {
@@ -67,16 +120,81 @@ func (c *codec) value(v *events.Value) {
 	c.flag(&v.Secret)
 }
 
+// partition codes the state before as its differences from a healthy partition, and the state after
+// as its differences from that.
 func (c *codec) partition(p *events.Partition) {
 	c.id(&p.ID)
-	for _, s := range []*events.PartitionState{&p.Before, &p.After} {
+	if c.full {
+		for _, s := range []*events.PartitionState{&p.Before, &p.After} {
+			c.id(&s.Leader)
+			c.ids(&s.Replicas)
+			c.state(s, s, allFields&^(leaderField|replicasField))
+		}
+		return
+	}
+	c.ids(&p.Before.Replicas)
+	healthy := events.PartitionState{Leader: records.NoLeader, Replicas: p.Before.Replicas, ISR: p.Before.Replicas}
+	if len(healthy.Replicas) > 0 {
+		healthy.Leader = healthy.Replicas[0]
+	}
+	c.differences(&p.Before, &healthy)
+	c.differences(&p.After, &p.Before)
+}
+
+// A set of the fields of a partition's state has a bit for the leader, and one for each of lists.
+const (
+	leaderField   = 1
+	replicasField = 2
+	allFields     = 63
+)
+
+func lists(s *events.PartitionState) [5]*[]int32 {
+	return [...]*[]int32{&s.Replicas, &s.ISR, &s.ELR, &s.Adding, &s.Removing}
+}
+
+func (c *codec) differences(s, base *events.PartitionState) {
+	fields := 0
+	if !c.reading {
+		if s.Leader != base.Leader {
+			fields = leaderField
+		}
+		others := lists(base)
+		for i, ids := range lists(s) {
+			if !slices.Equal(*ids, *others[i]) {
+				fields |= replicasField << i
+			}
+		}
+	}
+	delta(c, &fields, 0)
+	c.state(s, base, fields)
+}
+
+// state codes some fields. The others are those of base.
+func (c *codec) state(s, base *events.PartitionState, fields int) {
+	if c.reading {
+		*s = *base
+	}
+	if fields&leaderField != 0 {
 		c.id(&s.Leader)
-		for _, ids := range []*[]int32{&s.Replicas, &s.ISR, &s.ELR, &s.Adding, &s.Removing} {
-			items(c, ids, c.id)
+	}
+	for i, ids := range lists(s) {
+		if fields&(replicasField<<i) != 0 {
+			c.ids(ids)
 		}
-		if s.ISR == nil {
-			s.ISR = []int32{} // JSON always has this list
+	}
+	if s.ISR == nil {
+		s.ISR = []int32{} // JSON always has this list
+	}
+}
+
+func (c *codec) ids(all *[]int32) {
+	if n := c.length(len(*all)); c.reading {
+		if *all = nil; n > 0 {
+			*all = make([]int32, n)
 		}
+	}
+	for i := range *all {
+		c.id(&(*all)[i])
 	}
 }
 

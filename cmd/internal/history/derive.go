@@ -24,6 +24,15 @@ type row struct {
 	scope scope
 }
 
+// listed reports whether a query that is not by topic sees the row.
+func (r *row) listed() bool { return r.scope != part }
+
+// routine reports whether the row may be dropped to make room for others. An unclean election of
+// many topics keeps the row that stands for them.
+func (r *row) routine() bool {
+	return r.Type == events.PartitionsChanged || r.Type == events.PartitionsUnclean && r.scope == part
+}
+
 // scope tells which queries see a row. No query sees two rows with the same offset.
 type scope byte
 
@@ -34,18 +43,31 @@ const (
 )
 
 // state is the image before the next record. It replays only when an event needs the image. The
-// creation of a topic does not, and the follower soon moves on to the controller's own image.
+// creation of a topic and a change of an ISR do not, and the follower soon moves on to the
+// controller's own image.
 type state struct {
 	edit    *image.Edit
 	pending []func(*image.Edit)
 	size    int // of the pending records
 	authors knownAuthors
+	stored  storedEvents
+
+	// While only partitions change, the image and these make the present state without a replay.
+	changed map[partitionID]*events.PartitionState // nil: another record has come in between
+	topic   *image.Topic                           // of the last change
+}
+
+type partitionID struct {
+	topic records.UUID
+	id    int32
 }
 
 // maxPending limits the records that wait for their replay.
 const maxPending = 100_000
 
-func newState(img *image.Image) *state { return &state{edit: img.Edit(), authors: knownAuthors{}} }
+func newState(img *image.Image, stored storedEvents) *state {
+	return &state{edit: img.Edit(), authors: knownAuthors{}, stored: stored}
+}
 
 // image returns the state for reading until the next call.
 func (s *state) image() *image.Image {
@@ -64,11 +86,15 @@ func (s *state) later(records int, replay func(*image.Edit)) {
 }
 
 // skip passes a batch whose events are not needed.
-func (s *state) skip(b records.Batch) { s.later(b.Count(), func(e *image.Edit) { e.ReplayBatch(b) }) }
+func (s *state) skip(b records.Batch) {
+	s.later(b.Count(), func(e *image.Edit) { e.ReplayBatch(b) })
+	s.changed = nil
+}
 
 // derive appends the events of the first batch, or of all batches of a metadata transaction, and
 // returns the number of these batches. It moves the state past them. The result depends on nothing
-// else, so all nodes agree. If the transaction does not end in the entries, it takes none.
+// else but earlier events, so all nodes agree. If the transaction does not end in the entries, it
+// takes none.
 func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 	first := entries[0].batch
 	if first.Control() {
@@ -115,7 +141,8 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 	var op operation
 	for _, by := range s.authors.of(entries[0].authors, len(all), transaction) {
 		op = operation{
-			state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows, grown: emptied(op.grown),
+			state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows,
+			grown: emptied(op.grown),
 		}
 		rows = op.events()
 		all, offset = all[by.Records:], offset+int64(by.Records)
@@ -138,7 +165,9 @@ type operation struct {
 	subjects map[subject]int                              // the rows that collect values
 	acls     map[records.UUID]*records.AccessControlEntry // that the operation removes
 	changes  []change
-	broker   int // the row of the broker that has changed, plus one
+	states   []events.Partition // of each change
+	restarts map[int32]bool     // see restarted
+	broker   int                // the row of the broker that has changed, plus one
 }
 
 // subject is an object whose changes within one operation are one event.
@@ -151,7 +180,12 @@ type subject struct {
 func (op *operation) events() []row {
 	first := len(op.rows)
 	for op.at = range op.records {
+		if r, ok := op.records[op.at].(*records.PartitionChange); ok {
+			op.partitionChange(r)
+			continue
+		}
 		op.record(op.records[op.at])
+		op.state.changed = nil
 	}
 	op.partitionEvents()
 	op.replayTo(len(op.records))
@@ -172,14 +206,9 @@ func (op *operation) replayTo(end int) {
 	})
 }
 
-// before returns the image before the present record, and after the one that includes it.
+// before returns the image before the present record.
 func (op *operation) before() *image.Image {
 	op.replayTo(op.at)
-	return op.state.image()
-}
-
-func (op *operation) after() *image.Image {
-	op.replayTo(op.at + 1)
 	return op.state.image()
 }
 
@@ -187,12 +216,17 @@ func (op *operation) after() *image.Image {
 func (op *operation) add(e events.Event) *row {
 	e.Time, e.Offset = timeOf(op.batch.Timestamp()), op.base+int64(op.at)
 	e.Request, e.Principal, e.ClientID, e.Address = op.by.API, op.by.Principal, op.by.ClientID, op.by.Host
+	e.ForwardedBy = op.by.Via
 	op.rows = append(op.rows, row{Event: e, epoch: op.batch.LeaderEpoch()})
 	return &op.rows[len(op.rows)-1]
 }
 
-// collect adds a value to the event of a subject. The first value creates that event from e.
+// collect adds a value to the event of a subject, if it has changed. The first value creates that
+// event from e. A secret counts as changed whenever it is set, so no event confirms a guess.
 func (op *operation) collect(name string, e events.Event, v events.Value) {
+	if same(v.Before, v.After) && (!v.Secret || v.After == nil) {
+		return
+	}
 	key := subject{e.Type, name}
 	i, ok := op.subjects[key]
 	if !ok {

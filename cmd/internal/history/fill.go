@@ -19,7 +19,9 @@ import (
 // A node asks its peers for the events in a gap, one segment at a time and the newest first:
 //
 //	question   from int64 │ to int64 │ the oldest timestamp of interest int64
-//	answer     length int32; -1: ask again soon │ frames
+//	answer     length int32; -1: ask again soon │ frames in full │ the same frames as stored
+//
+// Earlier releases send the frames in full alone, and ignore what follows them.
 //
 // Question is the kind of this question on a connection between controllers.
 const Question byte = 129
@@ -55,7 +57,7 @@ type filler struct {
 // time.
 func (v *view) gapBefore(i int) span {
 	seg := v.segments[i]
-	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.first, seg.first}
+	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.first, seg.first, false}
 }
 
 // wants reports whether the store would keep the events of a gap.
@@ -140,7 +142,7 @@ func (h *History) attempt(ctx context.Context, peers Peers, gaps []span, older m
 			seg, err := h.fetch(ctx, peers, addr)
 			if ok = seg != nil; ok {
 				h.store.change(func() { h.store.insert(seg) })
-				kept := func(s *segment) bool { return s.file == seg.file }
+				kept := func(s *segment) bool { return s.from <= seg.from && seg.from < s.to }
 				ok = slices.ContainsFunc(h.store.view.Load().segments, kept)
 				filled = filled || ok
 			}
@@ -207,7 +209,11 @@ func (h *History) ask(ctx context.Context, peers Peers, addr string, gap span) (
 	if _, err := io.ReadFull(c, data); err != nil {
 		return nil, err
 	}
-	seg := segmentOf(h.store.sum, h.store.sum.frames(data))
+	frames := h.store.sum.frames(data)
+	if stored := h.store.sum.frames(data[sizeOf(frames):]); stored != nil {
+		frames = stored
+	}
+	seg := segmentOf(h.store.sum, frames)
 	if seg == nil || seg.from < gap.from || seg.to > gap.to {
 		return nil, errDamaged
 	}
@@ -245,7 +251,14 @@ func (h *History) export(ctx context.Context, from, to, since int64) (data []byt
 		if isDamage(err) {
 			h.store.repair(seg)
 		}
-		for _, f := range clip(frames, from, to) {
+		frames = clip(frames, from, to)
+		var full []frame
+		for size := 0; len(full) < len(frames) && size < maxAnswer/4; { // the peer asks again for the rest
+			f := frames[len(frames)-1-len(full)].inFull()
+			full, size = append(full, f), size+len(f.payload)
+		}
+		slices.Reverse(full)
+		for _, f := range slices.Concat(full, frames[len(frames)-len(full):]) {
 			data = h.store.sum.append(data, f)
 		}
 		return data, err

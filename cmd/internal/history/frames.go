@@ -15,6 +15,7 @@ type span struct {
 	from, to    int64
 	epoch       int32 // of the record before to, or a later one
 	first, last int64 // the lowest and highest timestamp, in milliseconds
+	thin        bool  // routine rows have been dropped
 }
 
 // then returns the span that also includes the next one.
@@ -22,7 +23,7 @@ func (s span) then(next span) span {
 	if s.from == s.to {
 		return next
 	}
-	return span{s.from, next.to, next.epoch, min(s.first, next.first), max(s.last, next.last)}
+	return span{s.from, next.to, next.epoch, min(s.first, next.first), max(s.last, next.last), s.thin || next.thin}
 }
 
 // position returns the place of the span's last record.
@@ -41,9 +42,12 @@ type frame struct {
 }
 
 const (
-	rowsFrame   = 'E'
-	filterFrame = 'F' // follows the rows of a finished segment
-	endFrame    = 'Z' // follows the filter; its payload is the size of the filter's frame
+	rowsFrame    = 'R'
+	fullFrame    = 'E'       // rows that repeat what has not changed, as earlier releases write and read them
+	filterFrame  = 'F'       // follows the rows of a finished segment
+	summaryFrame = 'S'       // may follow the filter, with a copy of the listed rows
+	endFrame     = 'Z'       // comes last; its payload is the size of the frames of filter and summary
+	thinKind     = 'a' - 'A' // added to the kind of a frame whose span is thin
 
 	frameHeader = 45
 	endSize     = frameHeader + 4
@@ -62,6 +66,9 @@ func checksumOf(cluster string) checksum {
 
 func (c checksum) append(b []byte, f frame) []byte {
 	be, start := binary.BigEndian, len(b)
+	if f.thin {
+		f.kind |= thinKind
+	}
 	b = append(be.AppendUint32(be.AppendUint32(b, 0), uint32(len(f.payload))), f.kind)
 	b = be.AppendUint32(be.AppendUint64(be.AppendUint64(b, uint64(f.from)), uint64(f.to)), uint32(f.epoch))
 	b = append(be.AppendUint64(be.AppendUint64(b, uint64(f.first)), uint64(f.last)), f.payload...)
@@ -77,7 +84,8 @@ func (c checksum) cut(b []byte) (f frame, rest []byte, ok bool) {
 	}
 	end := frameHeader + int(be.Uint32(b[4:]))
 	number := func(at int) int64 { return int64(be.Uint64(b[at:])) }
-	f = frame{b[8], span{number(9), number(17), int32(be.Uint32(b[25:])), number(29), number(37)}, b[frameHeader:end]}
+	covers := span{number(9), number(17), int32(be.Uint32(b[25:])), number(29), number(37), b[8]&thinKind != 0}
+	f = frame{b[8] &^ thinKind, covers, b[frameHeader:end]}
 	if be.Uint32(b) != crc32.Update(uint32(c), castagnoli, b[4:end]) || f.from < 0 || f.from > f.to {
 		return frame{}, b, false
 	}
@@ -89,7 +97,7 @@ func (c checksum) cut(b []byte) (f frame, rest []byte, ok bool) {
 func (c checksum) frames(b []byte) (all []frame) {
 	for {
 		f, rest, ok := c.cut(b)
-		if !ok || f.kind != rowsFrame || len(all) > 0 && f.from != all[len(all)-1].to {
+		if !ok || f.kind != rowsFrame && f.kind != fullFrame || len(all) > 0 && f.from != all[len(all)-1].to {
 			return all
 		}
 		all, b = append(all, f), rest
@@ -110,6 +118,34 @@ func encode(s span, rows []row) (frame, []row) {
 	return frame{rowsFrame, s, c.data}, nil
 }
 
+func encodeSome(rows []row, which func(*row) bool) []byte {
+	var c codec
+	for i := range rows {
+		if which(&rows[i]) {
+			c.row(&rows[i])
+		}
+	}
+	return c.data
+}
+
+// inFull returns a frame that earlier releases can read.
+func (f frame) inFull() frame {
+	rows, _ := decodeRows(f) // a segment has decoded each frame once
+	c := codec{full: true}
+	for i := range rows {
+		c.row(&rows[i])
+	}
+	f.kind, f.payload, f.thin = fullFrame, c.data, false
+	return f
+}
+
+func sizeOf(frames []frame) (bytes int) {
+	for _, f := range frames {
+		bytes += frameHeader + len(f.payload)
+	}
+	return bytes
+}
+
 // clip returns the part of some frames that lies between two offsets.
 func clip(frames []frame, from, to int64) (clipped []frame) {
 	for _, f := range frames {
@@ -117,14 +153,9 @@ func clip(frames []frame, from, to int64) (clipped []frame) {
 			continue
 		}
 		if f.from < from || f.to > to {
-			rows, _ := decodeRows(f.payload) // a segment has decoded each frame once
-			var c codec
-			for i := range rows {
-				if rows[i].Offset >= from && rows[i].Offset < to {
-					c.row(&rows[i])
-				}
-			}
-			f.from, f.to, f.payload = max(f.from, from), min(f.to, to), c.data
+			rows, _ := decodeRows(f) // a segment has decoded each frame once
+			f.kind, f.payload = rowsFrame, encodeSome(rows, func(r *row) bool { return r.Offset >= from && r.Offset < to })
+			f.from, f.to = max(f.from, from), min(f.to, to)
 		}
 		clipped = append(clipped, f)
 	}
@@ -156,11 +187,13 @@ func appendKeys(keys []key, rows []row) []key {
 		if last == nil || r.Type != last.Type || r.Principal != last.Principal {
 			keys = append(keys, typeKey(r.Type), principalKey(r.Principal))
 		}
-		if r.Broker != nil {
+		if r.Broker != nil && (last == nil || !same(r.Broker, last.Broker)) {
 			keys = append(keys, brokerKey(*r.Broker))
 		}
 		for _, id := range r.Brokers {
-			keys = append(keys, brokerKey(id))
+			if last == nil || !slices.Contains(last.Brokers, id) {
+				keys = append(keys, brokerKey(id))
+			}
 		}
 		last = r
 	}

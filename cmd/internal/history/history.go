@@ -1,11 +1,13 @@
 // Package history keeps the events of a cluster beyond the life of its log.
 //
 //	history.go     History: follows the committed log
-//	derive.go      from a batch and the image before it to events, with records.go and partitions.go
+//	derive.go      from a batch and the image before it to events, with records.go, brokers.go
+//	               and partitions.go
 //	authors.go     who has sent the records of a batch
 //	store.go       the folder of segments, and its limits
+//	thin.go        makes room by dropping old changes of ISRs and leaders
 //	segment.go     one file, with frames.go and codec.go
-//	read.go        queries
+//	read.go        queries, with fold.go
 //	fill.go        fetches what this node lacks from the others
 //
 // The log's apply goroutine only adds each batch to a bounded queue. All other work has goroutines
@@ -263,7 +265,7 @@ func (h *History) record(entries []entry) {
 			h.store.change(func() { h.store.append(covers, rows) })
 		}
 		clear(rows)
-		if covers, rows = (span{}), rows[:0]; cap(rows) <= 2*maxRows {
+		if covers, rows = (span{}), rows[:0]; cap(rows) <= 4*maxRows {
 			h.rows = rows
 		}
 	}
@@ -272,9 +274,9 @@ func (h *History) record(entries []entry) {
 		switch {
 		case entries[0].before != nil:
 			flush()
-			s = newState(entries[0].before)
+			s = newState(entries[0].before, h.lastOfBroker)
 		case s == nil && h.image.EndOffset() == b.BaseOffset():
-			s = newState(h.image)
+			s = newState(h.image, h.lastOfBroker)
 		case s == nil: // the rest of a transaction that had no room
 			entries = entries[1:]
 			continue
@@ -293,7 +295,10 @@ func (h *History) record(entries []entry) {
 			continue
 		}
 		last := entries[n-1].batch
-		passed := span{b.BaseOffset(), last.EndOffset(), last.LeaderEpoch(), b.Timestamp(), last.Timestamp()}
+		passed := span{
+			from: b.BaseOffset(), to: last.EndOffset(), epoch: last.LeaderEpoch(),
+			first: b.Timestamp(), last: last.Timestamp(),
+		}
 		covers = covers.then(passed)
 		if entries = entries[n:]; len(rows) >= maxRows {
 			flush()

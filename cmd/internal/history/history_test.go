@@ -27,19 +27,25 @@ type fakeLog struct {
 	epoch int32
 }
 
-func (l *fakeLog) ClusterID() string         { return "cluster" }
+func (l *fakeLog) ClusterID() string         { return "AAAAAAAAQACAAAAAAAAAYQ" }
 func (l *fakeLog) FreeBytes() (uint64, bool) { return l.free.Load(), true }
 
-// open starts a history in a directory, on a log that ends with an image.
+// open starts a history in a directory, on a log that ends with an image. It gets the id of the
+// cluster in testdata.
 func open(t testing.TB, dir string, img *image.Image) *fakeLog {
+	return openWith(t, dir, img, 1<<30, nil)
+}
+
+// openWith also takes the limit of the size, and the one peer if there is any.
+func openWith(t testing.TB, dir string, img *image.Image, limit int64, peer func(net.Conn)) *fakeLog {
 	l := &fakeLog{t: t, epoch: max(1, img.Epoch())}
 	l.image.Store(img)
 	l.free.Store(1 << 40)
 	l.History = New(Config{
-		DataDir: dir, MaxAge: 30 * 24 * time.Hour, MaxBytes: 1 << 30, Image: l.image.Load,
+		DataDir: dir, MaxAge: 30 * 24 * time.Hour, MaxBytes: limit, Image: l.image.Load,
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	l.Start(l, Peers{Addresses: func() []string { return nil }})
+	l.Start(l, peersOf(peer))
 	t.Cleanup(l.Close)
 	return l
 }
@@ -54,7 +60,11 @@ func (l *fakeLog) commit(b records.Batch, authors string) {
 func (l *fakeLog) batch(all ...records.Record) records.Batch {
 	b := records.NewBatchBuilder(l.image.Load().EndOffset(), l.epoch, time.Now().UnixMilli())
 	for _, r := range all {
-		if err := b.Add(r, 0); err != nil {
+		version := int16(0)
+		if r.APIKey() == records.KeyPartitionChange {
+			version = 2 // with the ELR
+		}
+		if err := b.Add(r, version); err != nil {
 			l.t.Fatal(err)
 		}
 	}
@@ -209,11 +219,12 @@ func FuzzRows(f *testing.F) {
 		Time: timeOf(5), Topic: "t", Broker: new(int32(1)), Values: []events.Value{{Name: "n", After: new("v")}},
 		Partitions: []events.Partition{{After: events.PartitionState{ISR: []int32{1}}}},
 	}}})
-	f.Add(seed.payload)
-	f.Fuzz(func(t *testing.T, data []byte) {
-		rows, _ := decodeRows(data)
+	f.Add(seed.kind, seed.payload)
+	f.Add(byte(fullFrame), seed.inFull().payload)
+	f.Fuzz(func(t *testing.T, kind byte, data []byte) {
+		rows, _ := decodeRows(frame{kind: kind, payload: data})
 		again, rest := encode(span{}, rows)
-		if got, err := decodeRows(again.payload); err != nil || len(got)+len(rest) != len(rows) {
+		if got, err := decodeRows(again); err != nil || len(got)+len(rest) != len(rows) {
 			t.Errorf("%d rows became %d: %v", len(rows), len(got), err)
 		}
 	})

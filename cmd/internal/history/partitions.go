@@ -39,9 +39,10 @@ var otherCauses = map[string]events.Cause{
 
 // change is the effect of one record on a partition.
 type change struct {
-	at    int
-	topic string
-	events.Partition
+	at      int
+	topic   string
+	risk    events.Cause
+	brokers []int32 // that have gained or lost a role; changes share these lists
 }
 
 // partition notes a record that creates a partition, or replaces one.
@@ -50,7 +51,12 @@ func (op *operation) partition(r *records.Partition) {
 	if !ok {
 		t, _ := op.before().Topic(r.TopicID)
 		if _, exists := t.Partition(r.PartitionID); exists {
-			op.partitionChange(r.TopicID, r.PartitionID)
+			all := func(ids []int32) []int32 { return append([]int32{}, ids...) }
+			op.partitionChange(&records.PartitionChange{
+				TopicID: r.TopicID, PartitionID: r.PartitionID, Leader: r.Leader, Replicas: r.Replicas, ISR: all(r.ISR),
+				AddingReplicas: all(r.AddingReplicas), RemovingReplicas: all(r.RemovingReplicas),
+				EligibleLeaderReplicas: all(r.EligibleLeaderReplicas), LeaderRecoveryState: r.LeaderRecoveryState,
+			})
 			return
 		}
 		i = len(op.rows)
@@ -64,27 +70,76 @@ func (op *operation) partition(r *records.Partition) {
 	}
 }
 
-func (op *operation) partitionChange(topic records.UUID, id int32) {
-	c := change{at: op.at, Partition: events.Partition{ID: id}}
-	c.topic, c.Before = partitionState(op.before(), topic, id)
-	_, c.After = partitionState(op.after(), topic, id)
-	before, after := c.Before, c.After
-	if len(involved(nil, c.Partition)) > 0 || !slices.Equal(before.Replicas, after.Replicas) ||
-		!slices.Equal(before.Adding, after.Adding) {
-		op.changes = append(op.changes, c)
+// partitionChange notes a record, if it changes a role or may lose records.
+func (op *operation) partitionChange(r *records.PartitionChange) {
+	if op.states == nil {
+		left := len(op.records) - op.at
+		op.states, op.changes = make([]events.Partition, 0, left), make([]change, 0, left)
 	}
+	p := events.Partition{ID: r.PartitionID, Before: op.present(r.TopicID, r.PartitionID)}
+	p.After = applied(p.Before, r)
+	c := change{at: op.at, topic: op.state.topic.Name}
+	// A leader that changes its ISR, and a broker that hands over to a member of it, risk nothing.
+	if p.Before.Leader == records.NoLeader || r.LeaderRecoveryState == image.Recovering ||
+		r.Leader >= 0 && !slices.Contains(p.Before.ISR, r.Leader) || r.Leader == records.NoLeader && r.Replicas != nil {
+		t, _ := op.before().Topic(r.TopicID)
+		before, _ := t.Partition(r.PartitionID)
+		c.risk = events.RiskOf(&before, r, op.restarted)
+	}
+	var room [8]int32
+	brokers := involved(room[:0], &p)
+	if len(brokers) == 0 && c.risk == "" && slices.Equal(p.Before.Replicas, p.After.Replicas) &&
+		slices.Equal(p.Before.Adding, p.After.Adding) {
+		op.state.changed[partitionID{r.TopicID, r.PartitionID}] = new(p.After) // a list may have a new order
+		return
+	}
+	if n := len(op.changes); n > 0 && slices.Equal(op.changes[n-1].brokers, brokers) {
+		c.brokers = op.changes[n-1].brokers
+	} else {
+		c.brokers = slices.Clip(append([]int32(nil), brokers...))
+	}
+	op.changes, op.states = append(op.changes, c), append(op.states, p)
+	op.state.changed[partitionID{r.TopicID, r.PartitionID}] = &op.states[len(op.states)-1].After
 }
 
-func partitionState(img *image.Image, topic records.UUID, id int32) (string, events.PartitionState) {
-	t, _ := img.Topic(topic)
-	p, _ := t.Partition(id)
-	return t.Name, events.PartitionState{
+// present returns a partition before the present record, and makes its topic that of the state.
+func (op *operation) present(topic records.UUID, id int32) events.PartitionState {
+	s := op.state
+	if s.changed == nil || len(s.changed) > maxPending {
+		op.before()
+		s.changed, s.topic = map[partitionID]*events.PartitionState{}, nil
+	}
+	if s.topic == nil || s.topic.ID != topic {
+		s.topic, _ = s.edit.View().Topic(topic)
+	}
+	if p, ok := s.changed[partitionID{topic, id}]; ok {
+		return *p
+	}
+	p, _ := s.topic.Partition(id)
+	return events.PartitionState{
 		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, Adding: p.Adding, Removing: p.Removing,
 	}
 }
 
-func (c *change) kind() events.Type {
-	before, after := c.Before, c.After
+func applied(p events.PartitionState, r *records.PartitionChange) events.PartitionState {
+	if r.Leader != records.LeaderUnchanged {
+		p.Leader = r.Leader
+	}
+	set := func(list *[]int32, to []int32) {
+		if to != nil {
+			*list = to
+		}
+	}
+	set(&p.Replicas, r.Replicas)
+	set(&p.ISR, r.ISR)
+	set(&p.ELR, r.EligibleLeaderReplicas)
+	set(&p.Adding, r.AddingReplicas)
+	set(&p.Removing, r.RemovingReplicas)
+	return p
+}
+
+func kindOf(p *events.Partition) events.Type {
+	before, after := &p.Before, &p.After
 	was, is := len(before.Adding)+len(before.Removing) > 0, len(after.Adding)+len(after.Removing) > 0
 	switch {
 	case is && !(slices.Equal(before.Adding, after.Adding) && slices.Equal(before.Removing, after.Removing)):
@@ -95,8 +150,15 @@ func (c *change) kind() events.Type {
 	return events.PartitionsChanged
 }
 
+// group is the rows that one row can stand for.
+type group struct {
+	kind  events.Type
+	cause events.Cause
+}
+
 // partitionEvents adds the events for the changed partitions: one for each topic, and for many of
-// them one that stands for all. If a broker has changed, its event is that one.
+// them one that stands for all. If a broker has changed, its event is that one. Unclean elections
+// always have events of their own.
 func (op *operation) partitionEvents() {
 	_, inSteps := brokerCauses[op.by.API]
 	var earlier [3]int
@@ -108,46 +170,82 @@ func (op *operation) partitionEvents() {
 	}
 	broker, cause := op.cause()
 	first := len(op.rows)
-	open := map[subject]int{}
-	for _, c := range op.changes {
-		key := subject{c.kind(), c.topic}
-		i, ok := open[key]
-		if !ok || op.rows[i].Count == maxPartitions {
-			i, op.at = len(op.rows), c.at
-			open[key] = i
-			op.add(events.Event{Type: key.kind, Topic: c.topic, Broker: broker, Cause: cause})
-		}
-		op.rows[i].addPartition(c.Partition)
-	}
+	unclean := op.topicEvents(broker, cause)
 	end := len(op.rows)
-	unfinished := inSteps && op.by.More && broker != nil
+	unfinished := inSteps && op.by.More && broker != nil // the last step counts these changes
 	if op.broker == 0 && !unfinished && earlier[0] == 0 && end-first <= maxListed {
 		return
 	}
-	sums := map[events.Type]int{}
-	sumOf := func(kind events.Type, at int64) *row {
-		if op.broker > 0 {
-			return &op.rows[op.broker-1]
+	sums := map[group]int{}
+	sumOf := func(g group, at int64) *row {
+		i, ok := sums[g]
+		if !ok {
+			i, op.at = len(op.rows), int(at-op.base)
+			sums[g] = i
+			op.add(events.Event{Type: g.kind, Broker: broker, Cause: g.cause}).scope = whole
 		}
-		if _, ok := sums[kind]; !ok {
-			sums[kind], op.at = len(op.rows), int(at-op.base)
-			op.add(events.Event{Type: kind, Broker: broker, Cause: cause}).scope = whole
-		}
-		return &op.rows[sums[kind]]
+		return &op.rows[i]
 	}
 	for i := first; i < end; i++ {
-		op.rows[i].scope = part
-		if e := op.rows[i]; !unfinished { // otherwise the last step counts it
-			sum := sumOf(e.Type, e.Offset)
-			sum.addCounts([3]int{e.Count, e.Leaders, e.Offline})
-			if sum.scope == whole {
-				sum.Brokers = union(sum.Brokers, e.Brokers...)
-			}
+		r := &op.rows[i]
+		if op.broker > 0 && !unfinished {
+			op.rows[op.broker-1].addCounts([3]int{r.Count, r.Leaders, r.Offline})
+		}
+		isUnclean := r.Type == events.PartitionsUnclean
+		if isUnclean && unclean <= maxListed {
+			continue
+		}
+		if r.scope = part; isUnclean || op.broker == 0 && !unfinished {
+			include(&sumOf(group{r.Type, r.Cause}, r.Offset).Event, &r.Event)
 		}
 	}
-	if earlier[0] > 0 && !unfinished {
-		sumOf(events.PartitionsChanged, op.base+int64(len(op.records)-1)).addCounts(earlier)
+	last := op.base + int64(len(op.records)-1)
+	switch {
+	case earlier[0] == 0 || unfinished:
+	case op.broker > 0:
+		op.rows[op.broker-1].addCounts(earlier)
+	case end == first || op.rows[end-1].Offset < last || op.rows[end-1].Type == events.PartitionsChanged:
+		sumOf(group{events.PartitionsChanged, cause}, last).addCounts(earlier) // no other event has that id
 	}
+}
+
+// topicEvents adds the rows of single topics, and returns the number of the unclean ones. Plans
+// change one topic after the other.
+func (op *operation) topicEvents(broker *int32, cause events.Cause) (unclean int) {
+	op.rows = slices.Grow(op.rows, min(len(op.changes), maxRows))
+	topicBegins := len(op.rows)
+	for n := range op.changes {
+		c, p := &op.changes[n], &op.states[n]
+		if n > 0 && c.topic != op.changes[n-1].topic {
+			topicBegins = len(op.rows)
+		}
+		g := group{kindOf(p), cause}
+		if c.risk != "" {
+			g = group{events.PartitionsUnclean, c.risk}
+		}
+		var r *row
+		for i := len(op.rows) - 1; i >= topicBegins && r == nil; i-- {
+			if op.rows[i].Type == g.kind && op.rows[i].Cause == g.cause {
+				r = &op.rows[i]
+			}
+		}
+		switch {
+		case r == nil || r.Count == maxPartitions:
+			op.at = c.at
+			r = op.add(events.Event{Type: g.kind, Topic: c.topic, Broker: broker, Cause: g.cause})
+			r.Partitions, r.Brokers = op.states[n:n+1:n+1], c.brokers
+			if c.risk != "" {
+				unclean++
+			}
+		case n >= r.Count && &r.Partitions[0] == &op.states[n-r.Count]: // adjacent ones need no copy
+			r.Partitions = op.states[n-r.Count : n+1 : n+1]
+		default:
+			r.Partitions = append(r.Partitions, *p)
+		}
+		r.Brokers = union(r.Brokers, c.brokers...)
+		r.count(p)
+	}
+	return unclean
 }
 
 // cause returns the reason for the operation's changes of partitions.
@@ -158,7 +256,7 @@ func (op *operation) cause() (*int32, events.Cause) {
 	if len(op.changes) == 0 {
 		return nil, ""
 	}
-	before, after := op.changes[0].Before, op.changes[0].After
+	before, after := op.states[0].Before, op.states[0].After
 	cause, ofBroker := brokerCauses[op.by.API]
 	if !ofBroker {
 		if cause = otherCauses[op.by.API]; cause == events.LeaderRequest {
@@ -176,15 +274,15 @@ func (op *operation) cause() (*int32, events.Cause) {
 	if len(leaving) == 0 { // the broker has returned before its last step
 		return nil, events.Election
 	}
-	if b, ok := op.state.image().Broker(leaving[0]); ok && b.InControlledShutdown && cause == events.Fenced {
+	if b, ok := op.state.edit.View().Broker(leaving[0]); ok && b.InControlledShutdown && cause == events.Fenced {
 		cause = events.Shutdown
 	}
 	return &leaving[0], cause
 }
 
-func (r *row) addPartition(p events.Partition) {
-	r.Partitions, r.Brokers = append(r.Partitions, p), involved(r.Brokers, p)
+func (r *row) count(p *events.Partition) {
 	r.Count++
+	r.countISR(p)
 	switch p.After.Leader {
 	case p.Before.Leader:
 	case records.NoLeader:
@@ -194,17 +292,41 @@ func (r *row) addPartition(p events.Partition) {
 	}
 }
 
+func (r *row) countISR(p *events.Partition) {
+	if r.Cause != events.LeaderRequest || r.Type != events.PartitionsChanged {
+		return
+	}
+	lacks := func(all, some []int32) bool {
+		return slices.ContainsFunc(some, func(id int32) bool { return !slices.Contains(all, id) })
+	}
+	if lacks(p.After.ISR, p.Before.ISR) {
+		r.Shrank++
+	}
+	if lacks(p.Before.ISR, p.After.ISR) {
+		r.Grew++
+	}
+}
+
 func (r *row) addCounts(n [3]int) {
 	r.Count, r.Leaders, r.Offline = r.Count+n[0], r.Leaders+n[1], r.Offline+n[2]
 }
 
+// include makes an event stand for another one too.
+func include(sum, e *events.Event) {
+	sum.Count, sum.Leaders, sum.Offline = sum.Count+e.Count, sum.Leaders+e.Leaders, sum.Offline+e.Offline
+	sum.Shrank, sum.Grew, sum.Brokers = sum.Shrank+e.Shrank, sum.Grew+e.Grew, union(sum.Brokers, e.Brokers...)
+}
+
 // involved adds the brokers that have gained or lost a role in a partition to a sorted set.
-func involved(set []int32, p events.Partition) []int32 {
-	before, after := p.Before, p.After
-	for _, lists := range [][2][]int32{
+func involved(set []int32, p *events.Partition) []int32 {
+	before, after := &p.Before, &p.After
+	for _, lists := range [...][2][]int32{
 		{{before.Leader}, {after.Leader}}, {before.Replicas, after.Replicas}, {before.ISR, after.ISR},
 		{before.ELR, after.ELR}, {before.Removing, after.Removing},
 	} {
+		if slices.Equal(lists[0], lists[1]) {
+			continue
+		}
 		for i, own := range lists {
 			for _, id := range own {
 				if id != records.NoLeader && !slices.Contains(lists[1-i], id) {

@@ -71,6 +71,21 @@ func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error)
 	}
 }
 
+// lastOfBroker implements storedEvents. It finds nothing behind a gap.
+func (h *History) lastOfBroker(broker int32, before int64) (events.Event, bool) {
+	v := h.store.view.Load()
+	if len(v.segments) == 0 {
+		return events.Event{}, false
+	}
+	s := newScan(context.Background(), h, v, events.Query{
+		Broker: &broker, Types: lifeOfBroker, Before: &events.Position{Offset: before}, Limit: 1, Hurry: true,
+	})
+	if s.run(0) != nil || len(s.page.Events) == 0 || s.page.Events[0].Type == events.Gap {
+		return events.Event{}, false
+	}
+	return s.page.Events[0], true
+}
+
 // await returns the first view that satisfies a condition, or nil after catchUp.
 func (h *History) await(ctx context.Context, done func(*view) bool) (*view, error) {
 	v := h.store.view.Load()
@@ -131,12 +146,13 @@ type scan struct {
 	view    *view
 	query   events.Query
 	since   int64
-	keys    [][]key  // a segment needs one key of each list
-	texts   [][]byte // a frame needs all
+	keys    [][]key    // a segment needs one key of each list
+	texts   [][][]byte // a frame needs one text of each list
 
 	at      *segment
 	page    events.Page
-	room    int  // bytes
+	room    int // bytes
+	isrs    isrRun
 	blocked bool // the query should wait for the next view
 }
 
@@ -147,20 +163,22 @@ func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 		s.room = streamBytes
 	}
 	if q.Topic != "" {
-		s.keys, s.texts = append(s.keys, []key{topicKey(q.Topic)}), append(s.texts, []byte(q.Topic))
+		s.keys, s.texts = append(s.keys, []key{topicKey(q.Topic)}), append(s.texts, [][]byte{[]byte(q.Topic)})
 	}
 	if q.Principal != "" {
-		s.keys, s.texts = append(s.keys, []key{principalKey(q.Principal)}), append(s.texts, []byte(q.Principal))
+		s.keys = append(s.keys, []key{principalKey(q.Principal)})
+		s.texts = append(s.texts, [][]byte{[]byte(q.Principal)})
 	}
 	if q.Broker != nil {
 		s.keys = append(s.keys, []key{brokerKey(*q.Broker)})
 	}
 	if q.Types != nil {
 		var keys []key
+		var texts [][]byte
 		for _, kind := range q.Types {
-			keys = append(keys, typeKey(kind))
+			keys, texts = append(keys, typeKey(kind)), append(texts, []byte(kind))
 		}
-		s.keys = append(s.keys, keys)
+		s.keys, s.texts = append(s.keys, keys), append(s.texts, texts)
 	}
 	cutoff := cutoff(h.config.MaxAge)
 	if q.After == nil { // a consumer that resumes must miss nothing without a gap
@@ -171,16 +189,28 @@ func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 		Events: []events.Event{}, Next: v.end().position().String(),
 		Begins: timeOf(max(oldest.first, cutoff)), Whole: oldest.from == 0 && oldest.first >= cutoff,
 	}
+	for _, seg := range v.segments {
+		if seg.thin && seg.last >= cutoff {
+			s.page.Thinned = timeOf(seg.last)
+		}
+	}
 	return s
 }
 
 func (s *scan) run(from int64) error {
+	defer s.describeFolds()
 	q, to := s.query, s.view.end().to
 	if q.Before != nil && q.Before.Offset < to {
 		to = q.Before.Offset
-		s.page.Next, s.page.More = events.Position{Epoch: q.Before.Epoch, Offset: max(0, to-1)}.String(), true
+		s.page.Next = events.Position{Epoch: q.Before.Epoch, Offset: max(0, to-1)}.String()
+		s.page.More = q.After == nil // with both, the pages end here
 	}
 	switch {
+	case q.After != nil && from >= to:
+		if q.Before != nil {
+			s.page.Next = q.After.String() // never back
+		}
+		return nil
 	case q.After != nil, !q.Since.IsZero() && q.Before == nil:
 		return s.forward(from, to)
 	case q.Follow:
@@ -257,6 +287,9 @@ func (s *scan) addGap(gap span) (full bool) {
 
 func (s *scan) add(e events.Event, at events.Position) (full bool) {
 	e.ID = at.String()
+	if s.fold(&e) {
+		return false
+	}
 	e.Text = e.Sentence()
 	s.page.Events = append(s.page.Events, e)
 	s.room -= 200 + len(e.Text) + len(e.Principal) + len(e.ClientID) + 150*len(e.Partitions)
@@ -279,17 +312,19 @@ func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *event
 		return nil, s.ctx.Err()
 	}
 	if !seg.open && len(s.keys) > 0 {
-		keys, err := s.history.store.filterOf(seg)
-		lacks := func(one []key) bool { return !slices.ContainsFunc(one, keys.mayHave) }
+		x, err := s.history.store.indexOf(seg)
+		lacks := func(one []key) bool { return !slices.ContainsFunc(one, x.keys.mayHave) }
 		if err != nil || slices.ContainsFunc(s.keys, lacks) {
 			return nil, err
 		}
 	}
-	frames := seg.frames
-	if !seg.inMemory() {
-		if frames, err = s.history.store.framesOf(seg); err != nil {
-			return nil, err
-		}
+	framesOf := s.history.store.listedOf
+	if s.query.ByTopic {
+		framesOf = s.history.store.framesOf
+	}
+	frames, err := framesOf(seg)
+	if err != nil {
+		return nil, err
 	}
 	frames = frames[sort.Search(len(frames), func(i int) bool { return frames[i].to > from }):]
 	for i := range frames {
@@ -304,11 +339,12 @@ func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *event
 }
 
 func (s *scan) frame(f frame, from, to int64, backward bool) (full *events.Position, err error) {
-	lacks := func(text []byte) bool { return !bytes.Contains(f.payload, text) }
+	has := func(text []byte) bool { return bytes.Contains(f.payload, text) }
+	lacks := func(one [][]byte) bool { return !slices.ContainsFunc(one, has) }
 	if f.from >= to || f.last < s.since || slices.ContainsFunc(s.texts, lacks) {
 		return nil, nil
 	}
-	rows, err := decodeRows(f.payload)
+	rows, err := decodeRows(f)
 	if backward {
 		slices.Reverse(rows)
 	}

@@ -27,8 +27,6 @@ func (op *operation) record(r records.Record) {
 		op.add(events.Event{Type: events.TopicDeleted, Topic: t.Name, Count: t.NumPartitions()})
 	case *records.Partition:
 		op.partition(r)
-	case *records.PartitionChange:
-		op.partitionChange(r.TopicID, r.PartitionID)
 	case *records.Config:
 		op.config(r)
 	case *records.RegisterBroker:
@@ -54,10 +52,9 @@ func (op *operation) record(r records.Record) {
 		op.add(events.Event{Type: events.ControllerUnregistered, Name: decimal(r.ControllerID)})
 	case *records.FeatureLevel:
 		before := featureLevel(r.Name, op.before().FeatureLevel(r.Name))
-		op.add(events.Event{
-			Type: events.FeatureChanged, Name: r.Name,
-			Values: changed(nil, "level", before, featureLevel(r.Name, r.Level)),
-		})
+		if values := changed(nil, "level", before, featureLevel(r.Name, r.Level)); values != nil {
+			op.add(events.Event{Type: events.FeatureChanged, Name: r.Name, Values: values})
+		}
 	default:
 		op.securityRecord(r)
 	}
@@ -136,48 +133,6 @@ func blank(value *string) *string {
 	return new("")
 }
 
-func (op *operation) brokerEvent(kind events.Type, id int32, cause events.Cause, values ...events.Value) {
-	op.add(events.Event{Type: kind, Broker: &id, Cause: cause, Values: values})
-	if op.broker == 0 {
-		op.broker = len(op.rows)
-	}
-}
-
-func (op *operation) registration(r *records.RegisterBroker) {
-	var endpoints, rack *string
-	if b, ok := op.before().Broker(r.BrokerID); ok {
-		endpoints, rack = listeners(b.EndPoints), b.Rack
-	}
-	values := changed(changed(nil, "listeners", endpoints, listeners(r.EndPoints)), "rack", rack, r.Rack)
-	op.brokerEvent(events.BrokerRegistered, r.BrokerID, events.Registered, values...)
-}
-
-func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
-	b, _ := op.before().Broker(r.BrokerID)
-	switch {
-	case r.Fenced > 0 && !b.Fenced:
-		cause := events.Fenced
-		if why := brokerCauses[op.by.API]; why == events.SessionExpired || why == events.Crashed {
-			cause = why
-		} else if b.InControlledShutdown {
-			cause = events.Shutdown
-		}
-		op.brokerEvent(events.BrokerFenced, b.ID, cause)
-	case r.Fenced < 0 && b.Fenced:
-		op.brokerEvent(events.BrokerUnfenced, b.ID, events.Unfenced)
-	case r.InControlledShutdown > 0 && !b.InControlledShutdown:
-		op.brokerEvent(events.BrokerStopping, b.ID, events.Shutdown)
-	case len(r.LogDirs) > 0 && len(r.LogDirs) < len(b.LogDirs):
-		op.brokerEvent(events.BrokerChanged, b.ID, events.DirectoryFailed,
-			changed(nil, "logDirs", directories(b.LogDirs), directories(r.LogDirs))...)
-	case r.CordonedLogDirs != nil:
-		values := changed(nil, "cordonedLogDirs", directories(b.CordonedLogDirs), directories(r.CordonedLogDirs))
-		if values != nil {
-			op.add(events.Event{Type: events.BrokerChanged, Broker: new(b.ID), Values: values})
-		}
-	}
-}
-
 // removedACL finds all ACLs that the operation removes in one pass over the image.
 func (op *operation) removedACL(id records.UUID) *records.AccessControlEntry {
 	if op.acls[id] == nil {
@@ -238,7 +193,7 @@ func (op *operation) token(id string, after *records.DelegationToken) {
 		return new(timeOf(image.TokenExpiry(t)).Format(time.RFC3339))
 	}
 	values := changed(nil, "expiry", expiry(before), expiry(after))
-	if e.Values = values; e.Name != "" {
+	if e.Values = values; values != nil {
 		op.add(e)
 	}
 }
@@ -289,11 +244,13 @@ func controlEvents(s *state, b records.Batch) []row {
 
 // changed appends a value unless it stays the same.
 func changed(values []events.Value, name string, before, after *string) []events.Value {
-	if before == after || before != nil && after != nil && *before == *after {
+	if same(before, after) {
 		return values
 	}
 	return append(values, events.Value{Name: name, Before: before, After: after})
 }
+
+func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // list joins the texts of some items. It returns nil for none.
 func list[T any](items []T, text func(T) string) *string {

@@ -20,15 +20,27 @@ type segment struct {
 
 	// A segment is in memory while it is open, and until its file is complete.
 	frames []frame
-	data   []byte // the frames with rows, and once it is finished its filter and end
-	keys   []key  // only while it is open
+	data   []byte  // the frames with rows, and once it is finished its index and end
+	keys   []key   // only while it is open
+	listed []frame // only while it is open: the frames again, with their listed rows alone
 	open   bool
 }
 
 // file is what all versions of a segment share.
 type file struct {
-	filter atomic.Pointer[filter] // nil: the segment is open, or no query has needed it yet
+	index atomic.Pointer[index] // nil: the segment is open, or no query has needed it yet
 }
+
+// index spares queries the rows of a finished segment.
+type index struct {
+	keys filter
+	// summary has the listed rows, if they are a small share of the segment. Otherwise it is nil.
+	// The fencing of a broker fills whole segments with rows that only a query by topic sees.
+	summary  []frame
+	examined bool // a query has tried to make the summary of a file without one
+}
+
+const summaryShare = 8 // an eighth
 
 const extension = ".events"
 
@@ -60,9 +72,22 @@ func (s segment) with(sum checksum, f frame, rows []row) *segment {
 	if len(rows) > 0 {
 		s.data = sum.append(s.data, f)
 		s.frames, s.keys = append(s.frames, f), appendKeys(s.keys, rows)
+		if slices.ContainsFunc(rows, func(r row) bool { return r.scope == part }) {
+			f.kind, f.payload = rowsFrame, encodeSome(rows, (*row).listed)
+		}
+		if len(f.payload) > 0 {
+			s.listed = append(s.listed, f)
+		}
 	}
 	s.size = int64(len(s.data))
 	return &s
+}
+
+// withFirst returns the open segment with one more frame, which has the first rows of a span, and
+// the other rows.
+func (s *segment) withFirst(sum checksum, covers span, rows []row) (*segment, []row) {
+	f, rest := encode(covers, rows)
+	return s.with(sum, f, rows[:len(rows)-len(rest)]), rest
 }
 
 // tail returns the frame that covers the offsets after the last event, if there are any.
@@ -70,19 +95,35 @@ func (s *segment) tail() []frame {
 	if s.covered() == s.to {
 		return nil
 	}
-	return []frame{{kind: rowsFrame, span: span{s.covered(), s.to, s.epoch, s.last, s.last}}}
+	return []frame{{kind: rowsFrame, span: span{s.covered(), s.to, s.epoch, s.last, s.last, s.thin}}}
 }
 
-// finished returns the segment with its filter and its end.
+// summary returns the summary for the index of an open segment.
+func (s *segment) summary() []frame {
+	if sizeOf(s.listed) > len(s.data)/summaryShare {
+		return nil
+	}
+	all := []frame{{kind: summaryFrame, span: span{from: s.from, to: s.from}}} // so that there is one
+	for _, f := range s.listed {
+		rows, _ := decodeRows(f) // the payload may be part of a whole file in memory
+		all = append(all, frame{summaryFrame, f.span, encodeSome(rows, (*row).listed)})
+	}
+	return all
+}
+
+// finished returns the segment with its index and its end.
 func (s segment) finished(sum checksum) *segment {
 	for _, f := range s.tail() {
 		s.data = sum.append(s.data, f)
 	}
-	keys, start := newFilter(s.keys), len(s.data)
-	s.data = sum.append(s.data, frame{filterFrame, s.span, keys})
+	x, start := &index{keys: newFilter(s.keys), summary: s.summary()}, len(s.data)
+	s.data = sum.append(s.data, frame{filterFrame, s.span, x.keys})
+	for _, f := range x.summary {
+		s.data = sum.append(s.data, f)
+	}
 	s.data = sum.append(s.data, frame{endFrame, s.span, binary.BigEndian.AppendUint32(nil, uint32(len(s.data)-start))})
-	s.file.filter.Store(&keys)
-	s.size, s.keys, s.open = int64(len(s.data)), nil, false
+	s.file.index.Store(x)
+	s.size, s.keys, s.listed, s.open = int64(len(s.data)), nil, nil, false
 	return &s
 }
 
@@ -91,7 +132,7 @@ func (s segment) finished(sum checksum) *segment {
 func segmentOf(sum checksum, frames []frame) *segment {
 	var s *segment
 	for _, f := range frames {
-		rows, err := decodeRows(f.payload)
+		rows, err := decodeRows(f)
 		if err != nil || slices.ContainsFunc(rows, func(r row) bool { return r.Offset < f.from || r.Offset >= f.to }) {
 			break
 		}
@@ -106,8 +147,8 @@ func segmentOf(sum checksum, frames []frame) *segment {
 	return s
 }
 
-// readEnd returns the span and the size of a finished segment, and its filter if that is wanted.
-func readEnd(sum checksum, path string, withFilter bool) (_ span, size int64, _ filter, err error) {
+// readEnd returns the span and the size of a finished segment, and its index if that is wanted.
+func readEnd(sum checksum, path string, withIndex bool) (_ span, size int64, _ *index, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return span{}, 0, nil, err
@@ -116,23 +157,31 @@ func readEnd(sum checksum, path string, withFilter bool) (_ span, size int64, _ 
 	if size, err = f.Seek(0, io.SeekEnd); err != nil {
 		return span{}, 0, nil, err
 	}
-	frameAt := func(kind byte, length, fromEnd int64) (frame, error) {
+	frameAt := func(kind byte, length, fromEnd int64) (_ frame, rest []byte, _ error) {
 		if length+fromEnd > size {
-			return frame{}, errDamaged
+			return frame{}, nil, errDamaged
 		}
 		data := make([]byte, length)
 		if _, err := f.ReadAt(data, size-fromEnd-length); err != nil {
-			return frame{}, err
+			return frame{}, nil, err
 		}
-		if found, _, ok := sum.cut(data); ok && found.kind == kind && len(found.payload) >= 4 {
-			return found, nil
+		if found, rest, ok := sum.cut(data); ok && found.kind == kind && len(found.payload) >= 4 {
+			return found, rest, nil
 		}
-		return frame{}, errDamaged
+		return frame{}, nil, errDamaged
 	}
-	end, err := frameAt(endFrame, endSize, 0)
-	if err != nil || !withFilter {
+	end, _, err := frameAt(endFrame, endSize, 0)
+	if err != nil || !withIndex {
 		return end.span, size, nil, err
 	}
-	keys, err := frameAt(filterFrame, int64(binary.BigEndian.Uint32(end.payload)), endSize)
-	return end.span, size, keys.payload, err
+	keys, rest, err := frameAt(filterFrame, int64(binary.BigEndian.Uint32(end.payload)), endSize)
+	x := &index{keys: keys.payload}
+	for len(rest) > 0 {
+		listed, more, ok := sum.cut(rest)
+		if !ok || listed.kind != summaryFrame {
+			return span{}, 0, nil, errDamaged
+		}
+		x.summary, rest = append(x.summary, listed), more
+	}
+	return end.span, size, x, err
 }

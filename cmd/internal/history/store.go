@@ -149,7 +149,7 @@ func (s *store) change(change func()) {
 
 func (s *store) publish() {
 	v := &view{segments: slices.Clone(s.segments), changed: make(chan struct{})}
-	v.roomy = s.size()+2*s.segmentBytes() <= s.limits.bytes
+	v.roomy = s.size()-s.thinnable()+2*s.segmentBytes() <= s.limits.bytes
 	if old := s.view.Swap(v); old != nil {
 		close(old.changed)
 	}
@@ -192,10 +192,9 @@ func (s *store) append(covers span, rows []row) {
 			start.to = start.from
 			s.segments = append(s.segments, newSegment(start))
 		}
-		f, rest := encode(covers, rows)
 		last := &s.segments[len(s.segments)-1]
-		*last = (*last).with(s.sum, f, rows[:len(rows)-len(rest)])
-		if covers.from, rows = f.to, rest; len(rows) == 0 {
+		*last, rows = (*last).withFirst(s.sum, covers, rows)
+		if covers.from = (*last).to; len(rows) == 0 {
 			return
 		}
 	}
@@ -204,8 +203,11 @@ func (s *store) append(covers span, rows []row) {
 // takes reports whether a span continues in a segment. One that spans much time would keep its
 // oldest events far beyond their age.
 func (s *store) takes(seg *segment, next span) bool {
-	longest := min(24*time.Hour, s.limits.age/8).Milliseconds()
-	return seg.open && seg.to == next.from && seg.size < s.segmentBytes() && next.last-seg.first <= longest
+	return seg.open && seg.size < s.segmentBytes() && s.adjoins(seg.span, next)
+}
+
+func (s *store) adjoins(earlier, next span) bool {
+	return earlier.to == next.from && next.last-earlier.first <= min(24*time.Hour, s.limits.age/8).Milliseconds()
 }
 
 // insert adds a segment from another node, if it lies in a gap.
@@ -243,34 +245,43 @@ func (s *store) repair(damaged *segment) {
 		if i < 0 {
 			return // retention has deleted it, or another query has repaired it
 		}
-		s.logger.Warn("a file of the history is damaged or gone; keeping its intact part", "file", s.path(damaged.from))
-		intact, _ := s.salvage(damaged.from)
-		s.replace(i, segmentOf(s.sum, clip(intact.allFrames(), 0, damaged.to)))
-		s.keepEnd(damaged.span)
+		s.keepIntact(i)
 	})
+}
+
+func (s *store) keepIntact(i int) {
+	damaged := s.segments[i]
+	s.logger.Warn("a file of the history is damaged or gone; keeping its intact part", "file", s.path(damaged.from))
+	intact, _ := s.salvage(damaged.from)
+	s.replace(i, segmentOf(s.sum, clip(intact.allFrames(), 0, damaged.to)))
+	s.keepEnd(damaged.span)
 }
 
 // keepEnd makes sure that the store reaches the end of a span, with a gap if necessary.
 func (s *store) keepEnd(end span) {
 	if endOf(s.segments).to < end.to {
-		s.append(span{end.to, end.to, end.epoch, end.last, end.last}, nil)
+		s.append(span{end.to, end.to, end.epoch, end.last, end.last, false}, nil)
 	}
 }
 
 // cutoff returns the timestamp before which events have expired.
 func cutoff(age time.Duration) int64 { return time.Now().Add(-age).UnixMilli() }
 
-// trim drops the oldest segments that exceed the limits.
+// trim drops the segments that have expired. If the others are too large, it thins them, and only
+// then drops the oldest.
 func (s *store) trim() {
-	end, size, unsaved := endOf(s.segments), s.size(), 0
-	cutoff := cutoff(s.limits.age)
-	for len(s.segments) > 0 {
-		oldest := s.segments[0]
-		if oldest.from == oldest.to || oldest.last >= cutoff && (size <= s.limits.bytes || len(s.segments) == 1) {
+	end, unsaved := endOf(s.segments), 0
+	for cutoff := cutoff(s.limits.age); len(s.segments) > 0; s.replace(0, nil) {
+		if oldest := s.segments[0]; oldest.from == oldest.to || oldest.last >= cutoff {
 			break
 		}
-		size -= oldest.size
-		s.replace(0, nil)
+	}
+	for thinned := 0; len(s.segments) > 1 && s.size() > s.limits.bytes && thinned < maxThinned; {
+		if s.thinOldest() {
+			thinned++
+		} else {
+			s.replace(0, nil)
+		}
 	}
 	s.keepEnd(end)
 	for i := len(s.segments) - 1; i >= 0 && (s.failing || s.limits.readOnly); i-- {
@@ -316,7 +327,7 @@ func (s *store) write() error {
 		case seg.open:
 			return s.writeTail(seg)
 		case seg.data != nil:
-			if err := s.writeFinished(seg); err != nil {
+			if err := s.writeFinished(s.path(seg.from), seg); err != nil {
 				return err
 			}
 			s.segments[i] = &segment{span: seg.span, size: seg.size, file: seg.file}
@@ -326,15 +337,15 @@ func (s *store) write() error {
 }
 
 // openFile does not truncate, so that a crash cannot lose the beginning that the file already has.
-func (s *store) openFile(seg *segment) (*os.File, error) {
+func (s *store) openFile(path string) (*os.File, error) {
 	if err := os.Mkdir(s.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	return os.OpenFile(s.path(seg.from), os.O_WRONLY|os.O_CREATE, 0o600)
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 }
 
-func (s *store) writeFinished(seg *segment) error {
-	f, err := s.openFile(seg)
+func (s *store) writeFinished(path string, seg *segment) error {
+	f, err := s.openFile(path)
 	if err != nil {
 		return err
 	}
@@ -352,7 +363,7 @@ func (s *store) writeTail(seg *segment) (err error) {
 	}
 	fresh := s.tail == nil
 	if fresh {
-		if s.tail, err = s.openFile(seg); err != nil {
+		if s.tail, err = s.openFile(s.path(seg.from)); err != nil {
 			return err
 		}
 		s.tailOf, s.written, s.reached = seg.file, 0, 0
@@ -425,14 +436,35 @@ func (s *store) framesOf(seg *segment) ([]frame, error) {
 	return frames, nil
 }
 
-// filterOf returns the filter of a finished segment.
-func (s *store) filterOf(seg *segment) (filter, error) {
-	if keys := seg.file.filter.Load(); keys != nil {
-		return *keys, nil
+// indexOf returns the index of a finished segment.
+func (s *store) indexOf(seg *segment) (*index, error) {
+	if x := seg.file.index.Load(); x != nil {
+		return x, nil
 	}
-	_, _, keys, err := readEnd(s.sum, s.path(seg.from), true)
-	if err == nil {
-		seg.file.filter.Store(&keys)
+	covers, _, x, err := readEnd(s.sum, s.path(seg.from), true)
+	if err != nil || covers.to != seg.to { // it may just have been thinned
+		return nil, cmp.Or(err, errDamaged)
 	}
-	return keys, err
+	seg.file.index.Store(x)
+	return x, nil
+}
+
+// listedOf returns frames that have at least the listed rows of a segment.
+func (s *store) listedOf(seg *segment) ([]frame, error) {
+	if seg.open {
+		return seg.listed, nil
+	}
+	x, err := s.indexOf(seg)
+	if err != nil {
+		return nil, err
+	} else if x.summary != nil {
+		return x.summary, nil
+	}
+	frames, err := s.framesOf(seg)
+	if len(frames) > 0 && !x.examined && frames[0].kind == fullFrame { // its release wrote no summaries
+		if all := segmentOf(s.sum, frames); all != nil {
+			seg.file.index.Store(&index{keys: x.keys, summary: all.summary(), examined: true})
+		}
+	}
+	return frames, err
 }

@@ -71,6 +71,26 @@ func TestStreamContinuesAPageAndResumes(t *testing.T) {
 	}
 }
 
+func TestPagesBetweenTwoIDsEnd(t *testing.T) {
+	t.Parallel()
+	n := single(t, "", 1)
+	n.create(numbered("t", 0, 6)...)
+	all := n.all(events.Query{Types: []events.Type{events.TopicCreated}})
+	for from := range all {
+		for to := range all {
+			var got []events.Event
+			for page, pages := (events.Page{Next: all[from].ID, More: true}), 0; page.More; pages++ {
+				if pages > len(all) {
+					t.Fatalf("the pages from %d to %d do not end: %+v", from, to, page)
+				}
+				page, _, _ = n.page("limit=2&after=" + page.Next + "&before=" + all[to].ID)
+				got = append(got, page.Events...)
+			}
+			wantTexts(t, got, texts(all[from+1:max(from+1, to)])...)
+		}
+	}
+}
+
 func TestBadQueriesNameTheRemedy(t *testing.T) {
 	t.Parallel()
 	n := single(t, "", 0)

@@ -123,6 +123,10 @@ func (r *reader) run(ctx context.Context) error {
 	case r.printed == 0 && !r.Follow:
 		r.note("No event matches.")
 	}
+	if page.Previous == "" && since.Before(page.Thinned) && !r.Follow {
+		r.note("To make room, this node has dropped the changes of ISRs and leaders up to " +
+			page.Thinned.Local().Format(time.RFC3339) + ".")
+	}
 	if !r.Follow {
 		return nil
 	}
@@ -284,6 +288,9 @@ func line(e events.Event) string {
 	}
 	if e.Address != "" {
 		author = append(author, "from "+e.Address)
+	}
+	if e.ForwardedBy != "" {
+		author = append(author, "through "+e.ForwardedBy)
 	}
 	if e.ClientID != "" {
 		author = append(author, "with client "+strconv.Quote(e.ClientID))
