@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"math"
+	"mime"
 	"net/http"
 	"net/url"
 	"slices"
@@ -72,7 +74,7 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 		return kafkaProblem(kerr.ResourceNotFound,
 			"This node keeps no history. Ask another node, or remove yakt.history.retention.bytes=0 from its settings.")
 	}
-	if strings.Contains(r.Header.Get("Accept"), eventStream) && r.Method == http.MethodGet {
+	if wantsStream(r) && r.Method == http.MethodGet {
 		return s.streamEvents(w, r, q, v)
 	}
 	page, err := s.config.History.Read(r.Context(), q)
@@ -81,6 +83,18 @@ func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	writeJSON(w, http.StatusOK, page)
 	return nil
+}
+
+// wantsStream reports whether a request accepts a stream, and likes it no less than JSON.
+func wantsStream(r *http.Request) bool {
+	quality := map[string]float64{}
+	for item := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
+		kind, parameters, err := mime.ParseMediaType(item)
+		if err == nil {
+			quality[kind], _ = strconv.ParseFloat(cmp.Or(parameters["q"], "1"), 64)
+		}
+	}
+	return quality[eventStream] > 0 && quality[eventStream] >= quality["application/json"]
 }
 
 func historyError(err error, q events.Query) error {
@@ -210,7 +224,7 @@ func lacking(p permission) *problem {
 // describes its object.
 func (v *eventViewer) show(e *events.Event) bool {
 	if !v.cluster {
-		e.Principal, e.ClientID, e.Address = "", "", ""
+		e.Principal, e.ClientID, e.Address, e.ForwardedBy = "", "", "", ""
 	}
 	switch e.Type {
 	case events.TopicConfigured:

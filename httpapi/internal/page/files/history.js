@@ -8,11 +8,13 @@ import { badge, button, count, day, empty, facts, ids, notice, onAction, plain, 
 
 const pageSize = 50;
 const mostShown = 500;
+const longestRun = 3; // of changes of ISRs, in a page
 const filters = ['topic', 'broker', 'principal', 'kind'];
 const kinds = {
   topics: 'topic.created,topic.deleted,topic.configured,partitions.added',
   deletions: 'topic.deleted',
-  partitions: 'partitions.added,partitions.changed,reassignment.started,reassignment.ended',
+  partitions: 'partitions.added,partitions.changed,partitions.unclean,reassignment.started,reassignment.ended',
+  unclean: 'partitions.unclean',
   brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.changed',
   quorum: 'controller.registered,controller.unregistered,controller.elected,voters.changed,cluster.continued,' +
     'feature.changed',
@@ -33,6 +35,7 @@ let live = false; // the stream is open
 let outdated = false; // an open stream means nothing
 let connection = new AbortController();
 let drawing = null;
+let folding = null;
 
 const query = () => ({
   topic: parameter('topic'), broker: parameter('broker'), principal: parameter('principal'),
@@ -83,10 +86,24 @@ function receive(events) {
   problem = null;
   arrived += events.length;
   const all = [...events.reverse(), ...latest.events];
-  const previous = all.length > pageSize ? all[pageSize - 1].id : latest.previous;
+  const previous = all.length > pageSize ? startOf(all[pageSize - 1]) : latest.previous;
   latest = { ...latest, events: all.slice(0, pageSize), previous };
   if (events.length) drawSoon();
   else draw();
+  if (events.length) foldSoon(all.slice(0, events.length + longestRun));
+}
+
+// startOf returns the cursor of what precedes an event, which may stand for many offsets.
+const startOf = ({ id, offset }) => `${id.split('-')[0]}-${offset}`;
+
+// foldSoon loads the newest page again after many changes of ISRs. There they are one event.
+function foldSoon(recent) {
+  const isrs = recent.filter((e) => e.cause === 'leader-request').length;
+  if (isrs <= longestRun || ['topic', 'principal', 'kind'].some(parameter)) return;
+  folding ??= setTimeout(() => {
+    folding = null;
+    reconnect();
+  }, 1000);
 }
 
 async function loadEarlier() {
@@ -130,10 +147,11 @@ function draw() {
   show(list, shown && [h('ol', null, rows(shown.events)), end(shown)]);
 }
 
-function end({ events, previous, begins, whole }) {
+function end({ events, previous, begins, whole, thinned }) {
   if (previous) return h('div.pager', null, button('earlier', 'Earlier events'));
   return empty(events.length === 0 && (filters.some(parameter) ? 'No event matches. ' : 'There is no event yet. '),
-    whole ? 'The history begins with the cluster.' : ['The history of this node begins at ', time(begins), '.']);
+    whole ? 'The history begins with the cluster.' : ['The history of this node begins at ', time(begins), '.'],
+    thinned && [' Changes of ISRs and leaders up to ', time(thinned), ' were dropped to make room.']);
 }
 
 const rows = (events) => events.map((e, i) => [
@@ -143,14 +161,16 @@ const rows = (events) => events.map((e, i) => [
     details(e))),
 ]);
 
-function tone({ type, offline }) {
-  if (offline > 0) return 'failure';
+function tone({ type, offline, shrank, values }) {
+  if (offline > 0 || type === 'partitions.unclean') return 'failure';
+  if (shrank > 0 || type === 'broker.registered' && values?.at(-1).name === 'previousShutdown') return 'warning';
   if (['broker.fenced', 'broker.stopping', 'topic.deleted', 'gap'].includes(type)) return 'warning';
   return type === 'broker.unfenced' ? 'ok' : 'unknown';
 }
 
-const author = ({ principal, clientId, address }) => principal && h('span.author', null,
-  plain(principal), clientId && [' · ', plain(clientId)], address && [' · ', plain(address)]);
+const author = ({ principal, clientId, address, forwardedBy }) => principal && h('span.author', null,
+  plain(principal), clientId && [' · ', plain(clientId)], address && [' · ', plain(address)],
+  forwardedBy && [' · through ', plain(forwardedBy)]);
 
 function details(e) {
   const value = (text, secret) =>
