@@ -12,6 +12,7 @@
 //	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down
 //	sessions.go     knows which brokers are alive, with heartbeats.go
+//	account.go      says from all evidence whether a broker serves
 //	crashes.go      fences a broker as soon as its process has ended
 //	mutations.go    knows which quotas on metadata changes are used up
 //	leaderless.go   elects leaders as soon as partitions can have one
@@ -323,6 +324,7 @@ func (c *Controller) submit(
 	respond = c.watchRequest(ctx, req, respond)
 	h, heartbeat := req.(*kmsg.BrokerHeartbeatRequest)
 	if heartbeat {
+		c.noteHeartbeat(ctx, h, now)
 		if resp := c.steadyHeartbeat(h, from.Host, now); resp != nil {
 			respond(answer{response: resp})
 			return

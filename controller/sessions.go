@@ -36,6 +36,7 @@ type session struct {
 	applies        bool       // at the latest heartbeat, the broker had published all that it had fetched
 	shutdownOffset int64      // -1: no controlled shutdown
 	failedDirs     [][16]byte // of the latest heartbeat
+	signs
 }
 
 func newSessions(timeout time.Duration) *sessions {
@@ -132,12 +133,10 @@ func (s *sessions) extend(by time.Duration, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.by {
-		if e.contact.IsZero() {
-			continue
-		}
-		e.contact = e.contact.Add(by)
-		if e.contact.After(now) {
-			e.contact = now
+		for _, t := range []*time.Time{&e.contact, &e.fetched, &e.owedSince} {
+			if !t.IsZero() {
+				*t = t.Add(min(by, now.Sub(*t)))
+			}
 		}
 	}
 	for id, end := range s.awaited {

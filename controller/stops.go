@@ -27,13 +27,12 @@ func describeQuorum(c *Controller, _ context.Context, _ access.Caller, req *kmsg
 	}
 }
 
-// SilentBrokers returns the brokers whose session is half over. A broker that has died stays in its
-// ISRs until it is fenced.
+// SilentBrokers returns true for the brokers that the image takes for active, although they do not
+// serve or are unknown. BrokerAccounts has the reasons.
 func (c *Controller) SilentBrokers() map[int32]bool {
-	silent := map[int32]bool{}
-	for id, silence := range c.sessions.silences(c.clock()) {
-		b, ok := c.Image().Broker(id)
-		silent[id] = ok && !b.Manual() && silence > c.writer.settings.SessionTimeout/2
+	silent, now := map[int32]bool{}, c.clock()
+	for b := range c.Image().Brokers() {
+		silent[b.ID] = b.Active() && !c.condition(b, now).Serves()
 	}
 	return silent
 }

@@ -122,16 +122,15 @@ func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Pa
 	}
 }
 
-// Harm returns what happens to the partition if these brokers stop together. One that is offline
-// already suffers from the stop of a broker that it waits for.
+// Harm returns what happens to the partition if these brokers stop together. One that has too
+// few in-sync replicas already suffers from the stop of any replica, because it waits for them.
 func (m Margin) Harm(p *image.Partition, stopping ...int32) Harm {
 	left, involved := len(m.Serving), false
 	for _, id := range stopping {
 		if slices.Contains(m.Serving, id) {
 			left--
 		}
-		involved = involved || p.InISR(id) ||
-			!p.HasLeader() && (slices.Contains(p.ELR, id) || slices.Contains(p.LastKnownELR, id))
+		involved = involved || slices.Contains(p.Replicas, id)
 	}
 	switch {
 	case !involved:

@@ -30,14 +30,14 @@ func TestStopRisksCountThePartitionsThatWouldSuffer(t *testing.T) {
 		"one replica":        {all[:1], all[:1], nil, cluster("2"), nil, "o--"},
 		"last in sync":       {all, all[:1], nil, cluster("1"), nil, "o--"},
 		"at the minimum":     {all, all[:2], nil, cluster("2"), nil, "bb-"},
-		"below the minimum":  {all, all[:2], nil, cluster("3"), nil, "bb-"},
+		"below the minimum":  {all, all[:2], nil, cluster("3"), nil, "bbb"},
 		"the topic's own":    {all, all, nil, append(cluster("1"), minISR(image.ConfigTopic, "t", "3")), nil, "bbb"},
 		"the topic's lower":  {all, all, nil, append(cluster("3"), minISR(image.ConfigTopic, "t", "1")), nil, "---"},
 		"a broker's own":     {all, all, nil, append(cluster("1"), minISR(image.ConfigBroker, "2", "3")), nil, "bbb"},
-		"only in files":      {all, all[:2], nil, nil, nil, "uu-"},
+		"only in files":      {all, all[:2], nil, nil, nil, "uuu"},
 		"dead but in sync":   {all, all, nil, cluster("2"), map[int32]bool{3: true}, "bb-"},
 		"another is leaving": {all, all, nil, append(cluster("2"), broker(3, false, true)), nil, "bb-"},
-		"offline, eligible":  {all, nil, all[1:2], append(cluster("2"), broker(2, true, false)), nil, "-o-"},
+		"offline, eligible":  {all, nil, all[1:2], append(cluster("2"), broker(2, true, false)), nil, "ooo"},
 	} {
 		leader := int32(-1)
 		if len(test.isr) > 0 {
