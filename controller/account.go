@@ -26,10 +26,13 @@ type signs struct {
 	heard   bool          // a heartbeat has arrived; a new active controller only assumes one
 	leaving bool          // the latest one asked to shut down
 	pace    time.Duration // the longest recent time between two heartbeats; 0: unknown
-	fetched time.Time     // zero: never
 
-	beats, fetches <-chan struct{} // closed with the connection of the latest such request
-	reconnects     bool            // the latest heartbeat has outlived the connection of the one before
+	beats      <-chan struct{} // closed with the connection of the latest heartbeat
+	reconnects bool            // that heartbeat has outlived the connection of the one before
+
+	// A Fetch names no epoch, so one on a new connection may come from the next process of the
+	// broker. It counts once a heartbeat has followed it.
+	fetch, newFetch fetchSign
 
 	// The broker owes the records that were committed at an earlier heartbeat. Measuring the age of
 	// this debt, and not the number of records, keeps a busy cluster from looking like a slow one.
@@ -38,6 +41,12 @@ type signs struct {
 	overdue   bool // a heartbeat has passed without them
 	follows   bool // it has paid a debt in this session
 	lagging   bool
+}
+
+// fetchSign is the latest Fetch on a connection. The zero value is none.
+type fetchSign struct {
+	at   time.Time
+	conn <-chan struct{}
 }
 
 // patience is how long a broker may give no sign and still count as serving.
@@ -61,6 +70,9 @@ func (c *Controller) noteHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbea
 	}
 	e.reconnects, e.beats = ended(e.beats), ctx.Done()
 	e.leaving = req.WantShutdown
+	if e.newFetch.at.After(e.fetch.at) {
+		e.fetch = e.newFetch
+	}
 
 	// Fetching takes milliseconds. Applying a change of many partitions may take seconds.
 	limit := s.patience()
@@ -80,13 +92,17 @@ func (c *Controller) noteHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbea
 func (s *sessions) noteFetch(ctx context.Context, id int32, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.by[id]; e != nil {
-		e.fetched, e.fetches = now, ctx.Done()
+	switch e := s.by[id]; {
+	case e == nil:
+	case e.fetch.conn == ctx.Done() || e.heard && e.fetch.at.IsZero():
+		e.fetch = fetchSign{now, ctx.Done()}
+	default:
+		e.newFetch = fetchSign{now, ctx.Done()}
 	}
 }
 
 func (s *sessions) stoppedFetching(e *session, now time.Time) bool {
-	return !e.fetched.IsZero() && now.Sub(e.fetched) > max(s.patience(), longestFetch)
+	return !e.fetch.at.IsZero() && now.Sub(e.fetch.at) > max(s.patience(), longestFetch)
 }
 
 // silent reports whether a heartbeat is overdue. A broker may be set to send them rarely.
@@ -97,7 +113,7 @@ func (s *sessions) silent(e *session, now time.Time) bool {
 		return false
 	case s.stoppedFetching(e, now):
 		return true
-	case e.pace == 0 && !e.fetched.IsZero():
+	case e.pace == 0 && !e.fetch.at.IsZero():
 		return silence >= s.timeout
 	}
 	return silence > e.pace+e.pace/4
@@ -125,7 +141,7 @@ func (s *sessions) condition(b *image.Broker, now time.Time) query.Condition {
 		return query.Stopping
 	case e.lagging:
 		return query.Lagging
-	case ended(e.beats) && (ended(e.fetches) || e.fetches == nil && !e.reconnects):
+	case ended(e.beats) && (ended(e.fetch.conn) || e.fetch.conn == nil && !e.reconnects):
 		return query.Disconnected
 	case e.heard && b.Fenced:
 		return query.Starting
@@ -165,7 +181,10 @@ func (c *Controller) BrokerAccounts() map[int32]query.Account {
 	}
 	all, now := map[int32]query.Account{}, c.clock()
 	for b := range c.Image().Brokers() {
-		all[b.ID] = query.Account{Condition: c.condition(b, now), FailedDirs: c.sessions.failedDirs(b)}
+		all[b.ID] = query.Account{
+			Condition: c.condition(b, now), FailedDirs: c.sessions.failedDirs(b),
+			Unreachable: c.early.detector != nil && c.early.detector.Unreachable(b.ID, b.Epoch),
+		}
 	}
 	return all
 }

@@ -117,6 +117,26 @@ func TestAccountHasTheSignsOfACrashThatFenceNobody(t *testing.T) {
 	})
 }
 
+func TestFetchesOfTheNextProcessDoNotReviveABroker(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a := s.startBroker(11, "") // then its machine loses power, and starts again
+		a.fetches = s.t.Context()
+		a.behave(habit{fetches: true}, 5*time.Second)
+		a.wantCondition(query.Silent)
+	})
+}
+
+func TestAccountNamesABrokerWhoseCrashWouldGoUnnoticed(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		reached, hidden := s.startBroker(11, ""), s.newBroker(12, "")
+		hidden.start()
+		s.run(time.Minute, reached, hidden)
+		if all := s.c.BrokerAccounts(); all[11].Unreachable || !all[12].Unreachable {
+			s.t.Errorf("%+v", all)
+		}
+	})
+}
+
 func TestAccountTellsAStartFromAStop(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a := s.startBroker(11, "")

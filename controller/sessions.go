@@ -133,7 +133,7 @@ func (s *sessions) extend(by time.Duration, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.by {
-		for _, t := range []*time.Time{&e.contact, &e.fetched, &e.owedSince} {
+		for _, t := range []*time.Time{&e.contact, &e.fetch.at, &e.newFetch.at, &e.owedSince} {
 			if !t.IsZero() {
 				*t = t.Add(min(by, now.Sub(*t)))
 			}
