@@ -20,6 +20,7 @@ type (
 	HealthCheck = health.Check
 	Why         = health.Why
 	CanStop     = health.Stop
+	NodeStop    = health.NodeStop
 )
 
 // What these answers need beside the image. See Config.Facts.
@@ -36,7 +37,8 @@ func (s *Server) statusRoutes() []route {
 	return []route{{
 		method: "GET", pattern: "/v1/health", summary: "Check the health of the cluster",
 		description: "The status is 200 whatever the verdict, also without a majority.",
-		describes:   true, serve: s.getHealth, responses: jsonOf[Health](), problems: []int{http.StatusBadRequest},
+		describes:   true, serve: s.withoutMetadata(s.getHealth), responses: jsonOf[Health](),
+		problems: []int{http.StatusBadRequest},
 	}, {
 		method: "GET", pattern: "/v1/why/{topic}", summary: "Explain the state of a topic's partitions",
 		parameters: []param{
@@ -50,7 +52,8 @@ func (s *Server) statusRoutes() []route {
 			name: "ids", description: "Node ids, with commas between them.", required: true,
 			schema: matching("0*1?[0-9]{1,9}(,0*1?[0-9]{1,9})*"),
 		}},
-		describes: true, read: s.getCanStop, responses: jsonOf[CanStop](), problems: []int{http.StatusNotFound},
+		describes: true, serve: s.withoutMetadata(s.getCanStop, "ids"), responses: jsonOf[CanStop](),
+		problems: []int{http.StatusBadRequest, http.StatusNotFound},
 	}}
 }
 
@@ -70,18 +73,26 @@ func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, er
 	return v.image, facts, health.Sight{Topic: v.topic, Configs: configs}, err
 }
 
-// getHealth answers without metadata too. A node that has restarted without a majority has none.
-func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) {
-	if p := checkParameters(r, nil); p != nil {
-		writeProblem(w, p)
-		return
+// withoutMetadata is Server.read for a route that also answers on a node without metadata. One that
+// has restarted without a majority may have none.
+func (s *Server) withoutMetadata(
+	serve func(http.ResponseWriter, *http.Request) error, parameters ...string,
+) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := checkParameters(r, parameters); p != nil {
+			writeProblem(w, p)
+		} else if err := serve(w, r); err != nil {
+			s.fail(w, r, err, unreadable())
+		}
 	}
+}
+
+func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 	img, facts, sight, err := s.examine(r)
-	if err != nil {
-		s.fail(w, r, err, unreadable())
-		return
+	if err == nil {
+		writeJSON(w, http.StatusOK, health.Status(img, facts, sight))
 	}
-	writeJSON(w, http.StatusOK, health.Status(img, facts, sight))
+	return err
 }
 
 func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {

@@ -4,14 +4,21 @@
 //
 //	answers.go     the answers
 //	facts.go       what the image does not know
-//	status.go      the verdict, and the checks of controllers and brokers
+//	accounts.go    whether a node serves; all rules use this
+//	status.go      the verdict, and the checks of controllers
+//	brokers.go     the checks of brokers
 //	partitions.go  the checks of partitions
 //	why.go         the explanation of one partition
 //	stop.go        whether nodes can stop
+//	remedies.go    what to do, as data and in words
 //	words.go       sentences and bounded lists
 package health
 
-import "time"
+import (
+	"time"
+
+	"yakt/controller/query"
+)
 
 // MaxListed limits each list of objects or partitions. A total stands beside it. Totals include the
 // partitions of topics that the caller may not describe; lists do not.
@@ -45,6 +52,7 @@ type Report struct {
 	Source
 	Checks      []Check      `json:"checks" doc:"Those that have found something, the worst first."`
 	Controllers []Controller `json:"controllers"`
+	Brokers     []Broker     `json:"brokers" doc:"All that are registered, by id."`
 	Counts      Counts       `json:"counts"`
 	Partitions  []Partition  `json:"partitions" doc:"Those in trouble, the worst first."`
 }
@@ -56,13 +64,44 @@ type Check struct {
 	Summary  string   `json:"summary"`
 	Objects  []Object `json:"objects"`
 	Total    int      `json:"total"`
-	Remedy   string   `json:"remedy"`
+	Remedy   string   `json:"remedy" doc:"The steps in words. Empty if there is nothing to do."`
+	Steps    []Step   `json:"steps"`
+}
+
+// Step is a part of a remedy. All steps of a remedy are necessary.
+type Step struct {
+	Action Action  `json:"action" doc:"Stable, such as start or wait."`
+	Kind   string  `json:"kind" doc:"Of the ids: broker or controller. Empty if the step concerns no node."`
+	IDs    []int32 `json:"ids"`
+}
+
+// Service says whether a node serves.
+type Service string
+
+// What is known about a node. Without evidence it is MayServe.
+const (
+	Serves       Service = "serves"
+	DoesNotServe Service = "does-not-serve"
+	MayServe     Service = "unknown"
+)
+
+// Account is all that is known about whether a node serves.
+type Account struct {
+	State  Service         `json:"state" enum:"serves,does-not-serve,unknown"`
+	Reason query.Condition `json:"reason" doc:"Stable, such as fenced or lagging. If all is well: serving."`
+	Detail string          `json:"detail" doc:"The reason in words."`
+}
+
+// Broker is a registered broker.
+type Broker struct {
+	ID int32 `json:"id"`
+	Account
 }
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address"`
-	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION or HOST:PORT."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election"`
+	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT or a time."`
 	Detail string `json:"detail"`
 }
 
@@ -74,15 +113,17 @@ type Controller struct {
 	Lag       int64  `json:"lag" doc:"In records; -1: unknown."`
 	Reachable bool   `json:"reachable" doc:"It has just answered."`
 	CaughtUp  bool   `json:"caughtUp" doc:"It had the whole log within the last seconds."`
+	Account
 }
 
 // Counts has the size of a cluster.
 type Counts struct {
-	Brokers       int `json:"brokers"`
-	ActiveBrokers int `json:"activeBrokers"`
-	Topics        int `json:"topics"`
-	Partitions    int `json:"partitions"`
-	Troubled      int `json:"troubled" doc:"Partitions whose state is neither ok nor reassigning."`
+	Brokers        int `json:"brokers"`
+	ActiveBrokers  int `json:"activeBrokers" doc:"Those that are known to serve."`
+	UnknownBrokers int `json:"unknownBrokers"`
+	Topics         int `json:"topics"`
+	Partitions     int `json:"partitions"`
+	Troubled       int `json:"troubled" doc:"Partitions whose state is under-replicated or worse."`
 }
 
 // State is the worst that holds for a partition.
@@ -94,6 +135,7 @@ const (
 	BelowMinISR     State = "below-min-isr"
 	Stuck           State = "reassignment-stuck"
 	UnderReplicated State = "under-replicated"
+	Uncertain       State = "uncertain" // no replica is missing, but one in the ISR may not serve
 	Reassigning     State = "reassigning"
 	Well            State = "ok"
 )
@@ -102,10 +144,11 @@ const (
 type Partition struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
-	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,reassigning,ok"`
+	State     State    `json:"state" enum:"offline,below-min-isr,reassignment-stuck,under-replicated,uncertain,reassigning,ok"`
 	Severity  Severity `json:"severity" enum:"ok,warning,failure"`
 	Reason    string   `json:"reason"`
-	Remedy    string   `json:"remedy" doc:"Empty if there is nothing to do."`
+	Remedy    string   `json:"remedy" doc:"The steps in words. Empty if there is nothing to do."`
+	Steps     []Step   `json:"steps"`
 
 	Leader   int32   `json:"leader" doc:"-1: none."`
 	Replicas []int32 `json:"replicas"`
@@ -113,7 +156,8 @@ type Partition struct {
 	ELR      []int32 `json:"eligibleLeaderReplicas"`
 	MinISR   int     `json:"minIsr,omitzero" doc:"Missing: unknown, or the caller may not describe configs."`
 
-	// WaitsFor has the brokers that have to return or catch up. If it is offline, one is enough.
+	// WaitsFor has the brokers that have to return or catch up. If it is offline, one is enough,
+	// provided that it has shut down cleanly.
 	WaitsFor []int32 `json:"waitsFor"`
 	// UncleanElection says what such an election would risk. Only offline partitions have it.
 	UncleanElection string `json:"uncleanElection,omitzero"`
@@ -161,4 +205,11 @@ type Stop struct {
 	Source
 	// Checks has the reasons against it. A failure means no, and a warning means unknown.
 	Checks []Check `json:"checks"`
+}
+
+// NodeStop is the answer for the stop of one node, in short. Controllers send it as JSON.
+type NodeStop struct {
+	Answer    Answer          `json:"answer"`
+	Why       string          `json:"why"`
+	Condition query.Condition `json:"condition"`
 }

@@ -15,6 +15,12 @@ type Facts struct {
 	ClusterID string
 	Members   []Member // by id
 	History   History  // nil: none
+
+	// Fetches has what the positions of the brokers show, if the leader is too old to give accounts.
+	Fetches map[int32]query.Condition
+	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
+	// the details.
+	OtherClusters map[string]string
 }
 
 // Member is a controller with what it has said about itself.
@@ -22,8 +28,10 @@ type Member struct {
 	Controller
 	Node *Node // nil: it has said nothing
 	// Silence is the reason why it has not. Expired reports that this is its certificate.
-	Silence string
-	Expired bool
+	Silence      string
+	Expired      bool
+	Starting     bool // it accepts connections, but no requests
+	OtherCluster bool // a node of another cluster has its address
 }
 
 // Node is what one controller knows about itself. Controllers exchange it as JSON.
@@ -39,8 +47,10 @@ type Node struct {
 	// Only the active controller knows the rest.
 	Active         bool           `json:"active"`
 	Learners       []int32        `json:"learners"`       // members that do not vote yet
-	SilentBrokers  map[int32]bool `json:"silentBrokers"`  // their sessions are half over
+	SilentBrokers  map[int32]bool `json:"silentBrokers"`  // for earlier versions, which know no accounts
 	WaitingBrokers []int32        `json:"waitingBrokers"` // they know records that are lost
+
+	Brokers map[int32]query.Account `json:"brokers"` // nil: it runs an earlier version
 }
 
 // History looks up the past, as the functions of package events do. A lookup that fails finds less.
@@ -48,6 +58,7 @@ type History interface {
 	LastChanges(topic string, partitions []int32, counts func(events.Partition) bool) events.Found[int32]
 	ReassignmentStarts([]events.PartitionID) events.Found[events.PartitionID]
 	LastFencings(brokers []int32) events.Found[int32]
+	UncleanElections(since time.Time) []events.Event
 }
 
 // Sight says what a caller may see of a topic.
@@ -62,32 +73,42 @@ type cluster struct {
 	sight    Sight
 	active   Node // the zero value if the active controller has said nothing
 	marginOf func(*image.Topic, *image.Partition) query.Margin
-	able     map[int32]*image.Broker // the brokers that can lead and follow
+
+	brokers      map[int32]query.Condition
+	able         map[int32]*image.Broker // those that serve, or may
+	gone         map[int32]bool          // the others
+	lagging      []int32
+	someUnknown  bool
+	sharers      map[int32]string // see findSharers
+	lostReplicas map[int32]bool   // brokers with a replica in a failed directory; a scan finds them
 
 	lastTopic   *image.Topic // see visible
 	lastVisible bool
 
-	overdue map[events.PartitionID]bool // see scan
+	scope   eachPartition               // the partitions in question
+	overdue map[events.PartitionID]bool // see isOverdue
+	feeding map[int32]bool              // see feeds
 }
 
+type eachPartition func(func(*image.Topic, int32, *image.Partition) bool)
+
 func newCluster(img *image.Image, f Facts, sight Sight) *cluster {
-	c := &cluster{Facts: f, img: img, sight: sight, able: map[int32]*image.Broker{}}
-	for _, m := range f.Members {
-		if m.ID == f.LeaderID && m.Node != nil {
-			c.active = *m.Node
-		}
+	c := &cluster{
+		Facts: f, img: img, sight: sight, scope: img.EachPartition, able: map[int32]*image.Broker{},
+		gone: map[int32]bool{}, lostReplicas: map[int32]bool{}, feeding: map[int32]bool{},
 	}
-	for b := range img.Brokers() {
-		if b.Active() && !c.active.SilentBrokers[b.ID] {
-			c.able[b.ID] = b
-		}
-	}
-	c.marginOf = query.Margins(img, c.active.SilentBrokers)
 	c.Offset = img.EndOffset()
 	if voters, _ := c.voters(); c.count(func(m Member) bool { return m.Reachable }) < majority(voters) {
 		c.LeaderID = -1 // it has not noticed yet
 	}
 	c.Stale = c.Stale || c.LeaderID < 0
+	for _, m := range f.Members {
+		if m.ID == c.LeaderID && m.Node != nil {
+			c.active = *m.Node
+		}
+	}
+	c.findConditions()
+	c.marginOf = query.Margins(img, c.gone)
 	return c
 }
 
@@ -111,11 +132,25 @@ func (c *cluster) count(has func(Member) bool) (n int) {
 
 // voters returns the number of all voters, and of those that can help to commit.
 func (c *cluster) voters() (all, working int) {
-	return c.count(func(Member) bool { return true }), c.count(Member.works)
+	return c.count(func(Member) bool { return true }), c.count(c.works)
 }
 
 func majority(voters int) int { return voters/2 + 1 }
 
 func (m Member) votes() bool { return m.Role != "observer" }
 
-func (m Member) works() bool { return m.Reachable && m.CaughtUp }
+var seesAll = Sight{func(string) bool { return true }, func(string) bool { return true }}
+
+// Status is the function Status for a caller that may see everything.
+func (f Facts) Status(img *image.Image) Report { return Status(img, f, seesAll) }
+
+// Why is Explain for a caller that may see everything.
+func (f Facts) Why(img *image.Image, t *image.Topic, partition int32) Why {
+	return Explain(img, f, seesAll, t, partition)
+}
+
+// CanStop is the function CanStop for a caller that may see everything. It ignores unknown ids.
+func (f Facts) CanStop(img *image.Image, ids ...int32) Stop {
+	s, _ := CanStop(img, f, seesAll, ids)
+	return s
+}

@@ -10,15 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/records"
 )
 
 var (
 	now      = time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
-	seesAll  = Sight{func(string) bool { return true }, func(string) bool { return true }}
 	topicID  = records.UUID{7}
 	allThree = []int32{101, 102, 103}
 )
@@ -35,7 +37,7 @@ func newWorld(elr bool) *world {
 	for id := int32(1); id <= 3; id++ {
 		w.Members = append(w.Members, Member{
 			Controller: Controller{ID: id, Role: "voter", Reachable: true, CaughtUp: true},
-			Node:       &Node{ID: id, Active: id == 1},
+			Node:       &Node{ID: id, Active: id == 1, Brokers: map[int32]query.Account{}},
 		})
 	}
 	w.replay(&records.FeatureLevel{Name: "metadata.version", Level: int16(records.LatestMetadataVersion)},
@@ -44,10 +46,23 @@ func newWorld(elr bool) *world {
 		w.replay(&records.FeatureLevel{Name: "eligible.leader.replicas.version", Level: 1})
 	}
 	for id := int32(101); id <= 105; id++ {
-		w.replay(&records.RegisterBroker{BrokerID: id})
+		w.replay(&records.RegisterBroker{
+			BrokerID: id, IncarnationID: records.UUID{1, byte(id)}, LogDirs: dirsOf(id),
+			EndPoints: []records.Endpoint{{Host: "localhost", Port: uint16(id)}},
+		})
+		w.seen(query.Serving, id)
 	}
 	w.setMinISR(image.ConfigBroker, "", 2)
 	return w
+}
+
+func dirsOf(broker int32) []records.UUID { return []records.UUID{{1, byte(broker)}, {2, byte(broker)}} }
+
+// seen sets the active controller's account of some brokers.
+func (w *world) seen(condition query.Condition, ids ...int32) {
+	for _, id := range ids {
+		w.Members[0].Node.Brokers[id] = query.Account{Condition: condition}
+	}
 }
 
 func (w *world) replay(all ...records.Record) {
@@ -70,22 +85,49 @@ func (w *world) topic() *image.Topic {
 
 // add adds a partition to the topic. The first member of its ISR leads.
 func (w *world) add(replicas, isr []int32, adding ...int32) {
+	var dirs []records.UUID
+	for _, id := range replicas {
+		dirs = append(dirs, dirsOf(id)[0])
+	}
 	w.replay(&records.Partition{
 		TopicID: topicID, PartitionID: int32(w.topic().NumPartitions()), Replicas: replicas, ISR: isr, Leader: isr[0],
-		AddingReplicas: adding,
+		AddingReplicas: adding, Directories: dirs,
 	})
 }
 
 // fence lets the controller's own plan fence or unfence brokers, and hold the elections.
 func (w *world) fence(fenced bool, ids ...int32) {
 	for _, id := range ids {
-		v := &plan.View{Image: w.img, Settings: &plan.Settings{MinISR: 1}, NextOffset: w.img.EndOffset()}
-		resp, result := plan.ChangeRegistration(v, plan.RegistrationChange{BrokerID: id, Fenced: &fenced})
-		if resp.Refusal != nil || resp.Rest != nil {
-			panic(fmt.Sprintf("%+v", resp))
-		}
-		w.replay(result.Records...)
+		b, _ := w.img.Broker(id)
+		w.apply(func(v *plan.View) plan.Result {
+			return plan.Heartbeat(v, &kmsg.BrokerHeartbeatRequest{
+				BrokerID: id, BrokerEpoch: b.Epoch, CurrentMetadataOffset: v.NextOffset, WantFence: fenced,
+			})
+		})
 	}
+}
+
+// noSessions lets any process register.
+type noSessions struct{ plan.Sessions }
+
+func (noSessions) Alive(int32, int64, time.Time) bool { return false }
+
+func (noSessions) ShutdownOffset(int32, int64) (int64, bool) { return 0, false }
+
+func (w *world) apply(decide func(*plan.View) plan.Result) {
+	r := decide(&plan.View{
+		Image: w.img, Settings: &plan.Settings{MinISR: 1}, NextOffset: w.img.EndOffset(), Sessions: noSessions{},
+	})
+	if r.Refusal != nil || r.Rest != nil {
+		panic(fmt.Sprintf("%+v", r))
+	}
+	w.replay(r.Records...)
+}
+
+func (w *world) advertise(id int32, host string, port uint16) {
+	w.replay(&records.RegisterBroker{
+		BrokerID: id, IncarnationID: records.UUID{2}, EndPoints: []records.Endpoint{{Host: host, Port: port}},
+	})
 }
 
 func (w *world) down(ids ...int32) {
@@ -124,6 +166,13 @@ func (p past) ReassignmentStarts(ids []events.PartitionID) events.Found[events.P
 
 func (p past) LastFencings(ids []int32) events.Found[int32] { return found(p, ids) }
 
+func (p past) UncleanElections(since time.Time) []events.Event {
+	if p.event == nil || p.event.Count == 0 || p.event.Time.Before(since) {
+		return nil
+	}
+	return []events.Event{*p.event}
+}
+
 func TestStatusNamesEachFault(t *testing.T) {
 	const nextController, nextBroker = " NEXT_CONTROLLER_FAILURE", " NEXT_BROKER_FAILURE"
 	moving := func(w *world) { w.add([]int32{101, 102, 103, 104}, allThree, 104) }
@@ -147,16 +196,39 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.Members[2].Role = "observer" }, Warning, "CONTROLLER_JOINING" + nextController, "vote yet"},
 		{func(w *world) { w.Members[2].Node = nil }, Warning, "CONTROLLER_UNCHECKED", "Controller 3"},
 		{func(w *world) { w.Stale = true }, Warning, "STALE_ANSWER", "Controller 2"},
-		{func(w *world) { w.Members[2].Node.DiskFull = true }, Failure, "DISK_FULL", "Controller 3"},
+		{func(w *world) { w.Members[2].Node.DiskFull = true }, Failure, "DISK_FULL" + nextController, "Controller 3"},
 		{func(w *world) { w.Members[2].Node.FreeBytes = new(uint64(1 << 29)) }, Warning, "DISK_LOW", "Controller 3"},
 		{func(w *world) { expires(w, 8*24*time.Hour) }, OK, "", "healthy"},
 		{func(w *world) { expires(w, time.Hour) }, Warning, "CERTIFICATE_EXPIRING", "Controller 3"},
-		{func(w *world) { expires(w, -time.Hour) }, Failure, "CERTIFICATE_EXPIRED", "Controller 3"},
+		{func(w *world) { expires(w, -time.Hour) }, Failure, "CERTIFICATE_EXPIRED" + nextController, "Controller 3"},
 		{func(w *world) { w.Members[2].Node.OldControllers = []string{"h:1"} }, Warning, "OLD_CONTROLLER", "1 old"},
 		{func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{101} },
-			Failure, "BROKER_KNOWS_LOST_RECORDS", "Broker 101"},
-		{func(w *world) { w.Members[0].Node.SilentBrokers = map[int32]bool{101: true} },
-			Warning, "BROKER_SILENT" + nextBroker, "Broker 101"},
+			Failure, "BROKER_KNOWS_LOST_RECORDS" + nextBroker, "Broker 101"},
+		{func(w *world) { w.seen(query.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "Broker 101"},
+		{func(w *world) { w.seen(query.Crashed, 101) }, Warning, "BROKER_CRASHED" + nextBroker, "Broker 101"},
+		{func(w *world) { w.seen(query.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "Broker 101"},
+		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
+		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
+		{func(w *world) { w.advertise(105, "127.0.0.1", 101) }, Warning, "BROKER_ADDRESS_SHARED", "Brokers 101 and 105"},
+		{func(w *world) { w.advertise(105, "localhost", 101); w.fence(true, 105) }, Warning, "BROKER_FENCED", "105"},
+		{func(w *world) { w.Members[1].Address = "localhost:105" }, Warning, "BROKER_ADDRESS_SHARED", "Broker 105"},
+		{func(w *world) {
+			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, FailedDirs: 1}
+		},
+			Warning, "BROKER_DISK_FAILED", "Broker 105"},
+		{func(w *world) {
+			w.Members[0].Node.Brokers[105] = query.Account{Condition: query.Serving, Unreachable: true}
+		},
+			OK, "EARLY_FENCING_OFF", "healthy"},
+		{func(w *world) { w.Members[0].Node.Active = false },
+			Warning, "CONTROLLER_BEHIND" + nextController, "Controller 1"},
+		{func(w *world) { w.down(3); w.Members[2].Starting = true },
+			Warning, "CONTROLLER_DOWN" + nextController, "Controller 3 is starting"},
+		{func(w *world) { w.OtherClusters = map[string]string{"h:1": "another"} },
+			Failure, "OTHER_CLUSTER", "1 controller"},
+		{func(w *world) { w.History = past{&events.Event{Time: now.Add(-time.Hour), Count: 2}} },
+			OK, "RECORDS_MAY_BE_LOST", "healthy"},
+		{func(w *world) { w.History = past{&events.Event{Time: now.Add(-24 * time.Hour), Count: 2}} }, OK, "", "healthy"},
 		{func(w *world) { w.replay(&records.BrokerRegistrationChange{BrokerID: 105, InControlledShutdown: 1}) },
 			Warning, "BROKER_STOPPING", "Broker 105"},
 		{func(w *world) { w.fence(true, 101) },
@@ -177,6 +249,11 @@ func TestStatusNamesEachFault(t *testing.T) {
 		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || !strings.Contains(r.Summary, test.summary) {
 			t.Errorf("%s [%s] %q, want %s [%s] %q",
 				r.Verdict, codes(r.Checks), r.Summary, test.verdict, test.codes, test.summary)
+		}
+		for _, c := range r.Checks {
+			if (len(c.Steps) == 0) != (c.Code == "RECORDS_MAY_BE_LOST") || strings.Contains(c.Remedy, "NODES") {
+				t.Errorf("%s has the remedy %q of %v", c.Code, c.Remedy, c.Steps)
+			}
 		}
 	}
 }
@@ -215,7 +292,8 @@ func TestWhySaysSinceWhenAndWhatAnUncleanElectionRisks(t *testing.T) {
 	why := Explain(w.img, w.Facts, seesAll, w.topic(), AllPartitions)
 	p := why.Partitions[0]
 	if p.LastChange == nil || p.LastChange.Broker != 103 || !why.HistoryBegins.IsZero() ||
-		p.Remedy != "Start broker 102 or 103 with the same data." ||
+		!strings.HasPrefix(p.Remedy, "Start brokers 102 and 103 with the same data") ||
+		!strings.Contains(p.UncleanElection, "`yakt elect t 0 --unclean --yes`") ||
 		!strings.Contains(p.UncleanElection, "Broker 101 would lead") ||
 		!strings.Contains(p.UncleanElection, "only brokers 102 and 103 have would be lost") {
 		t.Errorf("%+v", why)
@@ -244,9 +322,10 @@ func TestCanStopKeepsAMajority(t *testing.T) {
 	}
 }
 
-// TestCanStopAllowsExactlyTheSafeStops compares the answer for each set of running brokers with
-// what the controller's plans do when they fence it. Then it checks that an offline partition
-// recovers with exactly the brokers that Explain names.
+// TestCanStopAllowsExactlyTheSafeStops lets the controller's plans fence each set of running brokers.
+// The stop was safe if each of their partitions still takes records.
+// Then it checks that an offline partition recovers with exactly the brokers
+// that Explain names.
 func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
 	answers := map[Answer]int{}
 	for seed := range uint64(200) {
@@ -263,6 +342,7 @@ func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
 		for range random.IntN(4) {
 			w.fence(random.IntN(3) > 0, 101+random.Int32N(5))
 		}
+		singles := w.Stops(w.img)
 		for set := 1; set < 32; set++ {
 			var ids []int32
 			for b := range w.img.Brokers() {
@@ -275,16 +355,19 @@ func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
 			}
 			after, want := *w, Yes
 			after.fence(true, ids...)
-			for id, p := range after.topic().Partitions() {
-				old, _ := w.topic().Partition(id)
-				if old.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(old.ISR), minISR, len(p.Replicas)) ||
-					old.HasLeader() && !slices.ContainsFunc(old.ISR, p.InISR) {
+			for _, p := range after.topic().Partitions() {
+				takesRecords := p.HasLeader() && len(p.ISR) >= min(minISR, len(p.Replicas))
+				concerned := slices.ContainsFunc(ids, func(id int32) bool { return slices.Contains(p.Replicas, id) })
+				if concerned && !takesRecords {
 					want = No
 				}
 			}
 			s, _ := CanStop(w.img, w.Facts, seesAll, ids)
 			if answers[s.Answer]++; s.Answer != want {
 				t.Fatalf("seed %d: %+v, want %s", seed, s, want)
+			}
+			if single := singles[ids[0]]; len(ids) == 1 && single.Answer != want {
+				t.Fatalf("seed %d: %+v for broker %d alone, want %s", seed, single, ids[0], want)
 			}
 			checkRecovery(t, seed, after)
 		}

@@ -20,13 +20,13 @@ const (
 )
 
 // states has the states, the worst first.
-var states = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Reassigning, Well}
+var states = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Uncertain, Reassigning, Well}
 
 func (s State) severity() Severity {
 	switch s {
 	case Offline, BelowMinISR:
 		return Failure
-	case Stuck, UnderReplicated:
+	case Stuck, UnderReplicated, Uncertain:
 		return Warning
 	}
 	return OK
@@ -39,7 +39,8 @@ func (s State) predicate(n int) string {
 	}
 	return plural(n, "is ", "are ") + map[State]string{
 		BelowMinISR: "below min.insync.replicas", Stuck: "stuck in a reassignment",
-		UnderReplicated: "under-replicated", Reassigning: "being reassigned", Well: "healthy",
+		UnderReplicated: "under-replicated", Uncertain: "in sync on a broker that may not serve",
+		Reassigning: "being reassigned", Well: "healthy",
 	}[s]
 }
 
@@ -62,18 +63,42 @@ func (c *cluster) judge(t *image.Topic, id int32, in *image.Partition) partition
 		p.state = Offline
 	case len(p.ISR) < p.margin.Needed:
 		p.state = BelowMinISR
-	case !p.Reassigning():
-		if len(p.ISR) < len(p.Replicas) {
-			p.state = UnderReplicated
-		}
-	case c.blocked(&p) || c.overdue[events.PartitionID{Topic: t.Name, Partition: id}]:
+	case p.Reassigning() && (c.blocked(&p) || c.isOverdue(&p)):
 		p.state = Stuck
-	case slices.ContainsFunc(p.Replicas, func(id int32) bool { return !p.InISR(id) && !slices.Contains(p.Adding, id) }):
+	case len(p.ISR) < len(p.Replicas) &&
+		slices.ContainsFunc(p.Replicas, func(id int32) bool { return !p.InISR(id) && !slices.Contains(p.Adding, id) }):
 		p.state = UnderReplicated
-	default:
+	case len(p.margin.Serving) < len(p.ISR) || c.someUnknown && slices.ContainsFunc(p.ISR, c.inDoubt):
+		p.state = Uncertain
+	case p.Reassigning():
 		p.state = Reassigning
 	}
 	return p
+}
+
+func (c *cluster) inDoubt(broker int32) bool { return !c.brokers[broker].Serves() }
+
+// isOverdue reports whether a reassignment has taken too long. The first call looks up all of them.
+func (c *cluster) isOverdue(p *partition) bool {
+	if c.overdue == nil && c.History != nil {
+		c.overdue = map[events.PartitionID]bool{}
+		var moving []events.PartitionID
+		c.scope(func(t *image.Topic, id int32, in *image.Partition) bool {
+			if in.Reassigning() {
+				moving = append(moving, events.PartitionID{Topic: t.Name, Partition: id})
+			}
+			return len(moving) < maxMoving
+		})
+		starts := c.History.ReassignmentStarts(moving)
+		for _, id := range moving {
+			start := starts.Since // at the latest
+			if e, ok := starts.Events[id]; ok {
+				start = e.Time
+			}
+			c.overdue[id] = !start.IsZero() && c.Time.Sub(start) > stuckAfter
+		}
+	}
+	return c.overdue[events.PartitionID{Topic: p.topic.Name, Partition: p.id}]
 }
 
 // holdsUp reports whether a reassignment cannot end without a replica. One that shrinks the
@@ -90,9 +115,14 @@ func (c *cluster) blocked(p *partition) bool {
 
 // canServe reports whether the broker and the log directory of a replica are online.
 func (c *cluster) canServe(p *partition, id int32) bool {
-	b := c.able[id]
+	return c.able[id] != nil && !c.lostDisk(p, id)
+}
+
+// lostDisk reports whether a replica is in a directory that its registered broker no longer has.
+func (c *cluster) lostDisk(p *partition, id int32) bool {
+	b, registered := c.img.Broker(id)
 	dir, ok := p.Directory(id)
-	return b != nil && ok && b.HasOnlineDir(dir)
+	return registered && !(ok && b.HasOnlineDir(dir))
 }
 
 // waitsFor appends the brokers that have to return or catch up. An offline partition needs one of
@@ -121,6 +151,7 @@ type group struct {
 	listed   []Partition
 	total    int
 	waitsFor map[int32]bool
+	remedy   remedy
 	scratch  []int32
 }
 
@@ -138,45 +169,30 @@ func (c *cluster) collect(all *groups, p *partition) {
 	for _, id := range g.scratch {
 		g.waitsFor[id] = true
 	}
+	c.mend(&g.remedy, p, g.scratch)
+	for _, id := range p.Replicas {
+		if c.lostDisk(p, id) {
+			c.lostReplicas[id] = true
+		}
+	}
 	if len(g.listed) < MaxListed && c.visible(p.topic) {
 		g.listed = append(g.listed, c.explain(p))
 	}
 }
 
-// scan judges some partitions. If the history then shows that a reassignment is overdue, it begins
-// again.
-func (c *cluster) scan(each func(func(*image.Topic, int32, *image.Partition) bool)) (*groups, *nextFailure) {
+// scan judges some partitions.
+func (c *cluster) scan(each eachPartition) (*groups, *nextFailure) {
 	found, next := new(groups), &nextFailure{risks: map[int32]*query.StopRisk{}}
-	var moving []events.PartitionID
+	c.scope, c.overdue = each, nil
 	each(func(t *image.Topic, id int32, in *image.Partition) bool {
 		p := c.judge(t, id, in)
 		if p.state != Well {
 			c.collect(found, &p)
 		}
-		if p.Reassigning() && len(moving) < maxMoving {
-			moving = append(moving, events.PartitionID{Topic: t.Name, Partition: id})
-		}
-		next.add(&p)
+		c.addRisk(next, &p)
 		return true
 	})
-	if moving == nil || c.History == nil || c.overdue != nil {
-		return found, next
-	}
-	c.overdue = map[events.PartitionID]bool{}
-	starts := c.History.ReassignmentStarts(moving)
-	for _, id := range moving {
-		start := starts.Since // at the latest
-		if e, ok := starts.Events[id]; ok {
-			start = e.Time
-		}
-		if !start.IsZero() && c.Time.Sub(start) > stuckAfter {
-			c.overdue[id] = true
-		}
-	}
-	if len(c.overdue) == 0 {
-		return found, next
-	}
-	return c.scan(each)
+	return found, next
 }
 
 // worst returns the first partitions of some groups, and the number of all.
@@ -201,40 +217,39 @@ func (g *group) summary(s State) string {
 // checkPartitions returns the worst partitions, and the number of all that are in trouble.
 func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
 	found, next := c.scan(c.img.EachPartition)
-	check := func(code string, s State, severity Severity, remedy string) {
+	check := func(code string, s State, severity Severity, hint string) {
 		g := found.of(s)
 		f := finding{total: g.total}
 		for _, p := range g.listed {
 			f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
 		}
-		all.add(code, severity, f, g.summary(s), remedy)
+		all.add(code, severity, f, g.summary(s), g.remedy.or(hint))
 	}
-	check("PARTITIONS_OFFLINE", Offline, Failure,
-		"Start these brokers with their data. `yakt why TOPIC` says what an unclean election would risk.")
-	check("PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure,
-		"Start these brokers, or find out why they lag. Until then, producers with acks=all fail.")
-	check("REASSIGNMENT_STUCK", Stuck, Warning, stuckRemedy)
-	check("PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, "Start these brokers, or find out why they lag.")
-	check("REASSIGNMENT_RUNNING", Reassigning, Note, "Wait until the new replicas have caught up.")
+	check("PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` says what an unclean election would risk.")
+	check("PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure, "Until then, producers with acks=all fail.")
+	check("REASSIGNMENT_STUCK", Stuck, Warning, cancelHint)
+	check("PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, "")
+	check("REASSIGNMENT_RUNNING", Reassigning, Note, "")
 	next.check(all)
-	return worst(found[:slices.Index(states[:], Reassigning)])
+	return worst(found[:slices.Index(states[:], Uncertain)]) // the checks of brokers cover the uncertain ones
 }
 
-const stuckRemedy = "Start the brokers that it waits for, raise the replication throttle, " +
-	"or run `kafka-reassign-partitions.sh --cancel`."
+const cancelHint = "To give up the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 
 // nextFailure counts what the failure of one more broker would do.
 type nextFailure struct {
-	risks    map[int32]*query.StopRisk
-	degraded bool // a partition has lost its spare replica, as opposed to never having had one
+	risks   map[int32]*query.StopRisk
+	missing remedy // brings back the spare replicas; empty if there never were any
 }
 
-func (n *nextFailure) add(p *partition) {
+func (c *cluster) addRisk(n *nextFailure, p *partition) {
 	serving := p.margin.Serving
 	if len(serving) == 0 || len(serving) > max(p.margin.Needed, 1) || !p.HasLeader() {
 		return
 	}
-	n.degraded = n.degraded || len(serving) < len(p.Replicas)-len(p.Adding)
+	if len(serving) < len(p.Replicas)-len(p.Adding) {
+		c.mend(&n.missing, p, p.Replicas)
+	}
 	harm := p.margin.Harm(p.Partition, serving[0]) // the same for each
 	for _, id := range serving {
 		risk := n.risks[id]
@@ -251,12 +266,12 @@ func (n *nextFailure) check(all *checks) {
 	for _, id := range slices.Sorted(maps.Keys(n.risks)) {
 		f.addNode("broker", id, "without it, "+harms(*n.risks[id]))
 	}
-	severity, remedy := Note, "In production, give each topic more replicas than its min.insync.replicas."
-	if n.degraded {
-		severity, remedy = Warning, "Bring the missing replicas back before you stop a broker."
+	severity, r := Note, do(AddReplicas, "").or("Without that, a cluster is only fit for development.")
+	if n.missing.tasks != nil {
+		severity, r = Warning, n.missing
 	}
 	all.add("NEXT_BROKER_FAILURE", severity, f,
-		fmt.Sprintf("If %s fails, partitions go offline or refuse writes.", named("broker", f.ids, "or")), remedy)
+		fmt.Sprintf("If %s fails, partitions go offline or refuse writes.", named("broker", f.ids, "or")), r)
 }
 
 // harms describes a risk as a part of a sentence.

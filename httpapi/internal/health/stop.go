@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,10 +30,11 @@ func CanStop(img *image.Image, f Facts, sight Sight, ids []int32) (_ Stop, unkno
 			unknown = append(unknown, id)
 		}
 	}
-	var all checks
-	c.checkMajority(&all)
-	c.checkStopOfControllers(&all, s.Controllers)
-	c.checkStopOfBrokers(&all, s.Brokers)
+	var harmed harmed
+	if len(s.Brokers) > 0 {
+		harmed = c.findHarm(s.Brokers)
+	}
+	s.Checks, s.Answer = c.judgeStop(s.Controllers, s.Brokers, harmed)
 
 	var nodes []string
 	if len(s.Controllers) > 0 {
@@ -44,76 +46,174 @@ func CanStop(img *image.Image, f Facts, sight Sight, ids []int32) (_ Stop, unkno
 	if len(nodes) == 0 { // all are newer than a stale image
 		nodes = append(nodes, named("node", ids, "and"))
 	}
-	subject := strings.Join(nodes, " together with ")
-	var verdict Severity
-	switch s.Checks, verdict = all.sorted(); verdict {
-	case OK:
-		s.Answer, s.Summary = Yes, fmt.Sprintf("It is safe to stop %s.", subject)
-	case Warning:
-		s.Answer, s.Summary = Unknown, fmt.Sprintf("It may not be safe to stop %s.", subject)
-	default:
-		s.Answer, s.Summary = No, fmt.Sprintf("It is not safe to stop %s.", subject)
-	}
+	verb := map[Answer]string{Yes: "is", Unknown: "may not be", No: "is not"}[s.Answer]
+	s.Summary = fmt.Sprintf("It %s safe to stop %s.", verb, strings.Join(nodes, " together with "))
 	return s, unknown
 }
 
+// Stops returns what CanStop would say about each single node. It passes over the partitions once.
+func (f Facts) Stops(img *image.Image) map[int32]NodeStop {
+	c, all := newCluster(img, f, Sight{}), map[int32]NodeStop{}
+	add := func(id int32, brokers []int32, h harmed, condition query.Condition) {
+		checks, answer := c.judgeStop([]int32{id}, brokers, h)
+		all[id] = NodeStop{answer, c.brief(checks, brokers != nil), condition}
+	}
+	for _, m := range f.Members {
+		add(m.ID, nil, harmed{}, c.controllerCondition(m))
+	}
+	for _, r := range query.StopRisks(img, c.gone) {
+		h := harmed{
+			offline: finding{total: r.Offline}, below: finding{total: r.BelowMinISR},
+			uncertain: finding{total: r.Unknown},
+		}
+		add(r.Broker, []int32{r.Broker}, h, c.brokerAccount(r.Broker).Reason)
+	}
+	return all
+}
+
+// brief gives the reason for an answer as a part of a sentence.
+func (c *cluster) brief(checks []Check, broker bool) string {
+	var words []string
+	for _, check := range checks {
+		text := strings.TrimSuffix(strings.ToLower(check.Summary[:1])+check.Summary[1:], ".")
+		switch voters, _ := c.voters(); {
+		case check.Severity != checks[0].Severity:
+			continue
+		case check.Code == "STOP_LOSES_MAJORITY" && voters == 1 && !broker:
+			text = "it is the only voter"
+		case strings.HasPrefix(check.Code, "STOP_") && words == nil:
+			text = "without it, " + text
+		case check.Code == "ISR_UNCERTAIN":
+			o := check.Objects[0]
+			text += fmt.Sprintf(" (%s %s: %s)", o.Kind, o.Name, o.Detail)
+		}
+		words = append(words, text)
+	}
+	if broker {
+		return cmp.Or(joined(words, "and"), "each of its partitions keeps enough in-sync replicas")
+	}
+	return cmp.Or(joined(words, "and"), "a majority of the voters remains")
+}
+
+// judgeStop is the rule for a stop.
+func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, Answer) {
+	var all checks
+	c.checkMajority(&all)
+	c.checkStopOfControllers(&all, controllers)
+	if len(brokers) > 0 {
+		all.add("STOP_TAKES_OFFLINE", Failure, h.offline, harms(query.StopRisk{Offline: h.offline.total})+".", h.remedy)
+		all.add("STOP_BELOW_MIN_ISR", Failure, h.below, harms(query.StopRisk{BelowMinISR: h.below.total})+".", h.remedy)
+		all.add("MIN_ISR_UNKNOWN", Warning, h.uncertain,
+			"Only the brokers' own files have the min.insync.replicas of "+amount(h.uncertain.total, "partition")+".",
+			do(SetMinISR, ""))
+		c.checkDoubts(&all, brokers)
+	}
+	list, verdict := all.sorted()
+	return list, map[Severity]Answer{OK: Yes, Warning: Unknown, Failure: No}[verdict]
+}
+
+// checkStopOfControllers also applies if only brokers stop, because their shutdown needs a majority.
 func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 	stops := func(m Member) bool { return slices.Contains(ids, m.ID) }
 	voters, _ := c.voters()
-	left := c.count(func(m Member) bool { return m.works() && !stops(m) })
-	if c.LeaderID < 0 || left >= majority(voters) || c.count(stops) == 0 {
+	left := c.count(func(m Member) bool { return c.works(m) && !stops(m) })
+	if c.LeaderID < 0 || left >= majority(voters) {
 		return
 	}
 	var f finding
+	var r remedy
 	for _, m := range c.Members {
 		switch {
 		case !m.votes():
 		case stops(m):
 			f.addNode("controller", m.ID, "it would stop")
-		case !m.Reachable:
-			f.addNode("controller", m.ID, "it does not answer")
-		case !m.CaughtUp:
-			f.addNode("controller", m.ID, "it has not caught up")
+		case !c.works(m):
+			f.addNode("controller", m.ID, "it "+controllerConditions[c.controllerCondition(m)].words)
+			c.bringBack(&r, m)
 		}
+	}
+	if stopping := c.count(stops); voters-stopping < majority(voters) && stopping > 1 {
+		r.add(StopFewer, "")
+	} else if voters-stopping < majority(voters) {
+		r.add(AddControllers, "")
 	}
 	all.add("STOP_LOSES_MAJORITY", Failure, f,
 		fmt.Sprintf("%d of %s would remain and have caught up; a majority is %d.",
-			left, amount(voters, "voter"), majority(voters)),
-		"Stop fewer controllers, or bring back or add others first.")
+			left, amount(voters, "voter"), majority(voters)), r)
 }
 
-func (c *cluster) checkStopOfBrokers(all *checks, ids []int32) {
-	if len(ids) == 0 {
-		return
+// harmed has the partitions that would suffer from a stop, and what would spare them.
+type harmed struct {
+	offline, below, uncertain finding
+	remedy                    remedy
+}
+
+func (c *cluster) findHarm(ids []int32) (h harmed) {
+	found := [...]*finding{
+		query.GoesOffline: &h.offline, query.FallsBelowMinISR: &h.below, query.MayFallBelowMinISR: &h.uncertain,
 	}
-	var found [query.GoesOffline + 1]finding
 	c.img.EachPartition(func(t *image.Topic, id int32, in *image.Partition) bool {
-		p := partition{Partition: in, topic: t, id: id, margin: c.marginOf(t, in)}
-		harm := p.margin.Harm(in, ids...)
-		if f := &found[harm]; harm != query.Harmless && len(f.objects) < MaxListed && c.visible(t) {
+		harm := c.marginOf(t, in).Harm(in, ids...)
+		if harm == query.Harmless {
+			return true
+		}
+		p := c.judge(t, id, in)
+		if f := found[harm]; len(f.objects) < MaxListed && c.visible(t) {
 			f.add("partition", p.name(), inSync(&p))
 		} else {
 			f.total++
 		}
+		if harm != query.MayFallBelowMinISR {
+			c.spare(&h.remedy, &p, ids)
+		}
 		return true
 	})
-	offline, below := found[query.GoesOffline], found[query.FallsBelowMinISR]
-	uncertain := found[query.MayFallBelowMinISR]
-	const remedy = "Stop fewer brokers, wait until more replicas are in sync, or add replicas on other brokers."
-	all.add("STOP_TAKES_OFFLINE", Failure, offline, harms(query.StopRisk{Offline: offline.total})+".", remedy)
-	all.add("STOP_BELOW_MIN_ISR", Failure, below, harms(query.StopRisk{BelowMinISR: below.total})+".", remedy)
-	all.add("MIN_ISR_UNKNOWN", Warning, uncertain,
-		"Only the brokers' own files have the min.insync.replicas of "+amount(uncertain.total, "partition")+".",
-		"Set it for the cluster with `kafka-configs.sh --entity-type brokers --entity-default`.")
+	return h
+}
 
-	var doubts finding
-	for _, id := range c.active.WaitingBrokers {
-		doubts.addNode("broker", id, "it knows records that are lost, and cannot change its ISRs")
+// spare adds to a remedy what lets a partition do without some brokers.
+func (c *cluster) spare(r *remedy, p *partition, ids []int32) {
+	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(ids, id) })
+	switch needed := max(p.margin.Needed, 1); {
+	case p.state == Offline:
+		c.mend(r, p, p.waitsFor(nil))
+	case len(others) >= needed:
+		c.mend(r, p, others)
+	case len(p.Replicas) > needed:
+		r.add(StopFewer, "")
+	default:
+		r.add(AddReplicas, "")
 	}
-	if c.LeaderID >= 0 && !c.active.Active {
-		doubts.addNode("controller", c.LeaderID, "it leads, but does not report the brokers' heartbeats")
+}
+
+// checkDoubts finds the nodes that make the ISRs a poor guide. A broker that is neither fenced nor
+// known to serve may be dead in its ISRs. It may also lead without learning of the stop, and a
+// controlled shutdown waits for it.
+func (c *cluster) checkDoubts(all *checks, stopping []int32) {
+	var f finding
+	var r remedy
+	for b := range c.img.Brokers() {
+		condition := c.brokers[b.ID]
+		if slices.Contains(c.active.WaitingBrokers, b.ID) {
+			condition = query.KnowsLostRecords
+		} else if condition.Serves() || !b.Active() || slices.Contains(stopping, b.ID) || c.LeaderID < 0 {
+			continue
+		}
+		f.addNode("broker", b.ID, "it "+brokerConditions[condition].words)
+		r.add(brokerConditions[condition].action, "broker", b.ID)
 	}
-	all.add("ISR_UNCERTAIN", Warning, doubts, "The ISRs may be out of date.", "See `yakt status`.")
+	for _, m := range c.Members {
+		switch condition := c.controllerCondition(m); {
+		case m.ID != c.LeaderID:
+		case !condition.Serves():
+			f.addNode("controller", m.ID, "it leads, but "+controllerConditions[condition].words)
+			c.bringBack(&r, m)
+		case c.active.Brokers == nil:
+			f.addNode("controller", m.ID, "it leads, but does not report whether brokers have crashed or lack metadata")
+			r.add(Upgrade, "controller", m.ID)
+		}
+	}
+	all.add("ISR_UNCERTAIN", Warning, f, "The ISRs may be out of date.", r)
 }
 
 // inSync names the replicas of a partition that run and are in sync.
@@ -122,7 +222,7 @@ func inSync(p *partition) string {
 	case !p.HasLeader():
 		return "it is offline already, and could not recover"
 	case len(serving) == 0:
-		return "none of its in-sync replicas sends heartbeats"
+		return "none of its in-sync replicas serves"
 	default:
 		return "in sync on " + named("broker", slices.Sorted(slices.Values(serving)), "and")
 	}

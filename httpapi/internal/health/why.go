@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -106,48 +107,48 @@ func (c *cluster) explain(p *partition) Partition {
 		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, WaitsFor: p.waitsFor([]int32{}),
 	}
 	slices.Sort(e.WaitsFor)
+	var r remedy
+	c.mend(&r, p, e.WaitsFor)
 	if p.margin.Known && c.sight.Configs(p.topic.Name) {
 		e.MinISR = p.margin.Needed
 	}
 	inSync := fmt.Sprintf("%d of %s %s in sync",
 		len(p.ISR), amount(len(p.Replicas), "replica"), plural(len(p.ISR), "is", "are"))
+	doubtful := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !c.inDoubt(id) })
 	missing := c.conditions(p, e.WaitsFor)
 	switch p.state {
 	case Offline:
 		c.explainOffline(p, &e)
 	case BelowMinISR:
 		e.Reason = fmt.Sprintf("Only %s, so producers with acks=all fail: %s.", inSync, missing)
-		e.Remedy = c.remedy(p, e.WaitsFor, "and")
 	case UnderReplicated:
-		e.Reason, e.Remedy = fmt.Sprintf("Only %s: %s.", inSync, missing), c.remedy(p, e.WaitsFor, "and")
+		e.Reason = fmt.Sprintf("Only %s: %s.", inSync, missing)
 	case Stuck:
-		e.Reason, e.Remedy = fmt.Sprintf("The reassignment cannot end: %s.", missing), stuckRemedy
+		e.Reason, r.hint = fmt.Sprintf("The reassignment cannot end: %s.", missing), cancelHint
 		if !c.blocked(p) {
 			e.Reason = fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
 		}
-	case Reassigning:
-		e.Reason = fmt.Sprintf("A reassignment is running, and %s.", inSync)
-	case Well:
+	case Uncertain, Reassigning, Well:
 		e.Reason = fmt.Sprintf("Broker %d leads it, and all replicas are in sync.", p.Leader)
-		silent := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return c.able[id] != nil })
-		if len(silent) > 0 {
-			e.Reason += " But " + c.conditions(p, silent) + "."
+		if p.Reassigning() {
+			e.Reason = fmt.Sprintf("A reassignment is running, and %s.", inSync)
 		}
 	}
+	if p.HasLeader() && len(doubtful) > 0 {
+		e.Reason += " But " + c.conditions(p, doubtful) + "."
+	}
+	e.Steps, e.Remedy = r.spell()
 	return e
 }
 
 func (c *cluster) explainOffline(p *partition, e *Partition) {
 	waits, holders := e.WaitsFor, "an earlier leader had"
 	runs := func(id int32) bool { return c.canServe(p, id) }
-	e.Remedy = c.remedy(p, waits, "or")
 	switch {
 	case len(waits) == 0:
 		e.Reason = "No replica is known to have all acknowledged records."
-		e.Remedy = "Start the replicas, and run an unclean election."
 	case slices.ContainsFunc(waits, runs):
 		e.Reason = "A replica that may lead is running, and its election is due."
-		e.Remedy = "Wait a moment. If nothing changes, check the controllers with `yakt status`."
 		return
 	case len(p.ISR)+len(p.ELR) == 0:
 		e.Reason = fmt.Sprintf("No replica is known to have all acknowledged records. Its last leader may lead "+
@@ -157,7 +158,8 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 		e.Reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.condition(p, waits[0]))
 	default:
 		holders = named("broker", waits, "and") + " have"
-		e.Reason = fmt.Sprintf("Only %s all acknowledged records, but %s.", holders, c.conditions(p, waits))
+		e.Reason = fmt.Sprintf("Only %s all acknowledged records, but %s. One of them is enough only if it has "+
+			"shut down cleanly.", holders, c.conditions(p, waits))
 	}
 	if last := p.LastKnownELR; len(last) == 1 && !slices.Equal(last, waits) {
 		e.Reason += fmt.Sprintf(" Its last leader was broker %d.", last[0])
@@ -169,25 +171,21 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 	}
 	e.UncleanElection = fmt.Sprintf("Broker %d would lead, although it is out of sync. "+
 		"Acknowledged records that only %s would be lost for good. To accept that, run "+
-		"`kafka-leader-election.sh --election-type unclean --topic %s --partition %d`.",
+		"`yakt elect %s %d --unclean --yes`.",
 		p.Replicas[i], holders, p.topic.Name, p.id)
 }
 
-// condition says what keeps a replica out of the ISR.
+// condition says what is wrong with a replica.
 func (c *cluster) condition(p *partition, id int32) string {
-	switch b, ok := c.img.Broker(id); {
-	case !ok:
-		return "is not registered"
-	case b.Fenced:
-		return "is fenced"
-	case b.InControlledShutdown:
-		return "is shutting down"
-	case c.able[id] == nil:
-		return "has stopped sending heartbeats"
-	case !c.canServe(p, id):
+	switch condition, registered := c.brokers[id]; {
+	case !registered:
+		return "was unregistered"
+	case c.lostDisk(p, id):
 		return "has lost the log directory of its replica"
+	case !condition.Serves():
+		return brokerConditions[condition].words
 	}
-	return "is running but has not caught up"
+	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader)
 }
 
 func (c *cluster) conditions(p *partition, ids []int32) string {
@@ -198,30 +196,76 @@ func (c *cluster) conditions(p *partition, ids []int32) string {
 	return joined(all, "and")
 }
 
-// remedy says how to bring back all of some replicas, or one of them.
-func (c *cluster) remedy(p *partition, ids []int32, conjunction string) string {
-	var down, broken, slow []int32
-	for _, id := range ids {
-		switch {
-		case c.able[id] == nil:
-			down = append(down, id)
-		case !c.canServe(p, id):
-			broken = append(broken, id)
-		default:
-			slow = append(slow, id)
+// mend adds to a remedy what a partition needs: the replicas that it waits for, and an ISR that serves.
+func (c *cluster) mend(r *remedy, p *partition, waits []int32) {
+	if p.state == Offline {
+		c.mendOffline(r, p, waits)
+		return
+	}
+	for _, id := range p.ISR {
+		c.ask(r, c.repair(p, id), id)
+	}
+	for _, id := range waits {
+		if p.InISR(id) {
+			continue
+		}
+		action := c.repair(p, id)
+		// A follower that serves is not at fault if its leader feeds nobody.
+		if action == "" && !slices.Contains(p.Adding, id) && !c.inDoubt(p.Leader) && !c.feeds(p.Leader) {
+			r.add(CheckLeader, "broker", p.Leader)
+		}
+		if action == "" && p.state == Stuck && c.isOverdue(p) {
+			action = RaiseThrottle
+		}
+		c.ask(r, cmp.Or(action, Wait), id)
+	}
+}
+
+// mendOffline asks for all brokers that may lead, not for one of them. A broker that has crashed is
+// no longer eligible once it registers again, and only then does the controller learn that. If all
+// have crashed, the last leader is elected.
+func (c *cluster) mendOffline(r *remedy, p *partition, waits []int32) {
+	if i := slices.IndexFunc(waits, func(id int32) bool { return c.canServe(p, id) }); i >= 0 {
+		r.add(Wait, "broker", waits[i])
+		return
+	}
+	registered := func(id int32) bool { return c.brokers[id] != "" }
+	needed := waits
+	switch {
+	case !slices.ContainsFunc(waits, registered):
+		needed = p.Replicas
+		r.add(ElectUnclean, "")
+	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
+		needed = slices.Concat(waits, p.LastKnownELR)
+	}
+	for _, id := range needed {
+		if registered(id) || !slices.ContainsFunc(p.Replicas, registered) {
+			c.ask(r, c.repair(p, id), id)
 		}
 	}
-	var steps []string
-	step := func(format string, ids []int32) {
-		if len(ids) > 0 {
-			steps = append(steps, fmt.Sprintf(format, named("broker", ids, conjunction)))
-		}
+}
+
+// repair returns what the broker of a replica needs, or nothing if it serves.
+func (c *cluster) repair(p *partition, id int32) Action {
+	switch condition, registered := c.brokers[id]; {
+	case !registered:
+		return Reassign
+	case c.lostDisk(p, id):
+		return RepairDisk
+	default:
+		return brokerConditions[condition].action
 	}
-	step("start %s with the same data", down)
-	step("restart %s after you have repaired the disk", broken)
-	step("wait for %s to catch up", slow)
-	if len(steps) == 0 {
-		return ""
+}
+
+// feeds reports whether a follower is in sync with any partition that a broker leads.
+func (c *cluster) feeds(leader int32) bool {
+	feeds, known := c.feeding[leader]
+	if !known {
+		c.img.EachPartitionOfBroker(leader, func(_ *image.Topic, _ int32, p *image.Partition) bool {
+			feeds = p.Leader == leader && len(p.ISR) > 1
+			return !feeds
+		})
+		c.feeding[leader] = feeds
 	}
-	return capitalized(joined(steps, conjunction)) + "."
+	return feeds
 }

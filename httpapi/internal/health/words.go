@@ -78,13 +78,26 @@ func (f *finding) nodes(one, more string) string {
 	return capitalized(named(f.objects[0].Kind, f.ids, "and")) + " " + plural(len(f.ids), one, more)
 }
 
+// do returns the remedy of one action for all the nodes.
+func (f *finding) do(action Action) remedy {
+	if len(f.ids) == 0 {
+		return remedy{}
+	}
+	return do(action, f.objects[0].Kind, f.ids...)
+}
+
 // checks is a list that only takes checks with a finding.
 type checks []Check
 
-func (all *checks) add(code string, severity Severity, f finding, summary, remedy string) {
+func (all *checks) add(code string, severity Severity, f finding, summary string, r remedy) {
 	if f.total > 0 {
-		*all = append(*all, Check{code, severity, summary, append([]Object{}, f.objects...), f.total, remedy})
+		*all = append(*all, newCheck(code, severity, f, summary, r))
 	}
+}
+
+func newCheck(code string, severity Severity, f finding, summary string, r remedy) Check {
+	steps, text := r.spell()
+	return Check{code, severity, summary, append([]Object{}, f.objects...), f.total, text, steps}
 }
 
 // sorted returns the checks with the worst first, and the verdict.

@@ -1,0 +1,85 @@
+package health
+
+import (
+	"testing"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// TestAllAnswersShareTheirDoubts asks about the stop of broker 101, which has a partition with 102.
+func TestAllAnswersShareTheirDoubts(t *testing.T) {
+	released := func(w *world, fetches query.Condition) {
+		w.Members[0].Node.Brokers, w.Fetches = nil, map[int32]query.Condition{102: fetches}
+		for _, id := range []int32{101, 103, 104, 105} {
+			w.Fetches[id] = query.Serving
+		}
+	}
+	for name, test := range map[string]struct {
+		fault   func(*world)
+		service Service // of broker 102
+		answer  Answer
+	}{
+		"no fault":         {func(*world) {}, Serves, Yes},
+		"no metadata":      {func(w *world) { w.seen(query.Lagging, 102) }, DoesNotServe, No},
+		"crash":            {func(w *world) { w.seen(query.Crashed, 102) }, DoesNotServe, No},
+		"never heard":      {func(w *world) { w.seen(query.Unheard, 102) }, MayServe, Unknown},
+		"no connection":    {func(w *world) { w.seen(query.Disconnected, 102) }, MayServe, Unknown},
+		"newer than facts": {func(w *world) { w.seen(query.Starting, 102) }, MayServe, Unknown},
+		"shared address":   {func(w *world) { w.advertise(105, "localhost", 102) }, MayServe, Unknown},
+		"no majority":      {func(w *world) { w.down(2, 3) }, MayServe, No},
+		"no process": {func(w *world) {
+			w.replay(&records.RegisterBroker{BrokerID: 102})
+			delete(w.Members[0].Node.Brokers, 102)
+		}, Serves, Yes},
+
+		"earlier leader":              {func(w *world) { released(w, query.Serving) }, Serves, Unknown},
+		"earlier leader, no Fetch":    {func(w *world) { released(w, "") }, MayServe, Unknown},
+		"earlier leader, no metadata": {func(w *world) { released(w, query.Lagging) }, DoesNotServe, No},
+		"earlier leader, silence": {func(w *world) {
+			released(w, query.Serving)
+			w.Members[0].Node.SilentBrokers = map[int32]bool{102: true}
+		}, DoesNotServe, No},
+
+		"a shutdown would wait for another broker": {func(w *world) { w.seen(query.Lagging, 105) }, Serves, Unknown},
+		"lost records": {func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{105} }, Serves, Unknown},
+		"full leader":  {func(w *world) { w.Members[0].Node.DiskFull = true }, Serves, Unknown},
+		"nothing commits": {func(w *world) { w.Members[1].CaughtUp, w.Members[2].CaughtUp = false, false },
+			Serves, No},
+		"min.insync.replicas in files": {func(w *world) {
+			w.replay(&records.Config{ResourceType: image.ConfigBroker, Name: "min.insync.replicas"})
+		}, Serves, Unknown},
+	} {
+		w := newWorld(true)
+		w.setMinISR(image.ConfigBroker, "", 1)
+		w.add(allThree[:2], allThree[:2])
+		test.fault(w)
+		status, why, stop := w.Status(w.img), w.Why(w.img, w.topic(), 0), w.CanStop(w.img, 101)
+		if b := status.Brokers[1]; b.State != test.service || b.State != Serves && status.Verdict == OK {
+			t.Errorf("%s: the verdict is %s with %+v, want %s", name, status.Verdict, b, test.service)
+		}
+		if (why.Verdict == OK) != (test.service == Serves) {
+			t.Errorf("%s: %+v", name, why)
+		}
+		if brief := w.Stops(w.img)[101]; stop.Answer != test.answer || brief.Answer != test.answer {
+			t.Errorf("%s: %+v and %+v, want %s", name, stop, brief, test.answer)
+		}
+	}
+}
+
+func TestControllerThatCannotLeadCountsForNoMajority(t *testing.T) {
+	for name, fault := range map[string]func(*world, *Member){
+		"full disk":           func(_ *world, m *Member) { m.Node.DiskFull = true },
+		"expired certificate": func(w *world, m *Member) { m.Expired = true },
+		"behind":              func(_ *world, m *Member) { m.CaughtUp = false },
+	} {
+		w := newWorld(true)
+		fault(w, &w.Members[2])
+		stops := w.Stops(w.img)
+		if w.CanStop(w.img, 1).Answer != No || stops[1].Answer != No || stops[3].Answer != Yes ||
+			w.Status(w.img).Controllers[2].State != DoesNotServe {
+			t.Errorf("%s: %+v", name, stops)
+		}
+	}
+}

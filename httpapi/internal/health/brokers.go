@@ -1,0 +1,109 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// brokerChecks has the check for each condition of a broker that is not fenced.
+var brokerChecks = []struct {
+	code       string
+	conditions []query.Condition
+	one, more  string
+	hint       string
+}{
+	{"BROKER_CRASHED", []query.Condition{query.Crashed}, "has crashed", "have crashed",
+		"Other brokers take over at the end of the session."},
+	{"BROKER_SILENT", []query.Condition{query.Silent},
+		"has stopped sending heartbeats", "have stopped sending heartbeats",
+		"A broker is fenced at the end of its session."},
+	{"BROKER_LAGGING", []query.Condition{query.Lagging}, "lacks current metadata", "lack current metadata",
+		"Heartbeats arrive, so look for a path that drops large packets (MTU), a slow disk or an overloaded process."},
+	{"BROKER_ADDRESS_SHARED", []query.Condition{sharedAddress},
+		"advertises the address of another node", "advertise the address of another node", ""},
+	{"BROKER_STOPPING", []query.Condition{query.Stopping}, "is shutting down", "are shutting down",
+		"Let the shutdown end first; it waits until all other brokers have current metadata."},
+	{"BROKER_UNKNOWN", []query.Condition{query.Unheard, query.Disconnected},
+		"is not known to serve", "are not known to serve",
+		"After a change of the active controller, this ends within two heartbeats."},
+}
+
+// checkBrokers follows the scan of the partitions, which finds failed disks.
+func (c *cluster) checkBrokers(all *checks) {
+	var waiting finding
+	for _, id := range c.active.WaitingBrokers {
+		waiting.addNode("broker", id, "it serves clients, but gets no metadata")
+	}
+	all.add("BROKER_KNOWS_LOST_RECORDS", Failure, waiting, waiting.nodes("knows", "know")+" records that are lost.",
+		waiting.do(ResetMetadata))
+
+	fenced, r := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
+	c.addFencings(&fenced)
+	all.add("BROKER_FENCED", Warning, fenced, fenced.nodes("is", "are")+" fenced.",
+		r.or("If a broker is gone for good, reassign its partitions and run `yakt unregister ID`."))
+	for _, check := range brokerChecks {
+		f, r := c.findBrokers(func(b *image.Broker) bool {
+			return !b.Fenced && slices.Contains(check.conditions, c.brokers[b.ID]) &&
+				(c.LeaderID >= 0 || c.brokers[b.ID] != query.Unheard) // without a leader, all are
+		})
+		all.add(check.code, Warning, f, f.nodes(check.one, check.more)+".", r.or(check.hint))
+	}
+
+	broken, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })
+	all.add("BROKER_DISK_FAILED", Warning, broken, broken.nodes("has", "have")+" a failed log directory.",
+		broken.do(RepairDisk))
+	hidden, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.active.Brokers[b.ID].Unreachable })
+	all.add("EARLY_FENCING_OFF", Note, hidden, "The active controller reaches no listener of "+
+		named("broker", hidden.ids, "and")+", so a crash would only be noticed at the end of the session.",
+		hidden.do(OpenListener))
+	if c.img.NumBrokers() == 0 && c.Offset > 0 {
+		*all = append(*all, newCheck("NO_BROKERS", Note, finding{}, "No broker is registered.", do(AddBroker, "")))
+	}
+}
+
+// findBrokers returns some brokers, with the remedy of their conditions.
+func (c *cluster) findBrokers(which func(*image.Broker) bool) (f finding, r remedy) {
+	for b := range c.img.Brokers() {
+		if !which(b) {
+			continue
+		}
+		condition, detail := c.brokers[b.ID], whereIs(b)
+		switch {
+		case condition == sharedAddress:
+			detail = c.sharers[b.ID]
+		case b.Fenced && condition != query.Fenced:
+			detail += ", it " + brokerConditions[condition].words
+		}
+		f.addNode("broker", b.ID, detail)
+		c.ask(&r, brokerConditions[condition].action, b.ID)
+	}
+	return f, r
+}
+
+// whereIs returns the host and the rack of a broker.
+func whereIs(b *image.Broker) string {
+	text := "no listener"
+	if len(b.EndPoints) > 0 {
+		text = fmt.Sprintf("%.255s, port %d", b.EndPoints[0].Host, b.EndPoints[0].Port)
+	}
+	if b.Rack != nil {
+		text += fmt.Sprintf(", rack %.100s", *b.Rack)
+	}
+	return text
+}
+
+// addFencings adds to each fenced broker since when it is.
+func (c *cluster) addFencings(f *finding) {
+	if c.History == nil || f.total == 0 {
+		return
+	}
+	found := c.History.LastFencings(f.ids[:len(f.objects)])
+	for i := range f.objects {
+		if e, ok := found.Events[f.ids[i]]; ok {
+			f.objects[i].Detail += ", since " + clock(e.Time)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package health
+
+import (
+	"slices"
+	"strings"
+)
+
+// Action is something that an operator does.
+type Action string
+
+// The actions. Each has a sentence below.
+const (
+	ResetMetadata    Action = "reset-metadata"
+	Rejoin           Action = "rejoin"
+	Start            Action = "start"
+	Reconnect        Action = "reconnect"
+	AskReadiness     Action = "ask-readiness"
+	RepairDisk       Action = "repair-disk"
+	FreeDisk         Action = "free-disk"
+	RenewCertificate Action = "renew-certificate"
+	FixAddress       Action = "fix-address"
+	OpenListener     Action = "open-listener"
+	CheckLeader      Action = "check-leader"
+	Reassign         Action = "reassign"
+	RaiseThrottle    Action = "raise-throttle"
+	StopFewer        Action = "stop-fewer"
+	Wait             Action = "wait"
+	ElectUnclean     Action = "elect-unclean"
+	AskLeader        Action = "ask-leader"
+	Upgrade          Action = "upgrade"
+	StopOld          Action = "stop-old-controller"
+	AddControllers   Action = "add-controllers"
+	AddBroker        Action = "add-broker"
+	AddReplicas      Action = "add-replicas"
+	SetMinISR        Action = "set-min-isr"
+)
+
+// sentences has the actions in the order in which to do them. NODES stands for the nodes of a step.
+var sentences = []struct {
+	action Action
+	text   string
+}{
+	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost records" in docs/operations.md.`},
+	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
+		"directories aside, and start them with empty directories and -e."},
+	{Start, "Start NODES with the same data, or repair the network if the process runs."},
+	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
+	{AskReadiness, "Wait for NODES to start; /readyz says what is missing."},
+	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
+	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
+	{RenewCertificate, "Replace the key store of NODES, which needs no restart."},
+	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart what you change."},
+	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
+	{CheckLeader, "Check that followers can fetch from NODES: no follower is in sync with any partition led there."},
+	{Reassign, "Move the replicas of NODES, which the cluster no longer has, with `kafka-reassign-partitions.sh`."},
+	{RaiseThrottle, "Raise the replication throttle of NODES."},
+	{StopFewer, "Stop fewer nodes at a time."},
+	{Wait, "Wait for NODES to catch up."},
+	{ElectUnclean, "Run `yakt elect --unclean` to see which records an unclean election would lose, " +
+		"and add --yes to accept that."},
+	{AskLeader, "Ask NODES, the leader."},
+	{Upgrade, "Finish the upgrade of NODES, or let the controllers describe the cluster."},
+	{StopOld, "Stop the old controller. Then run `yakt server --take-over` there, " +
+		"or `yakt migrate seal DIR` if the host is no longer needed."},
+	{AddControllers, "Add controllers, so that three or five vote."},
+	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
+	{AddReplicas, "Give each topic more replicas than its min.insync.replicas."},
+	{SetMinISR, "Set min.insync.replicas for the cluster with " +
+		"`kafka-configs.sh --entity-type brokers --entity-default`."},
+}
+
+// task is an action for one node. One without a kind concerns no node.
+type task struct {
+	action Action
+	kind   string
+	id     int32
+}
+
+// remedy collects what has to be done. Its zero value has nothing to do.
+type remedy struct {
+	tasks map[task]bool
+	hint  string // for the case that the steps are impossible, or do not help
+}
+
+// do returns a remedy of one action.
+func do(action Action, kind string, ids ...int32) (r remedy) {
+	r.add(action, kind, ids...)
+	return r
+}
+
+// add ignores the empty action of a node that serves.
+func (r *remedy) add(action Action, kind string, ids ...int32) {
+	if action == "" {
+		return
+	}
+	if r.tasks == nil {
+		r.tasks = map[task]bool{}
+	}
+	if kind == "" {
+		r.tasks[task{action: action}] = true
+	}
+	for _, id := range ids {
+		r.tasks[task{action, kind, id}] = true
+	}
+}
+
+func (r remedy) or(hint string) remedy {
+	r.hint = hint
+	return r
+}
+
+// spell returns the steps of a remedy, and the text that is made from them.
+func (r remedy) spell() (steps []Step, text string) {
+	steps = []Step{}
+	var words []string
+	for _, s := range sentences {
+		for _, kind := range []string{"controller", "broker", ""} {
+			ids := []int32{}
+			for t := range r.tasks {
+				if t.action == s.action && t.kind == kind && kind != "" {
+					ids = append(ids, t.id)
+				}
+			}
+			if len(ids) > 0 || kind == "" && r.tasks[task{action: s.action}] {
+				slices.Sort(ids)
+				steps = append(steps, Step{s.action, kind, ids})
+				words = append(words, strings.Replace(s.text, "NODES", named(kind, ids, "and"), 1))
+			}
+		}
+	}
+	if r.hint != "" {
+		words = append(words, r.hint)
+	}
+	return steps, strings.Join(words, " ")
+}
