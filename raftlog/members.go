@@ -63,6 +63,14 @@ func (l *Log) Voters() []records.Voter {
 	if !l.Member() {
 		members = local{l}.others()
 	}
+	return l.votersAmong(members)
+}
+
+// LatestVoters is Voters by the newest entry of the log, which need not be committed. After a start,
+// nothing beyond the snapshot counts as committed until there is a leader.
+func (l *Log) LatestVoters() []records.Voter { return l.votersAmong(local{l}.Latest()) }
+
+func (l *Log) votersAmong(members []quorum.Member) []records.Voter {
 	var voters []records.Voter
 	for _, m := range members {
 		if !m.Voter {

@@ -2,10 +2,8 @@ package client
 
 import (
 	"encoding/json"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +17,7 @@ const firstToolID = math.MaxInt32 - 10_000
 
 // readRisks takes the brokers from the leader's response, if it has them.
 func (q *Quorum) readRisks(resp *kmsg.DescribeQuorumResponse) error {
+	q.readStops(resp)
 	if risks := Tag(&resp.UnknownTags, query.StopRisksTag); risks != nil {
 		return json.Unmarshal(risks, &q.Brokers)
 	}
@@ -45,48 +44,4 @@ func (q *Quorum) addBrokers() {
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool {
 		return !m.Votes && m.Broker == nil && m.ID >= firstToolID
 	})
-}
-
-// A Verdict says whether a node is safe to stop.
-type Verdict string
-
-// The verdicts.
-const (
-	Safe      Verdict = "yes"
-	Harmful   Verdict = "no"
-	Uncertain Verdict = "unknown"
-)
-
-// observerStop decides whether an observer is safe to stop, and gives the reason.
-func (q *Quorum) observerStop(m Member) (Verdict, string) {
-	b := m.Broker
-	switch {
-	case q.Brokers == nil:
-		return Uncertain, "the leader does not report partitions, because it is Apache's controller, an older YAKt " +
-			"or still taking over; check the ISRs with kafka-topics.sh --describe"
-	case b == nil:
-		return Safe, "it does not vote and is not a registered broker"
-	case b.Offline > 0 || b.BelowMinISR > 0:
-		var harm []string
-		if b.Offline > 0 {
-			harm = append(harm, partitions(b.Offline)+" would have no in-sync replica")
-		}
-		if b.BelowMinISR > 0 {
-			harm = append(harm, partitions(b.BelowMinISR)+" would be below min.insync.replicas")
-		}
-		return Harmful, "without it, " + strings.Join(harm, " and ")
-	case slices.ContainsFunc(q.Members, func(m Member) bool { return m.Lost }):
-		return Uncertain, "the leader's ISRs may be out of date while a broker waits"
-	case b.Unknown > 0:
-		return Uncertain, "only the brokers' own files have the min.insync.replicas of " + partitions(b.Unknown) +
-			"; set it for the cluster with kafka-configs.sh --entity-type brokers --entity-default"
-	}
-	return Safe, "each of its partitions keeps enough in-sync replicas"
-}
-
-func partitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
 }

@@ -77,6 +77,7 @@ var errNoServer = errors.New("--server is empty; set it to the address of a runn
 // time that remains, so that a machine that is down does not use it all.
 func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr string) error) error {
 	var failures []error
+	runs := false // a server has answered, so the address is not at fault
 	for i, addr := range c.Servers {
 		share, cancel := ctx, func() {}
 		if deadline, ok := ctx.Deadline(); ok {
@@ -87,10 +88,12 @@ func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr str
 		if err == nil {
 			return nil
 		}
-		failures = append(failures, err)
+		failed := new(net.OpError)
+		dials := errors.As(err, &failed) && failed.Op == "dial"
+		failures, runs = append(failures, err), runs || !dials || errors.Is(err, errNoLeader)
 	}
 	err := cmp.Or(errors.Join(failures...), errNoServer)
-	if failed := new(net.OpError); errors.As(err, &failed) && failed.Op == "dial" && !errors.Is(err, errNoLeader) {
+	if failures != nil && !runs {
 		return fmt.Errorf("%w; set --server to a running controller", err)
 	}
 	return err

@@ -54,13 +54,16 @@ func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) 
 	for {
 		q, err := c.DescribeOnce(ctx, tags...)
 		deadline, limited := ctx.Deadline()
-		late := limited && !time.Now().Before(deadline) // a dial may notice it before ctx does
+		late := limited && !time.Now().Before(deadline) && len(c.Servers) > 0 // a dial may notice it before ctx does
 		switch {
 		case err == nil:
 			return q, nil
 		case late && last.Load() != nil:
 			return nil, *last.Load()
 		case late && !errors.Is(err, errNoLeader):
+			if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
+				return nil, fmt.Errorf("%w; %s", errNoLeader, why)
+			}
 			return nil, fmt.Errorf("%w; %s; %s named none in time: %w",
 				errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), err)
 		case !errors.Is(err, errNoLeader):
@@ -90,6 +93,11 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 	// A removed or isolated controller may not know the leader, but its former peers may.
 	if q.LeaderAddr == "" {
 		others := slices.DeleteFunc(slices.Collect(maps.Values(controllers)), func(addr string) bool { return addr == server })
+		if len(others) == 0 {
+			if why := c.WhyNotReady(ctx, server); why != "" {
+				return nil, fmt.Errorf("%w; %s; %s", errNoLeader, majorityAdvice, why)
+			}
+		}
 		if q, err = c.askPeers(ctx, others); err != nil {
 			return nil, err
 		}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/controller"
 	"yakt/controller/query"
+	"yakt/httpapi"
 	"yakt/records"
 )
 
@@ -25,6 +25,8 @@ type Quorum struct {
 	Listener   string `json:"-"` // the name of the controllers' listener
 
 	Brokers []query.StopRisk `json:"-"` // nil: the leader has not reported them
+
+	stops map[int32]httpapi.NodeStop // nil: no controller has sent them
 }
 
 // Member is a voter or an observer. Observers are brokers and controllers that do not vote yet.
@@ -76,49 +78,11 @@ func (m Member) state() string {
 const recentlyCaughtUp = 5 * time.Second
 
 // CaughtUp reports whether a member votes and recently had the whole log.
-func (m Member) CaughtUp() bool {
-	recent := m.CaughtAgo >= 0 && m.CaughtAgo < recentlyCaughtUp.Milliseconds()
-	return m.Votes && (m.Leads || recent)
-}
+func (m Member) CaughtUp() bool { return m.Votes && (m.Leads || m.HadWholeLog()) }
 
-// checkStops sets the state of all members, and whether they are safe to stop. A voter is, if a
-// majority of all voters remains that has caught up.
-func (q *Quorum) checkStops() {
-	voters := 0
-	caughtUp := 0
-	for _, m := range q.Members {
-		if m.Votes {
-			voters++
-		}
-		if m.CaughtUp() {
-			caughtUp++
-		}
-	}
-	majority := voters/2 + 1
-	for i := range q.Members {
-		m := &q.Members[i]
-		remaining := caughtUp
-		if m.CaughtUp() {
-			remaining--
-		}
-		switch {
-		case !m.Votes:
-			m.Stop, m.StopReason = q.observerStop(*m)
-		case voters == 1:
-			m.Stop, m.StopReason = Harmful, "it is the only voter"
-		default:
-			m.Stop = Harmful
-			if remaining >= majority {
-				m.Stop = Safe
-			}
-			m.StopReason = fmt.Sprintf("without it, %d of %d voters have caught up; a majority is %d",
-				remaining, voters, majority)
-		}
-		if m.Stop == Safe && m.Votes && m.Broker != nil { // in both roles
-			m.Stop, m.StopReason = q.observerStop(*m)
-		}
-		m.SafeToStop, m.State = m.Stop == Safe, m.state()
-	}
+// HadWholeLog reports whether a member, which need not vote, recently had the whole log.
+func (m Member) HadWholeLog() bool {
+	return m.CaughtAgo >= 0 && m.CaughtAgo < recentlyCaughtUp.Milliseconds()
 }
 
 // Find returns the member with a node id and a directory id.
@@ -163,9 +127,11 @@ func (q *Quorum) LeaderAt(listener string) (l controller.LeaderAt, ok bool) {
 	return controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch, Endpoint: endpoint}, err == nil
 }
 
-// Assess completes Members with Brokers, and decides which of them are safe to stop.
+// Assess completes Members with Brokers, and sets their states.
 func (q *Quorum) Assess() {
 	q.addBrokers()
 	slices.SortFunc(q.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-	q.checkStops()
+	for i := range q.Members {
+		q.Members[i].State = q.Members[i].state()
+	}
 }

@@ -15,6 +15,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	n.background.Go(func() { r.run(ctx) })
 	n.background.Go(func() { n.awaitHandBack(ctx) })
 	n.background.Go(func() { n.watchOldControllers(ctx) })
+	n.background.Go(func() { n.watchOtherClusters(ctx) })
 	n.background.Go(func() { n.security.WatchCertificates(ctx, logger) })
 	for _, l := range n.security.All() {
 		if server := l.SASL; server != nil {

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/controller/access"
+	"yakt/controller/query"
 	"yakt/httpapi"
 	"yakt/records"
 	"yakt/wire"
@@ -37,22 +39,38 @@ const (
 	catchUpTimeout = 2 * time.Second
 )
 
-// Begin implements Receiver. It adds the facts of this node to the controller's responses.
+// Begin implements Receiver. It adds to the controller's responses the facts of this node, or the
+// answers for the stop of each node.
 func (n *Node) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (_ func() (kmsg.Response, error), ready bool) {
 	finish, ready := n.controller.Begin(ctx, from, req)
-	if describe, ok := req.(*kmsg.DescribeQuorumRequest); !ok || client.Tag(&describe.UnknownTags, factsTag) == nil {
+	describe, ok := req.(*kmsg.DescribeQuorumRequest)
+	if !ok {
 		return finish, ready
 	}
+	var facts, stops bool
+	describe.UnknownTags.Each(func(tag uint32, _ []byte) {
+		facts, stops = facts || tag == factsTag, stops || tag == client.StopsTag
+	})
 	return func() (kmsg.Response, error) {
 		resp, err := finish()
-		if described, ok := resp.(*kmsg.DescribeQuorumResponse); ok && described.ErrorCode == 0 { // it is permitted
+		described, ok := resp.(*kmsg.DescribeQuorumResponse)
+		if !ok || described.ErrorCode != 0 { // it is not permitted
+			return resp, err
+		}
+		if facts {
 			text, _ := json.Marshal(n.ownFacts()) // plain data
 			described.UnknownTags.Set(factsTag, text)
 		}
+		if stops {
+			if f, err := n.facts(ctx); err == nil {
+				text, _ := json.Marshal(f.Stops(n.controller.Image()))
+				described.UnknownTags.Set(client.StopsTag, text)
+			}
+		}
 		return resp, err
-	}, ready
+	}, ready && !stops
 }
 
 func (n *Node) ownFacts() httpapi.NodeFacts {
@@ -63,6 +81,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	}
 	if f.Active = n.controller.Active(); f.Active {
 		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()
+		f.Brokers = n.controller.BrokerAccounts()
 		maps.DeleteFunc(f.SilentBrokers, func(_ int32, silent bool) bool { return !silent })
 		n.log.Progress(func(id int32, _ records.UUID, voter bool, _ int64, _, _ time.Time) {
 			if !voter {
@@ -100,12 +119,21 @@ func (n *Node) facts(ctx context.Context) (httpapi.Facts, error) {
 type reply struct {
 	httpapi.MemberFacts
 	quorum *client.Quorum // nil: it does not lead
+	leader int32          // that it knows
+}
+
+// voters returns the voters as well as this node knows them.
+func (n *Node) voters() []records.Voter {
+	if committed := n.log.Voters(); len(committed) > 0 {
+		return committed
+	}
+	return n.log.LatestVoters()
 }
 
 // survey asks the voters, and lets this node catch up with the leader.
 func (n *Node) survey(ctx context.Context) httpapi.Facts {
 	addrs := map[int32]string{}
-	for _, v := range n.log.Voters() {
+	for _, v := range n.voters() {
 		addrs[v.ID] = net.JoinHostPort(v.Endpoints[0].Host, strconv.Itoa(int(v.Endpoints[0].Port)))
 	}
 	replies := map[int32]*reply{}
@@ -116,7 +144,7 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 			q = r.quorum
 		}
 	}
-	f := httpapi.Facts{ClusterID: n.log.ClusterID()}
+	f := httpapi.Facts{ClusterID: n.log.ClusterID(), OtherClusters: n.otherClusters(ctx)}
 	f.NodeID, f.LeaderID = n.controller.NodeID(), -1
 	if q == nil {
 		for _, r := range replies {
@@ -124,6 +152,9 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 		}
 	} else {
 		f.LeaderID, f.Members = q.Leader, n.membersOf(ctx, q, replies)
+		if leader := replies[q.Leader].Node; leader == nil || leader.Active && leader.Brokers == nil {
+			f.Fetches = fetchesOf(q)
+		}
 		waiting, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		f.Stale = !n.log.Member() || n.controller.WaitFor(waiting, q.End) != nil
@@ -131,6 +162,21 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 	slices.SortStableFunc(f.Members, func(a, b httpapi.MemberFacts) int { return cmp.Compare(a.ID, b.ID) })
 	f.Time = time.Now().UTC().Truncate(time.Millisecond)
 	return f
+}
+
+// fetchesOf judges the brokers by their positions, which is all that an earlier version tells.
+func fetchesOf(q *client.Quorum) map[int32]query.Condition {
+	all := map[int32]query.Condition{}
+	for _, m := range q.Members {
+		switch {
+		case m.Votes || m.Lag < 0 || all[m.ID].Serves():
+		case m.HadWholeLog():
+			all[m.ID] = query.Serving
+		default:
+			all[m.ID] = query.Lagging
+		}
+	}
+	return all
 }
 
 // membersOf returns the members as the leader knows them. This node may have known others.
@@ -150,13 +196,16 @@ func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int3
 		var m httpapi.MemberFacts
 		switch {
 		case member.Votes:
-			m = replies[member.ID].MemberFacts
+			// The leader takes a voter for caught up for some seconds after they have lost each other.
+			r := replies[member.ID]
+			m = r.MemberFacts
+			m.CaughtUp = member.CaughtUp() && (r.leader == q.Leader || r.Node == nil)
 		case slices.Contains(learners, member.ID):
 			m.ID, m.Role, m.Reachable = member.ID, "observer", member.Lag >= 0
 		default:
 			continue
 		}
-		if m.Lag, m.CaughtUp = member.Lag, member.CaughtUp(); member.Leads {
+		if m.Lag = member.Lag; member.Leads {
 			m.Role = "leader"
 		}
 		all = append(all, m)
@@ -174,9 +223,15 @@ func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[i
 		r.ID, r.Address, r.Role, r.Lag = id, addr, "voter", -1
 		replies[id] = r
 		asking.Go(func() {
-			if err := n.ask(ctx, r); err != nil {
-				var invalid x509.CertificateInvalidError
-				r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
+			err := n.ask(ctx, r)
+			if err == nil {
+				return
+			}
+			var invalid x509.CertificateInvalidError
+			r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
+			if timedOut(err) || wire.HungUp(err) {
+				why := (&client.Client{TLS: n.security.TLS}).WhyNotReady(ctx, addr)
+				r.Silence, r.Starting = cmp.Or(strings.TrimPrefix(why, addr+": "), r.Silence), why != ""
 			}
 		})
 	}
@@ -185,21 +240,15 @@ func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[i
 
 // ask fills a reply, and returns the reason if it lacks the facts of the node.
 func (n *Node) ask(ctx context.Context, r *reply) error {
-	req := client.NewDescribeQuorum()
-	req.UnknownTags.Set(factsTag, []byte{1})
-	answer, err := n.request(ctx, r.ID, r.Address, req)
+	resp, facts, err := n.askFacts(ctx, r.ID, r.Address)
 	if err != nil {
 		return err
 	}
-	resp := answer.(*kmsg.DescribeQuorumResponse)
-	var facts *httpapi.NodeFacts
-	if json.Unmarshal(client.Tag(&resp.UnknownTags, factsTag), &facts) != nil {
-		facts = nil
-	}
 	if facts != nil && (facts.ID != r.ID || facts.ClusterID != n.log.ClusterID()) {
+		r.OtherCluster = facts.ClusterID != n.log.ClusterID()
 		return fmt.Errorf("node %d of cluster %.40s answers instead", facts.ID, facts.ClusterID)
 	}
-	r.Reachable, r.Node = true, facts
+	r.Reachable, r.Node, r.leader = true, facts, leaderIn(resp)
 	if q := new(client.Quorum); q.Fill(resp) == nil && q.Leader == r.ID {
 		r.quorum = q
 	}
@@ -207,6 +256,31 @@ func (n *Node) ask(ctx context.Context, r *reply) error {
 		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("it runs an older YAKt"))
 	}
 	return nil
+}
+
+// askFacts sends DescribeQuorum to a controller. The facts are nil if it refuses, or is too old.
+func (n *Node) askFacts(
+	ctx context.Context, id int32, addr string,
+) (resp *kmsg.DescribeQuorumResponse, facts *httpapi.NodeFacts, _ error) {
+	req := client.NewDescribeQuorum()
+	req.UnknownTags.Set(factsTag, []byte{1})
+	answer, err := n.request(ctx, id, addr, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp = answer.(*kmsg.DescribeQuorumResponse)
+	if json.Unmarshal(client.Tag(&resp.UnknownTags, factsTag), &facts) != nil {
+		facts = nil
+	}
+	return resp, facts, nil
+}
+
+// leaderIn returns the leader that a response names, or -1.
+func leaderIn(resp *kmsg.DescribeQuorumResponse) int32 {
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return -1
+	}
+	return resp.Topics[0].Partitions[0].LeaderID
 }
 
 // request sends a request to a controller, which may be this one.
@@ -228,8 +302,13 @@ func cause(err error) string {
 	for failed := new(net.OpError); errors.As(err, &failed); {
 		err = failed.Err
 	}
-	if timeout := interface{ Timeout() bool }(nil); errors.As(err, &timeout) && timeout.Timeout() {
+	if timedOut(err) {
 		return fmt.Sprintf("no answer within %v", factsTimeout)
 	}
 	return err.Error()
+}
+
+func timedOut(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
 }

@@ -68,6 +68,7 @@ type Node struct {
 	obstacle       atomic.Pointer[error]    // see starting
 	surveys        surveys                  // see facts
 	oldControllers atomic.Pointer[[]string] // see watchOldControllers
+	isolated       atomic.Bool              // see watchOtherClusters
 	loggedErrors   atomic.Uint64
 
 	background     sync.WaitGroup // see startBackground

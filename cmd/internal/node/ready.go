@@ -32,7 +32,7 @@ func (n *Node) starting() error {
 // otherVoters names the voters besides this node, as the end of a sentence.
 func (n *Node) otherVoters() string {
 	var names []string
-	for _, v := range n.log.Voters() {
+	for _, v := range n.voters() {
 		if e := v.Endpoints[0]; v.ID != n.controller.NodeID() {
 			names = append(names, fmt.Sprintf("%d/%s", v.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))))
 		}
@@ -63,6 +63,8 @@ func (n *Node) Ready() error {
 		return errors.New("the disk of the data directory is nearly full; free some space")
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
+	case n.isolated.Load():
+		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
 	case leader < 0:
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
 			n.otherVoters())

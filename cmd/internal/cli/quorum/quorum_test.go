@@ -31,6 +31,7 @@ func testQuorum(caughtUpAgo ...int64) *client.Quorum {
 	}
 	q.Members = append(q.Members, client.Member{ID: 101, End: 90, Lag: 10, CaughtAgo: 60_000})
 	q.Assess()
+	q.JudgeStops(map[int32]bool{1: true, 2: true, 3: true, 4: true, 5: true})
 	return q
 }
 
@@ -58,9 +59,14 @@ func TestSafeStopLeavesAMajorityCaughtUp(t *testing.T) {
 		if got != test.want {
 			t.Errorf("%s: %s, want %s", name, got, test.want)
 		}
-		if broker := q.Members[len(test.caughtUpAgo)]; !broker.SafeToStop {
-			t.Errorf("%s: the broker is not safe to stop", name)
-		}
+	}
+}
+
+func TestVoterThatHasJustStoppedCountsForNoMajority(t *testing.T) {
+	q := testQuorum(0, 10, 10)
+	q.JudgeStops(map[int32]bool{1: true, 2: true})
+	if q.Members[0].SafeToStop || q.Members[1].SafeToStop || !q.Members[2].SafeToStop {
+		t.Errorf("%+v", q.Members)
 	}
 }
 
@@ -70,9 +76,9 @@ func TestStatusPrintsATable(t *testing.T) {
 	for _, want := range []string{
 		"cluster " + cmdtest.SomeClusterID + ", leader 1, epoch 3, high watermark 100\n",
 		"1     leader    100      0    0s ago     no            d          CONTROLLER://k:1  ok\n",
-		"3     voter     100      0    never      yes           d          CONTROLLER://k:1  ok\n",
-		"101   observer  90       10   1m0s ago   yes",
-		"\nnot safe to stop node 1: without it, 1 of 3 voters have caught up; a majority is 2\n",
+		"3     voter     100      0    never      yes           d          CONTROLLER://k:1  behind\n",
+		"101   observer  90       10   1m0s ago   unknown",
+		"\nnot safe to stop node 1: without it, 1 of 3 voters would remain and have caught up; a majority is 2\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q:\n%s", want, out.String())

@@ -12,7 +12,6 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/controller/query"
 )
 
 // Status prints the state of the quorum.
@@ -27,7 +26,7 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 }
 
 func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
-	q, err := cluster.Describe(ctx, query.StopRisksTag)
+	q, err := cluster.DescribeStops(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -62,6 +63,24 @@ func TestStatusProtectsPartitions(t *testing.T) {
 	}
 }
 
+func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
+	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, nodes[0])
+	defer cmdtest.StopNode(t, nodes[1])
+	status := func(patterns ...string) error {
+		var out strings.Builder
+		err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &out)
+		return errors.Join(err, matchesAll(out.String(), patterns...))
+	}
+	harness.Eventually(t, time.Minute, "each can stop", func() error {
+		return status(`^1 .* yes `, `^2 .* yes `, `^3 .* yes `)
+	})
+	cmdtest.StopNode(t, nodes[2])
+	if err := status(`^1 .* no `, `^2 .* no `, `^3 .*unreachable$`); err != nil {
+		t.Error(err)
+	}
+}
+
 // statusOf returns the status for a leader's observers, given as id, end and time since the last
 // fetch. Without brokers, the leader is one that does not report them.
 func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quorum, string) {
@@ -84,6 +103,7 @@ func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quor
 	if err := q.Fill(resp); err != nil {
 		t.Fatal(err)
 	}
+	q.JudgeStops(map[int32]bool{1: true})
 	state{Quorum: q}.Text(&out)
 	return q, out.String()
 }
@@ -94,9 +114,8 @@ func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
 		brokers   string
 		observers [][3]int64
 	}{
-		"does not report partitions": {"", [][3]int64{fetching, {math.MaxInt32, 90, 10}}},
-		"own files .* 4 partitions":  {`[{"id":101,"unknownMinIsr":4}]`, [][3]int64{fetching}},
-		"while a broker waits":       {`[{"id":101},{"id":102}]`, [][3]int64{fetching, waiting}},
+		"Apache's controller": {"", [][3]int64{fetching, {math.MaxInt32, 90, 10}}},
+		"an older YAKt":       {`[{"id":101},{"id":102}]`, [][3]int64{fetching, waiting}},
 	} {
 		q, out := statusOf(t, test.brokers, test.observers...)
 		if err := matchesAll(out, `^101 .* unknown `, "node 101: .*"+reason); err != nil {
@@ -113,7 +132,7 @@ func TestStatusNamesTheStateOfEachBroker(t *testing.T) {
 		[3]int64{101, 100, 10}, [3]int64{102, 100, 60_000}, [3]int64{103, -1, 10}, [3]int64{104, -1, 60_000})
 	err := matchesAll(out, `^101 +observer +100 +0 .* no .* ok$`, `^102 +observer +100 +- .* fenced,silent$`,
 		`^103 .* waiting$`, `^104 .* silent$`, `^broker 103 knows records that are lost: .*the log of node 1`,
-		`node 101: without it, 1 partition would have no in-sync replica and 7 partitions would be below`)
+		`node 101: without it, 8 of its partitions would have too few`)
 	if err != nil || strings.Contains(out, "broker 104") {
 		t.Error(err, out)
 	}

@@ -62,7 +62,7 @@ func ask[Answer any](
 	ctx, cancel := context.WithTimeout(ctx, a.cluster.Timeout)
 	defer cancel()
 	var failures []error
-	newest := int64(-1)
+	newest, runs := int64(-1), false
 	for i := 0; i < len(a.addrs) && ctx.Err() == nil; i++ {
 		addr, answer := a.addrs[i], new(Answer)
 		deadline, _ := ctx.Deadline() // a machine that is down must not use all the time
@@ -70,18 +70,22 @@ func ask[Answer any](
 		err := a.cluster.GetJSON(share, addr, path, answer)
 		var stale bool
 		var offset int64
-		if p := new(client.Problem); errors.As(err, &p) && p.Status != http.StatusServiceUnavailable {
+		p := new(client.Problem)
+		refused := errors.As(err, &p)
+		if refused && p.Status != http.StatusServiceUnavailable {
 			cancel()
 			return nil, err // the others would say the same
 		} else if err != nil {
-			failures = append(failures, err)
+			failures, runs = append(failures, err), runs || refused
 		} else if stale, offset = about(answer); offset > newest || !stale {
 			best, newest = answer, offset
 		}
 		if health, ok := any(answer).(*httpapi.Health); ok {
 			a.learn(health)
-		} else if health = new(httpapi.Health); stale && a.cluster.GetJSON(share, addr, healthPath, health) == nil {
-			a.learn(health)
+		} else if health = new(httpapi.Health); stale || refused {
+			if a.cluster.GetJSON(share, addr, healthPath, health) == nil {
+				a.learn(health)
+			}
 		}
 		cancel()
 		if err == nil && !stale {
@@ -93,7 +97,7 @@ func ask[Answer any](
 		return best, nil
 	}
 	err := errors.Join(failures...)
-	if failed := new(net.OpError); errors.As(err, &failed) && failed.Op == "dial" {
+	if failed := new(net.OpError); errors.As(err, &failed) && failed.Op == "dial" && !runs {
 		err = fmt.Errorf("%w\nno controller answers; start one, or check --server", err)
 	}
 	return nil, err

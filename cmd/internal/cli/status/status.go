@@ -102,6 +102,8 @@ func (c *Status) wait(ctx context.Context, a *asker, r report, screen io.Writer)
 		reason := "no controller answers"
 		if r.err == nil {
 			reason = r.Summary
+		} else if p, ok := errors.AsType[*client.Problem](r.err); ok {
+			reason = p.Error()
 		}
 		if reason != said {
 			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, cli.Safe(reason))
@@ -173,7 +175,10 @@ func (r report) Text(w io.Writer) {
 	var controllers []string
 	for _, c := range r.Controllers {
 		state := c.Role
-		if !c.Reachable {
+		switch {
+		case c.Reason == "starting":
+			state = "starting or waiting"
+		case !c.Reachable:
 			state = "no answer"
 		}
 		controllers = append(controllers, fmt.Sprintf("%d (%s)", c.ID, state))
@@ -181,7 +186,11 @@ func (r report) Text(w io.Writer) {
 	line(w, "")
 	line(w, "controllers: %s", cli.List(controllers))
 	if n := r.Counts; r.Offset > 0 {
-		line(w, "brokers:     %d of %d active", n.ActiveBrokers, n.Brokers)
+		unknown := ""
+		if n.UnknownBrokers > 0 {
+			unknown = fmt.Sprintf(", %d unknown", n.UnknownBrokers)
+		}
+		line(w, "brokers:     %d of %d active%s", n.ActiveBrokers, n.Brokers, unknown)
 		line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
 	}
 	line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
@@ -204,7 +213,9 @@ func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
 		case more > 0:
 			line(w, "    and %d more", more)
 		}
-		line(w, "    Remedy: %s", check.Remedy)
+		if check.Remedy != "" {
+			line(w, "    Remedy: %s", check.Remedy)
+		}
 	}
 }
 

@@ -3,10 +3,12 @@ package status
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,4 +146,66 @@ func TestEachNodeKnowsTheFaultsOfAll(t *testing.T) {
 	expect(t, &CanStop{Flags: of(1), IDs: []string{"1"}}, 2, "1 of 3 voters would remain")
 	stopLast()
 	expect(t, &Status{Flags: of(0)}, 2, "NO_QUORUM: Only 1 of 3 voters answers")
+}
+
+// startAt starts a node at an address, and returns a function that stops it.
+func startAt(t *testing.T, dir, addr string, args ...string) (n *node.Node, stop func()) {
+	t.Helper()
+	s := cmdtest.Settings(t, "", append(args, "-d", dir, "-a", addr, "--health", "off")...)
+	n, err := node.Start(t.Context(), s, node.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop = sync.OnceFunc(func() { cmdtest.StopNode(t, n) })
+	t.Cleanup(stop)
+	return n, stop
+}
+
+func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
+	for name, args := range map[string][]string{"two ids": nil, "one id": {"--cluster-id", cmdtest.SomeClusterID}} {
+		t.Run(name, func(t *testing.T) {
+			dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
+			startAt(t, t.TempDir(), second, append(args, "-i", "2")...)
+			_, stop := startAt(t, dir, first, append(args, "-i", "1")...)
+			stop()
+			n, _ := startAt(t, dir, first, "-i", "1", "-e", "1/"+first+",2/"+second)
+			expect(t, &Status{Flags: at(first)}, 2, "OTHER_CLUSTER", "address "+second+": node 2", "empty directories")
+			harness.Eventually(t, time.Minute, "it is not ready", func() error {
+				if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "another cluster") {
+					return fmt.Errorf("its readiness is %v", err)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+// TestDiagnosticsWorkWithoutAMajority has a node that restarts alone before its first snapshot. The
+// other voter has lost its directory, and waits to join.
+func TestDiagnosticsWorkWithoutAMajority(t *testing.T) {
+	dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
+	_, stopFirst := startAt(t, dir, first, "-i", "1")
+	_, stopSecond := startAt(t, t.TempDir(), second, "-i", "2", "-e", "1/"+first)
+	expect(t, &Status{Flags: at(first)}, 1, "1 (leader), 2 (voter)")
+	stopSecond()
+	stopFirst()
+	startAt(t, dir, first, "-i", "1")
+	expect(t, &Status{Flags: at(first)}, 2, "Only 1 of 2 voters answers", "Start controller 2 with the same data")
+	expect(t, &CanStop{Flags: at(first), IDs: []string{"1"}}, 2, "NO_QUORUM")
+	var out strings.Builder
+	err := cmdtest.Execute(t, &Why{Flags: at(second, first), Topic: "t"}, &out)
+	_ = cmdtest.Execute(t, &Status{Flags: at(first)}, &out)
+	if text := fmt.Sprint(&out, err); strings.Contains(text, "--server") || strings.Contains(text, "Restore") {
+		t.Errorf("the advice is for another fault: %s", text)
+	}
+
+	waiting := cmdtest.Settings(t, "", "-i", "2", "-d", t.TempDir(), "-a", second, "-e", "1/"+first, "--health", "off")
+	var starting sync.WaitGroup
+	t.Cleanup(starting.Wait)
+	starting.Go(func() {
+		if n, err := node.Start(t.Context(), waiting, node.Options{}); err == nil {
+			cmdtest.StopNode(t, n)
+		}
+	})
+	expect(t, &Status{Flags: at(first)}, 2, "2 (starting or waiting)", "waits to join")
 }

@@ -1,0 +1,37 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/controller/access"
+	"yakt/integration/harness"
+)
+
+func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
+	const factsTag = 0x59414c // as released
+	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, cmdtest.WithAuthorizer, "-d", t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	tagsFor := func(from access.Caller) int {
+		req := client.NewDescribeQuorum()
+		req.UnknownTags.Set(factsTag, []byte{1})
+		req.UnknownTags.Set(client.StopsTag, nil)
+		finish, _ := n.Begin(t.Context(), from, req)
+		resp, _ := finish()
+		return resp.(*kmsg.DescribeQuorumResponse).UnknownTags.Len()
+	}
+	harness.Eventually(t, time.Minute, "a controller gets both fields", func() error {
+		if got := tagsFor(access.Caller{Internal: true}); got != 2 {
+			return fmt.Errorf("it gets %d", got)
+		}
+		return n.Ready()
+	})
+	if got := tagsFor(access.Caller{Principal: "User:nobody"}); got != 0 {
+		t.Errorf("a caller without permissions gets %d fields", got)
+	}
+}
