@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
 
@@ -158,6 +159,8 @@ func (c *schemas) of(t reflect.Type) schema {
 		return v.schema()
 	case *records.UUID:
 		return schema{Type: types{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}
+	case *health.State:
+		return schema{Type: types{"string"}, Enum: stateNames()}
 	case *time.Time:
 		return schema{Type: types{"string"}, Format: "date-time"}
 	case json.Marshaler:

@@ -6,6 +6,7 @@
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
 //	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	status.go past.go  /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
+//	v1states.go        the state of a topic, and the filters of their list
 //	pages.go           paging and search for their lists
 //	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1
@@ -37,6 +38,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -150,6 +152,8 @@ type Server struct {
 	origins  *http.CrossOriginProtection
 	counters counters
 	bodies   *semaphore.Weighted // MaxBodiesBytes
+
+	lastSurvey atomic.Pointer[survey]
 
 	ctx      context.Context // parent of each request's context; ends when Shutdown stops waiting
 	cancel   context.CancelFunc

@@ -68,12 +68,13 @@ func (p topicPageJSON) names() (all []string) {
 func TestV1Reads(t *testing.T) {
 	const (
 		topic = `"name":"a<b","topicId":"EAAAAAAAAAAAAAAAAAAABQ","internal":false,"numPartitions":2,
-			"replicationFactor":1,"offlinePartitions":1,"underReplicatedPartitions":1`
+			"replicationFactor":1,"offlinePartitions":1,"underReplicatedPartitions":1,
+			"state":"offline","partitionsInState":1`
 		broker = `"brokerId":101,"state":"fenced","rack":"left","numReplicas":2,"numLeaders":1,
 			"endpoints":[{"name":"PLAINTEXT","host":"127.0.0.1","port":9092,"securityProtocol":"PLAINTEXT"}]`
 		brokers = `{"offset":17,"total":1,"next":null,"totalReplicas":2,"totalLeaders":1,"brokers":[{` + broker + `}]}`
 		detail  = `{` + topic + `,"offset":17,"configs":{"retention.ms":"1000"},
-			"partitions":[{` + partition0 + `},{` + partition1 + `}]}`
+			"partitions":[{"state":"uncertain",` + partition0 + `},{"state":"offline",` + partition1 + `}]}`
 	)
 	s := serverOf(&fakeController{image: fullImage()})
 	for path, want := range map[string]string{
@@ -94,6 +95,7 @@ func TestV1Reads(t *testing.T) {
 		"/v1/topics/none": 404, "/v1/topics/a%3Cb%2F": 404, "/v1/brokers/7": 404, "/v1/brokers/one": 400,
 		"/v1/topics?limit=0": 400, "/v1/topics?limit=-1": 400, "/v1/topics?limit=": 400, "/v1/topics?page=2": 400,
 		"/v1/topics?limit=99999999999999999999x": 400, "/v1/brokers?after=x": 400, "/get_metadata/": 404,
+		"/v1/topics?state=": 400, "/v1/topics?state=ok,bad": 400, "/v1/topics?broker=-1": 400,
 	} {
 		t.Run(path, func(t *testing.T) { checkProblem(t, get(s, path), status) })
 	}

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
 
@@ -19,7 +20,7 @@ func (s *Server) topicRoutes() []route {
 	return []route{{
 		method: "GET", pattern: "/v1/topics", summary: "List topics",
 		description: "The list and its totals have only the topics that the caller may describe, sorted by name.",
-		parameters:  pageParameters("A part of the name.", stringSchema()),
+		parameters:  append(pageParameters("A part of the name.", stringSchema()), topicFilterParameters()...),
 		read:        s.listTopics, responses: jsonOf[topicPageJSON](),
 	}, {
 		method: "POST", pattern: "/v1/topics", summary: "Create a topic",
@@ -55,12 +56,16 @@ type topicSummaryJSON struct {
 	ReplicationFactor         int          `json:"replicationFactor" doc:"Of the first partition."`
 	OfflinePartitions         int          `json:"offlinePartitions" doc:"They have no leader."`
 	UnderReplicatedPartitions int          `json:"underReplicatedPartitions" doc:"Their ISR lacks a replica."`
+
+	State             health.State `json:"state" doc:"That of its worst partition, as in /v1/why."`
+	PartitionsInState int          `json:"partitionsInState"`
 }
 
-func toTopicSummary(t *image.Topic) topicSummaryJSON {
+func toTopicSummary(t *image.Topic, state stateOf) topicSummaryJSON {
 	j := topicSummaryJSON{
 		Name: t.Name, TopicID: t.ID, Internal: image.InternalTopic(t.Name), NumPartitions: t.NumPartitions(),
 	}
+	j.State, j.PartitionsInState = state.worst(t)
 	for id, p := range t.Partitions() {
 		factor := len(p.Replicas) - len(p.Adding) // as in Kafka, a reassignment does not raise it yet
 		if id == 0 {
@@ -76,24 +81,31 @@ func toTopicSummary(t *image.Topic) topicSummaryJSON {
 	return j
 }
 
-// listTopics returns one page. It looks at the name of each topic, but only at the partitions of
-// the page.
+// listTopics returns one page. It looks at the name of each topic. Without a filter, it only looks at
+// the partitions of the page.
 func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	asked, p := parsePage(r)
 	if p != nil {
 		return p
 	}
-	visible := s.viewer(r)
+	filter, p := parseTopicFilter(r)
+	if p != nil {
+		return p
+	}
+	visible, state, err := s.judging(r)
+	if err != nil {
+		return err
+	}
 	page := topicPageJSON{pageJSON: pageJSON{Offset: visible.image.EndOffset()}}
 	inTurn(func() {
 		for t := range visible.image.Topics() {
-			if !asked.matches(t.Name) || !visible.topic(t.Name) {
+			if !asked.matches(t.Name) || !visible.topic(t.Name) || !filter.selects(t, state) {
 				continue
 			}
 			page.Total++
 			page.TotalPartitions += t.NumPartitions()
 			if len(page.Topics) <= asked.limit && t.Name > asked.after {
-				page.Topics = append(page.Topics, toTopicSummary(t))
+				page.Topics = append(page.Topics, toTopicSummary(t, state))
 			}
 		}
 	})
@@ -105,7 +117,12 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 // topicDetailJSON is what readTopic streams.
 type topicDetailJSON struct {
 	topicHeadJSON
-	Partitions []partitionJSON `json:"partitions"`
+	Partitions []judgedPartitionJSON `json:"partitions"`
+}
+
+type judgedPartitionJSON struct {
+	partitionJSON
+	State health.State `json:"state" doc:"As in /v1/why."`
 }
 
 type topicHeadJSON struct {
@@ -115,15 +132,28 @@ type topicHeadJSON struct {
 }
 
 func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
-	visible := s.viewer(r)
-	t, p := s.topicNamed(r, visible.image, parameter(r, "name"))
+	name := parameter(r, "name")
+	if p := s.needs(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
+		return p
+	}
+	visible, state, err := s.judging(r)
+	if err != nil {
+		return err
+	}
+	t, p := s.topicNamed(r, visible.image, name)
 	if p != nil {
 		return p
 	}
 	stream(w, func(o *objectWriter) {
 		configs := visible.configsOf(visible.image, image.ConfigTopic, t.Name)
-		o.fields(topicHeadJSON{toTopicSummary(t), visible.image.EndOffset(), configs})
-		list(o, "partitions", partitionsOf(t))
+		o.fields(topicHeadJSON{toTopicSummary(t, state), visible.image.EndOffset(), configs})
+		list(o, "partitions", func(yield func(judgedPartitionJSON) bool) {
+			for id, p := range t.Partitions() {
+				if !yield(judgedPartitionJSON{toPartition(id, &p), state(t, id, &p)}) {
+					return
+				}
+			}
+		})
 	})
 	return nil
 }

@@ -150,6 +150,63 @@ func TestPageShowsAKilledBrokerAndKeepsItsUsersPlace(t *testing.T) {
 		".every(e => e.scrollWidth <= e.clientWidth)", "true")
 }
 
+func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t, "--override", "broker.session.timeout.ms=3600000")
+	send := func(method, path, body string) {
+		t.Helper()
+		resp, err := y.Do(method, path, strings.NewReader(body))
+		if err != nil || resp.Body.Close() != nil || resp.StatusCode >= http.StatusMultipleChoices {
+			t.Fatal(path, resp, err)
+		}
+	}
+	register(t, y, 101, "left")
+	register(t, y, 102, "right")
+	send("POST", "/v1/topics", `{"name":"orders","replicationFactor":2,"configs":{"min.insync.replicas":2}}`)
+	send("POST", "/v1/topics", `{"name":"logs","replicationFactor":2}`)
+	ask(t, y, "test", topics(101, "payments"))
+	send("PUT", "/broker_registration_change", `{"brokerId":102,"fenced":true}`)
+	vanishing := harness.StartFakeBroker(t, y, 103)
+	ask(t, y, "test", topics(103, "visits"))
+
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitText(t, `#topics [data-key="orders"]`, "1 below min ISR")
+	c.waitText(t, `#topics [data-key="logs"]`, "1 under-replicated")
+	const green, listed = `'#brokers tr:has(.badge.ok)'`, `'#topics tbody tr'`
+	keys := func(selector string) string {
+		return "[...document.querySelectorAll(" + selector + ")].map(e => e.dataset.key).join()"
+	}
+	c.waitFor(t, keys(green), "101,103")
+	vanishing.Stop() // it stays unfenced, and in its ISR
+	c.waitFor(t, keys(green), "101")
+	choose := func(state string) {
+		c.run(t, "document.getElementById('topics-state').value = '"+state+"'")
+		c.run(t, "document.getElementById('topics-state').dispatchEvent(new Event('change'))")
+	}
+	choose("trouble")
+	c.waitFor(t, keys(listed), "logs,orders,visits")
+	choose("below-min-isr")
+	c.waitFor(t, keys(listed)+" + location.search", "orders?state=below-min-isr")
+
+	c.run(t, `document.querySelector('#brokers [data-key="102"] a').click()`)
+	c.waitText(t, "#broker", "Broker 102", "Fenced", "right", "PARTITIONS_BELOW_MIN_ISR", "Can it stop?")
+	c.waitFor(t, keys(`'#broker tbody tr'`), "logs,orders")
+	c.run(t, `document.querySelector('#broker [data-key="orders"] a').click()`)
+	c.waitText(t, "#topic", "orders", "Below min ISR")
+	c.waitFor(t, "document.getElementById('broker').open + location.search", "false?state=below-min-isr&show=orders")
+
+	// The only log directory of a replica fails, and its broker stays unfenced.
+	register(t, y, 104, "left")
+	send("PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["1GgEfXkLRLKbSvP2HECzhQ"]}`)
+	ask(t, y, "test", topics(104, "files"))
+	send("PUT", "/broker_registration_change", `{"brokerId":104,"logDirs":["2GgEfXkLRLKbSvP2HECzhQ"]}`)
+	c.open(t, "http://"+y.Addr+"/?node=7")
+	c.waitText(t, `#brokers [data-key="104"]`, "Failed disk")
+	c.waitText(t, "#broker", "Broker 7 is not registered")
+}
+
 func TestPageShowsStrangersTextAsText(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
@@ -167,8 +224,9 @@ func TestPageShowsStrangersTextAsText(t *testing.T) {
 	c.waitText(t, "#events .event", "Topic streamed was created", `\u{202e}`+markup)
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
 
-	c.open(t, page+"?"+url.Values{"show": {markup}, "search": {markup}, "principal": {markup}}.Encode())
+	c.open(t, page+"?"+url.Values{"show": {markup}, "search": {markup}, "node": {markup}, "principal": {markup}}.Encode())
 	c.waitText(t, "#topic", markup, "not a valid topic name")
+	c.waitText(t, "#broker", markup, "not a broker id")
 	c.waitText(t, "#events", "No event matches")
 	c.waitFor(t, "document.querySelectorAll('img, b').length", "0")
 

@@ -1,4 +1,4 @@
-// Keeps the search, the filters and the open topic in the query of the page's address, so that a
+// Keeps the search, the filters and the open topic or broker in the query of the page's address, so that a
 // link, a reload and the back button all work.
 
 import { h } from './dom.js';
@@ -40,7 +40,8 @@ const notify = () => watchers.forEach((check) => check());
 // link returns a link that changes parameters.
 export const link = (values, ...children) => h('a', { href: `?${new URLSearchParams(values)}` }, children);
 
-export const topicLink = (name) => link({ show: name }, name);
+// topicLink opens a topic in place of an open broker.
+export const topicLink = (name, text = name) => link({ show: name, node: '' }, text);
 
 // bind keeps a field and the parameter of its name equal.
 export function bind(field) {

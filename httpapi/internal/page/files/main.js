@@ -1,7 +1,8 @@
 // Asks for the cluster's health, shows the verdict, and tells the other parts when to refresh.
 
 import { askForCredentials, get, noAnswer, Poller } from './api.js';
-import { brokers, showChecks, showControllers } from './cluster.js';
+import { broker, brokers, showAccounts } from './brokers.js';
+import { showChecks, showControllers } from './cluster.js';
 import { byId, h, set, show } from './dom.js';
 import { nodeChanged } from './history.js';
 import { showTrouble } from './partitions.js';
@@ -37,10 +38,13 @@ const health = new Poller({
     showChecks(report);
     showTrouble(report);
     showControllers(report);
-    const now = { offset: report?.offset, status: problem?.status, outdated };
+    showAccounts(report);
+    // The state of a topic also changes without a record, when a broker falls silent.
+    const content = JSON.stringify([report?.offset, report?.brokers.map((b) => b.reason)]);
+    const now = { content, status: problem?.status, outdated };
     const changed = now.status !== seen.status || now.outdated !== seen.outdated;
     if (changed) nodeChanged(outdated);
-    if (changed || now.offset !== seen.offset) [brokers, topics, topic].forEach((poller) => poller.soon());
+    if (changed || now.content !== seen.content) [brokers, broker, topics, topic].forEach((poller) => poller.soon());
     seen = now;
   },
 });
@@ -109,8 +113,8 @@ function totals({ controllers, counts }) {
   const total = (name, value, of) => h('div', null, h('dt', null, name),
     h('dd', null, number(value), of !== undefined && h('span', null, ` of ${number(of)}`)));
   return h('dl.totals', null,
-    total('Controllers up', controllers.filter((c) => c.reachable).length, controllers.length),
-    total('Brokers active', counts.activeBrokers, counts.brokers),
+    total('Controllers serving', controllers.filter((c) => c.state === 'serves').length, controllers.length),
+    total('Brokers serving', counts.activeBrokers, counts.brokers),
     total('Partitions in sync', counts.partitions - counts.troubled, counts.partitions),
     total('Topics', counts.topics));
 }

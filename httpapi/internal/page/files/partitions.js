@@ -4,15 +4,22 @@ import { topicLink } from './address.js';
 import { byId, h, show } from './dom.js';
 import { badge, empty, heading, number, prose, time } from './parts.js';
 
-const states = {
-  offline: 'Offline',
-  'below-min-isr': 'Below min ISR',
-  'reassignment-stuck': 'Stuck',
-  'under-replicated': 'Under-replicated',
-  reassigning: 'Reassigning',
+// states has the tone and the name of each state of a partition, the worst first.
+export const states = {
+  offline: ['failure', 'Offline'],
+  'below-min-isr': ['failure', 'Below min ISR'],
+  'reassignment-stuck': ['warning', 'Stuck'],
+  'under-replicated': ['warning', 'Under-replicated'],
+  uncertain: ['warning', 'Uncertain'],
+  reassigning: ['note', 'Reassigning'],
+  ok: ['ok', 'In sync'],
 };
 
-export const stateBadge = ({ severity, state }) => badge(severity === 'ok' ? 'note' : severity, states[state] ?? state);
+// stateBadge shows the state of a partition, or of a topic with the number of its worst partitions.
+export function stateBadge({ state, partitionsInState: n }) {
+  const [tone, name] = states[state] ?? ['unknown', state];
+  return badge(tone, n && state !== 'ok' ? `${number(n)} ${name[0].toLowerCase()}${name.slice(1)}` : name);
+}
 
 export function showTrouble(report) {
   const [listed, total] = [report?.partitions ?? [], report?.counts.troubled ?? 0];

@@ -39,6 +39,8 @@ export const badge = (tone, text) => h('span', { class: `badge ${tone}` }, text)
 export const heading = (title, remark) =>
   h('div.heading', null, h('h2', null, title), remark && h('span.faint', null, remark));
 
+export const section = (title, ...content) => h('section', { key: title }, h('h3', null, title), content);
+
 export const empty = (...text) => h('p.empty', null, text);
 
 // notice says why a section lacks its content or is out of date.

@@ -1,39 +1,43 @@
 // Shows one page of the topics, and one topic in a dialog. The node searches and pages, so the size
 // of the cluster does not matter here.
 
-import { bind, change, parameter, topicLink, watch } from './address.js';
+import { bind, parameter, topicLink, watch } from './address.js';
 import { get, Poller, Problem } from './api.js';
 import { byId, h, show } from './dom.js';
-import { findings, stateBadge } from './partitions.js';
-import { badge, count, empty, facts, ids, notice, number, Pager, plain, table, visible } from './parts.js';
+import { drawer } from './drawer.js';
+import { findings, stateBadge, states } from './partitions.js';
+import { count, empty, facts, ids, notice, number, Pager, plain, section, table, visible } from './parts.js';
 
 const pager = new Pager(byId('topics'), 15, () => topics.now());
+const troubles = Object.keys(states).filter((state) => ['failure', 'warning'].includes(states[state][0]));
 
 export const topics = new Poller({
   every: 15000,
-  load: (signal) => get('v1/topics', { search: parameter('search'), ...pager.query }, signal),
+  load(signal) {
+    const state = parameter('state') === 'trouble' ? troubles.join() : parameter('state');
+    return get('v1/topics', { search: parameter('search'), state, ...pager.query }, signal);
+  },
   show({ value: page, problem }) {
-    const searching = parameter('search') !== '';
+    const searching = parameter('search') + parameter('state') !== '';
     show(byId('topics-total'), page?.total > 0 && `${number(page.total)}${searching ? ' found' : ''}`);
     show(byId('topics-list'), notice(problem, page), page && [
       page.total === 0 && empty(searching ? 'No topic matches.' : 'There is no topic, or none that you may describe.'),
-      page.total > 0 && table(['Topic.text', 'State', 'Partitions.number', 'Replication factor.number.wide'],
-        page.topics.map((t) => [
-          t.name, [topicLink(t.name), t.internal && h('span.faint', null, ' internal')], state(t),
-          number(t.numPartitions), t.replicationFactor,
-        ])),
+      page.total > 0 && topicTable(page.topics),
       pager.buttons(page),
     ]);
   },
 });
 
-function state({ offlinePartitions: offline, underReplicatedPartitions: under }) {
-  if (offline > 0) return badge('failure', `${number(offline)} offline`);
-  return under > 0 ? badge('warning', `${number(under)} under-replicated`) : badge('ok', 'In sync');
-}
+export const topicTable = (all) => table(['Topic.text', 'State', 'Partitions.number', 'Replication factor.number.wide'],
+  all.map((t) => [
+    t.name, [topicLink(t.name), t.internal && h('span.faint', null, ' internal')], stateBadge(t),
+    number(t.numPartitions), t.replicationFactor,
+  ]));
 
+byId('topics-state').append(...Object.entries(states).map(([value, [, name]]) => h('option', { value }, name)));
+bind(byId('topics-state'));
 bind(byId('search'));
-watch(['search'], () => {
+watch(['search', 'state'], () => {
   pager.reset();
   topics.now();
 });
@@ -70,12 +74,10 @@ function describe({ detail, why }) {
   const configs = Object.entries(detail.configs ?? {});
   const { limit, after: first = 0 } = partitionPager.query;
   const total = detail.partitions.length;
-  const explained = new Map(why.partitions.map((p) => [p.partition, p]));
-  const section = (title, ...content) => h('section', { key: title }, h('h3', null, title), content);
   return [
     why.stale && h('p.notice', null, 'This node may lack the newest metadata.'),
     facts([
-      ['State', state(detail)], ['Partitions', number(detail.numPartitions)],
+      ['State', stateBadge(detail)], ['Partitions', number(detail.numPartitions)],
       ['Replication factor', detail.replicationFactor], ['Topic id', h('span.code', null, detail.topicId)],
     ]),
     (why.problem || why.total > 0) && section('Why', notice(why.problem),
@@ -86,33 +88,17 @@ function describe({ detail, why }) {
     section('Partitions',
       table(['Partition', 'State', 'Leader', 'Replicas.text', 'ISR.text'],
         detail.partitions.slice(first, first + limit).map((p) => [
-          p.partitionId, p.partitionId,
-          explained.has(p.partitionId) ? stateBadge(explained.get(p.partitionId)) : partitionState(p),
-          p.leader < 0 ? 'none' : p.leader, ids(p.replicas), ids(p.isr),
+          p.partitionId, p.partitionId, stateBadge(p), p.leader < 0 ? 'none' : p.leader, ids(p.replicas), ids(p.isr),
         ])),
       partitionPager.buttons({ total, next: first + limit < total ? first + limit : null })),
   ];
 }
 
-// partitionState is for a partition that the node has not explained.
-function partitionState({ leader, replicas, isr }) {
-  if (leader < 0) return badge('failure', 'Offline');
-  return isr.length < replicas.length ? badge('warning', 'Under-replicated') : badge('ok', 'In sync');
-}
-
-watch(['show'], () => {
-  const name = parameter('show');
+drawer(dialog, 'show', (name) => {
   topic.value = topic.problem = null;
   partitionPager.reset();
   show(byId('topic-name'), visible(name));
   byId('topic-history').href = `?${new URLSearchParams({ topic: name, show: '' })}#history`;
   showTopic(topic);
   topic.now();
-  if (name === '') dialog.close();
-  else if (!dialog.open) dialog.showModal();
 });
-dialog.addEventListener('close', () => dialog.open || parameter('show') === '' || change({ show: '' }, { step: true }));
-dialog.addEventListener('mousedown', (event) => {
-  if (event.target === dialog && event.clientX < dialog.getBoundingClientRect().left) dialog.close();
-});
-byId('topic-close').addEventListener('click', () => dialog.close());

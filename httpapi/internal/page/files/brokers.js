@@ -1,0 +1,128 @@
+// Shows the brokers, and one of them in a drawer. Whether a broker serves comes from the report of
+// the cluster's health, because the metadata only knows whether it is fenced.
+
+import { link, parameter } from './address.js';
+import { get, Poller, Problem } from './api.js';
+import { checkRows, nodeBadge } from './cluster.js';
+import { byId, h, show } from './dom.js';
+import { drawer } from './drawer.js';
+import {
+  badge, capitalized, empty, facts, notice, number, Pager, plain, section, table, visible,
+} from './parts.js';
+import { topicTable } from './topics.js';
+
+let report = null;
+let accounts = new Map();
+
+// showAccounts takes the latest report of the cluster's health, or null.
+export function showAccounts(latest) {
+  report = latest;
+  accounts = new Map(report?.brokers.map((b) => [b.id, b]));
+  showBrokers(brokers);
+  showBroker(broker);
+}
+
+// accountOf lets the metadata speak for a broker that the report lacks, or that has stopped since.
+function accountOf({ brokerId, state }) {
+  const account = accounts.get(brokerId);
+  if (state !== 'active' && account?.state !== 'does-not-serve') return { state: 'does-not-serve', reason: state };
+  return account ?? { state: 'unknown', reason: 'unknown' };
+}
+
+const pager = new Pager(byId('brokers'), 24, () => brokers.now());
+
+export const brokers = new Poller({
+  every: 15000,
+  load: (signal) => get('v1/brokers', pager.query, signal),
+  show: showBrokers,
+});
+
+function showBrokers({ value: page, problem }) {
+  show(byId('brokers-total'), page?.total > 0 && number(page.total));
+  show(byId('brokers-list'), notice(problem, page), page && [
+    page.total === 0 ? empty('No broker has registered yet.') : brokerTable(page),
+    pager.buttons(page),
+  ]);
+}
+
+function brokerTable({ brokers: all, totalReplicas, totalLeaders }) {
+  // Both columns have one scale, on which the largest share fills its bar.
+  const part = (n, total) => (total ? n / total : 0);
+  const most = Math.max(...all.flatMap((b) => [part(b.numReplicas, totalReplicas), part(b.numLeaders, totalLeaders)]));
+  const share = (n, total) => h('div.share', null,
+    h('meter', { value: part(part(n, total), most).toFixed(3), 'aria-hidden': 'true' }),
+    h('span', null, number(n), h('span.faint', null, ` · ${Math.round(100 * part(n, total))}%`)));
+  const racks = all.some((b) => b.rack);
+  return table(['Broker', 'State', `Address${racks ? ' and rack' : ''}.wide.text`, 'Replicas', 'Leaders'],
+    all.map((b) => [
+      b.brokerId, link({ node: b.brokerId }, b.brokerId), nodeBadge(accountOf(b), 'Active'),
+      [b.endpoints.slice(0, 1).map(address), b.rack && h('span.faint', null, ' · ', plain(b.rack))],
+      share(b.numReplicas, totalReplicas),
+      share(b.numLeaders, totalLeaders),
+    ]));
+}
+
+const address = ({ host, port }) => plain(host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
+
+const topicPager = new Pager(byId('broker'), 15, () => broker.now());
+
+export const broker = new Poller({
+  every: 15000,
+  async load(signal) {
+    const id = parameter('node');
+    if (id === '') return null;
+    if (!/^\d+$/.test(id)) throw new Problem(400, 'This is not a broker id.');
+    const optional = (path, query) => get(path, query, signal).catch((problem) => ({ problem }));
+    const [detail, stop, topics] = await Promise.all([
+      get(`v1/brokers/${id}`, {}, signal),
+      optional('v1/can-stop', { ids: id }),
+      optional('v1/topics', { broker: id, ...topicPager.query }),
+    ]);
+    return { detail, stop, topics };
+  },
+  show: showBroker,
+});
+
+function showBroker({ value, problem }) {
+  show(byId('broker-detail'), notice(problem, value), value && describe(value));
+}
+
+function describe({ detail: b, stop, topics }) {
+  const account = accountOf(b);
+  const concerns = ({ objects, steps }) => objects.some((o) => o.kind === 'broker' && o.name === `${b.brokerId}`) ||
+    steps.some((step) => step.kind === 'broker' && step.ids.includes(b.brokerId));
+  const checks = report?.checks.filter(concerns) ?? [];
+  const configs = Object.entries(b.configs ?? {});
+  const lines = (items) => items.length > 0 && items.map((item) => h('div', null, item));
+  return [
+    facts([
+      ['State', [nodeBadge(account, 'Active'), account.reason !== 'serving' && h('div.faint', null, account.detail)]],
+      ['Replicas', `${number(b.numReplicas)}, of which it leads ${number(b.numLeaders)}`],
+      ['Rack', b.rack && plain(b.rack)],
+      ['Listeners', lines(b.endpoints.map((e) => [plain(e.name), '://', address(e),
+        h('span.faint', null, ` · ${e.securityProtocol}`)]))],
+      ['Log directories', lines(b.logDirs.map((id) => [h('span.code', null, id),
+        b.cordonedLogDirs?.includes(id) && h('span.faint', null, ' · cordoned')]))],
+      ['Broker epoch', `${b.brokerEpoch}`],
+    ]),
+    checks.length > 0 && section('Checks', checkRows(checks)),
+    section('Can it stop?', notice(stop.problem), stop.answer && h('div.finding', null,
+      badge({ yes: 'ok', no: 'failure' }[stop.answer] ?? 'unknown', capitalized(stop.answer)),
+      h('div', null, [stop, ...stop.checks].map(({ summary }) => h('p', null, visible(summary)))))),
+    section('Topics', notice(topics.problem),
+      topics.total === 0 && empty('It has no replica, or none of a topic that you may describe.'),
+      topics.total > 0 && [topicTable(topics.topics), topicPager.buttons(topics)]),
+    section('Configs', configs.length > 0 ? facts(configs.map(([name, value]) => [plain(name), plain(value)])) :
+      empty(b.configs ? 'The broker has no dynamic configs.' : 'You may not describe the configs of this broker.')),
+  ];
+}
+
+brokers.now();
+drawer(byId('broker'), 'node', (id) => {
+  broker.value = broker.problem = null;
+  topicPager.reset();
+  show(byId('broker-name'), `Broker ${visible(id)}`);
+  byId('broker-history').href = `?${new URLSearchParams({ broker: id, node: '' })}#history`;
+  showBroker(broker);
+  broker.now();
+});

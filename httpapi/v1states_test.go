@@ -1,0 +1,58 @@
+package httpapi
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/httpapi/internal/health"
+	"yakt/records"
+)
+
+func TestTopicsHaveTheStateThatWhyGives(t *testing.T) {
+	change := func(name string, leader int32, isr ...int32) records.Record {
+		r := records.NewPartitionChange(topicID(name), 1)
+		r.Leader, r.ISR = leader, isr
+		return r
+	}
+	img := with(emptyImage(), slices.Concat(
+		[]records.Record{brokerIn(1, "a"), brokerIn(2, "a")},
+		[]records.Record{&records.RegisterBroker{BrokerID: 3, IncarnationID: id(3)}}, // it has a process
+		topicOn("below", 2, 1, 2), topicOn("fine", 2, 1, 2), topicOn("none", 2, 1, 2), topicOn("silent", 2, 1, 3),
+		topicOn("under", 2, 1, 2),
+		[]records.Record{
+			change("below", 1, 1), change("under", 1, 1), change("none", records.NoLeader, 1),
+			&records.Config{
+				ResourceType: image.ConfigTopic, ResourceName: "below", Name: "min.insync.replicas", Value: new("2"),
+			},
+		})...)
+	leader := MemberFacts{Node: &NodeFacts{Active: true, Brokers: map[int32]query.Account{
+		1: {Condition: query.Serving}, 2: {Condition: query.Serving}, 3: {Condition: query.Silent},
+	}}}
+	leader.Role, leader.Reachable, leader.CaughtUp = "leader", true, true
+	s := New(Config{Controller: &fakeController{image: img}, Facts: func(context.Context) (Facts, error) {
+		return Facts{Source: health.Source{Time: time.Now()}, Members: []MemberFacts{leader}}, nil
+	}})
+
+	for _, listed := range read[topicPageJSON](t, s, "/v1/topics").Topics {
+		why := read[Why](t, s, "/v1/why/"+listed.Name+"?partition=1").Partitions[0].State
+		detail := read[topicDetailJSON](t, s, "/v1/topics/"+listed.Name)
+		if listed.State != why || detail.State != why || detail.Partitions[1].State != why {
+			t.Errorf("%s is %s in the list, %s alone, and %s for why", listed.Name, listed.State, detail.State, why)
+		}
+	}
+	for query, want := range map[string]string{
+		"state=below-min-isr": "below", "state=under-replicated": "under", "state=uncertain": "silent", "state=ok": "fine",
+		"state=offline,below-min-isr": "below none", "state=offline,below-min-isr&search=o&limit=2": "below none",
+		"state=reassigning": "", "broker=3": "silent", "broker=2&state=ok,uncertain": "fine",
+	} {
+		page := read[topicPageJSON](t, s, "/v1/topics?"+query)
+		if got := strings.Join(page.names(), " "); got != want || page.Total != len(page.Topics) || page.Next != nil {
+			t.Errorf("%s finds %q of %d, want %q", query, got, page.Total, want)
+		}
+	}
+}
