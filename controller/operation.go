@@ -115,6 +115,7 @@ type author struct {
 	Principal string `json:"principal,omitempty"`
 	ClientID  string `json:"client,omitempty"`
 	Host      string `json:"host,omitempty"`
+	Via       string `json:"via,omitempty"`     // who claims to speak for the principal
 	Begin     int64  `json:"begin,omitempty"`   // offset where the metadata transaction of the records begins
 	More      bool   `json:"more,omitempty"`    // another step of the operation follows
 	Earlier   tally  `json:"earlier,omitzero"`  // in the last step: see authorOf
@@ -123,9 +124,13 @@ type author struct {
 
 // author returns the author of n records that the operation wrote.
 func (op *operation) author(n int) author {
-	return author{
-		Records: n, API: op.api(), Principal: op.caller.Principal, ClientID: op.caller.ClientID, Host: op.caller.Host,
+	from := op.caller
+	a := author{Records: n, API: op.api(), Principal: from.Principal, ClientID: from.ClientID, Host: from.Host}
+	anonymous := from.Principal == access.Anonymous && from.ForwarderPrincipal == access.Anonymous
+	if from.ForwarderPrincipal != "" && !anonymous {
+		a.Via = from.ForwarderPrincipal + " at " + from.Forwarder
 	}
+	return a
 }
 
 func encodeAuthors(a []author) []byte {
