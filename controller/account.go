@@ -173,6 +173,19 @@ func (c *Controller) condition(b *image.Broker, now time.Time) query.Condition {
 	return seen
 }
 
+// impaired is plan.View.Impaired. A broker that this node has merely not heard yet is not.
+func (c *Controller) impaired(id int32, now time.Time) bool {
+	b, ok := c.writer.head.Broker(id)
+	if !ok {
+		return false
+	}
+	switch c.condition(b, now) {
+	case query.Crashed, query.Disconnected, query.Silent, query.Lagging, query.KnowsLostRecords:
+		return true
+	}
+	return false
+}
+
 // BrokerAccounts returns the account of each registered broker, or nil unless this node is the
 // active controller.
 func (c *Controller) BrokerAccounts() map[int32]query.Account {

@@ -101,16 +101,6 @@ func (c *Controller) watchFetch(ctx context.Context, id int32) (wait context.Con
 	return ctx, func() {}
 }
 
-// impaired is plan.View.Impaired.
-func (c *Controller) impaired(id int32, now time.Time) bool {
-	b, ok := c.Image().Broker(id)
-	if !ok || b.Manual() {
-		return false
-	}
-	return c.early.detector != nil && c.early.detector.Crashed(id, b.Epoch) ||
-		!c.sessions.Alive(id, b.Epoch, now.Add(c.sessions.timeout/2))
-}
-
 // resumeEarlyFencing begins a term. The previous leader may just have fenced any of the fenced
 // brokers early. Otherwise they would get a full session now, so they count as fenced early now.
 func (c *Controller) resumeEarlyFencing(now time.Time) {

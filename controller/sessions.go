@@ -181,7 +181,9 @@ func (s *sessions) change(c *plan.SessionChange, end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.End {
-		if e := s.by[c.BrokerID]; e != nil && e.epoch == c.Epoch {
+		// The batch of this plan may get lost, and a crashed broker must then still keep its id.
+		_, awaited := s.awaited[c.BrokerID]
+		if e := s.by[c.BrokerID]; e != nil && e.epoch == c.Epoch && !awaited {
 			delete(s.by, c.BrokerID)
 		}
 		return

@@ -269,6 +269,21 @@ func TestSilentBrokerLeadsOnlyIfNoOtherCan(t *testing.T) {
 	})
 }
 
+func TestBrokerWithoutMetadataIsPassedOver(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
+		b.frozen.Store(true)
+		known := s.l.EndOffset() - 1
+		createOn(s.t, s.c, "orders", 11, 12, 13)
+		for range 15 {
+			s.run(time.Second, a, c)
+			b.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = known })
+		}
+		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+		s.wantLeader(13)
+	})
+}
+
 // startWithListeners returns a broker in service whose listeners are at the ports 1 to n.
 func (s *site) startWithListeners(n int) *brokerProcess {
 	b := s.newBroker(11, "")

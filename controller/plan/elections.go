@@ -249,12 +249,10 @@ func (c *partitionChange) keepEligible() {
 
 // elect returns the new leader, or NoLeader. unclean reports whether it may lack records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
-	if c.election == electPreferred && len(c.replicas) > 0 {
-		if first := c.replicas[0]; c.eligible(first) && c.view.doubts(first) == 0 {
-			return first, false
-		}
-	}
 	if c.eligible(c.old.Leader) {
+		if c.election == electPreferred && len(c.replicas) > 0 {
+			return c.view.bestLeader([]int32{c.replicas[0], c.old.Leader}, c.eligible), false
+		}
 		return c.old.Leader, false
 	}
 	if best := c.view.bestLeader(c.replicas, c.eligible); best != records.NoLeader {
