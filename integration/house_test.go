@@ -221,7 +221,7 @@ var mayImport = map[string][]string{
 	"integration/http":    {"records", "controller", "controller/image", "httpapi", "integration/harness"},
 	"integration/sim": {
 		"records", "controller", "controller/access", "controller/image", "controller/plan", "controller/query",
-		"integration/harness", "integration/linear/model",
+		"controller/events", "httpapi", "integration/harness", "integration/linear/model",
 	},
 	"integration/promises":     {"records", "controller/image", "integration/harness"},
 	"integration/linear/model": {},

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -25,6 +26,14 @@ type broker struct {
 	follower      follower
 	previousEpoch int64 // broker epoch of the last clean shutdown, or -1
 	emptyCopy     bool  // the operator deletes the copy of the log before the next start
+	storage       storage
+
+	restarted bool // by the log, see events.RiskOf
+
+	// Of the machine and its network.
+	powerless bool
+	starved   bool          // responses with records of the metadata log do not arrive, as with a wrong MTU
+	delay     time.Duration // of each message between the broker and a controller
 
 	// Of the process.
 	incarnation int // number of starts and stops
@@ -34,6 +43,8 @@ type broker struct {
 	caughtUp    bool
 	fenced      bool
 	stopping    bool          // the broker wants a controlled shutdown
+	downtime    time.Duration // after that shutdown; 0: a random time
+	frozen      bool          // the process stands still
 	silentUntil time.Duration // the broker sends nothing until then
 	cutUntil    time.Duration // it does not even fetch, and its listener seems to refuse
 	heartbeats  *conn
@@ -54,7 +65,7 @@ const (
 func newBroker(w *world, id int32) *broker {
 	b := &broker{w: w, id: id, dirs: newDirectories(w), previousEpoch: -1, follower: newFollower()}
 	b.fetchVersion = int16(17 + w.rand.IntN(2))
-	b.after(w.between(0, 500*time.Millisecond), b.start)
+	b.after(w.between(0, w.pace.boot), b.start)
 	return b
 }
 
@@ -62,7 +73,11 @@ func newBroker(w *world, id int32) *broker {
 func (b *broker) after(d time.Duration, run func()) {
 	incarnation := b.incarnation
 	b.w.after(d, func() {
-		if b.incarnation == incarnation {
+		switch {
+		case b.incarnation != incarnation:
+		case b.frozen:
+			b.after(b.w.pace.fastHeartbeat, run)
+		default:
 			run()
 		}
 	})
@@ -82,7 +97,9 @@ func (b *broker) start() {
 	w := b.w
 	b.incarnation++
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
+	b.powerless, b.downtime = false, 0
 	b.dirs.mount(w)
+	b.storage.reopen()
 	if b.emptyCopy {
 		b.follower, b.emptyCopy = newFollower(), false
 	}
@@ -90,12 +107,17 @@ func (b *broker) start() {
 	b.caughtUp, b.fenced, b.stopping, b.busy, b.silentUntil = false, true, false, false, 0
 	b.heartbeats = newConn(w, fmt.Sprintf("broker-%d.%d", b.id, b.incarnation))
 	b.changes = newConn(w, fmt.Sprintf("changes-%d.%d", b.id, b.incarnation))
+	b.heartbeats.delay, b.changes.delay = &b.delay, &b.delay
 	if b.follower.stranded != 0 {
 		b.changes.history--
 	}
-	b.node = int32(1 + w.rand.IntN(3))
+	b.node = int32(w.upTo(3))
 	w.tracef("broker %d: starts, process %x", b.id, b.processID[:4])
 	b.register()
+	if w.ledger != nil {
+		b.fetchAndWait()
+		return
+	}
 	b.fetchLoop()
 	b.changeLoop()
 }
@@ -106,11 +128,16 @@ func (b *broker) stop(clean bool, down time.Duration) {
 	b.previousEpoch = -1
 	if clean {
 		b.previousEpoch = b.epoch
+		b.storage.flush()
+	}
+	if b.state != brokerDown {
+		b.w.life(b.processID).ended = b.w.now
+		b.noteVanished()
 	}
 	if b.id%5 != 0 { // the machine of that broker vanishes, and its connection stays open
 		b.disconnect()
 	}
-	b.connection = nil
+	b.connection, b.frozen = nil, false
 	b.incarnation++
 	b.state = brokerDown
 	b.after(down, b.start)
@@ -194,7 +221,7 @@ func (b *broker) heartbeat() {
 			return
 		case r.ShouldShutdown:
 			w.count("controlled shutdowns")
-			b.stop(true, w.between(100*time.Millisecond, 2*time.Second))
+			b.stop(true, cmp.Or(b.downtime, w.between(100*time.Millisecond, 2*time.Second)))
 			return
 		}
 		b.caughtUp, b.fenced = b.caughtUp || r.IsCaughtUp, r.IsFenced

@@ -16,6 +16,7 @@ type conn struct {
 	w           *world
 	name        string
 	lastArrival time.Duration
+	delay       *time.Duration // of the client's network, or nil
 	sent        int
 	history     uint64 // number of the earliest history that the client may know
 	// lastAnswered has the serial of the last request that each process answered. NOT_CONTROLLER
@@ -67,7 +68,11 @@ func (c *conn) send(n *node, req kmsg.Request, reply func(kmsg.Response)) *call 
 		return k
 	}
 	w.calls = append(w.calls, k)
-	c.lastArrival = max(c.lastArrival+1, w.now+w.between(100*time.Microsecond, 2*time.Millisecond))
+	arrival := w.now + w.between(100*time.Microsecond, 2*time.Millisecond)
+	if c.delay != nil {
+		arrival += *c.delay
+	}
+	c.lastArrival = max(c.lastArrival+1, arrival)
 	n.after(c.lastArrival-w.now, k.submit)
 	return k
 }
@@ -194,6 +199,9 @@ func (r *retriedCall) retry(last *node) {
 	*r.node = last.leader.id
 	if last.leader.id < 0 || w.chance(0.3) {
 		*r.node = w.randomAddress().id
+	}
+	if n := w.leader(); w.steady && n != nil { // as a broker learns it from its Fetches
+		*r.node = n.id
 	}
 	if r.tries == 1 {
 		r.done(nil)

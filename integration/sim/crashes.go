@@ -20,12 +20,18 @@ import (
 var crashFaults = []fault{
 	{"the connections of a broker end", 1500 * time.Millisecond, func(w *world) {
 		if b := w.randomBroker(); b.state == brokerRunning && b.connection != nil {
-			b.disconnect()
-			b.cutUntil = w.now + w.between(0, w.pace.session/2)
-			b.silentUntil = max(b.silentUntil, b.cutUntil)
-			w.tracef("broker %d: has no connections until %v", b.id, b.cutUntil)
+			b.cutOff(w.between(0, w.pace.session/2))
 		}
 	}},
+}
+
+// cutOff ends the connections of a broker to the controllers. For some time it opens no others, and
+// its listener refuses them.
+func (b *broker) cutOff(d time.Duration) {
+	b.disconnect()
+	b.cutUntil = b.w.now + d
+	b.silentUntil = max(b.silentUntil, b.cutUntil)
+	b.w.tracef("broker %d: has no connections until %v", b.id, b.cutUntil)
 }
 
 // rarity multiplies the time between two faults of a kind. A controller guesses little in its first
@@ -60,6 +66,7 @@ const stranger = "stranger-"
 type connection struct {
 	ctx context.Context
 	end context.CancelFunc
+	to  processKey // see fetchAndWait
 }
 
 func (b *broker) connect() context.Context {
@@ -71,12 +78,22 @@ func (b *broker) connect() context.Context {
 }
 
 func (b *broker) disconnect() {
-	if b.connection != nil {
-		b.connection.end()
-		b.connection = nil
+	c := b.connection
+	if c == nil {
+		return
+	}
+	b.connection = nil
+	b.noteVanished()
+	end := func() {
+		c.end()
 		if n := b.w.leader(); n != nil {
 			n.tickSoon()
 		}
+	}
+	if b.w.ledger == nil {
+		end()
+	} else {
+		b.w.after(b.latency(), end) // after the requests that are on their way
 	}
 }
 
@@ -92,6 +109,7 @@ type guesses struct {
 	lastBroker        int32 // fenced early
 	lastAt            time.Duration
 	lastTick          time.Duration
+	watchesUntil      time.Duration // a Fetch may be the proof that a fencing waits for
 	awaitsUntil       time.Duration // unclean elections may wait until a tick after this time; 0: they may not
 }
 
@@ -99,9 +117,9 @@ func newGuesses() guesses {
 	return guesses{accepted: map[int32]bool{}, refused: map[int32]bool{}, fenced: map[registration]bool{}}
 }
 
-// prober returns controller.Config.ProbeBroker. In some simulations, early fencing is off.
+// prober returns controller.Config.ProbeBroker.
 func (n *node) prober() func(context.Context, string, func(string, error)) {
-	if n.w.seed%5 == 0 && !n.w.calm() {
+	if n.w.lateFencing {
 		return nil
 	}
 	return func(_ context.Context, addr string, done func(string, error)) {
@@ -114,18 +132,24 @@ func (n *node) prober() func(context.Context, string, func(string, error)) {
 			b := w.brokers[i]
 			var err error
 			switch {
-			case !w.faultsOver && w.chance(0.5):
+			case w.ledger == nil && !w.faultsOver && w.chance(0.5):
 				err = []error{nil, os.ErrDeadlineExceeded, syscall.ECONNREFUSED, syscall.ECONNREFUSED}[w.rand.IntN(4)]
+			case b.powerless:
+				err = os.ErrDeadlineExceeded
 			case b.state == brokerDown, w.now < b.cutUntil:
 				err = syscall.ECONNREFUSED
 			}
 			w.tracef("node %d: probes broker %d: %v", n.id, b.id, err)
 			switch g := &n.guesses; {
 			case err == nil:
-				g.accepted[b.id] = true
+				g.accepted[b.id], w.life(b.processID).reachedIn = true, n.term
 			case err == syscall.ECONNREFUSED && g.accepted[b.id]:
 				g.refused[b.id] = true
 				n.mayAwait()
+				if w.ledger != nil {
+					g.watchesUntil = w.now + w.pace.session/4
+					n.after(3*time.Millisecond, n.answerWaitingFetches)
+				}
 			}
 			done(addr, err)
 			n.tickSoon()
@@ -164,11 +188,13 @@ func (n *node) checkEarlyFencing(key registration, inTransaction bool) {
 	}
 	g.fenced[key], g.lastBroker, g.lastAt = true, key.broker, w.now
 	w.count("brokers fenced early")
-	b := w.brokers[key.broker-w.brokers[0].id]
-	w.after(w.between(0, w.pace.session/10), func() { n.sendStranger(b) })
+	b := w.broker(key.broker)
+	if w.ledger == nil {
+		w.after(w.between(0, w.pace.session/10), func() { n.sendStranger(b) })
+	}
 	if b.state == brokerRunning && b.epoch == key.epoch {
 		w.count("running brokers fenced early")
-		if !w.faultsOver && w.chance(0.4) { // a supervisor takes it for dead, too
+		if w.ledger == nil && !w.faultsOver && w.chance(0.4) { // a supervisor takes it for dead, too
 			b.stop(false, w.between(0, w.pace.session/2))
 		}
 	}

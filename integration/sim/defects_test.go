@@ -119,6 +119,42 @@ var defects = []struct {
 		Old:  "const maxAhead = 10 * time.Second",
 		New:  "const maxAhead = 10_000 * time.Hour",
 	}, "timestamps-return-to-the-clock"},
+	{harness.Defect{
+		Name: "trust-any-successor", // early fencing hands a partition to a broker that may be dead
+		File: "controller/plan/crashes.go",
+		Old:  "!v.survived(broker) || !c.canLead(broker)",
+		New:  "!c.canLead(broker)",
+	}, "deaths-keep-their-order"},
+	{harness.Defect{
+		Name: "hide-last-leader", // the election of the last known leader has no event
+		File: "controller/events/risk.go",
+		Old:  "return LastKnownLeader",
+		New:  `return ""`,
+	}, "lost-records-have-an-event"},
+	{harness.Defect{
+		Name: "ignore-lag", // a broker serves although it gets no metadata
+		File: "controller/account.go",
+		Old:  "return query.Lagging",
+		New:  "return query.Serving",
+	}, "ok-means-it-works"},
+	{harness.Defect{
+		Name: "ignore-crash", // a broker that has crashed serves until it is fenced
+		File: "controller/account.go",
+		Old:  "seen = query.Crashed",
+		New:  "seen = query.Serving",
+	}, "ok-means-it-works"},
+	{harness.Defect{
+		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
+		File: "httpapi/internal/health/why.go",
+		Old:  "needed = slices.Concat(waits, p.LastKnownELR)",
+		New:  "needed = waits[:1]",
+	}, "remedies-end-their-checks"},
+}
+
+// scenarioOf has the scenario that is meant to break an invariant, unless that is Chaos.
+var scenarioOf = map[string]Scenario{
+	"deaths-keep-their-order": Outages, "lost-records-have-an-event": Outages,
+	"ok-means-it-works": Judgements, "yes-means-no-harm": Judgements, "remedies-end-their-checks": Judgements,
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
@@ -151,8 +187,9 @@ func TestDefectsAreCaught(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			test := tests[scenarioOf[d.invariant]]
 			for done := 0; done < defaultSeeds; {
-				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^TestSeeds$", ".",
+				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^"+test+"$", ".",
 					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defaultSeeds-done)).CombinedOutput()
 				if err == nil {
 					break

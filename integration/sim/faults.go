@@ -177,7 +177,12 @@ func (w *world) scheduleFaults() {
 	}
 }
 
-func (w *world) randomNode() *node { return w.nodes[w.rand.IntN(len(w.nodes))] }
+func (w *world) randomNode() *node {
+	if w.steady {
+		return w.nodes[int(w.now/w.pace.fetch)%len(w.nodes)]
+	}
+	return w.nodes[w.rand.IntN(len(w.nodes))]
+}
 
 func (w *world) randomBroker() *broker { return w.brokers[w.rand.IntN(len(w.brokers))] }
 

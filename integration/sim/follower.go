@@ -104,6 +104,11 @@ func (b *broker) fetch() {
 		return
 	}
 	resp := n.answerFetch(b.connect(), b.id, b.fetchRequest())
+	b.noteFetch(n)
+	b.handleFetch(n, resp)
+}
+
+func (b *broker) handleFetch(n *node, resp *kmsg.FetchResponse) {
 	if resp.ErrorCode == kerr.BrokerNotAvailable.Code && n.catchesUpWithNewEpoch() {
 		return
 	}
@@ -150,7 +155,7 @@ func fetchRequest(cluster string, broker int32) *kmsg.FetchRequest {
 func (b *broker) fetchRequest() *kmsg.FetchRequest {
 	f := &b.follower
 	req := fetchRequest(clusterID, b.id)
-	req.Version, req.MaxBytes = b.fetchVersion, int32(200+b.w.rand.IntN(20_000))
+	req.Version, req.MaxBytes = b.fetchVersion, int32(199+b.w.upTo(20_000))
 	p := &req.Topics[0].Partitions[0]
 	p.FetchOffset, p.LastFetchedEpoch = f.position()
 	p.CurrentLeaderEpoch, p.ReplicaDirectoryID = f.leader.epoch, b.dirs.registered[0]

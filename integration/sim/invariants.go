@@ -12,6 +12,9 @@ import (
 // an operation that begins at the offset start.
 func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start int64, by author) {
 	o.noteCrashes(now, r, by)
+	if o.w.ledger != nil {
+		o.w.noteBrokerChange(r, by)
+	}
 	switch r := r.(type) {
 	case *records.Partition:
 		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {

@@ -101,7 +101,7 @@ func (n *node) stepSoon() {
 		d = n.w.between(0, 300*time.Millisecond)
 	}
 	n.once("step", max(d, n.busyUntil-n.w.now), func() {
-		for range 1 + n.w.rand.IntN(3) {
+		for range n.w.upTo(3) {
 			more := n.ctl.Step()
 			n.noteSessions()
 			n.checkPublished()
@@ -260,7 +260,7 @@ func (n *node) apply() {
 	}
 	var batches []records.Batch
 	var results []func()
-	to := n.applied + 1 + n.w.rand.IntN(n.committed-n.applied)
+	to := n.applied + n.w.upTo(n.committed-n.applied)
 	for i := n.applied; i < to; i++ {
 		e := n.log[i]
 		var err error
@@ -284,6 +284,7 @@ func (n *node) apply() {
 	if len(batches) > 0 {
 		n.w.tracef("node %d: applies %d batches up to offset %d", n.id, len(batches), n.endOffset)
 		n.applyBatches(batches)
+		n.answerWaitingFetches()
 		n.checkPublished()
 		n.stepSoon()
 	}

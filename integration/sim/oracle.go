@@ -179,6 +179,7 @@ type author struct {
 	API     string `json:"api"`
 	Begin   int64  `json:"begin"` // of the transaction that the records belong to
 	Client  string `json:"client"`
+	Unclean bool   `json:"unclean"` // a broker registers after an unclean shutdown
 }
 
 func authorsOf(b records.Batch, text []byte) []author {

@@ -14,6 +14,7 @@ type pace struct {
 	brokerChange   time.Duration // between changes that a broker asks for
 	adminRequest   time.Duration // between requests of an administrator
 	requestTimeout time.Duration // clients derive their timeouts from it
+	boot           time.Duration // brokers first start within this time
 	faults         float64       // multiplies the time between two faults
 }
 
@@ -21,14 +22,23 @@ type pace struct {
 var fastPace = pace{
 	election: 150 * time.Millisecond, tick: 155 * time.Millisecond, session: 3 * time.Second,
 	heartbeat: 450 * time.Millisecond, fastHeartbeat: 85 * time.Millisecond, fetch: 105 * time.Millisecond,
-	brokerChange: 165 * time.Millisecond, adminRequest: 50 * time.Millisecond, requestTimeout: time.Second, faults: 1,
+	brokerChange: 165 * time.Millisecond, adminRequest: 50 * time.Millisecond, requestTimeout: time.Second,
+	boot: 500 * time.Millisecond, faults: 1,
 }
 
 // normalPace is close to brokers and controllers with Kafka's default settings.
 var normalPace = pace{
 	election: time.Second, tick: 500 * time.Millisecond, session: 9 * time.Second,
 	heartbeat: 2 * time.Second, fastHeartbeat: 400 * time.Millisecond, fetch: 700 * time.Millisecond,
-	brokerChange: 2 * time.Second, adminRequest: 1500 * time.Millisecond, requestTimeout: 2 * time.Second, faults: 12,
+	brokerChange: 2 * time.Second, adminRequest: 1500 * time.Millisecond, requestTimeout: 2 * time.Second,
+	boot: 500 * time.Millisecond, faults: 12,
+}
+
+// recordsPace has Kafka's default settings, for the scenarios with records.
+var recordsPace = pace{
+	election: time.Second, tick: 200 * time.Millisecond, session: 9 * time.Second,
+	heartbeat: 2 * time.Second, fastHeartbeat: 200 * time.Millisecond, fetch: 500 * time.Millisecond,
+	requestTimeout: 2 * time.Second, boot: 5 * time.Second,
 }
 
 // around draws a duration with the given mean.

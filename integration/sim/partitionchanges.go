@@ -81,6 +81,10 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	}
 	clean := c.checkLeader(strings.HasSuffix(by.Client, uncleanClient))
 	c.checkISR()
+	c.checkOrderOfDeaths(now)
+	if o.w.ledger != nil {
+		c.notePast()
+	}
 	if clean {
 		c.checkELR(now)
 	} else {

@@ -93,6 +93,8 @@ type process struct {
 	unreported []*proposal     // the controller has no result yet, in the order of Append
 	pending    map[string]bool // events scheduled by once
 
+	waitingFetches []func() // each answers one
+
 	verifying int // calls of Verify without a result
 	retry     retry
 	guesses   guesses
@@ -343,7 +345,15 @@ func (n *node) appendEntry(e *entry) {
 		})
 	}
 	for _, m := range n.peers() {
-		n.replicateSoon(m, n.w.between(500*time.Microsecond, 6*time.Millisecond))
+		d := n.w.between(500*time.Microsecond, 6*time.Millisecond)
+		n.replicateSoon(m, d)
+		if n.w.steady { // the entry does not wait for a heartbeat that is already scheduled
+			n.once(fmt.Sprint("replicate ", m.id), d, func() {
+				if n.leading {
+					n.replicate(m)
+				}
+			})
+		}
 	}
 }
 

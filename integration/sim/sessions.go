@@ -35,6 +35,9 @@ func (n *node) noteHeartbeat(h *kmsg.BrokerHeartbeatRequest) {
 	key := registration{h.BrokerID, h.BrokerEpoch}
 	s.lastHeartbeat[key] = n.clock()
 	delete(s.expired, key)
+	if b, ok := n.ctl.Image().Broker(h.BrokerID); ok && b.Epoch == h.BrokerEpoch && n == n.w.leader() {
+		n.w.life(b.IncarnationID).heartbeat = n.w.now
+	}
 }
 
 // noteSessions notes expired sessions after each step and tick.

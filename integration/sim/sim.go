@@ -26,12 +26,23 @@
 //	reserve.go       disks that are nearly full
 //	mistakes.go      empty and older directories, migrations and recoveries
 //
+// All of that is the scenario Chaos. In the other two, brokers store records, and decisions are
+// tested by what happens to those:
+//
+//	replicas.go    logs of partitions, page caches, and the acknowledged records
+//	longpoll.go    Fetches that travel and wait
+//	outages.go     the scenario Outages, and the faults of both
+//	losses.go      lost records and their events
+//	judgements.go  the scenario Judgements: status and can-stop
+//	remedies.go    an operator who does what remedies say
+//
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
 // against them. Each invariant has a name, see docs/simulation.md:
 //
 //	oracle.go              replay
 //	invariants.go          records, partitions and images
 //	partitionchanges.go    single changes of partitions
+//	deaths.go              the order in which brokers leave an ISR
 //	leaderless.go          elections without a timer
 //	waiting.go             brokers that know lost records, and their remedy
 //	transactions.go        operations in several batches
@@ -62,11 +73,26 @@ import (
 
 // Options define a run.
 type Options struct {
-	Seed  uint64
+	Seed        uint64
+	Scenario    Scenario
+	LateFencing bool // only the end of its session fences a broker, as with Apache's controller
+
+	// For Chaos.
 	Steps int           // events before the faults stop, at the fast pace
 	Time  time.Duration // instead of Steps: simulated time before the faults stop, at the normal pace
-	Trace bool          // record a trace; without it, Run repeats a failed run to get one
+
+	Trace bool // record a trace; without it, Run repeats a failed run to get one
 }
+
+// Scenario is a kind of run.
+type Scenario int8
+
+// The scenarios. In all but Chaos, brokers store records, and their requests are truthful.
+const (
+	Chaos      Scenario = iota // all kinds of faults, all the time
+	Outages                    // see outages.go
+	Judgements                 // see judgements.go
+)
 
 // Report is the result of a run.
 type Report struct {
@@ -76,6 +102,9 @@ type Report struct {
 	Elapsed time.Duration // simulated
 	Stats   map[string]int
 	Failure *Failure // nil if every invariant held
+
+	Records map[string]Records // by partition; nil in Chaos
+	Story   []string           // the faults and fencings, if there are records
 }
 
 // Failure is a broken invariant.
@@ -125,12 +154,26 @@ type world struct {
 	copies    *copies                  // the latest ones of the present history, or nil
 	replaced  uint64                   // number of earlier histories
 
-	oracle    *oracle
-	brokers   []*broker
-	admins    []*admin
-	calls     []*call // without a response so far
-	histories *histories
-	recovery  recovery
+	oracle      *oracle
+	brokers     []*broker
+	admins      []*admin
+	calls       []*call // without a response so far
+	histories   *histories
+	recovery    recovery
+	lives       map[records.UUID]*life // by incarnation id
+	lateFencing bool
+	scenario    Scenario
+
+	// Only where brokers store records.
+	ledger      ledger
+	plot        *rand.Rand    // draws the faults
+	hiddenUntil time.Duration // nothing may show the latest faults before
+	// steady turns off jitter and chance, so that two runs of a seed differ only by what the controller
+	// decides.
+	steady  bool
+	story   []string
+	pasts   map[partitionKey]*partitionPast
+	records map[string]Records
 }
 
 // violation is the value of the panic that ends a run with a broken invariant.
@@ -156,20 +199,36 @@ func run(o Options) (report Report) {
 	w := newWorld(o)
 	defer func() {
 		report = Report{Options: o, Hash: w.trace.hash.Sum64(), Events: w.step, Elapsed: w.now, Stats: w.stats}
+		report.Records, report.Story = w.records, w.story
 		if p := recover(); p != nil {
 			invariant, message := invariantOf(p)
 			report.Failure = &Failure{Invariant: invariant, Message: message, Step: w.step, Tail: w.trace.tail()}
 		}
 	}()
-	w.start()
+	switch o.Scenario {
+	case Chaos:
+		w.runChaos(o)
+	case Outages:
+		w.runOutages()
+	case Judgements:
+		w.runJudgements()
+	}
+	w.histories.finish()
+	return
+}
+
+func (w *world) runChaos(o Options) {
+	w.startNodes(5)
+	for i := range 3 {
+		w.admins = append(w.admins, newAdmin(w, i))
+	}
+	w.scheduleFaults()
 	for w.step < o.Steps || w.now < o.Time {
 		w.next()
 	}
 	w.stopFaults()
 	w.recoverWithin(20*w.pace.session, 40_000)
 	w.checkLastTimestamp()
-	w.histories.finish()
-	return
 }
 
 // invariantOf returns the invariant that a panic breaks.
@@ -197,11 +256,17 @@ func newWorld(o Options) *world {
 		cut:     map[link]bool{},
 		leaders: map[int32]int32{},
 		voters:  map[member]records.Voter{},
+		lives:   map[records.UUID]*life{},
 		pace:    fastPace,
 		trace:   newTrace(o.Trace),
 	}
 	if o.Time > 0 {
 		w.pace = normalPace
+	}
+	w.scenario = o.Scenario
+	w.lateFencing = o.LateFencing || o.Scenario == Chaos && o.Seed%5 == 0 && !w.calm()
+	if o.Scenario != Chaos {
+		w.pace = recordsPace
 	}
 	w.settings = plan.Settings{
 		ClusterID:                clusterID,
@@ -234,8 +299,8 @@ func newWorld(o Options) *world {
 	return w
 }
 
-// start boots the nodes, then the clients.
-func (w *world) start() {
+// startNodes boots the controllers, then some brokers.
+func (w *world) startNodes(brokers int) {
 	w.tracef("seed %d, metadata.version %v, min.insync.replicas %d",
 		w.seed, w.settings.MetadataVersion, w.settings.MinISR)
 	for id := int32(1); id <= 3; id++ {
@@ -244,14 +309,14 @@ func (w *world) start() {
 	for _, n := range w.nodes {
 		n.boot()
 	}
-	for id := int32(101); id <= 105; id++ {
-		w.brokers = append(w.brokers, newBroker(w, id))
+	for i := range int32(brokers) {
+		w.brokers = append(w.brokers, newBroker(w, firstBroker+i))
 	}
-	for i := range 3 {
-		w.admins = append(w.admins, newAdmin(w, i))
-	}
-	w.scheduleFaults()
 }
+
+const firstBroker = 101
+
+func (w *world) broker(id int32) *broker { return w.brokers[id-firstBroker] }
 
 // event is a function that runs at a certain time. Events of the same time run in the order of
 // their serials.
@@ -301,11 +366,22 @@ func (w *world) next() {
 
 // between draws a duration from lo to hi.
 func (w *world) between(lo, hi time.Duration) time.Duration {
+	if w.steady {
+		return (lo + hi) / 2
+	}
 	return lo + time.Duration(w.rand.Int64N(int64(hi-lo)+1))
 }
 
+// upTo draws a number from 1 to n.
+func (w *world) upTo(n int) int {
+	if w.steady {
+		return n
+	}
+	return 1 + w.rand.IntN(n)
+}
+
 // chance returns true with the probability p.
-func (w *world) chance(p float64) bool { return w.rand.Float64() < p }
+func (w *world) chance(p float64) bool { return !w.steady && w.rand.Float64() < p }
 
 // count adds one to a statistic of the report.
 func (w *world) count(name string) { w.stats[name]++ }

@@ -28,16 +28,32 @@ var (
 )
 
 // TestSeeds runs one simulation for each seed. docs/simulation.md describes the flags.
-func TestSeeds(t *testing.T) {
-	first, count := *fromFlag, *seedsFlag
+func TestSeeds(t *testing.T) { runSeeds(t, Chaos) }
+
+// TestOutages checks the order of deaths where brokers store records.
+func TestOutages(t *testing.T) { runSeeds(t, Outages) }
+
+// TestJudgements acts on the answers of status, why and can-stop.
+func TestJudgements(t *testing.T) { runSeeds(t, Judgements) }
+
+// tests has the name of the test that runs each scenario.
+var tests = map[Scenario]string{Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements"}
+
+// seeds returns the seeds that the flags select.
+func seeds() (first uint64, count int) {
 	if *seedFlag != 0 {
-		first, count = *seedFlag, 1
+		return *seedFlag, 1
 	}
+	return *fromFlag, *seedsFlag
+}
+
+func runSeeds(t *testing.T, scenario Scenario) {
+	first, count := seeds()
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a simulation allocates much and keeps little
 	start := time.Now()
 	totals := map[string]int{}
 	var simulated time.Duration
-	for report := range reports(first, count) {
+	for report := range reports(first, count, func(seed uint64) Report { return Run(options(scenario, seed)) }) {
 		checkReport(t, report)
 		for name, n := range report.Stats {
 			totals[name] += n
@@ -53,7 +69,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	// The simulator proves nothing about faults that do not happen.
-	for _, name := range mustHappen {
+	for _, name := range mustHappen[scenario] {
 		if totals[name] == 0 {
 			t.Errorf("%d simulations count no %q, expected some", count, name)
 		}
@@ -66,7 +82,7 @@ func checkReport(t *testing.T, r Report) {
 	t.Helper()
 	if f := r.Failure; f != nil {
 		t.Fatalf("%s\nseed %d, step %d: invariant %s is broken: %s\nto repeat it: %s",
-			strings.Join(f.Tail, "\n"), r.Seed, f.Step, f.Invariant, f.Message, r.command())
+			strings.Join(slices.Concat(f.Tail, r.Story), "\n"), r.Seed, f.Step, f.Invariant, f.Message, r.command())
 	}
 	if r.Time >= 10*time.Minute && r.Stats["faults"] < 5 {
 		t.Errorf("seed %d: %d faults in %v, expected at least 5", r.Seed, r.Stats["faults"], r.Time)
@@ -75,6 +91,9 @@ func checkReport(t *testing.T, r Report) {
 
 // command returns the command that repeats a run.
 func (o Options) command() string {
+	if o.Scenario != Chaos {
+		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
+	}
 	length := fmt.Sprintf("-steps %d", o.Steps)
 	if o.Time > 0 {
 		length = fmt.Sprintf("-minutes %d", int(o.Time.Minutes()))
@@ -95,15 +114,15 @@ func logTotals(t *testing.T, count int, totals map[string]int, simulated, took t
 }
 
 // reports runs simulations on all cores. It yields their reports in the order of the seeds.
-func reports(first uint64, count int) iter.Seq[Report] {
-	return func(yield func(Report) bool) {
+func reports[R any](first uint64, count int, run func(seed uint64) R) iter.Seq[R] {
+	return func(yield func(R) bool) {
 		stop := make(chan struct{})
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer close(stop)
-		done := make([]chan Report, count)
+		done := make([]chan R, count)
 		for i := range done {
-			done[i] = make(chan Report, 1)
+			done[i] = make(chan R, 1)
 		}
 		var next atomic.Int64
 		for range min(count, runtime.GOMAXPROCS(0)) {
@@ -113,7 +132,7 @@ func reports(first uint64, count int) iter.Seq[Report] {
 					case <-stop:
 						return
 					default:
-						done[i] <- Run(options(first + uint64(i)))
+						done[i] <- run(first + uint64(i))
 					}
 				}
 			})
@@ -127,8 +146,8 @@ func reports(first uint64, count int) iter.Seq[Report] {
 }
 
 // options returns the options of one seed, as the flags say.
-func options(seed uint64) Options {
-	o := Options{Seed: seed, Trace: *seedFlag != 0}
+func options(scenario Scenario, seed uint64) Options {
+	o := Options{Seed: seed, Scenario: scenario, Trace: *seedFlag != 0}
 	o.Time = time.Duration(*minutesFlag)*time.Minute + time.Duration(*hoursFlag)*time.Hour
 	if o.Time == 0 {
 		o.Steps = *stepsFlag
@@ -137,9 +156,17 @@ func options(seed uint64) Options {
 }
 
 // mustHappen lists statistics that must not be zero after many simulations.
-var mustHappen = []string{
+var mustHappen = map[Scenario][]string{
+	Chaos: mustHappenInChaos,
+	Outages: {
+		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",
+		"running brokers fenced early", "registrations within the session of a crashed broker",
+	},
+	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
+}
+
+var mustHappenInChaos = []string{
 	"running brokers fenced early", "strangers at the id of a crashed broker",
-	"registrations within the session of a crashed broker",
 	"batches dropped", "proposals refused", "proposals buffered", "committed after an error", "entries lost",
 	"verifications failed", "leases lost", "leadership regained", "signals lost", "crashes",
 	"checkpoints loaded", "checkpoints installed", "checkpoints fetched",

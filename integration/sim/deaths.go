@@ -1,0 +1,77 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// Sessions end in the order in which brokers have died, so the last one in an ISR is the one that
+// lived longest. Early fencing must keep that order. The check knows when each process really ended,
+// and nothing of the evidence that the controller has.
+
+// life is the truth about a process of a broker. A time of 0 has not come yet.
+type life struct {
+	ended     time.Duration
+	vanished  time.Duration // it ended, or lost its connection and has not been heard since
+	heartbeat time.Duration // the latest one that has reached an active controller
+	reachedIn int32         // the latest term in which a probe has reached its listener
+}
+
+// life returns that of a process. One that only faults have made up never ends.
+func (w *world) life(process records.UUID) *life {
+	if w.lives[process] == nil {
+		w.lives[process] = new(life)
+	}
+	return w.lives[process]
+}
+
+func (b *broker) noteVanished() {
+	if l := b.w.life(b.processID); l.vanished == 0 {
+		l.vanished = b.w.now
+	}
+}
+
+// noteFetch notes that a Fetch has arrived. If no fencing can be on its way, the broker is back.
+func (b *broker) noteFetch(n *node) {
+	idle := n == b.w.leader() && n.ctl.Active() && len(n.unreported) == 0 && len(n.log) == len(b.w.committed)
+	if idle && b.connection != nil {
+		b.w.life(b.processID).vanished = 0
+	}
+}
+
+// checkOrderOfDeaths checks a change that takes a broker out of an ISR within its session. One of
+// the brokers that stay must have outlived it.
+func (c *changeCheck) checkOrderOfDeaths(now *image.Image) {
+	w := c.o.w
+	if c.api != "BrokerCrash" && c.api != "BrokerRegistration" || len(c.isr) == 0 {
+		return
+	}
+	for _, id := range without(c.before.ISR, c.isr) {
+		b, ok := now.Broker(id)
+		if !ok || b.Fenced && c.api == "BrokerRegistration" {
+			continue
+		}
+		l := w.life(b.IncarnationID)
+		if c.api == "BrokerRegistration" && (l.heartbeat == 0 || w.now-l.heartbeat >= w.pace.session) {
+			continue
+		}
+		e := &earlyFencing{broker: id, crashed: *l}
+		for _, stays := range c.isr {
+			if successor, ok := now.Broker(stays); ok {
+				e.successors = append(e.successors, w.life(successor.IncarnationID))
+			}
+		}
+		if !slices.ContainsFunc(e.successors, func(s *life) bool { return s.ended == 0 || s.ended >= l.vanished }) {
+			c.fail("deaths-keep-their-order",
+				fmt.Sprintf("broker %d stays, because it vanished at %v, after the end of %v", id, l.vanished, c.isr))
+		}
+		if w.ledger != nil {
+			past := w.pastOf(partitionKey{c.topic.ID, c.record.PartitionID})
+			past.early = append(past.early, e)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Where brokers have records, it matters when a Fetch is sent, arrives and is answered. So it
+// travels over a network, and waits at the end of the log as it does in a real controller.
+
+// fetchAndWait sends a Fetch, and the next one as soon as it has the response.
+func (b *broker) fetchAndWait() {
+	w, f := b.w, &b.follower
+	n := w.randomNode()
+	if f.leader.id > 0 {
+		n = w.nodes[f.leader.id-1]
+	}
+	if !n.up || w.now < b.cutUntil {
+		f.leader.id = -1
+		b.after(w.pace.fetch/5, b.fetchAndWait)
+		return
+	}
+	if b.connection != nil && b.connection.to != (processKey{n.id, n.incarnation}) {
+		b.disconnect()
+	}
+	ctx, req, over := b.connect(), b.fetchRequest(), false
+	b.connection.to = processKey{n.id, n.incarnation}
+	b.after(w.pace.requestTimeout+w.pace.fetch, func() {
+		if !over {
+			over, f.leader.id = true, -1
+			b.disconnect()
+			b.fetchAndWait()
+		}
+	})
+	incarnation := b.incarnation
+	receive := func(resp *kmsg.FetchResponse) {
+		if over || b.incarnation != incarnation || b.starved && hasRecords(resp) {
+			return
+		}
+		over = true
+		pause := time.Duration(0)
+		if ctx.Err() == nil {
+			b.handleFetch(n, resp)
+		}
+		if ctx.Err() != nil || f.leader.id != n.id {
+			pause = w.pace.fetch / 5
+		}
+		b.after(pause, b.fetchAndWait)
+	}
+	n.after(b.latency(), func() {
+		if ctx.Err() != nil {
+			return
+		}
+		finish, _ := n.ctl.Begin(ctx, raftClient(b.id), req)
+		b.noteFetch(n)
+		n.hold(req, func() {
+			resp, _ := finish() // an error only closes the connection
+			b.after(b.latency(), func() { receive(resp.(*kmsg.FetchResponse)) })
+		})
+	})
+}
+
+func hasRecords(resp *kmsg.FetchResponse) bool {
+	return len(resp.Topics) > 0 && len(resp.Topics[0].Partitions[0].RecordBatches) > 0
+}
+
+// latency is the time that a message takes between a broker and a controller.
+func (b *broker) latency() time.Duration { return 200*time.Microsecond + b.delay }
+
+// hold answers a Fetch once there is something to tell, or when its time is up.
+func (n *node) hold(req *kmsg.FetchRequest, answer func()) {
+	answered := false
+	once := func() {
+		if !answered {
+			answered = true
+			answer()
+		}
+	}
+	if n.w.now < n.guesses.watchesUntil {
+		n.tickSoon()
+	}
+	if !n.ctl.Active() || req.Topics[0].Partitions[0].FetchOffset != n.endOffset {
+		once()
+		return
+	}
+	n.waitingFetches = append(n.waitingFetches, once)
+	n.after(n.w.pace.fetch, once)
+}
+
+// answerWaitingFetches follows new records, and the signs of a crash.
+func (n *node) answerWaitingFetches() {
+	for _, answer := range n.waitingFetches {
+		answer()
+	}
+	n.waitingFetches = nil
+}

@@ -1,0 +1,127 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// Records is what became of the records of a partition. A record is named by the round in which it
+// was sent, so the runs of a seed can be compared.
+type Records struct {
+	Acknowledged, Lost []int
+	Early              []EarlyFencing // those of members of the ISR
+	Changes            []string
+}
+
+// EarlyFencing is the truth about one.
+type EarlyFencing struct {
+	Mistaken bool // the process was running
+	// Orphaned reports that a broker that stayed in the ISR ended before the fenced one was back in it,
+	// and before its session would have ended.
+	Orphaned bool
+	Returned bool // it was back in the ISR before its session would have ended
+}
+
+// earlyFencing has the facts that decide about an EarlyFencing.
+type earlyFencing struct {
+	broker     int32
+	crashed    life
+	successors []*life
+	returned   time.Duration // 0: not yet
+}
+
+func (e *earlyFencing) outcome(session time.Duration) EarlyFencing {
+	until := e.crashed.vanished + session
+	returned := e.returned > 0 && e.returned < until
+	if returned {
+		until = e.returned
+	}
+	ends := func(l *life) bool { return l.ended > 0 && l.ended <= until }
+	return EarlyFencing{e.crashed.ended == 0, slices.ContainsFunc(e.successors, ends), returned}
+}
+
+// partitionPast is what has happened to a partition.
+type partitionPast struct {
+	early   []*earlyFencing
+	changes []string
+	sole    *earlyFencing // of the only member of the ISR; it counts once that leads again
+	warned  int32         // the history warns about the records of all leader epochs below this one
+}
+
+func (w *world) pastOf(key partitionKey) *partitionPast {
+	if w.pasts[key] == nil {
+		w.pasts[key] = new(partitionPast)
+	}
+	return w.pasts[key]
+}
+
+// noteBrokerChange follows the brokers with records through a committed record.
+func (w *world) noteBrokerChange(r records.Record, by author) {
+	switch r := r.(type) {
+	case *records.RegisterBroker:
+		w.broker(r.BrokerID).restarted = by.Unclean
+	case *records.BrokerRegistrationChange:
+		if r.Fenced > 0 || r.InControlledShutdown > 0 {
+			w.broker(r.BrokerID).restarted = false
+		}
+		if r.Fenced != 0 {
+			w.tell("%s: broker %d is fenced: %v", by.API, r.BrokerID, r.Fenced > 0)
+		}
+	}
+}
+
+// notePast notes a change of a partition with records.
+func (c *changeCheck) notePast() {
+	w := c.o.w
+	past := w.pastOf(partitionKey{c.topic.ID, c.record.PartitionID})
+	for _, e := range past.early {
+		if e.returned == 0 && slices.Contains(c.isr, e.broker) {
+			e.returned = w.now
+		}
+	}
+	if c.api == "BrokerCrash" && len(c.before.ISR) == 1 {
+		past.sole = &earlyFencing{broker: c.before.ISR[0], crashed: life{vanished: w.now}}
+	} else if e := past.sole; e != nil && e.returned == 0 && c.record.Leader == e.broker {
+		e.returned = w.now
+		past.early = append(past.early, e)
+	}
+	restarted := func(id int32) bool { return w.broker(id).restarted }
+	if events.RiskOf(&c.before, c.record, restarted) != "" {
+		w.count("unclean events")
+		past.warned = c.before.LeaderEpoch + 1
+	}
+	past.changes = append(past.changes, fmt.Sprintf("%7.3f %s: ISR %v, ELR %v", w.now.Seconds(), c.api, c.isr, c.elr))
+}
+
+// countRecords compares the logs of the leaders with the ledger.
+func (w *world) countRecords() {
+	w.records = map[string]Records{}
+	w.oracle.head.Stable().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		key := partitionKey{t.ID, id}
+		past := w.pastOf(key)
+		r := Records{Changes: past.changes}
+		for _, e := range past.early {
+			r.Early = append(r.Early, e.outcome(w.pace.session))
+		}
+		for _, a := range w.ledger[key] {
+			r.Acknowledged = append(r.Acknowledged, a.round)
+		}
+		for _, a := range w.lostRecords(key, p.Leader) {
+			if a.leaderEpoch >= past.warned {
+				violate("lost-records-have-an-event", "%s has lost offset %d of leader epoch %d, expected an event in:\n%s",
+					w.describePartition(key), a.offset, a.leaderEpoch, strings.Join(past.changes, "\n"))
+			}
+			r.Lost = append(r.Lost, a.round)
+		}
+		w.stats["records acknowledged"] += len(r.Acknowledged)
+		w.stats["records lost"] += len(r.Lost)
+		w.records[fmt.Sprintf("%s-%d", t.Name, id)] = r
+		return true
+	})
+}

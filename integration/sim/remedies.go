@@ -1,0 +1,117 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/httpapi"
+)
+
+// The operator repairs a cluster only by the steps of remedies, one finding at a time.
+
+// followRemedies goes on until the verdict is ok.
+func (w *world) followRemedies() {
+	for range 30 {
+		w.runFor(max(w.hiddenUntil-w.now, 0))
+		h := w.status()
+		checks := slices.DeleteFunc(h.Checks, func(c httpapi.HealthCheck) bool { return c.Severity == "note" })
+		switch {
+		case h.Verdict == "ok":
+			w.trustVerdict()
+			return
+		case h.LeaderID < 0: // nothing else can be repaired
+			w.followCheck(checks[0])
+		case len(h.Partitions) > 0 && w.plot.IntN(4) > 0:
+			w.followWhy(h.Partitions[0].Topic, h.Partitions[0].Partition)
+		default:
+			w.followCheck(checks[w.plot.IntN(len(checks))])
+		}
+	}
+	violate("remedies-end-their-checks", "after thirty remedies, the status is still: %s", w.status().Summary)
+}
+
+// followCheck follows the remedy of a check. The check must then let go of all that it has named.
+func (w *world) followCheck(c httpapi.HealthCheck) {
+	w.count("remedies of " + c.Code)
+	w.follow(c, func() (httpapi.HealthCheck, bool) {
+		for _, now := range w.status().Checks {
+			if now.Code == c.Code && now.Severity != "note" && (len(c.Objects) == 0 || overlap(c, now)) {
+				return now, true
+			}
+		}
+		return httpapi.HealthCheck{}, false
+	})
+}
+
+// overlap reports whether two checks name the same node or partition.
+func overlap(a, b httpapi.HealthCheck) bool {
+	for _, x := range a.Objects {
+		for _, y := range b.Objects {
+			if x.Kind == y.Kind && x.Name == y.Name {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// followWhy follows the remedy for a partition, which must then leave its state.
+func (w *world) followWhy(topic string, partition int32) {
+	why := func() httpapi.HealthCheck {
+		facts, img := w.survey()
+		t, _ := img.TopicByName(topic)
+		answer := facts.Why(img, t, partition)
+		p := answer.Partitions[0]
+		summary := answer.Summary + " " + p.Reason
+		return httpapi.HealthCheck{Code: string(p.State), Summary: summary, Remedy: p.Remedy, Steps: p.Steps}
+	}
+	before := why()
+	w.count("remedies of partitions " + before.Code)
+	w.follow(before, func() (httpapi.HealthCheck, bool) {
+		now := why()
+		return now, now.Code == before.Code
+	})
+}
+
+// follow does the steps of a finding, and waits for its end. One that says to wait may also turn into
+// another remedy, since the controller learns more meanwhile.
+func (w *world) follow(c httpapi.HealthCheck, remains func() (httpapi.HealthCheck, bool)) {
+	w.tell("%s %s", c.Summary, c.Remedy)
+	waits := false
+	for _, s := range c.Steps {
+		w.do(string(s.Action), s.IDs)
+		waits = waits || s.Action == "wait"
+	}
+	still := w.within(lagTime+2*w.pace.session, func() string {
+		if now, found := remains(); found && (!waits || now.Remedy == c.Remedy) {
+			return now.Summary + " " + now.Remedy
+		}
+		return ""
+	})
+	if still != "" {
+		violate("remedies-end-their-checks", "the operator has followed %q, but: %s", c.Remedy, still)
+	}
+}
+
+// do carries out one step, and nothing more.
+func (w *world) do(action string, ids []int32) {
+	switch action {
+	case "wait":
+	case "start", "reconnect", "check-leader":
+		for _, id := range ids {
+			if id >= firstBroker {
+				b := w.broker(id)
+				b.frozen, b.starved = false, false
+			}
+			w.startNode(id)
+		}
+	case "elect-unclean":
+		elect := kmsg.NewElectLeadersRequest()
+		elect.Version, elect.ElectionType = 2, 1
+		w.operatorSends(newConn(w, fmt.Sprint("operator-", w.step, uncleanClient)), func() kmsg.Request { return &elect })
+	default:
+		violate("remedies-end-their-checks", "the step %s %v is for a fault that this cluster does not have", action, ids)
+	}
+}

@@ -1,0 +1,277 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// Brokers store and replicate records as Kafka's do with acks=all. Each acts only on its own copy of
+// the metadata. Time passes in rounds: in each, followers fetch, leaders acknowledge what their whole
+// ISR has, and a producer sends one more record to every leader.
+
+const (
+	round     = 250 * time.Millisecond
+	lagTime   = 30 * time.Second // replica.lag.time.max.ms
+	writeback = 30 * time.Second // between two flushes of a machine's page cache
+)
+
+// record is what a producer has sent to a leader in one round.
+type record struct {
+	round               int
+	leader, leaderEpoch int32
+}
+
+// replica is the log of a partition on a broker.
+type replica struct {
+	key     partitionKey
+	log     []record
+	flushed int // the records from here on are only in the page cache
+
+	// Of the process.
+	state  image.Partition // the latest that the broker knows; without replicas at first
+	minISR int
+	// Of a leader.
+	highWatermark int // begins at the end of the log, since nobody waits for an earlier leader's records
+	followers     map[int32]progress
+	proposed      []int32 // an ISR that the controller may already have committed
+}
+
+// progress is the latest fetch of a follower.
+type progress struct {
+	end         int
+	at          time.Duration
+	brokerEpoch int64
+}
+
+// storage has the replicas of a broker.
+type storage struct {
+	replicas []*replica
+	applied  *image.Image
+}
+
+func (s *storage) replica(key partitionKey) *replica {
+	for _, r := range s.replicas {
+		if r.key == key {
+			return r
+		}
+	}
+	return nil
+}
+
+// flush writes the page cache to the disk.
+func (s *storage) flush() {
+	for _, r := range s.replicas {
+		r.flushed = len(r.log)
+	}
+}
+
+// dropPageCache is what a power failure does.
+func (s *storage) dropPageCache() {
+	for _, r := range s.replicas {
+		r.log = r.log[:r.flushed]
+	}
+}
+
+// reopen prepares the logs for a new process.
+func (s *storage) reopen() {
+	s.applied = nil
+	for _, r := range s.replicas {
+		*r = replica{key: r.key, log: r.log, flushed: r.flushed}
+	}
+}
+
+// serves reports whether the process answers producers and other brokers.
+func (b *broker) serves() bool { return b.state == brokerRunning && b.caughtUp && !b.frozen }
+
+// replicateRecords runs one round after another.
+func (w *world) replicateRecords() {
+	number := int(w.now / round)
+	each := func(do func(*broker, *replica)) {
+		for _, b := range w.brokers {
+			if b.serves() {
+				for _, r := range b.storage.replicas {
+					do(b, r)
+				}
+			}
+		}
+	}
+	for i, b := range w.brokers {
+		if b.serves() {
+			b.applyMetadata()
+		}
+		if rounds := int(writeback / round); number%rounds == i*rounds/len(w.brokers) {
+			b.storage.flush()
+		}
+	}
+	each((*broker).follow)
+	each(func(b *broker, r *replica) {
+		if r.state.Leader == b.id {
+			b.lead(r, number)
+		}
+	})
+	w.after(round, w.replicateRecords)
+}
+
+// applyMetadata makes the broker a leader or follower of its partitions.
+func (b *broker) applyMetadata() {
+	s, img := &b.storage, b.follower.image
+	if s.applied == img {
+		return
+	}
+	s.applied = img
+	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if !p.HasReplica(b.id) {
+			return true
+		}
+		key := partitionKey{t.ID, id}
+		r := s.replica(key)
+		if r == nil {
+			r = &replica{key: key}
+			s.replicas = append(s.replicas, r)
+		}
+		r.minISR = min(b.w.oracle.rulesOf(img, t.Name).minISR, len(p.Replicas))
+		known := r.state.Replicas != nil
+		if known && p.PartitionEpoch <= r.state.PartitionEpoch {
+			return true
+		}
+		if p.Leader == b.id && (!known || p.LeaderEpoch != r.state.LeaderEpoch) {
+			r.highWatermark, r.followers = len(r.log), map[int32]progress{}
+			for _, follower := range p.ISR {
+				r.followers[follower] = progress{at: b.w.now, brokerEpoch: -1}
+			}
+		}
+		r.state, r.proposed = *p, nil
+		return true
+	})
+}
+
+// follow fetches from the leader, if both know the same leader epoch. The follower first truncates
+// the records that the leader lacks.
+func (b *broker) follow(r *replica) {
+	if r.state.Replicas == nil || !r.state.HasLeader() || r.state.Leader == b.id {
+		return
+	}
+	leader := b.w.broker(r.state.Leader)
+	from := leader.storage.replica(r.key)
+	if !leader.serves() || from == nil || from.followers == nil || from.state.LeaderEpoch != r.state.LeaderEpoch {
+		return
+	}
+	shared := min(len(r.log), len(from.log))
+	for shared > 0 && r.log[shared-1] != from.log[shared-1] {
+		shared--
+	}
+	if shared < len(r.log) {
+		b.w.count("replicas truncated")
+	}
+	r.log, r.flushed = append(r.log[:shared], from.log[shared:]...), min(r.flushed, shared)
+	from.followers[b.id] = progress{end: len(r.log), at: b.w.now, brokerEpoch: b.epoch}
+}
+
+// lead acknowledges records, takes the next one, and keeps the ISR up to date.
+func (b *broker) lead(r *replica, number int) {
+	if len(r.state.ISR) >= r.minISR && r.state.RecoveryState == image.Recovered {
+		end := len(r.log)
+		for _, id := range r.state.Replicas {
+			if id != b.id && (r.state.InISR(id) || slices.Contains(r.proposed, id)) {
+				end = min(end, r.followers[id].end)
+			}
+		}
+		for ; r.highWatermark < end; r.highWatermark++ {
+			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
+		}
+		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
+	}
+	if r.proposed != nil || b.w.now < b.cutUntil {
+		return
+	}
+	isr := b.inSync(r)
+	if r.state.RecoveryState != image.Recovered {
+		b.proposeISR(r, r.state.ISR)
+	} else if len(isr) != len(r.state.ISR) || len(without(isr, r.state.ISR)) > 0 {
+		b.proposeISR(r, isr)
+	}
+}
+
+// inSync returns the ISR that a leader wants.
+func (b *broker) inSync(r *replica) (isr []int32) {
+	for _, id := range r.state.Replicas {
+		f, fetched := r.followers[id]
+		registered, ok := b.follower.image.Broker(id)
+		stays := r.state.InISR(id) && b.w.now-f.at <= lagTime
+		joins := fetched && f.at == b.w.now && ok && registered.Active() && registered.Epoch == f.brokerEpoch
+		if id == b.id || stays || joins {
+			isr = append(isr, id)
+		}
+	}
+	return isr
+}
+
+// proposeISR sends AlterPartition until a controller answers. If the answer leaves open what is
+// committed, the leader waits for the metadata.
+func (b *broker) proposeISR(r *replica, isr []int32) {
+	r.proposed = isr
+	img, led := b.follower.image, &ledPartition{r.key.topic, r.key.id, r.state}
+	req := b.alterPartitionRequest(img, led, isr, 3)
+	var send func()
+	done := b.ifRunning(func(resp kmsg.Response) {
+		if r.state.PartitionEpoch != led.PartitionEpoch {
+			return
+		}
+		answer, ok := resp.(*kmsg.AlterPartitionResponse)
+		if !ok || answer.ErrorCode != 0 {
+			b.after(b.w.pace.fastHeartbeat, send)
+			return
+		}
+		switch p := answer.Topics[0].Partitions[0]; p.ErrorCode {
+		case 0:
+			r.state.ISR, r.state.PartitionEpoch, r.state.RecoveryState = p.ISR, p.PartitionEpoch, p.LeaderRecoveryState
+			r.proposed = nil
+		case kerr.IneligibleReplica.Code:
+			r.proposed = nil
+		}
+	})
+	send = func() {
+		c := &retriedCall{conn: b.changes, node: &b.node, timeout: b.w.pace.requestTimeout, tries: 1, done: done}
+		c.request = func() kmsg.Request { return req }
+		c.run()
+	}
+	send()
+}
+
+// ledger has every record that a producer was told is safe.
+type ledger map[partitionKey][]acknowledged
+
+type acknowledged struct {
+	record
+	offset int
+}
+
+func (l ledger) acknowledge(key partitionKey, offset int, r record) {
+	l[key] = append(l[key], acknowledged{r, offset})
+}
+
+// takesRecords reports whether a partition has acknowledged a record that was sent after a time.
+func (l ledger) takesRecords(key partitionKey, since time.Duration) bool {
+	all := l[key]
+	return len(all) > 0 && time.Duration(all[len(all)-1].round)*round > since
+}
+
+// lostRecords returns the acknowledged records that the leader of a partition lacks.
+func (w *world) lostRecords(key partitionKey, leader int32) (lost []acknowledged) {
+	if leader == records.NoLeader {
+		return nil
+	}
+	log := w.broker(leader).storage.replica(key).log
+	for _, a := range w.ledger[key] {
+		if a.offset >= len(log) || log[a.offset] != a.record {
+			lost = append(lost, a)
+		}
+	}
+	return lost
+}
