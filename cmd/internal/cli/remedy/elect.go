@@ -36,7 +36,7 @@ func (*Elect) Help() string {
 func (c *Elect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if c.Topic != nil { // an empty variable of a script must not stand for all topics
 		if err := image.CheckTopicName(*c.Topic); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("the name of the topic is invalid: %w", err)
 		}
 	}
 	body := struct {

@@ -29,7 +29,7 @@ func (*Why) Help() string { return new(Status).Help() }
 // Run implements cli.Command.
 func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err := image.CheckTopicName(c.Topic); err != nil {
-		return nil, noAnswer(err)
+		return nil, noAnswer(fmt.Errorf("the name of the topic is invalid: %w", err))
 	}
 	a, err := newAsker(c.Flags)
 	if err != nil {
