@@ -66,9 +66,11 @@ func (s *Settings) voterAddr(host, port string, open bool) string {
 	if listed || !hasPort(entry, port) {
 		return ""
 	}
-	// A member may have moved since the list was written.
+	// A member may have moved since the list was written. It has not if the entry still leads to its
+	// listener, or if it advertises localhost to other machines, as Kafka's sample file does.
 	name, _, _ := net.SplitHostPort(entry)
-	if s.isNew() || len(s.voters) == 1 || s.Advertise == "" && reaches(name, host) {
+	listener, _, _ := net.SplitHostPort(s.Addr)
+	if s.isNew() || len(s.voters) == 1 || loopback(host) && !loopback(name) || reaches(name, listener) {
 		return entry
 	}
 	return ""
@@ -89,6 +91,10 @@ func (s *Settings) findOwnServer() string {
 		}
 	}
 	return ""
+}
+
+func loopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 func hasPort(addr, port string) bool { return strings.HasSuffix(addr, ":"+port) }

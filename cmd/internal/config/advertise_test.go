@@ -51,6 +51,27 @@ func TestMemberThatHasMovedKeepsItsNewAddress(t *testing.T) {
 	}
 }
 
+func TestSecondStartAdvertisesTheSameAddress(t *testing.T) {
+	for _, test := range []struct{ listener, advertised, entry string }{
+		{":9093", "localhost:9093", "k1.invalid:9093"}, // as in Kafka's sample file
+		{"10.0.0.1:9093", "127.0.0.1:9093", "10.0.0.1:9093"},
+		{"127.0.23.1:9093", "localhost:9093", "127.0.23.1:9093"},
+		{"10.0.0.1:9093", "forgotten.invalid:9093", "10.0.0.1:9093"},
+	} {
+		dir := t.TempDir()
+		for start := range 2 {
+			s := cmdtest.Settings(t, "listeners=CONTROLLER://"+test.listener+"\nadvertised.listeners=CONTROLLER://"+
+				test.advertised+"\ncontroller.quorum.voters=1@"+test.entry+",2@10.0.0.2:9093", "-d", dir)
+			if s.Advertise != test.entry {
+				t.Errorf("%+v: start %d advertises %s", test, start+1, s.Advertise)
+			}
+			if err := os.WriteFile(filepath.Join(dir, "meta.properties"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
 func TestBadListenersGiveOneError(t *testing.T) {
 	_, err := cmdtest.ParseSettings(t, "listeners=CONTROLLER:9093\ncontroller.quorum.voters=1@k1:9093")
 	cmdtest.CheckRefused(t, err, "NAME://HOST:PORT")
