@@ -197,7 +197,7 @@ func (e *Edit) ReplayBatch(b records.Batch) {
 	if b.Control() {
 		all, err := b.DecodeControl()
 		if err != nil {
-			panic(fmt.Errorf("image: %w", err))
+			panic(&ReplayError{"image: " + err.Error()})
 		}
 		for i, c := range all {
 			e.ReplayControl(c, offset+int64(i))
@@ -207,7 +207,7 @@ func (e *Edit) ReplayBatch(b records.Batch) {
 	}
 	all, err := b.Decode()
 	if err != nil {
-		panic(fmt.Errorf("image: %w", err))
+		panic(&ReplayError{"image: " + err.Error()})
 	}
 	for i, r := range all {
 		e.Replay(r, offset+int64(i))

@@ -23,6 +23,7 @@
 package migrate
 
 import (
+	"bufio"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -63,6 +64,8 @@ type Apache struct {
 	staysAsItIs bool     // a move neither seals nor unseals it; see Copy.Read and TakeOver
 	others      []string // see Replaces
 	draft       *Draft   // see Adopt
+
+	writeCheckpoint func(io.Writer) error // see StartAt
 }
 
 const (
@@ -200,8 +203,18 @@ func checkCheckpoint(r io.Reader) (*records.KRaftVoters, error) {
 	return c.Voters, nil
 }
 
+// StartAt replaces Checkpoint by a later one, which write produces. The directory does not change.
+func (a *Apache) StartAt(id records.SnapshotID, write func(io.Writer) error) {
+	a.Checkpoint, a.writeCheckpoint = &id, write
+}
+
 // OpenCheckpoint opens the file of Checkpoint.
 func (a *Apache) OpenCheckpoint() (io.ReadCloser, error) {
+	if a.writeCheckpoint != nil {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(a.writeCheckpoint(w)) }()
+		return r, nil
+	}
 	return a.fs.Open(a.fs.PathJoin(a.dir, a.Checkpoint.FileName()))
 }
 
@@ -287,6 +300,10 @@ func (a *Apache) batchesOf(name string, from int64, last bool, yield func(record
 			return false
 		case last && errors.Is(err, io.ErrUnexpectedEOF) && isCutShort(file, at):
 			return false
+		case err != nil && last && onlyZeros(file, at):
+			yield(nil, fmt.Errorf("%s ends in zeros, as after a power failure; start Apache's controller once, "+
+				"which removes them, or use the directory of another controller", name))
+			return false
 		case err != nil:
 			yield(nil, fmt.Errorf("%s is damaged: %w; use the directory of another controller", name, err))
 			return false
@@ -295,6 +312,16 @@ func (a *Apache) batchesOf(name string, from int64, last bool, yield func(record
 		}
 		if !yield(b, nil) {
 			return false
+		}
+	}
+}
+
+// onlyZeros reports whether a file has nothing else from a position on.
+func onlyZeros(file vfs.File, at int64) bool {
+	rest := bufio.NewReader(io.NewSectionReader(file, at, math.MaxInt32))
+	for {
+		if b, err := rest.ReadByte(); b != 0 || err != nil {
+			return err == io.EOF
 		}
 	}
 }

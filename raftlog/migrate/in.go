@@ -119,6 +119,6 @@ func (a *Apache) compare(dir string, added []records.Batch) error {
 	if d.EndOffset() == last.EndOffset() && d.Dropped() == 0 && d.Epoch() == last.LeaderEpoch() {
 		return nil
 	}
-	return fmt.Errorf("the log has an unfinished metadata transaction at offset %d; start the old controllers, "+
-		"which end it, and stop them again", d.EndOffset())
+	return fmt.Errorf("the log has an unfinished metadata transaction at offset %d, or one that began while it "+
+		"was copied; repeat the command", d.EndOffset())
 }

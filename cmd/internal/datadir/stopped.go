@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"iter"
 
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
@@ -38,20 +37,6 @@ func ReplayLog(s *offline.Directory, steps *progress.Reporter) (*image.Image, er
 	if err != nil {
 		return nil, err
 	}
-	return ReplayAfter(base, s, steps)
-}
-
-// NewestSnapshot returns an empty image if there is no snapshot.
-func NewestSnapshot(s *offline.Directory) (*image.Image, error) {
-	snapshots := s.Snapshots()
-	if len(snapshots) == 0 {
-		return new(image.Image), nil
-	}
-	return readSnapshot(s, snapshots[len(snapshots)-1])
-}
-
-// ReplayAfter is ReplayLog for a snapshot that is already an image.
-func ReplayAfter(base *image.Image, s *offline.Directory, steps *progress.Reporter) (*image.Image, error) {
 	return Replay(base, func(yield func(records.Batch, error) bool) {
 		for b, err := range s.Batches() {
 			if steps != nil && err == nil {
@@ -64,28 +49,13 @@ func ReplayAfter(base *image.Image, s *offline.Directory, steps *progress.Report
 	})
 }
 
-// Replay returns the image after the batches that follow base. Earlier batches may precede them.
-func Replay(base *image.Image, batches iter.Seq2[records.Batch, error]) (img *image.Image, err error) {
-	defer func() {
-		switch failed := recover().(type) {
-		case nil:
-		case *image.ReplayError:
-			img = nil
-			err = failed
-		default:
-			panic(failed)
-		}
-	}()
-	edit := base.Edit()
-	for b, err := range batches {
-		if err != nil {
-			return nil, err
-		}
-		if b.BaseOffset() >= edit.View().EndOffset() {
-			edit.ReplayBatch(b)
-		}
+// NewestSnapshot returns an empty image if there is no snapshot.
+func NewestSnapshot(s *offline.Directory) (*image.Image, error) {
+	snapshots := s.Snapshots()
+	if len(snapshots) == 0 {
+		return new(image.Image), nil
 	}
-	return edit.Image(), nil
+	return readSnapshot(s, snapshots[len(snapshots)-1])
 }
 
 func readSnapshot(s *offline.Directory, id records.SnapshotID) (*image.Image, error) {
@@ -102,27 +72,6 @@ func OpenApache(dir string, steps *progress.Reporter) (*migrate.Apache, error) {
 	defer steps.During("reading " + dir)()
 	a, err := migrate.OpenApache(dir)
 	return a, StopFirst(err)
-}
-
-// ReplayApache returns the image at the end of a log in Apache's layout.
-func ReplayApache(a *migrate.Apache, steps *progress.Reporter) (*image.Image, error) {
-	defer steps.During("checking the records")()
-	base := new(image.Image)
-	if a.Checkpoint != nil {
-		file, err := a.OpenCheckpoint()
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		if base, err = image.ReadCheckpoint(*a.Checkpoint, bufio.NewReaderSize(file, 64<<10)); err != nil {
-			return nil, err
-		}
-	}
-	img, err := Replay(base, a.Batches())
-	if err != nil {
-		return nil, fmt.Errorf("YAKt cannot read this log: %w", err)
-	}
-	return img, nil
 }
 
 // CheckNoBroker refuses the id of a broker for a new controller.

@@ -19,8 +19,7 @@ func mustVersion(name string) records.MetadataVersion {
 	return v
 }
 
-// checkNodes finds ids that are used twice, features that YAKt does not have, and untested
-// releases.
+// checkNodes finds ids that are used twice, and untested releases.
 func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
 		r.problem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
@@ -32,18 +31,6 @@ func (r *Report) checkNodes() {
 	for _, m := range r.quorum.Voters() {
 		if _, isBroker := r.image.Broker(m.ID); isBroker {
 			r.problem("node %d is controller and broker in one; follow docs/migration-combined.md", m.ID)
-		}
-	}
-	for name, level := range r.image.Features() {
-		var highest int16
-		for _, f := range records.SupportedFeatures() {
-			if f.Name == name {
-				highest = f.Max
-			}
-		}
-		if level > highest {
-			r.problem("YAKt does not support %s=%d; run: kafka-features.sh --bootstrap-server BROKER downgrade "+
-				"--feature %[1]s=%[3]d", name, level, highest)
 		}
 	}
 	old := map[string][]string{}

@@ -36,7 +36,7 @@ type Report struct {
 
 	quorum   *client.Quorum
 	migrated bool         // YAKt leads it
-	image    *image.Image // nil if YAKt cannot continue the log
+	image    *image.Image // nil if YAKt cannot read the log
 	behind   int64        // records after the newest checkpoint
 	bytes    int64        // of the files to copy
 	took     time.Duration
@@ -70,7 +70,9 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	}
 	isApache, err := security.FindsApache(ctx, quorum.LeaderAddr, from.TLS)
 	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
-	if err := r.move(copied, filepath.Join(dir, "new"), screen); err != nil {
+	if err := r.move(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.Unfit)) {
+		r.problem("%v", err)
+	} else if err != nil {
 		r.problem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
 			"keep Apache's controllers and report this line", err)
 	}
@@ -112,11 +114,15 @@ func (r *Report) move(copied, to string, screen io.Writer) (err error) {
 	if r.bytes, err = sizeOf(filepath.Join(copied, store.MetadataDir)); err != nil {
 		return err
 	}
-	start := time.Now()
+	start, theirs := time.Now(), old.Checkpoint
+	if r.image, err = datadir.CheckLog(old, steps); err != nil {
+		return err
+	}
 	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
 		steps.Offset("rehearsed", offset, old.End)
 	})
-	if err != nil {
+	r.took = time.Since(start)
+	if err != nil || theirs == nil || *theirs != *old.Checkpoint {
 		return err
 	}
 	s, err := datadir.OpenStopped(migrate.Unfinished(to))
@@ -127,13 +133,6 @@ func (r *Report) move(copied, to string, screen io.Writer) (err error) {
 	base, err := datadir.NewestSnapshot(s) // from Apache's checkpoint
 	if err != nil {
 		return err
-	}
-	if r.image, err = datadir.ReplayAfter(base, s, steps); err != nil {
-		return err
-	}
-	r.took = time.Since(start)
-	if old.Checkpoint == nil {
-		return nil
 	}
 	defer steps.During("comparing the checkpoint")()
 	r.compared, err = compareCheckpoint(old, base)

@@ -124,7 +124,8 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 // check replays Apache's log, and looks for reasons not to continue it.
 func (t *Takeover) check() (err error) {
 	s := t.settings
-	if t.image, err = datadir.ReplayApache(t.old, progress.New(io.Discard)); err != nil {
+	var unfit datadir.Unfit
+	if t.image, err = datadir.CheckLog(t.old, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
 		return err
 	}
 	t.security.Users.SetStandIn(t.image)
@@ -147,6 +148,7 @@ func (t *Takeover) check() (err error) {
 	}
 	t.update(func(f *facts) {
 		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
+		f.unfit = unfit
 		if f.note.Phase == agreement.Open {
 			f.note.Attempt = time.Now().UnixMilli()
 		}

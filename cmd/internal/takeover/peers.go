@@ -37,7 +37,7 @@ func (t *Takeover) snapshot() facts {
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note}
-	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil && !f.mayNotBeAlone()
+	s.Fit = f.checked && f.unfit == "" && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil && !f.mayNotBeAlone()
 	if s.End == 0 {
 		s.Note = agreement.Note{Phase: agreement.Done}
 	}

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/takeover/agreement"
@@ -69,9 +70,10 @@ type facts struct {
 	committed int64 // its highest high watermark
 
 	checked   bool
-	problems  []string // of this node's log and settings
-	objection []string // of the last rehearsal
-	hindrance error    // what kept the last rehearsal from an answer
+	unfit     datadir.Unfit // why this node's log cannot continue; the node may still join another one
+	problems  []string      // of this node's settings
+	objection []string      // of the last rehearsal
+	hindrance error         // what kept the last rehearsal from an answer
 	rehearsed bool
 	unwritten error // the last failure to write the data directory
 }

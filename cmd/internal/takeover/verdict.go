@@ -36,6 +36,8 @@ func (t *Takeover) whyNot(f facts) error {
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
+	case f.unfit != "":
+		return f.unfit
 	case len(f.problems)+len(f.objection) > 0:
 		return errors.New(strings.Join(slices.Concat(f.problems, f.objection), "; "))
 	case f.unwritten != nil:

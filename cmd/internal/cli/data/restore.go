@@ -54,7 +54,7 @@ func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err := datadir.ReplayApache(a, steps)
+	img, err := datadir.CheckLog(a, steps)
 	if err != nil {
 		return err
 	}

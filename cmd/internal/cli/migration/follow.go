@@ -191,7 +191,7 @@ func (p *preparation) beginDraft() error {
 	if err != nil {
 		return err
 	}
-	if p.image, err = datadir.ReplayApache(copied, p.Progress); err != nil {
+	if p.image, err = datadir.CheckLog(copied, p.Progress); err != nil {
 		return err
 	}
 	if err := datadir.CheckNoBroker(p.image, *p.cmd.NodeID); err != nil {
@@ -246,6 +246,8 @@ func (p *preparation) addRest(old *migrate.Apache) (*image.Image, error) {
 		return nil, err
 	}
 	fmt.Fprintf(p.screen, "records left to copy: %d\n", old.End-p.image.EndOffset())
-	err = p.replay(rest)
-	return p.image, err
+	if err := p.replay(rest); err != nil {
+		return nil, err
+	}
+	return p.image, datadir.CheckEnd(p.image)
 }

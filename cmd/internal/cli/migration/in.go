@@ -158,7 +158,7 @@ func (c *In) moveStopped(p *preparation, screen io.Writer) (_ cli.Result, err er
 		return nil, err
 	}
 	if img == nil {
-		if img, err = datadir.ReplayApache(old, progress.New(screen)); err != nil {
+		if img, err = datadir.CheckLog(old, progress.New(screen)); err != nil {
 			return nil, err
 		}
 	}
