@@ -26,6 +26,7 @@ type fsm struct {
 	log  *Log
 	seq  records.Sequence
 	held []placed // the batches that seq holds back
+	lost bool     // this node has another log than its quorum, see origin.go
 }
 
 // placed is a batch with the index of its entry.
@@ -63,6 +64,12 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		if errors.Is(err, records.ErrHandBack) {
 			f.log.handedBack(l)
 			continue
+		}
+		if err != nil && !f.lost {
+			if err := f.checkDropped(l); err != nil {
+				f.lost = true
+				f.log.fail(err)
+			}
 		}
 		if err != nil {
 			answers[i] = err
@@ -113,6 +120,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 // next returns the batches that count from a command entry on. It returns none if the entry's own
 // batch is held back.
 func (f *fsm) next(l *raft.Log) ([]placed, error) {
+	if f.lost {
+		return nil, ErrDropped
+	}
 	b, n, err := f.seq.NextBytes(l.Data, int32(l.Term))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDropped, err)
@@ -124,7 +134,7 @@ func (f *fsm) next(l *raft.Log) ([]placed, error) {
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.seq.End == 0 || f.log.ending.index.Load() > 0 { // a snapshot would hide the last entry
+	if f.seq.End == 0 || f.lost || f.log.ending.index.Load() > 0 { // a snapshot would hide the entry that tells
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if f.seq.Holding() {

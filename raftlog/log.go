@@ -211,6 +211,7 @@ type Log struct {
 	woken          chan struct{} // something for the notifier
 	snapshotDue    chan struct{}
 	diskDue        chan struct{}
+	started        chan struct{}   // closed once the store and raft are open
 	closing        chan struct{}   // Close was called
 	dead           chan struct{}   // raft answers no more: the log has failed or is closed
 	ctx            context.Context // ends when the log is closing or has failed

@@ -371,13 +371,16 @@ func markKey(m quorum.Mark) []byte {
 	return store.KeyBootstrapped
 }
 
-// Reach implements quorum.Network.
+// Reach implements quorum.Network. A server that is not a member must also have this log, or none.
 func (n local) Reach(ctx context.Context, server records.ReplicaKey, address string) error {
 	c, err := n.l.conns.Connect(ctx, serverID(server), address)
 	if err != nil {
 		return err
 	}
-	return c.Close()
+	if err := c.Close(); err != nil || n.l.quorum.IsMember(server) {
+		return err
+	}
+	return n.l.checkOrigin(ctx, server.ID, address)
 }
 
 // Learn implements quorum.Network.

@@ -36,6 +36,7 @@ func Open(config Config) (*Log, error) {
 		config: config, logger: config.Logger, machine: config.Machine, offsets: &offsets{}, leaders: leaders{id: -1},
 		woken: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), diskDue: make(chan struct{}, 1),
 		closing: make(chan struct{}), dead: make(chan struct{}), snapping: make(chan struct{}, 1),
+		started: make(chan struct{}),
 	}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.fsm = &fsm{log: l}
@@ -75,6 +76,7 @@ func Open(config Config) (*Log, error) {
 
 // start starts the goroutines of the log. From here on raft answers requests.
 func (l *Log) start() {
+	close(l.started)
 	l.transport.Start()
 	l.proposals.start()
 	l.running.Go(l.notifier)
@@ -239,7 +241,7 @@ func (l *Log) openRaft() error {
 			l.offsets.trim(c[0].ID, c[0].Row.Index)
 		}
 	}
-	l.listen(link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self)})
+	l.listen(l.hello())
 	l.transport = link.NewTransport(l.conns, l.config.Advertise, local{l}, l.config.LeaderTimeout, l.logger)
 	var err error
 	if l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, l.snapshots, l.transport); err != nil {
@@ -253,6 +255,10 @@ func (l *Log) openRaft() error {
 		return false
 	}))
 	return nil
+}
+
+func (l *Log) hello() link.Hello {
+	return link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self)}
 }
 
 // listen accepts connections from now on, or changes how this node introduces itself.

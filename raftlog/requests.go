@@ -137,6 +137,10 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 		answer(ctx, c, from.Sender)
 		return
 	}
+	if err == nil && kind == originQuestion {
+		l.answerOrigin(ctx, c, from.Sender)
+		return
+	}
 	var req quorum.Request
 	if err == nil {
 		req, err = readRequest(c, kind)

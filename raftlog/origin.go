@@ -1,0 +1,134 @@
+package raftlog
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/records"
+)
+
+// A migration or a restore builds a new raft log, which has the old terms at other indexes. raft
+// cannot tell it from the old one, and neither can the cluster id. So a log is identified by its
+// latest continuation, and two checks keep different logs apart:
+//
+//   - The leader adds a node only if that has the same origin, or no log.
+//   - A node stops if the committed log shows that it has another one. This covers older releases,
+//     which neither ask nor answer.
+
+// originQuestion asks a node for the origin of its log. The answer is an origin, in big endian.
+const originQuestion = 161
+
+// origin is the latest continuation in a log, committed or not. It is zero before the first one.
+type origin struct {
+	Empty            bool // the node has no log yet
+	Offset           int64
+	LastEpoch, Epoch int32
+}
+
+const emptyItAdvice = "start it with an empty data directory (with --take-over, remove the folder yakt in " +
+	"Apache's directory), and it copies the log from the others"
+
+// origin reads the header of the newest snapshot, and the entries after it.
+func (l *Log) origin() (o origin, err error) {
+	note := func(c *records.Continuation) {
+		if c != nil {
+			o.Offset, o.LastEpoch, o.Epoch = c.Offset, c.LastEpoch, c.Epoch
+		}
+	}
+	newest, found := l.snapshots.Newest()
+	if found {
+		file, err := l.snapshots.OpenFile(newest.ID)
+		if err != nil {
+			return o, err
+		}
+		defer file.Close()
+		checkpoint, err := records.ReadCheckpoint(io.NewSectionReader(file, 0, file.Size()))
+		if err != nil {
+			return o, err
+		}
+		note(checkpoint.Header.Continues)
+	}
+	last, _ := l.store.LastIndex()
+	o.Empty = last == 0
+	err = l.store.Scan(newest.Row.Index+1, last, func(_, _ uint64, kind raft.LogType, data []byte) error {
+		if b, _, err := records.ParseBatch(data); kind == raft.LogCommand && err == nil && b.LeaderChange() != nil {
+			note(b.LeaderChange().Continues)
+		}
+		return nil
+	})
+	return o, err
+}
+
+// answerOrigin answers originQuestion.
+func (l *Log) answerOrigin(ctx context.Context, c net.Conn, from Sender) {
+	select {
+	case <-l.started:
+	case <-ctx.Done():
+		return
+	}
+	if from.Stranger != nil {
+		return
+	}
+	o, err := l.origin()
+	if err == nil {
+		err = binary.Write(c, binary.BigEndian, o)
+	}
+	if err != nil {
+		l.logger.Warn("raftlog: cannot tell the leader which log this node has", "err", err)
+	}
+}
+
+// checkOrigin returns an os.ErrInvalid if the node at an address has another log.
+func (l *Log) checkOrigin(ctx context.Context, node int32, address string) error {
+	c, _, err := l.conns.Ask(ctx, address, l.hello())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	var theirs origin
+	if err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion)); err == nil {
+		err = binary.Read(c, binary.BigEndian, &theirs)
+	}
+	switch {
+	case err == io.EOF || theirs.Empty: // an older release hangs up
+		return nil
+	case err != nil:
+		return fmt.Errorf("raftlog: ask node %d which log it has: %w", node, err)
+	}
+	own, err := l.origin()
+	if err != nil || own == theirs {
+		return err
+	}
+	return fmt.Errorf("%w: node %d has another log than this quorum, because it has missed a migration, a restore "+
+		"or a recovery; %s", os.ErrInvalid, node, emptyItAdvice)
+}
+
+// checkDropped returns an error if a dropped entry counts on the other nodes. A leader may propose a
+// batch in vain, but it opens its term only after it has applied the whole log. So this node has missed
+// records if that LeaderChange lies beyond its end, or if the term has leapt without a continuation.
+// A LeaderChange that begins too early shows only that its leader lacks records.
+func (f *fsm) checkDropped(l *raft.Log) error {
+	b, _, err := records.ParseBatch(l.Data)
+	if err != nil || uint64(b.LeaderEpoch()) != l.Term {
+		return nil
+	}
+	missed := b.LeaderEpoch()-f.seq.Epoch >= records.RestoredGap
+	if change := b.LeaderChange(); change != nil {
+		missed = change.Continues != nil || b.LeaderEpoch() > f.seq.Epoch && b.BaseOffset() > f.seq.End
+	}
+	if !missed {
+		return nil
+	}
+	return fmt.Errorf("raftlog: this node has another log than its quorum: offset %d of epoch %d does not continue "+
+		"the log in %s, which ends at %d of epoch %d; %s",
+		b.BaseOffset(), l.Term, f.log.config.Dir, f.seq.End, f.seq.Epoch, emptyItAdvice)
+}

@@ -1,0 +1,99 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"yakt/records"
+)
+
+// afterRecovery returns a quorum that node 3 has recovered, and node 1 with its old directory. The two
+// old nodes have committed more than node 3 has.
+func afterRecovery(t *testing.T, snapshot bool, change func(*Config)) (leader, stale *node) {
+	c := newCluster(t)
+	c.leader(0, 1, 2).set("a", "1")
+	c.converge()
+	c.stop(2)
+	c.leader(0, 1).set("a", "lost")
+	c.nodes[0].awaitEndOf(c.elected(0, 1))
+	if snapshot {
+		c.nodes[0].snapshot()
+	}
+	c.stop(0)
+	c.stop(1)
+	recoverDir(t, c.disks[2])
+	leader, err := c.open(2, func(*Config) {})
+	if err == nil {
+		leader.lead()
+		stale, err = c.open(0, change)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return leader, stale
+}
+
+func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, stale := afterRecovery(t, false, func(*Config) {})
+		err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0))
+		if !errors.Is(err, os.ErrInvalid) || !mentions(err, "another log", "empty data directory") {
+			t.Error(err)
+		}
+		if members, _ := leader.membership(); len(members.Servers) != 1 {
+			t.Errorf("the members are %v", members.Servers)
+		}
+	})
+}
+
+// TestNodeThatCannotFollowStops hides the origin, as an older release does, so the leader adds the node.
+// Its snapshot covers the index of the continuation, so it never applies that entry.
+func TestNodeThatCannotFollowStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fatal := make(chan error, 1)
+		leader, stale := afterRecovery(t, true, func(c *Config) {
+			c.Questions = map[byte]Answerer{originQuestion: func(context.Context, net.Conn, Sender) {}}
+			c.Fatal = func(err error) { fatal <- err }
+		})
+		for i := range 5 {
+			leader.set("b", fmt.Sprint(i))
+		}
+		if err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0)); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case err := <-fatal:
+			if !mentions(err, "another log than its quorum") {
+				t.Error(err)
+			}
+		case <-time.After(time.Minute):
+			t.Errorf("the node goes on with %v, and the leader has %v", stale.machine.copy(), leader.machine.copy())
+		}
+	})
+}
+
+func TestBatchThatAllNodesDropStopsNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		l := c.leader(0, 1, 2)
+		term, _ := l.Leading()
+		for _, offset := range []int64{0, l.EndOffset() + 5} {
+			b := records.NewBatchBuilder(offset, term, 1)
+			if err := b.AddControl(&records.LeaderChange{LeaderID: l.config.NodeID}); err != nil {
+				t.Fatal(err)
+			}
+			f := l.raft.Apply(b.Batch(), 0)
+			if err := f.Error(); err != nil || !errors.Is(f.Response().(error), ErrDropped) {
+				t.Fatal(err, f.Response())
+			}
+		}
+		l.set("a", "1")
+		c.converge()
+	})
+}
