@@ -21,6 +21,7 @@ const recordedApache = "../apache/testdata/controllers"
 type apacheHosts struct {
 	t                  *testing.T
 	addrs, dirs, files []string
+	flags              []string // further ones
 	nodes              []*harness.Yakt
 }
 
@@ -50,7 +51,7 @@ func (h *apacheHosts) must(err error) {
 // start runs the nodes with these indexes, and does not wait.
 func (h *apacheHosts) start(indexes ...int) {
 	for _, i := range indexes {
-		p := harness.StartServer(h.t, "--config", h.files[i], "--take-over")
+		p := harness.StartServer(h.t, append([]string{"--config", h.files[i], "--take-over"}, h.flags...)...)
 		h.nodes[i] = harness.Login{}.Adopt(h.t, p, h.addrs[i], filepath.Join(h.dirs[i], "yakt"))
 	}
 }
@@ -273,4 +274,80 @@ func TestTakeOverSurvivesKills(t *testing.T) {
 			}
 		})
 	}
+}
+
+// showHighWatermark sends a waiting node the Fetch of a broker that has more than any recorded log.
+func (h *apacheHosts) showHighWatermark(i int) {
+	h.t.Helper()
+	conn, err := harness.DialKafka(h.t.Context(), h.addrs[i], "raft-client-101")
+	h.must(err)
+	defer conn.Close()
+	req := harness.FetchMetadata("recordedAAAAAAAAAAAAAA", 101, 1, 5000, 1)
+	req.Version, req.MaxWaitMillis, req.Topics[0].Partitions[0].HighWatermark = 18, 0, 5000
+	_, err = conn.Request(req)
+	h.must(err)
+}
+
+func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
+	const veto = "broker 101 has shown that the log is committed up to offset 5000"
+	h := newApacheHosts(t)
+	h.start(0)
+	h.waitUnready(0, h.addrs[1]+" does not answer")
+	h.showHighWatermark(0)
+	h.start(1)
+	h.waitUnready(1, veto) // it has that from its peer
+	h.nodes[0].Kill()
+	h.start(0, 2)
+	h.waitUnready(2, veto)
+	h.waitStatus(0, "start each waiting node with --accept-loss")
+	if won := h.winners(); len(won) > 0 {
+		t.Fatalf("the nodes %v have won", won)
+	}
+
+	h.flags = []string{"--accept-loss"}
+	for _, i := range []int{0, 1} {
+		h.nodes[i].Kill()
+		h.start(i)
+		if i == 0 {
+			h.waitUnready(0, veto) // one node is no majority
+		}
+	}
+	h.waitServing(0, 1)
+	awaitLog(t, h.nodes[h.winners()[0]], "lacks committed records")
+	h.waitUnready(2, "continues a log that ends before that")
+	h.nodes[2].Kill()
+	h.start(2)
+	h.waitServing(2)
+}
+
+// formatStandalone gives a directory the log of a quorum in which its node is the only voter.
+func (h *apacheHosts) formatStandalone(i int) {
+	h.t.Helper()
+	id, out := fmt.Sprint(i+1), filepath.Join(harness.TempDir(h.t), "out")
+	y := harness.StartYakt(h.t, "--cluster-id", "recordedAAAAAAAAAAAAAA")
+	y.Stop(h.t)
+	if page, err := harness.RunYakt(h.t, "migrate", "out", y.Dir, "--to", out, "-c", id+"@"+h.addrs[i], "--yes"); err != nil {
+		h.t.Fatal(page, err)
+	}
+	h.must(errors.Join(os.RemoveAll(h.dirs[i]), os.Rename(filepath.Join(out, id), h.dirs[i])))
+}
+
+func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
+	h := newApacheHosts(t)
+	h.formatStandalone(0)
+	h.start(0)
+	h.waitUnready(0, h.addrs[1]+" does not answer")
+	h.waitUnready(0, "has a single voter")
+	h.start(2)
+	h.waitUnready(2, h.addrs[0]+": waiting")
+	h.start(1)
+	h.waitServing(1, 2)
+	h.waitUnready(0, "shares no voter")
+	if won := h.winners(); len(won) != 1 || won[0] != 1 || h.sealed(0) {
+		t.Errorf("the winners are %v, or the formatted directory is sealed", won)
+	}
+	h.nodes[0].Kill()
+	h.must(os.RemoveAll(h.dirs[0]))
+	h.start(0)
+	h.waitServing(0)
 }

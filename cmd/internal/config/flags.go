@@ -15,7 +15,8 @@ import (
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
 	Sources
-	TakeOver onOff `env:"YAKT_TAKE_OVER" help:"Replace Apache's controller of that file, and continue its log."`
+	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Replace Apache's controller of that file, and continue its log."`
+	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, go on although committed records are missing."`
 
 	kong.Plugins // one struct, with a field for each flag
 }

@@ -25,8 +25,9 @@ type Settings struct {
 	Others   []Listener // for clients only
 	DataDir  string
 
-	TakeOver  bool
-	ApacheDir string // where Apache's controller keeps its log with these properties; empty: there are none
+	TakeOver   bool
+	AcceptLoss bool   // with TakeOver
+	ApacheDir  string // where Apache's controller keeps its log with these properties; empty: there are none
 
 	// These only matter for an empty data directory.
 	ClusterID          string // empty: the stored id, or a random one for a new cluster

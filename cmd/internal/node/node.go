@@ -118,7 +118,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 func (n *Node) openLog(ctx context.Context, c raftlog.Config) (err error) {
 	started := make(chan struct{})
 	if n.takeover != nil {
-		n.serveKafka(&front{n.takeover.Signpost, n, started})
+		n.serveKafka(&front{n.takeover, n, started})
 		err = n.takeOver(ctx, &c)
 	}
 	if err == nil {

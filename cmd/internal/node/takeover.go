@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/takeover"
+	"yakt/cmd/internal/takeover/agreement"
 	"yakt/controller/access"
 	"yakt/raftlog"
 )
@@ -38,17 +39,26 @@ func (n *Node) standing() takeover.Standing {
 	if n.takeover != nil {
 		s = n.takeover.Standing()
 	}
-	if n.starting() == nil {
-		s.Cluster = n.log.ClusterID()
-		_, s.Epoch = n.log.Leader()
+	if n.starting() != nil {
+		return s
+	}
+	s.Cluster = n.log.ClusterID()
+	_, s.Epoch = n.log.Leader()
+	if n.log.Replayed() {
+		s.Places = nil
+		img := n.controller.Image()
+		for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
+			s.Places = append(s.Places, agreement.Place{LastEpoch: c.LastEpoch, End: c.Offset, Epoch: c.Epoch})
+		}
 	}
 	return s
 }
 
 // front lets a signpost answer until the controller has started.
 type front struct {
-	signpost, controller Receiver
-	started              <-chan struct{} // closed then
+	takeover   *takeover.Takeover
+	controller Receiver
+	started    <-chan struct{} // closed then
 }
 
 // Begin implements Receiver.
@@ -58,9 +68,11 @@ func (f *front) Begin(
 	if f.hasStarted() {
 		return f.controller.Begin(ctx, from, req)
 	}
-	if _, waits := req.(*kmsg.FetchRequest); !waits {
-		return f.signpost.Begin(ctx, from, req)
+	fetch, waits := req.(*kmsg.FetchRequest)
+	if !waits {
+		return f.takeover.Signpost.Begin(ctx, from, req)
 	}
+	f.takeover.NoteFetch(from, fetch)
 	return func() (kmsg.Response, error) {
 		early, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -71,7 +83,7 @@ func (f *front) Begin(
 			case <-early.Done():
 			}
 		}()
-		finish, _ := f.signpost.Begin(early, from, req)
+		finish, _ := f.takeover.Signpost.Begin(early, from, req)
 		if resp, err := finish(); !f.hasStarted() {
 			return resp, err
 		}

@@ -17,6 +17,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/rehearsal"
+	"yakt/cmd/internal/takeover/agreement"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -49,7 +50,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 		q, err := t.describeApache(ctx, f)
 		t.update(func(f *facts) {
 			if f.leads = err == nil; f.leads {
-				f.leader, f.committed = q.Leader, max(f.committed, q.End)
+				f.leader = q.Leader
 			} else if !f.rehearsed {
 				f.hindrance = err
 			}
@@ -82,9 +83,14 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
 			q.LeaderAddr, q.Cluster, t.settings.ApacheDir, f.cluster)
 	case q.Epoch-f.log.Epoch >= records.RestoredGap: // the leader may be YAKt by now
+		t.noteLeader(q)
 		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
 			"if this node is to join it later, empty that directory", q.Epoch, t.settings.ApacheDir)
+	case !agreement.Related(f.log, votersOf(q)):
+		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
+			"them was formatted again; stop that controller, and empty its directory", q.LeaderAddr, t.settings.ApacheDir)
 	}
+	t.noteLeader(q)
 	return q, nil
 }
 

@@ -35,10 +35,16 @@ func (t *Takeover) write(won *note) error {
 	// A single voter commits each record at once, so nothing would show that its directory is an old copy.
 	old.Epoch, old.Complete = won.Epoch, len(old.VoterIDs()) > 1
 	first := t.image.AfterMigration(time.Now())
+	if won.Committed.Vetoes(old.LastEpoch, old.End) {
+		t.logger.Warn("continuing a log that lacks committed records, because of --accept-loss",
+			"end", old.End, "committed", won.Committed.Offset, "shownBy", won.Committed.Source)
+		old.Complete, first = false, t.image.AfterLoss(first.Time)
+	}
 	if err := old.TakeOver(s.DataDir, s.Advertise, first); err != nil {
 		return err
 	}
 	won.NewEpoch = first.Epoch(won.Epoch)
+	won.Continued = agreement.Place{LastEpoch: old.LastEpoch, End: old.End, Epoch: won.NewEpoch}
 	return datadir.NoteMigration(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
 }
 

@@ -21,10 +21,13 @@ import (
 // counts only while the directory is sealed.
 type note struct {
 	agreement.Note
-	Voters []agreement.Voter `json:"voters"`
-	// Only the winner has these: the highest epoch among the sealed directories, and the new one.
-	Epoch    int32 `json:"epoch,omitempty"`
-	NewEpoch int32 `json:"newEpoch,omitempty"`
+	Voters    []agreement.Voter  `json:"voters"`
+	Committed agreement.Evidence `json:"committed,omitzero"`
+	// Only the winner has these: the highest epoch among the sealed directories, the new one, and where
+	// that begins.
+	Epoch     int32           `json:"epoch,omitempty"`
+	NewEpoch  int32           `json:"newEpoch,omitempty"`
+	Continued agreement.Place `json:"continued,omitzero"`
 }
 
 func notePath(dir string) string { return filepath.Join(dir, datadir.TakeOverFile) }

@@ -40,7 +40,8 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 		}
 	}
 	t.update(func(f *facts) {
-		if f.note = n; id != nil {
+		f.note, f.committed = n, n.Committed
+		if id != nil {
 			f.cluster = id.Cluster
 		}
 	})
@@ -125,6 +126,7 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 func (t *Takeover) check() (err error) {
 	s := t.settings
 	var unfit datadir.Unfit
+	checkpoint := checkpointEvidence(t.old)
 	if t.image, err = datadir.CheckLog(t.old, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
 		return err
 	}
@@ -146,9 +148,10 @@ func (t *Takeover) check() (err error) {
 		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but "+
 			"Apache last ran with %v; use the file of that run", listed, t.old.VoterIDs()))
 	}
+	admits := mayFetch(s.Authorizer, t.image)
 	t.update(func(f *facts) {
 		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		f.unfit = unfit
+		f.unfit, f.admits, f.committed = unfit, admits, f.committed.With(checkpoint)
 		if f.note.Phase == agreement.Open {
 			f.note.Attempt = time.Now().UnixMilli()
 		}

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/takeover/agreement"
+	"yakt/raftlog/link"
 	"yakt/records"
 )
 
@@ -24,6 +26,7 @@ const (
 type sighting struct {
 	Standing
 	failure string
+	itself  bool // the address leads to this node
 }
 
 // snapshot returns a copy of the facts.
@@ -36,43 +39,55 @@ func (t *Takeover) snapshot() facts {
 }
 
 func (f facts) state() agreement.State {
-	s := agreement.State{Log: f.log, Note: f.note.Note}
-	s.Fit = f.checked && f.unfit == "" && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil && !f.mayNotBeAlone()
+	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
+	s.Fit = f.checked && f.unfit == "" && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil &&
+		!agreement.MayNotBeAlone(f.log, f.view())
 	if s.End == 0 {
 		s.Note = agreement.Note{Phase: agreement.Done}
 	}
 	return s
 }
 
-// mayNotBeAlone reports whether the log names a single voter, while Apache may run at another address
-// in the settings. The directory may have been formatted with --standalone by mistake.
-func (f facts) mayNotBeAlone() bool {
-	return len(f.log.Voters) == 1 && slices.ContainsFunc(slices.Collect(maps.Values(f.seen)), func(s sighting) bool {
-		return s.Role == Apache || s.Role == "" && s.failure == ""
-	})
-}
-
 func (f facts) view() agreement.View {
-	v := agreement.View{Rehearsed: f.rehearsed, Committed: f.committed}
+	v := agreement.View{Rehearsed: f.rehearsed, AcceptLoss: f.acceptLoss}
 	for _, addr := range slices.Sorted(maps.Keys(f.seen)) {
-		if s := f.seen[addr]; s.Role == Waiting && s.Cluster == f.cluster && s.State.Node != f.log.Node {
+		s := f.seen[addr]
+		if s.Role == Waiting && s.Cluster == f.cluster && s.State.Node != f.log.Node {
 			v.Peers = append(v.Peers, s.State)
 		}
+		v.ApacheNearby = v.ApacheNearby || s.Role == Apache || s.Role == "" && s.failure == ""
 	}
+	v.OthersNamed = slices.ContainsFunc(f.named, func(addr string) bool {
+		isOwn := func(v agreement.Voter) bool { return v.ID == f.log.Node && config.SameAddr(v.Address, addr) }
+		return !f.seen[addr].itself && !slices.ContainsFunc(f.log.Voters, isOwn)
+	})
 	return v
 }
 
-// continues reports whether a node is in a quorum that continues this node's log. A cluster that was
+// continues reports whether a node is in a quorum that came after this node's log. A cluster that was
 // started by mistake may have the same id, but not the epoch.
 func (f facts) continues(s Standing) bool {
 	return s.Role == Running && s.Epoch > 0 && (f.cluster == "" || s.Cluster == f.cluster) &&
 		(f.log.End == 0 || s.Epoch-f.log.LastEpoch >= records.RestoredGap)
 }
 
-// quorum returns the addresses of such nodes.
+// refusal returns why this node must not join the quorum of such a node.
+func (f facts) refusal(s Standing) agreement.Refusal {
+	return agreement.Refuses(f.state(), f.view(), agreement.Quorum{Voters: s.Voters, Places: s.Places})
+}
+
+// quorum returns the addresses of the nodes whose quorum this one may join. One refusal counts for
+// all nodes in its epoch, because some of them may not show what their log continues.
 func (f facts) quorum() []string {
+	lacking := map[int32]bool{}
+	for _, s := range f.seen {
+		if f.continues(s.Standing) && f.refusal(s.Standing) == agreement.LacksRecords {
+			lacking[s.Epoch] = true
+		}
+	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.seen)), func(addr string) bool {
-		return !f.continues(f.seen[addr].Standing)
+		s := f.seen[addr].Standing
+		return !f.continues(s) || lacking[s.Epoch] || f.refusal(s) != agreement.NoRefusal
 	})
 }
 
@@ -130,14 +145,19 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			s.failure = err.Error()
+			s.failure, s.itself = err.Error(), errors.Is(err, link.ErrItself)
 		default:
 			s.Standing, told = standing, before.note.Note
 		}
-		if !reflect.DeepEqual(s.Standing, before.seen[addr].Standing) {
+		last := before.seen[addr].Standing
+		last.State.Committed = s.State.Committed // it rises all the time
+		if !reflect.DeepEqual(s.Standing, last) {
 			pause = shortestPause
 		}
-		t.update(func(f *facts) { f.seen[addr] = s })
+		t.update(func(f *facts) {
+			f.seen[addr] = s
+			f.committed = agreement.Known(f.state(), f.view())
+		})
 		select {
 		case <-time.After(pause):
 		case <-now:

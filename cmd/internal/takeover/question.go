@@ -39,6 +39,8 @@ type Standing struct {
 	Epoch   int32  `json:"epoch"` // of YAKt's quorum
 	// Voters are those of Apache's quorum, if this node has replaced one of them.
 	Voters []agreement.Voter `json:"voters"`
+	// Places are those at which the log of YAKt's quorum was continued. Older releases show none.
+	Places []agreement.Place `json:"continued,omitempty"`
 
 	// Only a waiting node has these.
 	State     agreement.State `json:"state,omitzero"`

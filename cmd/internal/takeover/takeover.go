@@ -9,6 +9,7 @@
 //	peers.go      watches the other controllers
 //	question.go   what they tell each other
 //	apache.go     rehearses with Apache's quorum, and redirects brokers to its leader
+//	evidence.go   notes the high watermarks that others show
 //	verdict.go    tells the operator whether to go on
 package takeover
 
@@ -67,7 +68,11 @@ type facts struct {
 	seen      map[string]sighting // by address
 	leads     bool                // Apache's quorum has a leader
 	leader    int32
-	committed int64 // its highest high watermark
+	committed agreement.Evidence // the highest high watermark that anybody has shown
+
+	named      []string // the addresses of other controllers in the settings
+	acceptLoss bool
+	admits     func(access.Caller) bool // as a broker; nil until the log is read
 
 	checked   bool
 	unfit     datadir.Unfit // why this node's log cannot continue; the node may still join another one
@@ -90,7 +95,10 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Takeove
 		Signpost: controller.NewSignpost(func(int32, access.Caller) {}),
 		settings: s, security: secure, logger: logger,
 		news: make(chan struct{}, 1), polls: map[string]chan struct{}{},
-		facts: facts{log: agreement.Log{Node: s.NodeID}, seen: map[string]sighting{}},
+		facts: facts{
+			log: agreement.Log{Node: s.NodeID}, seen: map[string]sighting{},
+			named: s.ControllerAddrs(), acceptLoss: s.AcceptLoss,
+		},
 	}
 }
 
@@ -100,7 +108,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		t.update(func(f *facts) { f.over = true })
+		t.update(func(f *facts) { f.over, f.admits = true, nil })
 		if t.old != nil {
 			err = errors.Join(err, t.old.Close())
 		}
@@ -151,7 +159,10 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 		return true, t.publish(ctx)
 	}
 	own, next := f.state(), f.note
+	next.Committed = agreement.Known(own, f.view())
 	switch next.Note = agreement.Next(own, f.view()); {
+	case next.Note == own.Note && own.Phase == agreement.Sealed && next.Committed != f.note.Committed:
+		return false, t.store(next) // a restart must not forget the evidence
 	case next.Note == own.Note:
 		return false, nil
 	case f.note.Phase == agreement.Open:

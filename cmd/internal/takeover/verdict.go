@@ -22,6 +22,9 @@ func (t *Takeover) Standing() Standing {
 	f := t.snapshot()
 	s := Standing{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.note.NewEpoch}
 	s.Voters = f.note.Voters
+	if f.note.Continued.End > 0 {
+		s.Places = []agreement.Place{f.note.Continued}
+	}
 	if !f.over {
 		s.Role, s.State, s.Rehearsed = Waiting, f.state(), f.rehearsed
 		if err := t.whyNot(f); err != nil {
@@ -33,6 +36,7 @@ func (t *Takeover) Standing() Standing {
 
 func (t *Takeover) whyNot(f facts) error {
 	s, own, view := t.settings, f.state(), f.view()
+	refused := f.whyNotJoin(s.ApacheDir)
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
@@ -48,9 +52,16 @@ func (t *Takeover) whyNot(f facts) error {
 	case own.Phase == agreement.Done:
 		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
 			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.others())
-	case f.mayNotBeAlone():
-		return fmt.Errorf("the log in %s has a single voter, so no other controller may run Apache Kafka. Stop it; "+
-			"or if it has the real log, empty this directory%s", s.ApacheDir, f.others())
+	case refused != nil:
+		return refused
+	case agreement.MayNotBeAlone(f.log, view):
+		return fmt.Errorf("the log in %s has a single voter, but the settings name other controllers. If it was "+
+			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
+			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.others())
+	case agreement.Vetoed(own, view):
+		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
+			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
+			"for good, start each waiting node with --accept-loss%s", f.evidence(), f.others())
 	case own.Bound(view):
 		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
 			own.Vote.Node, f.others())
@@ -68,6 +79,28 @@ func (t *Takeover) whyNot(f facts) error {
 		return fmt.Errorf("this node cannot rehearse: %w%s", f.hindrance, f.others())
 	}
 	return errors.New("this node is looking for the other controllers")
+}
+
+// whyNotJoin names a running quorum that this node refuses.
+func (f facts) whyNotJoin(dir string) error {
+	for _, addr := range slices.Sorted(maps.Keys(f.seen)) {
+		switch s := f.seen[addr].Standing; {
+		case !f.continues(s):
+		case f.refusal(s) == agreement.OtherVoters:
+			return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
+				"them was formatted again. If that quorum is the real one, start this node with --accept-loss; "+
+				"if not, stop it%s", addr, dir, f.others())
+		case f.refusal(s) == agreement.LacksRecords:
+			return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
+				"take-over cannot finish\" in docs/migration-by-hand.md, or join it with --accept-loss%s",
+				f.evidence(), addr, f.others())
+		}
+	}
+	return nil
+}
+
+func (f facts) evidence() string {
+	return fmt.Sprintf("%s has shown that the log is committed up to offset %d", f.committed.Source, f.committed.Offset)
 }
 
 // others describes the other controllers, as the end of a sentence.

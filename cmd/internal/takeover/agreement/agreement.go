@@ -9,6 +9,7 @@
 //     is in one of their logs, so the winner has it, and Apache has no majority left.
 //   - A vote binds until its attempt can never win. Only then may the node vote again, or give its
 //     directory back to Apache.
+//   - No log wins that ends before a high watermark which somebody has shown, see evidence.go.
 //
 // docs/decisions/0032-a-majority-of-sealed-directories.md has the reasons.
 package agreement
@@ -66,7 +67,8 @@ type State struct {
 	Log
 	Note
 	// Fit means that the node has checked its log and its settings. No other node takes part.
-	Fit bool `json:"fit"`
+	Fit       bool     `json:"fit"`
+	Committed Evidence `json:"committed,omitzero"`
 }
 
 // View is what a node has seen.
@@ -74,15 +76,21 @@ type View struct {
 	Peers []State // of the same cluster; at most one for each node id
 	// Rehearsed means that this node may seal while Apache still has its majority.
 	Rehearsed bool
-	// Committed is the highest high watermark that a leader of Apache's quorum has named.
-	Committed int64
+	// AcceptLoss means that the operator overrides the evidence.
+	AcceptLoss bool
+	// OthersNamed means that the settings name other controllers, and ApacheNearby that one of
+	// Apache's may run at a known address.
+	OthersNamed, ApacheNearby bool
 }
 
 // Next returns the note after one step of a node. It is the same note if there is nothing to do.
 func Next(own State, v View) Note { return rules{}.next(own, v) }
 
-// rules lets the simulation prove that it would notice a wrong majority.
-type rules struct{ short int }
+// rules lets the simulation prove that it would notice a wrong majority, or a missing rule.
+type rules struct {
+	short                                    int
+	noVeto, joinAny, trustSingle, allRelated bool
+}
 
 func (r rules) next(own State, v View) Note {
 	n := own.Note
@@ -90,20 +98,21 @@ func (r rules) next(own State, v View) Note {
 	switch {
 	case n.Phase == Open:
 		// A seal takes a voter from Apache, so it needs a reason.
-		if own.Fit && (v.Rehearsed || r.hasMajority(all)) {
+		if own.Fit && (v.Rehearsed || r.hasMajority(own, v)) {
 			n.Phase = Sealed
 		}
 		return n
 	case n.Phase != Sealed:
 		return n
-	case own.Bound(v):
+	case r.bound(own, v):
 		return n
 	}
-	best, found := r.best(all, func(s State) bool { return s.Phase == Sealed })
+	best, found := r.best(own, v, func(s State) bool { return s.Phase == Sealed })
+	mayWin := own.Fit && !r.veto(own, v).Vetoes(own.LastEpoch, own.End)
 	switch {
-	case own.stands() && own.Fit && r.majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
+	case own.stands() && mayWin && r.majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
 		n.Phase = Won
-	case own.stands() && (!own.Fit || found && best.Node != own.Node):
+	case own.stands() && (!mayWin || found && best.Node != own.Node):
 		n.Attempt, n.Vote = n.Attempt+1, Vote{}
 	case own.stands():
 	case own.Fit && found && (best.Node == own.Node || best.stands() && compare(best.Log, own.Log) > 0):
@@ -115,12 +124,10 @@ func (r rules) next(own State, v View) Note {
 }
 
 // HasMajority reports whether enough nodes take part to agree.
-func HasMajority(own State, v View) bool {
-	return rules{}.hasMajority(append([]State{own}, v.Peers...))
-}
+func HasMajority(own State, v View) bool { return rules{}.hasMajority(own, v) }
 
-func (r rules) hasMajority(all []State) bool {
-	_, found := r.best(all, func(s State) bool { return s.Phase != Done })
+func (r rules) hasMajority(own State, v View) bool {
+	_, found := r.best(own, v, func(s State) bool { return s.Phase != Done })
 	return found
 }
 
@@ -130,8 +137,10 @@ func (s State) stands() bool { return s.Vote == s.candidacy() }
 
 // Bound reports whether another node may win, or have won, with this node's vote. That ends when
 // the candidate has given up, or when Apache has committed a record that the candidate lacks.
-func (s State) Bound(v View) bool {
-	if s.Vote == (Vote{}) || s.stands() || v.Committed > s.Vote.End {
+func (s State) Bound(v View) bool { return rules{}.bound(s, v) }
+
+func (r rules) bound(s State, v View) bool {
+	if s.Vote == (Vote{}) || s.stands() || !v.AcceptLoss && r.known(s, v).Offset > s.Vote.End {
 		return false
 	}
 	return !slices.ContainsFunc(v.Peers, func(p State) bool {
@@ -140,10 +149,16 @@ func (s State) Bound(v View) bool {
 }
 
 // best returns the node with the newest log among those for which a majority could vote.
-func (r rules) best(all []State, takesPart func(State) bool) (best State, found bool) {
+func (r rules) best(own State, v View, takesPart func(State) bool) (best State, found bool) {
+	all, veto := append([]State{own}, v.Peers...), r.veto(own, v)
 	for _, c := range all {
-		couldVote := func(s State) bool { return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 }
-		if couldVote(c) && r.majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
+		couldVote := func(s State) bool {
+			return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 && r.related(c.Log, s.Log)
+		}
+		if !couldVote(c) || !r.related(c.Log, own.Log) || veto.Vetoes(c.LastEpoch, c.End) {
+			continue
+		}
+		if r.majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
 			best, found = c, true
 		}
 	}

@@ -1,0 +1,71 @@
+package takeover
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/takeover/agreement"
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+)
+
+// checkpointEvidence returns the end of Apache's checkpoint, which has only committed records.
+func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
+	if old.Checkpoint == nil {
+		return agreement.Evidence{}
+	}
+	source := fmt.Sprintf("the checkpoint of node %d", old.Node)
+	return agreement.Evidence{Offset: old.Checkpoint.EndOffset, Epoch: old.Checkpoint.Epoch, Source: source}
+}
+
+// noteLeader notes the high watermark of a leader. It has one only after a commit in its own epoch.
+func (t *Takeover) noteLeader(q *client.Quorum) {
+	if q.End > 0 {
+		e := agreement.Evidence{Offset: q.End, Epoch: q.Epoch, Source: fmt.Sprintf("Apache's leader, node %d,", q.Leader)}
+		t.update(func(f *facts) { f.committed = f.committed.With(e) })
+	}
+}
+
+// votersOf describes the log of a running quorum as far as agreement.Related needs it.
+func votersOf(q *client.Quorum) agreement.Log {
+	l := agreement.Log{Node: -1}
+	for _, m := range q.Voters() {
+		v := agreement.Voter{ID: m.ID}
+		if m.DirectoryID != records.ZeroUUID {
+			v.Directory = m.DirectoryID.String()
+		}
+		l.Voters = append(l.Voters, v)
+	}
+	return l
+}
+
+// mayFetch returns the check of a broker's permission, by the ACLs in Apache's log.
+func mayFetch(a *access.Authorizer, img *image.Image) func(access.Caller) bool {
+	return func(from access.Caller) bool { return a.Allowed(img, from, access.ClusterAction, access.Cluster) }
+}
+
+// NoteFetch notes the high watermark of a broker. A Fetch has it since version 18.
+func (t *Takeover) NoteFetch(from access.Caller, req *kmsg.FetchRequest) {
+	f := t.snapshot()
+	if f.admits == nil || req.Version < 18 || req.ClusterID == nil || *req.ClusterID != f.cluster ||
+		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || !f.admits(from) {
+		return
+	}
+	at := req.Topics[0].Partitions[0]
+	e := agreement.Evidence{Offset: at.HighWatermark, Source: fmt.Sprintf("broker %d", req.ReplicaState.ID)}
+	switch {
+	case e.Offset <= 0 || e.Offset > at.FetchOffset: // it knows none
+		return
+	case e.Offset == at.FetchOffset:
+		e.Epoch = at.LastFetchedEpoch
+	case at.LastFetchedEpoch-f.log.Epoch >= records.RestoredGap: // it may lie before or after a migration
+		return
+	}
+	if f.committed.With(e) != f.committed {
+		t.update(func(f *facts) { f.committed = f.committed.With(e) })
+	}
+}
