@@ -167,7 +167,7 @@ func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 		})
 		var whole []string
 		for _, y := range q.Nodes {
-			if _, err := os.Stat(filepath.Join(y.Dir, firstSegment)); err == nil {
+			if strings.Contains(y.Process().Output().String(), "wholeLog=true") {
 				whole = append(whole, y.Dir)
 			}
 		}

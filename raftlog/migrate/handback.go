@@ -39,7 +39,7 @@ type HandBack struct {
 	ApacheDir string `json:"apacheDir"`
 	InPlace   bool   `json:"inPlace"` // ApacheDir was the data directory
 	Staged    bool   `json:"staged"`
-	Empty     bool   `json:"empty"` // the node lacked the end of the log, so Apache fetches all of it
+	Empty     bool   `json:"empty"` // the node lacked the end of the log, so Apache fetches the rest
 	Done      bool   `json:"done"`
 
 	fs   vfs.FS
@@ -197,15 +197,13 @@ func (h *HandBack) stage(owner owner) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
-	// A majority has the entry, and so the whole log. Any other log may end with old voters, who
-	// could elect a leader of their own.
 	own := from.HandBack()
 	whole := own != nil && bytes.Equal(own.Entry(), h.Entry)
 	metadata := fs.PathJoin(stage, store.MetadataDir)
 	if whole {
 		_, err = export(fs, from, metadata, SegmentBytes, func(int64) {}, last.Last)
 	} else {
-		err = writeFirstCheckpoint(fs, metadata, last.Last)
+		err = h.exportShortLog(from, metadata)
 	}
 	if err == nil {
 		err = writeQuorumState(fs, metadata, last.Epoch)
@@ -222,20 +220,20 @@ func (h *HandBack) stage(owner owner) (err error) {
 	return h.note(func(h *HandBack) { h.Staged, h.Empty = true, !whole })
 }
 
-// writeFirstCheckpoint writes an empty log with the voters of a batch, as `kafka-storage format`
-// does with --initial-controllers.
-func writeFirstCheckpoint(fs vfs.FS, dir string, voters records.Batch) error {
-	if err := store.MakeDir(fs, dir); err != nil {
+// exportShortLog writes the log of a node that lacks the last entry. Its controller cannot stand for
+// election, because only that entry names the new directory as a voter. It does vote, but not for a
+// controller from before the migration, whose log is older. An empty log would vote for any other.
+func (h *HandBack) exportShortLog(from *offline.Directory, dir string) error {
+	if _, err := export(h.fs, from, dir, SegmentBytes, func(int64) {}); err != nil {
 		return err
 	}
-	var id records.SnapshotID
-	file, err := create(fs, fs.PathJoin(dir, id.FileName()))
-	if err != nil {
+	written := &Apache{fs: h.fs, dir: dir}
+	if err := written.survey(); from.EndOffset() > 0 && (err != nil || written.Voters != nil) {
 		return err
 	}
-	w := records.NewCheckpointWriter(file, id, 0, voters.Timestamp(), &records.KRaftVersion{Version: 1},
-		voters.KRaftVoters())
-	return errors.Join(w.Close(), file.close())
+	// Without voters in its log, Apache would take those in its properties, and stand.
+	return fmt.Errorf("the log of this node ends before YAKt's quorum had formed. Once Apache's other controllers "+
+		"have a leader, empty %s, format it for this cluster, and start Apache's controller", h.ApacheDir)
 }
 
 // sealDataDir seals the data directory. If that is also Apache's, its files then move into a folder.

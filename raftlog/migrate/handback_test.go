@@ -50,14 +50,18 @@ func (l *layout) end(t *testing.T, fs vfs.FS) {
 	l.id = store.Identity{Cluster: d.ClusterID(), Node: 1, Directory: d.Self().DirectoryID}
 	voters := []records.Voter{{ID: 1, DirectoryID: ApacheDirectoryID(l.id.Directory)}, {ID: 2}, {ID: 3}}
 	l.last, err = records.NewHandBack(d.EndOffset(), d.Epoch(), records.Restoration{Time: time.Now()}, voters)
-	if err := errors.Join(err, d.Close()); err != nil || l.missed {
+	check(t, err, d.Close())
+	entry := l.last.Entry()
+	if l.missed { // its log ends with YAKt's voters
+		voters[0].DirectoryID = l.id.Directory
+		own, err := records.NewHandBack(d.EndOffset(), d.Epoch(), records.Restoration{}, voters)
 		check(t, err)
-		return
+		entry = own.Last
 	}
 	db, err := store.Open(fs, fs.PathJoin(l.data, store.DatabaseDir), nil, slog.New(slog.DiscardHandler), nil)
 	check(t, err)
 	index, _ := db.LastIndex()
-	check(t, db.StoreLog(&raft.Log{Index: index + 1, Term: db.Term(), Data: l.last.Entry()}), db.Close())
+	check(t, db.StoreLog(&raft.Log{Index: index + 1, Term: db.Term(), Data: entry}), db.Close())
 }
 
 func check(t *testing.T, errs ...error) {
@@ -95,13 +99,9 @@ func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 	t.Helper()
 	a := &Apache{fs: fs, dir: fs.PathJoin(l.apache, store.MetadataDir)}
 	err := errors.Join(a.survey(), a.readQuorumState())
-	wantEnd := l.last.Last.EndOffset()
-	if l.missed {
-		wantEnd, err = 0, nil // which survey refuses
-	}
 	id, isSealed, idErr := readIdentity(fs, l.apache)
-	if err != nil || idErr != nil || isSealed || a.End != wantEnd || a.Epoch != l.last.Epoch || a.Voters == nil ||
-		len(a.Voters.Voters) != 3 || a.Voters.Voters[0].DirectoryID != id.Directory {
+	if err != nil || idErr != nil || isSealed || a.End != l.last.Last.EndOffset() || a.Epoch != l.last.Epoch ||
+		a.Voters == nil || len(a.Voters.Voters) != 3 || (a.Voters.Voters[0].DirectoryID == id.Directory) == l.missed {
 		t.Errorf("%s: Apache has %+v and %+v: %v, %v", at, id, a, err, idErr)
 	}
 	for _, name := range []string{takeOverNote, movedFile, store.DatabaseDir, "security.json"} {
@@ -250,6 +250,40 @@ func TestHandBackLeavesOtherLogsAlone(t *testing.T) {
 		if found, _ := store.Exists(disk, kept); !found || (err == nil) != (want == "newer than this quorum") {
 			t.Errorf("%s: kept %t, %v", want, found, err)
 		}
+	}
+}
+
+// TestOnlyAWholeLogCanBeElected applies Apache's rule of elections to the directories of a node that
+// has the last entry, of one that has missed it, and of a controller that was never replaced.
+func TestOnlyAWholeLogCanBeElected(t *testing.T) {
+	handedBack := func(name string) *Apache {
+		l := layouts()[name]
+		a, err := readApache(after(t, l.prepare(t), l.handBack), l.apache)
+		check(t, err)
+		return a
+	}
+	stands := func(a *Apache) bool {
+		return a.Voters == nil || slices.ContainsFunc(a.Voters.Voters, func(v records.Voter) bool {
+			return v.ID == a.Node && v.DirectoryID == a.Directory
+		})
+	}
+	votesFor := func(voter, candidate *Apache) bool {
+		return candidate.LastEpoch > voter.LastEpoch || candidate.LastEpoch == voter.LastEpoch && candidate.End >= voter.End
+	}
+	old, err := readApache(newApache(t, ""), "old")
+	check(t, err)
+	whole, short := handedBack("inside"), handedBack("missed")
+	if !stands(whole) || stands(short) || votesFor(whole, old) || votesFor(short, old) {
+		t.Errorf("the whole log is %+v, the short one %+v, and the old one %+v", whole, short, old)
+	}
+}
+
+func TestLogWithoutVotersIsNotHandedBack(t *testing.T) {
+	l := layouts()["beside"]
+	l.prepare(t)
+	disk := after(t, newApache(t, ""), func(fs vfs.FS) error { return moveIn(fs, "old", l.data) })
+	if err := l.handBack(disk); err == nil || !strings.Contains(err.Error(), "had formed") || l.apacheStarts(disk) {
+		t.Error(err)
 	}
 }
 

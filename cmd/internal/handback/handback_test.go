@@ -79,12 +79,13 @@ type apache struct {
 	leads     bool
 	committed int64
 	voter     records.UUID // the directory of node 1
+	directory records.UUID // its own
 }
 
 func (apache) Versions() []wire.APIVersions {
 	return []wire.APIVersions{
 		{Key: kmsg.ApiVersions.Int16(), Max: 4}, {Key: kmsg.Fetch.Int16(), Max: 17},
-		{Key: kmsg.DescribeQuorum.Int16(), Max: 2},
+		{Key: kmsg.DescribeQuorum.Int16(), Max: 2}, {Key: kmsg.Vote.Int16(), Max: 2},
 	}
 }
 
@@ -97,6 +98,12 @@ func (a apache) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func(
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.ErrorCode, p.CurrentLeader.LeaderEpoch = kerr.FencedLeaderEpoch.Code, a.epoch
 		r.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}
+	case *kmsg.VoteResponse:
+		var p kmsg.VoteResponseTopicPartition
+		if asked := req.(*kmsg.VoteRequest).Topics[0].Partitions[0]; asked.VoterDirectoryID != a.directory {
+			p.ErrorCode = kerr.InvalidVoterKey.Code
+		}
+		r.Topics = []kmsg.VoteResponseTopic{{Partitions: []kmsg.VoteResponseTopicPartition{p}}}
 	case *kmsg.DescribeQuorumResponse:
 		p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: 2, LeaderEpoch: a.epoch, HighWatermark: a.committed}
 		p.CurrentVoters = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
@@ -110,36 +117,46 @@ func (a apache) Begin(_ context.Context, _ wire.Caller, req kmsg.Request) (func(
 	return func() (kmsg.Response, error) { return resp, nil }, true
 }
 
-// tells reports what a member learns from this controller.
-func (a apache) tells(t *testing.T, m *Member) *records.HandBack {
+// serve returns the address of this controller.
+func (a apache) serve(t *testing.T) string {
 	t.Helper()
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	server := wire.NewServer(wire.Config{Handler: a, Logger: m.logger})
+	server := wire.NewServer(wire.Config{Handler: a, Logger: slog.New(slog.DiscardHandler)})
 	go server.Serve(port)
-	defer server.Shutdown(t.Context())
+	t.Cleanup(func() { server.Shutdown(t.Context()) })
+	return port.Addr().String()
+}
+
+// tells reports what a member learns from this controller.
+func (a apache) tells(t *testing.T, m *Member) *records.HandBack {
+	t.Helper()
 	asking := NewMember(m.settings, m.security, m.controller, m.logger)
 	asking.log.Store(m.log.Load())
-	asking.askPeer(t.Context(), port.Addr().String())
+	asking.askPeer(t.Context(), a.serve(t))
 	return asking.last.Load()
 }
 
 func TestOnlyAQuorumThatContinuesThisOneProvesAHandBack(t *testing.T) {
 	m, _ := newMember(t, unchanged)
 	own := migrate.ApacheDirectoryID(m.log.Load().DirectoryID())
+	other := records.UUID{1}
 	for name, a := range map[string]apache{
-		"from before the migration": {1, true, 5, own},
-		"of another hand-back":      {50_000_000, true, 5, records.UUID{1}},
-		"on YAKt's files":           {50_000_000, true, 5, m.log.Load().DirectoryID()},
-		"without a leader":          {50_000_000, false, 5, own},
-		"without a commit":          {50_000_000, true, -1, own},
+		"from before the migration": {1, true, 5, own, own},
+		"of another hand-back":      {50_000_000, true, 5, other, other},
+		"on YAKt's files":           {50_000_000, true, 5, m.log.Load().DirectoryID(), other},
+		"without a leader":          {50_000_000, false, 5, own, other},
+		"without a commit":          {50_000_000, true, -1, own, other},
 	} {
 		if last := a.tells(t, m); last != nil {
 			t.Errorf("a controller %s proves %+v", name, last)
 		}
 	}
-	if last := (apache{50_000_000, true, 5, own}).tells(t, m); last == nil || last.Epoch != 50_000_000 {
+	if last := (apache{50_000_000, true, 5, own, other}).tells(t, m); last == nil || last.Epoch != 50_000_000 {
 		t.Errorf("the leader proves %+v", last)
+	}
+	if last := (apache{epoch: 50_000_000, directory: own}).tells(t, m); last == nil || last.Epoch != 50_000_000 {
+		t.Errorf("a controller on a directory that was handed back, and without a leader, proves %+v", last)
 	}
 	pending := commit(t, m)
 	if last := (apache{epoch: pending.Epoch + 1}).tells(t, m); last != nil {
@@ -147,6 +164,17 @@ func TestOnlyAQuorumThatContinuesThisOneProvesAHandBack(t *testing.T) {
 	}
 	if last := (apache{epoch: pending.Epoch}).tells(t, m); last == nil || !slices.Equal(last.Entry(), pending.Entry()) {
 		t.Errorf("a controller in the epoch of the entry proves %+v", last)
+	}
+}
+
+func TestRehearsalFindsControllersThatWereNeverReplaced(t *testing.T) {
+	m, _ := newMember(t, unchanged)
+	for _, want := range []string{"add-controller", "could elect a leader"} {
+		m.settings.Peers = append(m.settings.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: apache{}.serve(t)})
+		p := m.answer(t.Context(), Rehearse, raftlog.Sender{Operator: true}).Plan
+		if p.Ready() != (want == "add-controller") || !strings.Contains(strings.Join(append(p.Notes, p.Problems...), ""), want) {
+			t.Errorf("with %d of them: %+v", len(m.settings.Peers), p)
+		}
 	}
 }
 

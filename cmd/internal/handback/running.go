@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -158,6 +159,8 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 			p.Nodes[i].ID, p.Nodes[i].Endpoint = v.ID, Endpoint(v)
 		})
 	}
+	var old []string
+	asking.Go(func() { old = m.findOldControllers(ctx) })
 	var err error
 	if p.Kafka, err = oldestKafka(log, img); err != nil {
 		p.Problems = append(p.Problems, "cannot read the log: "+err.Error())
@@ -174,13 +177,43 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 				"or run `yakt quorum remove %[1]d`", id))
 		}
 	})
-	if named := m.settings.NamedVoters(); named > len(voters) {
-		p.Notes = append(p.Notes, fmt.Sprintf("the leader's settings name %d controllers, but only the %d voters "+
-			"hand back; add the others first, or to Apache's quorum later", named, len(voters)))
-	}
+	m.checkOldControllers(p, old)
 	m.checkBrokers(p, img)
 	checkShared(p)
 	return p
+}
+
+// findOldControllers returns the addresses in the settings at which Apache's controllers still run.
+func (m *Member) findOldControllers(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	addrs := m.settings.ControllerAddrs()
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() {
+			if !security.IsApache(ctx, addr, m.security.TLS) {
+				addrs[i] = ""
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == "" })
+}
+
+// checkOldControllers looks at the controllers that were never replaced. No node that hands back
+// votes for their logs, so they only matter as a majority of their own, and as missing voters.
+func (m *Member) checkOldControllers(p *Plan, running []string) {
+	named := max(m.settings.NamedVoters(), len(running)+len(p.Nodes))
+	switch {
+	case 2*len(running) > named:
+		p.Problems = append(p.Problems, fmt.Sprintf("Apache's old controllers at %s could elect a leader with the "+
+			"log from before the migration; stop them, and run `yakt migrate seal DIR` there",
+			strings.Join(running, ", ")))
+	case named > len(p.Nodes):
+		p.Notes = append(p.Notes, fmt.Sprintf("there are %d controllers, but only the %d voters hand back, and the "+
+			"others become observers. Let them join YAKt first, or add each to Apache's quorum afterwards with "+
+			"`kafka-metadata-quorum.sh add-controller`", named, len(p.Nodes)))
+	}
 }
 
 // checkShared looks for nodes on one host that name the same directory. That is fine in containers.

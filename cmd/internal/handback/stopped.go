@@ -39,7 +39,7 @@ func (s *Stopped) finish() {
 	err := s.steps.Finish()
 	n := Node{ID: s.steps.Node, State: HandedBack, Dir: s.steps.ApacheDir}
 	if s.steps.Empty {
-		n.Notes = []string{"it had missed the end of the log, so Apache's controller copies the log from its leader"}
+		n.Notes = []string{"it had missed the end of the log, so Apache's controller copies the rest from its leader"}
 	}
 	if err != nil {
 		n.State, n.Problems = Unfinished, []string{err.Error()}
@@ -48,7 +48,7 @@ func (s *Stopped) finish() {
 	switch {
 	case err == nil:
 		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.last.Epoch,
-			"emptyLog", s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
+			"wholeLog", !s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
 	case before == nil || before.Problems[0] != err.Error():
 		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
 	}

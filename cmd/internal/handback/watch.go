@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/security"
+	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 	"yakt/wire"
@@ -96,24 +97,56 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 	if pending != nil && pending.Epoch == epoch {
 		return pending
 	}
-	if q == nil || q.End < 0 {
+	var voters []records.Voter
+	switch {
+	case q != nil && q.End >= 0:
+		for _, member := range q.Voters() {
+			voters = append(voters, records.Voter{
+				ID: member.ID, DirectoryID: member.DirectoryID, MaxKRaft: 1, Endpoints: endpoints(member),
+			})
+		}
+	case m.runsOnHandedBackDirectory(ctx, addr, epoch): // its leader may need the vote of this node
+		for _, v := range log.Voters() {
+			v.DirectoryID = migrate.ApacheDirectoryID(v.DirectoryID)
+			voters = append(voters, v)
+		}
+	default:
 		m.logger.Warn("a peer runs Apache's controller; waiting for their leader", "peer", addr, "epoch", epoch)
 		return nil
 	}
-	// Apache's leader has committed without this node, so a majority of the others has the whole log.
-	// This node needs none: the offset 0 matches no entry of its own.
-	var voters []records.Voter
-	for _, member := range q.Voters() {
-		voters = append(voters, records.Voter{
-			ID: member.ID, DirectoryID: member.DirectoryID, MaxKRaft: 1, Endpoints: endpoints(member),
-		})
-	}
+	// The offset 0 matches no entry of this node, so it hands back the log that it has.
 	last, err := records.NewHandBack(0, 0, records.Restoration{Time: time.Now()}, voters)
 	if err != nil {
 		return nil
 	}
-	last.Epoch = q.Epoch
+	last.Epoch = epoch
 	return last
+}
+
+// runsOnHandedBackDirectory reports whether Apache's controller in this epoch has the directory id
+// that a peer gives it after the last entry is committed. A controller refuses a pre-vote that is
+// meant for another directory, and promises nothing by answering one.
+func (m *Member) runsOnHandedBackDirectory(ctx context.Context, addr string, epoch int32) bool {
+	conn, err := m.security.DialVoter(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	log := m.log.Load()
+	cluster := log.ClusterID()
+	return slices.ContainsFunc(log.Voters(), func(peer records.Voter) bool {
+		req := kmsg.NewPtrVoteRequest()
+		req.Version, req.ClusterID, req.VoterID = 2, &cluster, peer.ID
+		req.Topics = []kmsg.VoteRequestTopic{{Topic: image.MetadataTopic, Partitions: []kmsg.VoteRequestTopicPartition{{
+			PreVote: true, CandidateEpoch: epoch, CandidateID: m.settings.NodeID,
+			CandidateDirectoryID: migrate.ApacheDirectoryID(log.DirectoryID()),
+			VoterDirectoryID:     migrate.ApacheDirectoryID(peer.DirectoryID),
+		}}}}
+		resp, err := wire.Ask(ctx, conn, clientID, req)
+		r, _ := resp.(*kmsg.VoteResponse)
+		return err == nil && r.ErrorCode == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 &&
+			r.Topics[0].Partitions[0].ErrorCode == 0
+	})
 }
 
 func endpoints(m client.Member) (all []records.VoterEndpoint) {

@@ -110,7 +110,9 @@ func TestLogThatCannotContinueIsRefusedAndNotSealed(t *testing.T) {
 
 func TestApachesTransactionsOfSeveralBatchesMigrate(t *testing.T) {
 	l := newApacheLog(t)
-	topic := func(id byte, name string) records.Record { return &records.Topic{Name: name, TopicID: records.UUID{id}} }
+	topic := func(id byte, name string) records.Record {
+		return &records.Topic{Name: name, TopicID: records.UUID{id}}
+	}
 	l.add(&records.BeginTransaction{}, topic(1, "ended"), &records.EndTransaction{}, topic(2, "between"))
 	l.add(&records.BeginTransaction{}, topic(3, "aborted"))
 	l.elect()

@@ -157,7 +157,7 @@ func awaitNodes(
 	for i, v := range voters {
 		patience := absence
 		if plan != nil {
-			result.Kafka = plan.Kafka
+			result.Kafka, result.Notes = plan.Kafka, plan.Notes
 			patience = cluster.Timeout // it has just answered, and may have a large log to write
 			wasDown := func(n handback.Node) bool { return n.ID == v.ID && n.State == handback.Down }
 			if slices.ContainsFunc(plan.Nodes, wasDown) {
@@ -233,11 +233,15 @@ type handedBackLive struct {
 	End   int64           `json:"endOffset"`
 	Kafka string          `json:"oldestKafka,omitempty"`
 	Nodes []handback.Node `json:"nodes"`
+	Notes []string        `json:"notes,omitempty"`
 }
 
 func (h handedBackLive) Text(w io.Writer) {
 	fmt.Fprintln(w)
 	writeNodes(w, h.Nodes)
+	for _, text := range h.Notes {
+		fmt.Fprintln(w, "cluster:", text)
+	}
 	if !slices.ContainsFunc(h.Nodes, func(n handback.Node) bool { return n.State == handback.HandedBack }) {
 		return
 	}

@@ -37,6 +37,9 @@ func (r *progressReport) next() (step string, complete bool) {
 			"is sealed, Apache needs `yakt migrate seal DIR --undo` first.", c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && c.NodeID < 0 }):
 		return fmt.Sprintf("Wait until Apache's controller at %s has a leader; it may still be starting.", c.Address), false
+	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Votes }):
+		return fmt.Sprintf("Node %d runs Apache's controller, but does not vote. Add it with "+
+			"`kafka-metadata-quorum.sh add-controller`, or stop it.", c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
 		step = fmt.Sprintf(replace, c.NodeID)
 		if r.Active == takeover.Apache && !slices.ContainsFunc(r.Controllers, notApache) {
@@ -49,6 +52,9 @@ func (r *progressReport) next() (step string, complete bool) {
 		return fmt.Sprintf("Node %d waits; see its line above.", c.NodeID), false
 	case has(func(c controllerState) bool { return !c.Votes }):
 		return fmt.Sprintf("Wait until node %d votes; its /readyz says why it does not.", c.NodeID), false
+	case len(r.Lost) > 0:
+		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
+			"migration from the wrong directory\" in docs/migration-by-hand.md.", idList(r.Lost)), false
 	case len(r.Missing) > 0:
 		return fmt.Sprintf("Start the brokers %s, or check that their files list a controller's address.",
 			idList(r.Missing)), false
@@ -67,6 +73,9 @@ func (r *progressReport) Text(w io.Writer) {
 		}
 		if c.Leads {
 			runs += ", active"
+		}
+		if r.Active == c.Runs && !c.Votes {
+			runs += ", does not vote"
 		}
 		if c.Detail != "" {
 			runs += ": " + c.Detail

@@ -19,6 +19,7 @@ func TestNextStep(t *testing.T) {
 		"On node 3, stop": {
 			leader, node(2, takeover.Waiting), node(3, takeover.Apache),
 		},
+		"Node 3 runs Apache's controller, but does not vote": {leader, {NodeID: 3, Runs: takeover.Apache}},
 		"--undo` first": {leader, node(2, silent)},
 	} {
 		r := progressReport{Controllers: all}

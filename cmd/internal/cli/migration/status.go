@@ -34,8 +34,9 @@ type progressReport struct {
 	Controllers []controllerState `json:"controllers"`
 	// Active is the kind of the controller that leads, or empty.
 	Active   takeover.Role `json:"active"`
-	Followed []int32       `json:"brokersThatFollow"` // its log
-	Missing  []int32       `json:"brokersThatDoNot"`  // only YAKt tells
+	Followed []int32       `json:"brokersThatFollow"`                    // its log
+	Missing  []int32       `json:"brokersThatDoNot"`                     // only YAKt tells
+	Lost     []int32       `json:"brokersThatKnowLostRecords,omitempty"` // among those
 	Complete bool          `json:"complete"`
 	Next     string        `json:"next"`
 }
@@ -84,6 +85,9 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 				r.Followed = append(r.Followed, m.ID)
 			case role == takeover.Running:
 				r.Missing = append(r.Missing, m.ID)
+				if m.Lost {
+					r.Lost = append(r.Lost, m.ID)
+				}
 			}
 		}
 		s.askAll(ctx)
