@@ -97,3 +97,19 @@ func TestBatchThatAllNodesDropStopsNobody(t *testing.T) {
 		c.converge()
 	})
 }
+
+func TestNodeWithoutALeaderKnowsTheLatestVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		for i := range 3 {
+			c.nodes[i].awaitEndOf(c.nodes[0])
+			c.awaitVoters(c.nodes[i], 1, 2, 3)
+		}
+		for i := range 3 {
+			c.stop(2 - i)
+		}
+		if voters := c.join(2, 0).LatestVoters(); len(voters) != 3 {
+			t.Errorf("the voters are %v", voters)
+		}
+	})
+}

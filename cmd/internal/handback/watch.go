@@ -106,7 +106,7 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 			})
 		}
 	case m.runsOnHandedBackDirectory(ctx, addr, epoch): // its leader may need the vote of this node
-		for _, v := range log.Voters() {
+		for _, v := range log.LatestVoters() {
 			v.DirectoryID = migrate.ApacheDirectoryID(v.DirectoryID)
 			voters = append(voters, v)
 		}
@@ -134,7 +134,7 @@ func (m *Member) runsOnHandedBackDirectory(ctx context.Context, addr string, epo
 	defer conn.Close()
 	log := m.log.Load()
 	cluster := log.ClusterID()
-	return slices.ContainsFunc(log.Voters(), func(peer records.Voter) bool {
+	return slices.ContainsFunc(log.LatestVoters(), func(peer records.Voter) bool {
 		req := kmsg.NewPtrVoteRequest()
 		req.Version, req.ClusterID, req.VoterID = 2, &cluster, peer.ID
 		req.Topics = []kmsg.VoteRequestTopic{{Topic: image.MetadataTopic, Partitions: []kmsg.VoteRequestTopicPartition{{
