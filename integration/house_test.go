@@ -181,7 +181,8 @@ var mayImport = map[string][]string{
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/handback":      {"client", "config", "security"},
 	"cmd/internal/node": {
-		"client", "config", "datadir", "handback", "history", "metrics", "security", "takeover", "takeover/agreement",
+		"client", "config", "datadir", "handback", "history", "metrics", "security", "takeover",
+		"takeover/agreement",
 	},
 	"cmd/internal/client":     {"cli", "config", "config/source", "progress", "security"},
 	"cmd/internal/cli":        {},

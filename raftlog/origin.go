@@ -95,7 +95,8 @@ func (l *Log) checkOrigin(ctx context.Context, node int32, address string) error
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	var theirs origin
-	if err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion)); err == nil {
+	err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion))
+	if err == nil {
 		err = binary.Read(c, binary.BigEndian, &theirs)
 	}
 	switch {

@@ -135,6 +135,15 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 	}
 }
 
+func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
+	q := harness.StartQuorum(t)
+	q.WaitVoters(t, 3)
+	handBack(t, q.Nodes[0], true, yes, "handed back")
+	q.Nodes[1].Stop(t)
+	harness.LaunchYakt(t, q.Nodes[1].Addr, harness.TempDir(t)).WaitReady(t)
+	handBack(t, q.Nodes[0], false, nil, "left from an earlier hand-back", "--server "+q.Nodes[1].Addr)
+}
+
 // TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the
 // last entry. Whether or not that is committed, the repeated command gives one log, without HTTP.
 func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {

@@ -1,8 +1,10 @@
 package quorum
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -326,7 +328,8 @@ func (h *apacheHosts) formatStandalone(i int) {
 	id, out := fmt.Sprint(i+1), filepath.Join(harness.TempDir(h.t), "out")
 	y := harness.StartYakt(h.t, "--cluster-id", "recordedAAAAAAAAAAAAAA")
 	y.Stop(h.t)
-	if page, err := harness.RunYakt(h.t, "migrate", "out", y.Dir, "--to", out, "-c", id+"@"+h.addrs[i], "--yes"); err != nil {
+	page, err := harness.RunYakt(h.t, "migrate", "out", y.Dir, "--to", out, "-c", id+"@"+h.addrs[i], "--yes")
+	if err != nil {
 		h.t.Fatal(page, err)
 	}
 	h.must(errors.Join(os.RemoveAll(h.dirs[i]), os.Rename(filepath.Join(out, id), h.dirs[i])))
@@ -350,4 +353,24 @@ func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
 	h.must(os.RemoveAll(h.dirs[0]))
 	h.start(0)
 	h.waitServing(0)
+}
+
+// TestNodeWithAnUnfitLogStillJoins ends one log inside a metadata transaction.
+func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
+	h := newApacheHosts(t)
+	segment := filepath.Join(h.dirs[0], firstSegment)
+	log, err := os.ReadFile(segment)
+	h.must(err)
+	const noOpBytes, beginTransaction = 72, 23
+	last := log[len(log)-noOpBytes:]
+	last[noOpBytes-4] = beginTransaction
+	binary.BigEndian.PutUint32(last[17:], crc32.Checksum(last[21:], crc32.MakeTable(crc32.Castagnoli)))
+	h.must(os.WriteFile(segment, log, 0o600))
+	h.start(0)
+	h.waitUnready(0, "unfinished metadata transaction")
+	h.start(1, 2)
+	h.waitServing(0, 1, 2)
+	if won := h.winners(); len(won) != 1 || won[0] != 1 {
+		t.Errorf("the winners are %v", won)
+	}
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"os"
@@ -268,7 +269,7 @@ func TestOnlyAWholeLogCanBeElected(t *testing.T) {
 		})
 	}
 	votesFor := func(voter, candidate *Apache) bool {
-		return candidate.LastEpoch > voter.LastEpoch || candidate.LastEpoch == voter.LastEpoch && candidate.End >= voter.End
+		return cmp.Or(cmp.Compare(candidate.LastEpoch, voter.LastEpoch), cmp.Compare(candidate.End, voter.End)) >= 0
 	}
 	old, err := readApache(newApache(t, ""), "old")
 	check(t, err)

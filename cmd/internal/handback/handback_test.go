@@ -172,7 +172,8 @@ func TestRehearsalFindsControllersThatWereNeverReplaced(t *testing.T) {
 	for _, want := range []string{"add-controller", "could elect a leader"} {
 		m.settings.Peers = append(m.settings.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: apache{}.serve(t)})
 		p := m.answer(t.Context(), Rehearse, raftlog.Sender{Operator: true}).Plan
-		if p.Ready() != (want == "add-controller") || !strings.Contains(strings.Join(append(p.Notes, p.Problems...), ""), want) {
+		said := strings.Join(append(p.Notes, p.Problems...), "\n")
+		if p.Ready() != (want == "add-controller") || !strings.Contains(said, want) {
 			t.Errorf("with %d of them: %+v", len(m.settings.Peers), p)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"yakt/cmd/internal/client"
@@ -31,7 +32,8 @@ import (
 // Report has the results of a rehearsal.
 type Report struct {
 	Problems    []string // each one prevents the migration
-	Unreachable []string // so does each voter that this node could not connect to
+	OfSettings  []string // those among them that a change of the settings can end
+	Unreachable []string // the voters that this node could not connect to, which prevents it too
 	Notes       []string // untested cases and things to do
 
 	quorum   *client.Quorum
@@ -93,8 +95,10 @@ func OfStopped(old *migrate.Apache, img *image.Image, settings *Settings) *Repor
 
 func (r *Report) checkImage() {
 	r.checkNodes()
+	before := len(r.Problems)
 	r.checkSettings()
 	r.checkDynamicConfigs()
+	r.OfSettings = slices.Clone(r.Problems[before:])
 	r.checkOldKeys()
 	r.checkDifferences()
 }

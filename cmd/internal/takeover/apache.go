@@ -88,7 +88,8 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 			"if this node is to join it later, empty that directory", q.Epoch, t.settings.ApacheDir)
 	case !agreement.Related(f.log, votersOf(q)):
 		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
-			"them was formatted again; stop that controller, and empty its directory", q.LeaderAddr, t.settings.ApacheDir)
+			"them was formatted again; stop that controller, and empty its directory",
+			q.LeaderAddr, t.settings.ApacheDir)
 	}
 	t.noteLeader(q)
 	return q, nil

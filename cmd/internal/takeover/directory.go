@@ -74,19 +74,13 @@ func hasLog(dir string) bool {
 	})
 }
 
-// describe returns the log of a directory, with the addresses of its voters.
-func describe(old *migrate.Apache, img *image.Image, s config.Settings) agreement.Log {
+// logOf returns the log of a directory, without the addresses of its voters.
+func logOf(old *migrate.Apache) agreement.Log {
 	l := agreement.Log{
 		Node: old.Node, Directory: old.Directory.String(), LastEpoch: old.LastEpoch, End: old.End, Epoch: old.Epoch,
 	}
-	addresses := datadir.VoterAddresses(img, old.VoterIDs())
 	for _, id := range old.VoterIDs() {
-		v := agreement.Voter{ID: id, Address: addresses[id]}
-		for _, listed := range s.Voters {
-			if listed.NodeID == id && (old.Voters == nil || v.Address == "") {
-				v.Address = listed.Addr
-			}
-		}
+		v := agreement.Voter{ID: id}
 		if old.Voters != nil {
 			for _, stored := range old.Voters.Voters {
 				if stored.ID == id && stored.DirectoryID != records.ZeroUUID {
@@ -97,6 +91,27 @@ func describe(old *migrate.Apache, img *image.Image, s config.Settings) agreemen
 		l.Voters = append(l.Voters, v)
 	}
 	return l
+}
+
+// describe returns the log of a directory, with the addresses of its voters.
+func describe(old *migrate.Apache, img *image.Image, s config.Settings) agreement.Log {
+	l, addresses := logOf(old), datadir.VoterAddresses(img, old.VoterIDs())
+	for i := range l.Voters {
+		v := &l.Voters[i]
+		v.Address = addresses[v.ID]
+		for _, listed := range s.Voters {
+			if listed.NodeID == v.ID && (old.Voters == nil || v.Address == "") {
+				v.Address = listed.Addr
+			}
+		}
+	}
+	return l
+}
+
+// Unrelated reports whether two directories name their voters, and share none.
+func Unrelated(a, b *migrate.Apache) bool {
+	x, y := logOf(a), logOf(b)
+	return len(x.Voters) > 0 && len(y.Voters) > 0 && !agreement.Related(x, y)
 }
 
 // GiveBack lets Apache's controller start on a sealed directory again. It refuses if a take-over has

@@ -25,7 +25,8 @@ func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
 // noteLeader notes the high watermark of a leader. It has one only after a commit in its own epoch.
 func (t *Takeover) noteLeader(q *client.Quorum) {
 	if q.End > 0 {
-		e := agreement.Evidence{Offset: q.End, Epoch: q.Epoch, Source: fmt.Sprintf("Apache's leader, node %d,", q.Leader)}
+		source := fmt.Sprintf("Apache's leader %d", q.Leader)
+		e := agreement.Evidence{Offset: q.End, Epoch: q.Epoch, Source: source}
 		t.update(func(f *facts) { f.committed = f.committed.With(e) })
 	}
 }

@@ -140,6 +140,13 @@ func (t *Takeover) check() (err error) {
 	for _, n := range report.Notes {
 		t.logger.Info("note on the migration", "note", n)
 	}
+	if t.old.Follows() {
+		t.logger.Warn("this controller is no voter in Apache's log, but becomes one when it joins YAKt's quorum",
+			"advice", "if it is meant to be an observer, stop it")
+	}
+	if unfit != "" {
+		report.Problems = append(report.Problems, string(unfit))
+	}
 	var listed []int32
 	for _, v := range s.Voters {
 		listed = append(listed, v.NodeID)
@@ -151,7 +158,7 @@ func (t *Takeover) check() (err error) {
 	admits := mayFetch(s.Authorizer, t.image)
 	t.update(func(f *facts) {
 		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		f.unfit, f.admits, f.committed = unfit, admits, f.committed.With(checkpoint)
+		f.misconfigured, f.admits, f.committed = len(report.OfSettings) > 0, admits, f.committed.With(checkpoint)
 		if f.note.Phase == agreement.Open {
 			f.note.Attempt = time.Now().UnixMilli()
 		}

@@ -40,7 +40,7 @@ func (t *Takeover) snapshot() facts {
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
-	s.Fit = f.checked && f.unfit == "" && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil &&
+	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil &&
 		!agreement.MayNotBeAlone(f.log, f.view())
 	if s.End == 0 {
 		s.Note = agreement.Note{Phase: agreement.Done}

@@ -24,7 +24,6 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/security"
 	"yakt/cmd/internal/takeover/agreement"
@@ -74,13 +73,13 @@ type facts struct {
 	acceptLoss bool
 	admits     func(access.Caller) bool // as a broker; nil until the log is read
 
-	checked   bool
-	unfit     datadir.Unfit // why this node's log cannot continue; the node may still join another one
-	problems  []string      // of this node's settings
-	objection []string      // of the last rehearsal
-	hindrance error         // what kept the last rehearsal from an answer
-	rehearsed bool
-	unwritten error // the last failure to write the data directory
+	checked       bool
+	problems      []string // of this node's log and settings
+	misconfigured bool     // one of them is in the settings, so the node cannot even join
+	objection     []string // of the last rehearsal
+	hindrance     error    // what kept the last rehearsal from an answer
+	rehearsed     bool
+	unwritten     error // the last failure to write the data directory
 }
 
 // A Result tells the node how to open its log.
@@ -127,7 +126,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 	for said := ""; ; {
 		t.watch(ctx)
 		f := t.snapshot()
-		if quorum := f.quorum(); len(quorum) > 0 && len(f.problems) == 0 {
+		if quorum := f.quorum(); len(quorum) > 0 && !f.misconfigured {
 			t.logger.Info("YAKt has taken over the cluster; joining it", "through", quorum[0])
 			return t.result(quorum), t.leave()
 		}

@@ -40,8 +40,6 @@ func (t *Takeover) whyNot(f facts) error {
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
-	case f.unfit != "":
-		return f.unfit
 	case len(f.problems)+len(f.objection) > 0:
 		return errors.New(strings.Join(slices.Concat(f.problems, f.objection), "; "))
 	case f.unwritten != nil:
@@ -88,8 +86,8 @@ func (f facts) whyNotJoin(dir string) error {
 		case !f.continues(s):
 		case f.refusal(s) == agreement.OtherVoters:
 			return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
-				"them was formatted again. If that quorum is the real one, start this node with --accept-loss; "+
-				"if not, stop it%s", addr, dir, f.others())
+				"them was formatted again. If that quorum is the real one, empty that directory; "+
+				"if not, stop the quorum%s", addr, dir, f.others())
 		case f.refusal(s) == agreement.LacksRecords:
 			return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
 				"take-over cannot finish\" in docs/migration-by-hand.md, or join it with --accept-loss%s",

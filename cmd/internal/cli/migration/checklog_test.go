@@ -16,6 +16,8 @@ import (
 	"yakt/records"
 )
 
+const recorded = "../../../../integration/apache/testdata/controllers/"
+
 // apacheLog is a directory of one of Apache's controllers, to which a test appends.
 type apacheLog struct {
 	t     *testing.T
@@ -26,10 +28,9 @@ type apacheLog struct {
 }
 
 func newApacheLog(t *testing.T) *apacheLog {
-	const recorded = "../../../../integration/apache/testdata/controllers/c1"
 	work := t.TempDir()
 	in := &In{Dir: filepath.Join(work, "old"), DataDir: filepath.Join(work, "new"), Advertise: "host:1", Yes: true}
-	if err := os.CopyFS(in.Dir, os.DirFS(recorded)); err != nil {
+	if err := os.CopyFS(in.Dir, os.DirFS(recorded+"c1")); err != nil {
 		t.Fatal(err)
 	}
 	a, err := migrate.OpenApache(in.Dir)
@@ -83,6 +84,7 @@ func (l *apacheLog) migrate() error {
 }
 
 func TestLogThatCannotContinueIsRefusedAndNotSealed(t *testing.T) {
+	const next = int16(records.LatestMetadataVersion) + 1
 	feature := func(name string, level int16) func(*apacheLog) {
 		return func(l *apacheLog) { l.add(&records.FeatureLevel{Name: name, Level: level}) }
 	}
@@ -94,7 +96,7 @@ func TestLogThatCannotContinueIsRefusedAndNotSealed(t *testing.T) {
 		{"cannot read this log", func(l *apacheLog) { l.alter(-3, 1) }},  // its version
 		{"is compressed", func(l *apacheLog) { l.alter(22, 1) }},
 		{"unknown metadata.version 99", feature(records.FeatureMetadataVersion, 99)},
-		{"does not support metadata.version", feature(records.FeatureMetadataVersion, int16(records.LatestMetadataVersion)+1)},
+		{"does not support metadata.version", feature(records.FeatureMetadataVersion, next)},
 		{"does not support new.version=1", feature("new.version", 1)},
 		{"unfinished metadata transaction", func(l *apacheLog) { l.add(&records.BeginTransaction{}, &records.NoOp{}) }},
 		{"ends in zeros", func(l *apacheLog) { l.tail = make([]byte, 4096) }},
@@ -130,4 +132,18 @@ func TestApachesTransactionsOfSeveralBatchesMigrate(t *testing.T) {
 	if fmt.Sprint(found) != "[ended between after]" || img.ContinuationAfter(l.epoch).Offset != l.end {
 		t.Errorf("the topics are %v, and the log continues at %+v, not %d", found, img.ContinuationAfter(0), l.end)
 	}
+}
+
+func TestDirectoryThatWasFormattedAgainIsNotComparedWithTheOthers(t *testing.T) {
+	alone := newApacheLog(t)
+	alone.elect() // so its log would be the newest
+	alone.batch(func(b *records.BatchBuilder) error {
+		return b.AddControl(&records.KRaftVoters{Voters: []records.Voter{{ID: 1, DirectoryID: records.UUID{9}}}})
+	})
+	other := filepath.Join(t.TempDir(), "c2")
+	if err := os.CopyFS(other, os.DirFS(recorded+"c2")); err != nil {
+		t.Fatal(err)
+	}
+	alone.in.Others = []string{other}
+	cmdtest.CheckRefused(t, alone.migrate(), "share no voter")
 }

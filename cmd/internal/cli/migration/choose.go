@@ -11,6 +11,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/progress"
+	"yakt/cmd/internal/takeover"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 )
@@ -79,6 +80,10 @@ func (c *In) openOld(screen io.Writer) (logs oldLogs, err error) {
 		describeApache(old, screen)
 		if old.Cluster != logs[0].Cluster {
 			return logs, fmt.Errorf("%s and %s belong to two clusters; name only one of them", logs[0].Dir(), dir)
+		}
+		if takeover.Unrelated(logs[0], old) {
+			return logs, fmt.Errorf("the logs in %s and %s share no voter, so one of them was formatted again; "+
+				"name only those of the real quorum", logs[0].Dir(), dir)
 		}
 	}
 	return logs, nil

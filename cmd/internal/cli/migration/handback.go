@@ -50,6 +50,9 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	} else if errors.Is(err, os.ErrInvalid) && c.CommandConfig == "" { // the handshake was refused
 		err = errors.New("the controllers require authentication; add --command-config")
 	}
+	if err == nil && a.Entry != nil {
+		err = checkNoLaterQuorum(ctx, cluster, a)
+	}
 	if err == nil && a.Entry == nil && a.Plan.Ready() && c.Yes {
 		for _, n := range a.Plan.Nodes { // any of them may know the outcome if the leader fails
 			if n.State != handback.Down && !slices.Contains(cluster.Servers, n.Address()) {
@@ -72,6 +75,27 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	}
 	fmt.Fprintln(screen, "The quorum has committed its last entry, and accepts no more changes.")
 	return awaitNodes(ctx, cluster, records.ParseHandBack(a.Entry), a.Plan)
+}
+
+// checkNoLaterQuorum refuses the answer of a node that is left from an earlier hand-back. After the
+// last entry, none of its peers can have a leader.
+func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, a handback.Answer) error {
+	ctx, cancel := context.WithTimeout(ctx, absence)
+	defer cancel()
+	voters := records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters
+	errs := make([]error, len(voters))
+	var asking sync.WaitGroup
+	for i, v := range voters {
+		asking.Go(func() {
+			addr := handback.Address(v)
+			if peer, _ := askNode(ctx, cluster, addr, handback.Rehearse); peer.Plan != nil {
+				errs[i] = fmt.Errorf("node %d is left from an earlier hand-back, and YAKt leads again at %s; "+
+					"nothing has changed, so repeat the command with --server %[2]s", a.Self.ID, addr)
+			}
+		})
+	}
+	asking.Wait()
+	return cmp.Or(errs...)
 }
 
 func askNode(ctx context.Context, cluster *client.Client, addr string, q handback.Question) (handback.Answer, error) {

@@ -24,6 +24,7 @@ func (r *progressReport) next() (step string, complete bool) {
 	}
 	runs := func(role takeover.Role) bool { return has(func(c controllerState) bool { return c.Runs == role }) }
 	notApache := func(c controllerState) bool { return c.Runs != takeover.Apache }
+	observes := func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Votes }
 	const replace = "On node %d, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
 	switch {
 	case runs(givenBack):
@@ -37,7 +38,7 @@ func (r *progressReport) next() (step string, complete bool) {
 			"is sealed, Apache needs `yakt migrate seal DIR --undo` first.", c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && c.NodeID < 0 }):
 		return fmt.Sprintf("Wait until Apache's controller at %s has a leader; it may still be starting.", c.Address), false
-	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Votes }):
+	case r.Active == takeover.Apache && has(observes):
 		return fmt.Sprintf("Node %d runs Apache's controller, but does not vote. Add it with "+
 			"`kafka-metadata-quorum.sh add-controller`, or stop it.", c.NodeID), false
 	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
