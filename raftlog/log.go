@@ -13,6 +13,7 @@
 //	leadership.go   which leader and epoch brokers may see
 //	members.go      the members for quorum, link and the controller
 //	requests.go     requests about the quorum on a connection
+//	origin.go       keeps nodes with different logs apart
 //	maintenance.go  snapshots by size and age; a nearly full disk
 //	handback.go     the last entry, after which Apache's controllers continue the log
 //	metrics.go      values for metrics
