@@ -53,7 +53,7 @@ func (t *Takeover) whyNot(f facts) error {
 	case refused != nil:
 		return refused
 	case agreement.MayNotBeAlone(f.log, view):
-		return fmt.Errorf("the log in %s has a single voter, but the settings name other controllers. If it was "+
+		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
 			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
 			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.others())
 	case agreement.Vetoed(own, view):
