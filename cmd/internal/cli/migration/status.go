@@ -3,6 +3,7 @@ package migration
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -70,6 +71,9 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	s.askAll(ctx)
 	if len(s.addresses(silent)) == len(s.found) {
 		first := s.found[cluster.Servers[0]]
+		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
+			return nil, errors.New(why)
+		}
 		return nil, fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
 	}
 	r := &progressReport{Followed: []int32{}, Missing: []int32{}}
