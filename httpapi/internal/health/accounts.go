@@ -167,6 +167,12 @@ func (c *cluster) works(m Member) bool { return c.controllerCondition(m).Serves(
 // ask adds an action for a broker to a remedy. A controlled shutdown cannot end before the other
 // brokers have learned of it, so those that lack metadata are a part of the same remedy.
 func (c *cluster) ask(r *remedy, action Action, broker int32) {
+	if action == Wait && c.LeaderID < 0 && len(c.Members) > 0 { // no ISR can change without a leader
+		for _, m := range c.Members {
+			c.bringBack(r, m)
+		}
+		return
+	}
 	r.add(action, "broker", broker)
 	if len(c.lagging) > 0 && c.brokers[broker] == query.Stopping {
 		r.add(Reconnect, "broker", c.lagging...)
@@ -201,6 +207,9 @@ func (c *cluster) brokerAccount(id int32) Account {
 	a.Detail = "It " + brokerConditions[a.Reason].words + "."
 	return a
 }
+
+// leadsDead reports whether a broker has crashed and still leads, so that requests fail.
+func (c *cluster) leadsDead(id int32) bool { return c.brokers[id] == query.Crashed && c.img.NumLed(id) > 0 }
 
 func (c *cluster) hasFailedDisk(id int32) bool {
 	return c.lostReplicas[id] || c.active.Brokers[id].FailedDirs > 0

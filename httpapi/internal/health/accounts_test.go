@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"yakt/controller/image"
@@ -65,6 +66,29 @@ func TestAllAnswersShareTheirDoubts(t *testing.T) {
 		if brief := w.Stops(w.img)[101]; stop.Answer != test.answer || brief.Answer != test.answer {
 			t.Errorf("%s: %+v and %+v, want %s", name, stop, brief, test.answer)
 		}
+	}
+}
+
+func TestCrashOfALeaderIsAFailure(t *testing.T) {
+	for crashed, want := range map[int32]Severity{101: Failure, 102: Warning} {
+		w := newWorld(true)
+		w.add([]int32{103, 104, 105}, []int32{103, 104}) // it comes first, and is no failure
+		w.add(allThree, allThree)
+		w.seen(query.Crashed, crashed)
+		status, why := w.Status(w.img), w.Why(w.img, w.topic(), AllPartitions)
+		if status.Verdict != want || why.Verdict != want {
+			t.Errorf("broker %d has crashed: the verdicts are %s and %s, want %s", crashed, status.Verdict, why.Verdict, want)
+		}
+	}
+}
+
+func TestNobodyWaitsForABrokerWithoutAMajority(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree[:2])
+	w.down(2, 3)
+	p := w.Why(w.img, w.topic(), 0).Partitions[0]
+	if strings.Contains(p.Remedy, "broker") || !strings.Contains(p.Remedy, "Start controllers 2 and 3") {
+		t.Errorf("the remedy is %q", p.Remedy)
 	}
 }
 

@@ -16,7 +16,7 @@ var brokerChecks = []struct {
 	hint       string
 }{
 	{"BROKER_CRASHED", []query.Condition{query.Crashed}, "has crashed", "have crashed",
-		"Other brokers take over at the end of the session."},
+		"A broker is fenced at the end of its session at the latest."},
 	{"BROKER_SILENT", []query.Condition{query.Silent},
 		"has stopped sending heartbeats", "have stopped sending heartbeats",
 		"A broker is fenced at the end of its session."},
@@ -49,7 +49,11 @@ func (c *cluster) checkBrokers(all *checks) {
 			return !b.Fenced && slices.Contains(check.conditions, c.brokers[b.ID]) &&
 				(c.LeaderID >= 0 || c.brokers[b.ID] != query.Unheard) // without a leader, all are
 		})
-		all.add(check.code, Warning, f, f.nodes(check.one, check.more)+".", r.or(check.hint))
+		severity := Warning
+		if slices.ContainsFunc(f.ids, c.leadsDead) {
+			severity = Failure
+		}
+		all.add(check.code, severity, f, f.nodes(check.one, check.more)+".", r.or(check.hint))
 	}
 
 	broken, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })

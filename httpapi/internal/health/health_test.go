@@ -205,7 +205,7 @@ func TestStatusNamesEachFault(t *testing.T) {
 		{func(w *world) { w.Members[0].Node.WaitingBrokers = []int32{101} },
 			Failure, "BROKER_KNOWS_LOST_RECORDS" + nextBroker, "Broker 101"},
 		{func(w *world) { w.seen(query.Silent, 101) }, Warning, "BROKER_SILENT" + nextBroker, "Broker 101"},
-		{func(w *world) { w.seen(query.Crashed, 101) }, Warning, "BROKER_CRASHED" + nextBroker, "Broker 101"},
+		{func(w *world) { w.seen(query.Crashed, 101) }, Failure, "BROKER_CRASHED" + nextBroker, "Broker 101"},
 		{func(w *world) { w.seen(query.Lagging, 101) }, Warning, "BROKER_LAGGING" + nextBroker, "Broker 101"},
 		{func(w *world) { w.seen(query.Unheard, 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},
 		{func(w *world) { w.seen("of-a-later-version", 101) }, Warning, "BROKER_UNKNOWN", "Broker 101"},

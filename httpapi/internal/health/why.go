@@ -40,8 +40,10 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 		}
 	}
 	c.addChanges(&w)
-	if len(w.Partitions) > 0 {
-		w.Verdict = w.Partitions[0].Severity
+	for _, p := range w.Partitions {
+		if w.Verdict != Failure && p.Severity != OK {
+			w.Verdict = p.Severity
+		}
 	}
 	switch {
 	case c.LeaderID < 0:
@@ -136,6 +138,9 @@ func (c *cluster) explain(p *partition) Partition {
 	}
 	if p.HasLeader() && len(doubtful) > 0 {
 		e.Reason += " But " + c.conditions(p, doubtful) + "."
+	}
+	if c.leadsDead(p.Leader) {
+		e.Severity = Failure
 	}
 	e.Steps, e.Remedy = r.spell()
 	return e
