@@ -209,7 +209,9 @@ func (c *cluster) brokerAccount(id int32) Account {
 }
 
 // leadsDead reports whether a broker has crashed and still leads, so that requests fail.
-func (c *cluster) leadsDead(id int32) bool { return c.brokers[id] == query.Crashed && c.img.NumLed(id) > 0 }
+func (c *cluster) leadsDead(id int32) bool {
+	return c.brokers[id] == query.Crashed && c.img.NumLed(id) > 0
+}
 
 func (c *cluster) hasFailedDisk(id int32) bool {
 	return c.lostReplicas[id] || c.active.Brokers[id].FailedDirs > 0
