@@ -11,6 +11,7 @@ import (
 	"yakt/cmd/internal/takeover/agreement"
 	"yakt/controller/access"
 	"yakt/raftlog"
+	"yakt/records"
 )
 
 // takeOver runs package takeover on the open ports, and completes the configuration of the log with
@@ -44,12 +45,14 @@ func (n *Node) standing() takeover.Standing {
 	}
 	s.Cluster = n.log.ClusterID()
 	_, s.Epoch = n.log.Leader()
-	if n.log.Replayed() {
-		s.Places = nil
-		img := n.controller.Image()
-		for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
-			s.Places = append(s.Places, agreement.Place{LastEpoch: c.LastEpoch, End: c.Offset, Epoch: c.Epoch})
-		}
+	img := n.controller.Image()
+	if s.Epoch-img.Epoch() >= records.RestoredGap { // it has not applied the latest continuation
+		s.Replaying = s.Places == nil
+		return s
+	}
+	s.Places = nil
+	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
+		s.Places = append(s.Places, agreement.Place{LastEpoch: c.LastEpoch, End: c.Offset, Epoch: c.Epoch})
 	}
 	return s
 }

@@ -87,7 +87,7 @@ func (f facts) quorum() []string {
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.seen)), func(addr string) bool {
 		s := f.seen[addr].Standing
-		return !f.continues(s) || lacking[s.Epoch] || f.refusal(s) != agreement.NoRefusal
+		return !f.continues(s) || s.Replaying || lacking[s.Epoch] || f.refusal(s) != agreement.NoRefusal
 	})
 }
 

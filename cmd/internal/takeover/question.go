@@ -41,6 +41,8 @@ type Standing struct {
 	Voters []agreement.Voter `json:"voters"`
 	// Places are those at which the log of YAKt's quorum was continued. Older releases show none.
 	Places []agreement.Place `json:"continued,omitempty"`
+	// Replaying means that the node does not know them yet, so it is no guide to its quorum.
+	Replaying bool `json:"replaying,omitempty"`
 
 	// Only a waiting node has these.
 	State     agreement.State `json:"state,omitzero"`
