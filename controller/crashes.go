@@ -200,7 +200,7 @@ func (c *Controller) fenceCrashed(b *image.Broker, evidence *crash.Evidence) {
 		begun = begun || v.NextOffset == examined || plan.AwaitedSuccessors(v, id) == nil
 		return begun && e.detector.Holds(id, epoch, evidence)
 	}
-	c.fence("BrokerCrash", fencing{id: id, epoch: epoch, gone: gone, keepSession: true}, func() {
+	c.fence("BrokerCrash", fencing{id: id, epoch: epoch, gone: gone}, func() {
 		e.open--
 		e.until = c.clock().Add(c.sessions.timeout)
 	})

@@ -112,10 +112,9 @@ func (c *Controller) fenceSilent(now time.Time) {
 
 // fencing is an operation that fences a broker without its request.
 type fencing struct {
-	id          int32
-	epoch       int64
-	gone        func(*plan.View) bool // the reason still holds
-	keepSession bool
+	id    int32
+	epoch int64
+	gone  func(*plan.View) bool // the reason still holds
 }
 
 // whileSilent returns the fencing of a broker whose session has ended.
@@ -151,9 +150,6 @@ func (f fencing) whileGone(decide func(*plan.View) plan.Result, begun bool) func
 			return plan.Result{}
 		}
 		result := decide(v)
-		if f.keepSession {
-			result.Session = nil
-		}
 		if result.Rest != nil {
 			result.Rest = f.whileGone(result.Rest, true)
 		}

@@ -181,7 +181,8 @@ func (s *sessions) change(c *plan.SessionChange, end int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.End {
-		// The batch of this plan may get lost, and a crashed broker must then still keep its id.
+		// The session of a crashed broker goes on, and keeps other processes from its id. That includes
+		// its registration, whose batch may get lost.
 		_, awaited := s.awaited[c.BrokerID]
 		if e := s.by[c.BrokerID]; e != nil && e.epoch == c.Epoch && !awaited {
 			delete(s.by, c.BrokerID)
