@@ -109,9 +109,9 @@ var defects = []struct {
 	}, "unclean-elections-await-the-session"},
 	{harness.Defect{
 		Name: "end-session-early", // any process may take the id of a broker that was fenced early
-		File: "controller/crashes.go",
-		Old:  "keepSession: true",
-		New:  "keepSession: false",
+		File: "controller/sessions.go",
+		Old:  "_, awaited := s.awaited[c.BrokerID]",
+		New:  "awaited := false",
 	}, "crashed-brokers-keep-their-id"},
 	{harness.Defect{
 		Name: "stay-ahead", // the time of a clock that was ahead stays in the log
@@ -167,7 +167,11 @@ func TestDefectsMatchTheSources(t *testing.T) {
 	}
 }
 
-// TestDefectsAreCaught builds the simulator with one defect at a time. One of the default seeds must
+// defectSeeds limits the search for a defect. Any change of the controller gives each seed another
+// course, so a rare fault moves from seed to seed.
+const defectSeeds = 300
+
+// TestDefectsAreCaught builds the simulator with one defect at a time. One of the first seeds must
 // break the invariant. Earlier ones may break another.
 //
 // Each build takes several seconds, so CI sets YAKT_DEFECTS to a number that selects a third of them.
@@ -188,9 +192,9 @@ func TestDefectsAreCaught(t *testing.T) {
 				t.Fatal(err)
 			}
 			test := tests[scenarioOf[d.invariant]]
-			for done := 0; done < defaultSeeds; {
+			for done := 0; done < defectSeeds; {
 				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^"+test+"$", ".",
-					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defaultSeeds-done)).CombinedOutput()
+					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defectSeeds-done)).CombinedOutput()
 				if err == nil {
 					break
 				}
