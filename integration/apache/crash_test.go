@@ -97,6 +97,11 @@ func TestOnlyBothSignsOfACrashFenceABroker(t *testing.T) {
 	toBroker.accept(t)
 	toController.accept(t)
 	settle("a fault on both paths", 0)
+	// Only a connection that is older than a crash proves that its broker has outlived it, and
+	// heartbeats are the last to return.
+	await("a heartbeat of the successor", func() bool {
+		return strings.Contains(y.Process().Output().String(), `between it and this node" broker=101 `)
+	})
 	waitInSync(t, y, steady.topic, 2)
 
 	direct.Kill()
