@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/raftlog"

@@ -18,10 +18,10 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/handback"
 	"yakt/cmd/internal/metrics"
+	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover"
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/migration/handback"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"

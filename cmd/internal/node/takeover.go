@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/takeover"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/access"
 	"yakt/raftlog"
 	"yakt/records"

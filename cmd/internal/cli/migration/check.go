@@ -10,9 +10,9 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/rehearsal"
+	"yakt/cmd/internal/migration/rehearsal"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover"
 )
 
 // Check rehearses the migration of a running cluster to YAKt, and reports on one page.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/progress"
-	"yakt/cmd/internal/takeover"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 )

@@ -17,7 +17,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/security"
 	"yakt/raftlog/link"
 	"yakt/records"

@@ -8,8 +8,8 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/handback"
-	"yakt/cmd/internal/takeover"
+	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/takeover"
 )
 
 // next returns the next step, and whether the migration to YAKt is complete.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"yakt/cmd/internal/takeover"
+	"yakt/cmd/internal/migration/takeover"
 )
 
 func TestNextStep(t *testing.T) {

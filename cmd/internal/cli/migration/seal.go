@@ -9,7 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/takeover"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/raftlog/migrate"
 )
 

@@ -15,8 +15,8 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/handback"
-	"yakt/cmd/internal/takeover"
+	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/query"
 	"yakt/records"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/controller/access"
 	"yakt/controller/image"
 )

@@ -24,9 +24,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/handback"
+	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover/agreement"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"

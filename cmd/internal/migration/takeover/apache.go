@@ -16,8 +16,8 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/rehearsal"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/controller/image"
 	"yakt/records"
 )

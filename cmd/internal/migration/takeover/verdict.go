@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
 )
 
 // Ready reports whether Run is still waiting. If so, the error is nil when the operator may replace

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover/agreement"
 	"yakt/raftlog/link"
 	"yakt/records"
 )

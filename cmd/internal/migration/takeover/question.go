@@ -8,8 +8,8 @@ import (
 	"net"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/security"
-	"yakt/cmd/internal/takeover/agreement"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/wire"

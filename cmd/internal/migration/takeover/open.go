@@ -12,9 +12,9 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/progress"
-	"yakt/cmd/internal/rehearsal"
-	"yakt/cmd/internal/takeover/agreement"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/raftlog/migrate"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"

@@ -8,7 +8,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
-	"yakt/cmd/internal/rehearsal"
+	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/raftlog/migrate"
 )
 

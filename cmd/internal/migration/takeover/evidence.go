@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/takeover/agreement"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
