@@ -192,7 +192,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
 		"cli", "client", "config", "datadir", "progress", "security",
-		"migration/handback", "migration/rehearsal", "migration/takeover",
+		"migration/agreement", "migration/handback", "migration/rehearsal", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "config", "datadir", "security"},
 	"cmd/internal/cli/signpost":   {"client", "config", "node", "security"},
@@ -206,7 +206,7 @@ var mayImport = map[string][]string{
 	},
 
 	"cmd/internal/migration/agreement": {},
-	"cmd/internal/migration/handback":  {"client", "config", "security"},
+	"cmd/internal/migration/handback":  {"client", "config", "security", "migration/agreement"},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security"},
 	"cmd/internal/migration/takeover": {
 		"client", "config", "datadir", "progress", "security",

@@ -23,21 +23,14 @@ import (
 //   - A node stops if the committed log shows that it has another one. This covers older releases,
 //     which neither ask nor answer.
 
-// originQuestion asks a node for the origin of its log. The answer is an origin, in big endian.
+// originQuestion asks a node for the origin of its log. The answer is a records.Origin.
 const originQuestion = 161
-
-// origin is the latest continuation in a log, committed or not. It is zero before the first one.
-type origin struct {
-	Empty            bool // the node has no log yet
-	Offset           int64
-	LastEpoch, Epoch int32
-}
 
 const emptyItAdvice = "start it with an empty data directory (with --take-over, remove the folder yakt in " +
 	"Apache's directory), and it copies the log from the others"
 
-// origin reads the header of the newest snapshot, and the entries after it.
-func (l *Log) origin() (o origin, err error) {
+// origin finds the latest continuation, committed or not, in the newest snapshot and the entries after it.
+func (l *Log) origin() (o records.Origin, err error) {
 	note := func(c *records.Continuation) {
 		if c != nil {
 			o.Offset, o.LastEpoch, o.Epoch = c.Offset, c.LastEpoch, c.Epoch
@@ -94,19 +87,19 @@ func (l *Log) checkOrigin(ctx context.Context, node int32, address string) error
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	var theirs origin
+	var theirs records.Origin
 	err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion))
 	if err == nil {
 		err = binary.Read(c, binary.BigEndian, &theirs)
 	}
 	switch {
-	case err == io.EOF || theirs.Empty: // an older release hangs up
+	case err == io.EOF: // an older release hangs up
 		return nil
 	case err != nil:
 		return fmt.Errorf("raftlog: ask node %d which log it has: %w", node, err)
 	}
 	own, err := l.origin()
-	if err != nil || own == theirs {
+	if err != nil || own.Admits(theirs) {
 		return err
 	}
 	return fmt.Errorf("%w: node %d has another log than this quorum, because it has missed a migration, a restore "+

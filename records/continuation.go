@@ -19,6 +19,17 @@ type Continuation struct {
 // for the epochs before its last one.
 func (c *Continuation) Covers(epoch int32) bool { return epoch < c.LastEpoch || epoch <= c.Proven }
 
+// Origin identifies a log by its latest continuation. It is zero before the first one. Controllers
+// exchange it as it is, in big endian.
+type Origin struct {
+	Empty            bool // the node has no log yet
+	Offset           int64
+	LastEpoch, Epoch int32
+}
+
+// Admits reports whether a node whose log has the other origin may enter the quorum of this log.
+func (o Origin) Admits(other Origin) bool { return other.Empty || o == other }
+
 const (
 	// continuationTag is far from the tags that Kafka assigns. Its readers skip the field.
 	continuationTag  = 22_859

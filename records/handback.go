@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"iter"
 )
 
 // handBackMagic begins the only record of a last entry. No metadata record begins like that, so a
@@ -38,6 +39,26 @@ func (h *HandBack) Entry() Batch {
 		panic(err) // no quorum has that many voters
 	}
 	return b.Batch()
+}
+
+// Log returns the batches that a node hands to Apache's controller, and whether they are the whole log.
+// stored is the last entry that follows the node's own batches, or nil.
+//
+// Only the whole log ends with Last. No other controller can stand for election, because only that batch
+// names the new directories as voters. It does vote, but not for a controller from before the migration,
+// whose log is older. An empty log would vote for any other.
+func (h *HandBack) Log(own iter.Seq2[Batch, error], stored *HandBack) (log iter.Seq2[Batch, error], whole bool) {
+	if stored == nil || !bytes.Equal(stored.Entry(), h.Entry()) {
+		return own, false
+	}
+	return func(yield func(Batch, error) bool) {
+		for b, err := range own {
+			if !yield(b, err) {
+				return
+			}
+		}
+		yield(h.Last, nil)
+	}, true
 }
 
 // ParseHandBack reads the result of Entry. It returns nil for any other data.

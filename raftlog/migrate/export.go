@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -20,11 +21,12 @@ const SegmentBytes = 1 << 30
 // Export writes the log and the snapshots of a stopped node as files that Apache Kafka opens, and
 // returns their names.
 func Export(from *offline.Directory, dir string, segmentBytes int64) (names []string, err error) {
-	return export(vfs.Default, from, dir, segmentBytes, func(int64) {})
+	return export(vfs.Default, from, from.Batches(), dir, segmentBytes, func(int64) {})
 }
 
 func export(
-	fs vfs.FS, from *offline.Directory, dir string, segmentBytes int64, progress func(int64), further ...records.Batch,
+	fs vfs.FS, from *offline.Directory, log iter.Seq2[records.Batch, error], dir string, segmentBytes int64,
+	progress func(int64),
 ) (names []string, err error) {
 	if err := store.MakeDir(fs, dir); err != nil {
 		return nil, err
@@ -34,7 +36,7 @@ func export(
 	if err := w.begin(from.StartOffset()); err != nil {
 		return nil, err
 	}
-	for b, err := range from.Batches() {
+	for b, err := range log {
 		if err == nil {
 			err = w.write(b)
 		}
@@ -42,11 +44,6 @@ func export(
 			return nil, err
 		}
 		progress(b.EndOffset())
-	}
-	for _, b := range further {
-		if err := w.write(b); err != nil {
-			return nil, err
-		}
 	}
 	names = w.names
 	for _, id := range from.Snapshots() {

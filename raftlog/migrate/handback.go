@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -197,13 +196,11 @@ func (h *HandBack) stage(owner owner) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
-	own := from.HandBack()
-	whole := own != nil && bytes.Equal(own.Entry(), h.Entry)
+	log, whole := last.Log(from.Batches(), from.HandBack())
 	metadata := fs.PathJoin(stage, store.MetadataDir)
-	if whole {
-		_, err = export(fs, from, metadata, SegmentBytes, func(int64) {}, last.Last)
-	} else {
-		err = h.exportShortLog(from, metadata)
+	_, err = export(fs, from, log, metadata, SegmentBytes, func(int64) {})
+	if err == nil && !whole {
+		err = h.checkShortLog(from, metadata)
 	}
 	if err == nil {
 		err = writeQuorumState(fs, metadata, last.Epoch)
@@ -220,13 +217,8 @@ func (h *HandBack) stage(owner owner) (err error) {
 	return h.note(func(h *HandBack) { h.Staged, h.Empty = true, !whole })
 }
 
-// exportShortLog writes the log of a node that lacks the last entry. Its controller cannot stand for
-// election, because only that entry names the new directory as a voter. It does vote, but not for a
-// controller from before the migration, whose log is older. An empty log would vote for any other.
-func (h *HandBack) exportShortLog(from *offline.Directory, dir string) error {
-	if _, err := export(h.fs, from, dir, SegmentBytes, func(int64) {}); err != nil {
-		return err
-	}
+// checkShortLog checks the log that a node without the last entry has written.
+func (h *HandBack) checkShortLog(from *offline.Directory, dir string) error {
 	written := &Apache{fs: h.fs, dir: dir}
 	if err := written.survey(); from.EndOffset() > 0 && (err != nil || written.Voters != nil) {
 		return err

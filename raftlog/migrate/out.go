@@ -91,7 +91,9 @@ func outTo(
 	fs vfs.FS, from *offline.Directory, dir string, id store.Identity, last records.Batch, progress func(int64),
 ) error {
 	metadata := fs.PathJoin(dir, store.MetadataDir)
-	if _, err := export(fs, from, metadata, SegmentBytes, progress, last); err != nil {
+	h := &records.HandBack{Last: last}
+	log, _ := h.Log(from.Batches(), h)
+	if _, err := export(fs, from, log, metadata, SegmentBytes, progress); err != nil {
 		return err
 	}
 	if err := writeQuorumState(fs, metadata, records.Restoration{Time: time.Now()}.Epoch(from.Term())); err != nil {

@@ -3,56 +3,56 @@ package migration
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/migration/handback"
-	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/migration/agreement"
 )
+
+const replace = "On node {node}, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
+
+// steps has the words for each action.
+var steps = map[agreement.Action]string{
+	agreement.StartApache:   "On node {node}, stop YAKt for good, and start Apache's controller.",
+	agreement.AwaitHandBack: "Wait until node {node} has handed back; see its line above.",
+	agreement.StartVoter: "Start node {node} with `yakt server --take-over`, or with Apache's controller. If its " +
+		"directory is sealed, Apache needs `yakt migrate seal DIR --undo` first.",
+	agreement.Unblock: "Do not go on until node {node} says so.",
+	agreement.AwaitApache: "Wait until Apache's controller at {address} has a leader; it may still be starting. " +
+		"It needs a majority of the controllers.",
+	agreement.CheckFormat: "Node {node} runs Apache's controller, but does not vote or follow; it may still be starting. " +
+		"If this lasts, and it or the active controller was formatted again, stop that one and empty its directory.",
+	agreement.AddVoter: "Node {node} runs Apache's controller, but does not vote. Add it with " +
+		"`kafka-metadata-quorum.sh add-controller`, after `remove-controller` if it has lost its directory, or stop it.",
+	agreement.StayOrReplace:  "Nothing, if the cluster stays with Apache's controllers. To migrate: " + replace,
+	agreement.Replace:        replace,
+	agreement.MountOrReplace: "Mount the volume that a waiting node lacks. Only if it is lost for good: " + replace,
+	agreement.StartNode:      "Start the controller at {address} with `yakt server --config FILE --take-over`.",
+	agreement.ShowHandBack: "A node of YAKt has missed the hand-back, and learns of it only from Apache's controller. " +
+		"On node {node}, stop YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, and start Apache's " +
+		"controller. " + lastResort,
+	agreement.Heed: "Node {node} waits; see its line above. " + lastResort,
+	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has " +
+		"lost its data, see \"Restore a quorum\" in docs/operations.md.",
+	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not.",
+}
+
+const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/migration-by-hand.md.`
 
 // next returns the next step, and whether the migration to YAKt is complete.
 func (r *progressReport) next() (step string, complete bool) {
-	var c controllerState
-	has := func(fits func(controllerState) bool) bool {
-		i := slices.IndexFunc(r.Controllers, fits)
-		if i >= 0 {
-			c = r.Controllers[i]
-		}
-		return i >= 0
+	var all []agreement.Controller
+	for _, c := range r.Controllers {
+		c.seen.Node, c.seen.Runs, c.seen.Leads, c.seen.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
+		all = append(all, c.seen)
 	}
-	runs := func(role takeover.Role) bool { return has(func(c controllerState) bool { return c.Runs == role }) }
-	notApache := func(c controllerState) bool { return c.Runs != takeover.Apache }
-	observes := func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Votes }
-	const replace = "On node %d, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
-	switch {
-	case runs(givenBack):
-		return fmt.Sprintf("On node %d, stop YAKt for good, and start Apache's controller.", c.NodeID), false
-	case runs(handback.Unfinished):
-		return fmt.Sprintf("Wait until node %d has handed back; see its line above.", c.NodeID), false
-	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.blocks }):
-		return fmt.Sprintf("Do not go on until node %d says so.", c.NodeID), false
-	case r.Active == takeover.Apache && has(func(c controllerState) bool { return c.Runs == silent && c.Votes }):
-		return fmt.Sprintf("Start node %d with `yakt server --take-over`, or with Apache's controller. If its directory "+
-			"is sealed, Apache needs `yakt migrate seal DIR --undo` first.", c.NodeID), false
-	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && c.NodeID < 0 }):
-		return fmt.Sprintf("Wait until Apache's controller at %s has a leader; it may still be starting.", c.Address), false
-	case r.Active == takeover.Apache && has(observes):
-		return fmt.Sprintf("Node %d runs Apache's controller, but does not vote. Add it with "+
-			"`kafka-metadata-quorum.sh add-controller`, or stop it.", c.NodeID), false
-	case has(func(c controllerState) bool { return c.Runs == takeover.Apache && !c.Leads }), runs(takeover.Apache):
-		step = fmt.Sprintf(replace, c.NodeID)
-		if r.Active == takeover.Apache && !slices.ContainsFunc(r.Controllers, notApache) {
-			step = "Nothing, if the cluster stays with Apache's controllers. To migrate: " + step
-		}
-		return step, false
-	case runs(silent):
-		return fmt.Sprintf("Start the controller at %s with `yakt server --config FILE --take-over`.", c.Address), false
-	case runs(takeover.Waiting):
-		return fmt.Sprintf("Node %d waits; see its line above.", c.NodeID), false
-	case has(func(c controllerState) bool { return !c.Votes }):
-		return fmt.Sprintf("Wait until node %d votes; its /readyz says why it does not.", c.NodeID), false
+	switch action, i := agreement.NextStep(all, r.Active); {
+	case action != agreement.Finished:
+		c := r.Controllers[i]
+		names := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
+		return names.Replace(steps[action]), false
 	case len(r.Lost) > 0:
 		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
 			"migration from the wrong directory\" in docs/migration-by-hand.md.", idList(r.Lost)), false

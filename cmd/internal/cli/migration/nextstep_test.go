@@ -4,13 +4,20 @@ import (
 	"strings"
 	"testing"
 
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/takeover"
 )
 
 func TestNextStep(t *testing.T) {
-	leader := controllerState{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true}
+	voter := agreement.Controller{Votes: true, Follows: true}
+	leader := controllerState{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true, seen: voter}
+	observer := controllerState{NodeID: 3, Runs: takeover.Apache, seen: agreement.Controller{Follows: true}}
+	formatted := observer
+	formatted.Votes = true // under its old directory id
+	empty := controllerState{NodeID: 3, Runs: takeover.Waiting}
+	empty.seen = agreement.Controller{Blocks: true, Reason: agreement.NoLog}
 	node := func(id int32, runs takeover.Role) controllerState {
-		return controllerState{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0}
+		return controllerState{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0, seen: voter}
 	}
 	for want, all := range map[string][]controllerState{
 		"Wait until Apache's controller at host:9093 has a leader":     {node(-1, takeover.Apache)},
@@ -19,8 +26,11 @@ func TestNextStep(t *testing.T) {
 		"On node 3, stop": {
 			leader, node(2, takeover.Waiting), node(3, takeover.Apache),
 		},
-		"Node 3 runs Apache's controller, but does not vote": {leader, {NodeID: 3, Runs: takeover.Apache}},
-		"--undo` first": {leader, node(2, silent)},
+		"Node 3 runs Apache's controller, but does not vote. Add": {leader, observer},
+		"after `remove-controller`":                               {leader, formatted},
+		"does not vote or follow":                                 {leader, {NodeID: 3, Runs: takeover.Apache}},
+		"Only if it is lost for good: On node 2, stop":            {leader, node(2, takeover.Apache), empty},
+		"--undo` first":                                           {leader, node(2, agreement.Silent)},
 	} {
 		r := progressReport{Controllers: all}
 		if all[0].Leads {
@@ -29,5 +39,17 @@ func TestNextStep(t *testing.T) {
 		if step, complete := r.next(); complete || !strings.Contains(step, want) {
 			t.Errorf("got %q, want %q", step, want)
 		}
+	}
+}
+
+// After a hand-back, Apache's controllers name no ids until they have a leader.
+func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
+	s := &survey{found: map[string]*controllerState{}}
+	for _, addr := range []string{"a:9093", "b:9093"} {
+		s.add(-1, addr).Runs = takeover.Apache
+	}
+	r := progressReport{Controllers: s.byID()}
+	if step, complete := r.next(); complete || !strings.Contains(step, "at a:9093 has a leader") {
+		t.Errorf("got %q", step)
 	}
 }

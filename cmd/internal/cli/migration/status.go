@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/query"
@@ -43,20 +44,14 @@ type progressReport struct {
 }
 
 type controllerState struct {
-	NodeID  int32         `json:"nodeId"` // -1: unknown
-	Address string        `json:"address"`
-	Runs    takeover.Role `json:"runs"`
-	Leads   bool          `json:"leads"`
-	Votes   bool          `json:"votes"` // in the quorum that has a leader
-	Detail  string        `json:"detail"`
-	blocks  bool          // it says not to go on
+	NodeID  int32                `json:"nodeId"` // -1: unknown
+	Address string               `json:"address"`
+	Runs    takeover.Role        `json:"runs"`
+	Leads   bool                 `json:"leads"`
+	Votes   bool                 `json:"votes"` // in the quorum that has a leader
+	Detail  string               `json:"detail"`
+	seen    agreement.Controller // what else the next step depends on
 }
-
-// The roles that only this command tells apart.
-const (
-	silent    takeover.Role = "no answer"
-	givenBack takeover.Role = handback.HandedBack
-)
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
@@ -69,7 +64,7 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		s.add(-1, addr)
 	}
 	s.askAll(ctx)
-	if len(s.addresses(silent)) == len(s.found) {
+	if len(s.addresses(agreement.Silent)) == len(s.found) {
 		first := s.found[cluster.Servers[0]]
 		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
 			return nil, errors.New(why)
@@ -77,8 +72,9 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return nil, fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
 	}
 	r := &progressReport{Followed: []int32{}, Missing: []int32{}}
+	var members []client.Member
 	if q, role := s.describe(ctx); q != nil {
-		r.Active = role
+		r.Active, members = role, q.Members
 		for _, m := range q.Members {
 			switch {
 			case m.Votes:
@@ -97,6 +93,13 @@ func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		s.askAll(ctx)
 	}
 	r.Controllers = s.byID()
+	for _, m := range members {
+		i := slices.IndexFunc(r.Controllers, func(c controllerState) bool { return c.NodeID == m.ID })
+		if i >= 0 && (m.Leads || m.Lag >= 0) {
+			seen := &r.Controllers[i].seen
+			seen.Follows, seen.Votes = true, seen.Votes || m.Votes
+		}
+	}
 	r.Next, r.Complete = r.next()
 	return r, nil
 }
@@ -142,7 +145,7 @@ func (s *survey) ask(ctx context.Context, addr string) {
 	c := s.add(-1, addr)
 	standing, err := takeover.Ask(ctx, s.cluster, addr)
 	if err != nil {
-		c.Runs, c.Detail = silent, err.Error()
+		c.Runs, c.Detail = agreement.Silent, err.Error()
 		s.askHandedBack(ctx, c)
 		return
 	}
@@ -151,13 +154,15 @@ func (s *survey) ask(ctx context.Context, addr string) {
 		s.add(v.ID, v.Address)
 	}
 	switch c.Runs = standing.Role; {
+	case c.Runs == takeover.Running:
+		c.seen.Epoch = standing.Epoch
 	case c.Runs == takeover.Apache:
 		registered, _ := s.cluster.Controllers(ctx, addr) // the others name the rest
 		for id, addr := range registered {
 			s.add(id, addr)
 		}
 	case c.Runs == takeover.Waiting:
-		c.blocks = standing.WhyNot != ""
+		c.seen.Blocks, c.seen.Reason, c.seen.Epoch = standing.WhyNot != "", standing.Reason, standing.State.Epoch
 		c.Detail = cmp.Or(standing.WhyNot, "go on")
 	}
 }
@@ -172,8 +177,8 @@ func (s *survey) askHandedBack(ctx context.Context, c *controllerState) {
 	for _, v := range records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters {
 		s.add(v.ID, handback.Address(v))
 	}
-	if c.Runs, c.Detail = givenBack, ""; a.Self.State != handback.HandedBack {
-		c.Runs, c.Detail = handback.Unfinished, strings.Join(a.Self.Problems, "; ")
+	if c.Runs, c.Detail = agreement.HandedBack, ""; a.Self.State != handback.HandedBack {
+		c.Runs, c.Detail = agreement.HandingBack, strings.Join(a.Self.Problems, "; ")
 	}
 }
 
@@ -195,14 +200,15 @@ func (s *survey) describe(ctx context.Context) (*client.Quorum, takeover.Role) {
 
 // byID lists each controller once, although it may have answered under two names.
 func (s *survey) byID() (all []controllerState) {
+	named := slices.ContainsFunc(s.addresses(takeover.Apache), func(addr string) bool { return s.found[addr].NodeID >= 0 })
 	for _, addr := range slices.Sorted(maps.Keys(s.found)) {
 		c := *s.found[addr]
 		i := slices.IndexFunc(all, func(other controllerState) bool { return other.NodeID == c.NodeID && c.NodeID >= 0 })
 		switch {
-		case c.NodeID < 0 && c.Runs == takeover.Apache && len(s.found) > 1: // it is listed under its own name too
+		case c.NodeID < 0 && c.Runs == takeover.Apache && named: // it is listed under its own name too
 		case i < 0:
 			all = append(all, c)
-		case c.Votes, all[i].Runs == silent && !all[i].Votes:
+		case c.Votes, all[i].Runs == agreement.Silent && !all[i].Votes:
 			all[i] = c
 		}
 	}

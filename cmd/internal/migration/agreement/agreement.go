@@ -1,15 +1,22 @@
-// Package agreement decides which of the sealed directories of Apache's controllers continues the
-// log. It is one pure function: each node stores its Note, shows its State to the others, and calls
-// Next with what it has seen of theirs. That may be old or incomplete.
+// Package agreement has the decisions of a migration as pure functions, so that its tests can run
+// them in a model of the whole migration.
 //
-// It is an election as in Raft, in an epoch that Apache never reaches:
+//	agreement.go  which of Apache's sealed directories continues the log
+//	evidence.go   the rules against directories that are old copies, or were formatted again
+//	join.go       which running quorum a node joins, and why it waits
+//	handback.go   how a node learns of a hand-back that it has missed
+//	nextstep.go   what the operator is told to do
+//
+// In a take-over, each node stores its Note, shows its State to the others, and calls Next with what it
+// has seen of theirs. That may be old or incomplete. It is an election as in Raft, in an epoch that
+// Apache never reaches:
 //
 //   - A sealed node votes for one candidate, whose log is at least as new as its own.
 //   - A candidate wins with the votes of a majority of the voters in its log. Each committed record
 //     is in one of their logs, so the winner has it, and Apache has no majority left.
 //   - A vote binds until its attempt can never win. Only then may the node vote again, or give its
 //     directory back to Apache.
-//   - No log wins that ends before a high watermark which somebody has shown, see evidence.go.
+//   - No log wins that ends before a high watermark which somebody has shown.
 //
 // docs/decisions/0032-a-majority-of-sealed-directories.md has the reasons.
 package agreement
@@ -73,7 +80,8 @@ type State struct {
 
 // View is what a node has seen.
 type View struct {
-	Peers []State // of the same cluster; at most one for each node id
+	Peers   []State  // the nodes of the same cluster that wait; at most one for each node id
+	Quorums []Quorum // those that run YAKt with a log, each with its quorum
 	// Rehearsed means that this node may seal while Apache still has its majority.
 	Rehearsed bool
 	// AcceptLoss means that the operator overrides the evidence.
@@ -84,33 +92,25 @@ type View struct {
 }
 
 // Next returns the note after one step of a node. It is the same note if there is nothing to do.
-func Next(own State, v View) Note { return rules{}.next(own, v) }
-
-// rules lets the simulation prove that it would notice a wrong majority, or a missing rule.
-type rules struct {
-	short                                    int
-	noVeto, joinAny, trustSingle, allRelated bool
-}
-
-func (r rules) next(own State, v View) Note {
+func Next(own State, v View) Note {
 	n := own.Note
 	all := append([]State{own}, v.Peers...)
 	switch {
 	case n.Phase == Open:
 		// A seal takes a voter from Apache, so it needs a reason.
-		if own.Fit && (v.Rehearsed || r.hasMajority(own, v)) {
+		if own.Fit && (v.Rehearsed || hasMajority(own, v)) {
 			n.Phase = Sealed
 		}
 		return n
 	case n.Phase != Sealed:
 		return n
-	case r.bound(own, v):
+	case bound(own, v):
 		return n
 	}
-	best, found := r.best(own, v, func(s State) bool { return s.Phase == Sealed })
-	mayWin := own.Fit && !r.veto(own, v).Vetoes(own.LastEpoch, own.End)
+	best, found := newest(own, v, func(s State) bool { return s.Phase == Sealed })
+	mayWin := own.Fit && !veto(own, v).Vetoes(own.LastEpoch, own.End)
 	switch {
-	case own.stands() && mayWin && r.majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
+	case own.stands() && mayWin && majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
 		n.Phase = Won
 	case own.stands() && (!mayWin || found && best.Node != own.Node):
 		n.Attempt, n.Vote = n.Attempt+1, Vote{}
@@ -123,11 +123,9 @@ func (r rules) next(own State, v View) Note {
 	return n
 }
 
-// HasMajority reports whether enough nodes take part to agree.
-func HasMajority(own State, v View) bool { return rules{}.hasMajority(own, v) }
-
-func (r rules) hasMajority(own State, v View) bool {
-	_, found := r.best(own, v, func(s State) bool { return s.Phase != Done })
+// hasMajority reports whether enough nodes take part to agree.
+func hasMajority(own State, v View) bool {
+	_, found := newest(own, v, func(s State) bool { return s.Phase != Done })
 	return found
 }
 
@@ -135,12 +133,10 @@ func (s State) candidacy() Vote { return Vote{s.Node, s.Attempt, s.End} }
 
 func (s State) stands() bool { return s.Vote == s.candidacy() }
 
-// Bound reports whether another node may win, or have won, with this node's vote. That ends when
+// bound reports whether another node may win, or have won, with this node's vote. That ends when
 // the candidate has given up, or when Apache has committed a record that the candidate lacks.
-func (s State) Bound(v View) bool { return rules{}.bound(s, v) }
-
-func (r rules) bound(s State, v View) bool {
-	if s.Vote == (Vote{}) || s.stands() || !v.AcceptLoss && r.known(s, v).Offset > s.Vote.End {
+func bound(s State, v View) bool {
+	if s.Vote == (Vote{}) || s.stands() || !v.AcceptLoss && Known(s, v).Offset > s.Vote.End {
 		return false
 	}
 	return !slices.ContainsFunc(v.Peers, func(p State) bool {
@@ -148,17 +144,17 @@ func (r rules) bound(s State, v View) bool {
 	})
 }
 
-// best returns the node with the newest log among those for which a majority could vote.
-func (r rules) best(own State, v View, takesPart func(State) bool) (best State, found bool) {
-	all, veto := append([]State{own}, v.Peers...), r.veto(own, v)
+// newest returns the node with the newest log among those for which a majority could vote.
+func newest(own State, v View, takesPart func(State) bool) (best State, found bool) {
+	all, evidence := append([]State{own}, v.Peers...), veto(own, v)
 	for _, c := range all {
 		couldVote := func(s State) bool {
-			return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 && r.related(c.Log, s.Log)
+			return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 && Related(c.Log, s.Log)
 		}
-		if !couldVote(c) || !r.related(c.Log, own.Log) || veto.Vetoes(c.LastEpoch, c.End) {
+		if !couldVote(c) || !Related(c.Log, own.Log) || evidence.Vetoes(c.LastEpoch, c.End) {
 			continue
 		}
-		if r.majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
+		if majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
 			best, found = c, true
 		}
 	}
@@ -166,14 +162,14 @@ func (r rules) best(own State, v View, takesPart func(State) bool) (best State, 
 }
 
 // majority reports whether more than half of the voters in a log are among the nodes that count.
-func (r rules) majority(of Log, all []State, counts func(State) bool) bool {
+func majority(of Log, all []State, counts func(State) bool) bool {
 	n := 0
 	for _, voter := range of.Voters {
 		if slices.ContainsFunc(all, func(s State) bool { return voter.Is(s.Log) && counts(s) }) {
 			n++
 		}
 	}
-	return n > len(of.Voters)/2-r.short
+	return n > len(of.Voters)/2
 }
 
 // Is reports whether a log is that of this voter.

@@ -1,6 +1,10 @@
 package agreement
 
-import "slices"
+import (
+	"slices"
+
+	"yakt/records"
+)
 
 // The election proves a log complete only if each directory is the one that its controller has left.
 // A directory may also be an old copy, or formatted again. This file has the rules against those.
@@ -28,12 +32,10 @@ func (e Evidence) Vetoes(lastEpoch int32, end int64) bool {
 }
 
 // Known returns the evidence of a node, with that of the peers which have the same history.
-func Known(own State, v View) Evidence { return rules{}.known(own, v) }
-
-func (r rules) known(own State, v View) Evidence {
+func Known(own State, v View) Evidence {
 	e := own.Committed
 	for _, p := range v.Peers {
-		if r.related(own.Log, p.Log) {
+		if Related(own.Log, p.Log) {
 			e = e.With(p.Committed)
 		}
 	}
@@ -41,28 +43,27 @@ func (r rules) known(own State, v View) Evidence {
 }
 
 // veto returns the evidence that a log must reach.
-func (r rules) veto(own State, v View) Evidence {
-	if v.AcceptLoss || r.noVeto {
+func veto(own State, v View) Evidence {
+	if v.AcceptLoss {
 		return Evidence{}
 	}
-	return r.known(own, v)
+	return Known(own, v)
 }
 
-// Vetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
+// vetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
 // then agree only if they accept that loss.
-func Vetoed(own State, v View) bool {
-	v.AcceptLoss = false
-	return !HasMajority(own, v) && rules{noVeto: true}.hasMajority(own, v)
+func vetoed(own State, v View) bool {
+	strict, accepting := v, v
+	strict.AcceptLoss, accepting.AcceptLoss = false, true
+	return !hasMajority(own, strict) && hasMajority(own, accepting)
 }
 
 // Related reports whether two logs can be of one quorum. A cluster id does not prove that: a
 // controller that is formatted again with --standalone keeps it, but shares no voter with the others.
-func Related(a, b Log) bool { return rules{}.related(a, b) }
-
-func (r rules) related(a, b Log) bool {
+func Related(a, b Log) bool {
 	alike := (len(a.Voters) == 1) == (len(b.Voters) == 1)
 	members := func(l Log) []Voter { return append([]Voter{{ID: l.Node, Directory: l.Directory}}, l.Voters...) }
-	return r.allRelated || slices.ContainsFunc(members(a), func(x Voter) bool {
+	return slices.ContainsFunc(members(a), func(x Voter) bool {
 		return slices.ContainsFunc(members(b), func(y Voter) bool {
 			if x.Directory == "" || y.Directory == "" { // a static quorum knows only ids
 				return x.ID == y.ID && alike
@@ -72,52 +73,50 @@ func (r rules) related(a, b Log) bool {
 	})
 }
 
-// MayNotBeAlone reports whether a log names a single voter, although there are signs of other
+// mayNotBeAlone reports whether a log names a single voter, although there are signs of other
 // controllers. Such a node is not Fit, because it would be its own majority.
-func MayNotBeAlone(own Log, v View) bool { return rules{}.mayNotBeAlone(own, v) }
-
-func (r rules) mayNotBeAlone(own Log, v View) bool {
-	rival := func(p State) bool { return p.End > 0 && !r.related(own, p.Log) }
-	return len(own.Voters) == 1 && !r.trustSingle &&
+func mayNotBeAlone(own Log, v View) bool {
+	rival := func(p State) bool { return p.End > 0 && !Related(own, p.Log) }
+	return len(own.Voters) == 1 &&
 		(v.ApacheNearby || v.OthersNamed && !v.AcceptLoss || slices.ContainsFunc(v.Peers, rival))
 }
 
-// Quorum describes the log of one of YAKt's quorums. A node may show none of it.
-type Quorum struct {
-	Voters []Voter // Apache's, whose log it continues
-	Places []Place // oldest first
-}
-
-// Place is the end of a log that other controllers have continued.
-type Place struct {
-	LastEpoch int32 `json:"lastEpoch"`
-	End       int64 `json:"endOffset"`
-	Epoch     int32 `json:"epoch"` // the first one after it
-}
-
-// A Refusal is the reason not to join a quorum.
-type Refusal int
-
-// The reasons.
-const (
-	NoRefusal Refusal = iota
-	OtherVoters
-	LacksRecords
-)
-
-// Refuses returns why a node must not give up its log for that of a quorum. A winner serves only
-// after a majority has joined, so this also stops one that has won before the evidence arrived.
-func Refuses(own State, v View, q Quorum) Refusal { return rules{}.refuses(own, v, q) }
-
-func (r rules) refuses(own State, v View, q Quorum) Refusal {
-	e := r.veto(own, v)
-	i := slices.IndexFunc(q.Places, func(p Place) bool { return p.Epoch > max(e.Epoch, own.LastEpoch) })
-	switch {
-	case own.Phase == Done || v.AcceptLoss:
-	case len(q.Voters) > 0 && !r.related(own.Log, Log{Node: -1, Voters: q.Voters}):
-		return OtherVoters
-	case i >= 0 && e.Vetoes(q.Places[i].LastEpoch, q.Places[i].End) && !r.joinAny:
-		return LacksRecords
+// Shown returns the state of a node as it takes part. Without records it can only join.
+func Shown(own State, v View) State {
+	own.Fit = own.Fit && !mayNotBeAlone(own.Log, v)
+	if own.End == 0 {
+		own.Note = Note{Phase: Done}
 	}
-	return NoRefusal
+	return own
 }
+
+// OfBroker returns the evidence in the Fetch of a broker whose log has this last epoch and end.
+func OfBroker(own Log, lastEpoch int32, end, highWatermark int64) Evidence {
+	switch {
+	case highWatermark <= 0 || highWatermark > end: // it knows none
+		return Evidence{}
+	case highWatermark == end:
+		return Evidence{Offset: end, Epoch: lastEpoch}
+	case migrated(own.Epoch, lastEpoch): // it may lie before or after that migration
+		return Evidence{}
+	}
+	return Evidence{Offset: highWatermark}
+}
+
+// OfLeader returns the evidence of Apache's leader, and why a node cannot rehearse with it. A leader
+// has a high watermark only after a commit in its own epoch.
+func OfLeader(own Log, epoch int32, highWatermark int64, voters []Voter) (e Evidence, whyNot Reason) {
+	switch {
+	case migrated(own.Epoch, epoch): // the leader may be YAKt by now
+		whyNot = Superseded
+	case !Related(own, Log{Node: -1, Voters: voters}):
+		return e, OtherVoters
+	}
+	if highWatermark > 0 {
+		e = Evidence{Offset: highWatermark, Epoch: epoch}
+	}
+	return e, whyNot
+}
+
+// migrated reports whether the controllers have been replaced between two epochs.
+func migrated(earlier, later int32) bool { return later-earlier >= records.RestoredGap }

@@ -1,6 +1,7 @@
 package handback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
@@ -89,23 +91,24 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 		m.logger.Warn("a peer runs Apache's controller, which does not answer", "peer", addr, "err", err)
 		return nil
 	}
-	if _, own := log.Leader(); epoch <= own { // a controller from before the migration to YAKt
-		return nil
-	}
-	// Only a directory that was written from this very entry starts in its epoch.
-	pending := log.PendingHandBack()
-	if pending != nil && pending.Epoch == epoch {
-		return pending
-	}
+	_, own := log.Leader()
+	pending := cmp.Or(log.PendingHandBack(), new(records.HandBack))
 	var voters []records.Voter
-	switch {
-	case q != nil && q.End >= 0:
+	switch agreement.ProveHandBack(own, pending.Epoch, agreement.ApachePeer{
+		Epoch: epoch, Leads: q != nil && q.End >= 0,
+		RunsOnHandedBack: func() bool { return m.runsOnHandedBackDirectory(ctx, addr, epoch) },
+	}) {
+	case agreement.OldController:
+		return nil
+	case agreement.OwnEntry:
+		return pending
+	case agreement.LeadersVoters:
 		for _, member := range q.Voters() {
 			voters = append(voters, records.Voter{
 				ID: member.ID, DirectoryID: member.DirectoryID, MaxKRaft: 1, Endpoints: endpoints(member),
 			})
 		}
-	case m.runsOnHandedBackDirectory(ctx, addr, epoch): // its leader may need the vote of this node
+	case agreement.OwnVoters:
 		for _, v := range log.LatestVoters() {
 			v.DirectoryID = migrate.ApacheDirectoryID(v.DirectoryID)
 			voters = append(voters, v)

@@ -19,7 +19,6 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/controller/image"
-	"yakt/records"
 )
 
 // rehearsalFolder is in Apache's directory, because a container may have no other place to write.
@@ -82,16 +81,17 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 	case q.Cluster != f.cluster:
 		return nil, fmt.Errorf("the controller at %s belongs to cluster %q, and %s to %s; correct the file",
 			q.LeaderAddr, q.Cluster, t.settings.ApacheDir, f.cluster)
-	case q.Epoch-f.log.Epoch >= records.RestoredGap: // the leader may be YAKt by now
-		t.noteLeader(q)
+	}
+	switch t.noteLeader(f.log, q) {
+	case agreement.Superseded:
 		return nil, fmt.Errorf("the leader has epoch %d, so another migration has replaced the log in %s; "+
 			"if this node is to join it later, empty that directory", q.Epoch, t.settings.ApacheDir)
-	case !agreement.Related(f.log, votersOf(q)):
+	case agreement.OtherVoters:
 		return nil, fmt.Errorf("the quorum of the controller at %s shares no voter with the log in %s, so one of "+
-			"them was formatted again; stop that controller, and empty its directory",
+			"them was formatted again. If that quorum is the real one, empty this directory; if not, stop that "+
+			"controller, and empty its directory",
 			q.LeaderAddr, t.settings.ApacheDir)
 	}
-	t.noteLeader(q)
 	return q, nil
 }
 

@@ -119,16 +119,16 @@ func Unrelated(a, b *migrate.Apache) bool {
 func GiveBack(dir string) error {
 	return migrate.UnsealIf(dir, func() error {
 		n, id, err := readNote(dir)
-		if err != nil || !exists(dir, datadir.TakeOverFile) {
+		if err != nil || id == nil || !exists(dir, datadir.TakeOverFile) {
 			return err
 		}
 		hatch := "Only if no YAKt node has ever served this cluster, and none will start again, delete " +
 			notePath(dir) + " and repeat this command"
-		switch {
-		case n.Phase == agreement.Won || n.Phase == agreement.Done:
+		switch n.KeepsSeal(id.Node) {
+		case agreement.Left:
 			return fmt.Errorf("YAKt has taken over the log of %s; start the node with --take-over, and go back with "+
 				"`yakt migrate out --server HOST:PORT`. %s", dir, hatch)
-		case n.Phase == agreement.Sealed && n.Vote != agreement.Vote{} && n.Vote.Node != id.Node:
+		case agreement.Bound:
 			return fmt.Errorf("this node has agreed that node %d continues the log; start it with --take-over again. "+
 				"It then joins that node, or withdraws its vote once Apache's controllers have a leader again. %s",
 				n.Vote.Node, hatch)

@@ -22,26 +22,20 @@ func checkpointEvidence(old *migrate.Apache) agreement.Evidence {
 	return agreement.Evidence{Offset: old.Checkpoint.EndOffset, Epoch: old.Checkpoint.Epoch, Source: source}
 }
 
-// noteLeader notes the high watermark of a leader. It has one only after a commit in its own epoch.
-func (t *Takeover) noteLeader(q *client.Quorum) {
-	if q.End > 0 {
-		source := fmt.Sprintf("Apache's leader %d", q.Leader)
-		e := agreement.Evidence{Offset: q.End, Epoch: q.Epoch, Source: source}
-		t.update(func(f *facts) { f.committed = f.committed.With(e) })
-	}
-}
-
-// votersOf describes the log of a running quorum as far as agreement.Related needs it.
-func votersOf(q *client.Quorum) agreement.Log {
-	l := agreement.Log{Node: -1}
+// noteLeader notes the high watermark of a leader, and returns why this node cannot rehearse with it.
+func (t *Takeover) noteLeader(own agreement.Log, q *client.Quorum) agreement.Reason {
+	var voters []agreement.Voter
 	for _, m := range q.Voters() {
 		v := agreement.Voter{ID: m.ID}
 		if m.DirectoryID != records.ZeroUUID {
 			v.Directory = m.DirectoryID.String()
 		}
-		l.Voters = append(l.Voters, v)
+		voters = append(voters, v)
 	}
-	return l
+	e, whyNot := agreement.OfLeader(own, q.Epoch, q.End, voters)
+	e.Source = fmt.Sprintf("Apache's leader %d", q.Leader)
+	t.update(func(f *facts) { f.committed = f.committed.With(e) })
+	return whyNot
 }
 
 // mayFetch returns the check of a broker's permission, by the ACLs in Apache's log.
@@ -57,15 +51,8 @@ func (t *Takeover) NoteFetch(from access.Caller, req *kmsg.FetchRequest) {
 		return
 	}
 	at := req.Topics[0].Partitions[0]
-	e := agreement.Evidence{Offset: at.HighWatermark, Source: fmt.Sprintf("broker %d", req.ReplicaState.ID)}
-	switch {
-	case e.Offset <= 0 || e.Offset > at.FetchOffset: // it knows none
-		return
-	case e.Offset == at.FetchOffset:
-		e.Epoch = at.LastFetchedEpoch
-	case at.LastFetchedEpoch-f.log.Epoch >= records.RestoredGap: // it may lie before or after a migration
-		return
-	}
+	e := agreement.OfBroker(f.log, at.LastFetchedEpoch, at.FetchOffset, at.HighWatermark)
+	e.Source = fmt.Sprintf("broker %d", req.ReplicaState.ID)
 	if f.committed.With(e) != f.committed {
 		t.update(func(f *facts) { f.committed = f.committed.With(e) })
 	}

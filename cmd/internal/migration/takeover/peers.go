@@ -12,7 +12,6 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/security"
 	"yakt/raftlog/link"
-	"yakt/records"
 )
 
 const (
@@ -40,12 +39,8 @@ func (t *Takeover) snapshot() facts {
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
-	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil &&
-		!agreement.MayNotBeAlone(f.log, f.view())
-	if s.End == 0 {
-		s.Note = agreement.Note{Phase: agreement.Done}
-	}
-	return s
+	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil
+	return agreement.Shown(s, f.view())
 }
 
 func (f facts) view() agreement.View {
@@ -54,6 +49,11 @@ func (f facts) view() agreement.View {
 		s := f.seen[addr]
 		if s.Role == Waiting && s.Cluster == f.cluster && s.State.Node != f.log.Node {
 			v.Peers = append(v.Peers, s.State)
+		}
+		if s.Role == Running && (f.cluster == "" || s.Cluster == f.cluster) {
+			v.Quorums = append(v.Quorums, agreement.Quorum{
+				Address: addr, Epoch: s.Epoch, Voters: s.Voters, Places: s.Places, Replaying: s.Replaying,
+			})
 		}
 		v.ApacheNearby = v.ApacheNearby || s.Role == Apache || s.Role == "" && s.failure == ""
 	}
@@ -64,32 +64,8 @@ func (f facts) view() agreement.View {
 	return v
 }
 
-// continues reports whether a node is in a quorum that came after this node's log. A cluster that was
-// started by mistake may have the same id, but not the epoch.
-func (f facts) continues(s Standing) bool {
-	return s.Role == Running && s.Epoch > 0 && (f.cluster == "" || s.Cluster == f.cluster) &&
-		(f.log.End == 0 || s.Epoch-f.log.LastEpoch >= records.RestoredGap)
-}
-
-// refusal returns why this node must not join the quorum of such a node.
-func (f facts) refusal(s Standing) agreement.Refusal {
-	return agreement.Refuses(f.state(), f.view(), agreement.Quorum{Voters: s.Voters, Places: s.Places})
-}
-
-// quorum returns the addresses of the nodes whose quorum this one may join. One refusal counts for
-// all nodes in its epoch, because some of them may not show what their log continues.
-func (f facts) quorum() []string {
-	lacking := map[int32]bool{}
-	for _, s := range f.seen {
-		if f.continues(s.Standing) && f.refusal(s.Standing) == agreement.LacksRecords {
-			lacking[s.Epoch] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.seen)), func(addr string) bool {
-		s := f.seen[addr].Standing
-		return !f.continues(s) || s.Replaying || lacking[s.Epoch] || f.refusal(s) != agreement.NoRefusal
-	})
-}
+// quorum returns the addresses of the nodes whose quorum this one may join.
+func (f facts) quorum() []string { return agreement.Joins(f.state(), f.view()) }
 
 // Addresses returns those of all other controllers that this node has heard of.
 func (t *Takeover) Addresses() []string {

@@ -22,13 +22,13 @@ const Question = 200
 const maxAnswerBytes = 256 << 10
 
 // A Role says what runs at the address of a controller.
-type Role string
+type Role = agreement.Role
 
 // The roles.
 const (
-	Apache  Role = "Apache"
-	Waiting Role = "waiting" // YAKt with --take-over, before it is in a quorum
-	Running Role = "YAKt"
+	Apache  = agreement.Apache
+	Waiting = agreement.Waiting
+	Running = agreement.Running
 )
 
 // Standing is the place of one controller in a migration. Of Apache's, only the Role is known.
@@ -45,9 +45,10 @@ type Standing struct {
 	Replaying bool `json:"replaying,omitempty"`
 
 	// Only a waiting node has these.
-	State     agreement.State `json:"state,omitzero"`
-	Rehearsed bool            `json:"rehearsed"`
-	WhyNot    string          `json:"whyNot"` // empty: the next controller may be replaced
+	State     agreement.State  `json:"state,omitzero"`
+	Rehearsed bool             `json:"rehearsed"`
+	WhyNot    string           `json:"whyNot"` // empty: the next controller may be replaced
+	Reason    agreement.Reason `json:"reason,omitempty"`
 }
 
 // Answer returns the answerer of Question. It calls changed, unless that is nil, if the caller has

@@ -30,13 +30,16 @@ func (t *Takeover) Standing() Standing {
 		if err := t.whyNot(f); err != nil {
 			s.WhyNot = err.Error()
 		}
+		if f.checked {
+			s.Reason, _ = agreement.Waits(s.State, f.view())
+		}
 	}
 	return s
 }
 
 func (t *Takeover) whyNot(f facts) error {
-	s, own, view := t.settings, f.state(), f.view()
-	refused := f.whyNotJoin(s.ApacheDir)
+	s, own := t.settings, f.state()
+	why, quorum := agreement.Waits(own, f.view())
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
@@ -44,26 +47,32 @@ func (t *Takeover) whyNot(f facts) error {
 		return errors.New(strings.Join(slices.Concat(f.problems, f.objection), "; "))
 	case f.unwritten != nil:
 		return fmt.Errorf("this node cannot continue the log: %w", f.unwritten)
-	case own.End == 0:
+	case why == agreement.NoLog:
 		return fmt.Errorf("%s has no log of Apache's controller, so this node counts for no majority, and only joins "+
 			"once YAKt has taken over. If a volume is missing, stop this node and mount it%s", s.ApacheDir, f.others())
-	case own.Phase == agreement.Done:
+	case why == agreement.Left:
 		return fmt.Errorf("%s is sealed for good and %s is empty, so this node only joins a running quorum. If a "+
 			"volume is missing, stop this node and mount it%s", s.ApacheDir, s.DataDir, f.others())
-	case refused != nil:
-		return refused
-	case agreement.MayNotBeAlone(f.log, view):
+	case why == agreement.OtherVoters:
+		return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
+			"them was formatted again. If that quorum is the real one, empty that directory; "+
+			"if not, stop the quorum%s", quorum, s.ApacheDir, f.others())
+	case why == agreement.LacksRecords:
+		return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
+			"take-over cannot finish\" in docs/migration-by-hand.md, or join it with --accept-loss%s",
+			f.evidence(), quorum, f.others())
+	case why == agreement.NotAlone:
 		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
 			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
 			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.others())
-	case agreement.Vetoed(own, view):
+	case why == agreement.Vetoed:
 		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
 			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
 			"for good, start each waiting node with --accept-loss%s", f.evidence(), f.others())
-	case own.Bound(view):
+	case why == agreement.Bound:
 		return fmt.Errorf("this node has agreed that node %d continues the log, and waits for it%s",
 			own.Vote.Node, f.others())
-	case agreement.HasMajority(own, view):
+	case why == agreement.Agreeing:
 		return errors.New("the controllers are agreeing on one log")
 	case f.rehearsed && own.Phase == agreement.Sealed:
 		return nil
@@ -77,24 +86,6 @@ func (t *Takeover) whyNot(f facts) error {
 		return fmt.Errorf("this node cannot rehearse: %w%s", f.hindrance, f.others())
 	}
 	return errors.New("this node is looking for the other controllers")
-}
-
-// whyNotJoin names a running quorum that this node refuses.
-func (f facts) whyNotJoin(dir string) error {
-	for _, addr := range slices.Sorted(maps.Keys(f.seen)) {
-		switch s := f.seen[addr].Standing; {
-		case !f.continues(s):
-		case f.refusal(s) == agreement.OtherVoters:
-			return fmt.Errorf("the quorum at %s continues a log that shares no voter with the one in %s, so one of "+
-				"them was formatted again. If that quorum is the real one, empty that directory; "+
-				"if not, stop the quorum%s", addr, dir, f.others())
-		case f.refusal(s) == agreement.LacksRecords:
-			return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
-				"take-over cannot finish\" in docs/migration-by-hand.md, or join it with --accept-loss%s",
-				f.evidence(), addr, f.others())
-		}
-	}
-	return nil
 }
 
 func (f facts) evidence() string {
