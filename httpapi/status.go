@@ -116,8 +116,7 @@ func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 	if _, ok := t.Partition(partition); !ok && partition != health.AllPartitions {
-		return kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
-			"Topic %s has no partition %d; its last one is %d.", quoted(name), partition, t.NumPartitions()-1))
+		return unknownPartition(t, partition)
 	}
 	writeJSON(w, http.StatusOK, health.Explain(img, facts, sight, t, partition))
 	return nil

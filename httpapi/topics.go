@@ -133,6 +133,11 @@ func unknownTopic(name string) *problem {
 	return kafkaProblem(kerr.UnknownTopicOrPartition, message)
 }
 
+func unknownPartition(t *image.Topic, id int32) *problem {
+	return kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
+		"Topic %s has no partition %d; its last one is %d.", quoted(t.Name), id, t.NumPartitions()-1))
+}
+
 func partitions(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {
 	return func(yield func(topicPartitionJSON) bool) {
 		for t := range topics {

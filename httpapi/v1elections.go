@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -119,8 +118,7 @@ func (e *elections) due(body electBody) (due []image.Place, _ *problem) {
 		return nil, unknownTopic(*body.Topic)
 	}
 	if id := body.Partition; id != nil && (*id < 0 || int(*id) >= t.NumPartitions()) {
-		return nil, kafkaProblem(kerr.UnknownTopicOrPartition, fmt.Sprintf(
-			"Topic %s has no partition %d; its last one is %d.", quoted(t.Name), *id, t.NumPartitions()-1))
+		return nil, unknownPartition(t, *id)
 	}
 	for id, p := range t.Partitions() {
 		add(t, id, &p)
@@ -215,12 +213,12 @@ func risk(p image.Partition, leader int32) string {
 		return ""
 	}
 	if len(holders) == 0 {
-		return "No replica is known to have all acknowledged records. Those that it lacks are lost for good."
+		return "No replica is known to have all acknowledged records. The election loses those that it lacks."
 	}
 	var names []string
 	for _, id := range holders {
 		names = append(names, idText(id))
 	}
-	return "It was out of sync, so acknowledged records that only broker " + strings.Join(names, " or ") +
-		" has are lost for good."
+	return "It was out of sync, so the election loses acknowledged records that only broker " +
+		strings.Join(names, " or ") + " has."
 }
