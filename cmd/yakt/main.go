@@ -83,7 +83,7 @@ func main() {
 		args, err = imageArgs(args)
 		parser.FatalIfErrorf(err)
 	}
-	line, err := parser.Parse(args)
+	line, err := parse(parser, args)
 	parser.FatalIfErrorf(err)
 	if err := run(line.Selected().Target); err != nil {
 		if !errors.As(err, new(loggedError)) {
@@ -107,6 +107,15 @@ func newParser() *kong.Kong {
 		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)
+}
+
+// parse reads the arguments. The server takes only flags, so a first word must be a command, and a
+// misspelt one gets a suggestion.
+func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		parser.Model.DefaultCmd = nil
+	}
+	return parser.Parse(args)
 }
 
 // run runs a field of commandLine. Servers have a log, and run until a signal stops them.

@@ -39,13 +39,19 @@ func TestVersionNamesTheGoRelease(t *testing.T) {
 }
 
 func TestServerIsTheDefaultCommand(t *testing.T) {
-	line, err := newParser().Parse([]string{"-i", "7", "-a", "127.0.0.1:0"})
+	line, err := parse(newParser(), []string{"-i", "7", "-a", "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s, err := config.Load(line.Selected().Target.Interface().(server).Flags)
 	if err != nil || s.NodeID != 7 || s.Addr != "127.0.0.1:0" {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestMisspeltCommandGetsASuggestion(t *testing.T) {
+	if _, err := parse(newParser(), []string{"stauts"}); err == nil || !strings.Contains(err.Error(), `"status"`) {
+		t.Error(err)
 	}
 }
 
