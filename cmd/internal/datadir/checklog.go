@@ -66,6 +66,13 @@ func CheckEnd(img *image.Image) error {
 				"--bootstrap-server BROKER downgrade --feature %[1]s=%[3]d", name, level, highest))
 		}
 	}
+	for b := range img.Brokers() {
+		if b.IsMigratingZkBroker && !b.Fenced { // it fetches no metadata, but waits for Apache's controller to send it
+			problems = append(problems, fmt.Sprintf("broker %d still runs in ZooKeeper mode; "+
+				"finish that migration with Kafka 3.9 first", b.ID))
+			break
+		}
+	}
 	if img.InTransaction() {
 		problems = append(problems, fmt.Sprintf("the log has an unfinished metadata transaction at offset %d; "+
 			"start the old controllers, which end it, and stop them again", img.Stable().EndOffset()))
