@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,12 @@ const userType = "User"
 
 // noTime is the time in a response that refuses the caller. The other refusals have 0.
 const noTime = -1
+
+// The properties that limit the life of a token.
+const (
+	maxLifetimeKey = "delegation.token.max.lifetime.ms"
+	expiryKey      = "delegation.token.expiry.time.ms"
+)
 
 // CreateDelegationToken (v1-3) creates a token for the caller, or for another owner (KIP-373).
 func CreateDelegationToken(v *View, req *kmsg.CreateDelegationTokenRequest) Result {
@@ -62,8 +69,8 @@ func CreateDelegationToken(v *View, req *kmsg.CreateDelegationTokenRequest) Resu
 	}
 	now := v.Now.UnixMilli()
 	resp.IssueTimestamp = now
-	resp.MaxTimestamp = now + lifetime(v.Settings.TokenMaxLifetime, req.MaxLifetimeMillis)
-	resp.ExpiryTimestamp = min(resp.MaxTimestamp, now+v.Settings.TokenExpiry.Milliseconds())
+	resp.MaxTimestamp = v.endOf(maxLifetimeKey, v.Settings.TokenMaxLifetime, req.MaxLifetimeMillis)
+	resp.ExpiryTimestamp = min(resp.MaxTimestamp, v.endOf(expiryKey, v.Settings.TokenExpiry, 0))
 	resp.TokenID = records.RandomUUID(randomReader{v.Rand}).String()
 	resp.HMAC = image.TokenHMAC(v.Settings.TokenKey, resp.TokenID)
 	return Result{Response: resp, Records: []records.Record{&records.DelegationToken{
@@ -91,8 +98,7 @@ func RenewDelegationToken(v *View, req *kmsg.RenewDelegationTokenRequest) Result
 		resp.ErrorCode = err.Code
 		return Result{Response: resp}
 	}
-	wanted := v.Now.UnixMilli() + lifetime(v.Settings.TokenExpiry, req.RenewTimeMillis)
-	resp.ExpiryTimestamp = min(t.MaxTimestamp, wanted)
+	resp.ExpiryTimestamp = min(t.MaxTimestamp, v.endOf(expiryKey, v.Settings.TokenExpiry, req.RenewTimeMillis))
 	return Result{Response: resp, Records: expireAt(t, resp.ExpiryTimestamp)}
 }
 
@@ -186,13 +192,16 @@ func (v *View) ownsOrRenews(t *records.DelegationToken) bool {
 	return t.Owner == v.Caller.Principal || slices.Contains(t.Renewers, v.Caller.Principal)
 }
 
-// lifetime returns the milliseconds that a client asks for, or the limit if that is shorter. Zero
-// and negative numbers ask for the limit.
-func lifetime(limit time.Duration, asked int64) int64 {
-	if asked <= 0 {
-		return limit.Milliseconds()
+// endOf returns the end of the period that a client asks for, or of the limit if that is shorter.
+// Zero and negative numbers ask for the limit. The limit's property counts before its setting,
+// because people write the largest long for "never", which no Duration holds.
+func (v *View) endOf(property string, limit time.Duration, asked int64) int64 {
+	period := v.propertyNumber(property, limit.Milliseconds())
+	if asked > 0 {
+		period = min(period, asked)
 	}
-	return min(limit.Milliseconds(), asked)
+	now := v.Now.UnixMilli()
+	return now + min(period, math.MaxInt64-now)
 }
 
 // expireAt returns the record that moves the expiry of a token.

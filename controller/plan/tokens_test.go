@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -55,6 +57,37 @@ func TestPrincipalsOfTokensFitRecords(t *testing.T) {
 			if got := kerr.TypedErrorForCode(code); got != want {
 				t.Errorf("%d bytes: %v, want %v", len(name), got, want)
 			}
+		}
+	}
+}
+
+func TestTokensLastAsLongAsThePropertiesSay(t *testing.T) {
+	const millennium = 1000 * 365 * 24 * 3600 * 1000
+	s := newStory(t)
+	alice := func(v *View) *View {
+		v.Caller = access.Caller{Principal: "User:alice"}
+		return v
+	}
+	now := s.now.UnixMilli()
+	for limit, want := range map[int64]int64{millennium: now + millennium, math.MaxInt64: math.MaxInt64} {
+		s.settings.Properties["delegation.token.max.lifetime.ms"] = fmt.Sprint(limit)
+		s.settings.Properties["delegation.token.expiry.time.ms"] = fmt.Sprint(limit)
+		token := s.do(func(v *View) Result {
+			return CreateDelegationToken(alice(v), &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: math.MaxInt64})
+		}).Response.(*kmsg.CreateDelegationTokenResponse)
+		renewed := s.do(func(v *View) Result {
+			return RenewDelegationToken(alice(v), &kmsg.RenewDelegationTokenRequest{HMAC: token.HMAC})
+		}).Response.(*kmsg.RenewDelegationTokenResponse)
+		moved := s.do(func(v *View) Result {
+			return ExpireDelegationToken(alice(v),
+				&kmsg.ExpireDelegationTokenRequest{HMAC: token.HMAC, ExpiryPeriodMillis: math.MaxInt64})
+		}).Response.(*kmsg.ExpireDelegationTokenResponse)
+		got := [...]int64{token.MaxTimestamp, token.ExpiryTimestamp, renewed.ExpiryTimestamp, moved.ExpiryTimestamp}
+		if got != [...]int64{want, want, want, want} {
+			t.Errorf("with a limit of %d the token ends at %d, want %d", limit, got, want)
+		}
+		if stored, ok := s.image.DelegationToken(token.TokenID); !ok || image.TokenExpired(stored, s.now.AddDate(900, 0, 0)) {
+			t.Errorf("with a limit of %d the token does not last 900 years: %+v", limit, stored)
 		}
 	}
 }
