@@ -348,6 +348,11 @@ func TestDescribeQuorumHasTheProgressOfObservers(t *testing.T) {
 	if got.LeaderID != 1 || len(got.CurrentVoters) != 1 || len(got.Observers) != 1 || len(q.Nodes) != 1 {
 		t.Fatalf("%+v", q)
 	}
+	for _, message := range []*string{q.ErrorMessage, got.ErrorMessage} {
+		if message == nil || *message != "" {
+			t.Errorf("the message for no error is %v; Apache Kafka sends an empty text", message)
+		}
+	}
 	checkReplica(t, got.CurrentVoters[0], 1, l.EndOffset(), 700, 700)
 	checkReplica(t, got.Observers[0], 101, l.EndOffset(), 700, 700)
 }

@@ -77,6 +77,7 @@ func (s *Server) expire(now time.Time) {
 // and their positions. notLeader reports that it refused because this node does not lead.
 func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.DescribeQuorumResponse, notLeader bool) {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	resp.ErrorMessage = new("") // Apache Kafka has an empty text for no error here, not null
 	if len(req.Topics) != 1 || req.Topics[0].Topic != image.MetadataTopic ||
 		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
 		message := kerr.UnknownTopicOrPartition.Description
@@ -95,7 +96,7 @@ func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.Descri
 	}
 	leader, epoch := s.log.Leader()
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
-	out.LeaderID, out.LeaderEpoch = leader, epoch
+	out.LeaderID, out.LeaderEpoch, out.ErrorMessage = leader, epoch, new("")
 	leads := s.leads(leader, epoch)
 	if !leads {
 		out.ErrorCode = kerr.NotLeaderForPartition.Code
