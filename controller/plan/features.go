@@ -21,7 +21,10 @@ const (
 )
 
 // everywhereSupported is the metadata.version whose features every release of YAKt supports.
-const everywhereSupported records.MetadataVersion = 30
+const everywhereSupported records.MetadataVersion = 33
+
+// levelKRaftVersion is the first metadata.version whose release has kraft.version 1.
+const levelKRaftVersion records.MetadataVersion = 21
 
 // UpdateFeatures (v0–2, KIP-584, KIP-1022) changes the levels of features for the whole cluster.
 //
@@ -55,6 +58,13 @@ func (v *View) updateFeatures(asked []kmsg.UpdateFeaturesRequestFeatureUpdate) (
 	level := v.level()
 	if u, ok := updates[records.FeatureMetadataVersion]; ok {
 		level = records.MetadataVersion(u.MaxVersionLevel)
+		// A downgrade to a release names all its features. A static quorum of Apache Kafka accepts it,
+		// since it has kraft.version 0 already. Here that level stays, and the others go down.
+		k := updates[records.FeatureKRaftVersion]
+		downgrade := k.UpgradeType > upgradeFeature && k.UpgradeType <= downgradeUnsafely
+		if downgrade && k.MaxVersionLevel == 0 && level < levelKRaftVersion {
+			delete(updates, records.FeatureKRaftVersion)
+		}
 	}
 	var recs []records.Record
 	for _, name := range slices.Sorted(maps.Keys(updates)) {
