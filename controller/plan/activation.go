@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 
 	"yakt/controller/configs"
@@ -32,15 +34,22 @@ func bootstrap(s *Settings) []records.Record {
 		name := "Bootstrap records"
 		recs = append(recs, &records.BeginTransaction{Name: &name})
 	}
-	elr := false
-	for _, f := range records.FeatureDefaults(s.MetadataVersion) {
-		recs = append(recs, f)
-		elr = elr || f.Name == records.FeatureELRVersion && f.Level > 0
+	defaults := records.FeatureDefaults(s.MetadataVersion)
+	recs = append(recs, defaults[0])
+	levels := map[string]int16{}
+	for _, f := range defaults[1:] {
+		levels[f.Name] = f.Level
+	}
+	maps.Copy(levels, s.FirstFeatures)
+	for _, name := range slices.Sorted(maps.Keys(levels)) {
+		if levels[name] > 0 {
+			recs = append(recs, &records.FeatureLevel{Name: name, Level: levels[name]})
+		}
 	}
 	for _, user := range s.FirstUsers {
 		recs = append(recs, user)
 	}
-	if elr {
+	if levels[records.FeatureELRVersion] > 0 {
 		recs = append(recs, defaultMinISR(s))
 	}
 	if s.MetadataVersion.HasTransactions() {

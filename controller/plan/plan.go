@@ -95,6 +95,10 @@ type Settings struct {
 	UncleanElection          bool                // unclean.leader.election.enable
 	MetadataVersion          records.MetadataVersion
 
+	// FirstFeatures has the levels in which a new cluster differs from the defaults of its
+	// metadata.version.
+	FirstFeatures map[string]int16
+
 	// FirstUsers are credentials for the first records of a new cluster. At their metadata.version
 	// the cluster must have SCRAM.
 	FirstUsers []*records.UserScramCredential

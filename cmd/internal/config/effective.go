@@ -23,6 +23,9 @@ type Setting struct {
 func (s *Settings) Effective(f Flags) (all []Setting) {
 	byFlag := map[string]string{}
 	for row, text := range f.given(new(Settings)) {
+		if earlier, ok := byFlag[row.Flag]; ok {
+			text = earlier + " " + text
+		}
 		byFlag[row.Flag] = text
 	}
 	// These flags have no key of their own, but the properties can decide their values.

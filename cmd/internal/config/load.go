@@ -46,6 +46,7 @@ func (f Flags) HasProperties() bool {
 // store; package security does.
 func Load(f Flags) (Settings, error) {
 	s, problems := read(f)
+	problems = append(problems, s.useFeatures()...)
 	problems = append(problems, s.useFirstUsers()...)
 	if !s.badListeners {
 		s.findAdvertised()

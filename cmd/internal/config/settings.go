@@ -78,6 +78,7 @@ type inputs struct {
 	voters       []raftlog.Peer
 	bootstrap    []string
 	hostNames    []string
+	features     []string
 	addScram     []string
 	firstUsers   []firstUser
 	rebalance    bool

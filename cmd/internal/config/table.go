@@ -134,6 +134,8 @@ func table(s *Settings) []section {
 			Default: records.DefaultMetadataVersion.String(),
 			Meaning: "Kafka's metadata.version for a new cluster, up to " + records.LatestMetadataVersion.String() +
 				". Kafka 4.0 brokers need 4.0-IV3 or lower."},
+		{Flag: "--feature=NAME=LEVEL", Value: repeated(&s.features),
+			Meaning: "Level of a feature for a new cluster, such as group.version=0, as for Kafka's format tool."},
 		{Flag: "--add-scram=ENTRY|@FILE", Value: repeated(&s.addScram),
 			Meaning: "User for a new cluster, as for Kafka's format tool, or a file with one on each line."},
 		{Key: "min.insync.replicas", Value: number(&s.MinISR, 1, maxInt), Default: "1",

@@ -26,13 +26,13 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 		n.background.Go(func() { n.logUnenforcedACLs(ctx) })
 	}
 	n.background.Go(func() { n.followConfigs(ctx) })
-	if s.MetadataVersionSet || len(s.FirstUsers) > 0 {
+	if s.MetadataVersionSet || len(s.FirstFeatures) > 0 || len(s.FirstUsers) > 0 {
 		n.background.Go(func() { n.logIgnoredFlags(ctx) })
 	}
 }
 
-// logIgnoredFlags logs a warning if --metadata-version or --add-scram differ from the cluster's
-// state. Both flags only count when a cluster starts for the first time.
+// logIgnoredFlags logs a warning if --metadata-version, --feature or --add-scram differ from the
+// cluster's state. These flags only count when a cluster starts for the first time.
 func (n *Node) logIgnoredFlags(ctx context.Context) {
 	s, logger := n.settings, n.logger
 	img := n.controller.Image()
@@ -45,6 +45,11 @@ func (n *Node) logIgnoredFlags(ctx context.Context) {
 	if s.MetadataVersionSet && img.MetadataVersion() != s.MetadataVersion {
 		logger.Warn("--metadata-version ignored; the cluster already has one",
 			"requested", s.MetadataVersion.String(), "metadata.version", img.MetadataVersion().String())
+	}
+	for name, level := range s.FirstFeatures {
+		if has := img.FeatureLevel(name); has != level {
+			logger.Warn("--feature ignored; the cluster already exists", "feature", name, "requested", level, "finalized", has)
+		}
 	}
 	if users := s.IgnoredUsers(img); len(users) > 0 {
 		logger.Warn("--add-scram ignored; the cluster already exists",
