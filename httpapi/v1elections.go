@@ -75,7 +75,7 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 		if err := e.hold(some); err != nil {
 			if e.result.Elected > 0 && !e.result.DryRun { // err may say that nothing was changed
 				err = refuse(http.StatusGatewayTimeout,
-					"%d partitions have a new leader, but then: %v", e.result.Elected, err)
+					"The elections stopped after %d of them: %v", e.result.Elected, err)
 			}
 			return electionsJSON{}, err
 		}

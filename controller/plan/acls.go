@@ -25,7 +25,7 @@ const (
 
 // noAuthorizer refuses changes of ACLs that nothing would check.
 func noAuthorizer() *Refusal {
-	return refuse(kerr.SecurityDisabled, "This cluster has no authorizer; set authorizer.class.name to use ACLs.")
+	return refuse(kerr.SecurityDisabled, "No Authorizer is configured; set authorizer.class.name to use ACLs.")
 }
 
 // CreateACLs (v1–3) adds ACLs. A refused one does not affect the others. An ACL that exists already

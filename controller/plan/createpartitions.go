@@ -104,18 +104,17 @@ func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations)
 	additional := int(t.Count) - have
 	switch {
 	case additional == 0:
-		return nil, refuse(kerr.InvalidPartitions,
-			"Topic %q already has %d partitions; ask for more.", topic.Name, have)
+		return nil, refuse(kerr.InvalidPartitions, "Topic already has %s; ask for more.", amount(have, "partition"))
 	case additional < 0:
 		return nil, refuse(kerr.InvalidPartitions,
-			"Topic %q has %d partitions and cannot shrink to %d; ask for more.", topic.Name, have, t.Count)
+			"Topic %q has %s and cannot shrink to %d; ask for more.", topic.Name, amount(have, "partition"), t.Count)
 	case t.Count > image.MaxPartitions:
 		return nil, refuse(kerr.InvalidPartitions, "Topic %q cannot have %d partitions; ask for at most %d.",
 			topic.Name, t.Count, image.MaxPartitions)
 	case t.Assignment != nil && len(t.Assignment) != additional:
 		return nil, refuse(kerr.InvalidReplicaAssignment,
-			"The request adds %d partitions but assigns replicas to %d; assign replicas to all of them or to none.",
-			additional, len(t.Assignment))
+			"The request adds %s but assigns replicas to %d; assign replicas to each new partition or to none.",
+			amount(additional, "partition"), len(t.Assignment))
 	}
 	if r := quota.take(additional); r != nil {
 		return nil, r

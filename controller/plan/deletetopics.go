@@ -107,7 +107,9 @@ func (d *topicDeletion) deleteByName(name string) {
 	case denied != nil:
 		d.answer(&name, records.ZeroUUID, denied)
 	case !ok:
-		d.answer(&name, records.ZeroUUID, unknownTopic(name))
+		refused := unknownTopic(name)
+		refused.Message += " This server does not host this topic-partition." // tools take it for "already deleted"
+		d.answer(&name, records.ZeroUUID, refused)
 	case d.ids[topic.ID] != 0:
 		d.answer(&name, topic.ID,
 			refuse(kerr.InvalidRequest, "The request contains this topic by name and by id; send only one of them."))

@@ -35,8 +35,8 @@ func (v *View) place(partitions, replicas int) ([][]int32, *Refusal) {
 			"All brokers are fenced, shutting down or have only cordoned log directories; start another broker.")
 	case replicas > len(p.brokers):
 		return nil, refuse(kerr.InvalidReplicationFactor,
-			"The replication factor is %d, but only %d brokers accept new replicas; lower it or start more brokers.",
-			replicas, len(p.brokers))
+			"The replication factor is %d, but only %s can take new replicas; lower it or start more brokers.",
+			replicas, amount(len(p.brokers), "broker"))
 	}
 	out := make([][]int32, partitions)
 	for i := range out {

@@ -97,8 +97,8 @@ func (v *View) reassign(
 	}
 	if factor := reassignedFactor(&p); !anyFactor && len(rp.Replicas) != factor {
 		return nil, refuse(kerr.InvalidReplicationFactor,
-			"Partition %d would have %d replicas instead of %d; allow such a change in the request.",
-			rp.Partition, len(rp.Replicas), factor)
+			"Partition %d would have %s instead of %d; allow such a change in the request.",
+			rp.Partition, amount(len(rp.Replicas), "replica"), factor)
 	}
 	c.moveTo(rp.Replicas)
 	return c, nil

@@ -33,6 +33,14 @@ func refuse(e *kerr.Error, format string, a ...any) *Refusal {
 	return &Refusal{Err: e, Message: fmt.Sprintf(format, a...)}
 }
 
+// amount returns a number with its noun, such as "1 partition" or "2 partitions".
+func amount(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
 // unknownTopic refuses a request for a topic that does not exist.
 func unknownTopic(name string) *Refusal {
 	return refuse(kerr.UnknownTopicOrPartition, "Topic %s does not exist; check the name.", configs.Quote(name))
@@ -52,7 +60,7 @@ func unknownPartition(t *image.Topic, id int32) *Refusal {
 // noActiveReplica refuses an assignment that gives a new partition no leader.
 func noActiveReplica(partition int32, brokers []int32) *Refusal {
 	return refuse(kerr.InvalidReplicaAssignment,
-		"Partition %d would have no leader, because brokers %v are not active; assign an active one too.",
+		"Partition %d would have no leader, because no broker of %v is active; assign an active one too.",
 		partition, brokers)
 }
 

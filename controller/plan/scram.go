@@ -100,7 +100,7 @@ func (v *View) deleteScram(d *kmsg.AlterUserSCRAMCredentialsRequestDeletion) (re
 	}
 	if _, ok := v.Image.ScramCredential(d.Name, d.Mechanism); !ok {
 		return nil, refuse(kerr.ResourceNotFound,
-			"The user has no credential for this mechanism; check the name and the mechanism.")
+			"Cannot delete a user credential that does not exist; check the name and the mechanism.")
 	}
 	return &records.RemoveUserScramCredential{Name: d.Name, Mechanism: d.Mechanism}, nil
 }

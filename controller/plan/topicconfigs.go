@@ -34,7 +34,7 @@ func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
 
 func unknownTopicConfig(name string) *Refusal {
 	return refuse(kerr.InvalidConfig,
-		"There is no topic config %s; use a name from Apache Kafka 4.4.", configs.Quote(name))
+		"Unknown topic config name: %s; use a name from Apache Kafka 4.4.", configs.Quote(name))
 }
 
 // Messages about a value beyond the limit that another config or property sets.

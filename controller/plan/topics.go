@@ -180,7 +180,7 @@ func (v *View) createdConfigs(set map[string]string) []kmsg.CreateTopicsResponse
 // checkNewTopicName refuses a name that is invalid or in use.
 func (v *View) checkNewTopicName(name string) *Refusal {
 	if _, ok := v.Image.TopicByName(name); ok {
-		return refuse(kerr.TopicAlreadyExists, "Topic %q already exists; choose another name.", name)
+		return refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists. Choose another name.", name)
 	}
 	if err := image.CheckTopicName(name); err != nil {
 		return invalidTopicName(err)
@@ -280,8 +280,8 @@ func (v *View) assignedPartitions(
 		p, ok := byID[int32(i)]
 		if !ok {
 			return nil, refuse(kerr.InvalidReplicaAssignment,
-				"The request assigns replicas to %d partitions but not to partition %d; number them from 0.",
-				len(out), i)
+				"The request assigns replicas to %s but not to partition %d; number the partitions from 0.",
+				amount(len(out), "partition"), i)
 		}
 		out[i] = p
 	}
@@ -312,8 +312,8 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int) *R
 	}
 	if factor >= 0 && len(replicas) != factor {
 		return refuse(kerr.InvalidReplicaAssignment,
-			"Partition %d has %d replicas, but other partitions have %d; assign %[3]d.",
-			partition, len(replicas), factor)
+			"Partition %d has %s, but other partitions have %d; assign %[3]d.",
+			partition, amount(len(replicas), "replica"), factor)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func DescribeACLs(q *Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
 		return resp
 	}
 	if q.Authorizer == nil {
-		return refuse(kerr.SecurityDisabled, "This cluster has no authorizer, so there are no ACLs.")
+		return refuse(kerr.SecurityDisabled, "No Authorizer is configured, so there are no ACLs.")
 	}
 	filter := access.Filter{
 		ResourceType:        req.ResourceType,

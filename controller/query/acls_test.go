@@ -16,7 +16,8 @@ import (
 func TestWithoutAnAuthorizerThereAreNoACLs(t *testing.T) {
 	q := &Context{Image: new(image.Image).Edit().Image()}
 	resp := DescribeACLs(q, kmsg.NewPtrDescribeACLsRequest()).(*kmsg.DescribeACLsResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != kerr.SecurityDisabled || len(resp.Resources) != 0 {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != kerr.SecurityDisabled || len(resp.Resources) != 0 ||
+		!strings.Contains(*resp.ErrorMessage, "No Authorizer is configured") { // admin consoles look for it
 		t.Errorf("%v, %+v", err, resp.Resources)
 	}
 }
