@@ -18,7 +18,8 @@ const commandsIntro = `# Commands
 
 This page is generated from the program; 'yakt COMMAND --help' says the same. A command exits with 0
 on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
-and otherwise with 1. 'yakt --version' prints the version.
+and otherwise with 1. 'status' and 'can-stop' have codes of their own, which their sections give.
+'yakt --version' prints the version.
 
 Commands that talk to a cluster share these flags, and most commands have '--json':
 
@@ -45,6 +46,9 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 		if c.Name == "probe" {
 			page.WriteString(" It takes the node's [settings](settings.md), and `--live` to ask `/livez`.\n")
 			continue
+		}
+		if i := strings.Index(c.Detail, "The exit code"); i >= 0 {
+			page.WriteString(" " + c.Detail[i:])
 		}
 		var rows strings.Builder
 		for _, arg := range c.Positional {

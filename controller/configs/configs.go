@@ -62,14 +62,14 @@ const MaxValue = math.MaxInt16
 
 // find returns a definition from a table that is sorted by name.
 func find(table []Def, name string) (*Def, bool) {
-	i, ok := slices.BinarySearchFunc(table, name, func(d Def, name string) int {
-		return strings.Compare(d.Name, name)
-	})
+	i, ok := slices.BinarySearchFunc(table, name, byName)
 	if !ok {
 		return nil, false
 	}
 	return &table[i], true
 }
+
+func byName(d Def, name string) int { return strings.Compare(d.Name, name) }
 
 func each(table []Def) iter.Seq[*Def] {
 	return func(yield func(*Def) bool) {
@@ -127,13 +127,10 @@ func (d *Def) Parse(value string) (any, bool) {
 	value = trim(value)
 	switch d.Type {
 	case boolean:
-		switch strings.ToLower(value) {
-		case "true":
-			return true, true
-		case "false":
-			return false, true
+		if value = strings.ToLower(value); value != "true" && value != "false" {
+			return nil, false
 		}
-		return nil, false
+		return value == "true", true
 	case integer:
 		n, err := strconv.ParseInt(value, 10, 32)
 		return n, err == nil
@@ -169,10 +166,7 @@ func Quote(s string) string {
 // ParseBool reads a boolean value like Kafka. ok is false if the value is not a boolean.
 func ParseBool(value string) (on, ok bool) {
 	v, ok := (&Def{Type: boolean}).Parse(value)
-	if !ok {
-		return false, false
-	}
-	return v.(bool), true
+	return v == true, ok
 }
 
 // trim removes the same characters as Java's String.trim.

@@ -74,20 +74,6 @@ var stateful = parseNames(`
 		remote.log.manager.copier.thread.pool.size remote.log.manager.expiration.thread.pool.size
 		remote.log.manager.follower.thread.pool.size remote.log.reader.threads`)
 
-// undocumented lists the internal broker configs that take effect only after a restart.
-var undocumented = parseNames(`
-		controller.performance.always.log.threshold.ms controller.performance.sample.period.ms
-		group.consumer.regex.refresh.interval.ms group.share.dlq.manager.class.name
-		group.share.initialize.retry.interval.ms group.share.persister.class.name
-		group.streams.acceptable.recovery.lag group.streams.max.warmup.replicas
-		group.streams.min.task.offset.interval.ms group.streams.num.warmup.replicas
-		group.streams.task.offset.interval.ms internal.metadata.delete.delay.millis internal.metadata.log.segment.bytes
-		internal.metadata.max.batch.size.in.bytes log.initial.task.delay.ms producer.id.expiration.check.interval.ms
-		remote.log.index.file.cache.ttl.ms remote.log.manager.task.retry.backoff.max.ms
-		remote.log.manager.task.retry.backoff.ms remote.log.manager.task.retry.jitter server.max.startup.time.ms
-		share.coordinator.cold.partition.snapshot.interval.ms share.coordinator.state.topic.prune.interval.ms
-		unclean.leader.election.interval.ms unstable.api.versions.enable unstable.feature.versions.enable`)
-
 // listenerLimits lists the configs of a single listener that all brokers may share.
 var listenerLimits = parseNames("max.connection.creation.rate max.connections num.network.threads")
 
@@ -114,7 +100,7 @@ func NeedsBroker(name string) bool {
 // it accepts unknown names, which can belong to a plug-in.
 func CheckDynamic(name, value string, allBrokers bool) string {
 	switch {
-	case !dynamic[name] && (brokerTypes[name] != 0 || undocumented[name]):
+	case !dynamic[name] && brokerTypes[name] != 0:
 		return fmt.Sprintf("%s cannot change at run time; set it in the properties file and restart the broker.", name)
 	case allBrokers && perBroker(name):
 		return fmt.Sprintf("%s cannot be a default for all brokers; set it for each broker by its id.", Quote(name))

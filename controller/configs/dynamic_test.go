@@ -17,8 +17,8 @@ func TestDynamicConfigsAreCheckedLikeInABroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(file)), "\n")
-	if len(lines) <= len(dynamic) {
-		t.Fatalf("the file has only %d lines", len(lines))
+	if len(lines) != 1+len(brokerTypes) {
+		t.Fatalf("the file has %d configs, and brokers.txt has %d", len(lines)-1, len(brokerTypes))
 	}
 	samples := strings.Split(lines[0], "|")
 	// A running broker refuses the first two. It takes the others for -1.
@@ -73,7 +73,7 @@ func TestClientMetricsPatternsHaveJavasSyntax(t *testing.T) {
 // TestOnlyPasswordsAmongDynamicConfigsAreHidden includes the throttle rates, which tools read back.
 func TestOnlyPasswordsAmongDynamicConfigsAreHidden(t *testing.T) {
 	for name := range dynamic {
-		if BrokerSensitive(name) && BrokerType(name) != kmsg.ConfigTypePassword {
+		if dynamic[name] && BrokerSensitive(name) && BrokerType(name) != kmsg.ConfigTypePassword {
 			t.Errorf("%s is hidden", name)
 		}
 	}

@@ -134,7 +134,7 @@ func since44(d Def) Def {
 // does not set if they are internal or too new for the brokers.
 func EffectiveTopic(l Layers) []Effective {
 	out := make([]Effective, 0, len(topicConfigs))
-	for d := range each(topicConfigs) {
+	for d := range each(withExtra(topicConfigs, l.Static[PropertyExtraTopicConfigs])) {
 		if _, set := l.Topic[d.Name]; !set && (d.internal || d.since44 && !l.Kafka44) {
 			continue
 		}

@@ -73,7 +73,7 @@ func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
 	var changes []configChange
 	for _, key := range slices.Sorted(maps.Keys(c.Configs)) {
 		// Kafka's request deletes a misspelled config without a word, and the intended one stays.
-		_, known := configs.Topic(key)
+		_, known := configs.TopicWith(v.Settings.Properties, key)
 		if _, set := v.Image.Config(image.ConfigTopic, c.Name, key); !known && !set {
 			return nil, unknownTopicConfig(key)
 		}

@@ -219,7 +219,7 @@ func (v *View) incrementalChanges(
 func (v *View) changedList(
 	r configResource, c kmsg.IncrementalAlterConfigsRequestResourceConfig,
 ) (string, *Refusal) {
-	defaultValue, isList := listConfig(r.kind, c.Name)
+	defaultValue, isList := v.listConfig(r.kind, c.Name)
 	switch {
 	case !isList:
 		return "", refuse(kerr.InvalidConfig, "%s is not a list; set it instead of appending or subtracting.",
@@ -237,10 +237,10 @@ func (v *View) changedList(
 
 // listConfig returns the default of a list config, or false if the config is not a list. As in
 // Apache Kafka, only topics and brokers have lists that can be appended to.
-func listConfig(kind int8, key string) (string, bool) {
+func (v *View) listConfig(kind int8, key string) (string, bool) {
 	switch kind {
 	case image.ConfigTopic:
-		if d, ok := configs.Topic(key); ok && d.Type == kmsg.ConfigTypeList {
+		if d, ok := configs.TopicWith(v.Settings.Properties, key); ok && d.Type == kmsg.ConfigTypeList {
 			return d.Default, true
 		}
 	case image.ConfigBroker:
@@ -394,10 +394,9 @@ func (v *View) checkGroup(name string, set, was map[string]string) *Refusal {
 			"The request names no group; for all groups, set a group.* config of all brokers.")
 	}
 	for _, key := range changedKeys(set, was) {
-		d, ok := configs.Group(key)
+		d, ok := configs.GroupWith(v.Settings.Properties, key)
 		if !ok {
-			return refuse(kerr.InvalidConfig,
-				"There is no group config %s; use a name from Apache Kafka 4.4.", configs.Quote(key))
+			return refuse(kerr.InvalidConfig, unknownConfig, "group", configs.Quote(key), configs.PropertyExtraGroupConfigs)
 		}
 		if wrong := d.Check(set[key]); wrong != "" {
 			return refuse(kerr.InvalidConfig, "%s", wrong)

@@ -15,7 +15,7 @@ import (
 // between configs also consider the values that a topic inherits from the controller's properties.
 func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		d, ok := configs.Topic(name)
+		d, ok := configs.TopicWith(v.Settings.Properties, name)
 		if !ok {
 			return unknownTopicConfig(name)
 		}
@@ -33,9 +33,10 @@ func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
 }
 
 func unknownTopicConfig(name string) *Refusal {
-	return refuse(kerr.InvalidConfig,
-		"Unknown topic config name: %s; use a name from Apache Kafka 4.4.", configs.Quote(name))
+	return refuse(kerr.InvalidConfig, unknownConfig, "topic", configs.Quote(name), configs.PropertyExtraTopicConfigs)
 }
+
+const unknownConfig = "Unknown %s config name: %s; correct it, or list it in %s if the brokers are newer than Kafka 4.4."
 
 // Messages about a value beyond the limit that another config or property sets.
 const (

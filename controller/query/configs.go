@@ -254,7 +254,7 @@ func (q *configDescriber) topicConfigs(set map[string]string) []described {
 // groupConfigs returns all configs of a group. Those that are set for it replace inherited values.
 func (q *configDescriber) groupConfigs(set map[string]string) []described {
 	var out []described
-	for d := range configs.Groups() {
+	for d := range configs.GroupsWith(q.Properties) {
 		e := d.Effective(q.layers)
 		value, own := set[d.Name]
 		if d.Internal() && !own && e.Source == kmsg.ConfigSourceDefaultConfig {
@@ -263,7 +263,7 @@ func (q *configDescriber) groupConfigs(set map[string]string) []described {
 		c := newDescribed(d.Name, e.Value, e.Source, d.Type)
 		c.IsSensitive = e.Secret() && !own
 		c.ConfigSynonyms = inherited(d, q.layers)
-		if len(d.Synonyms) == 0 {
+		if len(d.Synonyms) == 0 && !d.Internal() {
 			c.ConfigSynonyms = []synonym{newSynonym(d.Name, e.Value, kmsg.ConfigSourceDefaultConfig)}
 		}
 		if own {

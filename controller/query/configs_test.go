@@ -200,3 +200,30 @@ func TestRemovedConfigsAreListedSoThatUsersCanDeleteThem(t *testing.T) {
 		}
 	}
 }
+
+func TestExtraConfigsAreShownWhereTheyAreSet(t *testing.T) {
+	e := new(image.Image).Edit()
+	for i, r := range []records.Record{
+		&records.Topic{Name: "orders", TopicID: records.UUID{1}},
+		set(image.ConfigTopic, "orders", "new.ms", "55"),
+		set(image.ConfigGroup, "g", "new.ms", "66"),
+	} {
+		e.Replay(r, int64(i))
+	}
+	q := &Context{Image: e.Image(), NodeID: 1}
+	both := func() string {
+		return describe(t, q, image.ConfigTopic, "orders") + describe(t, q, image.ConfigGroup, "g")
+	}
+	if got := both(); strings.Count(got, "new.ms=null") < 2 {
+		t.Errorf("unknown configs are not hidden:\n%s", got)
+	}
+	q.Properties = map[string]string{
+		configs.PropertyExtraTopicConfigs: "new.ms:long,unset.ms:long",
+		configs.PropertyExtraGroupConfigs: "new.ms:int,unset.ms:int",
+	}
+	got := both()
+	if !strings.Contains(got, "new.ms=55") || !strings.Contains(got, "new.ms=66") || strings.Contains(got, "null") ||
+		strings.Contains(got, "unset.ms") {
+		t.Errorf("extra configs:\n%s", got)
+	}
+}

@@ -25,7 +25,8 @@ func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 	values := config.NewValues(list)
 	keys := values.Properties()
 	if isControllers(keys) {
-		if s, err := config.Load(config.Flags{Config: file, Sources: config.Sources{Environ: environ}}); err == nil {
+		flags := config.Flags{Config: file, Sources: config.Sources{Environ: environ}}
+		if s, err := config.LoadRunning(flags); err == nil {
 			return c.actAs(s)
 		}
 	}

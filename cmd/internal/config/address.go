@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -64,12 +65,7 @@ func normalize(addr string) string {
 
 // ownAddr returns the address at which other nodes reach this node. With port 0, the real port is
 // unknown until the port is open.
-func (s *Settings) ownAddr() string {
-	if s.Advertise != "" {
-		return s.Advertise
-	}
-	return s.Addr
-}
+func (s *Settings) ownAddr() string { return cmp.Or(s.Advertise, s.Addr) }
 
 // ParsePeer reads one entry such as 2/127.0.0.1:5010. The separator is / or @.
 func ParsePeer(entry, separator string) (raftlog.Peer, error) {

@@ -39,7 +39,7 @@ func (s *Settings) Effective(f Flags) (all []Setting) {
 			values[v.Key] = v
 		}
 	}
-	for row := range rows(new(Settings)) {
+	for _, row := range rows(new(Settings)) {
 		_, flag, _ := row.flag()
 		one := Setting{Name: cmp.Or(row.Key, "--"+flag), Value: row.Default, Source: "default"}
 		v, inFile := values[row.Key]
@@ -89,7 +89,7 @@ func settingOf(v source.Value) Setting {
 
 // IsSecret reports whether the value of a key must not be shown. That includes unknown keys.
 func IsSecret(key string) bool {
-	for row := range rows(new(Settings)) {
+	for _, row := range rows(new(Settings)) {
 		if row.Key != "" && (key == row.Key || strings.HasSuffix(key, "."+row.Key)) {
 			return row.Value.kind == "secret" || row.Value.kind == "PEM text" || row.Key == TokenKey
 		}

@@ -24,7 +24,7 @@ type Flags struct {
 // NewFlags returns flags of which none is given.
 func NewFlags() Flags {
 	var fields []reflect.StructField
-	for row := range flagRows(new(Settings)) {
+	for _, row := range flagRows(new(Settings)) {
 		short, name, placeholder := row.flag()
 		help := strings.ReplaceAll(row.Meaning, "`", "'")
 		if otherwise := row.shownDefault(); otherwise != "" {
@@ -55,7 +55,7 @@ func (f Flags) given(s *Settings) iter.Seq2[row, string] {
 			return
 		}
 		fields := reflect.ValueOf(f.Plugins[0]).Elem()
-		for i, row := range slices.Collect(flagRows(s)) {
+		for i, row := range flagRows(s) {
 			field := fields.Field(i)
 			texts, isList := field.Interface().([]string)
 			if !isList && !field.IsNil() {
@@ -70,14 +70,8 @@ func (f Flags) given(s *Settings) iter.Seq2[row, string] {
 	}
 }
 
-func flagRows(s *Settings) iter.Seq[row] {
-	return func(yield func(row) bool) {
-		for row := range rows(s) {
-			if row.Flag != "" && !yield(row) {
-				return
-			}
-		}
-	}
+func flagRows(s *Settings) []row {
+	return slices.DeleteFunc(rows(s), func(r row) bool { return r.Flag == "" })
 }
 
 // flag returns the parts of a row's flag, without dashes.

@@ -19,7 +19,7 @@ const (
 
 // useProperties applies the keys of the table. It reports each one with an unusable value.
 func (s *Settings) useProperties() (problems []error) {
-	for row := range rows(s) {
+	for _, row := range rows(s) {
 		var err error
 		switch text, set := s.Properties[row.Key]; {
 		case !set, row.Key == "", text == "" && row.Value.optional: // Kafka's way to leave a key unset
@@ -30,7 +30,9 @@ func (s *Settings) useProperties() (problems []error) {
 		default:
 			err = row.Value.set(text)
 		}
-		if err != nil {
+		if err != nil && row.Value.lenient {
+			s.unhonoured = append(s.unhonoured, fmt.Errorf("%s: %w", row.Key, err))
+		} else if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", row.Key, err))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/config/source"
+	"yakt/raftlog/migrate"
 )
 
 // Sources are the flags that add properties to those of --config.
@@ -45,6 +46,19 @@ func (f Flags) HasProperties() bool {
 // Load merges flags, properties and defaults. It reports all problems at once. It opens no key
 // store; package security does.
 func Load(f Flags) (Settings, error) {
+	s, err := LoadRunning(f)
+	for _, problem := range s.unhonoured {
+		if problem = s.Mask(s.withOrigin(problem, "")); migrate.BelongsToYakt(s.DataDir) {
+			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
+		} else {
+			err = errors.Join(err, problem)
+		}
+	}
+	return s, err
+}
+
+// LoadRunning is Load for a command that only talks to the node with these settings.
+func LoadRunning(f Flags) (Settings, error) {
 	s, problems := read(f)
 	problems = append(problems, s.useFeatures()...)
 	problems = append(problems, s.useFirstUsers()...)
@@ -150,16 +164,12 @@ const imageClusterID = "5L6g3nShT-eMCtK--X86sw"
 
 // useImageClusterID applies the variable CLUSTER_ID. Its default is only for a new directory, and
 // not for one that joins with -e or takes over.
-func (s *Settings) useImageClusterID(id string) error {
+func (s *Settings) useImageClusterID(id string) (err error) {
 	if s.isNew() && s.peers == nil && !s.TakeOver {
 		id = cmp.Or(id, imageClusterID)
 	}
-	for row := range flagRows(s) {
-		if _, name, _ := row.flag(); name == "cluster-id" && id != "" {
-			if err := row.Value.set(id); err != nil {
-				return fmt.Errorf("CLUSTER_ID: %w", err)
-			}
-		}
+	if s.ClusterID, err = parseClusterID(id); err != nil {
+		return fmt.Errorf("CLUSTER_ID: %w", err)
 	}
 	return nil
 }

@@ -5,12 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"yakt/controller/configs"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 )
-
-const autoJoinKey = "controller.quorum.auto.join.enable"
 
 // usePeers takes Peers from -e. The entry of this node is skipped, so all nodes can use the same
 // list.
@@ -145,7 +142,7 @@ func (s *Settings) useQuorum() []error {
 	}
 	problems := s.useQuorumProperties()
 	// A node that starts a cluster or takes over is a voter already.
-	if joins, ok := configs.ParseBool(s.Properties[autoJoinKey]); ok && !joins && !s.Standalone && !s.TakeOver {
+	if !s.autoJoin && !s.Standalone && !s.TakeOver {
 		s.Wait = s.Wait || len(s.Peers) > 0
 	}
 	if s.Wait && len(s.Peers) == 0 {

@@ -126,13 +126,10 @@ func (v Values) secret() map[string]bool {
 
 // Origin returns the place that sets a key.
 func (v Values) Origin(key string) (source.Origin, bool) {
-	i, found := slices.BinarySearchFunc(v.All, key, func(v source.Value, key string) int {
-		return strings.Compare(v.Key, key)
-	})
-	if !found {
-		return source.Origin{}, false
+	if i := slices.IndexFunc(v.All, func(value source.Value) bool { return value.Key == key }); i >= 0 {
+		return v.All[i].Origin, true
 	}
-	return v.All[i].Origin, true
+	return source.Origin{}, false
 }
 
 // Mask replaces the secrets from config providers in an error.

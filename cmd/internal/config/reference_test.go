@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alecthomas/kong"
+
 	"yakt/integration/harness"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
@@ -19,6 +21,14 @@ func TestReferencePageIsTheTable(t *testing.T) {
 The flags of ` + "`yakt server`" + ` and the keys of its properties file. [Configuration](configuration.md)
 explains how they work together. This page is generated from ` + "`cmd/internal/config/table.go`" + `.
 `)
+	page.WriteString("\n## Sources and take-over\n\n| flag | variable | meaning |\n| --- | --- | --- |\n")
+	for _, f := range kong.Must(new(Flags), kong.NoDefaultHelp()).Model.Flags { // without those of the table
+		variables := ""
+		for _, name := range f.Envs {
+			variables += "`" + name + "`"
+		}
+		harness.WriteRow(&page, "`"+f.String()+"`", variables, strings.ReplaceAll(f.Help, "*", `\*`))
+	}
 	for _, section := range table(new(Settings)) {
 		fmt.Fprintf(&page, "\n## %s\n\n", section.title)
 		if section.intro != "" {

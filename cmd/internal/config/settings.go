@@ -82,6 +82,8 @@ type inputs struct {
 	addScram     []string
 	firstUsers   []firstUser
 	rebalance    bool
+	autoJoin     bool
+	unhonoured   []error // they stop only a node with a new directory
 	quotaWindow  time.Duration
 	quotaCount   int
 }
@@ -105,7 +107,7 @@ func Default() Settings {
 func defaults() Settings {
 	s := Settings{Settings: plan.Settings{Properties: map[string]string{}}}
 	s.Protocol, s.flags = Plaintext, map[string]bool{}
-	for row := range rows(&s) {
+	for _, row := range rows(&s) {
 		if row.Default == "" {
 			continue
 		}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"iter"
 	"math"
 	"time"
 
@@ -42,17 +41,12 @@ const (
 	ms      = time.Millisecond
 )
 
-// rows yields all rows, bound to the fields of s.
-func rows(s *Settings) iter.Seq[row] {
-	return func(yield func(row) bool) {
-		for _, section := range table(s) {
-			for _, row := range section.rows {
-				if !yield(row) {
-					return
-				}
-			}
-		}
+// rows returns all rows, bound to the fields of s.
+func rows(s *Settings) (all []row) {
+	for _, section := range table(s) {
+		all = append(all, section.rows...)
 	}
+	return all
 }
 
 // table returns all settings. The defaults are Apache Kafka's, unless a comment gives a reason.
@@ -100,29 +94,29 @@ func table(s *Settings) []section {
 		// Kafka allows 100 MiB, for produce requests. Requests to a controller stay far below
 		// 8 MiB, and decoding takes a multiple of the request's size.
 		{Key: "socket.request.max.bytes", Value: number(&s.MaxFrameBytes, 1024, maxInt), Default: "8388608",
-			Meaning: "Largest request. At most 16777215 counts."},
+			Meaning: "Largest request. YAKt reads none of 16 MiB or more, even if this value is higher."},
 		// Kafka has no limit, but the store must never run out of file descriptors.
 		{Key: "max.connections", Value: number(&s.MaxConnections, 1, maxInt), Default: "4096",
 			Meaning: "Limit of Kafka connections, and separately of HTTP connections."},
 		{Key: "max.connections.per.ip", Value: number(new(int), 0, maxInt),
 			Meaning: "Limit of Kafka connections from one address."},
 		{Key: "max.connections.per.ip.overrides", Value: optional(list(new([]string), "HOST:COUNT", parseOverride)),
-			Meaning: "Exceptions to it."},
+			Meaning: "Other limits for single hosts."},
 		{Key: "max.connection.creation.rate", Value: number(new(int), 0, maxInt),
 			Meaning: "New Kafka connections per second."},
 		{Key: "connections.max.idle.ms", Value: duration(&s.IdleTimeout, ms, math.MinInt64, maxLong),
 			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. For HTTP it is a minute."},
 	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peers, "list", pointer),
-			Meaning: "Members of the quorum to join. Only a node with an empty data directory uses them."},
+			Meaning: "Other controllers. An empty node joins them, and a member looks there if its quorum has moved."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
 		{Key: "controller.quorum.voters", Value: optional(list(&s.voters, "ID@HOST:PORT", parseVoter)),
 			Meaning: "All controllers. Empty nodes start a cluster together, or join it if it exists."},
 		{Key: "controller.quorum.bootstrap.servers", Value: optional(list(&s.bootstrap, "HOST:PORT", parseServer)),
 			Meaning: "Members of the quorum to join."},
-		{Key: autoJoinKey, Value: passed(booleanKind), Otherwise: "true, unlike in Kafka",
-			Meaning: "With false, a node that finds the quorum by its bootstrap servers waits for `yakt quorum add`."},
+		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.autoJoin)), Default: "true",
+			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
 			Default: "2000", Meaning: "A leader that is silent for longer is replaced."},
 	}}, {title: "New cluster", rows: []row{
@@ -146,20 +140,23 @@ func table(s *Settings) []section {
 		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
 			Meaning: "Fence a broker [as soon as its process has ended](operations.md#when-a-broker-crashes)."},
 		{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
-			Meaning: "For topics that do not set it."},
+			Meaning: "Partitions of a new topic whose request names no number."},
 		{Key: "default.replication.factor", Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
-			Default: "1", Meaning: "For topics that do not set it."},
+			Default: "1", Meaning: "Replicas of a new topic whose request names no number."},
 		{Key: "unclean.leader.election.enable", Value: boolean(&s.UncleanElection), Default: "false",
 			Meaning: "Elect a replica outside the ISR if no other is alive."},
 		{Key: configs.PropertyDeleteTopics, Value: boolean(new(bool)), Default: "true",
 			Meaning: "Whether topics can be deleted."},
 		{Key: configs.PropertyRemoteStorage, Value: boolean(new(bool)), Default: "false",
 			Meaning: "Whether topics can use tiered storage."},
+		{Key: configs.PropertyExtraTopicConfigs, Value: extraConfigs,
+			Meaning: "[Topic configs of newer brokers](configuration.md#configs-of-newer-brokers) to accept."},
+		{Key: configs.PropertyExtraGroupConfigs, Value: extraConfigs, Meaning: "The same for group configs."},
 		{Key: "auto.leader.rebalance.enable", Value: boolean(&s.rebalance), Default: "true",
 			Meaning: "Move leadership back to preferred leaders."},
 		{Key: "leader.imbalance.check.interval.seconds",
 			Value: duration(&s.LeaderImbalanceInterval, time.Second, 1, maxLong), Default: "300",
-			Meaning: "How often, for at most 1000 partitions at a time."},
+			Meaning: "How often leadership moves back, for at most 1000 partitions at a time."},
 		{Key: "controller.quota.window.num", Value: number(&s.quotaCount, 1, 1000), Default: "11",
 			Meaning: "An unused quota on metadata changes adds up for this many windows."},
 		{Key: "controller.quota.window.size.seconds", Value: duration(&s.quotaWindow, time.Second, 1, 1_000_000),
@@ -171,20 +168,20 @@ func table(s *Settings) []section {
 		{Key: "metadata.log.max.record.bytes.between.snapshots", Value: number(&s.SnapshotBytes, 1, maxLong),
 			Default: "20971520", Meaning: "Take a snapshot after this much log."},
 		{Key: "metadata.log.max.snapshot.interval.ms", Value: duration(&s.SnapshotInterval, ms, 0, maxLong),
-			Default: "3600000", Meaning: "Take one at least this often. 0: only by size."},
+			Default: "3600000", Meaning: "Take a snapshot at least this often. 0: only by size."},
 		{Key: "yakt.history.retention.ms", Value: duration(&s.HistoryAge, ms, 1000, maxLong), Default: "2592000000",
 			Meaning: "Keep the events of the [history](operations.md#history) for this time."},
 		{Key: "yakt.history.retention.bytes", Value: number(&s.HistoryBytes, 0, maxLong), Default: "1073741824",
-			Meaning: "Keep at most this much of them. 0: no history."},
+			Meaning: "Largest size of the history. 0: no history."},
 	}}, {title: "Security", guarded: true, rows: []row{
 		{Key: authorizerKey, Value: passed("class"),
 			Meaning: "`" + standardAuthorizer + "` turns on authorization."},
-		{Key: superUsersKey, Value: passed("principals, separated by `;`"), Meaning: "They may do everything."},
+		{Key: superUsersKey, Value: passed("principals, separated by `;`"), Meaning: "Principals that need no ACL."},
 		{Key: allowEveryoneKey, Value: passed(booleanKind), Otherwise: "false",
 			Meaning: "Whether a resource without any ACL is open to all."},
 		{Key: ControllersKey,
 			Value:   optional(parsed(&s.ControllerPrincipals, "principals, separated by `;`", parseControllers)),
-			Meaning: "The only further principals that count as controllers. Unset: those at the voters' addresses."},
+			Meaning: "The principals of the other controllers. Unset: those that answer at the voters' addresses."},
 		{Key: PlaintextKey, Value: boolean(&s.AcceptPlaintext), Default: "false",
 			Meaning: "Accept plain text beside TLS, while a running cluster turns TLS on or off."},
 		{Key: CleartextKey, Value: boolean(&s.CleartextPasswords),

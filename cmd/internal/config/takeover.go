@@ -8,19 +8,15 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-const (
-	// apacheDefaultDir is Kafka's default of log.dirs.
-	apacheDefaultDir = "/tmp/kafka-logs"
-	// ownFolder is the default data directory with --take-over, inside Apache's directory. That is the
-	// only place which is sure to be writable and on the same volume.
-	ownFolder = "yakt"
-)
+// ownFolder is the default data directory with --take-over, inside Apache's directory. That is the
+// only place which is sure to be writable and on the same volume.
+const ownFolder = "yakt"
 
 // useApacheDir notes the directory that the properties name. It runs before -d can replace it.
 func (s *Settings) useApacheDir(f Flags) error {
 	s.TakeOver, s.AcceptLoss = bool(f.TakeOver), bool(f.AcceptLoss)
 	if f.HasProperties() {
-		s.ApacheDir = cmp.Or(s.DataDir, apacheDefaultDir)
+		s.ApacheDir = cmp.Or(s.DataDir, kafkaDataDir)
 	}
 	switch {
 	case !s.TakeOver && s.AcceptLoss:

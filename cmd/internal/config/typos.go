@@ -82,8 +82,8 @@ var switches = []string{authorizerKey, "ssl.client.auth", "listener.security.pro
 // wrapping matches what comes along when a key is pasted from a variable, a list or a web page.
 var wrapping = regexp.MustCompile(`^[^a-z]*(kafka\.)?(cfg\.)?`)
 
-// lostSwitch returns an error if a key without an effect holds a switch that is not set itself.
-func (s *Settings) lostSwitch(key string) error {
+// misplacedSwitch returns an error if a key without an effect holds a switch that is not set itself.
+func (s *Settings) misplacedSwitch(key string) error {
 	bare := wrapping.ReplaceAllString(strings.ReplaceAll(strings.ToLower(key), "_", "."), "")
 	value := s.Properties[key]
 	for _, meant := range switches {

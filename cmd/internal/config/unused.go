@@ -18,7 +18,7 @@ import (
 // A file from which Apache's controller starts also starts YAKt. So a key without an effect on this
 // node is only listed in a warning. There are two exceptions:
 //
-//   - YAKt cannot honour the key, and the operator relies on it, such as a Java plug-in.
+//   - YAKt cannot honour the key, and the operator relies on it: a Java plug-in, or one of gaps.go.
 //   - The key looks like a typing error in a key for security. Kafka would ignore it, and run
 //     less secure than the file intends.
 
@@ -52,7 +52,7 @@ func (s *Settings) judgeKeys() (problems []error) {
 			err = s.typingError(key, guarded)
 		}
 		if err == nil && !applies {
-			err = s.lostSwitch(key)
+			err = s.misplacedSwitch(key)
 		}
 		switch {
 		case s.Properties[key] == "" && !applies: // Kafka's way to leave a key unset
@@ -60,9 +60,10 @@ func (s *Settings) judgeKeys() (problems []error) {
 			problems = append(problems, fmt.Errorf("%s: %w", key, err))
 		case !applies:
 			s.Ignored = append(s.Ignored, key)
+			s.noteGap(key)
 		}
 	}
-	s.Values.Warnings = append(s.Values.Warnings, s.doubts()...)
+	s.Values.Warnings = append(s.Values.Warnings, s.likelyMistakes()...)
 	return problems
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -16,12 +17,28 @@ type value struct {
 	kind     string // for the reference page, such as "boolean"
 	set      func(text string) error
 	optional bool // a key without a value is no mistake; it counts as unset
+	lenient  bool // a mistake does not stop a node with data, because a release has accepted it
 }
 
 // passed is a value that the code reads from Settings.Properties itself.
 func passed(kind string) value {
 	return value{kind: kind, set: func(string) error { return nil }, optional: true}
 }
+
+// checked is a value that the code reads from Settings.Properties, and that package configs checks.
+func checked(key string, check func(text string) (problem string)) value {
+	return value{set: func(text string) error {
+		if problem := check(text); problem != "" {
+			return errors.New(strings.TrimPrefix(strings.TrimSuffix(problem, "."), key+" "))
+		}
+		return nil
+	}}
+}
+
+var extraConfigs = value{kind: "list of NAME:TYPE", optional: true, set: func(text string) error {
+	_, err := configs.Extra(text)
+	return err
+}}
 
 // parsed is a value with a syntax of its own.
 func parsed[T any](to *T, kind string, parse func(string) (T, error)) value {
@@ -36,6 +53,11 @@ func parsed[T any](to *T, kind string, parse func(string) (T, error)) value {
 
 func optional(v value) value {
 	v.optional = true
+	return v
+}
+
+func lenient(v value) value {
+	v.optional, v.lenient = true, true
 	return v
 }
 

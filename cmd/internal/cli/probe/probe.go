@@ -37,7 +37,7 @@ func (*Command) Help() string {
 
 // Run implements cli.Command.
 func (c *Command) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	s, err := config.Load(c.Flags)
+	s, err := config.LoadRunning(c.Flags)
 	if err != nil {
 		return nil, err
 	}

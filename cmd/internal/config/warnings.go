@@ -12,10 +12,10 @@ import (
 	"yakt/controller/configs"
 )
 
-// doubts returns warnings about keys that Kafka accepts, but probably not as they were meant.
-func (s *Settings) doubts() (all []string) {
+// likelyMistakes returns warnings about keys that Kafka accepts, but probably not as they were meant.
+func (s *Settings) likelyMistakes() (all []string) {
 	for _, key := range s.Ignored {
-		for row := range rows(new(Settings)) {
+		for _, row := range rows(new(Settings)) {
 			if configs.BrokerType(key) == kmsg.ConfigTypeUnknown && row.Key != "" && row.Key != key &&
 				edits(key, row.Key, maxEdits+1) <= maxEdits {
 				all = append(all, fmt.Sprintf("%s is unknown; did you mean %s?", key, row.Key))
