@@ -228,6 +228,7 @@ var mayImport = map[string][]string{
 		"controller/events", "httpapi", "integration/harness", "integration/linear/model",
 	},
 	"integration/promises":     {"records", "controller/image", "integration/harness"},
+	"integration/follow":       {"records", "controller", "controller/configs", "controller/query", "integration/apache"},
 	"integration/linear/model": {},
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 }
