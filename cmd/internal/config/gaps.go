@@ -13,7 +13,7 @@ type gap struct {
 	keys     string
 	with     string            // it only matters on a listener with this security; empty: on any
 	harmless func(string) bool // YAKt's rule serves whoever has set such a value
-	warn     bool              // other values change no answer and lose nothing, so they stop no start
+	warn     bool              // other values cause no unnoticed difference in the cluster, so they stop no start
 	advice   string
 }
 
@@ -23,8 +23,6 @@ const keepLog = "YAKt deletes the metadata log behind its snapshots; " +
 var gaps = []gap{
 	{keys: "metadata.max.retention.bytes", harmless: between(0, 100<<20), advice: keepLog},
 	{keys: "metadata.max.retention.ms", harmless: between(0, 7*24*3600_000), advice: keepLog},
-	{keys: "unstable.feature.versions.enable", harmless: matches("(?i)false"),
-		advice: "YAKt has only the feature levels that Kafka has released; remove the key"},
 	{keys: "max.connections max.connection.creation.rate", harmless: between(maxInt, maxInt),
 		advice: "YAKt limits the connections of all listeners together; write the key without its prefix"},
 	{keys: "connection.failed.authentication.delay.ms", with: "SASL", harmless: between(0, 100),
@@ -34,6 +32,8 @@ var gaps = []gap{
 	{keys: "ssl.keymanager.algorithm ssl.trustmanager.algorithm", with: "SSL",
 		harmless: matches("(?i)PKIX|SunPKIX|(New)?SunX509|X\\.?509"),
 		advice:   "YAKt cannot load Java providers; remove the key, and use stores in PEM, PKCS12 or JKS"},
+	{keys: "unstable.feature.versions.enable", warn: true, harmless: matches("(?i)false"),
+		advice: "YAKt refuses each request for a feature level that Kafka has not released; remove the key"},
 	{keys: "metric.reporters kafka.metrics.reporters", warn: true,
 		harmless: matches(`org\.apache\.kafka\.common\.metrics\.JmxReporter`),
 		advice:   "YAKt runs no Java reporters; let your monitoring read /metrics"},
