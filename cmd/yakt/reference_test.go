@@ -18,7 +18,7 @@ const commandsIntro = `# Commands
 
 This page is generated from the program; 'yakt COMMAND --help' says the same. A command exits with 0
 on success, with 2 if a running node uses the directory, with 80 for a mistake in its command line,
-and otherwise with 1. 'status' and 'can-stop' have codes of their own, which their sections give.
+and otherwise with 1. Some, such as 'status', have codes of their own, which their sections give.
 'yakt --version' prints the version.
 
 Commands that talk to a cluster share these flags, and most commands have '--json':
