@@ -48,7 +48,7 @@ func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
 	expect("alice", "POST", "/v1/topics", create, 403, denied)
 	expect("alice", "PATCH", topic, both, 403, denied) // not 404, which would tell her too much
 	allow(kmsg.ACLOperationCreate)
-	expect("alice", "POST", "/v1/topics", `{"name":"t","configs":{"retention.mss":null}}`, 400, "no topic config")
+	expect("alice", "POST", "/v1/topics", `{"name":"t","configs":{"retention.mss":null}}`, 400, "Unknown topic config name")
 	expect("alice", "POST", "/v1/topics", create, 201, `"name":"t"`)
 	expect("alice", "GET", "/v1/topics", "", 200, `"total":0`)
 
