@@ -225,7 +225,8 @@ func (h *HandBack) checkShortLog(from *offline.Directory, dir string) error {
 	}
 	// Without voters in its log, Apache would take those in its properties, and stand.
 	return fmt.Errorf("the log of this node ends before YAKt's quorum had formed. Once Apache's other controllers "+
-		"have a leader, empty %s, format it for this cluster, and start Apache's controller", h.ApacheDir)
+		"have a leader, empty %s, format it for this cluster, and start Apache's controller. If they get none, empty "+
+		"only %s, and start this node with --take-over", h.ApacheDir, h.dataDir())
 }
 
 // sealDataDir seals the data directory. If that is also Apache's, its files then move into a folder.

@@ -36,7 +36,8 @@ var steps = map[agreement.Action]string{
 	agreement.Heed: "Node {node} waits; see its line above. " + lastResort,
 	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has " +
 		"lost its data, see \"Restore a quorum\" in docs/operations.md.",
-	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not.",
+	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +
+		"waits to join after a minute, restart it.",
 }
 
 const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/migration-by-hand.md.`

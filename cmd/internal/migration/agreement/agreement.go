@@ -134,22 +134,30 @@ func (s State) candidacy() Vote { return Vote{s.Node, s.Attempt, s.End} }
 func (s State) stands() bool { return s.Vote == s.candidacy() }
 
 // bound reports whether another node may win, or have won, with this node's vote. That ends when
-// the candidate has given up, or when Apache has committed a record that the candidate lacks.
+// the candidate has given up, or when Apache has committed a record that the candidate lacks. Nothing
+// from after a migration ends it: the candidate may have won, and then the seals of its voters are what
+// keeps the old quorum from a majority.
 func bound(s State, v View) bool {
-	if s.Vote == (Vote{}) || s.stands() || !v.AcceptLoss && Known(s, v).Offset > s.Vote.End {
+	e := veto(s, v)
+	if s.Vote == (Vote{}) || s.stands() || e.Offset > s.Vote.End && !migrated(s.Epoch, e.Epoch) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Peers, func(p State) bool {
-		return p.Node == s.Vote.Node && p.Attempt > s.Vote.Attempt && (p.Phase == Open || p.Phase == Sealed)
+		gaveUp := p.Node == s.Vote.Node && p.Attempt > s.Vote.Attempt && (p.Phase == Open || p.Phase == Sealed)
+		return gaveUp && Related(s.Log, p.Log) && !migrated(s.Epoch, p.Epoch)
 	})
 }
 
 // newest returns the node with the newest log among those for which a majority could vote.
 func newest(own State, v View, takesPart func(State) bool) (best State, found bool) {
 	all, evidence := append([]State{own}, v.Peers...), veto(own, v)
+	// A vote for a candidate that is gone may bind for ever, so nobody waits for its owner.
+	available := func(s State) bool {
+		return s.Vote == Vote{} || slices.ContainsFunc(all, func(c State) bool { return c.Node == s.Vote.Node && c.Phase != Done })
+	}
 	for _, c := range all {
 		couldVote := func(s State) bool {
-			return s.Fit && takesPart(s) && compare(c.Log, s.Log) >= 0 && Related(c.Log, s.Log)
+			return s.Fit && takesPart(s) && available(s) && compare(c.Log, s.Log) >= 0 && Related(c.Log, s.Log)
 		}
 		if !couldVote(c) || !Related(c.Log, own.Log) || evidence.Vetoes(c.LastEpoch, c.End) {
 			continue

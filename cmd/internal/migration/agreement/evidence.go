@@ -35,7 +35,8 @@ func (e Evidence) Vetoes(lastEpoch int32, end int64) bool {
 func Known(own State, v View) Evidence {
 	e := own.Committed
 	for _, p := range v.Peers {
-		if Related(own.Log, p.Log) {
+		// An offset from after a migration counts only with an epoch that shows so.
+		if Related(own.Log, p.Log) && (!migrated(own.Epoch, p.Epoch) || migrated(own.Epoch, p.Committed.Epoch)) {
 			e = e.With(p.Committed)
 		}
 	}
@@ -51,11 +52,13 @@ func veto(own State, v View) Evidence {
 }
 
 // vetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
-// then agree only if they accept that loss.
+// then agree only if they accept that loss. That is no way out while one of them has the record.
 func vetoed(own State, v View) bool {
-	strict, accepting := v, v
-	strict.AcceptLoss, accepting.AcceptLoss = false, true
-	return !hasMajority(own, strict) && hasMajority(own, accepting)
+	e := veto(own, v)
+	v.AcceptLoss = true
+	return hasMajority(own, v) && !slices.ContainsFunc(append([]State{own}, v.Peers...), func(s State) bool {
+		return s.End > 0 && Related(own.Log, s.Log) && !e.Vetoes(s.LastEpoch, s.End)
+	})
 }
 
 // Related reports whether two logs can be of one quorum. A cluster id does not prove that: a

@@ -80,6 +80,8 @@ func Waits(own State, v View) (why Reason, quorum string) {
 		return refuses(own, v, v.Quorums[i]), v.Quorums[i].Address
 	case mayNotBeAlone(own.Log, v):
 		return NotAlone, ""
+	case migrated(own.Epoch, veto(own, v).Epoch):
+		return Superseded, ""
 	case vetoed(own, v):
 		return Vetoed, ""
 	case bound(own, v):

@@ -72,7 +72,7 @@ func NextStep(all []Controller, active Role) (action Action, index int) {
 		action = AwaitHandBack
 	case active == Apache && has(func(c Controller) bool { return c.Runs == Silent && c.Listed }):
 		action = StartVoter
-	case active == Apache && has(func(c Controller) bool { return c.Blocks && !onlyJoins(c) }):
+	case active == Apache && has(func(c Controller) bool { return c.Blocks && !c.needsOthers() }):
 		action = Unblock
 	case has(func(c Controller) bool { return c.Runs == Apache && c.Node < 0 }):
 		action = AwaitApache
@@ -103,6 +103,11 @@ func NextStep(all []Controller, active Role) (action Action, index int) {
 		action = Finished
 	}
 	return action, index
+}
+
+// needsOthers reports whether a waiting node has a reason that ends when YAKt's quorum runs.
+func (c Controller) needsOthers() bool {
+	return slices.Contains([]Reason{NoLog, Left, Superseded, Bound}, c.Reason)
 }
 
 // needsOperator reports whether a waiting node has a reason that only the operator can end.

@@ -65,6 +65,10 @@ func (t *Takeover) whyNot(f facts) error {
 		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
 			"formatted with --standalone by mistake, empty that directory. If it is the real log, stop the others, "+
 			"and remove them from the settings or add --accept-loss%s", s.ApacheDir, f.others())
+	case why == agreement.Superseded:
+		return fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
+			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
+			"in docs/migration-by-hand.md%s", f.committed.Source, s.ApacheDir, f.others())
 	case why == agreement.Vetoed:
 		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
 			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
