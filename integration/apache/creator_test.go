@@ -146,8 +146,7 @@ func (c *creator) request(ctx context.Context, name string) (id string, err erro
 // waitFor waits for n more acknowledgements.
 func (c *creator) waitFor(t testing.TB, n int) {
 	t.Helper()
-	timeout := time.After(time.Minute)
-	for range n {
+	for i := range n {
 		c.mu.Lock()
 		more, err := c.more, c.err
 		c.mu.Unlock()
@@ -158,8 +157,8 @@ func (c *creator) waitFor(t testing.TB, n int) {
 		case <-more:
 		case <-c.done:
 			t.Fatal("the creator has ended: ", c.err)
-		case <-timeout:
-			t.Fatalf("the controllers did not acknowledge %d creates within a minute", n)
+		case <-time.After(time.Minute):
+			t.Fatalf("the controllers have acknowledged %d of %d creates, and then none for a minute", i, n)
 		}
 	}
 }

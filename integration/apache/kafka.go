@@ -54,7 +54,9 @@ const quickTest = "TestBrokerServesToolsAndClients"
 
 // selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
 // that a command with a selector never passes by skipping its test.
-var selectors = []string{"YAKT_ROLLING", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES"}
+var selectors = []string{
+	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES",
+}
 
 // minJava is the oldest version of Java that runs Kafka's brokers.
 const minJava = 17

@@ -1,10 +1,12 @@
 package apache
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,30 +15,43 @@ import (
 	"yakt/records"
 )
 
-// TestWrongOrdersLoseNothing migrates one cluster in each of the orders that people get wrong, and
-// hands it back after each one. The indexes are those of the leader and of its two followers.
+// wrongOrders are the orders that people get wrong. The indexes are those of the leader and of its
+// two followers.
+var wrongOrders = []struct {
+	name    string
+	dynamic bool // it needs such a quorum
+	move    func(c *movingCluster, t *testing.T, leader, a, b int)
+}{
+	{"the first gives back while the second seals", false, (*movingCluster).giveBackLate},
+	{"a lagging follower first, a long wait, the third never", false, (*movingCluster).lagAndWait},
+	{"the leader first", false, func(c *movingCluster, t *testing.T, _, _, _ int) { c.rollIn(t, 0) }},
+	{"all at once, and a volume is not mounted", false, (*movingCluster).allAtOnce},
+	{"a voter is added in between", true, (*movingCluster).addVoter},
+}
+
+// TestWrongOrdersLoseNothing migrates a cluster in the wrong order that the number in YAKT_ORDER
+// selects. CI takes that number from the commit. YAKT_ORDER=all migrates one cluster in each order,
+// and hands it back in between.
 func TestWrongOrdersLoseNothing(t *testing.T) {
-	if os.Getenv("YAKT_ROLLING") == "" {
-		t.Skip("runs on demand; set YAKT_ROLLING=all")
-	}
 	needJava(t)
-	c := migration{version: Current, brokers: 1, checkpoints: true}.start(t)
-	for i, order := range []struct {
-		name string
-		move func(t *testing.T, leader, a, b int)
-	}{
-		{"the first gives back while the second seals", c.giveBackLate},
-		{"a lagging follower first, a long wait, the third never", c.lagAndWait},
-		{"the leader first", func(t *testing.T, _, _, _ int) { c.rollIn(t, 0) }},
-		{"all at once, and a volume is not mounted", c.allAtOnce},
-		{"a voter is added in between", c.addVoter}, // the quorum is dynamic by now
-	} {
+	orders := wrongOrders
+	if chosen := cmp.Or(os.Getenv("YAKT_ORDER"), "0"); chosen != "all" {
+		n, err := strconv.ParseUint(chosen, 10, 31)
+		if err != nil {
+			t.Fatalf("YAKT_ORDER=%s: use a number, or all", chosen)
+		}
+		orders = orders[int(n)%len(orders):][:1]
+	}
+	// A hand-back makes any quorum dynamic.
+	c := migration{version: Current, brokers: 1, checkpoints: true, dynamic: orders[0].dynamic}.start(t)
+	for i, order := range orders {
 		if i > 0 {
 			c.measure(t, "out", func() { c.rollOut(t) })
 		}
+		t.Log("the order:", order.name)
 		leader := c.WaitInSync(t)
 		c.measure(t, order.name, func() {
-			order.move(t, leader, (leader+1)%3, (leader+2)%3)
+			order.move(c, t, leader, (leader+1)%3, (leader+2)%3)
 			c.waitStatus(t, 0, "The migration to YAKt is complete.")
 		})
 	}
