@@ -169,10 +169,13 @@ var mayImport = map[string][]string{
 		"wire/shares",
 	},
 
-	// Below cmd, a row only lists packages below cmd/internal. All may import the engine above.
+	// Below cmd, a row only lists packages below cmd/internal. All may import the engine above, and
+	// the packages escape and peers.
 	"cmd/internal/progress":      {},
 	"cmd/internal/version":       {},
 	"cmd/internal/release":       {},
+	"cmd/internal/escape":        {},
+	"cmd/internal/peers":         {},
 	"cmd/internal/history":       {},
 	"cmd/internal/metrics":       {"version"},
 	"cmd/internal/config/source": {},
@@ -183,7 +186,7 @@ var mayImport = map[string][]string{
 		"client", "config", "datadir", "history", "metrics", "security",
 		"migration/agreement", "migration/handback", "migration/takeover",
 	},
-	"cmd/internal/client":     {"cli", "config", "config/source", "progress", "security"},
+	"cmd/internal/client":     {"config", "config/source", "progress", "security"},
 	"cmd/internal/cli":        {},
 	"cmd/internal/cli/events": {"cli", "client"},
 	"cmd/internal/cli/remedy": {"cli", "client"},
@@ -252,7 +255,9 @@ func TestImportsFollowTheHouse(t *testing.T) {
 				if s.test || !inCmd && (!strings.HasPrefix(own, "integration") || path.Base(s.dir) == "cmdtest") {
 					continue
 				}
-				own = below
+				if own = below; own == "escape" || own == "peers" {
+					continue
+				}
 			}
 			if ok && !slices.Contains(allowed, own) {
 				t.Errorf("%s imports %s: %s may import %q", s.file, own, s.dir, allowed)

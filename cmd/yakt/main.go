@@ -27,6 +27,7 @@ import (
 	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/version"
 	"yakt/raftlog"
 )
@@ -141,7 +142,7 @@ func printError(w io.Writer, name string, err error) {
 	text, example, hasExample := strings.Cut(err.Error(), "\n\n")
 	for line := range strings.SplitSeq(text, "\n") {
 		if line != "" { // see cli.Exit
-			fmt.Fprintf(w, "%s: %s\n", name, cli.Safe(line))
+			fmt.Fprintf(w, "%s: %s\n", name, escape.Text(line))
 		}
 	}
 	if hasExample { // without the name, so that it can be pasted

@@ -4,31 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// Safe returns a stranger's text for one line of a terminal. Control characters, characters that
-// reorder or hide text, and invalid bytes become escapes such as \n and \x1b.
-func Safe(text string) string {
-	var safe strings.Builder
-	for len(text) > 0 {
-		r, size := utf8.DecodeRuneInString(text)
-		if unicode.IsGraphic(r) && (r != utf8.RuneError || size > 1) {
-			safe.WriteString(text[:size])
-		} else {
-			safe.WriteString(strings.Trim(strconv.QuoteToASCII(text[:size]), `"`))
-		}
-		text = text[size:]
-	}
-	return safe.String()
-}
-
 // WriteJSON writes a value and a line break. Without an indent, that is one line. It escapes the
-// same characters as Safe, some of which encoding/json leaves to the terminal.
+// same characters as escape.Text, some of which encoding/json leaves to the terminal.
 func WriteJSON(w io.Writer, value any, indent string) error {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
@@ -40,7 +23,7 @@ func WriteJSON(w io.Writer, value any, indent string) error {
 	return err
 }
 
-// SafeJSON escapes the same characters as Safe in JSON. Each write must have whole characters.
+// SafeJSON escapes the same characters as escape.Text in JSON. Each write must have whole characters.
 type SafeJSON struct{ To io.Writer }
 
 // Write implements io.Writer.

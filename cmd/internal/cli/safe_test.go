@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"yakt/cmd/internal/escape"
 )
 
 func TestStrangersTextStaysText(t *testing.T) {
@@ -16,7 +18,7 @@ func TestStrangersTextStaysText(t *testing.T) {
 		"\U000e0041":               `\U000e0041`,
 		"\x9b\xff":                 `\x9b\xff`,
 	} {
-		if got := Safe(text); got != want {
+		if got := escape.Text(text); got != want {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
 		text = strings.ToValidUTF8(text, "")
@@ -26,7 +28,7 @@ func TestStrangersTextStaysText(t *testing.T) {
 			t.Fatal(err)
 		}
 		line := strings.TrimSuffix(out.String(), "\n")
-		if err := json.Unmarshal([]byte(line), &back); err != nil || back != text || Safe(line) != line {
+		if err := json.Unmarshal([]byte(line), &back); err != nil || back != text || escape.Text(line) != line {
 			t.Errorf("%q became the JSON %q: %v", text, line, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/wire"
 	"yakt/wire/sasl"
@@ -126,14 +127,12 @@ func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.C
 	return c.hint(use(conn))
 }
 
+// Caller returns this client as the sender of questions.
+func (c *Client) Caller() peers.Caller { return peers.Caller{Connect: c.WithConnection, TLS: c.TLS} }
+
 // Request sends one Kafka request to a controller and returns the response.
 func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
-	conn, err := c.Dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	resp, err := wire.Ask(ctx, conn, "yakt-quorum", req)
+	resp, err := peers.Request(ctx, c.Dial, addr, "yakt-quorum", req)
 	return resp, c.hint(err)
 }
 
@@ -161,10 +160,6 @@ func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, err
 
 // Pause waits before the next attempt. It fails when ctx ends.
 func Pause(ctx context.Context) error {
-	select {
-	case <-time.After(100 * time.Millisecond):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	peers.Pause(ctx, 100*time.Millisecond)
+	return ctx.Err()
 }

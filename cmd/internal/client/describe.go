@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 	"yakt/records"
 )
@@ -192,7 +191,7 @@ func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, contro
 	q = &Quorum{Cluster: cluster.ClusterID, Leader: cluster.ControllerID}
 	controllers = map[int32]string{}
 	for _, node := range cluster.Brokers {
-		controllers[node.NodeID] = net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
+		controllers[node.NodeID] = peers.Addr(node.Host, node.Port)
 	}
 	q.LeaderAddr = controllers[q.Leader]
 	return q, controllers, nil
@@ -254,7 +253,7 @@ func (q *Quorum) endpoints(nodes []kmsg.DescribeQuorumResponseNode) map[int32][]
 	all := map[int32][]string{}
 	for _, node := range nodes {
 		for _, l := range node.Listeners {
-			addr := net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+			addr := peers.Addr(l.Host, l.Port)
 			all[node.NodeID] = append(all[node.NodeID], l.Name+"://"+addr)
 			q.Listener = l.Name
 		}

@@ -12,7 +12,7 @@ import (
 	"net"
 	"net/http"
 
-	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/security"
 	"yakt/wire/sasl"
 )
@@ -34,7 +34,7 @@ type Problem struct {
 	Name   string `json:"error"` // of Kafka's error; may be empty
 }
 
-func (p *Problem) Error() string { return p.Addr + ": " + cli.Safe(p.Detail) }
+func (p *Problem) Error() string { return p.Addr + ": " + escape.Text(p.Detail) }
 
 // GetJSON is Get for a response with one JSON value.
 func (c *Client) GetJSON(ctx context.Context, addr, path string, into any) error {

@@ -5,12 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/httpapi"
@@ -51,24 +52,20 @@ func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
 func (c *Client) askVoters(ctx context.Context, q *Quorum, answered map[int32]bool) {
 	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
 	defer cancel()
-	var asking sync.WaitGroup
-	var mu sync.Mutex
-	for _, m := range q.Voters() {
-		if m.Leads || m.silent() {
-			continue
+	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || m.silent() })
+	for i, resp := range peers.All(followers, func(m Member) kmsg.Response {
+		req := NewDescribeQuorum()
+		req.UnknownTags.Set(StopsTag, nil)
+		if resp, err := c.Request(ctx, m.Address(), req); err == nil {
+			return resp
 		}
-		asking.Go(func() {
-			req := NewDescribeQuorum()
-			req.UnknownTags.Set(StopsTag, nil)
-			resp, err := c.Request(ctx, m.Address(), req)
-			mu.Lock()
-			defer mu.Unlock()
-			if answered[m.ID] = err == nil; err == nil && q.stops == nil {
-				q.readStops(resp.(*kmsg.DescribeQuorumResponse))
-			}
-		})
+		return nil
+	}) {
+		answered[followers[i].ID] = resp != nil
+		if resp != nil && q.stops == nil {
+			q.readStops(resp.(*kmsg.DescribeQuorumResponse))
+		}
 	}
-	asking.Wait()
 }
 
 func (q *Quorum) readStops(resp *kmsg.DescribeQuorumResponse) {

@@ -1,11 +1,10 @@
 package datadir
 
 import (
-	"net"
 	"path/filepath"
-	"strconv"
 	"time"
 
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 )
@@ -34,7 +33,7 @@ func NoteMigration(dir string, img *image.Image, node int32) error {
 	old := OldControllers{Until: time.Now().Add(oldControllersFor).UTC().Truncate(time.Second)}
 	for c := range img.Controllers() {
 		for _, e := range c.EndPoints {
-			old.Addrs = append(old.Addrs, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			old.Addrs = append(old.Addrs, peers.Addr(e.Host, e.Port))
 		}
 	}
 	return migrate.WriteNote(filepath.Join(dir, OldControllersFile), old)
@@ -47,7 +46,7 @@ func VoterAddresses(img *image.Image, ids []int32) map[int32]string {
 		if addr, ok := img.Voters().Address(id); ok {
 			all[id] = addr
 		} else if c, ok := img.Controller(id); ok && len(c.EndPoints) > 0 {
-			all[id] = net.JoinHostPort(c.EndPoints[0].Host, strconv.Itoa(int(c.EndPoints[0].Port)))
+			all[id] = peers.Addr(c.EndPoints[0].Host, c.EndPoints[0].Port)
 		}
 	}
 	return all

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
-	"yakt/wire"
 )
 
 // A node asks its peers for the events in a gap, one segment at a time and the newest first:
@@ -27,8 +27,6 @@ import (
 const Question byte = 129
 
 const (
-	// askTimeout limits one question with its answer.
-	askTimeout = 10 * time.Second
 	// patience is how long queries wait at a gap while a peer may still answer.
 	patience = 3 * time.Second
 	// The pause between attempts doubles up to one of these: the first while a peer does not answer.
@@ -81,11 +79,11 @@ func (f *filler) pending(v *view, gap span) bool {
 }
 
 // fillGaps asks the peers at once for each new gap, and ever more rarely for those that remain.
-func (h *History) fillGaps(ctx context.Context, peers Peers) {
+func (h *History) fillGaps(ctx context.Context, others Peers) {
 	older := map[string]time.Time{} // by address: when it closed the connection
 	for pause, began := firstPause, time.Now(); ctx.Err() == nil; {
 		gaps := h.store.view.Load().gaps()
-		filled, failed := h.attempt(ctx, peers, gaps, older)
+		filled, failed := h.attempt(ctx, others, gaps, older)
 		if filled {
 			pause, began = firstPause, time.Now()
 			continue
@@ -95,7 +93,7 @@ func (h *History) fillGaps(ctx context.Context, peers Peers) {
 			longest = maxPauseIfFailed
 		}
 		if pause = min(2*pause, longest); failed && time.Since(began) < patience {
-			sleep(ctx, pause)
+			peers.Pause(ctx, pause)
 			continue
 		}
 		h.fill.settled.Store(&gaps)
@@ -103,13 +101,6 @@ func (h *History) fillGaps(ctx context.Context, peers Peers) {
 		if h.awaitGap(ctx, pause) {
 			pause, began = firstPause, time.Now()
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }
 
@@ -131,22 +122,22 @@ func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
 }
 
 // attempt asks each peer for each gap, until it has no more for that one.
-func (h *History) attempt(ctx context.Context, peers Peers, gaps []span, older map[string]time.Time) (
+func (h *History) attempt(ctx context.Context, others Peers, gaps []span, older map[string]time.Time) (
 	filled, failed bool,
 ) {
 	if len(gaps) == 0 {
 		return false, false
 	}
-	for _, addr := range peers.Addresses() {
+	for _, addr := range others.Addresses() {
 		for ok := time.Since(older[addr]) >= olderPause; ok; {
-			seg, err := h.fetch(ctx, peers, addr)
+			seg, err := h.fetch(ctx, others, addr)
 			if ok = seg != nil; ok {
 				h.store.change(func() { h.store.insert(seg) })
 				kept := func(s *segment) bool { return s.from <= seg.from && seg.from < s.to }
 				ok = slices.ContainsFunc(h.store.view.Load().segments, kept)
 				filled = filled || ok
 			}
-			if errors.Is(err, errOlder) {
+			if errors.Is(err, peers.ErrUnknownQuestion) {
 				older[addr] = time.Now()
 			} else if err != nil {
 				h.config.Logger.Debug("cannot fetch events from a controller", "address", addr, "err", err)
@@ -158,10 +149,10 @@ func (h *History) attempt(ctx context.Context, peers Peers, gaps []span, older m
 }
 
 // fetch returns a segment that a peer has for any gap, or nil.
-func (h *History) fetch(ctx context.Context, peers Peers, addr string) (*segment, error) {
+func (h *History) fetch(ctx context.Context, others Peers, addr string) (*segment, error) {
 	var later error
 	for _, gap := range h.store.view.Load().gaps() {
-		seg, err := h.ask(ctx, peers, addr, gap)
+		seg, err := h.ask(ctx, others, addr, gap)
 		if errors.Is(err, errNotYet) {
 			later = err
 		} else if seg != nil || err != nil {
@@ -171,42 +162,31 @@ func (h *History) fetch(ctx context.Context, peers Peers, addr string) (*segment
 	return nil, later
 }
 
-var (
-	errOlder  = errors.New("it keeps no history")
-	errNotYet = errors.New("its history has not reached the gap")
-)
+var errNotYet = errors.New("its history has not reached the gap")
 
-func (h *History) ask(ctx context.Context, peers Peers, addr string, gap span) (*segment, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (h *History) ask(ctx context.Context, others Peers, addr string, gap span) (*segment, error) {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	c, err := peers.Dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	if _, err := link.Greet(c, link.Hello{}); err != nil {
-		return nil, err
-	}
-	if err = raftlog.BeginQuestion(c, Question); err == nil {
-		err = binary.Write(c, binary.BigEndian, [3]int64{gap.from, gap.to, cutoff(h.config.MaxAge)})
-	}
-	var length int32
-	if err == nil {
-		err = binary.Read(c, binary.BigEndian, &length)
-	}
-	switch {
-	case wire.HungUp(err) && ctx.Err() == nil:
-		return nil, errOlder
-	case err != nil || length == 0:
-		return nil, err
-	case length < 0:
-		return nil, errNotYet
-	case length > maxAnswer:
-		return nil, fmt.Errorf("its answer has %d bytes", length)
-	}
-	data := make([]byte, length)
-	if _, err := io.ReadFull(c, data); err != nil {
+	var data []byte
+	from := peers.Caller{Connect: peers.Dialing(others.Dial)}
+	question := [3]int64{gap.from, gap.to, cutoff(h.config.MaxAge)}
+	err := peers.Exchange(ctx, from, addr, Question, question, func(answer io.Reader) error {
+		var length int32
+		switch err := binary.Read(answer, binary.BigEndian, &length); {
+		case err != nil:
+			return err
+		case length < 0:
+			return errNotYet
+		case length > maxAnswer:
+			return fmt.Errorf("its answer has %d bytes", length)
+		}
+		data = make([]byte, length)
+		if _, err := io.ReadFull(answer, data); err != nil {
+			return fmt.Errorf("its answer is cut short: %v", err) // so it knows the question
+		}
+		return nil
+	})
+	if err != nil || len(data) == 0 {
 		return nil, err
 	}
 	frames := h.store.sum.frames(data)

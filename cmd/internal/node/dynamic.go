@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/wire"
 )
 
@@ -31,14 +32,7 @@ func (n *Node) followConfigs(ctx context.Context) {
 	}
 	var last config.Dynamic
 	n.kafka.SetLimits(dynamicLimits(ctx, last, s.Properties, logger))
-	ticker := time.NewTicker(dynamicPace)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for peers.Pause(ctx, dynamicPace) {
 		if !n.log.Replayed() {
 			continue
 		}

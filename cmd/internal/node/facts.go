@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
 	"yakt/controller/query"
 	"yakt/httpapi"
@@ -134,7 +134,7 @@ func (n *Node) voters() []records.Voter {
 func (n *Node) survey(ctx context.Context) httpapi.Facts {
 	addrs := map[int32]string{}
 	for _, v := range n.voters() {
-		addrs[v.ID] = net.JoinHostPort(v.Endpoints[0].Host, strconv.Itoa(int(v.Endpoints[0].Port)))
+		addrs[v.ID] = peers.AddrOf(v)
 	}
 	replies := map[int32]*reply{}
 	n.askAll(ctx, addrs, replies)
@@ -217,25 +217,23 @@ func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int3
 func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[int32]*reply) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	for id, addr := range addrs {
+	for _, r := range peers.All(slices.Collect(maps.Keys(addrs)), func(id int32) *reply {
 		r := new(reply)
-		r.ID, r.Address, r.Role, r.Lag = id, addr, "voter", -1
-		replies[id] = r
-		asking.Go(func() {
-			err := n.ask(ctx, r)
-			if err == nil {
-				return
-			}
-			var invalid x509.CertificateInvalidError
-			r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
-			if timedOut(err) || wire.HungUp(err) {
-				why := (&client.Client{TLS: n.security.TLS}).WhyNotReady(ctx, addr)
-				r.Silence, r.Starting = cmp.Or(strings.TrimPrefix(why, addr+": "), r.Silence), why != ""
-			}
-		})
+		r.ID, r.Address, r.Role, r.Lag = id, addrs[id], "voter", -1
+		err := n.ask(ctx, r)
+		if err == nil {
+			return r
+		}
+		var invalid x509.CertificateInvalidError
+		r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
+		if timedOut(err) || wire.HungUp(err) {
+			why := (&client.Client{TLS: n.security.TLS}).WhyNotReady(ctx, r.Address)
+			r.Silence, r.Starting = cmp.Or(strings.TrimPrefix(why, r.Address+": "), r.Silence), why != ""
+		}
+		return r
+	}) {
+		replies[r.ID] = r
 	}
-	asking.Wait()
 }
 
 // ask fills a reply, and returns the reason if it lacks the facts of the node.
@@ -289,12 +287,7 @@ func (n *Node) request(ctx context.Context, id int32, addr string, req kmsg.Requ
 		finish, _ := n.Begin(ctx, access.Caller{Internal: true}, req)
 		return finish()
 	}
-	conn, err := n.security.Dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	return wire.Ask(ctx, conn, "yakt-controller", req)
+	return peers.Request(ctx, n.security.Dial, addr, peers.ClientID, req)
 }
 
 // cause returns the text of an error without the addresses of the connection.

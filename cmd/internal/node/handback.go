@@ -10,6 +10,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/raftlog"
@@ -61,7 +62,7 @@ func Report(ctx context.Context, s config.Settings, o Options) error {
 	if n.stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.report(ctx, handback.Hello(steps.Cluster, steps.Node, steps.Directory))
+		err = n.report(ctx, peers.Hello(steps.Cluster, steps.Node, steps.Directory))
 	}
 	if err == nil && ctx.Err() == nil {
 		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
@@ -76,7 +77,7 @@ func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
 	s := &n.settings
 	s.Peers = slices.Clone(s.Peers)
 	for _, v := range n.stopped.Voters() { // their certificates are recognized at these addresses
-		s.Peers = append(s.Peers, raftlog.Peer{NodeID: v.ID, Addr: handback.Address(v)})
+		s.Peers = append(s.Peers, raftlog.Peer{NodeID: v.ID, Addr: peers.AddrOf(v)})
 	}
 	if n.security, err = security.Load(*s); err == nil {
 		err = n.openPorts()
@@ -94,7 +95,7 @@ func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
 	n.openMux()
 	n.mux.Kafka().Close() // the mux then closes all connections of this protocol
 	n.serveHTTP()
-	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{handback.Kind: n.stopped.Answerer()})
+	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): n.stopped.Answerer()})
 	conns := link.Listen(n.mux.Raft(), nil, self, questions, n.sender, slog.New(slog.DiscardHandler))
 	n.background.Go(func() { // peers that have missed the last entry still try to speak raft
 		for c, err := conns.Accept(); err == nil; c, err = conns.Accept() {

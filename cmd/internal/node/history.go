@@ -2,9 +2,9 @@ package node
 
 import (
 	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/events"
 	"yakt/raftlog"
-	"yakt/records"
 )
 
 // newHistory prepares the history, unless the settings turn it off.
@@ -47,10 +47,9 @@ func (n *Node) closeHistory() {
 
 // peerAddresses returns the addresses of the voters without this node.
 func (n *Node) peerAddresses() (addresses []string) {
-	voters := records.KRaftVoters{Voters: n.log.Voters()}
-	for _, v := range voters.Voters {
-		if address, ok := voters.Address(v.ID); ok && v.DirectoryID != n.log.DirectoryID() {
-			addresses = append(addresses, address)
+	for _, v := range n.log.Voters() {
+		if len(v.Endpoints) > 0 && v.DirectoryID != n.log.DirectoryID() {
+			addresses = append(addresses, peers.AddrOf(v))
 		}
 	}
 	return addresses

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/raftlog/migrate"
 )
@@ -52,9 +53,7 @@ func (n *Node) watchOldControllers(ctx context.Context) {
 		if reported = running; len(running) > 0 {
 			pace = replacedPace
 		}
-		select {
-		case <-time.After(pace):
-		case <-ctx.Done():
+		if !peers.Pause(ctx, pace) {
 			return
 		}
 	}

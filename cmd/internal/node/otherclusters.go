@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -26,10 +26,8 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 	}
 	for n.controller.Image().NumBrokers() == 0 {
 		n.isolated.Store(len(n.otherClusters(ctx)) > 0)
-		select {
-		case <-ctx.Done():
+		if !peers.Pause(ctx, otherClustersPause) {
 			return
-		case <-time.After(otherClustersPause):
 		}
 	}
 }
@@ -44,22 +42,15 @@ func (n *Node) otherClusters(ctx context.Context) map[string]string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, otherClustersTimeout)
 	defer cancel()
+	others := slices.DeleteFunc(slices.Concat(n.settings.Voters, n.settings.Peers), func(p raftlog.Peer) bool {
+		return slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == p.NodeID })
+	})
 	found := map[string]string{}
-	var asking sync.WaitGroup
-	var mu sync.Mutex
-	for _, p := range slices.Concat(n.settings.Voters, n.settings.Peers) {
-		if slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == p.NodeID }) {
-			continue
+	for i, detail := range peers.All(others, func(p raftlog.Peer) string { return n.foreignAt(ctx, p.Addr, voters) }) {
+		if detail != "" {
+			found[others[i].Addr] = detail
 		}
-		asking.Go(func() {
-			if detail := n.foreignAt(ctx, p.Addr, voters); detail != "" {
-				mu.Lock()
-				defer mu.Unlock()
-				found[p.Addr] = detail
-			}
-		})
 	}
-	asking.Wait()
 	return found
 }
 

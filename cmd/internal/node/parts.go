@@ -124,8 +124,8 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster fu
 		Awaits:           n.awaits,
 		Sender:           n.sender,
 		Questions: map[byte]raftlog.Answerer{
-			handback.Kind:     n.handBack.Answerer(),
-			takeover.Question: takeover.Answer(n.standing, nil),
+			byte(handback.Kind):     n.handBack.Answerer(),
+			byte(takeover.Question): takeover.Answer(n.standing, func() {}),
 		},
 		HandedBack: n.handBack.Committed,
 		Mistaken: func(by int32, host string) {

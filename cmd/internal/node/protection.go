@@ -10,6 +10,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/peers"
 )
 
 // All security comes from the properties file, so a forgotten --config would open the cluster to
@@ -111,10 +112,8 @@ func (n *Node) rememberProtection() {
 // expects no protection, so this is the only sign that a joining node lacks its properties file.
 func (n *Node) logUnenforcedACLs(ctx context.Context) {
 	for !datadir.HasACLs(n.controller.Image()) {
-		select {
-		case <-ctx.Done():
+		if !peers.Pause(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 	n.logger.Warn("the cluster has ACLs, but this node has no authorizer and allows every request",

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
+
+	"yakt/cmd/internal/peers"
 )
 
 // A node answers HTTP from the moment its port is open. Opening the log comes later and has no time
@@ -33,8 +33,8 @@ func (n *Node) starting() error {
 func (n *Node) otherVoters() string {
 	var names []string
 	for _, v := range n.voters() {
-		if e := v.Endpoints[0]; v.ID != n.controller.NodeID() {
-			names = append(names, fmt.Sprintf("%d/%s", v.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))))
+		if v.ID != n.controller.NodeID() {
+			names = append(names, fmt.Sprintf("%d/%s", v.ID, peers.AddrOf(v)))
 		}
 	}
 	if len(names) == 0 {

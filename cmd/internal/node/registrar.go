@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"time"
 
@@ -15,12 +14,13 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/raftlog"
+	"yakt/raftlog/link"
 	"yakt/records"
-	"yakt/wire"
 )
 
 const (
@@ -41,7 +41,7 @@ type registrar struct {
 	controller *controller.Controller
 	log        *raftlog.Log
 	request    *kmsg.ControllerRegistrationRequest
-	dial       func(ctx context.Context, addr string) (net.Conn, error)
+	dial       link.Dialer
 	logger     *slog.Logger
 }
 
@@ -85,10 +85,8 @@ func (r *registrar) run(ctx context.Context) {
 		} else {
 			retry = firstRetry
 		}
-		select {
-		case <-ctx.Done():
+		if !peers.Pause(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }
@@ -152,10 +150,5 @@ func (r *registrar) send(ctx context.Context, leader int32) (kmsg.Response, erro
 	if !found {
 		return nil, errors.New("the address of the leader is not known yet")
 	}
-	conn, err := r.dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	return wire.Ask(ctx, conn, clientID, r.request)
+	return peers.Request(ctx, r.dial, addr, clientID, r.request)
 }

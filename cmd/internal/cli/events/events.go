@@ -18,6 +18,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
 	"yakt/controller/events"
 )
 
@@ -299,5 +300,5 @@ func line(e events.Event) string {
 	if author != nil {
 		text += "  (" + strings.Join(author, " ") + ")"
 	}
-	return cli.Safe(text)
+	return escape.Text(text)
 }

@@ -62,7 +62,7 @@ func checkServer(ctx context.Context, cluster *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, min(statusPatience, cluster.Timeout))
 	defer cancel()
 	addr := cluster.Servers[0]
-	switch standing, err := takeover.Ask(ctx, cluster, addr); {
+	switch standing, err := takeover.Ask(ctx, cluster.Caller(), addr, false); {
 	case errors.Is(err, security.ErrBroker):
 		return fmt.Errorf("%s: %w; set --server to a running controller", addr, err)
 	case standing.Role == takeover.Waiting:

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"text/tabwriter"
 	"time"
@@ -18,8 +16,8 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
-	"yakt/raftlog/link"
 	"yakt/records"
 )
 
@@ -83,27 +81,17 @@ func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, a handback.
 	ctx, cancel := context.WithTimeout(ctx, absence)
 	defer cancel()
 	voters := records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters
-	errs := make([]error, len(voters))
-	var asking sync.WaitGroup
-	for i, v := range voters {
-		asking.Go(func() {
-			addr := handback.Address(v)
-			if peer, _ := askNode(ctx, cluster, addr, handback.Rehearse); peer.Plan != nil {
-				errs[i] = fmt.Errorf("node %d is left from an earlier hand-back, and YAKt leads again at %s; "+
-					"nothing has changed, so repeat the command with --server %[2]s", a.Self.ID, addr)
-			}
-		})
-	}
-	asking.Wait()
-	return cmp.Or(errs...)
+	return cmp.Or(peers.All(voters, func(v records.Voter) error {
+		if peer, _ := askNode(ctx, cluster, peers.AddrOf(v), handback.Rehearse); peer.Plan == nil {
+			return nil
+		}
+		return fmt.Errorf("node %d is left from an earlier hand-back, and YAKt leads again at %s; "+
+			"nothing has changed, so repeat the command with --server %[2]s", a.Self.ID, peers.AddrOf(v))
+	})...)
 }
 
 func askNode(ctx context.Context, cluster *client.Client, addr string, q handback.Question) (handback.Answer, error) {
-	var a handback.Answer
-	err := cluster.WithConnection(ctx, addr, func(conn net.Conn) (err error) {
-		a, err = handback.Ask(ctx, conn, link.Hello{}, q)
-		return err
-	})
+	a, err := handback.Ask(ctx, cluster.Caller(), addr, q)
 	if err == nil || errors.Is(err, handback.ErrOlder) {
 		return a, err
 	}
@@ -176,21 +164,20 @@ func awaitNodes(
 	defer cancel()
 	voters := last.Last.KRaftVoters().Voters
 	slices.SortFunc(voters, func(a, b records.Voter) int { return cmp.Compare(a.ID, b.ID) })
-	result := handedBackLive{Epoch: last.Epoch, End: last.Last.EndOffset(), Nodes: make([]handback.Node, len(voters))}
-	var asking sync.WaitGroup
-	for i, v := range voters {
-		patience := absence
-		if plan != nil {
-			result.Kafka, result.Notes = plan.Kafka, plan.Notes
-			patience = cluster.Timeout // it has just answered, and may have a large log to write
-			wasDown := func(n handback.Node) bool { return n.ID == v.ID && n.State == handback.Down }
-			if slices.ContainsFunc(plan.Nodes, wasDown) {
-				patience = 0
-			}
-		}
-		asking.Go(func() { result.Nodes[i] = awaitNode(ctx, cluster, v, patience) })
+	result := handedBackLive{Epoch: last.Epoch, End: last.Last.EndOffset()}
+	if plan != nil {
+		result.Kafka, result.Notes = plan.Kafka, plan.Notes
 	}
-	asking.Wait()
+	result.Nodes = peers.All(voters, func(v records.Voter) handback.Node {
+		patience := cluster.Timeout // it has just answered, and may have a large log to write
+		wasDown := func(n handback.Node) bool { return n.ID == v.ID && n.State == handback.Down }
+		if plan == nil {
+			patience = absence
+		} else if slices.ContainsFunc(plan.Nodes, wasDown) {
+			patience = 0
+		}
+		return awaitNode(ctx, cluster, v, patience)
+	})
 	finished := 0
 	for _, n := range result.Nodes {
 		switch n.State {
@@ -212,7 +199,7 @@ func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, pat
 	var n handback.Node
 	for start := time.Now(); ; {
 		attempt, cancel := context.WithTimeout(ctx, absence)
-		a, err := askNode(attempt, cluster, handback.Address(v), handback.State)
+		a, err := askNode(attempt, cluster, peers.AddrOf(v), handback.State)
 		cancel()
 		switch {
 		case errors.Is(err, errApache):

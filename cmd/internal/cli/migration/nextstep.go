@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/migration/agreement"
 )
 
@@ -82,7 +83,7 @@ func (r *progressReport) Text(w io.Writer) {
 		if c.Detail != "" {
 			runs += ": " + c.Detail
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", id, cli.Safe(c.Address), cli.Safe(runs))
+		fmt.Fprintf(table, "%s\t%s\t%s\n", id, escape.Text(c.Address), escape.Text(runs))
 	}
 	table.Flush()
 	if r.Active == "" {

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"sync"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 )
 
 // A voterProbe asks a controller for its leader. The error is errNoAnswer if the port accepts a
@@ -31,12 +31,7 @@ func probeWith(c *client.Client) voterProbe {
 // is set: that quorum would go on beside the new one.
 func (probe voterProbe) checkStopped(voters map[int32]string, force bool, screen io.Writer) error {
 	ids := slices.Sorted(maps.Keys(voters))
-	results := make([]error, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() { results[i] = probe(voters[id]) })
-	}
-	asking.Wait()
+	results := peers.All(ids, func(id int32) error { return probe(voters[id]) })
 	var running []int32
 	for i, id := range ids {
 		switch {

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -143,7 +144,7 @@ func (s *survey) ask(ctx context.Context, addr string) {
 	ctx, cancel := context.WithTimeout(ctx, min(statusPatience, s.cluster.Timeout))
 	defer cancel()
 	c := s.add(-1, addr)
-	standing, err := takeover.Ask(ctx, s.cluster, addr)
+	standing, err := takeover.Ask(ctx, s.cluster.Caller(), addr, false)
 	if err != nil {
 		c.Runs, c.Detail = agreement.Silent, err.Error()
 		s.askHandedBack(ctx, c)
@@ -175,7 +176,7 @@ func (s *survey) askHandedBack(ctx context.Context, c *controllerState) {
 	}
 	s.add(a.Self.ID, c.Address)
 	for _, v := range records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters {
-		s.add(v.ID, handback.Address(v))
+		s.add(v.ID, peers.AddrOf(v))
 	}
 	if c.Runs, c.Detail = agreement.HandedBack, ""; a.Self.State != handback.HandedBack {
 		c.Runs, c.Detail = agreement.HandingBack, strings.Join(a.Self.Problems, "; ")

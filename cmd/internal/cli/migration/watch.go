@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/wire"
 )
@@ -30,12 +31,7 @@ var errAllStopped = errors.New("no old controller answers any more")
 func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 	var order stopOrder
 	shown := ""
-	for began := time.Now(); ; {
-		select {
-		case <-time.After(watchInterval):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	for began := time.Now(); peers.Pause(ctx, watchInterval); {
 		p.mu.Lock()
 		q, live := p.known.Quorum, p.live
 		p.mu.Unlock()
@@ -60,6 +56,7 @@ func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 		}
 		p.mu.Unlock()
 	}
+	return ctx.Err()
 }
 
 func (p *preparation) nextStep(q wire.Quorum, found probedVoters) string {

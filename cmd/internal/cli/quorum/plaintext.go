@@ -4,10 +4,10 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/wire"
 )
@@ -19,12 +19,10 @@ const plaintextTimeout = time.Second
 func findPlaintext(ctx context.Context, q *client.Quorum) {
 	ctx, cancel := context.WithTimeout(ctx, plaintextTimeout)
 	defer cancel()
-	var asked sync.WaitGroup
+	accepts := peers.All(q.Members, func(m client.Member) *bool { return acceptsPlaintext(ctx, m.Endpoints) })
 	for i := range q.Members {
-		m := &q.Members[i]
-		asked.Go(func() { m.Plaintext = acceptsPlaintext(ctx, m.Endpoints) })
+		q.Members[i].Plaintext = accepts[i]
 	}
-	asked.Wait()
 }
 
 // acceptsPlaintext returns whether any endpoint accepts plain text, or nil if that is unknown.

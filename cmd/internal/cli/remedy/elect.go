@@ -13,6 +13,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
 	"yakt/controller/image"
 )
 
@@ -97,7 +98,7 @@ func (e *elections) Text(w io.Writer) {
 		names[outcome] = append(names[outcome], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(names)) {
-		fmt.Fprintf(w, "%s\n    %s\n", cli.Safe(outcome), cli.Safe(cli.List(names[outcome])))
+		fmt.Fprintf(w, "%s\n    %s\n", escape.Text(outcome), escape.Text(cli.List(names[outcome])))
 	}
 	if more := e.Elected + e.Failed - len(e.Partitions); more > 0 {
 		fmt.Fprintf(w, "Not listed: %s.\n", partitions(more))

@@ -3,7 +3,6 @@ package signpost
 import (
 	"context"
 	"log/slog"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/controller/access"
 )
@@ -39,15 +39,9 @@ type redirector struct {
 
 // run asks for the leader until ctx ends.
 func (f *redirector) run(ctx context.Context) {
-	tick := time.NewTicker(followInterval)
-	defer tick.Stop()
-	for {
+	f.update(ctx)
+	for peers.Pause(ctx, followInterval) {
 		f.update(ctx)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
 	}
 }
 
@@ -74,7 +68,7 @@ func (f *redirector) take(q *client.Quorum) {
 	if q.Epoch > f.epoch {
 		f.leader, f.epoch = q.Leader, q.Epoch
 		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
-			"address", net.JoinHostPort(leader.Endpoint.Host, strconv.Itoa(int(leader.Endpoint.Port))))
+			"address", peers.Addr(leader.Endpoint.Host, leader.Endpoint.Port))
 	}
 	f.report(q)
 }

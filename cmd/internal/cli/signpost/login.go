@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/wire"
 )
 
@@ -49,7 +49,7 @@ func newLoginRelay(to client.Client) *loginRelay {
 
 // forward sends a message of a login to the new controller, and returns its response.
 func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Request) (kmsg.Response, error) {
-	broker := net.JoinHostPort(from.Host, strconv.Itoa(int(from.Port)))
+	broker := peers.Addr(from.Host, from.Port)
 	if _, begins := req.(*kmsg.SASLHandshakeRequest); begins {
 		if err := r.open(ctx, broker); err != nil {
 			return nil, err

@@ -11,6 +11,8 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/peers"
 	"yakt/httpapi"
 )
 
@@ -70,7 +72,7 @@ type silence struct {
 }
 
 func (s silence) Text(w io.Writer) {
-	fmt.Fprintln(w, "NO ANSWER:", cli.Safe(strings.ReplaceAll(s.Summary, "\n", "; ")))
+	fmt.Fprintln(w, "NO ANSWER:", escape.Text(strings.ReplaceAll(s.Summary, "\n", "; ")))
 }
 
 // failed returns the result without an answer. People only need the error.
@@ -106,10 +108,10 @@ func (c *Status) wait(ctx context.Context, a *asker, r report, screen io.Writer)
 			reason = p.Error()
 		}
 		if reason != said {
-			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, cli.Safe(reason))
+			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, escape.Text(reason))
 			said = reason
 		}
-		if !pause(ctx) {
+		if !peers.Pause(ctx, pace) {
 			break
 		}
 		if next := askHealth(ctx, a); next.err == nil || !over(ctx) {
@@ -154,19 +156,9 @@ func (c *Status) watch(ctx context.Context, a *asker, w io.Writer) (err error) {
 			_, err = fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), &text)
 		}
 		last = r.gist()
-		pause(ctx)
+		peers.Pause(ctx, pace)
 	}
 	return noAnswer(err)
-}
-
-// pause waits before the next question, and reports whether ctx still runs.
-func pause(ctx context.Context) bool {
-	select {
-	case <-time.After(pace):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func (r report) Text(w io.Writer) {
@@ -221,5 +213,5 @@ func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
 
 // line writes one line. All its text may come from strangers.
 func line(w io.Writer, format string, args ...any) {
-	fmt.Fprintln(w, cli.Safe(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(w, escape.Text(fmt.Sprintf(format, args...)))
 }

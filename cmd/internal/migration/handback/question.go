@@ -2,26 +2,16 @@ package handback
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"strconv"
 	"strings"
-	"time"
 
-	"yakt/raftlog"
-	"yakt/raftlog/link"
+	"yakt/cmd/internal/peers"
 	"yakt/records"
-	"yakt/wire"
 )
 
-// Kind is the kind of all questions about a hand-back. A Question and its Answer are JSON.
-const Kind = 160
-
-// maxMessage limits a question or an answer.
-const maxMessage = 1 << 20
+// Kind is the kind of all questions about a hand-back.
+const Kind peers.Question[Question, Answer] = 160
 
 // A Question is what the caller wants.
 type Question string
@@ -95,32 +85,11 @@ const (
 // ErrOlder means that a node does not know the question.
 var ErrOlder = errors.New("its release cannot hand back, or it is stopping or still taking over")
 
-// Hello returns how a node introduces itself.
-func Hello(cluster string, node int32, directory string) link.Hello {
-	self := link.Hello{Cluster: cluster}
-	setText(&self.From, fmt.Sprintf("%d:%s", node, directory))
-	return self
-}
-
-// setText sets a string whose type belongs to a library of raftlog.
-func setText[T ~string](to *T, text string) { *to = T(text) }
-
-// Ask asks the node at the other end of a new connection. self is empty for a tool.
-func Ask(ctx context.Context, c net.Conn, self link.Hello, q Question) (a Answer, err error) {
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	if _, err := link.Greet(c, self); err != nil {
-		return a, err
-	}
-	if err = raftlog.BeginQuestion(c, Kind); err == nil {
-		err = json.NewEncoder(c).Encode(q)
-	}
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(c, maxMessage)).Decode(&a)
-	}
+// Ask asks the node at an address.
+func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
+	a, err := Kind.Ask(ctx, from, addr, q)
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return a, ctx.Err()
-	case wire.HungUp(err):
+	case errors.Is(err, peers.ErrUnknownQuestion):
 		return a, ErrOlder
 	case err == nil && a.Entry != nil && records.ParseHandBack(a.Entry) == nil:
 		return a, errors.New("the answer has a damaged entry")
@@ -128,28 +97,8 @@ func Ask(ctx context.Context, c net.Conn, self link.Hello, q Question) (a Answer
 	return a, err
 }
 
-// answerer returns a raftlog.Answerer that reads a Question, and writes the result of answer.
-func answerer(answer func(context.Context, Question, raftlog.Sender) Answer) raftlog.Answerer {
-	return func(ctx context.Context, c net.Conn, from raftlog.Sender) {
-		var q Question
-		if json.NewDecoder(io.LimitReader(c, 100)).Decode(&q) != nil {
-			return
-		}
-		a := answer(ctx, q, from)
-		if c.SetWriteDeadline(time.Now().Add(askTimeout)) == nil {
-			_ = json.NewEncoder(c).Encode(a) // the caller asks again
-		}
-	}
-}
-
-// Address returns the HOST:PORT at which the other controllers reach a voter.
-func Address(v records.Voter) string {
-	e, _ := v.Endpoint("", false)
-	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
-}
-
-// Endpoint returns the same address with the name of its listener.
+// Endpoint returns the address of a voter with the name of its listener.
 func Endpoint(v records.Voter) string {
 	e, _ := v.Endpoint("", false)
-	return fmt.Sprintf("%s://%s", e.Name, Address(v))
+	return fmt.Sprintf("%s://%s", e.Name, peers.AddrOf(v))
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/image"
@@ -23,12 +24,8 @@ import (
 	"yakt/records"
 )
 
-const (
-	// askTimeout limits a question to a peer.
-	askTimeout = 10 * time.Second
-	// dialTimeout keeps a machine that is down from using all the time of the command.
-	dialTimeout = 4 * time.Second
-)
+// dialTimeout keeps a machine that is down from using all the time of the command.
+const dialTimeout = 4 * time.Second
 
 // Member is the part of a running node in a hand-back.
 type Member struct {
@@ -69,7 +66,7 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 			return true
 		}
 		m.logger.Error("cannot hand back; retrying", "err", err)
-		if !pause(ctx, retryPause) {
+		if !peers.Pause(ctx, retryPause) {
 			return false
 		}
 	}
@@ -83,10 +80,10 @@ func (m *Member) own() *migrate.HandBack {
 }
 
 // Answerer answers the questions of Kind.
-func (m *Member) Answerer() raftlog.Answerer { return answerer(m.answer) }
+func (m *Member) Answerer() raftlog.Answerer { return Kind.Answerer(m.answer) }
 
-func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) Answer {
-	a := Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
+func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *Answer {
+	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
 	switch last := m.last.Load(); {
 	case last != nil:
 		a.Self.State, a.Entry = Unfinished, last.Entry()
@@ -100,7 +97,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) An
 	case q == check:
 		a.Self = m.check()
 	case q == Rehearse || q == Commit:
-		m.lead(ctx, q, &a)
+		m.lead(ctx, q, a)
 	default:
 		a.Refusal = fmt.Sprintf("node %d does not know the question %q; upgrade it", a.Self.ID, q)
 	}
@@ -115,7 +112,7 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 		leader, _ := m.controller.Leader()
 		for _, v := range log.Voters() {
 			if v.ID == leader && leader != a.Self.ID {
-				a.Leader = Address(v)
+				a.Leader = peers.AddrOf(v)
 			}
 		}
 		return
@@ -151,14 +148,15 @@ func apacheVoters(voters []records.Voter, img *image.Image) (all []records.Voter
 
 func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *image.Image) *Plan {
 	log := m.log.Load()
-	p := &Plan{Cluster: log.ClusterID(), Nodes: make([]Node, len(voters))}
+	p := &Plan{Cluster: log.ClusterID()}
 	var asking sync.WaitGroup
-	for i, v := range voters {
-		asking.Go(func() {
-			p.Nodes[i] = m.checkVoter(ctx, v, img)
-			p.Nodes[i].ID, p.Nodes[i].Endpoint = v.ID, Endpoint(v)
+	asking.Go(func() {
+		p.Nodes = peers.All(voters, func(v records.Voter) Node {
+			n := m.checkVoter(ctx, v, img)
+			n.ID, n.Endpoint = v.ID, Endpoint(v)
+			return n
 		})
-	}
+	})
 	var old []string
 	asking.Go(func() { old = m.findOldControllers(ctx) })
 	var err error
@@ -254,7 +252,7 @@ func (m *Member) checkVoter(ctx context.Context, v records.Voter, img *image.Ima
 	if v.ID == m.settings.NodeID {
 		return m.check()
 	}
-	a, err := m.ask(ctx, Address(v), check)
+	a, err := m.ask(ctx, peers.AddrOf(v), check)
 	switch {
 	case errors.Is(err, ErrOlder):
 		return notReady(fmt.Sprintf("%v; upgrade it", err))
@@ -283,25 +281,12 @@ func down(id int32, img *image.Image) Node {
 
 // ask asks a peer.
 func (m *Member) ask(ctx context.Context, addr string, q Question) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	dialing, stop := context.WithTimeout(ctx, dialTimeout)
 	defer stop()
-	c, err := m.security.Dial(dialing, addr)
-	if err != nil {
-		return Answer{}, err
-	}
-	defer c.Close()
+	dial := func(_ context.Context, addr string) (net.Conn, error) { return m.security.Dial(dialing, addr) }
 	log := m.log.Load()
-	return Ask(ctx, c, Hello(log.ClusterID(), m.settings.NodeID, log.DirectoryID().String()), q)
-}
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	self := peers.Hello(log.ClusterID(), m.settings.NodeID, log.DirectoryID().String())
+	return Ask(ctx, peers.Caller{Connect: peers.Dialing(dial), Hello: self}, addr, q)
 }

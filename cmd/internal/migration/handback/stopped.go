@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
@@ -73,7 +74,7 @@ func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 
 // Run finishes the hand-back. It returns when Apache's controller starts, or ctx ends.
 func (s *Stopped) Run(ctx context.Context) {
-	for tried := time.Now(); !s.ApacheHasRun() && pause(ctx, apachePause); {
+	for tried := time.Now(); !s.ApacheHasRun() && peers.Pause(ctx, apachePause); {
 		if !s.steps.Done && time.Since(tried) > retryPause {
 			s.finish()
 			tried = time.Now()
@@ -87,8 +88,8 @@ func (s *Stopped) Voters() []records.Voter { return s.last.Last.KRaftVoters().Vo
 // Answerer answers the questions of Kind. Call it before Run.
 func (s *Stopped) Answerer() raftlog.Answerer {
 	entry := s.steps.Entry
-	return answerer(func(context.Context, Question, raftlog.Sender) Answer {
-		return Answer{Self: *s.state.Load(), Entry: entry}
+	return Kind.Answerer(func(context.Context, Question, raftlog.Sender) *Answer {
+		return &Answer{Self: *s.state.Load(), Entry: entry}
 	})
 }
 

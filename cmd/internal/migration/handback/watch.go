@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
@@ -37,11 +38,11 @@ func (m *Member) watch(ctx context.Context) bool {
 	defer cancel()
 	var busy sync.Map // the addresses that are being asked
 	for {
-		peers := m.log.Load().MissedPeers(watchPause)
-		if len(peers) > 0 {
-			peers = append(peers, m.settings.ControllerAddrs()...) // those in the log may be old
+		addrs := m.log.Load().MissedPeers(watchPause)
+		if len(addrs) > 0 {
+			addrs = append(addrs, m.settings.ControllerAddrs()...) // those in the log may be old
 		}
-		for _, addr := range peers {
+		for _, addr := range addrs {
 			if _, is := busy.LoadOrStore(addr, true); !is {
 				asking.Go(func() {
 					defer busy.Delete(addr)
@@ -61,7 +62,7 @@ func (m *Member) watch(ctx context.Context) bool {
 
 // askPeer passes the last entry to Committed if a peer proves it, and it lists this node.
 func (m *Member) askPeer(ctx context.Context, addr string) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	var last *records.HandBack
 	if security.IsApache(ctx, addr, m.security.TLS) {
@@ -145,7 +146,7 @@ func (m *Member) runsOnHandedBackDirectory(ctx context.Context, addr string, epo
 			CandidateDirectoryID: migrate.ApacheDirectoryID(log.DirectoryID()),
 			VoterDirectoryID:     migrate.ApacheDirectoryID(peer.DirectoryID),
 		}}}}
-		resp, err := wire.Ask(ctx, conn, clientID, req)
+		resp, err := wire.Ask(ctx, conn, peers.ClientID, req)
 		r, _ := resp.(*kmsg.VoteResponse)
 		return err == nil && r.ErrorCode == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 &&
 			r.Topics[0].Partitions[0].ErrorCode == 0
@@ -177,7 +178,7 @@ func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int3
 	fetch.Topics = []kmsg.FetchRequestTopic{{
 		TopicID: records.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{partition},
 	}}
-	resp, err := wire.Ask(ctx, conn, clientID, fetch)
+	resp, err := wire.Ask(ctx, conn, peers.ClientID, fetch)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -189,7 +190,7 @@ func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int3
 		return 0, nil, errors.New("the response to Fetch does not have the metadata log")
 	}
 	epoch := fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch
-	if resp, err = wire.Ask(ctx, conn, clientID, client.NewDescribeQuorum()); err != nil {
+	if resp, err = wire.Ask(ctx, conn, peers.ClientID, client.NewDescribeQuorum()); err != nil {
 		return 0, nil, err
 	}
 	if q := new(client.Quorum); q.Fill(resp.(*kmsg.DescribeQuorumResponse)) == nil {
@@ -197,5 +198,3 @@ func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int3
 	}
 	return epoch, nil, nil
 }
-
-const clientID = "yakt-controller"

@@ -3,14 +3,11 @@ package rehearsal
 import (
 	"context"
 	"fmt"
-	"sync"
-	"time"
 
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 )
-
-// voterTimeout is how long a voter may take to answer the rehearsed connection.
-const voterTimeout = 10 * time.Second
 
 // checkVoters connects to each voter as YAKt's nodes will.
 func (r *Report) checkVoters(ctx context.Context) {
@@ -22,17 +19,15 @@ func (r *Report) checkVoters(ctx context.Context) {
 		r.problem("%v", err)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), voterTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
 	defer cancel()
 	voters := r.quorum.Voters()
-	failures := make([]error, len(voters))
-	var all sync.WaitGroup
-	for i, m := range voters {
-		if len(m.Endpoints) > 0 {
-			all.Go(func() { failures[i] = node.Rehearse(ctx, m.Address()) })
+	failures := peers.All(voters, func(m client.Member) error {
+		if len(m.Endpoints) == 0 {
+			return nil
 		}
-	}
-	all.Wait()
+		return node.Rehearse(ctx, m.Address())
+	})
 	for i, m := range voters {
 		switch {
 		case len(m.Endpoints) == 0:

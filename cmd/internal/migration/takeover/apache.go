@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 )
 
@@ -26,7 +27,7 @@ const rehearsalFolder = "yakt-rehearsal"
 
 // apache returns a client for the controllers that still run Apache Kafka.
 func (t *Takeover) apache(f facts) *client.Client {
-	c := &client.Client{Timeout: askTimeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
+	c := &client.Client{Timeout: peers.Timeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
 	for addr, s := range f.seen {
 		if s.Role == Apache {
 			c.Servers = append(c.Servers, addr)
@@ -39,12 +40,7 @@ func (t *Takeover) apache(f facts) *client.Client {
 // watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it once.
 func (t *Takeover) watchApache(ctx context.Context) {
 	var failed time.Time
-	for {
-		select {
-		case <-time.After(longestPause):
-		case <-ctx.Done():
-			return
-		}
+	for peers.Pause(ctx, longestPause) {
 		f := t.snapshot()
 		q, err := t.describeApache(ctx, f)
 		t.update(func(f *facts) {
@@ -72,7 +68,7 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 	if len(c.Servers) == 0 {
 		return nil, errNoApache
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	q, err := c.DescribeOnce(ctx)
 	switch {
@@ -145,7 +141,7 @@ func (t *Takeover) depose(ctx context.Context) {
 			{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node},
 		}}}
 		t.watching.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, askTimeout)
+			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 			defer cancel()
 			if _, err := c.Request(ctx, addr, req); err != nil {
 				t.logger.Debug("cannot call an election at Apache's controller", "address", addr, "err", err)

@@ -10,7 +10,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/security"
+	"yakt/cmd/internal/peers"
 	"yakt/raftlog/link"
 )
 
@@ -18,7 +18,6 @@ const (
 	// The pause between two questions to a controller is short after any change, and then grows.
 	shortestPause = 10 * time.Millisecond
 	longestPause  = 500 * time.Millisecond
-	askTimeout    = 10 * time.Second
 )
 
 // sighting is the last answer from an address, or why there was none.
@@ -113,10 +112,13 @@ func (t *Takeover) pollNow() {
 
 func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 	var told agreement.Note
+	self := peers.Caller{Connect: peers.Dialing(t.security.Dial), TLS: t.security.TLS, Hello: t.hello()}
 	for pause := shortestPause; ; pause = min(pause+pause/2, longestPause) {
 		before := t.snapshot()
 		var s sighting
-		standing, err := t.ask(ctx, addr, before.note.Note != told)
+		asking, cancel := context.WithTimeout(ctx, peers.Timeout)
+		standing, err := Ask(asking, self, addr, before.note.Note != told)
+		cancel()
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -142,20 +144,4 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 			return
 		}
 	}
-}
-
-// ask is Ask with the credentials of this node, which also check those of the other end.
-func (t *Takeover) ask(ctx context.Context, addr string, news bool) (Standing, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	if isApache, err := security.FindsApache(ctx, addr, t.security.TLS); isApache || err != nil {
-		return Standing{Role: Apache, NodeID: -1}, err
-	}
-	conn, err := t.security.Dial(ctx, addr)
-	if err != nil {
-		return Standing{}, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	return ask(conn, t.hello(), news)
 }

@@ -2,24 +2,16 @@ package takeover
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net"
+	"errors"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/raftlog"
-	"yakt/raftlog/link"
-	"yakt/wire"
 )
 
-// Question is the kind of question by which controllers and tools ask a node for its Standing. One
-// byte follows: 1 if the caller's own standing has changed. The answer is JSON.
-const Question = 200
-
-const maxAnswerBytes = 256 << 10
+// Question asks a node for its Standing. It is true if that of the caller has changed.
+const Question peers.Question[bool, Standing] = 200
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
@@ -51,49 +43,27 @@ type Standing struct {
 	Reason    agreement.Reason `json:"reason,omitempty"`
 }
 
-// Answer returns the answerer of Question. It calls changed, unless that is nil, if the caller has
-// news.
+// Answer returns the answerer of Question. It calls changed if the caller has news.
 func Answer(standing func() Standing, changed func()) raftlog.Answerer {
-	return func(_ context.Context, c net.Conn, from raftlog.Sender) {
-		var news [1]byte
-		if _, err := io.ReadFull(c, news[:]); err != nil || from.Unknown {
-			return
+	return Question.Answerer(func(_ context.Context, news bool, from raftlog.Sender) *Standing {
+		if from.Unknown {
+			return nil
 		}
-		if news[0] == 1 && changed != nil {
+		if news {
 			changed()
 		}
-		_ = json.NewEncoder(c).Encode(standing()) // the caller asks again
-	}
+		return new(standing())
+	})
 }
 
-func ask(c net.Conn, self link.Hello, news bool) (s Standing, err error) {
-	if _, err := link.Greet(c, self); err != nil {
-		return s, err
-	}
-	flag := []byte{0}
-	if news {
-		flag[0] = 1
-	}
-	if err = raftlog.BeginQuestion(c, Question); err == nil {
-		_, err = c.Write(flag)
-	}
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(c, maxAnswerBytes)).Decode(&s)
-	}
-	if wire.HungUp(err) {
-		return s, fmt.Errorf("it runs a release of YAKt without --take-over, or is stopping: %w", err)
-	}
-	return s, err
-}
-
-// Ask returns the standing of the controller at an address, for a tool.
-func Ask(ctx context.Context, c *client.Client, addr string) (s Standing, err error) {
-	if isApache, err := security.FindsApache(ctx, addr, c.TLS); isApache || err != nil {
+// Ask returns the standing of the controller at an address, which may be one of Apache's.
+func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Standing, error) {
+	if isApache, err := security.FindsApache(ctx, addr, from.TLS); isApache || err != nil {
 		return Standing{Role: Apache, NodeID: -1}, err
 	}
-	err = c.WithConnection(ctx, addr, func(conn net.Conn) error {
-		s, err = ask(conn, link.Hello{}, false)
-		return err
-	})
+	s, err := Question.Ask(ctx, from, addr, news)
+	if errors.Is(err, peers.ErrUnknownQuestion) {
+		err = errors.New("it runs a release of YAKt without --take-over, or is stopping")
+	}
 	return s, err
 }

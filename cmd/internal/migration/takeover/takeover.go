@@ -25,7 +25,7 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/access"
@@ -118,7 +118,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 		return t.result(nil), errors.Join(err, port.Close())
 	}
 	sender := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
-	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{Question: Answer(t.Standing, t.pollNow)})
+	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Standing, t.pollNow)})
 	defer link.Listen(port, nil, t.hello(), answers, sender, t.logger).Close()
 	if t.old != nil && t.snapshot().note.Phase != agreement.Done {
 		t.watching.Go(func() { t.watchApache(ctx) })
@@ -220,7 +220,7 @@ func (t *Takeover) result(quorum []string) Result {
 
 // hello introduces this node without a cluster, like any node with an empty data directory.
 func (t *Takeover) hello() link.Hello {
-	return handback.Hello("", t.settings.NodeID, records.ZeroUUID.String())
+	return peers.Hello("", t.settings.NodeID, records.ZeroUUID.String())
 }
 
 // update changes the facts, and wakes Run.

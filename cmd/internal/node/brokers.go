@@ -6,6 +6,11 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 )
 
 // brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
@@ -28,4 +33,12 @@ func probeBroker(ctx context.Context, addr string, done func(reached string, err
 		conn.Close()
 		done(conn.RemoteAddr().String(), nil)
 	}()
+}
+
+// askBroker sends a client's request to a PLAINTEXT listener of a broker, without any credentials
+// of this node.
+func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) error {
+	plain := func(ctx context.Context, addr string) (net.Conn, error) { return security.Connect(ctx, addr, nil) }
+	_, err := peers.Request(ctx, plain, addr, clientID, req)
+	return err
 }
