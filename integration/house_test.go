@@ -184,7 +184,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/node": {
 		"client", "config", "datadir", "history", "metrics", "security",
-		"migration/agreement", "migration/handback", "migration/takeover",
+		"migration/agreement", "migration/handback", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/client":     {"config", "config/source", "progress", "security"},
 	"cmd/internal/cli":        {},
@@ -194,27 +194,34 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/status": {"cli", "client", "config"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
-		"cli", "client", "config", "datadir", "progress", "security",
-		"migration/agreement", "migration/handback", "migration/rehearsal", "migration/takeover",
+		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/handback",
+		"migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "config", "datadir", "security"},
-	"cmd/internal/cli/signpost":   {"client", "config", "node", "security"},
 	"cmd/internal/cmdtest":        {"cli", "config", "datadir", "node", "security"},
 	"cmd/internal/cli/completion": {"cli"},
 	"cmd/internal/cli/probe":      {"cli", "config", "node"},
 	"cmd/yakt": {
 		"cli/events", "cli/remedy",
-		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "cli/signpost", "config", "datadir", "node",
+		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "config", "datadir", "node",
 		"cli/completion", "cli/probe", "cli/status", "version",
 	},
 
 	"cmd/internal/migration/agreement": {},
-	"cmd/internal/migration/handback":  {"client", "config", "security", "migration/agreement"},
+	"cmd/internal/migration/handback": {
+		"client", "config", "datadir", "progress", "security", "migration/agreement", "migration/oldcontrollers",
+	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security"},
+	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
+	"cmd/internal/migration/survey":    {"client", "config", "migration/agreement", "migration/handback", "migration/takeover"},
+	"cmd/internal/migration/byhand": {
+		"client", "config", "datadir", "progress", "security", "migration/oldcontrollers", "migration/takeover",
+	},
 	"cmd/internal/migration/takeover": {
 		"client", "config", "datadir", "progress", "security",
-		"migration/agreement", "migration/handback", "migration/rehearsal",
+		"migration/agreement", "migration/oldcontrollers", "migration/rehearsal",
 	},
+	"cmd/internal/migration/oldcontrollers": {"datadir", "security"},
 
 	".ci":                 {},
 	"integration":         {},

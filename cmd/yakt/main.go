@@ -24,7 +24,6 @@ import (
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/cli/remedy"
 	"yakt/cmd/internal/cli/settings"
-	"yakt/cmd/internal/cli/signpost"
 	"yakt/cmd/internal/cli/status"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/escape"
@@ -52,7 +51,7 @@ type commandLine struct {
 	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`
 	Migrate migration.Commands `cmd:"" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
 
-	Signpost signpost.Command `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
+	Signpost migration.Signpost `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
 
 	Probe      probe.Command      `cmd:"" help:"Check that the controller on this machine is ready."`
 	Completion completion.Command `cmd:"" help:"Print the script that completes yakt's command lines in a shell."`
@@ -124,7 +123,7 @@ func run(command reflect.Value) error {
 	switch c := command.Addr().Interface().(type) {
 	case *server:
 		return c.run()
-	case *signpost.Command:
+	case *migration.Signpost:
 		logger, stdout := newLogger(os.Stderr, "info", c.LogFormat), io.Writer(os.Stdout)
 		if c.LogFormat == jsonFormat {
 			stdout = logWriter{logger}

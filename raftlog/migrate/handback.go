@@ -17,9 +17,13 @@ import (
 
 const (
 	handBackNote = "handed-back.json"
-	takeOverNote = "take-over.json" // in Apache's directory
-	stageFolder  = ".yakt-back"     // in Apache's directory, until its entries have moved up
-	innerFolder  = "yakt"           // YAKt's files, if they were in Apache's directory itself
+	stageFolder  = ".yakt-back" // in Apache's directory, until its entries have moved up
+
+	// TakeOverNote is the note of --take-over in Apache's directory.
+	TakeOverNote = "take-over.json"
+	// InnerFolder has YAKt's files inside Apache's directory, which is the only place that is sure to
+	// be writable and on the same volume.
+	InnerFolder = "yakt"
 )
 
 // HandBack is the part of one node in the hand-back of a running quorum. It is stored as a note in
@@ -57,7 +61,7 @@ func newHandBack(fs vfs.FS, dataDir, apacheDir string, id store.Identity) *HandB
 		fs: fs, home: dataDir,
 	}
 	if apacheDir == "" || resolved(apacheDir) == resolved(dataDir) {
-		h.ApacheDir, h.InPlace, h.home = dataDir, true, fs.PathJoin(dataDir, innerFolder)
+		h.ApacheDir, h.InPlace, h.home = dataDir, true, fs.PathJoin(dataDir, InnerFolder)
 	}
 	return h
 }
@@ -76,7 +80,7 @@ func ReadHandBack(dataDir, apacheDir string) (*HandBack, error) {
 }
 
 func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
-	for _, home := range []string{dataDir, fs.PathJoin(dataDir, innerFolder)} {
+	for _, home := range []string{dataDir, fs.PathJoin(dataDir, InnerFolder)} {
 		h := &HandBack{fs: fs, home: home}
 		path := fs.PathJoin(home, handBackNote)
 		if _, err := fs.Stat(path); err != nil && (home != dataDir || isMissing(err)) {
@@ -300,7 +304,7 @@ func (h *HandBack) replaceLog(stage string, logIsStaged bool) error {
 	if err := store.ReplaceFile(fs, fs.PathJoin(dir, store.MetaFile), marker); err != nil {
 		return err
 	}
-	old := []string{takeOverNote, movedFile, store.SealedFile, markerPart}
+	old := []string{TakeOverNote, movedFile, store.SealedFile, markerPart}
 	if logIsStaged {
 		old = append(old, store.MetadataDir)
 	}

@@ -34,7 +34,7 @@ type layout struct {
 func (l *layout) prepare(t *testing.T) *vfs.MemFS {
 	t.Helper()
 	disk := after(t, newApache(t, ""), func(fs vfs.FS) error {
-		return errors.Join(moveIn(fs, "old", "yakt"), writeText(fs, "old/"+takeOverNote, "{}"),
+		return errors.Join(moveIn(fs, "old", "yakt"), writeText(fs, "old/"+TakeOverNote, "{}"),
 			writeText(fs, "yakt/security.json", "{}"), renamePath(fs, "yakt", l.data))
 	})
 	l.end(t, disk)
@@ -105,7 +105,7 @@ func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 		a.Voters == nil || len(a.Voters.Voters) != 3 || (a.Voters.Voters[0].DirectoryID == id.Directory) == l.missed {
 		t.Errorf("%s: Apache has %+v and %+v: %v, %v", at, id, a, err, idErr)
 	}
-	for _, name := range []string{takeOverNote, movedFile, store.DatabaseDir, "security.json"} {
+	for _, name := range []string{TakeOverNote, movedFile, store.DatabaseDir, "security.json"} {
 		if found, _ := store.Exists(fs, fs.PathJoin(l.apache, name)); found {
 			t.Errorf("%s: Apache's directory has %s", at, name)
 		}

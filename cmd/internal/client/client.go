@@ -49,19 +49,19 @@ type Client struct {
 	Login   *security.Login // nil: no SASL
 	Waiting io.Writer       // gets a line if Describe has to wait; may be nil
 
-	hasConfig bool
+	HasConfig bool   // there is a --command-config
 	own       string // the address in a controller's own file
 }
 
 // Client checks the flags and reads the file of --command-config.
 func (f Flags) Client() (*Client, error) {
-	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, hasConfig: f.CommandConfig != ""}
+	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
 	for _, addr := range c.Servers {
 		if _, _, err := config.SplitAddr(addr); err != nil {
 			return nil, fmt.Errorf("--server: %w", err)
 		}
 	}
-	if c.hasConfig {
+	if c.HasConfig {
 		if err := c.load(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
 			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
 		}
@@ -102,7 +102,7 @@ func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr str
 
 // hint adds the remedy to the error of a plain connection that the controller has closed.
 func (c *Client) hint(err error) error {
-	if !c.hasConfig && wire.HungUp(err) {
+	if !c.HasConfig && wire.HungUp(err) {
 		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
 			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
 	}

@@ -8,10 +8,6 @@ import (
 	"yakt/raftlog/migrate"
 )
 
-// ownFolder is the default data directory with --take-over, inside Apache's directory. That is the
-// only place which is sure to be writable and on the same volume.
-const ownFolder = "yakt"
-
 // useApacheDir notes the directory that the properties name. It runs before -d can replace it.
 func (s *Settings) useApacheDir(f Flags) error {
 	s.TakeOver, s.AcceptLoss = bool(f.TakeOver), bool(f.AcceptLoss)
@@ -27,7 +23,7 @@ func (s *Settings) useApacheDir(f Flags) error {
 	case migrate.BelongsToYakt(s.ApacheDir): // there is nothing to take over
 		s.DataDir = s.ApacheDir
 	default:
-		s.DataDir = filepath.Join(s.ApacheDir, ownFolder)
+		s.DataDir = filepath.Join(s.ApacheDir, migrate.InnerFolder)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (d dataDir) ofApache() bool {
 }
 
 func apacheDirError(dir string) error {
-	if exists(filepath.Join(dir, store.SealedFile)) && exists(filepath.Join(dir, TakeOverFile)) {
+	if exists(filepath.Join(dir, store.SealedFile)) && exists(filepath.Join(dir, migrate.TakeOverNote)) {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it; "+
 			"start this node with --take-over again", dir)
 	}

@@ -14,7 +14,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	r := registrar{controller: n.controller, log: n.log, request: registration, dial: n.security.Dial, logger: logger}
 	n.background.Go(func() { r.run(ctx) })
 	n.background.Go(func() { n.awaitHandBack(ctx) })
-	n.background.Go(func() { n.watchOldControllers(ctx) })
+	n.background.Go(func() { n.oldControllers.Run(ctx, s.DataDir, n.security.TLS, logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
 	n.background.Go(func() { n.security.WatchCertificates(ctx, logger) })
 	for _, l := range n.security.All() {

@@ -77,7 +77,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	f := httpapi.NodeFacts{
 		ID: n.controller.NodeID(), ClusterID: n.log.ClusterID(), NamedVoters: n.settings.NamedVoters(),
 		FreeBytes: n.log.Metrics().FreeBytes, DiskFull: n.log.Full(),
-		Certificates: n.security.Expiries(), OldControllers: n.runningOldControllers(),
+		Certificates: n.security.Expiries(), OldControllers: n.oldControllers.Found(),
 	}
 	if f.Active = n.controller.Active(); f.Active {
 		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()

@@ -17,7 +17,7 @@ func (n *Node) Metrics() metrics.Node {
 		ListenerName:   n.settings.ListenerName,
 		ListedVoters:   len(n.settings.Voters) > 0,
 		NamedVoters:    n.settings.NamedVoters(),
-		OldControllers: int64(len(n.runningOldControllers())),
+		OldControllers: int64(len(n.oldControllers.Found())),
 		LoggedErrors:   n.loggedErrors.Load(),
 		Certificates:   n.security.Expiries(),
 	}

@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
@@ -65,10 +66,10 @@ type Node struct {
 	handBack   *handback.Member
 	stopped    *handback.Stopped // only in Report
 
-	obstacle       atomic.Pointer[error]    // see starting
-	surveys        surveys                  // see facts
-	oldControllers atomic.Pointer[[]string] // see watchOldControllers
-	isolated       atomic.Bool              // see watchOtherClusters
+	obstacle       atomic.Pointer[error] // see starting
+	surveys        surveys               // see facts
+	oldControllers oldcontrollers.Watcher
+	isolated       atomic.Bool // see watchOtherClusters
 	loggedErrors   atomic.Uint64
 
 	background     sync.WaitGroup // see startBackground

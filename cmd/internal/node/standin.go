@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	"yakt/cmd/internal/config"
@@ -9,35 +10,29 @@ import (
 	"yakt/wire"
 )
 
-// A StandIn answers Kafka's protocol at the port of a controller, without a log, HTTP or a quorum.
-type StandIn struct {
-	// Addr is the address at which it listens.
-	Addr string
-
-	mux   *wire.Mux
-	kafka *wire.Server
-}
-
-// NewStandIn opens the first listener of the settings, with its TLS. SASL is left to the handler.
-func NewStandIn(s config.Settings, secure *security.Node, h wire.Handler, logger *slog.Logger) (*StandIn, error) {
+// StandIn answers Kafka's protocol at the first listener of the settings while run runs, without a
+// log, HTTP or a quorum. It has that listener's TLS, and leaves SASL to the handler.
+func StandIn(
+	ctx context.Context, s config.Settings, secure *security.Node, h wire.Handler, logger *slog.Logger,
+	run func(ctx context.Context, addr string),
+) error {
 	port, err := listen(s.Addr)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	secure.SASL = nil
 	mux := newMux(port, &s, secure, logger)
+	defer mux.Close()
 	mux.HTTP().Close() // the mux then closes all connections of these protocols
 	mux.Raft().Close()
-	return &StandIn{Addr: port.Addr().String(), mux: mux, kafka: newKafkaServer(s, h, logger)}, nil
-}
-
-// Serve answers requests until Close.
-func (s *StandIn) Serve() error { return s.kafka.Serve(s.mux.Kafka()) }
-
-// Close closes the port. Requests in progress have ShutdownTimeout to finish.
-func (s *StandIn) Close() error {
-	defer s.mux.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
+	kafka := newKafkaServer(s, h, logger)
+	serving, fail := context.WithCancelCause(ctx)
+	go func() { fail(kafka.Serve(mux.Kafka())) }()
+	run(serving, port.Addr().String())
+	if ctx.Err() == nil {
+		err = context.Cause(serving)
+	}
+	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
 	defer cancel()
-	return shutdownError("stop the Kafka server", s.kafka.Shutdown(ctx))
+	return errors.Join(err, shutdownError("stop the Kafka server", kafka.Shutdown(deadline)))
 }

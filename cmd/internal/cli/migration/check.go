@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 )
 
@@ -59,7 +60,7 @@ func checkServer(ctx context.Context, cluster *client.Client) error {
 	if len(cluster.Servers) != 1 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(statusPatience, cluster.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(peers.Timeout/2, cluster.Timeout))
 	defer cancel()
 	addr := cluster.Servers[0]
 	switch standing, err := takeover.Ask(ctx, cluster.Caller(), addr, false); {

@@ -1,30 +1,20 @@
 package migration
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/progress"
-	"yakt/controller/image"
+	"yakt/cmd/internal/migration/byhand"
 	"yakt/raftlog/migrate"
-	"yakt/wire"
 )
 
 // In writes a data directory that continues the log of an Apache controller. Without
 // --yes it only reports.
-//
-//	choose.go  chooses the log to continue
-//	follow.go  with --from, prepares the directory while the old controllers run
-//	watch.go   notices when they stop
-//	running.go without --from, notices those that still run
 type In struct {
 	Dir    string   `arg:"" optional:"" help:"The log directory of a stopped Apache controller, or else of a broker."`
 	Others []string `arg:"" optional:"" help:"Those of other controllers. The newest log counts, and all are sealed."`
@@ -38,53 +28,33 @@ type In struct {
 
 	client.Flags `set:"server_help=Follow these running controllers until they stop. Also --from."`
 	cli.Format
-
-	cluster *client.Client
-	probe   voterProbe // nil: that of the client
 }
 
 // Run implements cli.Command.
 func (c *In) Run(ctx context.Context, screen io.Writer) (result cli.Result, err error) {
-	if c.cluster, err = c.Client(); err != nil {
-		return nil, err
-	}
-	if c.probe == nil {
-		c.probe = probeWith(c.cluster)
-	}
-	if !c.Yes && !c.Undo && c.Server == "" { // it only reads
-		return c.move(ctx, screen)
-	}
-	err = migrate.Reserve(c.DataDir, func() error {
-		result, err = c.move(ctx, screen)
-		return err
-	})
-	return result, err
-}
-
-func (c *In) move(ctx context.Context, screen io.Writer) (result cli.Result, err error) {
+	cluster, err := c.Client()
 	switch {
-	case c.Dir == "" && (c.Server == "" || c.Undo):
+	case err != nil:
+		return nil, err
+	case c.Dir == "" && (len(cluster.Servers) == 0 || c.Undo):
 		return nil, errors.New("the log directory of the old controller is missing; add it after `migrate in`")
 	case c.NodeID != nil && *c.NodeID < 0:
 		return nil, errors.New("the id is negative; set -i to 0 or more")
-	case c.Undo:
-		err = datadir.StopFirst(migrate.Undo(c.dirs(), c.DataDir)) // unless the new side has ever led
-		result = startable{c.dirs(), "The old controller can start on %s again."}
-	case c.Server != "":
-		result, err = c.followAndMove(ctx, screen)
-	default:
-		err = migrate.CheckMove(c.dirs(), c.DataDir)
-		if err == nil || !c.Yes && errors.As(err, new(*migrate.MovedError)) { // the report tells of the seal
-			result, err = c.moveStopped(nil, screen)
+	}
+	in := &byhand.In{
+		Dirs: c.dirs(), DataDir: c.DataDir, NodeID: c.NodeID, Advertise: c.Advertise,
+		Yes: c.Yes, AcceptLoss: c.AcceptLoss, Cluster: cluster, Screen: screen,
+	}
+	if !c.Yes && !c.Undo && c.Server == "" { // it only reads
+		return c.move(ctx, in)
+	}
+	err = migrate.Reserve(c.DataDir, func() (err error) {
+		if result, err = c.move(ctx, in); err != nil || !c.Yes && !c.Undo {
+			return err
 		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	if !c.Yes && !c.Undo {
-		return result, nil
-	}
-	return result, migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
+		return migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
+	})
+	return result, err
 }
 
 func (c *In) dirs() []string {
@@ -94,150 +64,77 @@ func (c *In) dirs() []string {
 	return append([]string{c.Dir}, c.Others...)
 }
 
-// followAndMove reports mistakes while the old controllers still run. Then it waits for their stop.
-func (c *In) followAndMove(ctx context.Context, screen io.Writer) (_ cli.Result, err error) {
-	p := &preparation{RunningCopy: client.NewCopy(migrate.CopyBeside(c.DataDir), screen), cmd: c, screen: screen}
-	var readable []string
-	for _, dir := range c.dirs() {
-		id, _, err := migrate.ReadIdentity(dir)
-		err = cmp.Or(err, migrate.CheckApache(dir))
-		if err != nil && !c.AcceptLoss {
-			return nil, fmt.Errorf("%w\nif it is lost, acknowledged changes may be missing; then add --accept-loss",
-				err)
+func (c *In) move(ctx context.Context, in *byhand.In) (cli.Result, error) {
+	if c.Undo { // unless the new side has ever led
+		if err := migrate.Undo(in.Dirs, c.DataDir); err != nil {
+			return nil, datadir.StopFirst(err)
 		}
-		if err == nil {
-			readable, p.named = append(readable, dir), append(p.named, id.Node)
-			p.cluster, c.NodeID = id.Cluster, cmp.Or(c.NodeID, &id.Node)
-		}
+		return startable{in.Dirs, "The old controller can start on %s again."}, nil
 	}
-	if err := migrate.CheckMove(readable, c.DataDir); err != nil {
-		return nil, err
-	}
-	for _, dir := range readable {
-		if err := migrate.CheckSeal(dir); err != nil {
-			return nil, err
-		}
-	}
-	defer func() { err = errors.Join(err, p.close()) }()
-	if err := p.follow(ctx); err != nil {
-		return nil, err
-	}
-	if !c.Yes && p.live {
-		return prepared{p.Dir, p.known.Committed}, nil
-	}
-	if err := c.completeFrom(p.known.Quorum); err != nil {
-		return nil, err
-	}
-	return c.moveStopped(p, screen)
-}
-
-// moveStopped continues the newest log of stopped controllers. Without --from, p is nil.
-func (c *In) moveStopped(p *preparation, screen io.Writer) (_ cli.Result, err error) {
-	logs, err := c.openOld(screen)
-	defer func() { err = errors.Join(err, logs.close()) }()
+	o, err := in.Run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var old *migrate.Apache
-	var lossy bool
-	var doubt error
-	if p != nil {
-		old, lossy, err = p.choose(logs)
-	} else {
-		old, err = logs.newest(), c.complete(logs[0])
-		lossy, doubt = old.Follows() || c.AcceptLoss, logs.doubt()
+	if o.Copy != "" {
+		return prepared{o.Copy, o.Committed}, nil
 	}
-	if err != nil {
-		return nil, err
+	done := continued{c.DataDir, *in.NodeID, in.Advertise, nil, o.Lossy, o.Warning, o.Logs}
+	compared := comparison{others: "brokers"}
+	for _, old := range o.Logs {
+		done.Sealed, compared.Logs = append(done.Sealed, old.Dir()), append(compared.Logs, byhand.EndOf(old))
+		if !old.Follows() {
+			compared.others = "controllers"
+		}
 	}
 	if !c.Yes {
-		return logs.comparison(), nil
-	}
-	img, err := p.addRest(old)
-	if err != nil {
-		return nil, err
-	}
-	if img == nil {
-		if img, err = datadir.CheckLog(old, progress.New(screen)); err != nil {
-			return nil, err
-		}
-	}
-	if p == nil {
-		if err := c.probe.checkStopped(datadir.VoterAddresses(img, old.VoterIDs()), c.AcceptLoss, screen); err != nil {
-			return nil, err
-		}
-	}
-	// A single voter commits each record at once. A broker with more of them shows that the directory
-	// is an old copy.
-	alone := len(old.VoterIDs()) == 1
-	old.Complete = doubt == nil && !lossy && !alone
-	old.Replaces(logs)
-	if err := c.write(old, img, lossy, progress.New(screen)); err != nil {
-		return nil, err
-	}
-	done := continued{DataDir: c.DataDir, NodeID: *c.NodeID, Addr: c.Advertise, Lossy: lossy, logs: logs}
-	for _, old := range logs {
-		done.Sealed = append(done.Sealed, old.Dir())
-	}
-	switch {
-	case lossy:
-	case doubt != nil:
-		done.Warning = fmt.Sprintf(unprovenIn, doubt)
-	case alone:
-		done.Warning = fmt.Sprintf(
-			"If %s is an older copy of the controller's directory, repeat this command with --undo.\n", old.Dir())
+		return compared, nil
 	}
 	return done, nil
 }
 
-const unprovenIn = `
-Warning: this log is not proven complete, because %v.
-Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
-After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
-"After a migration from the wrong directory" in docs/migration-by-hand.md.
-`
-
-// complete takes the id and the address of the old controller, unless the flags have others.
-func (c *In) complete(old *migrate.Apache) error {
-	if c.NodeID == nil && old.Follows() {
-		return fmt.Errorf("node %d is not a controller, so %s is the copy of a broker; "+
-			"choose an id for the new controller with -i", old.Node, c.Dir)
-	}
-	c.NodeID = cmp.Or(c.NodeID, &old.Node)
-	addr, _ := old.Voters.Address(old.Node)
-	return c.completeAddress(addr)
+// prepared is the result of In while the old controllers run, without --yes.
+type prepared struct {
+	Copy string `json:"copy"`
+	End  int64  `json:"endOffset"`
 }
 
-// completeFrom is complete for a running quorum. Without a directory, the node replaces the leader.
-func (c *In) completeFrom(q wire.Quorum) error {
-	c.NodeID = cmp.Or(c.NodeID, &q.Leader)
-	return c.completeAddress(q.Voters[*c.NodeID])
+func (p prepared) Text(w io.Writer) {
+	fmt.Fprintf(w, "%s has the log up to offset %d. Nothing else has changed.\n"+
+		"With --yes, the command keeps following, and tells you when to stop the controllers.\n", p.Copy, p.End)
 }
 
-func (c *In) completeAddress(old string) error {
-	c.Advertise = cmp.Or(c.Advertise, old)
-	if c.Advertise == "" {
-		return errors.New("the log has no address of this controller; add it with -a, as brokers know it")
-	}
-	_, _, err := config.SplitAddr(c.Advertise)
-	return err
+// continued is the result of In with --yes.
+type continued struct {
+	DataDir string   `json:"dataDir"`
+	NodeID  int32    `json:"nodeId"`
+	Addr    string   `json:"address"`
+	Sealed  []string `json:"sealed"`
+	Lossy   bool     `json:"mayLackChanges"`
+	Warning string   `json:"warning"`
+
+	logs []*migrate.Apache
 }
 
-// write writes the new directory, and seals the old ones. img is the state at the end of the log.
-func (c *In) write(old *migrate.Apache, img *image.Image, lossy bool, steps *progress.Reporter) error {
-	if err := datadir.CheckNoBroker(img, *c.NodeID); err != nil {
-		return err
+func (c continued) Text(w io.Writer) {
+	fmt.Fprintf(w, "\n%s continues the log", c.DataDir)
+	for _, old := range c.logs {
+		fmt.Fprintf(w, ", and %s is sealed", old.Dir())
 	}
-	copied := func(offset int64) { steps.Offset("copied", offset, old.End) }
-	first := img.AfterMigration(time.Now())
-	if lossy {
-		first = img.AfterLoss(first.Time)
+	fmt.Fprintf(w, `.
+FILE is the properties file of the old controller. Start the node now:
+  yakt server -i %d -a %s -d %s --config FILE
+On each of the other controllers:
+  yakt migrate seal OLD-DIR
+  yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
+`, c.NodeID, c.Addr, c.DataDir)
+	for _, old := range c.logs {
+		if old.Follows() {
+			fmt.Fprintf(w, "Once the node runs, let the broker start again:\n  yakt migrate seal %s --undo\n",
+				old.Dir())
+		}
 	}
-	if err := old.Restore(c.DataDir, *c.NodeID, c.Advertise, first, copied); err != nil {
-		return err
+	if c.Lossy {
+		fmt.Fprintln(w, "`yakt quorum status` then names each broker that knows newer records.")
 	}
-	if err := datadir.NoteMigration(migrate.Unfinished(c.DataDir), img, *c.NodeID); err != nil {
-		return err
-	}
-	return old.Finish(c.DataDir)
+	fmt.Fprint(w, c.Warning)
 }

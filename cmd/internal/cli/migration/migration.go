@@ -1,11 +1,13 @@
 // Package migration has the commands that migrate a cluster between Apache's controllers and YAKt.
-// docs/migration.md leads to the procedures, and package raftlog/migrate does the work on disk.
+// docs/migration.md leads to the procedures, and the packages in cmd/internal/migration do the work.
 package migration
 
 import (
 	"fmt"
 	"io"
 	"strings"
+
+	"yakt/cmd/internal/migration/byhand"
 )
 
 // Commands groups them below `yakt migrate`.
@@ -20,21 +22,9 @@ type Commands struct {
 
 // comparison is the result of In and Out without --yes.
 type comparison struct {
-	Logs []logEnd `json:"logs"`
+	Logs []byhand.LogEnd `json:"logs"`
 
 	others string // the kind of nodes to compare with
-}
-
-// logEnd decides which of several logs is the newest.
-type logEnd struct {
-	NodeID  int32  `json:"nodeId"`
-	Cluster string `json:"clusterId"`
-	Epoch   int32  `json:"epoch"`
-	End     int64  `json:"endOffset"`
-}
-
-func (l logEnd) String() string {
-	return fmt.Sprintf("node %d of cluster %s: epoch %d, end %d", l.NodeID, l.Cluster, l.Epoch, l.End)
 }
 
 // Text leaves out the logs, because the command has shown each one when it had read it.

@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/byhand"
 	"yakt/cmd/internal/progress"
 	"yakt/raftlog/migrate"
 )
@@ -58,7 +59,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		return c.report(screen)
 	}
 	steps := progress.New(screen)
-	warning, err := c.inspect(steps, screen)
+	warning, err := byhand.CheckOut(c.Dir, c.AcceptLoss, screen)
 	if err != nil {
 		return nil, err
 	}
@@ -87,62 +88,14 @@ func (h handedBack) Text(w io.Writer) {
 		h.Sealed, strings.Join(h.Folders, "\n  "), h.Warning)
 }
 
-// Apache's controllers let no broker wait, so these warnings are the last guard.
-const (
-	unprovenOut = `
-Warning: this log is not proven complete, because the nodes %v may have a newer one. Apache's controllers halt
-each broker that knows records which it lacks. Compare epoch and end on those nodes before you start Apache's
-controllers. If theirs is newer, repeat this command with --undo.
-`
-	continuedOut = `
-Warning: this log is not proven complete, because it continues an older one at offset %d. Apache's controllers
-halt each broker that knows more of that one. If "yakt quorum status" has named such a broker, repeat this
-command with --undo, and see "Brokers that know lost records" in docs/operations.md.
-`
-)
-
-// inspect refuses a node whose quorum still runs. It returns a warning unless the log is proven
-// complete.
-func (c *Out) inspect(steps *progress.Reporter, screen io.Writer) (warning string, err error) {
-	s, err := datadir.OpenStopped(c.Dir)
-	if err != nil { // migrate.Out explains it, or continues an attempt that has sealed the directory
-		return fmt.Sprintf(unprovenOut, "of this quorum"), nil
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	if !s.Alone() {
-		voters, others := map[int32]string{}, []int32{}
-		for _, m := range s.Members() {
-			if m.Voter {
-				voters[m.NodeID] = m.Addr
-			}
-			if m != s.Self() {
-				others = append(others, m.NodeID)
-			}
-		}
-		return fmt.Sprintf(unprovenOut, others), probeWith(new(client.Client)).checkStopped(voters, c.AcceptLoss,
-			screen)
-	}
-	img, err := datadir.ReplayLog(s, steps)
-	if err != nil {
-		return "", err
-	}
-	for place := img.ContinuationAfter(0); place != nil; place = img.ContinuationAfter(place.Epoch) {
-		warning = ""
-		if place.Proven == 0 {
-			warning = fmt.Sprintf(continuedOut, place.Offset)
-		}
-	}
-	return warning, nil
-}
-
 func (c *Out) report(screen io.Writer) (cli.Result, error) {
 	s, err := datadir.OpenStopped(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	end := logEnd{s.Self().NodeID, s.ClusterID(), s.Epoch(), s.EndOffset()}
+	end := byhand.LogEnd{NodeID: s.Self().NodeID, Cluster: s.ClusterID(), Epoch: s.Epoch(), End: s.EndOffset()}
 	fmt.Fprintln(screen, end)
-	return comparison{[]logEnd{end}, "controllers"}, s.Close()
+	return comparison{[]byhand.LogEnd{end}, "controllers"}, s.Close()
 }
 
 // parseControllers reads a list such as 1@10.0.0.1:9093,2@10.0.0.2:9093.

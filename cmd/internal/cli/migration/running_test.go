@@ -2,73 +2,69 @@ package migration
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"net"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/migration/byhand"
+	"yakt/integration/harness"
 )
 
 // TestMigrationSaysWhatIsNotProven writes three directories for Apache, and continues their log with
 // more or less knowledge of the others.
 func TestMigrationSaysWhatIsNotProven(t *testing.T) {
-	work := t.TempDir()
-	out := &Out{
-		Dir: cmdtest.StoppedWithSnapshots(t).Dir, To: filepath.Join(work, "out"), ListenerName: "CONTROLLER", Yes: true,
-		Controllers: "1@c1.example:9093,2@c2.example:9093,3@c3.example:9093",
+	n, runs := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, n)
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	var printed bytes.Buffer
-	if err := cmdtest.Execute(t, out, &printed); err != nil || strings.Contains(printed.String(), "Warning") {
-		t.Fatalf("the log of the only voter: %v\n%s", err, &printed)
-	}
-	second := []string{filepath.Join(out.To, "2")}
+	defer port.Close()
+	silent, stopped := port.Addr().String(), harness.FreeAddr(t)
 	for _, tc := range []struct {
-		others   []string
-		answers  map[string]error // of the controllers that accept connections
-		warnings []string
-		refusal  string
+		second, third string // the addresses of those controllers
+		hasSecond     bool   // the command has its directory
+		want          string
 	}{
-		{others: second},
-		{warnings: []string{"not proven complete, because the controllers [2 3] may have a newer log"}},
-		{others: second, answers: map[string]error{"c3": nil},
-			warnings: []string{"controller 3 still runs at c3.example"}},
-		{others: second, answers: map[string]error{"c3": errNoAnswer}, warnings: []string{"c3.example:9093 accepts"}},
-		{answers: map[string]error{"c2": nil, "c3": nil}, refusal: "the controllers [2 3] still run"},
+		{stopped, stopped, true, ""},
+		{stopped, stopped, false, "not proven complete, because the controllers [2 3] may have a newer log"},
+		{stopped, runs, true, "Warning: controller 3 still runs at " + runs},
+		{stopped, silent, true, "Warning: " + silent + " accepts"},
+		{runs, runs, false, "the controllers [2 3] still run"},
 	} {
-		in := &In{
-			Dir: filepath.Join(out.To, "1"), Others: tc.others, DataDir: filepath.Join(work, "new"), Yes: true,
+		work, dir := t.TempDir(), t.TempDir()
+		only, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
+		cmdtest.StopNode(t, only)
+		out := &Out{
+			Dir: dir, To: filepath.Join(work, "out"), ListenerName: "CONTROLLER", Yes: true,
+			Controllers: fmt.Sprintf("1@%s,2@%s,3@%s", stopped, tc.second, tc.third),
 		}
-		in.probe = func(addr string) error {
-			if err, runs := tc.answers[addr[:2]]; runs {
-				return err
-			}
-			return syscall.ECONNREFUSED
+		var printed bytes.Buffer
+		if err := cmdtest.Execute(t, out, &printed); err != nil || strings.Contains(printed.String(), "Warning") {
+			t.Fatalf("the log of the only voter: %v\n%s", err, &printed)
 		}
-		printed.Reset()
+		in := &In{Dir: filepath.Join(out.To, "1"), DataDir: filepath.Join(work, "new"), Yes: true}
+		if tc.hasSecond {
+			in.Others = []string{filepath.Join(out.To, "2")}
+		}
 		err := cmdtest.Execute(t, in, &printed)
-		if tc.refusal != "" {
-			cmdtest.CheckRefused(t, err, tc.refusal)
+		if tc.second == runs {
+			cmdtest.CheckRefused(t, err, tc.want)
 			continue
 		}
-		if err != nil || strings.Count(printed.String(), "Warning") != len(tc.warnings) {
-			t.Fatalf("%+v: %v\n%s", tc, err, &printed)
-		}
-		for _, warning := range tc.warnings {
-			if !strings.Contains(printed.String(), warning) {
-				t.Errorf("no warning with %q:\n%s", warning, &printed)
-			}
+		page := printed.String()
+		if err != nil || strings.Count(page, "Warning") != min(len(tc.want), 1) || !strings.Contains(page, tc.want) {
+			t.Fatalf("%+v: %v\n%s", tc, err, page)
 		}
 
 		// The new log stores the fact, and the way back repeats it.
-		warning, err := (&Out{Dir: in.DataDir}).inspect(nil, io.Discard)
-		if err != nil || strings.Contains(warning, "not proven complete") != (tc.others == nil) {
+		warning, err := byhand.CheckOut(in.DataDir, false, io.Discard)
+		if err != nil || strings.Contains(warning, "not proven complete") == tc.hasSecond {
 			t.Errorf("%+v: the way back: %q, %v", tc, warning, err)
-		}
-		in.Yes, in.Undo = false, true
-		if err := cmdtest.Execute(t, in, io.Discard); err != nil {
-			t.Fatal(err)
 		}
 	}
 }

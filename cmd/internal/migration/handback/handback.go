@@ -1,6 +1,7 @@
 // Package handback hands a running quorum back to Apache's controllers.
 //
 //	question.go  what the command and the nodes ask each other
+//	command.go   the command: it finds the leader, and waits for each node
 //	running.go   a node with a log: it rehearses, and the leader commits the last entry
 //	check.go     the rehearsal on one node; release.go finds the oldest Kafka that reads the log
 //	watch.go     a node without a leader asks its peers whether it has missed that entry

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
@@ -158,7 +159,7 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 		})
 	})
 	var old []string
-	asking.Go(func() { old = m.findOldControllers(ctx) })
+	asking.Go(func() { old = oldcontrollers.Running(ctx, m.settings.ControllerAddrs(), m.security.TLS) })
 	var err error
 	if p.Kafka, err = oldestKafka(log, img); err != nil {
 		p.Problems = append(p.Problems, "cannot read the log: "+err.Error())
@@ -179,23 +180,6 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 	m.checkBrokers(p, img)
 	checkShared(p)
 	return p
-}
-
-// findOldControllers returns the addresses in the settings at which Apache's controllers still run.
-func (m *Member) findOldControllers(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	addrs := m.settings.ControllerAddrs()
-	var asking sync.WaitGroup
-	for i, addr := range addrs {
-		asking.Go(func() {
-			if !security.IsApache(ctx, addr, m.security.TLS) {
-				addrs[i] = ""
-			}
-		})
-	}
-	asking.Wait()
-	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == "" })
 }
 
 // checkOldControllers looks at the controllers that were never replaced. No node that hands back

@@ -8,6 +8,7 @@ import (
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/raftlog/migrate"
 )
 
@@ -45,7 +46,7 @@ func (t *Takeover) write(won *note) error {
 	}
 	won.NewEpoch = first.Epoch(won.Epoch)
 	won.Continued = agreement.Place{LastEpoch: old.LastEpoch, End: old.End, Epoch: won.NewEpoch}
-	return datadir.NoteMigration(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
+	return oldcontrollers.Note(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
 }
 
 // publish gives the data directory its name.

@@ -11,13 +11,14 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 	"yakt/records"
 )
 
-// note is the file datadir.TakeOverFile in Apache's directory. It is written before the seal, and
+// note is the file migrate.TakeOverNote in Apache's directory. It is written before the seal, and
 // counts only while the directory is sealed.
 type note struct {
 	agreement.Note
@@ -30,7 +31,7 @@ type note struct {
 	Continued agreement.Place `json:"continued,omitzero"`
 }
 
-func notePath(dir string) string { return filepath.Join(dir, datadir.TakeOverFile) }
+func notePath(dir string) string { return filepath.Join(dir, migrate.TakeOverNote) }
 
 // readNote returns the note of Apache's directory, and its identity unless it has none. A directory
 // that another command has sealed has left the agreement.
@@ -48,7 +49,7 @@ func readNote(dir string) (n note, id *store.Identity, err error) {
 		return n, nil, err
 	case !isSealed:
 		n.Phase = agreement.Open
-	case !exists(dir, datadir.TakeOverFile):
+	case !exists(dir, migrate.TakeOverNote):
 		n.Phase = agreement.Done
 	default:
 		err = migrate.ReadNote(notePath(dir), &n)
@@ -95,7 +96,7 @@ func logOf(old *migrate.Apache) agreement.Log {
 
 // describe returns the log of a directory, with the addresses of its voters.
 func describe(old *migrate.Apache, img *image.Image, s config.Settings) agreement.Log {
-	l, addresses := logOf(old), datadir.VoterAddresses(img, old.VoterIDs())
+	l, addresses := logOf(old), oldcontrollers.VoterAddresses(img, old.VoterIDs())
 	for i := range l.Voters {
 		v := &l.Voters[i]
 		v.Address = addresses[v.ID]
@@ -119,7 +120,7 @@ func Unrelated(a, b *migrate.Apache) bool {
 func GiveBack(dir string) error {
 	return migrate.UnsealIf(dir, func() error {
 		n, id, err := readNote(dir)
-		if err != nil || id == nil || !exists(dir, datadir.TakeOverFile) {
+		if err != nil || id == nil || !exists(dir, migrate.TakeOverNote) {
 			return err
 		}
 		hatch := "Only if no YAKt node has ever served this cluster, and none will start again, delete " +
@@ -134,5 +135,5 @@ func GiveBack(dir string) error {
 				n.Vote.Node, hatch)
 		}
 		return nil
-	}, datadir.TakeOverFile)
+	}, migrate.TakeOverNote)
 }

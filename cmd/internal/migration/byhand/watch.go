@@ -1,4 +1,4 @@
-package migration
+package byhand
 
 import (
 	"context"
@@ -35,9 +35,9 @@ func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 		p.mu.Lock()
 		q, live := p.known.Quorum, p.live
 		p.mu.Unlock()
-		if !live && time.Since(began) > p.cmd.Timeout {
+		if !live && time.Since(began) > p.cmd.Cluster.Timeout {
 			return fmt.Errorf("no leader has answered for %v; start a majority of the old controllers, "+
-				"or stop all of them", p.cmd.Timeout)
+				"or stop all of them", p.cmd.Cluster.Timeout)
 		}
 		if !live {
 			continue
@@ -52,7 +52,7 @@ func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 		p.known.LeaderLast = order.leaderLast && p.known.Epoch == q.Epoch
 		if p.ready && (shown != "" || found.confirmed) && step != shown {
 			shown = step
-			fmt.Fprintln(p.screen, step)
+			fmt.Fprintln(p.cmd.Screen, step)
 		}
 		p.mu.Unlock()
 	}

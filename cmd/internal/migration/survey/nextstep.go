@@ -1,14 +1,10 @@
-package migration
+package survey
 
 import (
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
-	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/migration/agreement"
 )
 
@@ -43,8 +39,8 @@ var steps = map[agreement.Action]string{
 
 const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/migration-by-hand.md.`
 
-// next returns the next step, and whether the migration to YAKt is complete.
-func (r *progressReport) next() (step string, complete bool) {
+// NextStep returns the next step, and whether the migration to YAKt is complete.
+func (r *Report) NextStep() (step string, complete bool) {
 	var all []agreement.Controller
 	for _, c := range r.Controllers {
 		c.seen.Node, c.seen.Runs, c.seen.Leads, c.seen.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
@@ -65,39 +61,6 @@ func (r *progressReport) next() (step string, complete bool) {
 	return "Nothing. The migration to YAKt is complete.", true
 }
 
-// Text implements cli.Result.
-func (r *progressReport) Text(w io.Writer) {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS")
-	for _, c := range r.Controllers {
-		id, runs := "?", string(c.Runs)
-		if c.NodeID >= 0 {
-			id = strconv.Itoa(int(c.NodeID))
-		}
-		if c.Leads {
-			runs += ", active"
-		}
-		if r.Active == c.Runs && !c.Votes {
-			runs += ", does not vote"
-		}
-		if c.Detail != "" {
-			runs += ": " + c.Detail
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", id, escape.Text(c.Address), escape.Text(runs))
-	}
-	table.Flush()
-	if r.Active == "" {
-		fmt.Fprintln(w, "\nNo controller is active, so topics and configs cannot change.")
-	} else {
-		fmt.Fprintf(w, "\nBrokers that follow %s: %s\n", r.Active, idList(r.Followed))
-	}
-	fmt.Fprintf(w, "Next: %s\n", r.Next)
-}
-
 func idList(ids []int32) string {
-	var names []string
-	for _, id := range ids {
-		names = append(names, strconv.Itoa(int(id)))
-	}
-	return cli.List(names)
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
 }

@@ -1,4 +1,4 @@
-package migration
+package byhand
 
 import (
 	"cmp"
@@ -45,8 +45,8 @@ func (logs oldLogs) unread(voters []int32) []int32 {
 	return unread
 }
 
-// doubt returns nil if the directories alone prove that the newest log has every acknowledged change.
-func (logs oldLogs) doubt() error {
+// unproven returns nil if the directories alone prove that the newest log has every acknowledged change.
+func (logs oldLogs) unproven() error {
 	voters := logs.newest().VoterIDs()
 	if len(voters) == 0 {
 		return errors.New("the log does not name the other controllers, which may have a newer one")
@@ -59,25 +59,25 @@ func (logs oldLogs) doubt() error {
 
 // openOld opens the directories and prints where their logs end. The caller closes them, also after
 // an error. With --from, it waits for processes that are ending, and skips unreadable directories.
-func (c *In) openOld(screen io.Writer) (logs oldLogs, err error) {
-	steps := progress.New(screen)
-	deadline := time.Now().Add(c.Timeout)
-	for _, dir := range c.dirs() {
+func (c *In) openOld() (logs oldLogs, err error) {
+	steps := progress.New(c.Screen)
+	deadline := time.Now().Add(c.Cluster.Timeout)
+	for _, dir := range c.Dirs {
 		old, err := datadir.OpenApache(dir, steps)
-		for c.Server != "" && errors.Is(err, raftlog.ErrInUse) && time.Now().Before(deadline) {
+		for c.follows() && errors.Is(err, raftlog.ErrInUse) && time.Now().Before(deadline) {
 			steps.Show("waiting until the process in %s has ended", dir)
 			<-time.After(watchInterval)
 			old, err = datadir.OpenApache(dir, steps)
 		}
-		if err != nil && c.Server != "" && !errors.Is(err, raftlog.ErrInUse) {
-			fmt.Fprintf(screen, "cannot read %s, so it will not be sealed: %v\n", dir, err)
+		if err != nil && c.follows() && !errors.Is(err, raftlog.ErrInUse) {
+			fmt.Fprintf(c.Screen, "cannot read %s, so it will not be sealed: %v\n", dir, err)
 			continue
 		}
 		if err != nil {
 			return logs, err
 		}
 		logs = append(logs, old)
-		describeApache(old, screen)
+		describeApache(old, c.Screen)
 		if old.Cluster != logs[0].Cluster {
 			return logs, fmt.Errorf("%s and %s belong to two clusters; name only one of them", logs[0].Dir(), dir)
 		}
@@ -89,21 +89,8 @@ func (c *In) openOld(screen io.Writer) (logs oldLogs, err error) {
 	return logs, nil
 }
 
-func endOf(old *migrate.Apache) logEnd { return logEnd{old.Node, old.Cluster, old.LastEpoch, old.End} }
-
-func (logs oldLogs) comparison() comparison {
-	c := comparison{others: "controllers"}
-	if logs.newest().Follows() {
-		c.others = "brokers"
-	}
-	for _, old := range logs {
-		c.Logs = append(c.Logs, endOf(old))
-	}
-	return c
-}
-
 func describeApache(old *migrate.Apache, screen io.Writer) {
-	fmt.Fprintln(screen, endOf(old))
+	fmt.Fprintln(screen, EndOf(old))
 	if old.Checkpoint != nil && old.Checkpoint.EndOffset > 0 { // a new cluster begins with an empty one
 		fmt.Fprintf(screen, "checkpoint up to offset %d, and %d records after it\n",
 			old.Checkpoint.EndOffset, old.End-old.Checkpoint.EndOffset)
@@ -152,20 +139,35 @@ func (p *preparation) choose(logs oldLogs) (old *migrate.Apache, lossy bool, err
 	if len(logs) > 0 && logs[0].Cluster != p.cluster {
 		return nil, false, fmt.Errorf("%s does not belong to cluster %s; name another one", logs[0].Dir(), p.cluster)
 	}
-	doubt := p.checkComplete(logs)
-	if doubt == nil {
+	unproven := p.checkComplete(logs)
+	if unproven == nil {
 		return logs.newest(), false, nil
 	}
 	if !p.cmd.AcceptLoss {
 		return nil, false, fmt.Errorf("acknowledged changes may be missing: %w\n"+
 			"run `yakt migrate in DIR` without --from and --yes on each controller, and continue the newest log\n"+
-			"if their directories are lost for good, repeat this command with --accept-loss", doubt)
+			"if their directories are lost for good, repeat this command with --accept-loss", unproven)
 	}
-	fmt.Fprintf(p.screen, "Acknowledged changes may be missing: %v.\n", doubt)
+	fmt.Fprintf(p.cmd.Screen, "Acknowledged changes may be missing: %v.\n", unproven)
 	copied, err := p.Read()
 	if err != nil {
 		return nil, false, err
 	}
-	fmt.Fprintf(p.screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
+	fmt.Fprintf(p.cmd.Screen, "the copy: epoch %d, end %d\n", copied.LastEpoch, copied.End)
 	return append(slices.Clone(logs), copied).newest(), true, nil
 }
+
+// LogEnd decides which of several logs is the newest.
+type LogEnd struct {
+	NodeID  int32  `json:"nodeId"`
+	Cluster string `json:"clusterId"`
+	Epoch   int32  `json:"epoch"`
+	End     int64  `json:"endOffset"`
+}
+
+func (l LogEnd) String() string {
+	return fmt.Sprintf("node %d of cluster %s: epoch %d, end %d", l.NodeID, l.Cluster, l.Epoch, l.End)
+}
+
+// EndOf returns the end of a log in Apache's layout.
+func EndOf(old *migrate.Apache) LogEnd { return LogEnd{old.Node, old.Cluster, old.LastEpoch, old.End} }

@@ -1,4 +1,4 @@
-package migration
+package byhand
 
 import (
 	"cmp"
@@ -41,7 +41,6 @@ type followed struct {
 type preparation struct {
 	*client.RunningCopy
 	cmd     *In
-	screen  io.Writer
 	cluster string  // of the old directories; empty: none can be read
 	named   []int32 // the nodes of those directories
 
@@ -58,7 +57,7 @@ type preparation struct {
 // follow returns when the old controllers have stopped, or without --yes when the copy has caught
 // up. The caller closes p, also after an error.
 func (p *preparation) follow(ctx context.Context) error {
-	voters := &voterProbes{client: p.cmd.cluster, conns: map[string]net.Conn{}}
+	voters := &voterProbes{client: p.cmd.Cluster, conns: map[string]net.Conn{}}
 	defer voters.close()
 	err := migrate.ReadNote(filepath.Join(p.Dir, followedFile), &p.known)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -71,7 +70,7 @@ func (p *preparation) follow(ctx context.Context) error {
 		}
 		return p.Begin(id.Cluster)
 	}
-	from := *p.cmd.cluster
+	from := *p.cmd.Cluster
 	from.Servers = slices.AppendSeq(slices.Clone(from.Servers), maps.Values(p.known.Voters))
 	ctx, stop := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -245,7 +244,7 @@ func (p *preparation) addRest(old *migrate.Apache) (*image.Image, error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	fmt.Fprintf(p.screen, "records left to copy: %d\n", old.End-p.image.EndOffset())
+	fmt.Fprintf(p.cmd.Screen, "records left to copy: %d\n", old.End-p.image.EndOffset())
 	if err := p.replay(rest); err != nil {
 		return nil, err
 	}

@@ -1,3 +1,5 @@
+// Package signpost redirects brokers from the address of an old controller to the new ones. It asks
+// those for their leader, and lets them authenticate the brokers.
 package signpost
 
 import (
@@ -10,7 +12,10 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/node"
 	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/access"
 )
@@ -29,20 +34,32 @@ type redirector struct {
 	logger   *slog.Logger
 	signpost *controller.Signpost
 
-	leader int32 // and its epoch, as logged
-	epoch  int32
+	epoch int32 // as logged
 
 	mu       sync.Mutex
 	brokers  map[int32]bool // that were redirected; true: it now follows the new controllers
 	reported bool           // all of them follow, and the log says so
 }
 
-// run asks for the leader until ctx ends.
-func (f *redirector) run(ctx context.Context) {
-	f.update(ctx)
-	for peers.Pause(ctx, followInterval) {
-		f.update(ctx)
+// Serve redirects brokers until ctx ends. It calls listens once its port is open.
+func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *slog.Logger, listens func(string)) error {
+	secure, err := security.Load(s)
+	if err != nil {
+		return err
 	}
+	f := &redirector{to: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
+	f.signpost = controller.NewSignpost(f.note)
+	handler := signpostHandler{Handler: node.Handler(f.signpost)}
+	if secure.SASL != nil {
+		handler.login = newLoginRelay(*to)
+	}
+	return node.StandIn(ctx, s, secure, handler, logger, func(ctx context.Context, addr string) {
+		listens(addr)
+		f.update(ctx)
+		for peers.Pause(ctx, followInterval) {
+			f.update(ctx)
+		}
+	})
 }
 
 // update takes the leader that the first controller with an answer names.
@@ -66,7 +83,7 @@ func (f *redirector) take(q *client.Quorum) {
 	}
 	f.signpost.Follow(leader)
 	if q.Epoch > f.epoch {
-		f.leader, f.epoch = q.Leader, q.Epoch
+		f.epoch = q.Epoch
 		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
 			"address", peers.Addr(leader.Endpoint.Host, leader.Endpoint.Port))
 	}

@@ -1,4 +1,4 @@
-package migration
+package survey
 
 import (
 	"strings"
@@ -10,16 +10,16 @@ import (
 
 func TestNextStep(t *testing.T) {
 	voter := agreement.Controller{Votes: true, Follows: true}
-	leader := controllerState{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true, seen: voter}
-	observer := controllerState{NodeID: 3, Runs: takeover.Apache, seen: agreement.Controller{Follows: true}}
+	leader := Controller{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true, seen: voter}
+	observer := Controller{NodeID: 3, Runs: takeover.Apache, seen: agreement.Controller{Follows: true}}
 	formatted := observer
 	formatted.Votes = true // under its old directory id
-	empty := controllerState{NodeID: 3, Runs: takeover.Waiting}
+	empty := Controller{NodeID: 3, Runs: takeover.Waiting}
 	empty.seen = agreement.Controller{Blocks: true, Reason: agreement.NoLog}
-	node := func(id int32, runs takeover.Role) controllerState {
-		return controllerState{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0, seen: voter}
+	node := func(id int32, runs takeover.Role) Controller {
+		return Controller{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0, seen: voter}
 	}
-	for want, all := range map[string][]controllerState{
+	for want, all := range map[string][]Controller{
 		"Wait until Apache's controller at host:9093 has a leader":     {node(-1, takeover.Apache)},
 		"stays with Apache's controllers. To migrate: On node 2, stop": {leader, node(2, takeover.Apache)},
 		"To migrate: On node 1, stop":                                  {leader},
@@ -32,11 +32,11 @@ func TestNextStep(t *testing.T) {
 		"Only if it is lost for good: On node 2, stop":            {leader, node(2, takeover.Apache), empty},
 		"--undo` first":                                           {leader, node(2, agreement.Silent)},
 	} {
-		r := progressReport{Controllers: all}
+		r := Report{Controllers: all}
 		if all[0].Leads {
 			r.Active = takeover.Apache
 		}
-		if step, complete := r.next(); complete || !strings.Contains(step, want) {
+		if step, complete := r.NextStep(); complete || !strings.Contains(step, want) {
 			t.Errorf("got %q, want %q", step, want)
 		}
 	}
@@ -44,12 +44,12 @@ func TestNextStep(t *testing.T) {
 
 // After a hand-back, Apache's controllers name no ids until they have a leader.
 func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
-	s := &survey{found: map[string]*controllerState{}}
+	s := &survey{found: map[string]*Controller{}}
 	for _, addr := range []string{"a:9093", "b:9093"} {
 		s.add(-1, addr).Runs = takeover.Apache
 	}
-	r := progressReport{Controllers: s.byID()}
-	if step, complete := r.next(); complete || !strings.Contains(step, "at a:9093 has a leader") {
+	r := Report{Controllers: s.byID()}
+	if step, complete := r.NextStep(); complete || !strings.Contains(step, "at a:9093 has a leader") {
 		t.Errorf("got %q", step)
 	}
 }

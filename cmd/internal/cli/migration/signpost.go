@@ -1,6 +1,4 @@
-// Package signpost has the command that redirects brokers from the address of an old controller to
-// the new ones. It asks those for their leader, and lets them authenticate the brokers.
-package signpost
+package migration
 
 import (
 	"cmp"
@@ -12,13 +10,11 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/node"
-	"yakt/cmd/internal/security"
-	"yakt/controller"
+	"yakt/cmd/internal/migration/signpost"
 )
 
-// Command is `yakt signpost`. Its client flags are for the new controllers.
-type Command struct {
+// Signpost is `yakt signpost`. Its client flags are for the new controllers.
+type Signpost struct {
 	Addr   string `short:"a" required:"" placeholder:"OLD-HOST:PORT" help:"Address of the old controller."`
 	To     string `placeholder:"HOST:PORT,…" help:"Addresses of the new controllers."`
 	Config string `placeholder:"FILE" help:"Properties file of the old controller, if it has TLS or SASL for brokers."`
@@ -30,7 +26,7 @@ type Command struct {
 }
 
 // Serve redirects brokers until ctx ends.
-func (c *Command) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writer) error {
+func (c *Signpost) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writer) error {
 	if _, _, err := config.SplitListener(c.Addr); err != nil {
 		return fmt.Errorf("-a: %w", err)
 	}
@@ -42,41 +38,20 @@ func (c *Command) Serve(ctx context.Context, logger *slog.Logger, stdout io.Writ
 	for _, warning := range s.Values.Warnings {
 		logger.Warn("doubtful setting", "reason", warning)
 	}
-	secure, err := security.Load(s)
-	if err != nil {
-		return err
-	}
 	to, err := c.newControllers()
 	if err != nil {
 		return err
 	}
-	f := &redirector{to: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
-	f.signpost = controller.NewSignpost(f.note)
-	handler := signpostHandler{Handler: node.Handler(f.signpost)}
-	if secure.SASL != nil {
-		handler.login = newLoginRelay(*to)
-	}
-	server, err := node.NewStandIn(s, secure, handler, logger)
-	if err != nil {
-		return err
-	}
-	ctx, fail := context.WithCancelCause(ctx)
-	go func() { fail(server.Serve()) }()
-	fmt.Fprintf(stdout, "This signpost at %s redirects brokers to the new controllers.\n"+
-		"Put the new addresses into the properties files of all brokers:\n"+
-		"  controller.quorum.bootstrap.servers=%s\n"+
-		"Once each broker has restarted with that, stop the signpost.\n", server.Addr, c.Server)
-
-	f.run(ctx)
-	err = context.Cause(ctx)
-	if errors.Is(err, context.Canceled) {
-		err = nil
-	}
-	return errors.Join(err, server.Close())
+	return signpost.Serve(ctx, s, to, logger, func(addr string) {
+		fmt.Fprintf(stdout, "This signpost at %s redirects brokers to the new controllers.\n"+
+			"Put the new addresses into the properties files of all brokers:\n"+
+			"  controller.quorum.bootstrap.servers=%s\n"+
+			"Once each broker has restarted with that, stop the signpost.\n", addr, c.Server)
+	})
 }
 
 // newControllers returns the client for the new controllers.
-func (c *Command) newControllers() (*client.Client, error) {
+func (c *Signpost) newControllers() (*client.Client, error) {
 	c.Server = cmp.Or(c.To, c.Server)
 	addrs := config.List(c.Server)
 	for _, addr := range addrs {
