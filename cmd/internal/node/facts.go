@@ -41,7 +41,7 @@ const (
 
 // Begin implements Receiver. It adds to the controller's responses the facts of this node, or the
 // answers for the stop of each node.
-func (n *Node) Begin(
+func (n serving) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (_ func() (kmsg.Response, error), ready bool) {
 	finish, ready := n.controller.Begin(ctx, from, req)

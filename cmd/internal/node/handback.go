@@ -24,9 +24,8 @@ var ErrHandedBack = errors.New("the quorum has handed back to Apache's controlle
 // awaitHandBack ends Wait when the quorum has handed back.
 func (n *Node) awaitHandBack(ctx context.Context) {
 	if n.handBack.Run(ctx, n.log) {
-		err := ErrHandedBack
-		n.obstacle.Store(&err)
-		n.failed <- err
+		n.enter(handedBack{reason: func() error { return ErrHandedBack }})
+		n.failed <- ErrHandedBack
 	}
 }
 
@@ -48,21 +47,20 @@ func checkNoHandBack(s config.Settings) error {
 // connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
 // belong to Apache's controller as soon as that starts on its directory.
 func Report(ctx context.Context, s config.Settings, o Options) error {
-	s.Others = slices.Clone(s.Others)
-	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
-	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	n := newNode(s, o)
 	steps, err := handback.Begun(s)
 	if steps == nil {
 		return errors.Join(cmp.Or(err, fmt.Errorf("%s has no note of a hand-back", s.DataDir)), n.ports.close())
 	}
-	n.stopped = handback.NewStopped(steps, n.logger)
+	stopped := handback.NewStopped(steps, n.logger)
+	n.enter(handedBack{reason: stopped.Reason})
 	if o.Live != nil {
-		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, n.stopped.Reason()) })
+		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
 	}
-	if n.stopped.ApacheHasRun() {
+	if stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.report(ctx, peers.Hello(steps.Cluster, steps.Node, steps.Directory))
+		err = n.report(ctx, stopped, peers.Hello(steps.Cluster, steps.Node, steps.Directory))
 	}
 	if err == nil && ctx.Err() == nil {
 		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
@@ -73,10 +71,10 @@ func Report(ctx context.Context, s config.Settings, o Options) error {
 }
 
 // report answers HTTP and the questions of peers and commands, until Apache's controller starts.
-func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
+func (n *Node) report(ctx context.Context, stopped *handback.Stopped, self link.Hello) (err error) {
 	s := &n.settings
 	s.Peers = slices.Clone(s.Peers)
-	for _, v := range n.stopped.Voters() { // their certificates are recognized at these addresses
+	for _, v := range stopped.Voters() { // their certificates are recognized at these addresses
 		s.Peers = append(s.Peers, raftlog.Peer{NodeID: v.ID, Addr: peers.AddrOf(v)})
 	}
 	if n.security, err = security.Load(*s); err == nil {
@@ -87,25 +85,22 @@ func (n *Node) report(ctx context.Context, self link.Hello) (err error) {
 	}
 	n.controller = controller.New(controller.Config{NodeID: s.NodeID, Settings: s.Settings, Logger: n.logger})
 	if n.security.SASL != nil {
-		if err := n.stopped.LoadUsers(n.controller); err != nil {
+		img, err := stopped.Image()
+		if err != nil {
 			n.logger.Warn("cannot read the users of the cluster", "err", err)
 		}
+		n.security.Users.SetStandIn(img)
 	}
 	n.security.Users.SetController(n.controller)
-	n.openMux()
+	n.openServers()
 	n.mux.Kafka().Close() // the mux then closes all connections of this protocol
-	n.serveHTTP()
-	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): n.stopped.Answerer()})
+	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
 	conns := link.Listen(n.mux.Raft(), nil, self, questions, n.sender, slog.New(slog.DiscardHandler))
 	n.background.Go(func() { // peers that have missed the last entry still try to speak raft
 		for c, err := conns.Accept(); err == nil; c, err = conns.Accept() {
 			c.Close()
 		}
 	})
-	n.stopped.Run(ctx)
-	err = errors.Join(conns.Close(), n.mux.Close())
-	n.background.Wait()
-	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
-	defer cancel()
-	return errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(deadline)))
+	stopped.Run(ctx)
+	return errors.Join(conns.Close(), n.closeWithoutLog())
 }

@@ -21,7 +21,7 @@ func (n *Node) Metrics() metrics.Node {
 		LoggedErrors:   n.loggedErrors.Load(),
 		Certificates:   n.security.Expiries(),
 	}
-	if n.starting() == nil {
+	if n.whyNoLog() == nil {
 		m.Log, m.Kafka = n.log, n.kafka
 	}
 	return m

@@ -1,7 +1,7 @@
 // Package node assembles a controller from its settings: the ports, the metadata log, the
 // controller, the servers for Kafka's protocol and HTTP, and the work in the background. Start and
 // Close are one call each. The package has no global state and never ends the process, so several
-// nodes can run in one.
+// nodes can run in one. phases.go has what a node answers at each time.
 package node
 
 import (
@@ -55,20 +55,21 @@ type Node struct {
 	ports    ports
 	newDir   bool // the data directory was empty
 
+	phase      atomic.Pointer[phase]
 	mux        *wire.Mux
-	controller *controller.Controller
-	log        *raftlog.Log
-	history    *history.History // nil: turned off
 	kafka      *wire.Server
+	serveKafka func() // only the first call counts
 	web        *httpapi.Server
-	failed     chan error         // receives the result of each Serve
-	takeover   *takeover.Takeover // nil without --take-over
-	handBack   *handback.Member
-	stopped    *handback.Stopped // only in Report
+	failed     chan error // receives the result of each Serve
 
-	obstacle       atomic.Pointer[error] // see starting
-	surveys        surveys               // see facts
+	controller *controller.Controller
+	log        *raftlog.Log     // once it serves
+	history    *history.History // nil: turned off
+	handBack   *handback.Member
+	origin     takeover.Standing // at the end of its take-over
+
 	oldControllers oldcontrollers.Watcher
+	surveys        surveys     // see facts
 	isolated       atomic.Bool // see watchOtherClusters
 	loggedErrors   atomic.Uint64
 
@@ -76,13 +77,18 @@ type Node struct {
 	stopBackground context.CancelFunc
 }
 
+func newNode(s config.Settings, o Options) *Node {
+	s.Others = slices.Clone(s.Others)
+	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
+	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	return n
+}
+
 // Start returns when the node accepts requests, with or without a known leader. Until then it
 // answers health checks, and ctx can end the wait for a quorum. It refuses a data directory that
 // the start would harm, or leave less secure.
 func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
-	s.Others = slices.Clone(s.Others)
-	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
-	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	n := newNode(s, o)
 	if err := n.prepare(); err != nil {
 		return nil, errors.Join(err, n.ports.close())
 	}
@@ -95,61 +101,42 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	n.security.Users.SetController(n.controller)
 	n.newHistory()
 	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+
+	wait, openLog := new(waiting), raftlog.Open
+	waited, endWait := context.WithCancel(context.Background())
+	defer endWait()
+	n.enter(wait)
 	if s.TakeOver {
-		n.takeover = takeover.New(n.settings, n.security, n.logger)
-		n.security.AddAddresses(n.takeover.Addresses)
+		t := takingOver{wait, n, takeover.New(n.settings, n.security, n.logger), waited}
+		n.security.AddAddresses(t.takeover.Addresses)
+		n.enter(t)
+		openLog = t.openLog
 	}
-	n.openMux()
-	n.awaits("")
-	n.serveHTTP()
+	n.openServers()
 	if o.Live != nil {
 		o.Live(n.Ready)
 	}
-	if err := n.openLog(ctx, n.withHistory(n.logConfig(ctx, o.Fatal, olderCluster))); err != nil {
-		return nil, errors.Join(err, n.abandon(ctx))
+	if n.log, err = openLog(n.withHistory(n.logConfig(ctx, o.Fatal, wait.awaits, olderCluster))); err != nil {
+		return nil, errors.Join(err, n.closeWithoutLog())
 	}
+
+	n.controller.Start(n.log)
+	n.startHistory()
+	n.security.Users.SetLog(n.log)
 	n.web.SetClusterID(n.log.ClusterID())
-	n.obstacle.Store(nil)
+	n.enter(serving{n})
+	endWait()
+	n.serveKafka()
 	n.startBackground(context.WithoutCancel(ctx), registration)
 	n.rememberProtection()
 	return n, nil
 }
 
-// openLog opens the log, and starts the controller and its server.
-func (n *Node) openLog(ctx context.Context, c raftlog.Config) (err error) {
-	started := make(chan struct{})
-	if n.takeover != nil {
-		n.serveKafka(&front{n.takeover, n, started})
-		err = n.takeOver(ctx, &c)
-	}
-	if err == nil {
-		n.log, err = raftlog.Open(c)
-	}
-	if err != nil {
-		return err
-	}
-	n.controller.Start(n.log)
-	n.startHistory()
-	n.security.Users.SetLog(n.log)
-	if close(started); n.kafka == nil {
-		n.serveKafka(n)
-	}
-	return nil
-}
-
-func (n *Node) serveKafka(to Receiver) {
-	n.kafka = newKafkaServer(n.settings, Handler(to), n.logger)
-	go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }()
-}
-
-// abandon closes the ports of a start that has failed.
-func (n *Node) abandon(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+// closeWithoutLog closes the ports of a node that does not serve.
+func (n *Node) closeWithoutLog() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if n.kafka != nil {
-		err = shutdownError("stop the Kafka server", n.kafka.Shutdown(ctx))
-	}
-	err = errors.Join(err, shutdownError("stop the HTTP server", n.web.Shutdown(ctx)), n.mux.Close())
+	err := errors.Join(n.stopServers(ctx), n.mux.Close())
 	n.background.Wait()
 	return err
 }
@@ -221,8 +208,8 @@ func (n *Node) Wait(ctx context.Context) error {
 	}
 }
 
-// Close stops the node. Requests in progress have ShutdownTimeout to finish. The servers for Kafka
-// and HTTP stop at the same time. The log closes last, because requests read it.
+// Close stops the node. Requests in progress have ShutdownTimeout to finish. The log closes last,
+// because requests read it.
 func (n *Node) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
 	defer cancel()
@@ -230,19 +217,21 @@ func (n *Node) Close() error {
 	n.background.Wait()
 	// Clients that ask during the shutdown already learn the new leader.
 	n.log.Resign()
-	var serving sync.WaitGroup
-	var kafkaErr, webErr error
-	serving.Go(func() { kafkaErr = n.kafka.Shutdown(ctx) })
-	serving.Go(func() { webErr = n.web.Shutdown(ctx) })
-	serving.Wait()
+	err := n.stopServers(ctx)
 	n.controller.Close()
 	n.closeHistory()
 	return errors.Join(
-		shutdownError("stop the Kafka server", kafkaErr),
-		shutdownError("stop the HTTP server", webErr),
+		err,
 		shutdownError("close the metadata log", n.log.Close()),
 		shutdownError("close the port", n.mux.Close()),
 	)
+}
+
+// stopServers stops those for Kafka and HTTP at the same time.
+func (n *Node) stopServers(ctx context.Context) error {
+	web := make(chan error)
+	go func() { web <- shutdownError("stop the HTTP server", n.web.Shutdown(ctx)) }()
+	return errors.Join(shutdownError("stop the Kafka server", n.kafka.Shutdown(ctx)), <-web)
 }
 
 // shutdownError adds the failed step to an error. A connection that was still busy at the deadline

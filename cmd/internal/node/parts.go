@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,8 +55,8 @@ func newMux(port net.Listener, s *config.Settings, secure *security.Node, logger
 	})
 }
 
-// openMux serves all listeners.
-func (n *Node) openMux() {
+// openServers serves all listeners. Connections of Kafka's protocol wait for serveKafka.
+func (n *Node) openServers() {
 	s := &n.settings
 	n.mux = newMux(n.ports.first, s, n.security, n.logger)
 	for i, l := range n.security.Others {
@@ -64,6 +65,9 @@ func (n *Node) openMux() {
 			CleartextPlain: s.CleartextPlain(),
 		})
 	}
+	n.kafka = newKafkaServer(*s, Handler(n), n.logger)
+	n.serveKafka = sync.OnceFunc(func() { go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }() })
+	n.serveHTTP()
 }
 
 // sender recognizes the other end of a connection between controllers.
@@ -100,7 +104,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 	return c
 }
 
-func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster func(string)) raftlog.Config {
+func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCluster func(string)) raftlog.Config {
 	s := n.settings
 	return raftlog.Config{
 		Context:          ctx,
@@ -121,7 +125,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), olderCluster fu
 		Machine:          n.controller,
 		Logger:           n.logger,
 		Fatal:            fatal,
-		Awaits:           n.awaits,
+		Awaits:           awaits,
 		Sender:           n.sender,
 		Questions: map[byte]raftlog.Answerer{
 			byte(handback.Kind):     n.handBack.Answerer(),
@@ -148,7 +152,7 @@ func (n *Node) serveHTTP() {
 		Controller: n.controller,
 		History:    n.History(),
 		Ready:      n.Ready,
-		Starting:   n.starting,
+		Starting:   n.whyNoLog,
 		Outdated:   n.security.Users.Outdated,
 		Facts:      n.facts,
 		HostNames:  s.HostNames(),

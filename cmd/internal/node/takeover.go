@@ -14,33 +14,72 @@ import (
 	"yakt/records"
 )
 
-// takeOver runs package takeover on the open ports, and completes the configuration of the log with
-// its result. Brokers keep their connections when the controller starts.
-func (n *Node) takeOver(ctx context.Context, c *raftlog.Config) error {
-	n.awaits("this node waits to take over from Apache's controllers; `yakt migrate status` has the next step")
+// takingOver is waiting with --take-over. A signpost answers the brokers meanwhile.
+type takingOver struct {
+	*waiting
+	node     *Node
+	takeover *takeover.Takeover
+	over     context.Context // ends when the node serves
+}
+
+// ready lets an automatic rolling update go on, although this node has no log yet.
+func (t takingOver) ready() error {
+	if waits, err := t.takeover.Ready(); waits {
+		return err
+	}
+	return t.waiting.ready()
+}
+
+// Begin implements Receiver. A Fetch that waits at the signpost goes on to the controller as soon as
+// that serves.
+func (t takingOver) Begin(
+	ctx context.Context, from access.Caller, req kmsg.Request,
+) (finish func() (kmsg.Response, error), ready bool) {
+	fetch, waits := req.(*kmsg.FetchRequest)
+	if !waits {
+		return t.takeover.Signpost.Begin(ctx, from, req)
+	}
+	t.takeover.NoteFetch(from, fetch)
+	return func() (kmsg.Response, error) {
+		early, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(t.over, cancel)()
+		finish, _ := t.takeover.Signpost.Begin(early, from, req)
+		if resp, err := finish(); t.node.whyNoLog() != nil {
+			return resp, err
+		}
+		finish, _ = t.node.Begin(ctx, from, req)
+		return finish()
+	}, false
+}
+
+// openLog runs the take-over on the open ports, and then opens the log as its result says.
+func (t takingOver) openLog(c raftlog.Config) (*raftlog.Log, error) {
+	n := t.node
+	t.awaits("this node waits to take over from Apache's controllers; `yakt migrate status` has the next step")
+	n.serveKafka()
 	var first net.Listener
-	first, c.Listener = inTurn(n.mux.Raft())
-	result, err := n.takeover.Run(ctx, first)
-	n.background.Go(n.takeover.Wait)
+	first, c.Listener = inTurn(c.Listener)
+	result, err := t.takeover.Run(c.Context, first)
+	n.background.Go(t.takeover.Wait)
 	if err == nil {
 		err = n.checkDataDir()
 	}
 	if err != nil {
-		return errors.Join(err, c.Listener.Close())
+		return nil, errors.Join(err, c.Listener.Close())
 	}
-	n.awaits("")
+	t.awaits("")
+	n.origin = t.takeover.Standing()
 	// With peers and nothing else, an empty directory can only join.
 	c.ClusterID, c.Peers, c.Voters, c.Standalone = result.Cluster, result.Peers, nil, false
-	return nil
+	return raftlog.Open(c)
 }
 
 // standing answers takeover.Question.
 func (n *Node) standing() takeover.Standing {
-	s := takeover.Standing{Role: takeover.Running, NodeID: n.settings.NodeID}
-	if n.takeover != nil {
-		s = n.takeover.Standing()
-	}
-	if n.starting() != nil {
+	s := n.origin
+	s.Role, s.NodeID = takeover.Running, n.settings.NodeID
+	if n.whyNoLog() != nil {
 		return s
 	}
 	s.Cluster = n.log.ClusterID()
@@ -55,53 +94,6 @@ func (n *Node) standing() takeover.Standing {
 		s.Places = append(s.Places, agreement.Place{LastEpoch: c.LastEpoch, End: c.Offset, Epoch: c.Epoch})
 	}
 	return s
-}
-
-// front lets a signpost answer until the controller has started.
-type front struct {
-	takeover   *takeover.Takeover
-	controller Receiver
-	started    <-chan struct{} // closed then
-}
-
-// Begin implements Receiver.
-func (f *front) Begin(
-	ctx context.Context, from access.Caller, req kmsg.Request,
-) (finish func() (kmsg.Response, error), ready bool) {
-	if f.hasStarted() {
-		return f.controller.Begin(ctx, from, req)
-	}
-	fetch, waits := req.(*kmsg.FetchRequest)
-	if !waits {
-		return f.takeover.Signpost.Begin(ctx, from, req)
-	}
-	f.takeover.NoteFetch(from, fetch)
-	return func() (kmsg.Response, error) {
-		early, cancel := context.WithCancel(ctx)
-		defer cancel()
-		go func() {
-			select {
-			case <-f.started:
-				cancel()
-			case <-early.Done():
-			}
-		}()
-		finish, _ := f.takeover.Signpost.Begin(early, from, req)
-		if resp, err := finish(); !f.hasStarted() {
-			return resp, err
-		}
-		finish, _ = f.controller.Begin(ctx, from, req)
-		return finish()
-	}, false
-}
-
-func (f *front) hasStarted() bool {
-	select {
-	case <-f.started:
-		return true
-	default:
-		return false
-	}
 }
 
 // inTurn returns two listeners for the connections of one. Use the second after the first is closed.

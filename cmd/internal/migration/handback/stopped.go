@@ -2,14 +2,16 @@ package handback
 
 import (
 	"context"
-	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/peers"
-	"yakt/controller"
+	"yakt/cmd/internal/progress"
+	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -93,29 +95,15 @@ func (s *Stopped) Answerer() raftlog.Answerer {
 	})
 }
 
-// LoadUsers gives a controller that never starts the users in the log, so that they can still ask.
-func (s *Stopped) LoadUsers(c *controller.Controller) error {
+// Image returns the state at the end of the log, so that its users can still ask. It is nil if
+// Apache's directory has no log.
+func (s *Stopped) Image() (*image.Image, error) {
 	if !s.steps.Done || s.steps.Empty {
-		return nil
+		return nil, nil
 	}
 	a, err := s.steps.Log()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if a.Checkpoint != nil {
-		file, err := a.OpenCheckpoint()
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(c.Restore(*a.Checkpoint, file), file.Close()); err != nil {
-			return err
-		}
-	}
-	for b, err := range a.Batches() {
-		if err != nil {
-			return err
-		}
-		c.Apply([]records.Batch{b})
-	}
-	return nil
+	return datadir.ReplayApache(a, progress.New(io.Discard))
 }

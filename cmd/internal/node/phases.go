@@ -1,0 +1,121 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/peers"
+	"yakt/controller/access"
+)
+
+// A phase is what a node does with the requests at its ports. The ports stay open from one phase to
+// the next, so brokers keep their connections:
+//
+//	waiting, or takingOver ─► serving ─► handedBack
+type phase interface {
+	Receiver
+	// whyNoLog returns the answer to HTTP requests that need the log. Only serving returns nil.
+	whyNoLog() error
+	// ready returns nil, or the reason for /readyz.
+	ready() error
+}
+
+func (n *Node) enter(p phase) { n.phase.Store(&p) }
+
+// Begin implements Receiver.
+func (n *Node) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
+	return (*n.phase.Load()).Begin(ctx, from, req)
+}
+
+func (n *Node) whyNoLog() error { return (*n.phase.Load()).whyNoLog() }
+
+// Ready returns nil if this node can serve requests, or the reason for /readyz.
+func (n *Node) Ready() error {
+	if err := n.security.CheckCertificates(); err != nil {
+		return err
+	}
+	return (*n.phase.Load()).ready()
+}
+
+// withoutKafka closes the connection of each request.
+type withoutKafka struct{}
+
+func (withoutKafka) Begin(context.Context, access.Caller, kmsg.Request) (func() (kmsg.Response, error), bool) {
+	return func() (kmsg.Response, error) { return nil, net.ErrClosed }, true
+}
+
+// waiting lasts until the log is open, which has no time limit: a large snapshot takes a while, and a
+// new node waits for its quorum. The node does not accept Kafka's connections yet.
+type waiting struct {
+	withoutKafka
+	reason atomic.Value // a string; empty: its own disk
+}
+
+func (w *waiting) awaits(reason string) { w.reason.Store(reason) }
+
+func (w *waiting) whyNoLog() error {
+	reason, _ := w.reason.Load().(string)
+	return errors.New(cmp.Or(reason, "this node is opening its data directory and loading its snapshot"))
+}
+
+func (w *waiting) ready() error { return w.whyNoLog() }
+
+// serving is the phase with a log and a controller. facts.go has its Begin.
+type serving struct{ *Node }
+
+func (serving) whyNoLog() error { return nil }
+
+func (n serving) ready() error {
+	leader, _ := n.controller.Leader()
+	switch {
+	case n.log.Full():
+		return errors.New("the disk of the data directory is nearly full; free some space")
+	case !n.log.Member():
+		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
+	case n.isolated.Load():
+		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
+	case leader < 0:
+		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
+			n.otherVoters())
+	case leader == n.controller.NodeID() && !n.controller.Active():
+		return errors.New("this node has won the election and is taking over")
+	case !n.log.Replayed():
+		return errors.New("this node is replaying its log")
+	}
+	if ids := n.controller.WaitingBrokers(); len(ids) > 0 {
+		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
+			"see \"Brokers that know lost records\" in docs/operations.md", ids)
+	}
+	return nil
+}
+
+// otherVoters names the voters besides this node, as the end of a sentence.
+func (n *Node) otherVoters() string {
+	var names []string
+	for _, v := range n.voters() {
+		if v.ID != n.controller.NodeID() {
+			names = append(names, fmt.Sprintf("%d/%s", v.ID, peers.AddrOf(v)))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "; the other voters are " + strings.Join(names, ", ")
+}
+
+// handedBack is the phase after the last entry of the quorum. The node only reports that.
+type handedBack struct {
+	withoutKafka
+	reason func() error
+}
+
+func (h handedBack) whyNoLog() error { return h.reason() }
+
+func (h handedBack) ready() error { return h.reason() }
