@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
@@ -80,4 +81,20 @@ func CheckNoBroker(img *image.Image, id int32) error {
 		return fmt.Errorf("a broker has the id %d; choose another one with -i", id)
 	}
 	return nil
+}
+
+// EachRecord calls see with each record of a checkpoint.
+func EachRecord(checkpoint io.Reader, see func(records.Record)) error {
+	c, err := records.ReadCheckpoint(bufio.NewReaderSize(checkpoint, 64<<10))
+	for err == nil {
+		var batch []records.Record
+		batch, err = c.Next()
+		for _, r := range batch {
+			see(r)
+		}
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
 }

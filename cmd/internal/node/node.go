@@ -66,7 +66,7 @@ type Node struct {
 	log        *raftlog.Log     // once it serves
 	history    *history.History // nil: turned off
 	handBack   *handback.Member
-	origin     takeover.Standing // at the end of its take-over
+	origin     takeover.Status // at the end of its take-over
 
 	oldControllers oldcontrollers.Watcher
 	surveys        surveys     // see facts

@@ -18,7 +18,7 @@ import (
 const olderClusterFile = "older-cluster.json"
 
 type olderCluster struct {
-	Witness string `json:"witness"` // the broker or controller that belongs to it
+	Node string `json:"witness"` // the broker or controller that belongs to it
 }
 
 func (o olderCluster) err(dir string) error {
@@ -29,7 +29,7 @@ if the controllers are Apache's, use "yakt migrate"
 if all controllers are lost, empty %[1]s, leave the brokers running, and see
   "Start again without controllers" in docs/operations.md
 if you do want a new cluster, stop that node or format it again, and delete %[3]s`,
-		dir, o.Witness, filepath.Join(dir, olderClusterFile))
+		dir, o.Node, filepath.Join(dir, olderClusterFile))
 }
 
 // checkNoOlderCluster refuses a directory on which a node has stopped for an older cluster.
@@ -45,13 +45,13 @@ func checkNoOlderCluster(dir string) error {
 }
 
 // stopForOlderCluster returns the function that ends the node. Only its first call counts.
-func (n *Node) stopForOlderCluster() func(witness string) {
+func (n *Node) stopForOlderCluster() func(node string) {
 	dir, logger := n.settings.DataDir, n.logger
 	var once sync.Once
-	return func(witness string) {
+	return func(node string) {
 		once.Do(func() {
-			logger.Error("a node of an older cluster expects its controller here; stopping", "node", witness)
-			older := olderCluster{witness}
+			logger.Error("a node of an older cluster expects its controller here; stopping", "node", node)
+			older := olderCluster{node}
 			err := errors.Join(older.err(dir), migrate.WriteNote(filepath.Join(dir, olderClusterFile), older))
 			select {
 			case n.failed <- err:

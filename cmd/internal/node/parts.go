@@ -129,7 +129,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCl
 		Sender:           n.sender,
 		Questions: map[byte]raftlog.Answerer{
 			byte(handback.Kind):     n.handBack.Answerer(),
-			byte(takeover.Question): takeover.Answer(n.standing, func() {}),
+			byte(takeover.Question): takeover.Answer(n.status, func() {}),
 		},
 		HandedBack: n.handBack.Committed,
 		Mistaken: func(by int32, host string) {

@@ -69,14 +69,14 @@ func (t takingOver) openLog(c raftlog.Config) (*raftlog.Log, error) {
 		return nil, errors.Join(err, c.Listener.Close())
 	}
 	t.awaits("")
-	n.origin = t.takeover.Standing()
+	n.origin = t.takeover.Status()
 	// With peers and nothing else, an empty directory can only join.
 	c.ClusterID, c.Peers, c.Voters, c.Standalone = result.Cluster, result.Peers, nil, false
 	return raftlog.Open(c)
 }
 
-// standing answers takeover.Question.
-func (n *Node) standing() takeover.Standing {
+// status answers takeover.Question.
+func (n *Node) status() takeover.Status {
 	s := n.origin
 	s.Role, s.NodeID = takeover.Running, n.settings.NodeID
 	if n.whyNoLog() != nil {

@@ -63,10 +63,10 @@ func checkServer(ctx context.Context, cluster *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, min(peers.Timeout/2, cluster.Timeout))
 	defer cancel()
 	addr := cluster.Servers[0]
-	switch standing, err := takeover.Ask(ctx, cluster.Caller(), addr, false); {
+	switch status, err := takeover.Ask(ctx, cluster.Caller(), addr, false); {
 	case errors.Is(err, security.ErrBroker):
 		return fmt.Errorf("%s: %w; set --server to a running controller", addr, err)
-	case standing.Role == takeover.Waiting:
+	case status.Role == takeover.Waiting:
 		return fmt.Errorf("%s runs YAKt and waits to take over; `yakt migrate status` has the result of its check", addr)
 	}
 	return nil

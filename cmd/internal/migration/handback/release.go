@@ -1,11 +1,12 @@
 package handback
 
 import (
-	"bufio"
+	"errors"
 	"io"
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/datadir"
 	"yakt/controller/image"
 	"yakt/raftlog"
 	"yakt/records"
@@ -24,7 +25,11 @@ func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
 		}
 	}
 	for _, id := range snapshots(log) {
-		if err := readFeatures(log, id, see); err != nil {
+		file, err := log.OpenSnapshot(id)
+		if err == nil {
+			err = errors.Join(datadir.EachRecord(io.NewSectionReader(file, 0, file.Size()), see), file.Close())
+		}
+		if err != nil {
 			return "", err
 		}
 	}
@@ -41,27 +46,6 @@ func oldestKafka(log *raftlog.Log, img *image.Image) (string, error) {
 	})
 	release, _, _ := strings.Cut(newest.String(), "-")
 	return release, err
-}
-
-// readFeatures calls see with each record of a checkpoint.
-func readFeatures(log *raftlog.Log, id records.SnapshotID, see func(records.Record)) error {
-	file, err := log.OpenSnapshot(id)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	c, err := records.ReadCheckpoint(bufio.NewReader(io.NewSectionReader(file, 0, file.Size())))
-	for err == nil {
-		var batch []records.Record
-		batch, err = c.Next()
-		for _, r := range batch {
-			see(r)
-		}
-	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
 }
 
 // introducedBy returns the first metadata.version whose clusters have a feature level by default.

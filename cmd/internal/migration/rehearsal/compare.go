@@ -1,14 +1,12 @@
 package rehearsal
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"fmt"
-	"io"
-	"iter"
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/datadir"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -28,12 +26,12 @@ type recordSum [sha256.Size]byte
 func compareCheckpoint(old *migrate.Apache, img *image.Image) (result string, err error) {
 	left := map[recordSum]int{}
 	count := 0
-	for r, err := range checkpointRecords(old) {
-		if err != nil {
-			return "", err
-		}
+	err = eachRecord(old, func(r records.Record) {
 		left[sumOf(r)]++
 		count++
+	})
+	if err != nil {
+		return "", err
 	}
 	ours := map[recordSum]records.Record{}
 	for r := range img.Records() {
@@ -51,13 +49,13 @@ func compareCheckpoint(old *migrate.Apache, img *image.Image) (result string, er
 			count, old.Checkpoint.EndOffset), nil
 	}
 	var theirs, own []string
-	for r, err := range checkpointRecords(old) {
-		if err != nil {
-			return "", err
-		}
+	err = eachRecord(old, func(r records.Record) {
 		if left[sumOf(r)] > 0 && len(theirs) < shownDifferences {
 			theirs = append(theirs, describeRecord(r))
 		}
+	})
+	if err != nil {
+		return "", err
 	}
 	for _, r := range ours {
 		if len(own) < shownDifferences {
@@ -69,29 +67,14 @@ func compareCheckpoint(old *migrate.Apache, img *image.Image) (result string, er
 		strings.Join(theirs, ", "), strings.Join(own, ", "))
 }
 
-// checkpointRecords yields the records of Apache's newest checkpoint.
-func checkpointRecords(old *migrate.Apache) iter.Seq2[records.Record, error] {
-	return func(yield func(records.Record, error) bool) {
-		file, err := old.OpenCheckpoint()
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		defer file.Close()
-		in, err := records.ReadCheckpoint(bufio.NewReaderSize(file, 64<<10))
-		for err == nil {
-			var batch []records.Record
-			batch, err = in.Next()
-			for _, r := range batch {
-				if !yield(r, nil) {
-					return
-				}
-			}
-		}
-		if err != io.EOF {
-			yield(nil, err)
-		}
+// eachRecord calls see with each record of Apache's newest checkpoint.
+func eachRecord(old *migrate.Apache, see func(records.Record)) error {
+	file, err := old.OpenCheckpoint()
+	if err != nil {
+		return err
 	}
+	defer file.Close()
+	return datadir.EachRecord(file, see)
 }
 
 // sumOf returns the same sum for records that mean the same.

@@ -130,27 +130,27 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
 	defer cancel()
 	c := s.add(-1, addr)
-	standing, err := takeover.Ask(ctx, s.cluster.Caller(), addr, false)
+	status, err := takeover.Ask(ctx, s.cluster.Caller(), addr, false)
 	if err != nil {
 		c.Runs, c.Detail = agreement.Silent, err.Error()
 		s.askHandedBack(ctx, c)
 		return c
 	}
-	s.add(standing.NodeID, addr)
-	for _, v := range standing.Voters {
+	s.add(status.NodeID, addr)
+	for _, v := range status.Voters {
 		s.add(v.ID, v.Address)
 	}
-	switch c.Runs = standing.Role; {
+	switch c.Runs = status.Role; {
 	case c.Runs == takeover.Running:
-		c.seen.Epoch = standing.Epoch
+		c.seen.Epoch = status.Epoch
 	case c.Runs == takeover.Apache:
 		registered, _ := s.cluster.Controllers(ctx, addr) // the others name the rest
 		for id, addr := range registered {
 			s.add(id, addr)
 		}
 	case c.Runs == takeover.Waiting:
-		c.seen.Blocks, c.seen.Reason, c.seen.Epoch = standing.WhyNot != "", standing.Reason, standing.State.Epoch
-		c.Detail = cmp.Or(standing.WhyNot, "go on")
+		c.seen.Blocks, c.seen.Reason, c.seen.Epoch = status.WhyNot != "", status.Reason, status.State.Epoch
+		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
 	return c
 }

@@ -47,7 +47,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 			if f.leads = err == nil; f.leads {
 				f.leader = q.Leader
 			} else if !f.rehearsed {
-				f.hindrance = err
+				f.rehearsalErr = err
 			}
 		})
 		if err != nil {
@@ -100,7 +100,7 @@ func (t *Takeover) follow(q *client.Quorum) {
 		for _, m := range q.Voters() {
 			_, known := f.seen[m.Address()]
 			if !known && m.ID != f.log.Node && len(m.Endpoints) > 0 && !config.SameAddr(m.Address(), t.settings.Advertise) {
-				f.seen[m.Address()] = sighting{}
+				f.seen[m.Address()] = peer{}
 			}
 		}
 	})
@@ -117,12 +117,14 @@ func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
 	}
 	err = cmp.Or(err, os.RemoveAll(dir))
 	t.update(func(f *facts) {
-		if f.hindrance = err; err != nil {
+		f.rehearsalErr = err
+		if err != nil {
 			return
 		}
 		// A controller that is down is no reason against this node, if the operator goes on anyway.
-		if f.objection = r.Problems; len(r.Unreachable) > 0 {
-			f.hindrance = errors.New(strings.Join(r.Unreachable, "; "))
+		f.rehearsalProblems = r.Problems
+		if len(r.Unreachable) > 0 {
+			f.rehearsalErr = errors.New(strings.Join(r.Unreachable, "; "))
 		}
 		f.rehearsed = r.Ready()
 	})

@@ -56,15 +56,15 @@ func TestOnlyAnAuthorizedBrokerOfThisClusterVetoes(t *testing.T) {
 func TestNodeThatStillReplaysIsNoWayAroundAVeto(t *testing.T) {
 	const epoch = 1_000_000
 	f := facts{cluster: "c", log: agreement.Log{Node: 3, LastEpoch: 2, End: 10}}
-	joiner := Standing{Role: Running, Cluster: "c", Epoch: epoch, Replaying: true}
+	joiner := Status{Role: Running, Cluster: "c", Epoch: epoch, Replaying: true}
 	for committed, joins := range map[int64]bool{10: true, 11: false} {
 		f.committed.Offset = committed
-		if f.seen = map[string]sighting{"b:1": {Standing: joiner}}; len(f.quorum()) > 0 {
+		if f.seen = map[string]peer{"b:1": {Status: joiner}}; len(f.quorum()) > 0 {
 			t.Errorf("committed %d: the node joins a log that it knows nothing about", committed)
 		}
 		replayed := joiner
 		replayed.Replaying, replayed.Places = false, []agreement.Place{{LastEpoch: 2, End: 10, Epoch: epoch}}
-		if f.seen["b:1"] = (sighting{Standing: replayed}); len(f.quorum()) > 0 != joins {
+		if f.seen["b:1"] = (peer{Status: replayed}); len(f.quorum()) > 0 != joins {
 			t.Errorf("committed %d: the node joins through %v", committed, f.quorum())
 		}
 	}

@@ -134,7 +134,7 @@ func (t *Takeover) check() (err error) {
 	log := describe(t.old, t.image, s)
 	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
 		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })
-		return nil // it is too late for objections
+		return nil // it is too late to refuse the log
 	}
 	report := rehearsal.OfStopped(t.old, t.image, rehearsal.Accepted(s))
 	for _, n := range report.Notes {

@@ -20,9 +20,9 @@ const (
 	longestPause  = 500 * time.Millisecond
 )
 
-// sighting is the last answer from an address, or why there was none.
-type sighting struct {
-	Standing
+// peer has the last answer from an address, or why there was none.
+type peer struct {
+	Status
 	failure string
 	itself  bool // the address leads to this node
 }
@@ -38,7 +38,7 @@ func (t *Takeover) snapshot() facts {
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
-	s.Fit = f.checked && len(f.problems)+len(f.objection) == 0 && f.unwritten == nil
+	s.Fit = f.checked && len(f.problems)+len(f.rehearsalProblems) == 0 && f.unwritten == nil
 	return agreement.Shown(s, f.view())
 }
 
@@ -95,7 +95,7 @@ func (t *Takeover) watch(ctx context.Context) {
 	for _, addr := range addresses {
 		if t.polls[addr] == nil {
 			now := make(chan struct{}, 1)
-			t.polls[addr], t.facts.seen[addr] = now, sighting{}
+			t.polls[addr], t.facts.seen[addr] = now, peer{}
 			t.watching.Go(func() { t.poll(ctx, addr, now) })
 		}
 	}
@@ -115,9 +115,9 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 	self := peers.Caller{Connect: peers.Dialing(t.security.Dial), TLS: t.security.TLS, Hello: t.hello()}
 	for pause := shortestPause; ; pause = min(pause+pause/2, longestPause) {
 		before := t.snapshot()
-		var s sighting
+		var s peer
 		asking, cancel := context.WithTimeout(ctx, peers.Timeout)
-		standing, err := Ask(asking, self, addr, before.note.Note != told)
+		status, err := Ask(asking, self, addr, before.note.Note != told)
 		cancel()
 		switch {
 		case ctx.Err() != nil:
@@ -125,11 +125,11 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 		case err != nil:
 			s.failure, s.itself = err.Error(), errors.Is(err, link.ErrItself)
 		default:
-			s.Standing, told = standing, before.note.Note
+			s.Status, told = status, before.note.Note
 		}
-		last := before.seen[addr].Standing
+		last := before.seen[addr].Status
 		last.State.Committed = s.State.Committed // it rises all the time
-		if !reflect.DeepEqual(s.Standing, last) {
+		if !reflect.DeepEqual(s.Status, last) {
 			pause = shortestPause
 		}
 		t.update(func(f *facts) {

@@ -10,8 +10,8 @@ import (
 	"yakt/raftlog"
 )
 
-// Question asks a node for its Standing. It is true if that of the caller has changed.
-const Question peers.Question[bool, Standing] = 200
+// Question asks a node for its Status. It is true if that of the caller has changed.
+const Question peers.Question[bool, Status] = 200
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
@@ -23,8 +23,8 @@ const (
 	Running = agreement.Running
 )
 
-// Standing is the place of one controller in a migration. Of Apache's, only the Role is known.
-type Standing struct {
+// Status is the place of one controller in a migration. Of Apache's, only the Role is known.
+type Status struct {
 	Role    Role   `json:"role"`
 	NodeID  int32  `json:"nodeId"`
 	Cluster string `json:"clusterId"`
@@ -44,22 +44,22 @@ type Standing struct {
 }
 
 // Answer returns the answerer of Question. It calls changed if the caller has news.
-func Answer(standing func() Standing, changed func()) raftlog.Answerer {
-	return Question.Answerer(func(_ context.Context, news bool, from raftlog.Sender) *Standing {
+func Answer(status func() Status, changed func()) raftlog.Answerer {
+	return Question.Answerer(func(_ context.Context, news bool, from raftlog.Sender) *Status {
 		if from.Unknown {
 			return nil
 		}
 		if news {
 			changed()
 		}
-		return new(standing())
+		return new(status())
 	})
 }
 
-// Ask returns the standing of the controller at an address, which may be one of Apache's.
-func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Standing, error) {
+// Ask returns the status of the controller at an address, which may be one of Apache's.
+func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Status, error) {
 	if isApache, err := security.FindsApache(ctx, addr, from.TLS); isApache || err != nil {
-		return Standing{Role: Apache, NodeID: -1}, err
+		return Status{Role: Apache, NodeID: -1}, err
 	}
 	s, err := Question.Ask(ctx, from, addr, news)
 	if errors.Is(err, peers.ErrUnknownQuestion) {

@@ -10,7 +10,7 @@
 //	question.go   what they tell each other
 //	apache.go     rehearses with Apache's quorum, and redirects brokers to its leader
 //	evidence.go   notes the high watermarks that others show
-//	verdict.go    tells the operator whether to go on
+//	readiness.go  tells the operator whether to go on
 package takeover
 
 import (
@@ -57,15 +57,15 @@ type Takeover struct {
 	polls map[string]chan struct{} // by address; each wakes the goroutine that asks there
 }
 
-// facts are all that the steps and the verdict depend on.
+// facts are all that the steps and the readiness depend on.
 type facts struct {
 	cluster string // empty: Apache's directory is not formatted
 	log     agreement.Log
 	note    note
 	over    bool // Run has returned
 
-	seen      map[string]sighting // by address
-	leads     bool                // Apache's quorum has a leader
+	seen      map[string]peer // by address
+	leads     bool            // Apache's quorum has a leader
 	leader    int32
 	committed agreement.Evidence // the highest high watermark that anybody has shown
 
@@ -73,13 +73,13 @@ type facts struct {
 	acceptLoss bool
 	admits     func(access.Caller) bool // as a broker; nil until the log is read
 
-	checked       bool
-	problems      []string // of this node's log and settings
-	misconfigured bool     // one of them is in the settings, so the node cannot even join
-	objection     []string // of the last rehearsal
-	hindrance     error    // what kept the last rehearsal from an answer
-	rehearsed     bool
-	unwritten     error // the last failure to write the data directory
+	checked           bool
+	problems          []string // of this node's log and settings
+	misconfigured     bool     // one of them is in the settings, so the node cannot even join
+	rehearsalProblems []string
+	rehearsalErr      error // what kept the last rehearsal from an answer
+	rehearsed         bool
+	unwritten         error // the last failure to write the data directory
 }
 
 // A Result tells the node how to open its log.
@@ -95,7 +95,7 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Takeove
 		settings: s, security: secure, logger: logger,
 		news: make(chan struct{}, 1), polls: map[string]chan struct{}{},
 		facts: facts{
-			log: agreement.Log{Node: s.NodeID}, seen: map[string]sighting{},
+			log: agreement.Log{Node: s.NodeID}, seen: map[string]peer{},
 			named: s.ControllerAddrs(), acceptLoss: s.AcceptLoss,
 		},
 	}
@@ -118,7 +118,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 		return t.result(nil), errors.Join(err, port.Close())
 	}
 	sender := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
-	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Standing, t.pollNow)})
+	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
 	defer link.Listen(port, nil, t.hello(), answers, sender, t.logger).Close()
 	if t.old != nil && t.snapshot().note.Phase != agreement.Done {
 		t.watching.Go(func() { t.watchApache(ctx) })

@@ -17,10 +17,10 @@ func (t *Takeover) Ready() (waits bool, err error) {
 	return !f.over, t.whyNot(f)
 }
 
-// Standing returns the answer of this node to Question, until its log is open.
-func (t *Takeover) Standing() Standing {
+// Status returns the answer of this node to Question, until its log is open.
+func (t *Takeover) Status() Status {
 	f := t.snapshot()
-	s := Standing{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.note.NewEpoch}
+	s := Status{Role: Running, NodeID: f.log.Node, Cluster: f.cluster, Epoch: f.note.NewEpoch}
 	s.Voters = f.note.Voters
 	if f.note.Continued.End > 0 {
 		s.Places = []agreement.Place{f.note.Continued}
@@ -43,8 +43,8 @@ func (t *Takeover) whyNot(f facts) error {
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)
-	case len(f.problems)+len(f.objection) > 0:
-		return errors.New(strings.Join(slices.Concat(f.problems, f.objection), "; "))
+	case len(f.problems)+len(f.rehearsalProblems) > 0:
+		return errors.New(strings.Join(slices.Concat(f.problems, f.rehearsalProblems), "; "))
 	case f.unwritten != nil:
 		return fmt.Errorf("this node cannot continue the log: %w", f.unwritten)
 	case why == agreement.NoLog:
@@ -80,14 +80,14 @@ func (t *Takeover) whyNot(f facts) error {
 		return errors.New("the controllers are agreeing on one log")
 	case f.rehearsed && own.Phase == agreement.Sealed:
 		return nil
-	case f.leads && f.hindrance == nil:
+	case f.leads && f.rehearsalErr == nil:
 		return errors.New("this node is rehearsing the migration")
-	case !f.leads && slices.ContainsFunc(slices.Collect(maps.Values(f.seen)), func(p sighting) bool {
+	case !f.leads && slices.ContainsFunc(slices.Collect(maps.Values(f.seen)), func(p peer) bool {
 		return p.Rehearsed && p.Cluster == f.cluster
 	}):
 		return nil // neither side has a majority, and only the next controller can change that
-	case f.hindrance != nil:
-		return fmt.Errorf("this node cannot rehearse: %w%s", f.hindrance, f.others())
+	case f.rehearsalErr != nil:
+		return fmt.Errorf("this node cannot rehearse: %w%s", f.rehearsalErr, f.others())
 	}
 	return errors.New("this node is looking for the other controllers")
 }
@@ -113,13 +113,13 @@ func (f facts) others() (text string) {
 	return text
 }
 
-// report logs the verdict if its beginning differs from the last one, and returns that beginning.
+// report logs whether to go on, if the first reason differs from the last one. It returns that reason.
 func (t *Takeover) report(last string) string {
 	f := t.snapshot()
 	err := t.whyNot(f)
-	verdict, _, _ := strings.Cut(fmt.Sprint(err), "; ")
+	reason, _, _ := strings.Cut(fmt.Sprint(err), "; ")
 	switch {
-	case verdict == last:
+	case reason == last:
 	case err == nil && !f.leads:
 		t.logger.Warn("go on at once: neither Apache's controllers nor YAKt's have a majority")
 	case err == nil:
@@ -130,5 +130,5 @@ func (t *Takeover) report(last string) string {
 	default:
 		t.logger.Info("taking over", "step", err)
 	}
-	return verdict
+	return reason
 }
