@@ -56,17 +56,7 @@ type commandLine struct {
 	Probe      probe.Command      `cmd:"" help:"Check that the controller on this machine is ready."`
 	Completion completion.Command `cmd:"" help:"Print the script that completes yakt's command lines in a shell."`
 
-	Version versionFlag `help:"Print the version and exit."`
-}
-
-// versionFlag is like kong.VersionFlag, but only looks for the commit when it is given.
-type versionFlag bool
-
-// BeforeReset is a hook of kong.
-func (versionFlag) BeforeReset(parser *kong.Kong) error {
-	fmt.Fprintln(parser.Stdout, version.Describe())
-	parser.Exit(0)
-	return nil
+	Version kong.VersionFlag `help:"Print the version and exit."`
 }
 
 func main() {
@@ -104,6 +94,7 @@ func newParser() *kong.Kong {
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
+		kong.Vars{"version": version.Current().String()},
 		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
 	)

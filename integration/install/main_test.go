@@ -179,8 +179,7 @@ func artifact(t *testing.T, end string) string {
 // checkVersion checks the output of --version.
 func checkVersion(t *testing.T, output string) {
 	t.Helper()
-	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, "", "git", "rev-parse", "HEAD") +
-		`( of [^,]+| \(inferred from the clone [^,]+\)), go1`
+	want := `^yakt \d+\.\d+\.\d+[-.\w]*, commit ` + run(t, "", "git", "rev-parse", "HEAD") + ` of [^,]+, go1`
 	if !regexp.MustCompile(want).MatchString(output) {
 		t.Errorf("--version prints %q, want %s", output, want)
 	}

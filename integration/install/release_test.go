@@ -85,10 +85,7 @@ func TestGoInstallServesABroker(t *testing.T) {
 	bin := harness.TempDir(t)
 	t.Setenv("GOBIN", bin)
 	dir := clone(t, harness.TempDir(t))
-	for _, flag := range []string{"-buildvcs=true", "-buildvcs=false"} { // GOFLAGS may have either
-		checkVersion(t, run(t, dir, "go", "run", flag, "./cmd/yakt", "--version"))
-	}
-	run(t, dir, "go", "install", "./cmd/yakt")
+	run(t, dir, "go", "install", "-buildvcs=true", "./cmd/yakt")
 	checkProgram(t, filepath.Join(bin, "yakt"))
 }
 

@@ -24,8 +24,6 @@ type Build struct {
 	Commit   string // empty if the build has not recorded it
 	Time     string // of the commit
 	Modified bool   // files differed from the commit
-
-	inferredFrom string // the clone, if the build has not recorded the commit
 }
 
 // Current returns the build of this program.
@@ -34,15 +32,6 @@ func Current() Build {
 	b := identify(released, archived, cmp.Or(info, &debug.BuildInfo{}))
 	b.Commit = cmp.Or(b.Commit, commit)
 	return b
-}
-
-// Describe returns the output of --version.
-func Describe() string {
-	b := Current()
-	if b.Commit == "" {
-		b.Commit, b.inferredFrom = inferCommit()
-	}
-	return b.String()
 }
 
 // untagged matches the versions that Go invents for a commit without a tag.
@@ -73,13 +62,7 @@ func identify(released, archived string, info *debug.BuildInfo) Build {
 }
 
 func (b Build) String() string {
-	source := b.Commit
-	switch {
-	case b.Commit == "":
-		source = "unknown (build with -buildvcs=true in a clone to record it)"
-	case b.inferredFrom != "":
-		source += " (inferred from the clone " + b.inferredFrom + ")"
-	}
+	source := cmp.Or(b.Commit, "unknown (build with -buildvcs=true in a clone to record it)")
 	if b.Time != "" {
 		source += " of " + b.Time
 	}

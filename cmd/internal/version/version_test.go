@@ -1,14 +1,10 @@
 package version
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestEachKindOfBuildIsIdentified(t *testing.T) {
@@ -35,38 +31,6 @@ func TestEachKindOfBuildIsIdentified(t *testing.T) {
 		got := identify(test.released, test.archived, &test.info).String()
 		if !strings.HasPrefix(got, "yakt "+test.want+", go1.") {
 			t.Errorf("%s: got %q, want %q", test.kind, got, test.want)
-		}
-	}
-}
-
-func TestCloneTellsWhatWasCheckedOutAtTheTimeOfABuild(t *testing.T) {
-	clone, worktree := t.TempDir(), filepath.Join(t.TempDir(), "worktree")
-	git := func(seconds int64, args ...string) string {
-		cmd := exec.Command("git", append([]string{"-c", "user.name=A B", "-c", "user.email=a@b"}, args...)...)
-		cmd.Dir = clone
-		cmd.Env = []string{"GIT_CONFIG_NOSYSTEM=1", fmt.Sprintf("GIT_COMMITTER_DATE=@%d +0900", seconds)}
-		output, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("git %v: %v: %s", args, err, output)
-		}
-		return strings.TrimSpace(string(output))
-	}
-	const start = 1_800_000_000
-	git(start, "init")
-	git(start+10, "commit", "--allow-empty", "-m", "a subject with <a@b> 1 in it")
-	git(start+20, "commit", "--allow-empty", "-m", "second")
-	first, second := git(start, "rev-parse", "HEAD^"), git(start, "rev-parse", "HEAD")
-	git(start+30, "worktree", "add", "--detach", worktree, first)
-	for _, test := range []struct {
-		dir   string
-		built int64
-		want  string
-	}{
-		{clone, 9, ""}, {clone, 10, first}, {clone, 19, first}, {clone, 40, second},
-		{worktree, 29, ""}, {worktree, 40, first}, {t.TempDir(), 40, ""},
-	} {
-		if got := checkedOut(test.dir, time.Unix(start+test.built, 0)); got != test.want {
-			t.Errorf("%s at %d: got %q, want %q", test.dir, test.built, got, test.want)
 		}
 	}
 }
