@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,17 +15,92 @@ import (
 // withNotes is the first release that takes over and hands back by itself.
 const withNotes = "d1c5545"
 
+// startRelease is start with the released program.
+func (h *apacheHosts) startRelease(indexes ...int) {
+	for _, i := range indexes {
+		cmd := exec.Command(harness.BinaryOf(h.t, withNotes), "--config", h.files[i], "--take-over")
+		p := harness.StartProcess(h.t, "yakt", cmd)
+		h.nodes[i] = harness.Login{}.Adopt(h.t, p, h.addrs[i], filepath.Join(h.dirs[i], "yakt"))
+	}
+}
+
 // takenOverByRelease returns three hosts. The released program has continued the log of the first,
 // and has joined it on the third.
 func takenOverByRelease(t *testing.T) *apacheHosts {
 	h := newApacheHosts(t)
-	for _, i := range []int{0, 2} {
-		cmd := exec.Command(harness.BinaryOf(t, withNotes), "--config", h.files[i], "--take-over")
-		p := harness.StartProcess(t, "yakt", cmd)
-		h.nodes[i] = harness.Login{}.Adopt(t, p, h.addrs[i], filepath.Join(h.dirs[i], "yakt"))
-	}
+	h.startRelease(0, 2)
 	h.waitServing(0, 2)
 	return h
+}
+
+// interrupt leaves a node with the note of an earlier phase, and without a data directory.
+func (h *apacheHosts) interrupt(i int, phase string) {
+	h.nodes[i].Kill()
+	h.must(os.RemoveAll(h.nodes[i].Dir))
+	file := filepath.Join(h.dirs[i], "take-over.json")
+	text, err := os.ReadFile(file)
+	h.must(err)
+	h.must(os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"done"`), []byte(`"`+phase+`"`)), 0o600))
+}
+
+// TestUpgradeAgreesWithAReleasedNodeThatWaits lets each program win once. The third log is the older one.
+func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
+	harness.Long(t)
+	for _, released := range []int{0, 2} {
+		t.Run(fmt.Sprint(released), func(t *testing.T) {
+			h := newApacheHosts(t)
+			h.startRelease(released)
+			h.waitStatus(released, "waiting: ")
+			h.start(2 - released)
+			h.waitServing(0, 2)
+			if won := h.winners(); len(won) != 1 || won[0] != 0 {
+				t.Errorf("the winners are %v", won)
+			}
+		})
+	}
+}
+
+// TestUpgradeGivesBackOnlyWhatNoVoteBinds has the notes of a candidate and its voter.
+func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
+	harness.Long(t)
+	h := takenOverByRelease(t)
+	h.interrupt(0, "sealed")
+	h.interrupt(2, "sealed")
+	page, err := harness.RunYakt(t, "migrate", "seal", h.dirs[2], "--undo")
+	if err == nil || !strings.Contains(page, "has agreed that node 1") || !h.sealed(2) {
+		t.Errorf("the voter's directory was given back: %v: %s", err, page)
+	}
+	if page, err := harness.RunYakt(t, "migrate", "seal", h.dirs[0], "--undo"); err != nil {
+		t.Fatal(page, err)
+	}
+	for _, name := range []string{"meta.properties", firstSegment} {
+		got, err := os.ReadFile(filepath.Join(h.dirs[0], name))
+		want, _ := os.ReadFile(filepath.Join(recordedApache, "c1", name))
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is not as Apache's controller has left it: %v", name, err)
+		}
+	}
+}
+
+// TestUpgradeHandsBackAReleasedTakeOver has upgraded only one of the two nodes.
+func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
+	harness.Long(t)
+	h := takenOverByRelease(t)
+	h.nodes[2].Stop(t)
+	h.start(2)
+	h.waitServing(0, 2)
+	harness.Eventually(t, stepTimeout, "both nodes vote", func() error {
+		out, err := harness.RunYakt(t, "migrate", "out", "--server", h.addrs[2])
+		if err != nil || strings.Count(out, "  ready  ") != 2 {
+			return fmt.Errorf("%v: %s", err, out)
+		}
+		return nil
+	})
+	handBack(t, h.nodes[2], true, yes, "handed back  "+h.dirs[0], "handed back  "+h.dirs[2])
+	before, after := sameLog(t, filepath.Join(recordedApache, "c1")), sameLog(t, h.dirs[0], h.dirs[2])
+	if len(after) <= len(before) || !bytes.HasPrefix(after, before) || h.sealed(0) || h.sealed(2) {
+		t.Error("Apache's controllers do not get their log back with YAKt's records, or cannot start")
+	}
 }
 
 func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
@@ -51,14 +127,8 @@ func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 	harness.Long(t)
 	h := takenOverByRelease(t)
-	for i, phase := range map[int]string{0: `"won"`, 2: `"sealed"`} {
-		h.nodes[i].Kill()
-		h.must(os.RemoveAll(h.nodes[i].Dir))
-		file := filepath.Join(h.dirs[i], "take-over.json")
-		text, err := os.ReadFile(file)
-		h.must(err)
-		h.must(os.WriteFile(file, bytes.ReplaceAll(text, []byte(`"done"`), []byte(phase)), 0o600))
-	}
+	h.interrupt(0, "won")
+	h.interrupt(2, "sealed")
 	h.start(0, 2)
 	h.waitServing(0, 2)
 	// Only Apache's log has the registration of the second controller.
