@@ -20,12 +20,12 @@ type Status struct {
 }
 
 // Run implements cli.Command.
-func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
 		return nil, err
 	}
-	r, err := survey.Take(ctx, cluster)
+	r, err := survey.Take(ctx, cluster, screen)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package migration
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -25,9 +26,47 @@ func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
 	})
 	status := &Status{Flags: client.Flags{Server: addr, Timeout: time.Second}}
 	harness.Eventually(t, time.Minute, "the reason", func() error {
-		if _, err := status.Run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "join") {
+		if _, err := status.Run(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), "join") {
 			return fmt.Errorf("got %v", err)
 		}
 		return nil
 	})
 }
+
+// TestStatusWaitsForANodeThatIsStarting lets the node find its peer only after the command has said
+// that it waits.
+func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {
+	t.Parallel()
+	addr, peer := harness.FreeAddr(t), harness.FreeAddr(t)
+	start := func(args ...string) {
+		s := cmdtest.Settings(t, "", append(args, "-d", t.TempDir(), "--health", "off")...)
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() {
+			if n, err := node.Start(t.Context(), s, node.Options{}); err == nil {
+				<-t.Context().Done()
+				cmdtest.StopNode(t, n)
+			}
+		})
+	}
+	start("-i", "2", "-a", addr, "-e", "1/"+peer)
+	harness.Eventually(t, time.Minute, "the port is open", func() error {
+		_, err := (&harness.Yakt{Addr: addr}).Get("/livez")
+		return err
+	})
+	var page strings.Builder
+	screen := writerFunc(func(text []byte) (int, error) {
+		if page.Len() == 0 {
+			start("-i", "1", "-a", peer)
+		}
+		return page.Write(text)
+	})
+	err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: 2 * time.Minute}}, screen)
+	if text := page.String(); err != nil || !strings.Contains(text, "waits to join") || !strings.Contains(text, "Next: ") {
+		t.Errorf("%v\n%s", err, text)
+	}
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(text []byte) (int, error) { return f(text) }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -48,20 +49,35 @@ type Controller struct {
 	seen    agreement.Controller // what else the next step depends on
 }
 
-// Take asks the servers of a client, and all controllers that they name.
-func Take(ctx context.Context, cluster *client.Client) (*Report, error) {
-	s := &survey{cluster: cluster, found: map[string]*Controller{}}
-	for _, addr := range cluster.Servers {
-		s.add(-1, addr)
-	}
-	s.askAll(ctx)
-	if len(s.addresses(agreement.Silent)) == len(s.found) {
-		first := s.found[cluster.Servers[0]]
-		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
-			return nil, errors.New(why)
+// Take asks the servers of a client, and all controllers that they name. It waits for a server that
+// is starting, and says so once on screen.
+func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Report, error) {
+	for began, said := time.Now(), false; ; {
+		s := &survey{cluster: cluster, found: map[string]*Controller{}}
+		for _, addr := range cluster.Servers {
+			s.add(-1, addr)
 		}
-		return nil, fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
+		s.askAll(ctx)
+		if len(s.addresses(agreement.Silent)) < len(s.found) {
+			return s.report(ctx), nil
+		}
+		first := s.found[cluster.Servers[0]]
+		limit := min(patience, cluster.Timeout) // a new process opens its port within moments
+		err := fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
+		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
+			limit, err = cluster.Timeout, errors.New(why)
+		}
+		if time.Since(began) >= limit || client.Pause(ctx) != nil {
+			return nil, err
+		}
+		if !said && time.Since(began) >= patience {
+			fmt.Fprintf(screen, "waiting for up to %v: %v\n", limit, err)
+			said = true
+		}
 	}
+}
+
+func (s *survey) report(ctx context.Context) *Report {
 	r := &Report{Followed: []int32{}, Missing: []int32{}}
 	var members []client.Member
 	if q, role := s.describe(ctx); q != nil {
@@ -92,7 +108,7 @@ func Take(ctx context.Context, cluster *client.Client) (*Report, error) {
 		}
 	}
 	r.Next, r.Complete = r.NextStep()
-	return r, nil
+	return r
 }
 
 // A survey finds all controllers, starting from a few.
