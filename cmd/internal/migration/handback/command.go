@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"syscall"
@@ -116,7 +117,9 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	defer cancel()
 	if a, err = AskNode(ctx, cluster, addr, q); err == nil && a.Leader != "" {
 		addr, passes = a.Leader, true
-		a, err = AskNode(ctx, cluster, addr, q)
+		if a, err = AskNode(ctx, cluster, addr, q); errors.As(err, new(*net.OpError)) { // no fault of --server
+			return a, true, fmt.Errorf("the last leader does not answer (%v); %s", err, majorityAdvice)
+		}
 	}
 	switch {
 	case errors.Is(err, ErrOlder) && q == Rehearse:

@@ -3,6 +3,7 @@ package handback
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -10,17 +11,21 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/integration/harness"
 	"yakt/raftlog"
+	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 	"yakt/wire"
@@ -262,6 +267,32 @@ func TestPropertiesMustDescribeTheSameController(t *testing.T) {
 		if a.Plan.Ready() == differs || m.log.Load().PendingHandBack() != nil ||
 			differs && !strings.Contains(a.Plan.Nodes[0].Problems[0], line) {
 			t.Errorf("%s: %+v", line, a.Plan)
+		}
+	}
+}
+
+func TestCommandDoesNotBlameANodeWhoseLeaderIsGone(t *testing.T) {
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	gone := harness.FreeAddr(t)
+	ctx, giveUp := context.WithCancel(t.Context())
+	var asked atomic.Int32
+	follower := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
+		byte(Kind): Kind.Answerer(func(context.Context, Question, raftlog.Sender) *Answer {
+			if asked.Add(1) == 2 {
+				giveUp()
+			}
+			return &Answer{Refusal: "not the leader", Retry: true, Leader: gone}
+		}),
+	})
+	anybody := func(net.Conn) raftlog.Sender { return raftlog.Sender{} }
+	self := peers.Hello("c", 2, records.ZeroUUID.String())
+	defer link.Listen(port, nil, self, follower, anybody, slog.New(slog.DiscardHandler)).Close()
+	for addr, want := range map[string]string{port.Addr().String(): "majority", gone: "set --server"} {
+		within := map[bool]context.Context{true: t.Context(), false: ctx}[addr == gone]
+		_, err := Start(within, &client.Client{Servers: []string{addr}, Timeout: time.Minute}, false)
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "--server") != (addr == gone) {
+			t.Errorf("want %q: %v", want, err)
 		}
 	}
 }

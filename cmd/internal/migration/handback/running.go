@@ -28,6 +28,8 @@ import (
 // dialTimeout keeps a machine that is down from using all the time of the command.
 const dialTimeout = 4 * time.Second
 
+const majorityAdvice = "check that a majority of the controllers is running"
+
 // Member is the part of a running node in a hand-back.
 type Member struct {
 	settings   config.Settings
@@ -109,7 +111,7 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 	log, img := m.log.Load(), m.controller.Image()
 	if !m.controller.Active() || img.Voters() == nil {
-		a.Refusal, a.Retry = "no leader is known; check that a majority of the controllers is running", true
+		a.Refusal, a.Retry = "no leader is known; "+majorityAdvice, true
 		leader, _ := m.controller.Leader()
 		for _, v := range log.Voters() {
 			if v.ID == leader && leader != a.Self.ID {
