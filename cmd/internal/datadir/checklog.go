@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"strings"
 
 	"yakt/cmd/internal/progress"
@@ -55,16 +54,9 @@ func CheckLog(a *migrate.Apache, steps *progress.Reporter) (*image.Image, error)
 // CheckEnd is the part of CheckLog that a log needs again after it has grown.
 func CheckEnd(img *image.Image) error {
 	var problems []string
-	supported := records.SupportedFeatures()
-	for name, level := range img.Features() {
-		var highest int16
-		if i := slices.IndexFunc(supported, func(f records.FeatureRange) bool { return f.Name == name }); i >= 0 {
-			highest = supported[i].Max
-		}
-		if level > highest {
-			problems = append(problems, fmt.Sprintf("YAKt does not support %s=%d; run: kafka-features.sh "+
-				"--bootstrap-server BROKER downgrade --feature %[1]s=%[3]d", name, level, highest))
-		}
+	for _, f := range Unsupported(img) {
+		problems = append(problems, fmt.Sprintf("YAKt does not support %s=%d; run: kafka-features.sh "+
+			"--bootstrap-server BROKER downgrade --feature %[1]s=%[3]d", f.Name, f.Level, f.Highest))
 	}
 	for b := range img.Brokers() {
 		if b.IsMigratingZkBroker && !b.Fenced { // it fetches no metadata, but waits for Apache's controller to send it
@@ -81,6 +73,26 @@ func CheckEnd(img *image.Image) error {
 		return nil
 	}
 	return Unfit(strings.Join(problems, "; "))
+}
+
+// Feature is the level of a feature in a log, and the highest one that YAKt supports.
+type Feature struct {
+	Name           string
+	Level, Highest int16
+}
+
+// Unsupported is the part of CheckLog that also applies to a log of YAKt's own.
+func Unsupported(img *image.Image) (all []Feature) {
+	highest := map[string]int16{}
+	for _, f := range records.SupportedFeatures() {
+		highest[f.Name] = f.Max
+	}
+	for name, level := range img.Features() {
+		if level > highest[name] {
+			all = append(all, Feature{name, level, highest[name]})
+		}
+	}
+	return all
 }
 
 // ReplayApache returns the image at the end of a log in Apache's layout.

@@ -51,9 +51,14 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 		return r, nil
 	}
 	img, err := datadir.ReplayLog(s, progress.New(screen))
-	if err == nil {
-		err = r.describe(s)
+	if err != nil {
+		return nil, err
 	}
+	if all := datadir.Unsupported(img); len(all) > 0 {
+		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the release of YAKt that has "+
+			"run on it", all[0].Name, all[0].Level, c.Dir)
+	}
+	err = r.describe(s)
 	if err == nil && c.Yes {
 		err, r.Done = s.Recover(img.AfterLoss(time.Now())), true
 	}

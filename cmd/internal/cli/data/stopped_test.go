@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
@@ -123,5 +124,39 @@ func TestRecoverDoesNotChangeAnOnlyVoter(t *testing.T) {
 	defer cmdtest.StopNode(t, n)
 	if n.Log().DirectoryID() != id {
 		t.Error("the directory id has changed")
+	}
+}
+
+func TestRecoverRefusesAFeatureOfALaterRelease(t *testing.T) {
+	dir := t.TempDir()
+	first := cmdtest.SettingsIn(dir)
+	first.MaxIdleInterval = 0
+	nodes, _ := cmdtest.RunQuorum(t, first)
+	log := nodes[0].Log()
+	nodes[0].Controller().Close() // so that the test alone writes
+	settled := make(chan error)
+	log.Barrier(func(err error) { settled <- err })
+	<-settled
+	_, epoch := log.Leader()
+	b := records.NewBatchBuilder(log.EndOffset(), epoch, time.Now().UnixMilli())
+	if err := b.Add(&records.FeatureLevel{Name: "new.version", Level: 1}, 0); err != nil {
+		t.Fatal(err)
+	}
+	appended := make(chan error)
+	log.Append(b.Batch(), nil, func(err error) { appended <- err })
+	if err := <-appended; err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range slices.Backward(nodes) {
+		cmdtest.StopNode(t, n)
+	}
+	cmdtest.CheckRefused(t, cmdtest.Execute(t, &Recover{Dir: dir, Yes: true}, io.Discard), "not support new.version=1")
+	s, err := datadir.OpenStopped(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if s.Alone() {
+		t.Error("the directory has changed")
 	}
 }
