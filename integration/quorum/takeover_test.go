@@ -368,7 +368,9 @@ func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
 	h.must(os.WriteFile(segment, log, 0o600))
 	h.start(0)
 	h.waitUnready(0, "unfinished metadata transaction")
-	h.start(1, 2)
+	h.start(1)
+	h.waitUnready(1, h.addrs[0]+": waiting, and says: the log has an unfinished metadata transaction")
+	h.start(2)
 	h.waitServing(0, 1, 2)
 	if won := h.winners(); len(won) != 1 || won[0] != 1 {
 		t.Errorf("the winners are %v", won)

@@ -39,8 +39,10 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 		defer lock.Close()
 	}
 	probe := h.fs.PathJoin(dir, fmt.Sprint(stageFolder, "-", h.Node)) // nodes may share a parent
-	if err := errors.Join(h.fs.MkdirAll(probe, 0o700), h.fs.RemoveAll(probe)); err != nil {
+	if err := errors.Join(h.fs.MkdirAll(probe, 0o700), h.fs.RemoveAll(probe)); errors.Is(err, os.ErrPermission) {
 		return "", fmt.Errorf("cannot write %s: %w; let user %s write there", h.ApacheDir, err, userName(os.Geteuid()))
+	} else if err != nil {
+		return "", fmt.Errorf("cannot write %s: %w", h.ApacheDir, err)
 	}
 	need := uint64(size + size/8 + spareBytes)
 	if usage, err := h.fs.GetDiskUsage(dir); err == nil && usage.AvailBytes < need {

@@ -79,7 +79,7 @@ func CheckSeal(dir string) error {
 	probe := fs.PathJoin(dir, movedFile+partSuffix) // Kafka ignores unknown files here
 	file, err := fs.Create(probe, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return fmt.Errorf("cannot seal %s: %w; run the command as a user with write permission there", dir, err)
+		return fmt.Errorf("cannot seal %s: %w", dir, err)
 	}
 	return errors.Join(file.Close(), fs.Remove(probe))
 }

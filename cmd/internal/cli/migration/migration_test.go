@@ -63,7 +63,11 @@ func TestMoveOutAndIn(t *testing.T) {
 	}
 	unwritable := In{Dir: filepath.Join(out.To, "2"), DataDir: in.DataDir,
 		Flags: client.Flags{Server: "127.0.0.1:1", Timeout: time.Minute}}
-	cmdtest.CheckRefused(t, cmdtest.Execute(t, &unwritable, io.Discard), "cannot seal")
+	err = cmdtest.Execute(t, &unwritable, io.Discard)
+	cmdtest.CheckRefused(t, err, "cannot seal")
+	if strings.Contains(err.Error(), "permission") {
+		t.Errorf("the error names another cause: %v", err)
+	}
 	printed.Reset()
 	if err := cmdtest.Execute(t, in, &printed); err != nil {
 		t.Fatal(err)

@@ -71,14 +71,16 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	return false, nil
 }
 
-// tidy finishes or removes what a killed process has left.
+// tidy finishes or removes what a killed process has left. It looks first, because a read-only disk
+// also refuses to remove what it lacks.
 func (t *Takeover) tidy(phase agreement.Phase) (err error) {
 	s := t.settings
 	if exists(s.ApacheDir, rehearsalFolder) {
 		err = os.RemoveAll(filepath.Join(s.ApacheDir, rehearsalFolder))
 	}
-	if phase == agreement.Sealed || phase == agreement.Open && t.old != nil { // an attempt that has not won
-		err = errors.Join(err, os.RemoveAll(migrate.Unfinished(s.DataDir)))
+	hasNotWon := phase == agreement.Sealed || phase == agreement.Open && t.old != nil
+	if part := migrate.Unfinished(s.DataDir); hasNotWon && exists(part, "") {
+		err = errors.Join(err, os.RemoveAll(part))
 	}
 	if phase != agreement.Open && !exists(s.ApacheDir, store.MetaFile) { // Apache's image would format it
 		err = errors.Join(err, t.seal())

@@ -106,6 +106,9 @@ func (f facts) others() (text string) {
 			text += fmt.Sprintf("; %s belongs to the cluster %q", addr, s.Cluster)
 		case s.Role == Running:
 			text += fmt.Sprintf("; %s runs YAKt, but does not continue this log", addr)
+		case s.Role == Waiting && s.State.End > 0 && !s.State.Fit: // that may be all that this node waits for
+			cause, _, _ := strings.Cut(strings.ReplaceAll(s.WhyNot, "\n", "; "), "; ")
+			text += fmt.Sprintf("; %s: waiting, and says: %s", addr, cause)
 		case s.Role != "":
 			text += fmt.Sprintf("; %s: %s", addr, s.Role)
 		}
