@@ -54,7 +54,7 @@ func veto(own State, v View) Evidence {
 // vetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
 // then agree only if they accept that loss. That is no way out while one of them has the record.
 func vetoed(own State, v View) bool {
-	e := veto(own, v)
+	e := Known(own, v)
 	v.AcceptLoss = true
 	return hasMajority(own, v) && !slices.ContainsFunc(append([]State{own}, v.Peers...), func(s State) bool {
 		return s.End > 0 && Related(own.Log, s.Log) && !e.Vetoes(s.LastEpoch, s.End)

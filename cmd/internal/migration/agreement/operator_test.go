@@ -336,7 +336,7 @@ func (w *world) heed(h, leader *host) bool {
 		w.startYAKt(h)
 		h.acceptLoss = true
 	case why == Vetoed && slices.ContainsFunc(w.hosts, w.mount):
-	case why == Vetoed:
+	case why == Vetoed && !h.acceptLoss:
 		for _, other := range w.hosts {
 			if !w.amnesia && other.apache.log.has(w.committed) && other.runs == Waiting && other.note.Phase != Done {
 				end(lossIsLastResort, "node %d advises --accept-loss, although node %d has all records", h.id, other.id)
