@@ -81,6 +81,7 @@ func TestNewRefusalsOnlyWarnANodeWithData(t *testing.T) {
 	for refused, accepted := range map[string]string{
 		"metadata.max.retention.ms=-1":                            "604800000",
 		"metadata.max.retention.bytes=1073741824":                 "1048576",
+		"zookeeper.metadata.migration.enable=true":                "False",
 		"listener.name.controller.max.connections=10":             "2147483647",
 		"listener.name.controller.max.connection.creation.rate=5": "",
 		"connection.failed.authentication.delay.ms=5000":          "0",

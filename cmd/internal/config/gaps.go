@@ -23,6 +23,8 @@ const keepLog = "YAKt deletes the metadata log behind its snapshots; " +
 var gaps = []gap{
 	{keys: "metadata.max.retention.bytes", harmless: between(0, 100<<20), advice: keepLog},
 	{keys: "metadata.max.retention.ms", harmless: between(0, 7*24*3600_000), advice: keepLog},
+	{keys: "zookeeper.metadata.migration.enable", harmless: matches("(?i)false"),
+		advice: "finish the migration from ZooKeeper with Kafka 3.9 first, which ends with removing this key"},
 	{keys: "max.connections max.connection.creation.rate", harmless: between(maxInt, maxInt),
 		advice: "YAKt limits the connections of all listeners together; write the key without its prefix"},
 	{keys: "connection.failed.authentication.delay.ms", with: "SASL", harmless: between(0, 100),
