@@ -256,7 +256,7 @@ func (w *world) requireNoOldMajority() {
 
 // couldElect reports whether Raft's arithmetic still allows a leader with all committed records: most
 // voters of such a log have their directories. A vote for a winner, or for a directory that is lost,
-// is lost too. A node that has missed the hand-back counts only for a voter that it knows.
+// is lost too. A node that has missed the hand-back counts only if it knows both as voters.
 func (w *world) couldElect() bool {
 	free := func(h *host) bool {
 		candidate := w.hosts[h.note.Vote.Node]
@@ -272,7 +272,8 @@ func (w *world) couldElect() bool {
 		}
 		log, self := c.apache.log, Voter{ID: c.id, Directory: c.apache.dir}
 		return log != nil && log.has(w.committed) && free(c) && w.most(log.voters, func(v Voter, h *host) bool {
-			return v.Directory == handedBackDir(h.data.dir) && slices.Contains(handedBack(h.data.log.members), self) ||
+			knows := func(v Voter) bool { return h.data.log != nil && slices.Contains(handedBack(h.data.log.members), v) }
+			return v.Directory == handedBackDir(h.data.dir) && knows(v) && knows(self) ||
 				v.names(h, &h.apache) && free(h) && h.apache.log != nil && !h.apache.log.foreign && !h.apache.log.newerThan(log)
 		})
 	})
