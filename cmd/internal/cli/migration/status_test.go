@@ -50,10 +50,6 @@ func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {
 		})
 	}
 	start("-i", "2", "-a", addr, "-e", "1/"+peer)
-	harness.Eventually(t, time.Minute, "the port is open", func() error {
-		_, err := (&harness.Yakt{Addr: addr}).Get("/livez")
-		return err
-	})
 	var page strings.Builder
 	screen := writerFunc(func(text []byte) (int, error) {
 		if page.Len() == 0 {
@@ -61,9 +57,11 @@ func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {
 		}
 		return page.Write(text)
 	})
-	err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: 2 * time.Minute}}, screen)
-	if text := page.String(); err != nil || !strings.Contains(text, "waits to join") || !strings.Contains(text, "Next: ") {
-		t.Errorf("%v\n%s", err, text)
+	status := &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}
+	// On a slow machine, /readyz may answer too late for the command to know that the node is starting.
+	harness.Eventually(t, 2*time.Minute, "a result", func() error { return cmdtest.Execute(t, status, screen) })
+	if text := page.String(); strings.Count(text, "waiting for up to") != 1 || !strings.Contains(text, "Next: ") {
+		t.Error(text)
 	}
 }
 
