@@ -263,9 +263,14 @@ func (w *world) couldElect() bool {
 		return !h.sealed || h.note.Phase == Sealed && (h.note.Vote == Vote{} ||
 			candidate.apache.dir == h.note.candidate && candidate.runs == Waiting && candidate.note.Phase != Done)
 	}
+	awaitsStaleNodes := func(winner *host) bool { // they never join by themselves
+		return winner.listed != nil && !w.most(winner.listed, func(_ Voter, h *host) bool {
+			return h.data.log == nil || h.data.log.origin == winner.data.log.origin
+		})
+	}
 	return slices.ContainsFunc(w.hosts, func(c *host) bool {
 		if log := c.data.log; log != nil && c.entry == nil {
-			stands := c.replica() != nil && c.among(log.members)
+			stands := c.replica() != nil && c.among(log.members) && !slices.ContainsFunc(w.hosts, awaitsStaleNodes)
 			return stands && log.has(w.committed) && w.most(log.members, func(v Voter, h *host) bool {
 				return v.names(h, &h.data) && h.entry == nil && !h.data.log.newerThan(log)
 			})
