@@ -263,9 +263,9 @@ func (w *world) couldElect() bool {
 		return !h.sealed || h.note.Phase == Sealed && (h.note.Vote == Vote{} ||
 			candidate.apache.dir == h.note.candidate && candidate.runs == Waiting && candidate.note.Phase != Done)
 	}
-	awaitsStaleNodes := func(winner *host) bool { // they never join by themselves
+	awaitsStaleNodes := func(winner *host) bool { // or for nodes that try to join through those
 		return winner.listed != nil && !w.most(winner.listed, func(_ Voter, h *host) bool {
-			return h.data.log == nil || h.data.log.origin == winner.data.log.origin
+			return h.data.log == nil && h.runs != Running || h.data.log != nil && h.data.log.origin == winner.data.log.origin
 		})
 	}
 	return slices.ContainsFunc(w.hosts, func(c *host) bool {
