@@ -43,6 +43,10 @@ func UnregisterController(v *View, req *kmsg.UnregisterControllerRequest) Result
 }
 
 func (v *View) checkUnregistration(id int32) *Refusal {
+	if self := v.Settings.Self; self != nil && self.ControllerID == id {
+		return refuse(kerr.InvalidRequest,
+			"Controller %d cannot unregister itself while it is active; remove it from the quorum first.", id)
+	}
 	if !v.level().HasControllerUnregistration() {
 		return refuse(kerr.UnsupportedVersion, "Controllers cannot be unregistered at %s %v; raise it to 4.4 first.",
 			records.FeatureMetadataVersion, v.level())
