@@ -237,6 +237,7 @@ var mayImport = map[string][]string{
 		"records", "controller", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/events", "httpapi", "integration/harness", "integration/linear/model",
 	},
+	"integration/upstream":     {"integration/apache", "integration/harness"},
 	"integration/promises":     {"records", "controller/image", "integration/harness"},
 	"integration/follow":       {"records", "controller", "controller/configs", "controller/query", "integration/apache"},
 	"integration/linear/model": {},

@@ -22,6 +22,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,7 +56,8 @@ const quickTest = "TestBrokerServesToolsAndClients"
 // selectors are the variables that select larger runs. Each of them implies YAKT_LONG=1 here, so
 // that a command with a selector never passes by skipping its test.
 var selectors = []string{
-	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES", "YAKT_LIVES",
+	"YAKT_ROLLING", "YAKT_ORDER", "YAKT_MIGRATE", "YAKT_BROKERS", "YAKT_KILLS", "YAKT_SILENCES",
+	"YAKT_LIVES", "YAKT_UPSTREAM",
 }
 
 // minJava is the oldest version of Java that runs Kafka's brokers.
@@ -119,15 +121,35 @@ func classpath(t testing.TB, version string) string {
 	return filepath.Join(libs, "*")
 }
 
-// fetch returns the directory of Kafka's jars and downloads them if necessary. If several processes
-// call it at once, one downloads and the others wait. The directory gets its final name only when
-// it is complete.
+// Download returns the directory of the jars that a Maven POM depends on, and downloads them if
+// necessary. The name is for the cache and for messages.
+func Download(t testing.TB, name string, pom []byte) string {
+	t.Helper()
+	needJava(t)
+	libs, err := download(fmt.Sprintf("%s-%08x", name, crc32.ChecksumIEEE(pom)), pom)
+	if err != nil {
+		unavailable(t, "the download of Apache Kafka %s needs Maven and its repository: %v", name, err)
+	}
+	return libs
+}
+
+// fetch returns the directory of Kafka's jars and downloads them if necessary.
 func fetch(version string) (libs string, err error) {
+	description, err := pom(version)
+	if err != nil {
+		return "", err
+	}
+	return download(version, description)
+}
+
+// download fills a directory of the cache, unless it exists. If several processes call it at once,
+// one downloads and the others wait. The directory gets its final name only when it is complete.
+func download(name string, description []byte) (libs string, err error) {
 	cache, err := cacheDir()
 	if err != nil {
 		return "", err
 	}
-	home := filepath.Join(cache, version)
+	home := filepath.Join(cache, name)
 	libs = filepath.Join(home, "libs")
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
@@ -141,15 +163,11 @@ func fetch(version string) (libs string, err error) {
 		return libs, nil
 	}
 
-	work, err := os.MkdirTemp(cache, version+".part-")
+	work, err := os.MkdirTemp(cache, name+".part-")
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }() // after a success, work has its final name
-	description, err := pom(version)
-	if err != nil {
-		return "", err
-	}
 	if err := os.WriteFile(filepath.Join(work, "pom.xml"), description, 0o644); err != nil {
 		return "", err
 	}

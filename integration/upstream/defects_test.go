@@ -1,0 +1,75 @@
+package upstream
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// defects has deliberate mistakes, each with a test of Apache's that must notice it.
+var defects = map[string]harness.Defect{
+	"org.apache.kafka.server.UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledClassic": {
+		Name: "unclean-election-without-permission",
+		File: "controller/plan/elections.go",
+		Old:  "if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {",
+		New:  "if c.awaitedReplica() == records.NoLeader {",
+	},
+	"kafka.api.AuthorizerIntegrationTest#testUnauthorizedDeleteTopicsWithDescribe": {
+		Name: "any-acl-allows-everything",
+		File: "controller/access/authorizer.go",
+		Old:  "allowed = allowed || granted.includes(op)",
+		New:  "allowed = true",
+	},
+	// This test has known failures, behind which the defect must not hide.
+	"kafka.api.PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs": {
+		Name: "subtract-keeps-the-element",
+		File: "controller/plan/configs.go",
+		Old:  "case !add && i >= 0:",
+		New:  "case !add && i >= len(list):",
+	},
+}
+
+// One build has all defects. Each test must pass without them, and reaches only its own.
+func TestDeliberateDefectsFailTheSuite(t *testing.T) {
+	var overlay struct{ Replace map[string]string }
+	for _, defect := range defects {
+		file, err := defect.Overlay(t.TempDir())
+		if err == nil {
+			err = json.Unmarshal([]byte(read(t, file)), &overlay) // adds to the map
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if os.Getenv("YAKT_UPSTREAM") != "defects" {
+		t.Skip("runs on demand; set YAKT_UPSTREAM=defects")
+	}
+	dir := harness.TempDir(t)
+	s, tests := newSuite(t, dir), slices.Sorted(maps.Keys(defects))
+	description, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "defective")
+	text, err := json.Marshal(overlay)
+	if err := errors.Join(err, os.WriteFile(description, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	tool(t, "go", "build", "-overlay", description, "-o", binary, "yakt/cmd/yakt")
+
+	fails := func(r result) bool { return s.known.judge(r) == unexpected }
+	results := s.run(t, "defects", binary, tests)
+	for test, defect := range defects {
+		i := slices.IndexFunc(results, func(r result) bool { return related(r.Name, test) && r.Controllers > 0 && fails(r) })
+		if i < 0 {
+			t.Errorf("%s does not notice the defect %s", test, defect.Name)
+			continue
+		}
+		t.Logf("%s is noticed: %.300s", defect.Name, s.known.unexplained(results[i])[0])
+	}
+	if results := s.runYAKt(t, harness.Binary(t), tests); slices.ContainsFunc(results, fails) {
+		t.Errorf("a test fails without the defects too: %+v", results)
+	}
+}
