@@ -43,3 +43,15 @@ func TestNoLossIsAdvisedWhileAWaitingNodeHasTheRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAHostThatHasHandedBackCanShowThat(t *testing.T) {
+	const inYAKt, afterHandBack = 20_000_000, 40_000_000
+	action, i := NextStep([]Controller{
+		{Node: 1, Runs: Waiting, Epoch: afterHandBack, LastEpoch: 1}, // it has only heard of an election
+		{Node: 2, Runs: Waiting, Epoch: afterHandBack, LastEpoch: inYAKt},
+		{Node: 3, Runs: Running, Epoch: inYAKt},
+	}, "")
+	if action != ShowHandBack || i != 1 {
+		t.Errorf("the status names action %d for controller %d", action, i+1)
+	}
+}

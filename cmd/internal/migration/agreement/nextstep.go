@@ -20,6 +20,8 @@ type Controller struct {
 	Node  int32 // -1: unknown
 	Runs  Role
 	Epoch int32 // the highest one that a node of YAKt knows
+	// LastEpoch is that of a waiting node's log. A host that was never replaced may know a later Epoch.
+	LastEpoch int32
 	// The active controller has this id among its voters, has lately heard from that voter, or from any
 	// replica with this id. A controller that has lost its directory only follows.
 	Leads, Listed, Votes, Follows bool
@@ -62,7 +64,8 @@ func NextStep(all []Controller, active Role) (action Action, index int) {
 	onlyJoins := func(c Controller) bool { return c.Reason == NoLog || c.Reason == Left }
 	missedBySome := func(waiting Controller) bool {
 		return waiting.Runs == Waiting && waiting.Reason == "" && slices.ContainsFunc(all, func(c Controller) bool {
-			return c.Runs == Running && c.Epoch > 0 && migrated(c.Epoch, waiting.Epoch)
+			return c.Runs == Running && c.Epoch > 0 && migrated(c.Epoch, waiting.Epoch) &&
+				!migrated(waiting.LastEpoch, c.Epoch)
 		})
 	}
 	switch {

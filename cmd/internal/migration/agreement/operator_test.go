@@ -227,7 +227,8 @@ func (w *world) status() (_ Action, _, leader *host) {
 			c.Runs = HandingBack
 		case h.runs == Waiting:
 			c.Reason, _ = Waits(h.facts())
-			c.Epoch, c.Blocks = h.describe().Epoch, c.Reason != "" || !h.rehearsed || !h.sealed
+			c.Epoch, c.LastEpoch = h.describe().Epoch, h.describe().LastEpoch
+			c.Blocks = c.Reason != "" || !h.rehearsed || !h.sealed
 		}
 		if leader != nil {
 			c.Listed, c.Follows = len(without(leader.voters(), h.id)) < len(leader.voters()), h.follows(leader)

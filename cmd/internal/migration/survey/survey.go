@@ -165,7 +165,8 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 			s.add(id, addr)
 		}
 	case c.Runs == takeover.Waiting:
-		c.seen.Blocks, c.seen.Reason, c.seen.Epoch = status.WhyNot != "", status.Reason, status.State.Epoch
+		c.seen.Blocks, c.seen.Reason = status.WhyNot != "", status.Reason
+		c.seen.Epoch, c.seen.LastEpoch = status.State.Epoch, status.State.LastEpoch
 		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
 	return c
