@@ -98,7 +98,6 @@ type process struct {
 	commit *record // as the leader
 
 	evidence
-	attempt                              int64
 	seen                                 []peerStatus
 	acceptLoss, unfit, rehearsed, replay bool
 	hadLeft                              bool // before this start
