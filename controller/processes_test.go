@@ -152,13 +152,20 @@ func (s *site) startFollower(id int32, rack string) *brokerProcess {
 	return b
 }
 
+// freeze lets the Fetch that waits be the last one. The broker may still have to send it.
+func (b *brokerProcess) freeze() {
+	synctest.Wait()
+	b.frozen.Store(true)
+}
+
 // losePower ends the process without any sign.
 func (b *brokerProcess) losePower() {
-	b.frozen.Store(true)
+	b.freeze()
 	b.listen(unreachable)
 }
 
 func (b *brokerProcess) disconnect() {
+	synctest.Wait() // the other brokers have sent their next Fetch
 	b.endBeats()
 	b.endFetches()
 	synctest.Wait()

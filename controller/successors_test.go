@@ -89,7 +89,7 @@ func TestOnePartitionWithoutASuccessorDelaysTheWholeFencing(t *testing.T) {
 		a, _, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
 		createOn(s.t, s.c, "orders", 11, 12)
 		createOn(s.t, s.c, "payments", 11, 13)
-		c.frozen.Store(true)
+		c.freeze()
 		end := s.l.EndOffset()
 		a.crash()
 		s.pass(time.Second)
@@ -151,7 +151,7 @@ func TestCrashedBrokerRegistersOnlyWithASuccessor(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a, b := s.startFollower(11, ""), s.startFollower(12, "")
 		createOn(s.t, s.c, "orders", 11, 12)
-		b.frozen.Store(true)
+		b.freeze()
 		a.crash()
 		next := s.newBroker(11, "")
 		next.fetches = s.t.Context()
@@ -229,7 +229,7 @@ func TestWhatProvesThatASuccessorIsAlive(t *testing.T) {
 			inSite(t, nil, func(s *site) {
 				a, b := s.startFollower(11, ""), s.startFollower(12, "")
 				createOn(s.t, s.c, "orders", 11, 12)
-				b.frozen.Store(true)
+				b.freeze()
 				s.pass(time.Second)
 				other, end := context.WithCancel(s.t.Context())
 				defer end()
@@ -272,7 +272,7 @@ func TestSilentBrokerLeadsOnlyIfNoOtherCan(t *testing.T) {
 func TestBrokerWithoutMetadataIsPassedOver(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a, b, c := s.startFollower(11, ""), s.startFollower(12, ""), s.startFollower(13, "")
-		b.frozen.Store(true)
+		b.freeze()
 		known := s.l.EndOffset() - 1
 		createOn(s.t, s.c, "orders", 11, 12, 13)
 		for range 15 {
