@@ -156,6 +156,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
+	"controller/internal/planner":   {},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"httpapi/internal/health": {
