@@ -93,6 +93,9 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
+	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
+	// With nil, the balancer works by counts.
+	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and

@@ -147,8 +147,12 @@ var mayImport = map[string][]string{
 	"controller/configs": {},
 	"controller/events":  {"records", "controller/image"},
 	"controller/access":  {"records", "controller/image"},
-	"controller/plan":    {"records", "controller/access", "controller/configs", "controller/image"},
-	"controller/query":   {"records", "controller/access", "controller/configs", "controller/image"},
+	"controller/plan": {
+		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
+	},
+	"controller/query": {
+		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
+	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
@@ -157,6 +161,7 @@ var mayImport = map[string][]string{
 	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
+	"controller/internal/goals":     {"records", "controller/image"},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"httpapi/internal/health": {

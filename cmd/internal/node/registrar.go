@@ -18,6 +18,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/records"
@@ -60,7 +61,8 @@ func registrationOf(s *config.Settings) (*kmsg.ControllerRegistrationRequest, er
 			Name: l.ListenerName, Host: host, Port: port, SecurityProtocol: protocol,
 		})
 	}
-	for _, f := range append(records.SupportedFeatures(), records.FeatureRange{Name: handback.Feature, Max: 1}) {
+	own := []records.FeatureRange{{Name: handback.Feature, Max: 1}, {Name: query.GoalsFeature, Max: 1}}
+	for _, f := range append(records.SupportedFeatures(), own...) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{
 			Name:                f.Name,
 			MinSupportedVersion: f.Min,

@@ -1,0 +1,233 @@
+// Package goals stores the state of the balancer in the metadata: what operators have asked for, and
+// which moves and throttles are the balancer's own.
+//
+// The state is a set of configs of a broker that does not exist. Every broker and Apache's
+// controller can read such records, and ignore them. docs/formats.md lists the keys.
+package goals
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+const (
+	// BrokerID is the broker whose configs hold the state, and Resource is its name.
+	BrokerID = math.MaxInt32
+	Resource = "2147483647"
+	// Feature is in the registration of each controller that knows goals.
+	Feature = "yakt.balance"
+	// None stands for no broker.
+	None = -1
+
+	prefix = Feature + "."
+)
+
+// State is all that the balancer stores. The zero value is none.
+type State struct {
+	Drain, Demote map[int32]bool
+	Even          bool
+	Factors       map[records.UUID]int // by topic
+
+	Rate      int64 // bytes a second
+	Stalls    bool  // partitions may move although they take no writes meanwhile
+	Confirmed int32 // the leader epoch in which an operator last asked for the goals; 0: paused
+	Planned   Work  // at that time
+
+	Moves    map[Partition]Move
+	Throttle Throttle
+}
+
+// Work is an amount of copying.
+type Work struct {
+	Moves int
+	Bytes int64
+}
+
+// Partition names a partition.
+type Partition struct {
+	Topic records.UUID
+	ID    int32
+}
+
+// Compare orders partitions.
+func (p Partition) Compare(o Partition) int {
+	return cmp.Or(slices.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.ID, o.ID))
+}
+
+// Move is a reassignment that the balancer is about to start, runs, or has to clean up after.
+type Move struct {
+	Add, Remove int32 // Remove may be None
+	Listed      bool  // the balancer has put the new replica into the topic's list of throttled ones
+}
+
+// Runs reports whether the move is the reassignment of a partition.
+func (m Move) Runs(p *image.Partition) bool {
+	return slices.Equal(p.Adding, []int32{m.Add}) &&
+		(m.Remove == None && len(p.Removing) == 0 || slices.Equal(p.Removing, []int32{m.Remove}))
+}
+
+// Throttle is the rate that the balancer has set for all brokers, and the one before; "" is none.
+type Throttle struct{ Ours, Previous string }
+
+// Read returns the state in an image. The caller may change it.
+func Read(img *image.Image) State {
+	var s State
+	for key, value := range img.Configs(image.ConfigBroker, Resource) {
+		s.Decode(key, value)
+	}
+	return s
+}
+
+// Stored reports whether an image has any state.
+func Stored(img *image.Image) bool {
+	for key := range img.Configs(image.ConfigBroker, Resource) {
+		if IsKey(key) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsKey reports whether a config is one of the balancer.
+func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
+
+// Draining reports whether a broker is to get nothing new.
+func Draining(img *image.Image, broker int32) bool { return has(img, "drain.", broker) }
+
+// Demoted reports whether a broker is to lead only where no other can.
+func Demoted(img *image.Image, broker int32) bool { return has(img, "demote.", broker) }
+
+func has(img *image.Image, kind string, broker int32) bool {
+	_, ok := img.Config(image.ConfigBroker, Resource, prefix+kind+strconv.Itoa(int(broker)))
+	return ok
+}
+
+// HasGoal reports whether an operator has asked for anything.
+func (s State) HasGoal() bool { return len(s.Drain)+len(s.Demote)+len(s.Factors) > 0 || s.Even }
+
+// Continued reports whether a restore, a recovery or a migration has happened since the goals were
+// confirmed. The cluster may then be another one than the operator had in mind.
+func (s State) Continued(img *image.Image) bool {
+	return s.Confirmed != 0 && img.ContinuationAfter(s.Confirmed) != nil
+}
+
+// Paused reports whether the goals wait for an operator.
+func (s State) Paused(img *image.Image) bool {
+	return s.HasGoal() && (s.Confirmed == 0 || s.Continued(img))
+}
+
+// Decode adds one config to the state. It skips what it does not understand.
+func (s *State) Decode(key, value string) {
+	key, ours := strings.CutPrefix(key, prefix)
+	if !ours {
+		return
+	}
+	kind, rest, _ := strings.Cut(key, ".")
+	name, partition, _ := strings.Cut(rest, ".")
+	topic, _ := records.ParseUUID(name)
+	var id int32
+	var factor int
+	var m Move
+	switch {
+	case kind == "drain" && scan(name, "%d", &id):
+		Put(&s.Drain, id, true)
+	case kind == "demote" && scan(name, "%d", &id):
+		Put(&s.Demote, id, true)
+	case kind == "factor" && scan(value, "%d", &factor) && factor > 0:
+		Put(&s.Factors, topic, factor)
+	case kind == "move" && scan(partition+" "+value, "%d %d %d %t", &id, &m.Add, &m.Remove, &m.Listed):
+		Put(&s.Moves, Partition{topic, id}, m)
+	case key == "even":
+		s.Even = true
+	case key == "stalls":
+		s.Stalls = true
+	case key == "rate":
+		scan(value, "%d", &s.Rate)
+	case key == "confirmed":
+		scan(value, "%d", &s.Confirmed)
+	case key == "planned":
+		scan(value, "%d %d", &s.Planned.Moves, &s.Planned.Bytes)
+	case key == "throttle":
+		s.Throttle.Ours, s.Throttle.Previous, _ = strings.Cut(value, " ")
+	}
+}
+
+func scan(text, format string, into ...any) bool {
+	_, err := fmt.Sscanf(text, format, into...)
+	return err == nil
+}
+
+// Put sets an element of a map that may be nil.
+func Put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
+}
+
+// encode returns the configs of the state, without their prefix. What belongs to goals ends with
+// the last one.
+func (s State) encode() map[string]string {
+	all := map[string]string{}
+	set := func(wanted bool, key, value string) {
+		if wanted {
+			all[key] = value
+		}
+	}
+	for id := range s.Drain {
+		all[fmt.Sprint("drain.", id)] = "true"
+	}
+	for id := range s.Demote {
+		all[fmt.Sprint("demote.", id)] = "true"
+	}
+	for topic, factor := range s.Factors {
+		all["factor."+topic.String()] = strconv.Itoa(factor)
+	}
+	for at, m := range s.Moves {
+		all[fmt.Sprintf("move.%s.%d", at.Topic, at.ID)] = fmt.Sprint(m.Add, m.Remove, m.Listed)
+	}
+	set(s.Even, "even", "true")
+	set(s.Throttle.Ours != "", "throttle", s.Throttle.Ours+" "+s.Throttle.Previous)
+	if s.HasGoal() {
+		set(s.Stalls, "stalls", "true")
+		set(s.Rate != 0, "rate", fmt.Sprint(s.Rate))
+		set(s.Confirmed != 0, "confirmed", fmt.Sprint(s.Confirmed))
+		set(s.Planned != Work{}, "planned", fmt.Sprint(s.Planned.Moves, s.Planned.Bytes))
+	}
+	return all
+}
+
+// SameGoals reports whether two states differ at most in their moves and throttles.
+func (s State) SameGoals(o State) bool {
+	s.Moves, s.Throttle, o.Moves, o.Throttle = nil, Throttle{}, nil, Throttle{}
+	return maps.Equal(s.encode(), o.encode())
+}
+
+// Records returns the records that replace the state of an image.
+func (s State) Records(img *image.Image) (recs []records.Record) {
+	before, after := Read(img).encode(), s.encode()
+	write := func(key string, value *string) {
+		recs = append(recs, &records.Config{
+			ResourceType: image.ConfigBroker, ResourceName: Resource, Name: prefix + key, Value: value,
+		})
+	}
+	for _, key := range slices.Sorted(maps.Keys(before)) {
+		if _, stays := after[key]; !stays {
+			write(key, nil)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(after)) {
+		if value := after[key]; value != before[key] {
+			write(key, &value)
+		}
+	}
+	return recs
+}
