@@ -16,6 +16,7 @@
 //	crashes.go      fences a broker as soon as its process has ended
 //	mutations.go    knows which quotas on metadata changes are used up
 //	leaderless.go   elects leaders as soon as partitions can have one
+//	balancer.go     moves replicas towards the operator's goals, with internal/balance
 //	maintenance.go  does periodic work, such as fencing silent brokers
 //
 // The log's apply goroutine publishes images (commit.go, checkpoint.go). Requests arrive on any
@@ -126,6 +127,7 @@ type Controller struct {
 	olderCluster func(witness string)
 	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
 	early        earlyFencing
+	balancing    balancing
 	directWaits  atomic.Int32 // see maxDirectWaits
 
 	// The run loop alone uses these.
@@ -192,6 +194,7 @@ func New(cfg Config) *Controller {
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c, cfg)
 	c.sessions.fetchedEnd = c.observers.FetchedEnd
+	c.balancing.sizes.Ask = cfg.AskLogDirs
 	c.referrals.askBroker = cfg.AskBroker
 	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
 	if cfg.Settings.ControllerIDs == nil {
@@ -206,6 +209,7 @@ func (c *Controller) Attach(log Log) {
 	c.clusterID, c.writer.settings.ClusterID = log.ClusterID(), log.ClusterID()
 	c.observers.Attach(log)
 	c.watchBrokers(context.Background(), nil)
+	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
 	log.Notify(func() { c.writer.mail.post(c.leadershipChanged) })
 }
 
@@ -215,6 +219,7 @@ func (c *Controller) Start(log Log) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.watchBrokers(ctx, c.examineSoon)
+	c.balancing.sizes.Life, c.balancing.beside = ctx, c.running.Go
 	c.running.Go(func() { c.run(ctx) })
 }
 

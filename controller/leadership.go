@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/internal/balance"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -169,6 +170,7 @@ func (c *Controller) activated() {
 	}
 	w.sessions.restart(unfenced, now)
 	c.resumeEarlyFencing(now)
+	c.balancing.balancer.Store(new(balance.Balancer))
 	c.lastTick, c.lastBalance = now, now
 	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
 	w.active = true
@@ -186,6 +188,7 @@ func (c *Controller) standDown() {
 	}
 	w.active, w.term = false, 0
 	c.activeTerm.Store(0)
+	c.balancing.balancer.Store(nil)
 	w.refuseWaiting()
 	w.abandon()
 }

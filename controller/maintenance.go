@@ -27,6 +27,7 @@ func (c *Controller) maintain() {
 	}
 	c.examineAll(now)
 	c.fenceSilent(now)
+	c.balance()
 	if every := c.writer.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
 		c.lastBalance = now
 		c.schedule("BalanceLeaders", c.balanceLeaders, nil)

@@ -19,7 +19,7 @@ func (op *operation) usesReserve() bool {
 		return true
 	case "DeleteTopics": // its record is small, and a broker may share the disk
 		return true
-	case "NoOp", "BalanceLeaders", "DelegationTokenExpiry": // they can wait, and would use it up
+	case "NoOp", "BalanceLeaders", balancerName, "DelegationTokenExpiry": // they can wait, and would use it up
 		return false
 	}
 	return op.ctx == nil // the controller's own work, such as fencing

@@ -156,7 +156,11 @@ var mayImport = map[string][]string{
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
-		"controller/internal/crash", "controller/events",
+		"controller/internal/crash", "controller/events", "controller/internal/balance", "controller/internal/goals",
+	},
+	"controller/internal/balance": {
+		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
+		"controller/internal/planner",
 	},
 	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},

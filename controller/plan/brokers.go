@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -142,6 +143,8 @@ func (v *View) checkRegistration(req *kmsg.BrokerRegistrationRequest, old *image
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
 	case v.isController(id):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; give the broker another node.id.", id)
+	case id == goals.BrokerID && goals.Stored(v.Image):
+		return errGoalsID
 	case old != nil && v.blocksRegistration(old, req):
 		return refuse(kerr.DuplicateBrokerRegistration,
 			"Another process was active as broker %d within the last %v; wait if it has just stopped, "+

@@ -20,7 +20,8 @@ import (
 //     online.
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR
 //     have them too. Among these the current leader comes first, then the order of the replicas.
-//     A broker that may be dead or out of date comes last (bestLeader).
+//     A demoted broker comes after the others, and one that may be dead or out of date comes last
+//     (bestLeader).
 //   - If ISR and ELR are empty, the last known leader may lead.
 //   - In topics with unclean elections any replica may lead, but not while the session of a
 //     replica that seems to have crashed lasts (crashes.go).
@@ -36,6 +37,7 @@ type election int8
 const (
 	electOnline    election = iota // the current leader, else a replica with every acknowledged record
 	electPreferred                 // the same, but the first replica comes before the current leader
+	electFirst                     // the same, but all replicas come in their order
 	electUnclean                   // as electOnline, else a replica that may lack records
 )
 
@@ -249,7 +251,7 @@ func (c *partitionChange) keepEligible() {
 
 // elect returns the new leader, or NoLeader. unclean reports whether it may lack records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
-	if c.eligible(c.old.Leader) {
+	if c.eligible(c.old.Leader) && c.election != electFirst {
 		if c.election == electPreferred && len(c.replicas) > 0 {
 			return c.view.bestLeader([]int32{c.replicas[0], c.old.Leader}, c.eligible), false
 		}
@@ -272,14 +274,19 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	return records.NoLeader, false
 }
 
-// bestLeader returns the first of the possible brokers with the fewest doubts, or NoLeader.
+// bestLeader returns the first of the possible brokers with the fewest doubts, or NoLeader. A
+// demotion weighs less than any doubt.
 func (v *View) bestLeader(brokers []int32, possible func(int32) bool) int32 {
 	best, fewest := records.NoLeader, math.MaxInt
 	for _, id := range brokers {
 		if !possible(id) {
 			continue
 		}
-		if doubts := v.doubts(id); doubts < fewest {
+		doubts := 2 * v.doubts(id)
+		if v.isDemoted(id) {
+			doubts++
+		}
+		if doubts < fewest {
 			best, fewest = id, doubts
 		}
 		if fewest == 0 {

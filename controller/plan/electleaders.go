@@ -175,7 +175,7 @@ var (
 	errElected = refuse(kerr.ElectionNotNeeded,
 		"The partition already has such a leader; it needs no election.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
-		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
+		"The preferred leader, the first replica, is offline, silent, demoted or not in sync; wait until it has caught up.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start one of their brokers.")
 )

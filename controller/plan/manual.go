@@ -12,6 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -238,6 +239,8 @@ func (v *View) checkManualBroker(m ManualBroker, old *image.Broker) *Refusal {
 		return refuse(kerr.InvalidRegistration, "%d is not a broker id; use 0 or more.", m.BrokerID)
 	case v.isController(m.BrokerID):
 		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; use another id.", m.BrokerID)
+	case m.BrokerID == goals.BrokerID && goals.Stored(v.Image):
+		return errGoalsID
 	case m.SecurityProtocol < 0 || int(m.SecurityProtocol) >= len(SecurityProtocols):
 		return refuse(kerr.InvalidRegistration, "There is no security protocol %d; use one of %s.",
 			m.SecurityProtocol, strings.Join(SecurityProtocols[:], ", "))

@@ -81,6 +81,7 @@ type View struct {
 	Denied access.Denial
 
 	survivors map[int32]int64 // of the crash that the plan deals with; nil: there is none
+	demoted   demoted
 }
 
 // Settings are the active controller's own settings. The comments give their names in Apache's

@@ -92,7 +92,7 @@ func (v *View) reassign(
 	if rp.Replicas == nil {
 		return c, c.cancelReassignment()
 	}
-	if r := v.checkAssignment(rp.Partition, rp.Replicas, -1); r != nil {
+	if r := v.checkAssignment(rp.Partition, rp.Replicas, -1, p.Replicas...); r != nil {
 		return nil, r
 	}
 	if factor := reassignedFactor(&p); !anyFactor && len(rp.Replicas) != factor {

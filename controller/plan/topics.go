@@ -12,6 +12,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -289,7 +290,8 @@ func (v *View) assignedPartitions(
 }
 
 // checkAssignment refuses an invalid list of replicas. factor is their required number, -1 for any.
-func (v *View) checkAssignment(partition int32, replicas []int32, factor int) *Refusal {
+// present are the replicas that the partition has already.
+func (v *View) checkAssignment(partition int32, replicas []int32, factor int, present ...int32) *Refusal {
 	if len(replicas) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment,
 			"Partition %d has no replicas; assign at least one broker.", partition)
@@ -304,6 +306,10 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int) *R
 			return refuse(kerr.InvalidReplicaAssignment,
 				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
 					"or change its cordoned.log.dirs.", id, partition)
+		case !slices.Contains(present, id) && goals.Draining(v.Image, id):
+			return refuse(kerr.InvalidReplicaAssignment,
+				"Broker %d is being drained; assign partition %d to another broker, or run `yakt drain %[1]d --undo`.",
+				id, partition)
 		case seen[id]:
 			return refuse(kerr.InvalidReplicaAssignment,
 				"The replicas of partition %d contain broker %d more than once; list each broker once.", partition, id)

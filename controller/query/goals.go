@@ -31,6 +31,7 @@ type Goal struct {
 type GoalChange struct {
 	Add, Undo    []Goal
 	Rate         int64 // bytes a second that each broker may receive; 0 keeps the rate
+	DiskLimit    int   // percent of a log directory that moves may fill; 0 keeps the limit
 	AcceptStalls bool  // also move partitions that take no writes while they move
 	Pause        *bool // false also confirms the goals after a restore or a migration
 	Store        bool  // otherwise nothing changes
@@ -177,7 +178,4 @@ func goalOf(img *image.Image, key, value string) (Goal, bool) {
 
 // Throttling reports whether the balancer has set throttles that it has yet to remove. Apache's
 // controller would leave them for ever.
-func Throttling(img *image.Image) bool {
-	s := goals.Read(img)
-	return len(s.Moves) > 0 || s.Throttle != goals.Throttle{}
-}
+func Throttling(img *image.Image) bool { return goals.Read(img).Throttling() }

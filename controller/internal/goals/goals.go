@@ -36,7 +36,8 @@ type State struct {
 	Even          bool
 	Factors       map[records.UUID]int // by topic
 
-	Rate      int64 // bytes a second
+	Rate      int64 // bytes a second; 0: the default
+	Fill      int   // percent of a log directory that moves may fill; 0: the default
 	Stalls    bool  // partitions may move although they take no writes meanwhile
 	Confirmed int32 // the leader epoch in which an operator last asked for the goals; 0: paused
 	Planned   Work  // at that time
@@ -48,7 +49,7 @@ type State struct {
 // Work is an amount of copying.
 type Work struct {
 	Moves int
-	Bytes int64
+	Bytes int64 // 0: the operator has agreed to work without sizes
 }
 
 // Partition names a partition.
@@ -100,18 +101,34 @@ func Stored(img *image.Image) bool {
 func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 
 // Draining reports whether a broker is to get nothing new.
-func Draining(img *image.Image, broker int32) bool { return has(img, "drain.", broker) }
-
-// Demoted reports whether a broker is to lead only where no other can.
-func Demoted(img *image.Image, broker int32) bool { return has(img, "demote.", broker) }
-
-func has(img *image.Image, kind string, broker int32) bool {
-	_, ok := img.Config(image.ConfigBroker, Resource, prefix+kind+strconv.Itoa(int(broker)))
+func Draining(img *image.Image, broker int32) bool {
+	_, ok := img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
 	return ok
+}
+
+// Demotions returns the brokers that are to lead only where no other can. It reads no move.
+func Demotions(img *image.Image) map[int32]bool {
+	var s State
+	for key, value := range img.Configs(image.ConfigBroker, Resource) {
+		if key > prefix+"drain" { // the keys are in order
+			break
+		}
+		s.Decode(key, value)
+	}
+	return s.Demote
 }
 
 // HasGoal reports whether an operator has asked for anything.
 func (s State) HasGoal() bool { return len(s.Drain)+len(s.Demote)+len(s.Factors) > 0 || s.Even }
+
+// BytesPerSecond returns what each broker may receive.
+func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, defaultRate) }
+
+// DiskLimit returns the percentage of a log directory that moves may fill.
+func (s State) DiskLimit() int { return cmp.Or(s.Fill, defaultDiskLimit) }
+
+// Throttling reports whether moves or throttles remain.
+func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }
 
 // Continued reports whether a restore, a recovery or a migration has happened since the goals were
 // confirmed. The cluster may then be another one than the operator had in mind.
@@ -151,6 +168,8 @@ func (s *State) Decode(key, value string) {
 		s.Stalls = true
 	case key == "rate":
 		scan(value, "%d", &s.Rate)
+	case key == "fill":
+		scan(value, "%d", &s.Fill)
 	case key == "confirmed":
 		scan(value, "%d", &s.Confirmed)
 	case key == "planned":
@@ -199,6 +218,7 @@ func (s State) encode() map[string]string {
 	if s.HasGoal() {
 		set(s.Stalls, "stalls", "true")
 		set(s.Rate != 0, "rate", fmt.Sprint(s.Rate))
+		set(s.Fill != 0, "fill", fmt.Sprint(s.Fill))
 		set(s.Confirmed != 0, "confirmed", fmt.Sprint(s.Confirmed))
 		set(s.Planned != Work{}, "planned", fmt.Sprint(s.Planned.Moves, s.Planned.Bytes))
 	}

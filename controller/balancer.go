@@ -1,0 +1,194 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/fair"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// balancerName names the balancer's own operations in logs and authors.
+const balancerName = "Balancer"
+
+// balancing connects the balancer to the writer. A round of the balancer reads the published image
+// beside the writer, because it may plan for seconds. The writer then checks and writes its step.
+type balancing struct {
+	beside   func(round func())
+	sizes    balance.Collector
+	balancer atomic.Pointer[balance.Balancer] // of the present term; nil on a standby
+	busy     bool                             // a round or its step is under way; only the run loop uses it
+	preview  atomic.Bool                      // one is under way
+}
+
+// cluster returns what the balancer may know.
+func (c *Controller) cluster() balance.Cluster {
+	return balance.Cluster{
+		Accounts: c.BrokerAccounts(), Image: c.Image(), Now: c.clock(), MinISR: int(c.writer.settings.MinISR),
+	}
+}
+
+// balance begins the next round of the balancer, once the step of the last one is committed.
+func (c *Controller) balance() {
+	b := &c.balancing
+	balancer := b.balancer.Load()
+	if b.busy || !goals.Stored(c.Image()) {
+		return
+	}
+	b.busy = true
+	b.beside(func() {
+		step := balancer.Round(c.cluster, &b.sizes)
+		c.writer.mail.post(func() {
+			if step == nil || b.balancer.Load() != balancer {
+				b.busy = false
+				return
+			}
+			decide := func(v *plan.View) plan.Result { return plan.Balance(v, *step) }
+			c.schedule(balancerName, decide, func(error) { b.busy = false })
+		})
+	})
+}
+
+// ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
+// says so. It checks the caller's permissions. An error means that ctx ended first.
+func (c *Controller) ChangeGoals(
+	ctx context.Context, from access.Caller, change query.GoalChange,
+) (query.Preview, *plan.Refusal, error) {
+	var preview query.Preview
+	done := make(chan *plan.Refusal, 1)
+	c.SubmitGoals(ctx, from, change, func(p query.Preview, refusal *plan.Refusal) {
+		preview = p
+		done <- refusal
+	})
+	select {
+	case refusal := <-done:
+		return preview, refusal, nil
+	case <-ctx.Done():
+		return query.Preview{}, nil, fmt.Errorf("controller: ChangeGoals: %w", ctx.Err())
+	}
+}
+
+// SubmitGoals is ChangeGoals without the wait for the commit. It calls respond exactly once, on this
+// goroutine or on the one that runs Step.
+func (c *Controller) SubmitGoals(
+	ctx context.Context, from access.Caller, change query.GoalChange, respond func(query.Preview, *plan.Refusal),
+) {
+	proposal, refusal := c.propose(from, change)
+	if refusal != nil || !change.Store {
+		respond(proposal.Preview, refusal)
+		return
+	}
+	op := &operation{
+		ctx: ctx, caller: from, name: "ChangeGoals", arrived: c.clock(),
+		source: fair.Source{Share: shareClients, Client: c.clientOf(from), Port: from.Port},
+	}
+	op.plan = func(v *plan.View) plan.Result {
+		result := plan.StoreGoals(v, proposal.Before, proposal.After)
+		refusal = result.Refusal
+		return result
+	}
+	op.settled = func(err error) {
+		if err != nil {
+			refusal = refusalFor(err)
+		}
+		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, op.end
+		respond(proposal.Preview, refusal)
+	}
+	if !c.writer.mail.submit(op) {
+		respond(query.Preview{}, errOverloaded)
+	}
+}
+
+// propose checks a change of the goals, and plans the work that it means.
+func (c *Controller) propose(from access.Caller, change query.GoalChange) (p balance.Proposal, refusal *plan.Refusal) {
+	cluster := c.cluster()
+	if cluster.Accounts == nil {
+		return p, errNotController
+	}
+	needs := func(op access.Operation, on access.Resource) *plan.Refusal {
+		if c.writer.settings.Authorizer.Allowed(cluster.Image, from, op, on) {
+			return nil
+		}
+		denial := access.Denial{Operation: op, Resource: on}
+		logDenial(c.logger, from, "ChangeGoals", denial)
+		return plan.Denied(denial)
+	}
+	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
+		if refusal := needs(op, access.Cluster); refusal != nil {
+			return p, refusal
+		}
+	}
+	if len(change.Add) > 0 && change.Store {
+		if refusal := c.checkVotersKnowGoals(cluster.Image); refusal != nil {
+			return p, refusal
+		}
+	}
+	if !c.balancing.preview.CompareAndSwap(false, true) { // a plan of a large cluster takes much memory
+		return p, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is being planned; try again."}
+	}
+	defer c.balancing.preview.Store(false)
+	if p, refusal = balance.Propose(cluster, &c.balancing.sizes, change); refusal != nil {
+		return p, refusal
+	}
+	for _, topic := range p.Throttled {
+		if refusal := needs(access.AlterConfigs, access.Topic(topic)); refusal != nil {
+			return balance.Proposal{}, refusal
+		}
+	}
+	return p, nil
+}
+
+// checkVotersKnowGoals refuses goals while a voter might become the active controller, ignore them,
+// and leave their throttles for ever.
+func (c *Controller) checkVotersKnowGoals(img *image.Image) *plan.Refusal {
+	refuse := func(format string, id int32) *plan.Refusal {
+		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id)}
+	}
+	if _, taken := img.Broker(goals.BrokerID); taken || c.isController(goals.BrokerID) {
+		return refuse("Goals are stored under id %d, which a node has; give it another node.id.", goals.BrokerID)
+	}
+	knows := func(f records.FeatureRange) bool { return f.Name == goals.Feature }
+	for _, v := range c.raftVoters(img) {
+		switch r, registered := img.Controller(v.ID); {
+		case v.ID == c.nodeID || registered && slices.ContainsFunc(r.Features, knows):
+		case !img.MetadataVersion().HasControllerRegistration():
+			return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows goals; "+
+				"raise it with kafka-features.sh.", v.ID)
+		default:
+			return refuse("Controller %d has not registered with a release that knows goals; "+
+				"start it with this release, or run `yakt quorum remove %[1]d`.", v.ID)
+		}
+	}
+	return nil
+}
+
+// GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the
+// active controller.
+func (c *Controller) GoalProgress() *query.Progress {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return nil
+	}
+	return balancer.Progress(c.Image())
+}
+
+// BrokerLoads returns what each broker holds now and once the goals are reached, or nil unless this
+// node is the active controller. It reads all partitions. It does not wait for the brokers' sizes,
+// so bytes may appear only in a later call.
+func (c *Controller) BrokerLoads() []query.BrokerLoad {
+	balancer, cluster := c.balancing.balancer.Load(), c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return nil
+	}
+	return balancer.Loads(cluster, &c.balancing.sizes)
+}

@@ -1,0 +1,91 @@
+package balance
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+// preview describes a plan. It also returns the topics that get a new replica.
+func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) (_ query.Preview, topics []string) {
+	p := query.Preview{
+		Sized: v.sizes.complete(), Rate: s.BytesPerSecond(), Blocked: c.blockedPartitions(v, w), Notes: []string{},
+		Stalling: query.NamedPartitions{First: []query.NamedPartition{}}, Offset: c.Image.EndOffset(),
+	}
+	p.Brokers, p.LeaderChanges = c.loads(s, v.sizes, w.tasks)
+	copied := map[string]bool{}
+	for _, task := range w.tasks {
+		t, partition := c.partition(task.Partition)
+		p.Drops += max(len(task.from)-len(task.to), 0)
+		if len(without(task.to, task.from...)) > 0 {
+			if copied[t.Name] = true; c.stalls(t, partition) {
+				name(&p.Stalling, t, task.ID, stallReason)
+			}
+		}
+		if listMoves {
+			p.Assignments = append(p.Assignments, query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to})
+		}
+	}
+	// The busiest receiver decides the time. A move reaches four fifths of the rate, and its start and
+	// end take about a second of a slot.
+	seconds := map[int32]float64{}
+	c.eachCopy(s, v.sizes, w.tasks, func(to int32, bytes int64) {
+		if p.Moves++; p.Sized {
+			seconds[to] += float64(bytes)/(0.8*float64(p.Rate)) + float64(smallMove)/slots
+			p.Bytes, p.Seconds = p.Bytes+bytes, max(p.Seconds, int64(seconds[to])+1)
+		}
+	})
+	note := func(applies bool, format string, a ...any) {
+		if applies {
+			p.Notes = append(p.Notes, fmt.Sprintf(format, a...))
+		}
+	}
+	note(!p.Sized && v.needsPlan(s), "The plan goes by counts, and disks are unchecked, because %s.", v.sizes.problem())
+	note(s.Paused(c.Image), "The goals are paused, so nothing starts before `yakt goals --resume`.")
+	note(w.absent != goals.None, "%s", absentNote(w.absent))
+	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
+	note(v.foreign > 0, "Reassignments of others count as done, and are left alone (%d now).", v.foreign)
+	if p.Moves > 0 {
+		lists, rates := c.otherThrottles(s)
+		note(len(lists) > 0, "The rate also applies to the replicas that %s names in these topics: %s. "+
+			"Their traffic can starve the moves, so delete lists that are left over.", goals.ListConfig, some(lists))
+		note(len(rates) > 0, "These brokers have their own %s, which wins over the rate: %s.", goals.RateConfig, some(rates))
+	}
+	return p, slices.Sorted(maps.Keys(copied))
+}
+
+// otherThrottles returns the topics that throttle replicas of others, and the brokers that have their
+// own rate.
+func (c *Cluster) otherThrottles(s goals.State) (topics, brokers []string) {
+	ours := map[string]int{}
+	for at, m := range s.Moves {
+		if t, _ := c.partition(at); t != nil && m.Listed {
+			ours[t.Name]++
+		}
+	}
+	for topic := range c.Image.ConfigResources(image.ConfigTopic) {
+		list, _ := c.Image.Config(image.ConfigTopic, topic, goals.ListConfig)
+		if strings.TrimSpace(list) != "" && strings.Count(list, ",") >= ours[topic] {
+			topics = append(topics, topic)
+		}
+	}
+	for broker := range c.Image.ConfigResources(image.ConfigBroker) {
+		if _, ok := c.Image.Config(image.ConfigBroker, broker, goals.RateConfig); ok && broker != "" {
+			brokers = append(brokers, broker)
+		}
+	}
+	return topics, brokers
+}
+
+// some lists the first ten names.
+func some(names []string) string {
+	if len(names) > 10 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:10], ", "), len(names)-10)
+	}
+	return strings.Join(names, ", ")
+}

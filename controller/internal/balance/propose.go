@@ -1,0 +1,177 @@
+package balance
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/planner"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+// Proposal is a change of the goals that has passed its checks.
+type Proposal struct {
+	Before, After goals.State
+	Preview       query.Preview
+	Throttled     []string // the topics whose configs the work changes
+}
+
+const minRate, maxRate = 1 << 10, 1 << 40
+
+func refuse(e *kerr.Error, format string, a ...any) *plan.Refusal {
+	return &plan.Refusal{Err: e, Message: fmt.Sprintf(format, a...)}
+}
+
+// Propose checks an operator's change, and plans the work of all goals after it. Only a change that
+// adds a goal can be impossible, so an operator can always pause and undo.
+func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal, *plan.Refusal) {
+	before, s := goals.Read(c.Image), goals.Read(c.Image)
+	if refusal := c.apply(&s, change); refusal != nil {
+		return Proposal{}, refusal
+	}
+	// An undo or a pause must not wait for brokers that do not answer, nor change what was agreed.
+	agrees := len(change.Add) > 0 || change.Pause != nil && !*change.Pause
+	v := c.survey(s, collector.get(&c, time.Second, agrees))
+	w := c.plan(s, v)
+	p := Proposal{Before: before}
+	p.Preview, p.Throttled = c.preview(s, v, w, change.ListMoves)
+	if !agrees {
+		p.Throttled = nil
+	}
+	if refusal := c.checkPossible(change.Add, w); refusal != nil {
+		return Proposal{}, refusal
+	}
+	if first := p.Preview.Stalling.First; len(first) > 0 && len(change.Add) > 0 && change.Store && !s.Stalls {
+		return Proposal{}, refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its min.insync.replicas, "+
+			"so it takes no writes with acks=all while it moves (%d in all); lower that config, or add --accept-stalls.",
+			first[0].Topic, first[0].Partition, p.Preview.Stalling.Count)
+	}
+	if agrees || len(change.Undo) > 0 && (p.Preview.Sized || s.Planned.Bytes == 0) {
+		s.Planned = goals.Work{Moves: p.Preview.Moves, Bytes: p.Preview.Bytes}
+	}
+	p.After = s
+	return p, nil
+}
+
+// apply changes a state as an operator asks.
+func (c *Cluster) apply(s *goals.State, change query.GoalChange) *plan.Refusal {
+	for _, g := range change.Undo {
+		if refusal := c.set(s, g, false); refusal != nil {
+			return refusal
+		}
+	}
+	if len(change.Add) > 0 && change.Store && change.Pause == nil && s.Paused(c.Image) {
+		return refuse(kerr.PolicyViolation,
+			"The stored goals are paused; look at `yakt goals`, and run `yakt goals --resume` or undo them first.")
+	}
+	if len(change.Add) > 0 && !s.HasGoal() || change.Pause != nil {
+		s.Confirmed = c.Image.Epoch()
+	}
+	for _, g := range change.Add {
+		if refusal := c.set(s, g, true); refusal != nil {
+			return refusal
+		}
+	}
+	if change.Pause != nil && *change.Pause {
+		s.Confirmed = 0
+	}
+	switch rate, limit := change.Rate, change.DiskLimit; {
+	case rate != 0 && (rate < minRate || rate > maxRate):
+		return refuse(kerr.InvalidRequest, "A rate of %d bytes a second is out of range; use 1 KiB to 1 TiB.", rate)
+	case limit < 0 || limit > 98:
+		return refuse(kerr.InvalidRequest, "A disk limit of %d %% is out of range; use 1 to 98.", limit)
+	case !s.HasGoal() && len(change.Undo) == 0 && change.Store:
+		return refuse(kerr.InvalidRequest, "There is no goal to change; set one with `yakt drain` or `yakt rebalance`.")
+	}
+	if change.Rate != 0 {
+		s.Rate = change.Rate
+	}
+	if change.DiskLimit != 0 {
+		s.Fill = change.DiskLimit
+	}
+	s.Stalls = change.AcceptStalls || s.Stalls && len(change.Add) == 0 // a new goal needs its own consent
+	return nil
+}
+
+// set adds one goal to a state, or removes it.
+func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
+	ofBroker := g.Kind == query.GoalDrain || g.Kind == query.GoalDemote
+	ofTopic := g.Kind == query.GoalReplicas
+	t, exists := c.Image.TopicByName(g.Topic)
+	had := s.Even
+	switch {
+	case !ofBroker && !ofTopic && g.Kind != query.GoalRebalance:
+		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
+	case ofBroker != (g.Broker != nil) || ofTopic != (g.Topic != "") || !ofTopic && g.Replicas != 0:
+		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; drain and demote take a broker, "+
+			"replicas takes a topic and a number, and rebalance takes nothing.", g.Kind)
+	case ofBroker:
+		brokers := &s.Demote
+		if g.Kind == query.GoalDrain {
+			brokers = &s.Drain
+		}
+		if had = (*brokers)[*g.Broker]; !on {
+			delete(*brokers, *g.Broker)
+		} else if goals.Put(brokers, *g.Broker, true); !c.knows(*g.Broker, g.Kind) {
+			return refuse(kerr.BrokerIDNotRegistered, "Broker %d is not registered; check the id.", *g.Broker)
+		}
+	case !ofTopic:
+		s.Even = on
+	case !exists:
+		return refuse(kerr.UnknownTopicOrPartition, "Topic %.300q does not exist; check the name.", g.Topic)
+	case !on:
+		had = s.Factors[t.ID] != 0
+		delete(s.Factors, t.ID)
+	case g.Replicas < max(c.minISR(t), 1):
+		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs at least %d replicas, its min.insync.replicas; "+
+			"ask for more, or lower that config first.", t.Name, max(c.minISR(t), 1))
+	case g.Replicas > c.Image.NumBrokers():
+		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+
+			"add some, or ask for at most %d.", g.Replicas, c.Image.NumBrokers())
+	default:
+		goals.Put(&s.Factors, t.ID, g.Replicas)
+	}
+	if !on && !had {
+		return refuse(kerr.InvalidRequest, "No such goal is stored; `yakt goals` lists them. "+
+			"A rebalance and a new replication factor end once they are reached.")
+	}
+	return nil
+}
+
+// knows reports whether a broker is registered. A drain may also name one that only has replicas.
+func (c *Cluster) knows(broker int32, kind query.GoalKind) bool {
+	_, known := c.Image.Broker(broker)
+	if !known && kind == query.GoalDrain {
+		c.Image.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+			known = p.HasReplica(broker)
+			return !known
+		})
+	}
+	return known
+}
+
+// checkPossible refuses goals that the brokers cannot reach. A partition without a live copy does
+// not count, because it must not keep the others from being repaired.
+func (c *Cluster) checkPossible(added []query.Goal, w workPlan) *plan.Refusal {
+	var list query.NamedPartitions
+	for _, b := range w.blocked {
+		t, p := c.partition(b.Partition)
+		concerns := func(g query.Goal) bool {
+			return g.Topic == t.Name || g.Kind == query.GoalDrain && p.HasReplica(*g.Broker)
+		}
+		if b.reason != planner.NoSource && slices.ContainsFunc(added, concerns) {
+			name(&list, t, b.ID, reasons[b.reason])
+		}
+	}
+	if list.Count == 0 {
+		return nil
+	}
+	first := list.First[0]
+	return refuse(kerr.PolicyViolation, "The goal is impossible for partition %s-%d (%d in all). %s",
+		first.Topic, first.Partition, list.Count, first.Reason)
+}

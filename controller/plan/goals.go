@@ -1,0 +1,195 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// This file writes what the balancer has decided beside the writer.
+
+var errGoalsID = refuse(kerr.InvalidRegistration,
+	"The configs of id %d hold the balancer's goals; give the broker another node.id.", goals.BrokerID)
+
+// StoreGoals replaces the goals of the balancer, unless they have changed since the operator's
+// preview. Only the controller calls it.
+func StoreGoals(v *View, before, after goals.State) Result {
+	now := goals.Read(v.Image)
+	if !now.SameGoals(before) {
+		return Result{Refusal: refuse(kerr.ConcurrentTransactions,
+			"The goals have changed in the meantime; look at `yakt goals`, and repeat the command.")}
+	}
+	after.Moves, after.Throttle = now.Moves, now.Throttle
+	r := Result{Records: after.Records(v.Image)}
+	if len(after.Demote) < len(before.Demote) {
+		r.Rest = preferLeaders(func(id int32) bool { return before.Demote[id] })
+	}
+	return r
+}
+
+// Balance writes one step of the balancer. Only the controller calls it.
+func Balance(v *View, step goals.Step) Result {
+	now, after := goals.Read(v.Image), step.After
+	if !now.SameGoals(step.Before) || !maps.Equal(now.Moves, step.Before.Moves) {
+		return Result{}
+	}
+	after.Moves = maps.Clone(after.Moves)
+	var r Result
+	r.Records = v.throttleReplicas(now.Moves, after.Moves)
+	after.Throttle, r.Records = v.throttleRate(now.Throttle, after, r.Records)
+	r.Records = append(r.Records, after.Records(v.Image)...)
+	for _, c := range step.Changes {
+		if record := v.balancePartition(c); record != nil {
+			r.Records = append(r.Records, record)
+		}
+	}
+	if step.Preferred {
+		r.Rest = preferLeaders(func(int32) bool { return true })
+	}
+	return r
+}
+
+// balancePartition returns the record of a change, or nil if the partition is no longer as the
+// balancer saw it.
+func (v *View) balancePartition(wanted goals.Change) *records.PartitionChange {
+	t, ok := v.Image.Topic(wanted.Topic)
+	if !ok {
+		return nil
+	}
+	p, ok := t.Partition(wanted.ID)
+	if !ok || p.PartitionEpoch != wanted.Epoch {
+		return nil
+	}
+	c := v.change(t, wanted.ID, &p, v.topicRules(t))
+	c.election = electFirst
+	switch wanted.Kind {
+	case goals.Cancel:
+		if c.election = electOnline; c.cancelReassignment() != nil {
+			return nil
+		}
+	case goals.Assign:
+		added := without(wanted.Replicas, p.Replicas...)
+		if len(added) > 0 && !v.isThrottled(t, wanted.ID, added[0]) {
+			return nil
+		}
+		if c.moveTo(wanted.Replicas); len(added) == 0 {
+			c.election = electFirst
+		}
+	}
+	r := c.record()
+	if r != nil && r.Leader == records.NoLeader {
+		return nil // a broker is leaving in steps, and has yet to reach this partition
+	}
+	return r
+}
+
+// throttledReplicas returns a topic's list of throttled replicas.
+func (v *View) throttledReplicas(t *image.Topic) []string {
+	list, _ := v.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
+}
+
+func throttleEntry(partition, broker int32) string { return fmt.Sprint(partition, ":", broker) }
+
+func throttles(list []string, entry string) bool {
+	return slices.Contains(list, entry) || slices.Contains(list, "*")
+}
+
+func (v *View) isThrottled(t *image.Topic, partition, broker int32) bool {
+	return throttles(v.throttledReplicas(t), throttleEntry(partition, broker))
+}
+
+// throttleReplicas returns the records that take our entries for ended moves out of the topics'
+// lists, and put in one for each other move, also if a tool has removed it. It sets Listed in after.
+func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (recs []records.Record) {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.SortFunc(all, goals.Partition.Compare)
+	for all = slices.Compact(all); len(all) > 0; {
+		topic := all[0].Topic
+		t, exists := v.Image.Topic(topic)
+		var list []string
+		if exists {
+			list = v.throttledReplicas(t)
+		}
+		old := slices.Clone(list)
+		for ; len(all) > 0 && all[0].Topic == topic; all = all[1:] {
+			at := all[0]
+			was, m := before[at], after[at]
+			_, stays := after[at]
+			if was.Listed && (!stays || was.Add != m.Add) {
+				list = slices.DeleteFunc(list, func(e string) bool { return e == throttleEntry(at.ID, was.Add) })
+				was.Listed = false
+			}
+			if !stays {
+				continue
+			}
+			m.Listed = was.Listed
+			entry := throttleEntry(at.ID, m.Add)
+			if !throttles(list, entry) && len(strings.Join(list, ","))+len(entry) < configs.MaxValue {
+				list, m.Listed = append(list, entry), true
+			}
+			after[at] = m
+		}
+		if exists && !slices.Equal(list, old) {
+			recs = append(recs, setConfig(image.ConfigTopic, t.Name, goals.ListConfig, strings.Join(list, ",")))
+		}
+	}
+	return recs
+}
+
+// throttleRate sets the rate while there are moves, and restores the previous one afterwards. A rate
+// that somebody else has set in between stays.
+func (v *View) throttleRate(
+	was goals.Throttle, s goals.State, recs []records.Record,
+) (goals.Throttle, []records.Record) {
+	present, _ := v.Image.Config(image.ConfigBroker, "", goals.RateConfig)
+	if present != was.Ours {
+		was.Previous = present
+	}
+	now, rate := was, present
+	switch wanted := strconv.FormatInt(s.BytesPerSecond(), 10); {
+	case len(s.Moves) == 0:
+		now, rate = goals.Throttle{}, was.Previous
+	case was.Ours == "" || s.HasGoal() && was.Ours != wanted:
+		now.Ours, rate = wanted, wanted
+	case present == "":
+		rate = was.Ours
+	}
+	if rate != present {
+		recs = append(recs, setConfig(image.ConfigBroker, "", goals.RateConfig, rate))
+	}
+	return now, recs
+}
+
+// setConfig returns the record that sets a config, or deletes it if the value is empty.
+func setConfig(kind int8, name, key, value string) *records.Config {
+	r := &records.Config{ResourceType: kind, ResourceName: name, Name: key}
+	if value != "" {
+		r.Value = &value
+	}
+	return r
+}
+
+// demoted has the demoted brokers of the image that ends before the offset next.
+type demoted struct {
+	next    int64
+	brokers map[int32]bool
+}
+
+// isDemoted reports whether a broker is to lead only where no other can. It reads the goals once for
+// each image, because one plan may hold thousands of elections.
+func (v *View) isDemoted(broker int32) bool {
+	if next := v.Image.EndOffset() + 1; v.demoted.next != next {
+		v.demoted = demoted{next, goals.Demotions(v.Image)}
+	}
+	return v.demoted.brokers[broker]
+}
