@@ -33,7 +33,7 @@ const (
 	dialTimeout = 3 * time.Second
 	// maxIdleToLeader is the number of idle connections to the leader.
 	maxIdleToLeader = 16
-	// maxForwardedResponse is above the length of any response to a change.
+	// maxForwardedResponse is above the length of any response to a change, unless it lists moves.
 	maxForwardedResponse = 1 << 20
 	// catchUpTimeout limits the wait for a change to reach this node. It may have lost the leader
 	// meanwhile, and the change still counts.
@@ -74,7 +74,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			s.config.Logger.Warn("no response from the leader",
 				"leader", leader, "address", addr, "method", r.Method, "path", r.URL.Path, "err", err)
-			writeProblem(w, noResponse(leader, err))
+			writeProblem(w, noResponse(r, leader, err))
 		},
 		ErrorLog: slog.NewLogLogger(s.config.Logger.Handler(), slog.LevelDebug),
 	}
@@ -94,11 +94,14 @@ func (s *Server) catchUp(response *http.Response) error {
 	if response.StatusCode/100 != 2 && !missing {
 		return nil
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxForwardedResponse))
-	if err := errors.Join(err, response.Body.Close()); err != nil {
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxForwardedResponse))
+	if err != nil {
 		return err
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(body), response.Body), response.Body}
 	var change struct {
 		Offset int64  `json:"offset"`
 		Error  string `json:"error"`
@@ -124,8 +127,8 @@ func noLeader(reason string) *problem {
 	return p
 }
 
-// noResponse returns the response to a change that the leader has not answered.
-func noResponse(leader int32, err error) *problem {
+// noResponse returns the response to a request that the leader has not answered.
+func noResponse(r *http.Request, leader int32, err error) *problem {
 	var op *net.OpError
 	switch {
 	case errors.As(err, &op) && op.Op == "dial":
@@ -133,6 +136,8 @@ func noResponse(leader int32, err error) *problem {
 	case errors.Is(err, errOlderLeader):
 		return refuse(http.StatusServiceUnavailable,
 			"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader)
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return noLeader("The leader does not answer; it is stopping or overloaded, or runs with --http=off.")
 	case errors.Is(err, context.DeadlineExceeded):
 		return unknownOutcome()
 	}

@@ -17,6 +17,7 @@ func (s *Server) table() []route {
 		s.topicRoutes(),
 		s.brokerRoutes(),
 		s.electionRoutes(),
+		s.goalRoutes(),
 		s.classicRoutes(),
 		s.eventRoutes(),
 		s.statusRoutes(),

@@ -114,6 +114,9 @@ var routes = map[string]struct {
 	"DELETE /v1/brokers/{id}": {url: "/v1/brokers/6"},
 	"POST /v1/elections":      {url: "/v1/elections", body: `{"topic":"none"}`},
 
+	"GET /v1/goals":  {url: "/v1/goals"},
+	"POST /v1/goals": {url: "/v1/goals", body: `{"add":[{"kind":"rebalance"}]}`},
+
 	"GET /v1/events":      {url: "/v1/events"},
 	"GET /v1/health":      {url: "/v1/health"},
 	"GET /v1/why/{topic}": {url: "/v1/why/t"},
