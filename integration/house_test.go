@@ -209,10 +209,11 @@ var mayImport = map[string][]string{
 	},
 	"cmd/internal/cli/settings":   {"cli", "config", "datadir", "security"},
 	"cmd/internal/cmdtest":        {"cli", "config", "datadir", "node", "security"},
+	"cmd/internal/cli/balance":    {"cli", "client"},
 	"cmd/internal/cli/completion": {"cli"},
 	"cmd/internal/cli/probe":      {"cli", "config", "node"},
 	"cmd/yakt": {
-		"cli/events", "cli/remedy",
+		"cli/balance", "cli/events", "cli/remedy",
 		"cli", "cli/data", "cli/migration", "cli/quorum", "cli/settings", "config", "datadir", "node",
 		"cli/completion", "cli/probe", "cli/status", "version",
 	},

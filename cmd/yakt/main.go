@@ -16,6 +16,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/balance"
 	"yakt/cmd/internal/cli/completion"
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/cli/events"
@@ -43,6 +44,12 @@ type commandLine struct {
 	Why     status.Why     `cmd:"" help:"Explain why partitions lack a leader or in-sync replicas."`
 	CanStop status.CanStop `cmd:"" help:"Check whether brokers and controllers are safe to stop."`
 	Events  events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
+
+	Drain     balance.Drain     `cmd:"" help:"Move all replicas off running or dead brokers."`
+	Rebalance balance.Rebalance `cmd:"" help:"Fill new brokers, repair racks, and even out replicas, leaders and bytes."`
+	Replicas  balance.Replicas  `cmd:"" help:"Change the replication factor of a topic."`
+	Demote    balance.Demote    `cmd:"" help:"Take the leaders off brokers, and move no data."`
+	Goals     balance.Goals     `cmd:"" help:"Show, pause or resume the work of these four commands."`
 
 	Elect      remedy.Elect      `cmd:"" help:"Elect preferred leaders, or any leader for offline partitions."`
 	Unregister remedy.Unregister `cmd:"" help:"Remove a stopped broker that will not return."`

@@ -1,0 +1,227 @@
+// Package balance has the commands that set the balancer's goals and follow them: drain, rebalance,
+// replicas, demote and goals. The active controller plans and moves; the commands only ask it.
+package balance
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/query"
+)
+
+// Drain empties brokers.
+type Drain struct {
+	Options
+	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of running or dead brokers."`
+}
+
+// Run implements cli.Command.
+func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	return c.forBrokers(ctx, screen, query.GoalDrain, c.Brokers)
+}
+
+// Demote takes the leaders off brokers.
+type Demote struct {
+	Options
+	Brokers []int32 `arg:"" name:"BROKER" help:"The ids of brokers."`
+}
+
+// Run implements cli.Command.
+func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	return c.forBrokers(ctx, screen, query.GoalDemote, c.Brokers)
+}
+
+// Rebalance evens out the brokers.
+type Rebalance struct{ Options }
+
+// Run implements cli.Command.
+func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	return c.run(ctx, screen, "rebalance", query.Goal{Kind: query.GoalRebalance})
+}
+
+// Replicas changes the replication factor of a topic.
+type Replicas struct {
+	Options
+	Topic  string `arg:"" name:"TOPIC" help:"The name of the topic."`
+	Factor int    `arg:"" name:"N" help:"Its new replication factor."`
+}
+
+// Run implements cli.Command.
+func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	goal := query.Goal{Kind: query.GoalReplicas, Topic: c.Topic, Replicas: c.Factor}
+	return c.run(ctx, screen, goal.String(), goal)
+}
+
+// Options are the flags of each command that sets a goal.
+type Options struct {
+	client.Flags
+	cli.Format
+	Yes          bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
+	Wait         bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
+	Undo         bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
+	Plan         string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions, and change nothing."`
+	Rate         Rate   `placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
+	AcceptStalls bool   `help:"Also move partitions that take no writes with acks=all while they move."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Options) Help() string {
+	return "The preview covers this goal and all stored ones. The controllers keep a stored goal through failovers " +
+		"and restarts; `yakt goals` shows its progress. --wait fails if the goals are paused or undone, " +
+		"or stay blocked for --timeout."
+}
+
+// change is the body of POST /v1/goals.
+type change struct {
+	Add          []query.Goal `json:"add,omitempty"`
+	Undo         []query.Goal `json:"undo,omitempty"`
+	Rate         Rate         `json:"rate,omitempty"`
+	AcceptStalls bool         `json:"acceptStalls"`
+	Pause        *bool        `json:"pause"`
+	ListMoves    bool         `json:"listMoves"`
+	Store        bool         `json:"store"`
+}
+
+const route = "/v1/goals"
+
+func (o *Options) forBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
+	command, goals := string(kind), []query.Goal(nil)
+	for _, id := range ids {
+		command, goals = fmt.Sprint(command, " ", id), append(goals, query.Goal{Kind: kind, Broker: &id})
+	}
+	return o.run(ctx, screen, command, goals...)
+}
+
+// run previews, stores or removes goals. command is what the user has typed for them.
+func (o *Options) run(ctx context.Context, screen io.Writer, command string, goals ...query.Goal) (cli.Result, error) {
+	body := change{Add: goals, Rate: o.Rate, AcceptStalls: o.AcceptStalls, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
+	switch {
+	case o.Plan != "" && (body.Store || o.Wait):
+		return nil, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
+	case o.Wait && !body.Store:
+		return nil, errors.New("--wait needs --yes; to follow goals that are stored already, run `yakt goals --wait`")
+	case o.Undo:
+		body.Add, body.Undo = nil, goals
+	}
+	cluster, err := o.OrLocal().Client()
+	if err != nil {
+		return nil, err
+	}
+	p := &preview{options: o, command: command}
+	if err := cluster.Change(ctx, "POST", route, body, &p.Preview); err != nil {
+		return nil, err
+	}
+	if o.Plan != "" {
+		if err := writePlan(o.Plan, p.Assignments); err != nil {
+			return nil, err
+		}
+	}
+	if !o.Wait {
+		return p, nil
+	}
+	p.Text(screen)
+	end, err := wait(ctx, cluster, screen, body.Add)
+	return &outcome{p.Preview, end}, err
+}
+
+// outcome is the result of a command that has shown its preview and waited.
+type outcome struct {
+	query.Preview
+	Progress *progress `json:"progress,omitempty"`
+}
+
+func (o *outcome) Text(w io.Writer) {
+	if o.Progress != nil {
+		o.Progress.Text(w)
+	}
+}
+
+// writePlan writes the file that kafka-reassign-partitions reads.
+func writePlan(file string, moves []query.PartitionOrder) error {
+	text, _ := json.Marshal(struct { // plain data
+		Version    int                    `json:"version"`
+		Partitions []query.PartitionOrder `json:"partitions"`
+	}{1, append([]query.PartitionOrder{}, moves...)})
+	if err := os.WriteFile(file, append(text, '\n'), 0o666); err != nil {
+		return fmt.Errorf("--plan: %w", err)
+	}
+	return nil
+}
+
+// Goals shows the stored goals, and changes what they have in common.
+type Goals struct {
+	client.Flags
+	cli.Format
+	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
+	Pause  bool `xor:"wait,pause" help:"Start no further move. Running moves finish."`
+	Resume bool `xor:"pause" help:"Continue after --pause, a restore, a recovery or a migration."`
+	Rate   Rate `placeholder:"100MiB" help:"Change what each broker may receive a second."`
+}
+
+// Run implements cli.Command.
+func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	cluster, err := c.OrLocal().Client()
+	if err != nil {
+		return nil, err
+	}
+	body := change{Rate: c.Rate, Store: true}
+	if c.Pause || c.Resume {
+		body.Pause = &c.Pause
+	}
+	if body.Pause != nil || body.Rate != 0 {
+		if err := cluster.Change(ctx, "POST", route, body, new(query.Preview)); err != nil {
+			return nil, err
+		}
+	}
+	var p *progress
+	if c.Wait {
+		p, err = wait(ctx, cluster, screen, nil)
+	} else {
+		p, err = ask(ctx, cluster, route)
+	}
+	if p == nil {
+		return nil, err
+	}
+	return p, err
+}
+
+// Rate is in bytes a second.
+type Rate int64
+
+var (
+	ratePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMG]i?B|kB|B|)(?:/s)?$`)
+	rateUnits   = map[string]float64{
+		"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9,
+	}
+)
+
+// UnmarshalText implements encoding.TextUnmarshaler. A tiny rate is a number whose unit is missing.
+func (r *Rate) UnmarshalText(text []byte) error {
+	if parts := ratePattern.FindStringSubmatch(string(text)); parts != nil {
+		n, _ := strconv.ParseFloat(parts[1], 64) // the pattern has checked it
+		if n *= cmp.Or(rateUnits[parts[2]], 1); n >= 1<<10 && n <= 1<<40 {
+			*r = Rate(n)
+			return nil
+		}
+	}
+	return fmt.Errorf("%.40q is not a rate from 1KiB to 1024GiB a second; write it as 100MiB or 1.5GB", text)
+}
+
+// flag returns the rate as --rate reads it, without rounding.
+func (r Rate) flag() string {
+	text := strings.ReplaceAll(query.BytesText(int64(r)), " ", "")
+	if again := Rate(0); again.UnmarshalText([]byte(text)) != nil || again != r {
+		text = fmt.Sprint(int64(r))
+	}
+	return " --rate " + text
+}

@@ -1,0 +1,209 @@
+package balance
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/escape"
+	"yakt/controller/query"
+)
+
+// preview is the result of a command that sets a goal.
+type preview struct {
+	query.Preview
+	options *Options
+	command string
+}
+
+func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
+
+func (p *preview) Text(w io.Writer) {
+	o := p.options
+	if o.Undo {
+		line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.", p.command)
+		if !hasWork(p.Preview) {
+			return
+		}
+		line(w, "This work remains:\n")
+	}
+	if hasWork(p.Preview) {
+		line(w, "Replicas to copy:  %d", p.Moves)
+	} else {
+		line(w, "Nothing has to move.")
+	}
+	if p.Sized && p.Moves > 0 {
+		line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
+		line(w, "Expected time:     %v at %s/s for each broker", roughly(p.Seconds), query.BytesText(p.Rate))
+	} else if p.Moves > 0 {
+		line(w, "Rate:              %s/s for each broker", query.BytesText(p.Rate))
+	}
+	if p.Drops > 0 {
+		line(w, "Replicas to drop:  %d", p.Drops)
+	}
+	if p.LeaderChanges > 0 {
+		line(w, "Leaders to change: %d", p.LeaderChanges)
+	}
+	printBrokers(w, p.Brokers, p.Sized)
+	printPartitions(w, "Cannot move now", p.Blocked)
+	printPartitions(w, "No writes with acks=all while moving", p.Stalling)
+	for _, note := range p.Notes {
+		line(w, "\nNote: %s", note)
+	}
+	switch {
+	case o.Undo, o.Wait:
+	case p.Stored:
+		line(w, "\nThe goal is stored. To follow it:\n\n    yakt goals --wait%s", o.connection())
+	case o.Plan != "":
+		line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, partitions(len(p.Assignments)))
+	default:
+		flags := o.connection()
+		if o.Rate != 0 {
+			flags += o.Rate.flag()
+		}
+		if p.Stalling.Count > 0 {
+			flags += " --accept-stalls"
+		}
+		line(w, "\nNothing has changed. To start:\n\n    yakt %s%s --yes --wait", p.command, flags)
+	}
+}
+
+var plainWord = regexp.MustCompile(`^[\w.,:/@=+-]+$`)
+
+// connection returns the flags with which a further command reaches the same cluster.
+func (o *Options) connection() (flags string) {
+	for _, flag := range [][2]string{{"--server", o.Server}, {"--command-config", o.CommandConfig}} {
+		if value := flag[1]; plainWord.MatchString(value) {
+			flags += " " + flag[0] + " " + value
+		} else if value != "" {
+			flags += " " + flag[0] + " '" + strings.ReplaceAll(value, "'", `'\''`) + "'"
+		}
+	}
+	return flags
+}
+
+// roughly rounds an estimate, so that it does not look exact.
+func roughly(seconds int64) string {
+	if seconds < 90 {
+		return fmt.Sprintf("about %d s", max(seconds, 1))
+	}
+	d := (time.Duration(seconds) * time.Second).Round(time.Minute)
+	return "about " + strings.TrimPrefix(fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute), "0 h ")
+}
+
+// progress is the response of GET /v1/goals.
+type progress struct {
+	query.Progress
+	Brokers     []query.BrokerLoad `json:"brokers"`
+	Controllers []string           `json:"controllers"`
+	Offset      int64              `json:"offset"`
+
+	waited bool // for goals, which may have ended with their work
+}
+
+func (p *progress) Text(w io.Writer) {
+	var goals []string
+	for _, g := range p.Goals {
+		goals = append(goals, g.String())
+	}
+	switch {
+	case p.State == query.GoalsReached && p.waited:
+		line(w, "All goals are reached, and no throttle remains.")
+	case p.State == query.GoalsReached && goals == nil:
+		line(w, "There are no goals.")
+	default:
+		line(w, "Goals: %s", cli.List(goals))
+		line(w, "State: %s", p.summary())
+	}
+	if p.State != query.GoalsReached {
+		line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
+	}
+	printBrokers(w, p.Brokers, p.Sized)
+	printPartitions(w, "Cannot move now", p.Blocked)
+	if p.State == query.GoalsReached && goals != nil {
+		line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
+	}
+}
+
+// summary returns the state in one line.
+func (p *progress) summary() string {
+	text := string(p.State)
+	if _, done := p.Done(); p.State != query.GoalsReached && p.State != query.GoalsPlanning {
+		text += fmt.Sprintf(", %s, %d running", done, len(p.Running))
+	}
+	if p.Blocked.Count > 0 {
+		text += fmt.Sprintf(", %d blocked", p.Blocked.Count)
+	}
+	if text += "."; p.Reason != "" {
+		text += " " + p.Reason
+	}
+	if p.RateNeeded > 0 {
+		text += " A move cannot catch up; run `yakt goals" + Rate((p.RateNeeded>>20+1)<<20).flag() + "`."
+	}
+	return text
+}
+
+func printBrokers(w io.Writer, brokers []query.BrokerLoad, sized bool) {
+	if len(brokers) == 0 {
+		return
+	}
+	change := func(now, goal string) string {
+		if now == goal {
+			return now
+		}
+		return now + " → " + goal
+	}
+	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	fmt.Fprintln(table, "\nbroker\track\treplicas\tleaders\tdata")
+	for _, b := range brokers {
+		rack, data := "-", "unknown"
+		if b.Rack != "" {
+			rack = escape.Text(b.Rack)
+		}
+		if sized {
+			data = change(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", b.Broker, rack,
+			change(fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.Goal.Replicas)),
+			change(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders)), data)
+	}
+	table.Flush()
+}
+
+// maxShown limits the partitions of a list on a terminal.
+const maxShown = 10
+
+func printPartitions(w io.Writer, title string, all query.NamedPartitions) {
+	if all.Count == 0 {
+		return
+	}
+	line(w, "\n%s: %s", title, partitions(all.Count))
+	shown := all.First[:min(len(all.First), maxShown)]
+	for _, p := range shown {
+		line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
+	}
+	if more := all.Count - len(shown); more > 0 {
+		line(w, "    and %d more", more)
+	}
+}
+
+func partitions(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprintf("%d partitions", n)
+}
+
+// line writes a line. Texts among the arguments may come from others.
+func line(w io.Writer, format string, args ...any) {
+	for i, arg := range args {
+		if text, ok := arg.(string); ok {
+			args[i] = escape.Text(text)
+		}
+	}
+	fmt.Fprintf(w, format+"\n", args...)
+}

@@ -1,0 +1,168 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/peers"
+	"yakt/controller/query"
+)
+
+const (
+	pace     = 500 * time.Millisecond // between two questions
+	linePace = 5 * time.Second        // between two lines that differ only in their numbers
+)
+
+// ask returns the progress. It tries for the timeout while there is no active controller, and adds
+// all controllers to the client's servers, so that later calls survive the loss of one.
+func ask(ctx context.Context, cluster *client.Client, path string) (*progress, error) {
+	if cluster.Timeout <= 0 {
+		return nil, errors.New("--timeout must be positive, such as 30s")
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+	for {
+		var p *progress
+		var refused error
+		var answered string
+		mayHelp := len(cluster.Servers) > 1
+		err := cluster.Ask(ctx, func(ctx context.Context, addr string) error {
+			p, answered = new(progress), addr
+			err := cluster.GetJSON(ctx, addr, path, p)
+			problem, isProblem := errors.AsType[*client.Problem](err)
+			if mayHelp = mayHelp || isProblem; isProblem && problem.Status < 500 {
+				refused = err // the others would say the same
+				return nil
+			}
+			return err
+		})
+		switch {
+		case refused != nil:
+			return nil, refused
+		case err == nil:
+			servers := []string{answered}
+			for _, addr := range slices.Concat(p.Controllers, cluster.Servers) {
+				if !slices.Contains(servers, addr) {
+					servers = append(servers, addr)
+				}
+			}
+			cluster.Servers = servers
+			return p, nil
+		case !mayHelp || !peers.Pause(ctx, pace):
+			return nil, err
+		}
+	}
+}
+
+// wait shows the progress until the goals are reached, or will not be without the operator. It
+// follows the given goals, or else those that are stored at first.
+func wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals []query.Goal) (*progress, error) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	bar := newBar(screen)
+	defer bar.end()
+	p, err := ask(ctx, cluster, route+"?brokers=false")
+	if err == nil && goals == nil {
+		goals = p.Goals
+	}
+	for moved := time.Now(); ; p, err = ask(ctx, cluster, route+"?brokers=false") {
+		switch {
+		case ctx.Err() != nil:
+			return nil, errors.New("stopped waiting; the controllers keep the goals, and `yakt goals` shows them")
+		case err != nil:
+			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
+		case p.State == query.GoalsReached:
+			err := checkVanished(ctx, cluster, goals, p.Goals)
+			p.waited = err == nil && len(goals) > 0
+			return p, err
+		case p.State == query.GoalsPaused:
+			return p, errors.New("the goals are paused; `yakt goals --resume` continues them")
+		case p.State != query.GoalsBlocked:
+			moved = time.Now()
+		case time.Since(moved) >= cluster.Timeout:
+			return p, fmt.Errorf("the goals have been blocked for %v; they stay, and continue once the cause is gone",
+				cluster.Timeout)
+		}
+		bar.show(p)
+		peers.Pause(ctx, pace)
+	}
+}
+
+// checkVanished returns an error if a goal is no longer stored, but would still mean work.
+func checkVanished(ctx context.Context, cluster *client.Client, goals, stored []query.Goal) error {
+	for _, g := range goals {
+		if slices.ContainsFunc(stored, func(s query.Goal) bool { return s.String() == g.String() }) {
+			continue
+		}
+		var rest query.Preview
+		err := cluster.Change(ctx, "POST", route, change{Add: []query.Goal{g}}, &rest)
+		switch problem, _ := errors.AsType[*client.Problem](err); {
+		case problem != nil && problem.Name == kerr.BrokerIDNotRegistered.Message: // nothing is left of the broker
+		case err != nil:
+			return fmt.Errorf("the goal `%v` is gone, and may not have been reached: %w", g, err)
+		case hasWork(rest):
+			return fmt.Errorf("the goal `%v` is gone but not reached: somebody has undone it, or the cluster has "+
+				"changed since; see `yakt events --type goal`", g)
+		}
+	}
+	return nil
+}
+
+// bar shows the progress: in one line on a terminal, and else in a line for each change.
+type bar struct {
+	to       io.Writer
+	terminal bool
+	state    string // what the last line said, without its numbers
+	text     string
+	shown    time.Time
+}
+
+func newBar(to io.Writer) *bar {
+	b := &bar{to: to}
+	if file, ok := to.(*os.File); ok {
+		info, err := file.Stat()
+		b.terminal = err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
+	}
+	fmt.Fprintln(to)
+	return b
+}
+
+func (b *bar) show(p *progress) {
+	const width = 20
+	part, done := p.Done()
+	state, text := fmt.Sprint(p.State, p.Reason, p.RateNeeded > 0), escape.Text(p.summary())
+	if b.terminal {
+		b.end()
+	}
+	explains := p.Reason != "" || p.RateNeeded > 0 || p.State == query.GoalsBlocked
+	if b.terminal && state != b.state && explains ||
+		!b.terminal && (state != b.state || text != b.text && time.Since(b.shown) >= linePace) {
+		fmt.Fprintln(b.to, text)
+		b.text, b.shown = text, time.Now()
+	}
+	if b.state = state; b.terminal {
+		filled := int(part * width)
+		// A line that wraps could not be erased, so the terminal is told to cut it off.
+		fmt.Fprintf(b.to, "\x1b[?7l[%s%s] %3.0f %%  %s\x1b[?7h",
+			strings.Repeat("#", filled), strings.Repeat("-", width-filled), 100*part, done)
+	}
+}
+
+// end erases the bar.
+func (b *bar) end() {
+	if b.terminal {
+		fmt.Fprint(b.to, "\r\x1b[K")
+	}
+}
