@@ -336,7 +336,7 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
-		"httpapi/internal/health",
+		"controller/internal/planner", "httpapi/internal/health",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

@@ -1,8 +1,22 @@
 // Package planner decides which replicas move where, to reach the goals of the balancer.
 //
 // Plan is a pure function: the same cluster gives the same result. It knows nothing about records,
-// throttles or time.
+// throttles or time. It works on a copy of the placement, and no step spoils an earlier one:
+//
+//	required.go  drains, replication factors and racks
+//	counts.go    the replicas of each topic, and then the totals, by direct moves
+//	exact.go     the same by chains of moves, and with the fewest moves, unless the cluster is huge
+//	bytes.go     which partitions move, so that the brokers of a rack hold about as many bytes
+//	leaders.go   the order of the replicas
+//
+// The plan is the difference between that copy and the cluster, so a replica that several steps have
+// passed on moves only once.
 package planner
+
+import (
+	"cmp"
+	"slices"
+)
 
 // Unknown is the Room of a broker whose disks are unchecked.
 const Unknown = -1
@@ -50,7 +64,7 @@ type Cluster struct {
 type Change struct {
 	Topic, Partition int32   // indexes in Cluster.Topics and Topic.Partitions
 	Replicas         []int32 // the first is the preferred leader
-	Repair           bool    // it replaces a replica that is not live
+	Repair           bool    // it replaces or drops a replica that is not live
 }
 
 // Reason says why a partition cannot reach a goal.
@@ -64,7 +78,7 @@ const (
 	NoSource               // no live replica is in sync
 )
 
-// Blocked is a partition that cannot reach a goal.
+// Blocked is a partition that cannot reach a goal. It also has a change if it can go a part of the way.
 type Blocked struct {
 	Topic, Partition int32
 	Reason           Reason
@@ -77,7 +91,92 @@ type Result struct {
 	Blocked []Blocked
 }
 
-// Plan returns the changes that reach the goals of the cluster.
+// Plan returns the changes that reach the goals of the cluster: repairs, then the rest of drains and
+// factors, then moves that even out, and last those that only reorder replicas.
+//
+// Unless the goal is to even out, only drained replicas and the topics with a factor move.
 func Plan(c Cluster) Result {
-	return Result{}
+	s := newState(c)
+	blocked := s.placeRequired()
+	s.evenCounts()
+	s.makeExact()
+	if c.Sized && s.evenBytes() {
+		s.evenCounts() // a swap can open the way into another rack, which the next plan would take
+	}
+	s.arrange()
+	if c.Even || slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Drain }) {
+		s.evenLeaders()
+	}
+	return Result{Changes: s.changes(), Blocked: blocked}
+}
+
+// The kinds of change, in the order in which they start.
+const (
+	repairs = iota
+	required
+	evening
+	reordering
+)
+
+// step is a changed partition and its place in the plan.
+type step struct {
+	part int32
+	kind int32
+	rank int64
+}
+
+// step classifies the change of a partition. Of the moves that even out, the largest go first: if
+// only small ones remain, a new plan has no reason to correct the bytes with further moves.
+func (s *state) step(p int32) step {
+	kind := int32(reordering)
+	for _, b := range s.before(p) {
+		switch {
+		case b == none || slices.Contains(s.now(p), b):
+		case !s.brokers[b].Live:
+			return step{p, repairs, s.safety(p)}
+		case s.brokers[b].Drain:
+			kind = required
+		default:
+			kind = min(kind, evening)
+		}
+	}
+	if kind == required || size(s.before(p)) != size(s.now(p)) {
+		return step{p, required, s.safety(p)}
+	}
+	return step{p, kind, -s.parts[p].bytes}
+}
+
+// changes returns the difference between the cluster and the planned placement.
+func (s *state) changes() []Change {
+	n, replicas := 0, 0
+	for p := range s.numParts() {
+		if s.changed(p) {
+			n++
+			replicas += size(s.now(p))
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	steps := make([]step, 0, n)
+	for p := range s.numParts() {
+		if s.changed(p) {
+			steps = append(steps, s.step(p))
+		}
+	}
+	slices.SortFunc(steps, func(a, b step) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.rank, b.rank), cmp.Compare(a.part, b.part))
+	})
+	changes, ids := make([]Change, n), make([]int32, 0, replicas)
+	for i, step := range steps {
+		for _, b := range s.now(step.part) {
+			if b != none {
+				ids = append(ids, s.brokers[b].ID)
+			}
+		}
+		topic, partition := s.name(step.part)
+		changes[i] = Change{topic, partition, slices.Clip(ids), step.kind == repairs}
+		ids = ids[len(ids):]
+	}
+	return changes
 }

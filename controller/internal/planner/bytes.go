@@ -1,0 +1,146 @@
+package planner
+
+import (
+	"math"
+	"slices"
+)
+
+const (
+	// band is how far the bytes of a broker may be from the mean of its rack. The promise is 10 %.
+	band = 0.098
+	// worthwhile is how much closer to the band some broker must come, if replicas are to move for their
+	// bytes alone. Partitions that grow and shrink by a few percent then move nothing.
+	worthwhile = 0.05
+
+	maxTries  = 2_000_000 // for each price, in all racks together
+	maxSweeps = 200       // for each price
+)
+
+// prices are how many bytes may be copied to bring a broker one byte closer to the band. They rise, so
+// that the swaps that gain most for what they copy come first.
+var prices = []float64{0.75, 1.25, 2.5, 6, 20, 100}
+
+// evenBytes swaps replicas between the brokers of each rack, which keeps the counts even. It reports
+// whether it has swapped any.
+//
+// Most swaps cost no further move: they send a planned replica home, and move another in its place.
+func (s *state) evenBytes() (swapped bool) {
+	var slots, origin []int32
+	for r, rack := range s.racks {
+		if len(rack.takers) < 2 {
+			continue
+		}
+		w := swapper{state: s}
+		replicas := 0
+		for _, b := range rack.takers {
+			w.mean += float64(s.brokers[b].bytes) / float64(len(rack.takers))
+			replicas += int(s.total[b])
+		}
+		slots, origin = slices.Grow(slots[:0], replicas), slices.Grow(origin[:0], replicas)
+		moving := false
+		for slot, b := range s.at {
+			if b != none && s.brokers[b].rack == int32(r) && s.movable(int32(slot)) {
+				slots, origin = append(slots, int32(slot)), append(origin, b)
+				moving = moving || s.planned(int32(slot))
+			}
+		}
+		if w.mean == 0 || len(slots) < 2 {
+			continue
+		}
+		if s.cluster.Even { // otherwise the same bytes are copied anyway, so aim at the mean
+			w.slack = band * w.mean
+		}
+		w.fee = w.mean * float64(len(rack.takers)) / float64(replicas) / 4
+		before := w.excesses(rack.takers)
+		if !moving && slices.Max(before) < worthwhile*w.mean {
+			continue
+		}
+		for _, w.price = range prices {
+			w.search(slots, maxTries*len(rack.takers)/len(s.takers))
+		}
+		for i, after := range w.excesses(rack.takers) {
+			moving = moving || before[i]-after >= worthwhile*w.mean
+		}
+		if !moving {
+			for i, slot := range slots {
+				s.move(slot, origin[i])
+			}
+		}
+		swapped = swapped || moving && w.swapped
+	}
+	return swapped
+}
+
+// swapper searches one rack. All its amounts are bytes.
+type swapper struct {
+	*state
+	mean, slack float64
+	fee         float64 // what a move costs besides its bytes
+	price       float64
+	swapped     bool
+}
+
+// excess returns how far a broker with these bytes is outside the band.
+func (w *swapper) excess(bytes int64) float64 {
+	return max(math.Abs(float64(bytes)-w.mean)-w.slack, 0)
+}
+
+func (w *swapper) excesses(brokers []int32) []float64 {
+	all := make([]float64, len(brokers))
+	for i, b := range brokers {
+		all[i] = w.excess(w.brokers[b].bytes)
+	}
+	return all
+}
+
+// penalty grows faster than the excess, so that the worst broker is helped even at the cost of another.
+func (w *swapper) penalty(bytes int64) float64 {
+	e := w.excess(bytes)
+	return w.price * e * (1 + e/w.mean)
+}
+
+// search tries random partners for the slots that are planned or on a broker outside the band: one of
+// the same topic, and one of any. The slots are sorted, so those of a topic are neighbours.
+func (w *swapper) search(slots []int32, tries int) {
+	for sweep := 0; sweep < maxSweeps && tries > 0; sweep++ {
+		tries -= len(slots) / 8
+		for rest := slots; len(rest) > 0; {
+			_, end := w.slotsOfTopic(w.parts[w.partOf[rest[0]]].topic)
+			n := 1
+			for n < len(rest) && rest[n] < end {
+				n++
+			}
+			for _, slot := range rest[:n] {
+				if w.planned(slot) || w.excess(w.brokers[w.at[slot]].bytes) > 0 {
+					w.try(slot, rest[w.rand.IntN(n)])
+					w.try(slot, slots[w.rand.IntN(len(slots))])
+					tries -= 2
+				}
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// try swaps the brokers of two slots if that is worth its price and keeps the topics even.
+func (w *swapper) try(x, y int32) {
+	a, b, p, q := w.at[x], w.at[y], w.partOf[x], w.partOf[y]
+	if a == b {
+		return
+	}
+	onA, onB, shift := w.brokers[a].bytes, w.brokers[b].bytes, w.parts[p].bytes-w.parts[q].bytes
+	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-shift) - w.penalty(onB+shift)
+	if gain-w.cost(p, a, b)-w.cost(q, b, a) < 0.5 || !w.canMove(x, b) || !w.canMove(y, a) {
+		return
+	}
+	if t, u := w.parts[p].topic, w.parts[q].topic; t == u || w.count(t, a) > w.count(t, b) && w.count(u, b) > w.count(u, a) {
+		w.move(x, b)
+		w.move(y, a)
+		w.swapped = true
+	}
+}
+
+// cost returns how much more is copied if the partition is on one broker instead of another.
+func (w *swapper) cost(p, from, to int32) float64 {
+	return float64(one(w.copies(p, to))-one(w.copies(p, from))) * (float64(w.parts[p].bytes) + w.fee)
+}
