@@ -134,7 +134,7 @@ func (c *Controller) propose(from access.Caller, change query.GoalChange) (p bal
 		}
 	}
 	if !c.balancing.preview.CompareAndSwap(false, true) { // a plan of a large cluster takes much memory
-		return p, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is being planned; try again."}
+		return p, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
 	}
 	defer c.balancing.preview.Store(false)
 	if p, refusal = balance.Propose(cluster, &c.balancing.sizes, change); refusal != nil {

@@ -43,6 +43,10 @@ func Balance(v *View, step goals.Step) Result {
 		return Result{}
 	}
 	after.Moves = maps.Clone(after.Moves)
+	maps.DeleteFunc(after.Moves, func(at goals.Partition, m goals.Move) bool {
+		_, p := v.partitionAt(at)
+		return p.Reassigning() && now.Moves[at] != m // somebody else was quicker
+	})
 	var r Result
 	r.Records = v.throttleReplicas(now.Moves, after.Moves)
 	after.Throttle, r.Records = v.throttleRate(now.Throttle, after, r.Records)
@@ -58,15 +62,20 @@ func Balance(v *View, step goals.Step) Result {
 	return r
 }
 
+// partitionAt returns a partition, or a nil topic if it is gone.
+func (v *View) partitionAt(at goals.Partition) (t *image.Topic, p image.Partition) {
+	t, ok := v.Image.Topic(at.Topic)
+	if ok {
+		p, _ = t.Partition(at.ID)
+	}
+	return t, p
+}
+
 // balancePartition returns the record of a change, or nil if the partition is no longer as the
 // balancer saw it.
 func (v *View) balancePartition(wanted goals.Change) *records.PartitionChange {
-	t, ok := v.Image.Topic(wanted.Topic)
-	if !ok {
-		return nil
-	}
-	p, ok := t.Partition(wanted.ID)
-	if !ok || p.PartitionEpoch != wanted.Epoch {
+	t, p := v.partitionAt(wanted.Partition)
+	if t == nil || p.PartitionEpoch != wanted.Epoch {
 		return nil
 	}
 	c := v.change(t, wanted.ID, &p, v.topicRules(t))

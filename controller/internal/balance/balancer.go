@@ -96,7 +96,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *Collector, repl
 		}
 	}
 	b.blocked, b.left = c.blockedPartitions(v, b.plan), goals.Work{}
-	c.eachCopy(s, v.sizes, b.plan.tasks, func(_ int32, bytes int64) {
+	c.eachCopy(s, v.sizes, b.plan.tasks, func(_, _ int32, bytes int64) {
 		b.left.Moves, b.left.Bytes = b.left.Moves+1, b.left.Bytes+bytes
 	})
 }
@@ -132,6 +132,7 @@ func (r *round) mayTrustPlan() bool {
 	switch v := r.balancer.survey; {
 	case r.state.Planned.Bytes > 0 && !v.sizes.complete():
 		r.progress.Reason = noSizes(v.sizes)
+	case slices.ContainsFunc(r.balancer.plan.blocked, func(b blocked) bool { return b.reason == planner.NoRoom }):
 	case v.foreign > 0:
 		r.progress.Reason = "The rebalance ends when the reassignments of others have ended."
 	default:
@@ -141,7 +142,8 @@ func (r *round) mayTrustPlan() bool {
 }
 
 func noSizes(sz *sizes) string {
-	return fmt.Sprintf("The goals were set with sizes, but %s. To go on by counts, run `yakt goals --resume`.", sz.problem())
+	return fmt.Sprintf("The goals were set with sizes, but %s. To go on by counts, run `yakt goals --resume`.",
+		sz.problem())
 }
 
 // summary returns the progress after a round.
@@ -167,7 +169,8 @@ func (r *round) summary() query.Progress {
 }
 
 func absentNote(broker int32) string {
-	return fmt.Sprintf("Evening out waits for broker %d, which does not serve; start it, or run `yakt drain %[1]d`.", broker)
+	return fmt.Sprintf("Evening out waits for broker %d, which does not serve; start it, or run `yakt drain %[1]d`.",
+		broker)
 }
 
 // Progress says how far the goals of an image are.
@@ -200,7 +203,8 @@ func (b *Balancer) Loads(c Cluster, collector *Collector) []query.BrokerLoad {
 	loads, _ := c.loads(s, collector.get(&c, 10*sizesAge*interval(c.Image), false), nil)
 	if r := b.report.Load(); r != nil && s.HasGoal() && r.state.SameGoals(s) {
 		for _, planned := range r.loads {
-			if i := slices.IndexFunc(loads, func(l query.BrokerLoad) bool { return l.Broker == planned.Broker }); i >= 0 {
+			same := func(l query.BrokerLoad) bool { return l.Broker == planned.Broker }
+			if i := slices.IndexFunc(loads, same); i >= 0 {
 				loads[i].Goal = planned.Goal
 			}
 		}

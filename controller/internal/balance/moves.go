@@ -51,22 +51,24 @@ func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 	after := s
 	after.Drain, after.Demote, after.Factors = maps.Clone(s.Drain), maps.Clone(s.Demote), maps.Clone(s.Factors)
 	after.Moves = map[goals.Partition]goals.Move{}
+	blocked := query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
 	return &round{
 		Cluster: c, balancer: b, state: s, paused: s.Paused(c.Image), sizes: b.survey.sizes,
-		step:     goals.Step{Before: s, After: after},
-		progress: query.Progress{Blocked: query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}},
-		changed:  map[goals.Partition]bool{}, announced: map[goals.Partition]goals.Move{},
+		step: goals.Step{Before: s, After: after}, progress: query.Progress{Blocked: blocked},
+		changed: map[goals.Partition]bool{}, announced: map[goals.Partition]goals.Move{},
 		sending: map[int32]int{}, receiving: map[int32]int{},
 	}
 }
 
 func (r *round) change(at goals.Partition, p *image.Partition, kind goals.ChangeKind, replicas []int32) {
 	r.changed[at] = true
-	r.step.Changes = append(r.step.Changes, goals.Change{Partition: at, Epoch: p.PartitionEpoch, Kind: kind, Replicas: replicas})
+	change := goals.Change{Partition: at, Epoch: p.PartitionEpoch, Kind: kind, Replicas: replicas}
+	r.step.Changes = append(r.step.Changes, change)
 }
 
-func (r *round) weight(at goals.Partition) int {
-	if r.sizes.complete() && r.sizes.of(at) < r.state.BytesPerSecond() {
+// weight returns the slots that the move of some bytes takes.
+func weight(s goals.State, sz *sizes, bytes int64) int {
+	if sz.complete() && bytes < s.BytesPerSecond() {
 		return smallMove
 	}
 	return largeMove
@@ -75,8 +77,9 @@ func (r *round) weight(at goals.Partition) int {
 // keep stores a move, and counts its slots.
 func (r *round) keep(at goals.Partition, p *image.Partition, m goals.Move) {
 	r.step.After.Moves[at] = m
-	r.sending[p.Leader] += r.weight(at)
-	r.receiving[m.Add] += r.weight(at)
+	taken := weight(r.state, r.sizes, r.sizes.of(at))
+	r.sending[p.Leader] += taken
+	r.receiving[m.Add] += taken
 }
 
 // watch is what the balancer has seen of a running move.
@@ -111,10 +114,12 @@ func (r *round) superviseMoves() {
 		w := r.observe(at, m)
 		watches[replica{at, m.Add}] = w
 		r.progress.Running = append(r.progress.Running, query.RunningMove{
-			Topic: t.Name, Partition: at.ID, From: m.Remove, To: m.Add, Bytes: r.sizes.of(at), Copied: r.sizes.copied(at, m.Add),
+			Topic: t.Name, Partition: at.ID, From: m.Remove, To: m.Add,
+			Bytes: r.sizes.of(at), Copied: r.sizes.copied(at, m.Add),
 		})
-		room, _ := r.sizes.room(m.Add, (r.state.DiskLimit()+100)/2)
-		unwanted := !r.wanted(t, m) || r.Now.Sub(w.served) > patience || room < 0 || w.alone && slow[m.Add]
+		room, _ := r.sizes.room(m.Add, (r.state.DiskLimit()+100)/2) // halfway from the limit to a full disk
+		fills := room < r.sizes.of(at)-r.sizes.copied(at, m.Add)
+		unwanted := !r.wanted(t, m) || r.Now.Sub(w.served) > patience || fills || w.alone && slow[m.Add]
 		switch {
 		case !r.live(p.Leader):
 			// Without a leader, a cancellation could elect any replica.
@@ -229,13 +234,13 @@ func (r *round) advance(task task, announced *goals.Move) (over bool) {
 		return false
 	}
 	r.active = true
-	switch weight := r.weight(at); {
+	switch takes := weight(r.state, r.sizes, r.sizes.of(at)); {
 	case m.Add == goals.None:
 		r.change(at, p, goals.Assign, replicas)
 	case announced != nil && announced.Add == m.Add && announced.Remove == m.Remove:
 		r.keep(at, p, *announced)
 		r.change(at, p, goals.Assign, replicas)
-	case announced == nil && r.sending[p.Leader]+weight <= slots && r.receiving[m.Add]+weight <= slots:
+	case announced == nil && r.sending[p.Leader]+takes <= slots && r.receiving[m.Add]+takes <= slots:
 		r.keep(at, p, m)
 		r.balancer.survey.incoming[m.Add] += r.sizes.of(at)
 	}
@@ -337,4 +342,5 @@ func (r *round) danger(
 	return ""
 }
 
-const stallReason = "It has fewer replicas than its min.insync.replicas, so it takes no writes with acks=all while it moves."
+const stallReason = "It has fewer replicas than its min.insync.replicas, " +
+	"so it takes no writes with acks=all while it moves."

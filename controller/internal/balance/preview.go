@@ -28,16 +28,19 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 			}
 		}
 		if listMoves {
-			p.Assignments = append(p.Assignments, query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to})
+			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to}
+			p.Assignments = append(p.Assignments, row)
 		}
 	}
-	// The busiest receiver decides the time. A move reaches four fifths of the rate, and its start and
-	// end take about a second of a slot.
-	seconds := map[int32]float64{}
-	c.eachCopy(s, v.sizes, w.tasks, func(to int32, bytes int64) {
+	// The busiest broker decides the time. A move reaches four fifths of the rate, and its start and
+	// end take about a second. The rate limits each receiver, so a sender has it for each of its moves.
+	sends, receives := map[int32]float64{}, map[int32]float64{}
+	c.eachCopy(s, v.sizes, w.tasks, func(from, to int32, bytes int64) {
 		if p.Moves++; p.Sized {
-			seconds[to] += float64(bytes)/(0.8*float64(p.Rate)) + float64(smallMove)/slots
-			p.Bytes, p.Seconds = p.Bytes+bytes, max(p.Seconds, int64(seconds[to])+1)
+			copying, waiting := float64(bytes)/(0.8*float64(p.Rate)), float64(weight(s, v.sizes, bytes))/slots
+			sends[from] += copying*largeMove/slots + waiting
+			receives[to] += copying + waiting
+			p.Bytes, p.Seconds = p.Bytes+bytes, max(p.Seconds, int64(max(sends[from], receives[to]))+1)
 		}
 	})
 	note := func(applies bool, format string, a ...any) {
@@ -54,7 +57,8 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 		lists, rates := c.otherThrottles(s)
 		note(len(lists) > 0, "The rate also applies to the replicas that %s names in these topics: %s. "+
 			"Their traffic can starve the moves, so delete lists that are left over.", goals.ListConfig, some(lists))
-		note(len(rates) > 0, "These brokers have their own %s, which wins over the rate: %s.", goals.RateConfig, some(rates))
+		note(len(rates) > 0, "These brokers have their own %s, which wins over the rate: %s.",
+			goals.RateConfig, some(rates))
 	}
 	return p, slices.Sorted(maps.Keys(copied))
 }

@@ -47,8 +47,9 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 		return Proposal{}, refusal
 	}
 	if first := p.Preview.Stalling.First; len(first) > 0 && len(change.Add) > 0 && change.Store && !s.Stalls {
-		return Proposal{}, refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its min.insync.replicas, "+
-			"so it takes no writes with acks=all while it moves (%d in all); lower that config, or add --accept-stalls.",
+		return Proposal{}, refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its "+
+			"min.insync.replicas, so it takes no writes with acks=all while it moves (%d in all); "+
+			"lower that config, or add --accept-stalls.",
 			first[0].Topic, first[0].Partition, p.Preview.Stalling.Count)
 	}
 	if agrees || len(change.Undo) > 0 && (p.Preview.Sized || s.Planned.Bytes == 0) {

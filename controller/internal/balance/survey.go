@@ -45,7 +45,7 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 		if m, ours := s.Moves[at]; p.Reassigning() && (!ours || !m.Runs(p)) {
 			if v.foreign++; concerned {
 				v.unsolved[t.ID] = true
-				name(&v.waiting, t, id, "Another reassignment runs; wait for it, or cancel it with the tool that began it.")
+				name(&v.waiting, t, id, "Another reassignment runs; wait for it, or cancel it.")
 			}
 		} else if ours && !p.HasReplica(m.Add) {
 			v.incoming[m.Add] += sz.of(at)
@@ -203,16 +203,16 @@ func (c *Cluster) loads(s goals.State, sz *sizes, tasks []task) (loads []query.B
 }
 
 // eachCopy calls yield for each replica that remains to be copied, with the bytes that it lacks.
-func (c *Cluster) eachCopy(s goals.State, sz *sizes, tasks []task, yield func(to int32, bytes int64)) {
+func (c *Cluster) eachCopy(s goals.State, sz *sizes, tasks []task, yield func(from, to int32, bytes int64)) {
 	for at, m := range s.Moves {
 		if _, p := c.partition(at); p != nil && m.Runs(p) {
-			yield(m.Add, sz.of(at)-sz.copied(at, m.Add))
+			yield(p.Leader, m.Add, sz.of(at)-sz.copied(at, m.Add))
 		}
 	}
 	for _, t := range tasks {
 		if _, p := c.partition(t.Partition); p != nil {
 			for _, broker := range without(t.to, p.Replicas...) {
-				yield(broker, sz.of(t.Partition))
+				yield(p.Leader, broker, sz.of(t.Partition))
 			}
 		}
 	}

@@ -1,0 +1,419 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+const (
+	mib  = 1 << 20
+	tick = 500 * time.Millisecond
+)
+
+// world is a cluster whose brokers copy bytes at the rate that the configs allow, in simulated time.
+type world struct {
+	*testing.T
+	img       *image.Image
+	now       time.Time
+	balancer  *Balancer
+	collector *Collector
+	settings  plan.Settings
+
+	conditions map[int32]query.Condition // of the brokers that do not serve
+	disks      map[int32][]int64         // capacities; new replicas go to the first
+	otherFiles map[int32]int64           // on the last disk
+	size       map[string]int64          // of each partition of a topic
+	inflow     map[string]int64          // the same, a second
+	copied     map[replica]int64         // by replicas that are not in sync
+	arrivals   map[goals.Partition]int   // replicas that have been copied whole
+	mute       bool                      // no broker tells its sizes
+
+	mu    sync.Mutex
+	asked map[int32]int
+}
+
+// newWorld returns brokers with the ids 1, 2, 3 … in some racks; "" is none.
+func newWorld(t *testing.T, racks ...string) *world {
+	w := &world{
+		T: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
+		conditions: map[int32]query.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
+		size: map[string]int64{}, inflow: map[string]int64{}, copied: map[replica]int64{},
+		arrivals: map[goals.Partition]int{}, asked: map[int32]int{},
+	}
+	w.write(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.DefaultMetadataVersion)})
+	for i, rack := range racks {
+		b := &records.RegisterBroker{BrokerID: int32(i + 1), BrokerEpoch: 1, IncarnationID: records.UUID{1}}
+		if rack != "" {
+			b.Rack = &rack
+		}
+		w.disks[b.BrokerID] = []int64{1 << 40}
+		w.write(b)
+	}
+	w.failOver(nil)
+	return w
+}
+
+func brokers(n int) []string { return make([]string, n) }
+
+// failOver replaces the active controller.
+func (w *world) failOver(continues *records.Continuation) {
+	edit := w.img.Edit()
+	edit.ReplayControl(&records.LeaderChange{Continues: continues}, w.img.EndOffset())
+	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
+	w.img, w.balancer, w.collector = edit.Image(), new(Balancer), &Collector{Ask: w.logDirs, Life: w.Context()}
+}
+
+func (w *world) write(recs ...records.Record) {
+	edit := w.img.Edit()
+	for i, r := range recs {
+		edit.Replay(r, w.img.EndOffset()+int64(i))
+	}
+	w.img = edit.Image()
+}
+
+// do writes all steps of a plan.
+func (w *world) do(decide func(*plan.View) plan.Result) (last plan.Result) {
+	for ; decide != nil; decide = last.Rest {
+		last = decide(&plan.View{
+			Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings, Rand: rand.New(rand.NewPCG(1, 2)),
+			Impaired: func(id int32) bool { return w.conditions[id] != "" },
+		})
+		w.write(last.Records...)
+	}
+	return last
+}
+
+func (w *world) topic(name string, size int64, assignments ...[]int32) {
+	id := records.UUID{9, byte(w.img.NumTopics())}
+	w.size[name] = size
+	w.write(&records.Topic{Name: name, TopicID: id})
+	for i, replicas := range assignments {
+		w.write(&records.Partition{
+			TopicID: id, PartitionID: int32(i), Replicas: replicas, ISR: replicas, Leader: replicas[0],
+			Directories: make([]records.UUID, len(replicas)),
+		})
+	}
+}
+
+// striped returns partitions whose replicas go round the first brokers.
+func striped(partitions, factor, brokers int) (all [][]int32) {
+	for i := range partitions {
+		var replicas []int32
+		for j := range factor {
+			replicas = append(replicas, int32((i+j)%brokers+1))
+		}
+		all = append(all, replicas)
+	}
+	return all
+}
+
+func (w *world) partition(topic string, id int32) image.Partition {
+	t, _ := w.img.TopicByName(topic)
+	p, _ := t.Partition(id)
+	return p
+}
+
+func (w *world) setConfig(kind int8, name, key string, value *string) {
+	w.write(&records.Config{ResourceType: kind, ResourceName: name, Name: key, Value: value})
+}
+
+func (w *world) rate() string {
+	rate, _ := w.img.Config(image.ConfigBroker, "", goals.RateConfig)
+	return rate
+}
+
+func (w *world) list(topic string) string {
+	list, _ := w.img.Config(image.ConfigTopic, topic, goals.ListConfig)
+	return list
+}
+
+func (w *world) kill(broker int32) {
+	w.conditions[broker] = query.Fenced
+	w.do(func(v *plan.View) plan.Result { return plan.FenceBroker(v, broker) })
+}
+
+func (w *world) revive(broker int32) {
+	delete(w.conditions, broker)
+	w.write(&records.BrokerRegistrationChange{BrokerID: broker, BrokerEpoch: 1, Fenced: -1})
+	w.do(plan.ElectLeaderless)
+}
+
+// reassign does what kafka-reassign-partitions does.
+func (w *world) reassign(topic string, id int32, replicas ...int32) {
+	req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true}
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: id, Replicas: replicas}},
+	}}
+	if r := w.do(func(v *plan.View) plan.Result { return plan.AlterPartitionAssignments(v, req) }); len(r.Records) == 0 {
+		w.Fatalf("the reassignment changes nothing: %+v", r.Response)
+	}
+}
+
+func (w *world) cluster() Cluster {
+	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR)}
+	for b := range w.img.Brokers() {
+		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
+		if condition := w.conditions[b.ID]; condition != "" {
+			c.Accounts[b.ID] = query.Account{Condition: condition}
+		}
+	}
+	return c
+}
+
+func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.asked[b.ID]++; w.mute {
+		return nil, errors.New("it has no PLAINTEXT listener")
+	}
+	resp := &kmsg.DescribeLogDirsResponse{}
+	for _, total := range w.disks[b.ID] {
+		resp.Dirs = append(resp.Dirs, kmsg.DescribeLogDirsResponseDir{TotalBytes: total, UsableBytes: total})
+	}
+	resp.Dirs[len(resp.Dirs)-1].UsableBytes -= w.otherFiles[b.ID]
+	dir := &resp.Dirs[0]
+	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		size := w.size[t.Name]
+		if !p.InISR(b.ID) {
+			size = w.copied[replica{goals.Partition{Topic: t.ID, ID: id}, b.ID}]
+		}
+		if p.HasReplica(b.ID) {
+			dir.UsableBytes -= size
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
+			})
+		}
+		return true
+	})
+	return resp, nil
+}
+
+// settle waits for the answers to questions that nobody has waited for.
+func (w *world) settle() {
+	w.collector.mu.Lock()
+	running := w.collector.running
+	w.collector.mu.Unlock()
+	if running != nil {
+		<-running
+	}
+}
+
+func (w *world) ask(change query.GoalChange) (query.Preview, *plan.Refusal) {
+	p, refusal := Propose(w.cluster(), w.collector, change)
+	w.settle()
+	if refusal == nil && change.Store {
+		refusal = w.do(func(v *plan.View) plan.Result { return plan.StoreGoals(v, p.Before, p.After) }).Refusal
+	}
+	return p.Preview, refusal
+}
+
+func (w *world) store(change query.GoalChange) query.Preview {
+	w.Helper()
+	change.Store = true
+	preview, refusal := w.ask(change)
+	if refusal != nil {
+		w.Fatal(refusal)
+	}
+	return preview
+}
+
+func (w *world) wantRefusal(change query.GoalChange, words string) {
+	w.Helper()
+	change.Store = true
+	before := w.img
+	if _, refusal := w.ask(change); refusal == nil || !strings.Contains(refusal.Message, words) || w.img != before {
+		w.Fatalf("the refusal is %v, expected %q and no record", refusal, words)
+	}
+}
+
+func drain(broker int32) query.Goal  { return query.Goal{Kind: query.GoalDrain, Broker: &broker} }
+func demote(broker int32) query.Goal { return query.Goal{Kind: query.GoalDemote, Broker: &broker} }
+func factor(topic string, n int) query.Goal {
+	return query.Goal{Kind: query.GoalReplicas, Topic: topic, Replicas: n}
+}
+
+var rebalance = query.Goal{Kind: query.GoalRebalance}
+
+func add(all ...query.Goal) query.GoalChange  { return query.GoalChange{Add: all, Rate: 10 * mib} }
+func undo(all ...query.Goal) query.GoalChange { return query.GoalChange{Undo: all} }
+
+// step lets the balancer make a round, and the brokers copy.
+func (w *world) step() {
+	w.now = w.now.Add(tick)
+	step := w.balancer.Round(w.cluster, w.collector)
+	w.settle()
+	if before := w.img; step != nil {
+		w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) })
+		w.checkSafety(before)
+	}
+	for topic, bytes := range w.inflow {
+		w.size[topic] += bytes * int64(tick) / int64(time.Second)
+	}
+	w.copy()
+}
+
+// checkSafety fails if the balancer has taken a leader, a rack or a needed copy from a partition.
+func (w *world) checkSafety(before *image.Image) {
+	c := w.cluster()
+	before.EachPartition(func(t *image.Topic, id int32, was *image.Partition) bool {
+		p := w.partition(t.Name, id)
+		kept := target(&p)
+		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(was.ISR), len(kept)) ||
+			!was.Reassigning() && c.racks(kept) < min(c.racks(was.Replicas), len(kept)) {
+			w.Fatalf("%s-%d went from %+v to %+v", t.Name, id, *was, p)
+		}
+		return true
+	})
+}
+
+// copy lets each broker fetch. Its throttled replicas share the rate, and the others are done at once.
+func (w *world) copy() {
+	var behind []replica
+	shares := map[int32]int64{}
+	throttled := func(r replica) bool {
+		t, _ := w.img.Topic(r.Topic)
+		list := strings.Split(w.list(t.Name), ",")
+		return w.rate() != "" && (slices.Contains(list, fmt.Sprint(r.ID, ":", r.broker)) || list[0] == "*")
+	}
+	still := map[replica]int64{}
+	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		for _, broker := range without(p.Replicas, p.ISR...) {
+			r := replica{goals.Partition{Topic: t.ID, ID: id}, broker}
+			if still[r] = w.copied[r]; p.HasLeader() && w.conditions[broker] == "" && w.conditions[p.Leader] == "" {
+				if behind = append(behind, r); throttled(r) {
+					shares[broker]++
+				}
+			}
+		}
+		return true
+	})
+	w.copied = still
+	rate, _ := strconv.ParseInt(w.rate(), 10, 64)
+	for _, r := range behind {
+		t, _ := w.img.Topic(r.Topic)
+		if throttled(r) {
+			if w.copied[r] += rate * int64(tick) / int64(time.Second) / shares[r.broker]; w.copied[r] < w.size[t.Name] {
+				continue
+			}
+		}
+		p := w.partition(t.Name, r.ID)
+		if slices.Contains(p.Adding, r.broker) {
+			w.arrivals[r.Partition]++
+		}
+		req := &kmsg.AlterPartitionRequest{Version: 2, BrokerID: p.Leader, BrokerEpoch: 1}
+		req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{{
+			Partition: r.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+			NewISR: append(slices.Clone(p.ISR), r.broker),
+		}}}}
+		w.do(func(v *plan.View) plan.Result { return plan.AlterPartition(v, req) })
+	}
+}
+
+func (w *world) progress() *query.Progress { return w.balancer.Progress(w.img) }
+
+func (w *world) until(what string, done func() bool) {
+	w.Helper()
+	for range 4000 {
+		if done() {
+			return
+		}
+		w.step()
+	}
+	w.Fatalf("never happened: %s; %+v", what, *w.progress())
+}
+
+func (w *world) untilState(state query.GoalState) {
+	w.Helper()
+	w.until(string(state), func() bool { return w.progress().State == state })
+}
+
+func (w *world) untilMoving(moves int) {
+	w.Helper()
+	w.until("moves run", func() bool { return len(w.progress().Running) >= moves })
+}
+
+func (w *world) pass(d time.Duration) {
+	for range d / tick {
+		w.step()
+	}
+}
+
+// finish waits until the goals are reached, and checks that no throttle remains.
+func (w *world) finish() {
+	w.Helper()
+	w.untilState(query.GoalsReached)
+	for t := range w.img.Topics() {
+		if list := w.list(t.Name); list != "" {
+			w.Errorf("%s still throttles %s", t.Name, list)
+		}
+	}
+	if w.rate() != "" || w.reassigning() > 0 {
+		w.Errorf("the rate %q and %d reassignments remain", w.rate(), w.reassigning())
+	}
+}
+
+func (w *world) reassigning() (n int) {
+	w.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if p.Reassigning() {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+// wantReplicas compares the number of replicas of the brokers 1, 2, 3 …
+func (w *world) wantReplicas(want ...int) {
+	w.Helper()
+	got := make([]int, len(want))
+	w.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		for _, id := range p.Replicas {
+			got[id-1]++
+		}
+		return true
+	})
+	if !slices.Equal(got, want) {
+		w.Errorf("the brokers have %v replicas, expected %v", got, want)
+	}
+}
+
+func (w *world) leaders(brokers int) (counts []int) {
+	for id := range int32(brokers) {
+		counts = append(counts, w.img.NumLed(id+1))
+	}
+	return counts
+}
+
+func (w *world) moves() (n int) {
+	for count := range maps.Values(w.arrivals) {
+		n += count
+	}
+	return n
+}
+
+// wantBlocked waits until a partition is blocked for a reason.
+func (w *world) wantBlocked(topic, words string) {
+	w.Helper()
+	w.until(topic+" is blocked: "+words, func() bool {
+		return slices.ContainsFunc(w.progress().Blocked.First, func(p query.NamedPartition) bool {
+			return p.Topic == topic && strings.Contains(p.Reason, words)
+		})
+	})
+}
