@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"regexp"
@@ -149,12 +150,26 @@ var defects = []struct {
 		Old:  "needed = slices.Concat(waits, p.LastKnownELR)",
 		New:  "needed = waits[:1]",
 	}, "remedies-end-their-checks"},
+	{harness.Defect{
+		Name: "keep-throttle", // a move that has ended stays in the list of throttled replicas
+		File: "controller/plan/goals.go",
+		Old:  "if was.Listed && ",
+		New:  "if false && ",
+	}, "no-throttle-remains"},
+	{harness.Defect{
+		Name: "move-after-restore", // goals go on in another history
+		File: "controller/internal/goals/goals.go",
+		Old:  " || s.Continued(img))",
+		New:  ")",
+	}, "nothing-moves-unasked"},
 }
 
-// scenarioOf has the scenario that is meant to break an invariant, unless that is Chaos.
-var scenarioOf = map[string]Scenario{
-	"deaths-keep-their-order": Outages, "lost-records-have-an-event": Outages,
-	"ok-means-it-works": Judgements, "yes-means-no-harm": Judgements, "remedies-end-their-checks": Judgements,
+// testOf has the test that is meant to break an invariant, unless that is TestSeeds.
+var testOf = map[string]string{
+	"deaths-keep-their-order": tests[Outages], "lost-records-have-an-event": tests[Outages],
+	"ok-means-it-works": tests[Judgements], "yes-means-no-harm": tests[Judgements],
+	"remedies-end-their-checks": tests[Judgements],
+	"no-throttle-remains":       "TestGoals", "nothing-moves-unasked": "TestGoals",
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
@@ -191,7 +206,7 @@ func TestDefectsAreCaught(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			test := tests[scenarioOf[d.invariant]]
+			test := cmp.Or(testOf[d.invariant], tests[Chaos])
 			for done := 0; done < defectSeeds; {
 				out, err := exec.Command("go", "test", "-overlay", overlay, "-run", "^"+test+"$", ".",
 					"-from", strconv.Itoa(done+1), "-seeds", strconv.Itoa(defectSeeds-done)).CombinedOutput()

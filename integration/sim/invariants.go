@@ -15,6 +15,9 @@ func (o *oracle) checkRecord(now *image.Image, r records.Record, offset, start i
 	if o.w.ledger != nil {
 		o.w.noteBrokerChange(r, by)
 	}
+	if o.w.operator != nil {
+		o.w.operator.checkRecord(now, r, by)
+	}
 	switch r := r.(type) {
 	case *records.Partition:
 		if r.LeaderEpoch != 0 || r.PartitionEpoch != 0 {

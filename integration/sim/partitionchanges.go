@@ -92,6 +92,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	}
 	c.checkReassignment()
 	c.checkDirectories()
+	if o.w.operator != nil {
+		c.checkBalancer(now)
+	}
 }
 
 // checkLeader checks a new leader. It must have every acknowledged record, or the partition must be
@@ -193,7 +196,7 @@ func (c *changeCheck) checkELR(now *image.Image) {
 // them.
 func (c *changeCheck) checkReassignment() {
 	before, r := c.before, c.record
-	requested := c.api == "AlterPartitionAssignments"
+	requested := c.api == "AlterPartitionAssignments" || c.api == "Balancer"
 	ends := before.Reassigning() && len(c.adding)+len(c.removing) == 0
 	if ends && !requested {
 		c.o.w.count("reassignments completed")

@@ -33,6 +33,7 @@ var recoveryStages = []struct {
 	{"the topic is deleted", func(w *world) string {
 		return w.requestUntil(deleteLastTopic, func() bool { return !w.lastTopicExists() })
 	}},
+	{"the goals are reached", (*world).missingGoal},
 	{"all nodes have the same image", (*world).missingImage},
 }
 

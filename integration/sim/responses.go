@@ -141,7 +141,7 @@ func tooFewBrokers(replicas int) condition {
 	return func(s state) bool {
 		usable, leaders := 0, 0
 		for b := range s.Brokers() {
-			if b.InControlledShutdown || cordoned(b) {
+			if b.InControlledShutdown || cordoned(b) || slices.Contains(drained(s.Image), b.ID) {
 				continue
 			}
 			usable++
@@ -168,10 +168,13 @@ func cordoned(b *image.Broker) bool {
 	return len(b.LogDirs) > 0 && len(without(b.LogDirs, b.CordonedLogDirs)) == 0
 }
 
-// anyUnassignable holds if one of the brokers is not registered or is cordoned.
+// anyUnassignable holds if one of the brokers is not registered, is cordoned or is being drained.
 func anyUnassignable(brokers []int32) condition {
 	return func(s state) bool {
-		return slices.ContainsFunc(brokers, func(id int32) bool { b, ok := s.Broker(id); return !ok || cordoned(b) })
+		return slices.ContainsFunc(brokers, func(id int32) bool {
+			b, ok := s.Broker(id)
+			return !ok || cordoned(b) || slices.Contains(drained(s.Image), id)
+		})
 	}
 }
 

@@ -14,6 +14,7 @@
 //	clients.go      connections, timeouts and retries
 //	brokers.go      brokers, with their log directories (directories.go)
 //	follower.go     the copy of the metadata log on a broker
+//	goals.go        an operator who sets goals of the balancer, and their invariants
 //	admins.go       administrators, with their configs (configs.go) and reads (reads.go)
 //
 // These files cause faults of raft, processes, disks, networks, brokers and operators:
@@ -80,6 +81,7 @@ type Options struct {
 	// For Chaos.
 	Steps int           // events before the faults stop, at the fast pace
 	Time  time.Duration // instead of Steps: simulated time before the faults stop, at the normal pace
+	Goals bool          // an operator sets goals of the balancer
 
 	Trace bool // record a trace; without it, Run repeats a failed run to get one
 }
@@ -157,7 +159,8 @@ type world struct {
 	oracle      *oracle
 	brokers     []*broker
 	admins      []*admin
-	calls       []*call // without a response so far
+	operator    *operator // nil without goals
+	calls       []*call   // without a response so far
 	histories   *histories
 	recovery    recovery
 	lives       map[records.UUID]*life // by incarnation id
@@ -222,12 +225,18 @@ func (w *world) runChaos(o Options) {
 	for i := range 3 {
 		w.admins = append(w.admins, newAdmin(w, i))
 	}
+	limit, events := 20*w.pace.session, 40_000
+	if o.Goals {
+		w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
+		w.operator.loop()
+		limit, events = 5*limit, 5*events
+	}
 	w.scheduleFaults()
 	for w.step < o.Steps || w.now < o.Time {
 		w.next()
 	}
 	w.stopFaults()
-	w.recoverWithin(20*w.pace.session, 40_000)
+	w.recoverWithin(limit, events)
 	w.checkLastTimestamp()
 }
 

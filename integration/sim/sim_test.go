@@ -30,6 +30,16 @@ var (
 // TestSeeds runs one simulation for each seed. docs/simulation.md describes the flags.
 func TestSeeds(t *testing.T) { runSeeds(t, Chaos) }
 
+// TestGoals sets and undoes goals of the balancer during the same faults.
+func TestGoals(t *testing.T) {
+	withGoals := func(seed uint64) Options {
+		o := options(Chaos, seed)
+		o.Goals, o.Steps = true, 2*o.Steps
+		return o
+	}
+	runAll(t, withGoals, []string{"goals set", "goals undone", "goals reached", "moves started", "moves cancelled"})
+}
+
 // TestOutages checks the order of deaths where brokers store records.
 func TestOutages(t *testing.T) { runSeeds(t, Outages) }
 
@@ -48,12 +58,16 @@ func seeds() (first uint64, count int) {
 }
 
 func runSeeds(t *testing.T, scenario Scenario) {
+	runAll(t, func(seed uint64) Options { return options(scenario, seed) }, mustHappen[scenario])
+}
+
+func runAll(t *testing.T, options func(seed uint64) Options, mustHappen []string) {
 	first, count := seeds()
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a simulation allocates much and keeps little
 	start := time.Now()
 	totals := map[string]int{}
 	var simulated time.Duration
-	for report := range reports(first, count, func(seed uint64) Report { return Run(options(scenario, seed)) }) {
+	for report := range reports(first, count, func(seed uint64) Report { return Run(options(seed)) }) {
 		checkReport(t, report)
 		for name, n := range report.Stats {
 			totals[name] += n
@@ -69,7 +83,7 @@ func runSeeds(t *testing.T, scenario Scenario) {
 		return
 	}
 	// The simulator proves nothing about faults that do not happen.
-	for _, name := range mustHappen[scenario] {
+	for _, name := range mustHappen {
 		if totals[name] == 0 {
 			t.Errorf("%d simulations count no %q, expected some", count, name)
 		}
@@ -94,11 +108,14 @@ func (o Options) command() string {
 	if o.Scenario != Chaos {
 		return fmt.Sprintf("go test ./integration/sim -run %s -seed %d", tests[o.Scenario], o.Seed)
 	}
-	length := fmt.Sprintf("-steps %d", o.Steps)
+	test, length := "TestSeeds", fmt.Sprintf("-steps %d", o.Steps)
+	if o.Goals {
+		test, length = "TestGoals", fmt.Sprintf("-steps %d", o.Steps/2)
+	}
 	if o.Time > 0 {
 		length = fmt.Sprintf("-minutes %d", int(o.Time.Minutes()))
 	}
-	return fmt.Sprintf("go test ./integration/sim -run TestSeeds -seed %d %s", o.Seed, length)
+	return fmt.Sprintf("go test ./integration/sim -run %s -seed %d %s", test, o.Seed, length)
 }
 
 func logTotals(t *testing.T, count int, totals map[string]int, simulated, took time.Duration) {

@@ -1,0 +1,279 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// With Options.Goals, an operator sets, pauses and undoes goals of the balancer during all faults of
+// Chaos. After the faults it gives up what is impossible, and the rest has to be reached.
+
+const (
+	throttledRate     = "follower.replication.throttled.rate"
+	throttledReplicas = "follower.replication.throttled.replicas"
+)
+
+// operator sets goals.
+type operator struct {
+	w       *world
+	asked   int32                 // the leader epoch of the latest committed change of the goals
+	foreign map[partitionKey]bool // the partition's reassignment is an administrator's
+	// After the faults.
+	waiting bool         // for a response
+	final   []query.Goal // that have to be reached; nil until they are stored
+}
+
+var operatorCaller = access.Caller{Principal: "User:operator", ClientID: "operator", Host: "127.0.0.1"}
+
+func (op *operator) loop() {
+	w := op.w
+	w.after(w.around(12*w.pace.adminRequest), func() {
+		if w.faultsOver {
+			return
+		}
+		if n := w.randomNode(); n.up && n.ctl.Active() {
+			op.send(n, op.randomChange(n.ctl.Image()), func(*plan.Refusal) {})
+		}
+		op.loop()
+	})
+}
+
+func (op *operator) randomChange(img *image.Image) query.GoalChange {
+	w, stored := op.w, query.Goals(img)
+	change := query.GoalChange{AcceptStalls: w.chance(0.8), Rate: int64(w.rand.IntN(3)) << 20}
+	switch p := w.rand.Float64(); {
+	case p < 0.25 && len(stored) > 0:
+		change.Undo = []query.Goal{stored[w.rand.IntN(len(stored))]}
+	case p < 0.45 && len(stored) > 0:
+		change.Pause = new(w.chance(0.2))
+	default:
+		change.Add = []query.Goal{op.randomGoal()}
+	}
+	return change
+}
+
+func (op *operator) randomGoal() query.Goal {
+	w := op.w
+	switch w.rand.IntN(4) {
+	case 0:
+		return query.Goal{Kind: query.GoalDrain, Broker: &w.randomBroker().id}
+	case 1:
+		return query.Goal{Kind: query.GoalDemote, Broker: &w.randomBroker().id}
+	case 2:
+		return query.Goal{Kind: query.GoalReplicas, Topic: w.admins[0].randomTopic(), Replicas: 1 + w.rand.IntN(4)}
+	}
+	return query.Goal{Kind: query.GoalRebalance}
+}
+
+// send stores a change. It first registers the voters, as their processes would.
+func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refusal)) {
+	w := op.w
+	for _, voter := range w.nodes {
+		if _, ok := n.ctl.Image().Controller(voter.id); ok {
+			continue
+		}
+		req := &kmsg.ControllerRegistrationRequest{
+			ControllerID: voter.id,
+			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "node", Port: 9093}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: 1}},
+		}
+		if err := n.ctl.Submit(operatorCaller, req, func(kmsg.Response) {}); err != nil {
+			panic(err)
+		}
+	}
+	change.Store = true
+	n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ query.Preview, refusal *plan.Refusal) {
+		w.tracef("operator: add %s, undo %s: %v", goalsText(change.Add), goalsText(change.Undo), refusal)
+		if refusal == nil {
+			w.stats["goals set"] += len(change.Add)
+			w.stats["goals undone"] += len(change.Undo)
+		}
+		done(refusal)
+	})
+	n.stepSoon()
+}
+
+func goalsText(all []query.Goal) string {
+	var texts []string
+	for _, g := range all {
+		if g.Broker != nil {
+			g.Topic = fmt.Sprint(*g.Broker)
+		}
+		texts = append(texts, fmt.Sprint(g.Kind, " ", g.Topic, " ", g.Replicas))
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+func drained(img *image.Image) (brokers []int32) {
+	for _, g := range query.Goals(img) {
+		if g.Kind == query.GoalDrain {
+			brokers = append(brokers, *g.Broker)
+		}
+	}
+	return brokers
+}
+
+// checkRecord checks what any operation does with regard to the goals.
+func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
+	if by.API == "ChangeGoals" {
+		op.asked = now.Epoch()
+	}
+	if p, ok := r.(*records.Partition); ok && len(without(p.Replicas, drained(now))) < len(p.Replicas) {
+		violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none of %v",
+			by.API, p.Replicas, drained(now))
+	}
+}
+
+// checkBalancer checks that a change by the balancer leaves a partition as safe as it was.
+func (c *changeCheck) checkBalancer(now *image.Image) {
+	op, before, key := c.o.w.operator, c.before, partitionKey{c.topic.ID, c.record.PartitionID}
+	if c.api == "AlterPartitionAssignments" {
+		_, announced := now.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", key.topic, key.id))
+		op.foreign[key] = !announced // nobody can tell the same move from the balancer's own
+	}
+	if c.api != "Balancer" {
+		return
+	}
+	added, dropped := without(c.replicas, before.Replicas), without(without(before.Replicas, c.replicas), before.Adding)
+	list, _ := now.Config(image.ConfigTopic, c.topic.Name, throttledReplicas)
+	_, limited := now.Config(image.ConfigBroker, "", throttledRate)
+	switch {
+	case c.record.Leader == records.NoLeader || !before.HasLeader() && c.record.Replicas != nil:
+		c.fail("moves-keep-partitions-safe", "a leader before and after")
+	case len(dropped) == 0 && len(c.isr) < len(before.ISR):
+		c.fail("moves-keep-partitions-safe", "as many replicas in sync as before")
+	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.rules.minISR):
+		c.fail("moves-keep-partitions-safe", "enough replicas, and all of them in sync")
+	case len(c.removing) > len(c.adding) && !before.Reassigning():
+		c.fail("moves-keep-partitions-safe", "a successor for each replica that goes")
+	case before.Reassigning() && op.foreign[key] && c.record.Replicas != nil:
+		c.fail("others-reassignments-stay", "no change of the replicas")
+	case len(added)+len(dropped) > 0 && (len(query.Goals(now)) == 0 || now.ContinuationAfter(op.asked) != nil):
+		c.fail("nothing-moves-unasked", "a goal that an operator has confirmed in this history")
+	case len(added) > 0 && (!limited || !slices.Contains(strings.Split(list, ","), fmt.Sprint(key.id, ":", added[0]))):
+		c.fail("moves-are-throttled", "a rate, and the new replica in the list "+list)
+	case len(without(added, drained(now))) < len(added):
+		c.fail("drained-brokers-get-nothing", "another broker")
+	case len(added) > 0:
+		op.foreign[key] = false
+		c.o.w.count("moves started")
+	case before.Reassigning() && len(c.adding) == 0:
+		c.o.w.count("moves cancelled")
+	}
+}
+
+// missingGoal is the stage of the recovery in which each possible goal is reached.
+func (w *world) missingGoal() string {
+	op, n := w.operator, w.leader()
+	switch {
+	case op == nil:
+		return ""
+	case n == nil || !n.ctl.Active() || op.waiting:
+		return "the operator waits for the active controller"
+	case op.final == nil:
+		op.setFinalGoals(n)
+		return "the operator has not stored the last goals"
+	}
+	progress := n.ctl.GoalProgress()
+	if progress.State != query.GoalsReached {
+		return fmt.Sprintf("the goals %s are not reached: %+v", goalsText(op.final), *progress)
+	}
+	op.checkReached(n.ctl.Image())
+	w.stats["goals reached"] += len(op.final)
+	return ""
+}
+
+// setFinalGoals takes one step towards goals that are possible: it deletes a topic that has lost a
+// partition, undoes a goal that lacks brokers, or confirms the rest together with one more goal.
+func (op *operator) setFinalGoals(n *node) {
+	w, img := op.w, n.ctl.Image()
+	stored, most := query.Goals(img), 0
+	if len(stored) == 0 || w.chance(0.3) {
+		stored = append(stored, op.randomGoal())
+	}
+	change := query.GoalChange{AcceptStalls: true, Pause: new(false)}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions() {
+			most = max(most, len(p.Replicas))
+			if !p.HasLeader() {
+				op.waiting = true
+				req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{t.Name}}
+				c := &retriedCall{conn: w.recovery.conn, node: &w.recovery.node, timeout: w.pace.session}
+				c.request, c.done = func() kmsg.Request { return req }, func(kmsg.Response) { op.waiting = false }
+				c.run()
+				return
+			}
+		}
+	}
+	drains := 0
+	for _, g := range stored {
+		most = max(most, g.Replicas)
+	}
+	for i, g := range stored {
+		_, exists := img.TopicByName(g.Topic)
+		if g.Kind == query.GoalDrain {
+			drains++
+		}
+		switch {
+		case g.Kind == query.GoalDrain && len(w.brokers)-drains < most,
+			g.Kind == query.GoalReplicas && (!exists || g.Replicas < w.oracle.rulesOf(img, g.Topic).minISR):
+			if i < len(query.Goals(img)) {
+				change.Undo = append(change.Undo, g)
+			}
+		case g.Kind == query.GoalReplicas: // the later of two factors counts
+			change.Add = append(slices.DeleteFunc(change.Add, func(o query.Goal) bool { return o.Topic == g.Topic }), g)
+		default:
+			change.Add = append(change.Add, g)
+		}
+	}
+	op.waiting = true
+	op.send(n, change, func(refusal *plan.Refusal) {
+		if op.waiting = false; refusal == nil {
+			op.final = append([]query.Goal{}, change.Add...)
+		}
+	})
+}
+
+// checkReached looks at the cluster after the balancer has said that it is done.
+func (op *operator) checkReached(img *image.Image) {
+	held := map[int32]int{}
+	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		for _, broker := range p.Replicas {
+			held[broker]++
+		}
+		for _, g := range op.final {
+			if g.Kind == query.GoalDrain && p.HasReplica(*g.Broker) || g.Topic == t.Name && len(p.Replicas) != g.Replicas {
+				violate("reached-means-reached", "%s-%d is %+v, expected %s", t.Name, id, *p, goalsText([]query.Goal{g}))
+			}
+		}
+		if list, ok := img.Config(image.ConfigTopic, t.Name, throttledReplicas); ok {
+			violate("no-throttle-remains", "%s throttles %q, expected no list", t.Name, list)
+		}
+		return true
+	})
+	if rate, ok := img.Config(image.ConfigBroker, "", throttledRate); ok {
+		violate("no-throttle-remains", "the brokers have the rate %s, expected none", rate)
+	}
+	if !slices.Contains(op.final, query.Goal{Kind: query.GoalRebalance}) {
+		return
+	}
+	var counts []int
+	for _, b := range op.w.brokers {
+		if !slices.Contains(drained(img), b.id) {
+			counts = append(counts, held[b.id])
+		}
+	}
+	if len(counts) > 0 && slices.Max(counts)-slices.Min(counts) > 1 {
+		violate("reached-means-reached", "the brokers have %v replicas after a rebalance, expected even counts", counts)
+	}
+}
