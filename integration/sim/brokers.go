@@ -283,6 +283,11 @@ func (b *broker) alterPartition() {
 		}
 		return true
 	})
+	if w.operator != nil && w.chance(0.97) { // most replicas catch up, and stay in sync
+		led = slices.DeleteFunc(led, func(p ledPartition) bool {
+			return len(p.ISR) == len(p.Replicas) && p.RecoveryState == image.Recovered
+		})
+	}
 	if len(led) == 0 {
 		return
 	}

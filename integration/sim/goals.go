@@ -37,12 +37,14 @@ var operatorCaller = access.Caller{Principal: "User:operator", ClientID: "operat
 
 func (op *operator) loop() {
 	w := op.w
-	w.after(w.around(12*w.pace.adminRequest), func() {
+	w.after(w.around(2*w.pace.adminRequest), func() {
 		if w.faultsOver {
 			return
 		}
-		if n := w.randomNode(); n.up && n.ctl.Active() {
-			op.send(n, op.randomChange(n.ctl.Image()), func(*plan.Refusal) {})
+		for _, n := range w.nodes { // also on one that is deposed, and has yet to notice
+			if n.up && n.ctl.Active() {
+				op.send(n, op.randomChange(n.ctl.Image()), func(*plan.Refusal) {})
+			}
 		}
 		op.loop()
 	})
@@ -138,7 +140,8 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 func (c *changeCheck) checkBalancer(now *image.Image) {
 	op, before, key := c.o.w.operator, c.before, partitionKey{c.topic.ID, c.record.PartitionID}
 	if c.api == "AlterPartitionAssignments" {
-		_, announced := now.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", key.topic, key.id))
+		move := fmt.Sprintf("yakt.balance.move.%v.%d", key.topic, key.id)
+		_, announced := now.Config(image.ConfigBroker, "2147483647", move)
 		op.foreign[key] = !announced // nobody can tell the same move from the balancer's own
 	}
 	if c.api != "Balancer" {
@@ -166,7 +169,9 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 		c.fail("drained-brokers-get-nothing", "another broker")
 	case len(added) > 0:
 		op.foreign[key] = false
-		c.o.w.count("moves started")
+		if !c.o.w.faultsOver {
+			c.o.w.count("moves started during faults")
+		}
 	case before.Reassigning() && len(c.adding) == 0:
 		c.o.w.count("moves cancelled")
 	}
@@ -197,7 +202,7 @@ func (w *world) missingGoal() string {
 // partition, undoes a goal that lacks brokers, or confirms the rest together with one more goal.
 func (op *operator) setFinalGoals(n *node) {
 	w, img := op.w, n.ctl.Image()
-	stored, most := query.Goals(img), 0
+	stored, most := query.Goals(img), 3
 	if len(stored) == 0 || w.chance(0.3) {
 		stored = append(stored, op.randomGoal())
 	}

@@ -272,6 +272,9 @@ func newWorld(o Options) *world {
 	if o.Time > 0 {
 		w.pace = normalPace
 	}
+	if o.Goals { // the balancer waits for a sound cluster, so there have to be such moments
+		w.pace.adminRequest, w.pace.faults = 5*w.pace.adminRequest, 3*w.pace.faults
+	}
 	w.scenario = o.Scenario
 	w.lateFencing = o.LateFencing || o.Scenario == Chaos && o.Seed%5 == 0 && !w.calm()
 	if o.Scenario != Chaos {

@@ -37,7 +37,9 @@ func TestGoals(t *testing.T) {
 		o.Goals, o.Steps = true, 2*o.Steps
 		return o
 	}
-	runAll(t, withGoals, []string{"goals set", "goals undone", "goals reached", "moves started", "moves cancelled"})
+	runAll(t, withGoals, []string{
+		"goals set", "goals undone", "goals reached", "moves started during faults", "moves cancelled",
+	})
 }
 
 // TestOutages checks the order of deaths where brokers store records.

@@ -114,6 +114,9 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 		if s.Even && !b.Live && !b.Drain { // its share would have to move a second time
 			in.Even, w.absent = false, b.ID
 		}
+		if b.Drain && !v.holding[b.ID] { // that goal is reached, and no reason to even out leaders again
+			b.Drain, b.Open = false, false
+		}
 		b.Room = planner.Unknown
 		if room, known := v.sizes.room(b.ID, s.DiskLimit()); known {
 			b.Room = max(max(room, 0)*int64(len(v.sizes.dirs[b.ID]))-v.incoming[b.ID], 0)
