@@ -175,7 +175,7 @@ var (
 	errElected = refuse(kerr.ElectionNotNeeded,
 		"The partition already has such a leader; it needs no election.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
-		"The preferred leader, the first replica, is offline, silent, demoted or not in sync; wait until it has caught up.")
+		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start one of their brokers.")
 )
@@ -201,6 +201,9 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 		return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, c.awaitedReplica())
 	case r == nil && e.unclean:
 		return errNotEligible
+	case r == nil && e.view.isDemoted(p.Preferred()):
+		return refuse(kerr.PreferredLeaderNotAvailable,
+			"The preferred leader, broker %d, is demoted; run `yakt demote %[1]d --undo`.", p.Preferred())
 	case r == nil:
 		return errNotPreferred
 	}
