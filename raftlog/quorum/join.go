@@ -213,6 +213,9 @@ func (q *Quorum) askPeer(ctx context.Context, p Peer, kind RequestKind,
 		return req, nil
 	}
 	reply, peer, err := q.network.Ask(ctx, p.Addr, self, request)
+	if err == nil && reply.Outcome == Done && peer.Cluster == "" { // only the handshake has the cluster id
+		err = errors.New("it has started the quorum while it was being asked")
+	}
 	if err != nil {
 		return "", reply, fmt.Errorf("node %v: %w", p, err)
 	}

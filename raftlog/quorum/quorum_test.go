@@ -77,6 +77,35 @@ func TestJoiningNodeVotesAfterCatchingUp(t *testing.T) {
 	})
 }
 
+// earlyHandshake shows its first peer as it was before it started the quorum.
+type earlyHandshake struct {
+	*node
+	over bool
+}
+
+func (e *earlyHandshake) Ask(ctx context.Context, address string, self Self,
+	request func(Self) (Request, error)) (Reply, Self, error) {
+	if e.over {
+		return e.node.Ask(ctx, address, self, request)
+	}
+	e.over = true
+	reply, peer, err := e.node.Ask(ctx, address, self, func(peer Self) (Request, error) {
+		return request(Self{ReplicaKey: peer.ReplicaKey})
+	})
+	return reply, Self{ReplicaKey: peer.ReplicaKey}, err
+}
+
+func TestNodeLearnsTheClusterOfAPeerThatStartsItDuringTheRequest(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		leader := w.quorum(1)[0]
+		n := w.node(2, peers(1))
+		n.network = &earlyHandshake{node: n}
+		if _, err := n.enter(t.Context()); err != nil || n.self.Cluster != leader.self.Cluster {
+			t.Errorf("the node is in cluster %q, not %q: %v", n.self.Cluster, leader.self.Cluster, err)
+		}
+	})
+}
+
 func TestAdmissionIsRefusedWithTheReason(t *testing.T) {
 	run(t, func(t *testing.T, w *world) {
 		l := w.quorum(1, 2, 3)[0]
