@@ -120,7 +120,7 @@ func ScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (*record
 	}
 	switch {
 	case u.Iterations < MinScramIterations:
-		return nil, refuse(kerr.UnacceptableCredential, "%d iterations are too few; use at least %d.",
+		return nil, refuse(kerr.UnacceptableCredential, "The iteration count %d is too low; use at least %d.",
 			u.Iterations, MinScramIterations)
 	case u.Iterations > MaxScramIterations:
 		return nil, refuse(kerr.UnacceptableCredential, "%d iterations are too many; use at most %d.",
