@@ -207,7 +207,7 @@ var mayImport = map[string][]string{
 		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/handback",
 		"migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
 	},
-	"cmd/internal/cli/settings":   {"cli", "config", "datadir", "security"},
+	"cmd/internal/cli/settings":   {"cli", "client", "config", "datadir", "security"},
 	"cmd/internal/cmdtest":        {"cli", "config", "datadir", "node", "security"},
 	"cmd/internal/cli/balance":    {"cli", "client"},
 	"cmd/internal/cli/completion": {"cli"},

@@ -126,6 +126,14 @@ func (ca *CA) Expired(t testing.TB, name string) *tls.Config {
 	return config
 }
 
+// Elsewhere returns the TLS configuration of a server whose certificate is for another host.
+func (ca *CA) Elsewhere(t testing.TB) *tls.Config {
+	t.Helper()
+	template := certificate("other.example")
+	template.DNSNames = []string{"other.example"}
+	return &tls.Config{Certificates: with(sign(t, template, ca.Cert, ca.key))}
+}
+
 func with(cert *x509.Certificate, key *ecdsa.PrivateKey) []tls.Certificate {
 	return []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}
 }

@@ -22,14 +22,19 @@ func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 	if err != nil {
 		return err
 	}
-	values := config.NewValues(list)
-	keys := values.Properties()
-	if isControllers(keys) {
+	if isControllers(config.NewValues(list).Properties()) {
 		flags := config.Flags{Config: file, Sources: config.Sources{Environ: environ}}
 		if s, err := config.LoadRunning(flags); err == nil {
 			return c.actAs(s)
 		}
 	}
+	return c.use(list, warnings)
+}
+
+// use applies the properties of a client.
+func (c *Client) use(list *source.List, warnings io.Writer) error {
+	values := config.NewValues(list)
+	keys := values.Properties()
 	unused, err := removeUnused(keys)
 	if err = errors.Join(list.Check(unused), err); err == nil {
 		err = c.secure(keys, values.InUTF8())

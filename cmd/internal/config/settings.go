@@ -50,6 +50,10 @@ type Settings struct {
 	AcceptPlaintext      bool
 	AllowLessSecurity    bool
 
+	SizesListener   string // of the brokers
+	SizesConfig     string
+	SizesUnverified bool
+
 	LeaderTimeout    time.Duration
 	SnapshotBytes    int64
 	SnapshotInterval time.Duration
@@ -124,6 +128,7 @@ func (s *Settings) derive() {
 		s.DataDir = filepath.Join("yakt-data", strconv.Itoa(int(s.NodeID)))
 	}
 	s.ListenerName = strings.ToUpper(s.ListenerName) // Kafka's clients accept no other
+	s.SizesListener = strings.ToUpper(s.SizesListener)
 	if s.IdleTimeout <= 0 {
 		s.IdleTimeout = forever
 	}

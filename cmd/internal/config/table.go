@@ -33,6 +33,10 @@ const (
 	HealthKey      = "yakt.health.address"
 	TokenKey       = "delegation.token.secret.key"
 	MaxSessionKey  = "connections.max.reauth.ms"
+
+	SizesListenerKey   = "yakt.sizes.listener.name"
+	SizesConfigKey     = "yakt.sizes.client.config"
+	SizesUnverifiedKey = "yakt.sizes.allow.unverified"
 )
 
 const (
@@ -161,6 +165,12 @@ func table(s *Settings) []section {
 			Meaning: "An unused quota on metadata changes adds up for this many windows."},
 		{Key: "controller.quota.window.size.seconds", Value: duration(&s.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of such a window."},
+		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), Otherwise: "any with PLAINTEXT",
+			Meaning: "The listener at which the balancer [asks brokers for sizes](security.md#sizes-for-the-balancer)."},
+		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),
+			Meaning: "TLS and SASL for that listener, as for `--command-config` of Kafka's tools."},
+		{Key: SizesUnverifiedKey, Value: boolean(&s.SizesUnverified), Default: "false",
+			Meaning: "Send the credentials in that file without TLS, a trust store or a check of the host name."},
 	}}, {title: "Metadata log", rows: []row{
 		// Kafka writes one every 500 ms; see decision 22.
 		{Key: "metadata.max.idle.interval.ms", Value: duration(&s.MaxIdleInterval, ms, 0, maxInt), Default: "5000",

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/history"
@@ -51,6 +52,7 @@ type Options struct {
 type Node struct {
 	settings config.Settings
 	security *security.Node
+	logDirs  *client.LogDirs
 	logger   *slog.Logger
 	ports    ports
 	newDir   bool // the data directory was empty
@@ -150,6 +152,9 @@ func (n *Node) prepare() (err error) {
 	if n.security, err = security.Load(*s); err != nil {
 		return err
 	}
+	if n.logDirs, err = client.NewLogDirs(*s); err != nil {
+		return err
+	}
 	if !s.TakeOver { // which decides first what the data directory is
 		err = n.checkDataDir()
 	}
@@ -165,6 +170,9 @@ func (n *Node) prepare() (err error) {
 	datadir.WarnOfOtherOwner(s.DataDir, n.logger)
 	for _, r := range n.security.Risks(n.isLocal) {
 		n.logger.Warn(r.Warning, "advice", r.Advice)
+	}
+	for _, warning := range n.logDirs.Warnings {
+		n.logger.Warn(warning)
 	}
 	return nil
 }

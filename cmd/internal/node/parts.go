@@ -93,6 +93,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		ListenerName:   s.ListenerName,
 		HideController: !s.ListController,
 		AskBroker:      askBroker,
+		AskLogDirs:     n.logDirs.Ask,
 		OlderCluster:   olderCluster,
 		Settings:       s.Settings,
 		Logger:         n.logger,

@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
@@ -57,7 +58,11 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 			r.Warnings = append(r.Warnings, strings.Split(err.Error(), "\n")...)
 		}
 	}
-	if err = errors.Join(err, insecure); err != nil {
+	logDirs, unusable := client.NewLogDirs(s)
+	if unusable == nil {
+		r.Warnings = append(r.Warnings, logDirs.Warnings...)
+	}
+	if err = errors.Join(err, insecure, unusable); err != nil {
 		r.Errors = strings.Split(err.Error(), "\n")
 	}
 	return r, err

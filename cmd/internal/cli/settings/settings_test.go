@@ -50,8 +50,8 @@ log.dirs=/data/\u001b[2J
 
 func TestAllErrorsComeAtOnce(t *testing.T) {
 	out, err := check(t, "num.partitions=x\nsuper.user=User:a\nlistener.security.protocol.map=CONTROLLER:SSL\n"+
-		"ssl.keystore.location=/nowhere/k.p12", false)
-	cmdtest.CheckRefused(t, err, ":1: num.partitions", ":2: super.user", "/nowhere/k.p12")
+		"ssl.keystore.location=/nowhere/k.p12\nyakt.sizes.listener.name=A\nyakt.sizes.client.config=/nowhere/c", false)
+	cmdtest.CheckRefused(t, err, ":1: num.partitions", ":2: super.user", "/nowhere/k.p12", "/nowhere/c")
 	if strings.Contains(out, "accepts") {
 		t.Error(out)
 	}

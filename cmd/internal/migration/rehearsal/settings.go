@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
@@ -37,7 +38,8 @@ func ReadSettings(f config.Flags) (*Settings, error) {
 	s := &Settings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, err := security.Load(s.applied)
-		s.refused = errors.Join(err, checkFirstStart(f))
+		_, unusable := client.NewLogDirs(s.applied)
+		s.refused = errors.Join(err, unusable, checkFirstStart(f))
 	}
 	return s, nil
 }
