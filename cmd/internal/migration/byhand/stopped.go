@@ -8,11 +8,14 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/progress"
+	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // checkStopped warns of each old voter that may still run. It fails if a majority does, unless force
@@ -59,13 +62,15 @@ command with --undo, and see "Brokers that know lost records" in docs/operations
 )
 
 // CheckOut refuses the directory of a node whose quorum still runs, unless force is set. It returns a
-// warning unless the log is proven complete.
+// warning unless the log is proven complete, and has nothing of the balancer.
 func CheckOut(dir string, force bool, screen io.Writer) (warning string, err error) {
 	s, err := datadir.OpenStopped(dir)
 	if err != nil { // migrate.Out explains it, or continues an attempt that has sealed the directory
 		return fmt.Sprintf(unprovenOut, "of this quorum"), nil
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	img, err := datadir.ReplayLog(s, progress.New(screen))
+	defer func() { warning += GoalsWarning(img) }()
 	if !s.Alone() {
 		voters, others := map[int32]string{}, []int32{}
 		for _, m := range s.Members() {
@@ -78,7 +83,6 @@ func CheckOut(dir string, force bool, screen io.Writer) (warning string, err err
 		}
 		return fmt.Sprintf(unprovenOut, others), checkStopped(new(client.Client), voters, force, screen)
 	}
-	img, err := datadir.ReplayLog(s, progress.New(screen))
 	if err != nil {
 		return "", err
 	}
@@ -89,4 +93,16 @@ func CheckOut(dir string, force bool, screen io.Writer) (warning string, err err
 		}
 	}
 	return warning, nil
+}
+
+// GoalsWarning says what the balancer leaves to Apache's controllers. img is nil for a log that YAKt
+// cannot replay, which Apache may still read.
+func GoalsWarning(img *image.Image) string {
+	if img == nil {
+		return "\nWarning: YAKt cannot replay this log, so it is unknown whether the balancer leaves throttles.\n"
+	}
+	if lines := query.GoalsLeft(img); lines != nil {
+		return "\nWarning: " + strings.Join(lines, "\n") + "\n"
+	}
+	return ""
 }

@@ -19,6 +19,7 @@ import (
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -122,7 +123,12 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 	}
 	voters := log.Voters()
 	a.Plan = m.rehearse(ctx, voters, img)
-	if q != Commit || !a.Plan.Ready() {
+	if !a.Plan.Ready() {
+		return
+	}
+	// These come from the image at the end of the log, in case somebody sets a goal until then.
+	defer func() { a.Plan.Notes = append(a.Plan.Notes, query.GoalsLeft(m.controller.Image())...) }()
+	if q != Commit {
 		return
 	}
 	m.logger.Info("handing back to Apache's controllers; no further change is accepted")
@@ -162,6 +168,7 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 	})
 	var old []string
 	asking.Go(func() { old = oldcontrollers.Running(ctx, m.settings.ControllerAddrs(), m.security.TLS) })
+	p.Problems = m.checkGoals(ctx)
 	var err error
 	if p.Kafka, err = oldestKafka(log, img); err != nil {
 		p.Problems = append(p.Problems, "cannot read the log: "+err.Error())
