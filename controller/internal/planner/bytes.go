@@ -12,13 +12,13 @@ const (
 	// bytes alone. Partitions that grow and shrink by a few percent then move nothing.
 	worthwhile = 0.05
 
-	maxTries  = 2_000_000 // for each price, in all racks together
+	maxTries  = 1_000_000 // for each price, in all racks together
 	maxSweeps = 200       // for each price
 )
 
 // prices are how many bytes may be copied to bring a broker one byte closer to the band. They rise, so
 // that the swaps that gain most for what they copy come first.
-var prices = []float64{0.75, 1.25, 2.5, 6, 20, 100}
+var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 
 // evenBytes swaps replicas between the brokers of each rack, which keeps the counts even. It reports
 // whether it has swapped any.
@@ -50,7 +50,7 @@ func (s *state) evenBytes() (swapped bool) {
 		if s.cluster.Even { // otherwise the same bytes are copied anyway, so aim at the mean
 			w.slack = band * w.mean
 		}
-		w.fee = w.mean * float64(len(rack.takers)) / float64(replicas) / 4
+		w.fee = w.mean * float64(len(rack.takers)) / float64(replicas) / 16
 		before := w.excesses(rack.takers)
 		if !moving && slices.Max(before) < worthwhile*w.mean {
 			continue
@@ -96,7 +96,7 @@ func (w *swapper) excesses(brokers []int32) []float64 {
 // penalty grows faster than the excess, so that the worst broker is helped even at the cost of another.
 func (w *swapper) penalty(bytes int64) float64 {
 	e := w.excess(bytes)
-	return w.price * e * (1 + e/w.mean)
+	return w.price * e * (1 + e/w.mean/16)
 }
 
 // search tries random partners for the slots that are planned or on a broker outside the band: one of

@@ -169,13 +169,13 @@ func (s *state) emptier(counts []int32, a, b int32) bool {
 // leastNeeded returns the slot that the partition misses least, among those whose broker may lose it.
 func (s *state) leastNeeded(p int32, may func(b int32) bool) int32 {
 	now, counts := s.now(p), s.focus(s.parts[p].topic)
-	best, highest := none, [4]int32{}
+	best, highest := none, [5]int32{}
 	for i, b := range now {
 		if b == none || !may(b) {
 			continue
 		}
 		x := &s.brokers[b]
-		key := [4]int32{one(!x.Live), one(x.Drain), s.inRack(p, x.rack), one(i > 0)}
+		key := [5]int32{one(!x.Live), one(x.Drain), one(!s.racks[x.rack].stays), s.inRack(p, x.rack), one(i > 0)}
 		if order := slices.Compare(key[:], highest[:]); order > 0 || order == 0 && s.emptier(counts, now[best], b) {
 			best, highest = i, key
 		}
