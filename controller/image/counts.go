@@ -27,7 +27,9 @@ const (
 
 // load counts the partitions of a broker.
 type load struct {
-	leads int32
+	leads     int32
+	replicas  int32
+	preferred int32 // it is the first replica
 	// dependent is at least the number of partitions that EachPartitionOfBroker visits. It is
 	// larger only if a broker occurs more than once in the lists of a partition.
 	dependent int32
@@ -53,6 +55,13 @@ func (i *Image) NumUnpreferred() int { return i.topics.counts.unpreferred }
 // NumLed returns the number of partitions that the broker leads.
 func (i *Image) NumLed(broker int32) int { return int(i.topics.counts.load(broker).leads) }
 
+// NumReplicas returns the number of partitions with a replica on the broker, and of how many of them it
+// is the preferred leader.
+func (i *Image) NumReplicas(broker int32) (replicas, preferred int) {
+	l := i.topics.counts.load(broker)
+	return int(l.replicas), int(l.preferred)
+}
+
 // Elections returns the elections with a risk.
 func (i *Image) Elections() Elections { return i.topics.counts.elections }
 
@@ -61,6 +70,7 @@ func (c *counts) add(o *owner, p *partition, by int) {
 	c.partitions += by
 	c.addState(p, by)
 	c.addLoad(o, p, int32(by))
+	c.addReplicas(o, p.replicas, int32(by))
 }
 
 // addState counts the partition if its leader is not the preferred one.
@@ -87,6 +97,10 @@ func (c *counts) change(o *owner, before, after *partition) {
 		c.addLoad(o, before, -1)
 		c.addLoad(o, after, 1)
 	}
+	if before.replicas != after.replicas {
+		c.addReplicas(o, before.replicas, -1)
+		c.addReplicas(o, after.replicas, 1)
+	}
 }
 
 // elect counts a record that changes an existing partition, by the rule of Apache's metrics.
@@ -112,6 +126,16 @@ func (c *counts) addLoad(o *owner, p *partition, by int32) {
 	if p.extras != nil {
 		c.addDependent(o, p.extras.elr, by)
 		c.addDependent(o, p.extras.lastKnownELR, by)
+	}
+}
+
+func (c *counts) addReplicas(o *owner, replicas *idList, by int32) {
+	for i, id := range replicas.all() {
+		l := c.writableLoad(o, id)
+		l.replicas += by
+		if i == 0 {
+			l.preferred += by
+		}
 	}
 }
 

@@ -334,10 +334,16 @@ func checkTopics(t *rapid.T, i *image.Image) {
 
 func checkPartitionsOfBroker(t *rapid.T, i *image.Image, broker int32) {
 	var got, want []string
-	led := 0
+	led, held, first := 0, 0, 0
 	i.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		if p.Leader == broker {
 			led++
+		}
+		for n, id := range p.Replicas {
+			if id == broker {
+				held++
+				first += 1 - min(n, 1)
+			}
 		}
 		members := slices.Concat([]int32{p.Leader}, p.ISR, p.ELR, p.LastKnownELR)
 		if slices.Contains(members, broker) {
@@ -354,6 +360,9 @@ func checkPartitionsOfBroker(t *rapid.T, i *image.Image, broker int32) {
 	}
 	if broker != records.NoLeader && i.NumLed(broker) != led {
 		t.Fatalf("broker %d leads %d partitions, want %d", broker, i.NumLed(broker), led)
+	}
+	if replicas, preferred := i.NumReplicas(broker); replicas != held || preferred != first {
+		t.Fatalf("broker %d has %d replicas and is the first of %d, want %d and %d", broker, replicas, preferred, held, first)
 	}
 }
 

@@ -138,7 +138,7 @@ func (v *View) newReplicas(
 	first, _ := topic.Partition(0)
 	factor := len(first.Replicas)
 	if assigned == nil {
-		return v.place(additional, factor)
+		return v.place(topic, additional, factor)
 	}
 	out := make([][]int32, additional)
 	for i, a := range assigned {

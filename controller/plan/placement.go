@@ -8,202 +8,258 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 )
 
-// place chooses the replicas of new partitions, the leader first.
+// place chooses the replicas of new partitions, the leader first. The topic is nil if it is new.
 //
-// It keeps the rules of Apache's striped placement. The most important one comes first:
+// The most important rule comes first. The first four are those of Apache's striped placement:
 //   - A leader is never fenced.
 //   - The replicas of a partition use as many racks as possible.
 //   - Fenced brokers get replicas only if no other broker can take them.
-//   - Leaders and replicas are spread evenly over the brokers, from a random start.
+//   - The new leaders and replicas are spread evenly over the brokers.
+//   - What remains goes to the brokers that hold least: of the topic, and then in all.
 //
-// Apache balances leaders by rack. This placement balances them by broker, so that every broker
-// leads as many partitions, in racks and topics of any size.
+// So an empty broker fills up, but gets at most one replica of a topic more than another. Apache starts
+// at random, and balances leaders by rack instead of by broker.
 //
-// Brokers that are shutting down get nothing. Neither do those with only cordoned directories
-// (KIP-1066). After a shutdown, a registration keeps its shutdown flag until the broker registers
-// again. So a broker that is also fenced counts as fenced only. Otherwise a restart would block the
-// creation of topics.
-func (v *View) place(partitions, replicas int) ([][]int32, *Refusal) {
-	p := newPlacer(v.Image, v.Rand)
-	switch {
+// Brokers that are being drained or shutting down get nothing. Neither do those with only cordoned
+// directories (KIP-1066). After a shutdown, a registration keeps its shutdown flag until the broker
+// registers again. So a broker that is also fenced counts as fenced only. Otherwise a restart would
+// block the creation of topics.
+func (v *View) place(topic *image.Topic, partitions, replicas int) ([][]int32, *Refusal) {
+	if v.pool == nil || v.pool.offset != v.Image.EndOffset() {
+		v.pool = newPool(v.Image)
+	}
+	switch all := v.pool; {
 	case v.Image.NumBrokers() == 0:
 		return nil, refuse(kerr.InvalidReplicationFactor, "No broker is registered; start one first.")
-	case len(p.leaders) == 0:
+	case all.drained > 0 && (slices.Max(all.unfenced) == 0 || replicas > len(all.brokers)):
+		return nil, refuse(kerr.InvalidReplicationFactor,
+			"The replication factor is %d, but too few brokers can take new replicas during the drain of %s; "+
+				"start more brokers or undo the drain.", replicas, amount(all.drained, "broker"))
+	case slices.Max(all.unfenced) == 0:
 		return nil, refuse(kerr.InvalidReplicationFactor,
 			"All brokers are fenced, shutting down or have only cordoned log directories; start another broker.")
-	case replicas > len(p.brokers):
+	case replicas > len(all.brokers):
 		return nil, refuse(kerr.InvalidReplicationFactor,
 			"The replication factor is %d, but only %s can take new replicas; lower it or start more brokers.",
-			replicas, amount(len(p.brokers), "broker"))
+			replicas, amount(len(all.brokers), "broker"))
+	}
+	p := v.pool.placer(topic, partitions, replicas, v.Rand)
+	placed := make([][]*placeable, partitions)
+	for i := range placed {
+		if i%p.leaders == 0 {
+			p.arrange(replicas)
+		}
+		placed[i] = p.next(replicas)
 	}
 	out := make([][]int32, partitions)
-	for i := range out {
-		out[i] = p.next(replicas)
+	for i, brokers := range placed {
+		passLead(brokers)
+		out[i] = make([]int32, replicas)
+		for j, b := range brokers {
+			out[i][j] = b.id
+		}
+	}
+	for _, b := range p.brokers {
+		b.total, b.preferred, b.replicas, b.leads = b.total+b.replicas, b.preferred+b.leads, 0, 0
 	}
 	return out, nil
+}
+
+// pool has the brokers that can take replicas. It lasts for a request, so that each of its topics
+// sees what the earlier ones have got.
+type pool struct {
+	offset   int64 // of its image
+	brokers  []placeable
+	unfenced []int // by rack; there is at least one element
+	drained  int   // brokers that are missing only because of a drain
+}
+
+// placeable is a broker that can take replicas.
+type placeable struct {
+	id, rack         int32 // brokers without a rack share one
+	total, preferred int32 // its replicas, and those that are the first of their partition
+	had              int32 // replicas of the current topic before this request
+	replicas, leads  int32 // placed so far for the current topic
+	lot              uint32
+	fenced, chosen   bool // chosen: it has a replica of the current partition
+}
+
+func newPool(i *image.Image) *pool {
+	p := &pool{offset: i.EndOffset(), brokers: make([]placeable, 0, i.NumBrokers()), unfenced: []int{0}}
+	drains := goals.Drains(i)
+	racks, unnamed := map[string]int32{}, map[string]int32{} // an empty name differs from no rack
+	for b := range i.Brokers() {
+		if b.InControlledShutdown && !b.Fenced || allCordoned(b) {
+			continue
+		}
+		if drains[b.ID] {
+			p.drained++
+			continue
+		}
+		known, name := unnamed, ""
+		if b.Rack != nil {
+			known, name = racks, *b.Rack
+		}
+		rack, ok := known[name]
+		if !ok {
+			rack = int32(len(racks) + len(unnamed))
+			known[name], p.unfenced = rack, append(p.unfenced[:rack], 0)
+		}
+		if !b.Fenced {
+			p.unfenced[rack]++
+		}
+		total, preferred := i.NumReplicas(b.ID)
+		p.brokers = append(p.brokers,
+			placeable{id: b.ID, rack: rack, total: int32(total), preferred: int32(preferred), fenced: b.Fenced})
+	}
+	return p
+}
+
+// emptier orders brokers by their claim to a replica.
+func emptier(a, b *placeable) int {
+	switch {
+	case a.fenced != b.fenced:
+		return only(a.fenced, 2) - 1
+	case a.had != b.had:
+		return int(a.had - b.had)
+	case a.total != b.total:
+		return int(a.total - b.total)
+	}
+	return cmp.Compare(a.lot, b.lot)
 }
 
 // placer places the partitions of one topic.
 type placer struct {
 	rand    *rand.Rand
-	brokers []*placeable
-	leaders []*placeable // the unfenced brokers, in the order in which they lead
-	turn    int          // index in leaders of the next partition's leader
-	inRack  []int        // replicas of the current partition by rack
-	size    []int        // unfenced brokers by rack
-	uneven  bool         // these sizes differ
-	ring    []int        // the racks in a random order
-	drawn   []int        // replicas that the current partition should have by rack, if they are uneven
+	racks   [][]*placeable // the emptiest broker first
+	brokers []*placeable   // those of all racks; the earlier of two equal ones is chosen
+	leaders int            // how many of them are unfenced
+	equal   bool           // all racks have as many unfenced brokers
+	inRack  []int          // replicas of the current partition by rack
+	owed    []int          // replicas that each unequal rack must still get, if the topic is to be even
+	left    int            // partitions to place
 }
 
-// placeable is a broker that can take replicas.
-type placeable struct {
-	id       int32
-	rack     int // number of the rack; brokers without a rack share one
-	fenced   bool
-	replicas int     // placed so far
-	turn     int     // index in leaders; meaningless for a fenced broker
-	angle    float64 // place on the circle of shuffle, from 0 to 1
-	chosen   bool    // has a replica of the current partition
-}
-
-func newPlacer(i *image.Image, rand *rand.Rand) *placer {
-	p := &placer{rand: rand}
-	racks := map[string]int{}
-	for b := range i.Brokers() {
-		if b.InControlledShutdown && !b.Fenced || allCordoned(b) {
-			continue
-		}
-		rack := ""
-		if b.Rack != nil {
-			rack = "r" + *b.Rack // the prefix tells a rack with an empty name from no rack
-		}
-		if _, ok := racks[rack]; !ok {
-			racks[rack] = len(racks)
-		}
-		one := &placeable{id: b.ID, rack: racks[rack], fenced: b.Fenced}
-		p.brokers = append(p.brokers, one)
-		if !one.fenced {
-			p.leaders = append(p.leaders, one)
+// placer takes only as many of the emptiest brokers of each rack as the topic can use, so that a
+// small topic costs little in a large cluster.
+func (all *pool) placer(topic *image.Topic, partitions, replicas int, rand *rand.Rand) *placer {
+	n := len(all.unfenced)
+	p := &placer{rand: rand, racks: make([][]*placeable, n), inRack: make([]int, n), owed: make([]int, n), left: partitions}
+	p.equal = slices.Min(all.unfenced) == slices.Max(all.unfenced)
+	var had map[int32]int32
+	if topic != nil {
+		had = map[int32]int32{}
+		for _, partition := range topic.Partitions() {
+			for _, id := range partition.Replicas {
+				had[id]++
+			}
 		}
 	}
-	p.inRack, p.size, p.drawn = make([]int, len(racks)), make([]int, len(racks)), make([]int, len(racks))
-	for _, b := range p.leaders {
-		p.size[b.rack]++
+	most := partitions * max(1, replicas-n+1)
+	for i := range all.brokers {
+		b := &all.brokers[i]
+		b.had, b.lot = had[b.id], rand.Uint32()
+		if rack := p.racks[b.rack]; len(rack) < most || emptier(b, rack[most-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(rack, b, emptier)
+			p.racks[b.rack] = slices.Insert(rack[:min(len(rack), most-1)], at, b)
+		}
 	}
-	p.uneven = slices.ContainsFunc(p.size, func(n int) bool { return n != p.size[0] })
-	p.shuffle()
+	p.brokers = slices.Concat(p.racks...)
+	unfenced, total := 0, partitions*replicas
+	for _, size := range all.unfenced {
+		unfenced += size
+		p.leaders += min(size, most)
+	}
+	for rack, size := range all.unfenced {
+		if share := total / unfenced; !p.equal {
+			p.owed[rack] = max(size*share, total-(unfenced-size)*(share+1))
+		}
+	}
 	return p
 }
 
-// shuffle draws a new order of leaders. Each rack's brokers are spaced evenly around a circle, so
-// racks alternate as far as their sizes allow. Every broker is equally likely to be the first.
+// arrange orders the brokers for a round, in which each leads one partition. Its partitions take them
+// from the front, so the emptiest come first. Equal racks alternate, which keeps the counts within one.
 //
-// A new order after each round keeps the counts even. It also gives each broker different partners
-// in each round, so that many brokers share the work of a failed one.
-func (p *placer) shuffle() {
-	p.rand.Shuffle(len(p.brokers), func(i, j int) { p.brokers[i], p.brokers[j] = p.brokers[j], p.brokers[i] })
-	p.ring = p.rand.Perm(len(p.inRack))
-	next := make([]float64, len(p.ring)) // angle of each rack's next broker, in units of its spacing
-	for rack, place := range p.ring {
-		next[rack] = (float64(place) + 0.5) / float64(len(p.ring))
-	}
-	for _, b := range p.brokers {
-		if !b.fenced {
-			b.angle = next[b.rack] / float64(p.size[b.rack])
-			next[b.rack]++
+// If they do, a full round gives each broker as many replicas, and its order can be random. A broker
+// then has other partners in each round, so that many share the work of a failed one.
+func (p *placer) arrange(replicas int) {
+	order := emptier
+	if p.left >= p.leaders {
+		for _, b := range p.brokers {
+			b.lot = p.rand.Uint32()
+		}
+		if p.equal {
+			order = func(a, b *placeable) int {
+				return cmp.Or(only(a.fenced, 1)-only(b.fenced, 1), cmp.Compare(a.lot, b.lot))
+			}
 		}
 	}
-	slices.SortFunc(p.leaders, func(a, b *placeable) int { return cmp.Compare(a.angle, b.angle) })
-	if p.uneven { // the circle begins with the largest rack
-		first := p.rand.IntN(len(p.leaders))
-		p.leaders = slices.Concat(p.leaders[first:], p.leaders[:first])
+	slices.SortFunc(p.brokers, order)
+	if !p.equal {
+		return
 	}
-	for i, b := range p.leaders {
-		b.turn = i
+	for i := range p.racks {
+		slices.SortFunc(p.racks[i], order)
 	}
-	p.turn = 0
-}
-
-// drawRacks draws the racks that the replicas of a partition should use, each with a chance in
-// proportion to its size. The racks are arcs of a circle, and the replicas are evenly spaced points
-// on it, the first one in the leader's rack.
-func (p *placer) drawRacks(leader *placeable, replicas int) {
-	clear(p.drawn)
-	i := slices.Index(p.ring, leader.rack)
-	at := p.rand.Float64() * float64(p.size[leader.rack]) // from the start of the arc of ring[i]
-	for range replicas {
-		for at >= float64(p.size[p.ring[i]]) {
-			at -= float64(p.size[p.ring[i]])
-			i = (i + 1) % len(p.ring)
-		}
-		p.drawn[p.ring[i]]++
-		at += float64(len(p.leaders)) / float64(replicas)
+	last := p.left * replicas % p.leaders / len(p.racks) // the place in each rack at which the round ends
+	slices.SortFunc(p.racks, func(a, b []*placeable) int { return order(a[last], b[last]) })
+	for i := range p.leaders {
+		p.brokers[i] = p.racks[i%len(p.racks)][i/len(p.racks)]
 	}
 }
 
 // next chooses the replicas of one partition.
-func (p *placer) next(replicas int) []int32 {
-	if p.turn == len(p.leaders) {
-		p.shuffle()
-	}
-	if p.uneven {
-		p.drawRacks(p.leaders[p.turn], replicas)
-	}
-	out := make([]int32, 0, replicas)
-	for b := p.leaders[p.turn]; ; b = p.follower() {
-		out = append(out, b.id)
-		b.replicas++
-		b.chosen = true
-		p.inRack[b.rack]++
-		if len(out) == replicas {
-			break
+func (p *placer) next(replicas int) []*placeable {
+	out := make([]*placeable, replicas)
+	for i := range out {
+		var best *placeable
+		for _, b := range p.brokers {
+			if !b.chosen && (best == nil || p.better(b, best, i == 0)) {
+				best = b
+			}
 		}
+		out[i], best.chosen = best, true
+		best.replicas++
+		p.inRack[best.rack]++
+		p.owed[best.rack]--
 	}
-	for _, b := range p.brokers {
-		b.chosen = false
+	p.left--
+	out[0].leads++
+	for _, b := range out {
+		b.chosen, p.inRack[b.rack] = false, 0
 	}
-	clear(p.inRack)
-	p.turn++
 	return out
 }
 
-// follower returns the best broker for the next replica of the current partition.
-func (p *placer) follower() *placeable {
-	var best *placeable
-	for _, b := range p.brokers {
-		if !b.chosen && (best == nil || p.better(b, best)) {
-			best = b
-		}
-	}
-	return best
-}
-
-// better reports whether a should get the next replica rather than b. Among equals it is the broker
-// that led most recently. The others will lead soon and then have one replica more anyway.
-func (p *placer) better(a, b *placeable) bool {
+// better reports whether a should get the next replica rather than b.
+func (p *placer) better(a, b *placeable, leader bool) bool {
 	switch {
 	case p.inRack[a.rack] != p.inRack[b.rack]:
 		return p.inRack[a.rack] < p.inRack[b.rack]
 	case a.fenced != b.fenced:
 		return b.fenced
+	case leader && a.leads != b.leads:
+		return a.leads < b.leads
 	case a.replicas != b.replicas:
 		return a.replicas < b.replicas
-	case p.lacks(a.rack) != p.lacks(b.rack):
-		return p.lacks(a.rack)
 	}
-	return p.sinceTurn(a) < p.sinceTurn(b)
+	return p.owed[a.rack] >= p.left && p.owed[b.rack] < p.left // a large rack cannot catch up later
 }
 
-// lacks reports whether the rack has fewer replicas of the current partition than it has drawn.
-func (p *placer) lacks(rack int) bool { return p.inRack[rack] < p.drawn[rack] }
-
-// sinceTurn returns the number of partitions since the broker led.
-func (p *placer) sinceTurn(b *placeable) int {
-	n := len(p.leaders)
-	return ((p.turn-b.turn)%n + n) % n
+// passLead gives the lead to the replica that leads least in all, where that keeps the topic even.
+// Otherwise an empty broker would lead every small topic until it has its share of the replicas.
+func passLead(brokers []*placeable) {
+	for i, b := range brokers {
+		if leader := brokers[0]; !b.fenced && b.leads < leader.leads && b.preferred+b.leads+1 < leader.preferred+leader.leads {
+			leader.leads--
+			b.leads++
+			brokers[0], brokers[i] = b, leader
+		}
+	}
 }
 
 // allCordoned reports whether the broker has directories and all of them are cordoned.

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -82,9 +84,25 @@ func checkPlacement(
 	return leaders, replicas
 }
 
-// place calls the placement under test.
+// withTopic returns the image with a topic whose partitions have these replicas.
+func withTopic(i *image.Image, name string, placed [][]int32) *image.Image {
+	e, id := i.Edit(), records.UUID{1}
+	copy(id[1:], name)
+	e.Replay(&records.Topic{Name: name, TopicID: id}, i.EndOffset())
+	for n, p := range placed {
+		e.Replay(&records.Partition{TopicID: id, PartitionID: int32(n), Replicas: p, ISR: p, Leader: p[0]}, i.EndOffset()+1+int64(n))
+	}
+	return e.Image()
+}
+
+// place calls the placement under test, in a cluster whose brokers hold different numbers of replicas.
 func place(t *rapid.T, i *image.Image, rand *rand.Rand, partitions, factor int) [][]int32 {
-	placed, r := (&View{Image: i, Rand: rand}).place(partitions, factor)
+	var old [][]int32
+	for _, id := range rapid.SliceOfN(rapid.Int32Range(0, int32(i.NumBrokers()-1)), 0, 30).Draw(t, "old") {
+		old = append(old, []int32{id})
+	}
+	i = withTopic(i, "old", old)
+	placed, r := (&View{Image: i, Rand: rand}).place(nil, partitions, factor)
 	if r != nil {
 		t.Fatal(r)
 	}
@@ -144,19 +162,21 @@ func TestPlacementUsesAllRacksAndAvoidsFencedBrokers(t *testing.T) {
 }
 
 func BenchmarkPlace(b *testing.B) {
-	for _, n := range []int{6, 100} {
+	for _, n := range []int{3, 100, 1000} {
 		var racks []string
 		for i := range n {
 			racks = append(racks, fmt.Sprint(i%3))
 		}
-		v := &View{Image: clusterOf(racks, nil), Rand: rand.New(rand.NewPCG(1, 2))}
-		b.Run(fmt.Sprintf("brokers=%d", n), func(b *testing.B) {
-			for b.Loop() {
-				if _, r := v.place(1000, 3); r != nil {
-					b.Fatal(r)
+		img, rand := clusterOf(racks, nil), rand.New(rand.NewPCG(1, 2))
+		for _, partitions := range []int{1, 10, 1000} {
+			b.Run(fmt.Sprintf("brokers=%d/partitions=%d", n, partitions), func(b *testing.B) {
+				for b.Loop() {
+					if _, r := (&View{Image: img, Rand: rand}).place(nil, partitions, 3); r != nil {
+						b.Fatal(r)
+					}
 				}
-			}
-		})
+			})
+		}
 	}
 }
 
@@ -190,7 +210,7 @@ func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
 			v := &View{Image: clusterOf(racks, nil), Rand: rand.New(rand.NewPCG(seed, 1))}
 			replicas, leaders := make([]float64, len(test.sizes)), make([]float64, len(test.sizes))
 			for range test.topics {
-				placed, _ := v.place(test.partitions, test.factor)
+				placed, _ := v.place(nil, test.partitions, test.factor)
 				for _, p := range placed {
 					for i, id := range p {
 						rack := rackOf[id]
@@ -204,5 +224,65 @@ func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
 				t.Errorf("%s, seed %d: a broker has %.0f replicas and leads %.0f", name, seed, replicas, leaders)
 			}
 		}
+	}
+}
+
+// TestNewBrokerFillsUpButGetsNoWholeTopic adds the last broker to a cluster that has topics, and then
+// creates more, one for each request.
+func TestNewBrokerFillsUpButGetsNoWholeTopic(t *testing.T) {
+	for _, layout := range []string{"------", "abcabc", "abcdef", "aabbcd", "aaabbc"} {
+		for _, partitions := range []int{1, 2, 7} {
+			racks := strings.Split(layout, "")
+			img, rand := clusterOf(racks, nil), rand.New(rand.NewPCG(1, 2))
+			for n := range 30 {
+				img = withTopic(img, fmt.Sprint("old", n), [][]int32{{int32(n % 5), int32((n + 1) % 5)}})
+			}
+			for n := range 100 {
+				placed, _ := (&View{Image: img, Rand: rand}).place(nil, partitions, 2)
+				if has := len(slices.DeleteFunc(slices.Concat(placed...), func(id int32) bool { return id != 5 })); has > (2*partitions+5)/6 {
+					t.Fatalf("racks %s: the new broker gets more than its share of %v", layout, placed)
+				}
+				img = withTopic(img, fmt.Sprint("new", n), placed)
+			}
+			replicas, leaders := make([]int, 6), make([]int, 6)
+			for id := range int32(6) {
+				replicas[id], leaders[id] = img.NumReplicas(id)
+			}
+			if spread(replicas) > 2 || spread(leaders) > 6 {
+				t.Errorf("racks %s, %d partitions: the brokers have %v replicas and lead %v", layout, partitions, replicas, leaders)
+			}
+		}
+	}
+}
+
+func TestTopicsOfOneRequestAndAddedPartitionsSpread(t *testing.T) {
+	img := withTopic(clusterOf(make([]string, 3), nil), "old", slices.Repeat([][]int32{{0, 1}}, 2))
+	v, got := &View{Image: img, Rand: rand.New(rand.NewPCG(1, 2))}, make([]int, 3)
+	for range 5 {
+		placed, _ := v.place(nil, 1, 1)
+		got[placed[0][0]]++
+	}
+	if !slices.Equal(got, []int{1, 1, 3}) {
+		t.Errorf("five topics of one request give the brokers %v replicas", got)
+	}
+	v.Image = withTopic(img, "growing", [][]int32{{2}})
+	topic, _ := v.Image.TopicByName("growing")
+	if placed, _ := v.place(topic, 1, 1); placed[0][0] == 2 {
+		t.Error("the emptiest broker gets the whole of a topic that grows")
+	}
+}
+
+func TestDrainedBrokerGetsNoNewPartition(t *testing.T) {
+	img, yes := clusterOf(make([]string, 3), nil), "true"
+	e := img.Edit()
+	e.Replay(&records.Config{
+		ResourceType: image.ConfigBroker, ResourceName: goals.Resource, Name: "yakt.balance.drain.1", Value: &yes,
+	}, img.EndOffset())
+	v := &View{Image: e.Image(), Rand: rand.New(rand.NewPCG(1, 2))}
+	if placed, r := v.place(nil, 10, 2); r != nil || slices.Contains(slices.Concat(placed...), 1) {
+		t.Errorf("the replicas are %v, and the refusal is %v", placed, r)
+	}
+	if _, r := v.place(nil, 1, 3); r == nil || !strings.Contains(r.Message, "drain of 1 broker") {
+		t.Errorf("three replicas on two brokers: %v", r)
 	}
 }

@@ -236,7 +236,7 @@ func (v *View) newTopicPartitions(t *kmsg.CreateTopicsRequestTopic, id records.U
 		return nil, refuse(kerr.InvalidPartitions,
 			"The number of partitions must be 1 or more, or -1 for the default of %d.", v.Settings.NumPartitions)
 	}
-	placed, r := v.place(partitions, replicas)
+	placed, r := v.place(nil, partitions, replicas)
 	if r != nil {
 		return nil, r
 	}

@@ -118,6 +118,18 @@ func Demotions(img *image.Image) map[int32]bool {
 	return s.Demote
 }
 
+// Drains returns the brokers that are to get nothing new. It reads no move.
+func Drains(img *image.Image) map[int32]bool {
+	var s State
+	for key, value := range img.Configs(image.ConfigBroker, Resource) {
+		if key >= prefix+"even" {
+			break
+		}
+		s.Decode(key, value)
+	}
+	return s.Drain
+}
+
 // HasGoal reports whether an operator has asked for anything.
 func (s State) HasGoal() bool { return len(s.Drain)+len(s.Demote)+len(s.Factors) > 0 || s.Even }
 

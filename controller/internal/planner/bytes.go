@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// band is how far the bytes of a broker may be from the mean of its rack. The promise is 10 %.
-	band = 0.098
+	// The search aims at a band around the mean bytes of a rack, but is content within a margin beyond
+	// it, and so within 10 %. A plan that is made midway then needs no further swap to hit the very edge.
+	band, margin = 0.095, 0.004
 	// worthwhile is how much closer to the band some broker must come, if replicas are to move for their
 	// bytes alone. Partitions that grow and shrink by a few percent then move nothing.
 	worthwhile = 0.05
@@ -57,6 +58,9 @@ func (s *state) evenBytes() (swapped bool) {
 		}
 		for _, w.price = range prices {
 			w.search(slots, maxTries*len(rack.takers)/len(s.takers))
+			if slices.Max(w.excesses(rack.takers)) <= margin*w.mean {
+				break
+			}
 		}
 		for i, after := range w.excesses(rack.takers) {
 			moving = moving || before[i]-after >= worthwhile*w.mean
