@@ -8,7 +8,7 @@ import "slices"
 func (s *state) evenCounts() {
 	l := leveler{state: s, held: make([][]int32, len(s.brokers)), refused: make([][]bool, len(s.brokers))}
 	for moved := len(s.takers) > 1; moved; {
-		moved = false
+		moved, s.cramped = false, none
 		for t := range s.numTopics() {
 			from, to := s.slotsOfTopic(t)
 			moved = l.level(s.focus(t), from, to, false) || moved
@@ -93,7 +93,7 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 		if b == none {
 			break
 		}
-		full := false
+		cramped := int32(none)
 		for n, i := 0, l.rand.IntN(len(held)); n < len(held); n, i = n+1, i+1 {
 			if i == len(held) {
 				i = 0
@@ -104,7 +104,7 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 				continue
 			}
 			if !l.hasRoom(p, b) {
-				full = true
+				cramped = p
 				continue
 			}
 			l.move(slot, b)
@@ -113,9 +113,11 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 			return true
 		}
 		refused[b] = true
-		// If the emptiest broker of another rack can take nothing, to search for each of the others is
-		// slow and almost always in vain.
-		if rack := l.brokers[b].rack; rack != l.brokers[a].rack && !full {
+		if cramped != none {
+			l.cramped = cramped
+		} else if rack := l.brokers[b].rack; rack != l.brokers[a].rack {
+			// If nothing suits the emptiest broker of another rack, to search for each of the others is
+			// slow and almost always in vain.
 			for _, x := range l.racks[rack].takers {
 				refused[x] = true
 			}

@@ -94,7 +94,8 @@ type Result struct {
 // Plan returns the changes that reach the goals of the cluster: repairs, then the rest of drains and
 // factors, then moves that even out, and last those that only reorder replicas.
 //
-// Unless the goal is to even out, only drained replicas and the topics with a factor move.
+// Unless the goal is to even out, only drained replicas and the topics with a factor move. If a lack of
+// room leaves the counts uneven, one of the partitions that could have moved is blocked.
 func Plan(c Cluster) Result {
 	s := newState(c)
 	blocked := s.placeRequired()
@@ -102,6 +103,12 @@ func Plan(c Cluster) Result {
 	s.makeExact()
 	if c.Sized && s.evenBytes() {
 		s.evenCounts() // a swap can open the way into another rack, which the next plan would take
+	}
+	if c.Even && s.cramped != none {
+		topic, partition := s.name(s.cramped)
+		if !slices.ContainsFunc(blocked, func(b Blocked) bool { return b.Topic == topic && b.Partition == partition }) {
+			blocked = append(blocked, Blocked{topic, partition, NoRoom})
+		}
 	}
 	s.arrange()
 	if c.Even || slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Drain }) {

@@ -28,6 +28,8 @@ type state struct {
 
 	lent     []int32 // the counts of the small topic that is in focus
 	borrower int32   // that topic, or none
+
+	cramped int32 // a partition that would even out further if there were room for it, or none
 }
 
 type broker struct {
@@ -55,7 +57,7 @@ type part struct {
 }
 
 func newState(c Cluster) *state {
-	s := &state{cluster: c, rand: rand.New(rand.NewPCG(1, 2)), borrower: none}
+	s := &state{cluster: c, rand: rand.New(rand.NewPCG(1, 2)), borrower: none, cramped: none}
 	racks, index := map[string]int32{}, map[int32]int32{}
 	add := func(b Broker) int32 {
 		r, ok := racks[b.Rack]
