@@ -145,7 +145,7 @@ var mayImport = map[string][]string{
 	"raftlog/store":      {"records/histogram", "records/properties", "records"},
 	"controller/image":   {"records"},
 	"controller/configs": {},
-	"controller/events":  {"records", "controller/image"},
+	"controller/events":  {"records", "controller/image", "controller/internal/goals", "controller/query"},
 	"controller/access":  {"records", "controller/image"},
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",

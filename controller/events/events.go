@@ -5,6 +5,7 @@
 //	query.go    History, with its queries and pages
 //	parse.go    the filters that users write
 //	lookups.go  the last change of a partition or a broker
+//	goals.go    the events of the balancer
 //	risk.go     which changes may lose records
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.
@@ -109,6 +110,15 @@ const (
 	VotersChanged          Type = "voters.changed"
 	ClusterContinued       Type = "cluster.continued" // after a migration, a restore or a recovery
 	FeatureChanged         Type = "feature.changed"
+
+	// The first four have the kind of the balancer's goal as their Name.
+	GoalSet     Type = "goal.set"
+	GoalUndone  Type = "goal.undone"
+	GoalReached Type = "goal.reached"
+	GoalEnded   Type = "goal.ended" // without an operator, as when its broker was unregistered
+	GoalPaused  Type = "goal.paused"
+	GoalResumed Type = "goal.resumed"
+	GoalLimited Type = "goal.limited"
 
 	ACLCreated        Type = "acl.created"
 	ACLDeleted        Type = "acl.deleted"

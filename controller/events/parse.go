@@ -38,6 +38,7 @@ var allTypes = []Type{
 	BrokerChanged, BrokerConfigured, ControllerRegistered, ControllerUnregistered, ControllerElected, VotersChanged,
 	ClusterContinued, FeatureChanged, ACLCreated, ACLDeleted, UserChanged, TokenChanged, QuotaChanged,
 	GroupConfigured, MetricsConfigured, Gap,
+	GoalSet, GoalUndone, GoalReached, GoalEnded, GoalPaused, GoalResumed, GoalLimited,
 }
 
 // TypeNames returns all names that ParseTypes accepts, sorted.

@@ -66,6 +66,10 @@ func (e *Event) Sentence() string {
 			return "The default configs of all brokers changed" + e.values() + "."
 		}
 		return "The configs of broker " + e.broker() + " changed" + e.values() + "."
+	case GoalSet, GoalUndone, GoalReached:
+		return e.goal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + "."
+	case GoalEnded:
+		return e.goal() + " ended."
 	case ACLCreated:
 		return "An ACL was created: " + e.acl(e.after) + "."
 	case ACLDeleted:
@@ -87,6 +91,9 @@ var sentences = map[Type]string{
 	VotersChanged:          "The quorum changed",
 	ClusterContinued:       "Controller NAME continued the cluster after a migration, a restore or a recovery",
 	FeatureChanged:         "Feature NAME changed",
+	GoalPaused:             "The balancer's goals were paused",
+	GoalResumed:            "The balancer's goals were resumed",
+	GoalLimited:            "A limit of the balancer's goals was set",
 	UserChanged:            "The credentials of user NAME changed",
 	TokenChanged:           "A delegation token of NAME changed",
 	QuotaChanged:           "The quotas of NAME changed",

@@ -83,6 +83,12 @@ func (op *operation) config(r *records.Config) {
 	v := events.Value{Name: r.Name, After: r.Value}
 	created := op.createdTopic(r)
 	if created == nil {
+		if e, own := events.OfBalancer(op.before(), r, op.records[op.at+1:], op.by.API); own {
+			if e != nil {
+				op.add(*e)
+			}
+			return
+		}
 		if before, ok := op.before().Config(r.ResourceType, r.ResourceName, r.Name); ok {
 			v.Before = &before
 		}

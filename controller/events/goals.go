@@ -1,0 +1,121 @@
+package events
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// The requests that write the balancer's state: an operator's, and the balancer's own work.
+const operatorRequest, balancerRequest = "ChangeGoals", "Balancer"
+
+// OfBalancer reports whether a config is the balancer's own business, and returns its event. Most
+// are bookkeeping, and have none. before is the image without the record; later has the records that
+// the same request has written after it.
+func OfBalancer(before *image.Image, r *records.Config, later []records.Record, request string) (_ *Event, own bool) {
+	goal, own := query.GoalOf(before, r)
+	key := strings.TrimPrefix(r.Name, goals.Feature+".")
+	switch {
+	case !own:
+		return nil, request == balancerRequest && r.Name == goals.ListConfig
+	case goal == nil:
+	case r.Value != nil:
+		return goalEvent(GoalSet, *goal), true
+	case request == operatorRequest:
+		return goalEvent(GoalUndone, *goal), true
+	case request == balancerRequest && goal.Broker == nil:
+		return goalEvent(GoalReached, *goal), true
+	default:
+		return goalEvent(GoalEnded, *goal), true
+	}
+	switch name, isLimit := limits[key]; {
+	case isLimit && r.Value != nil:
+		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}, true
+	case key == "confirmed" && r.Value != nil && goals.Read(before).Paused(before):
+		return &Event{Type: GoalResumed}, true
+	case key == "confirmed" && r.Value == nil && goalsRemain(before, later):
+		return &Event{Type: GoalPaused}, true
+	case r.Value == nil:
+		return drained(before, r, later), true
+	}
+	return nil, true
+}
+
+// limits has the settings of all goals by their keys, under their names in requests.
+var limits = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
+
+func goalEvent(kind Type, g query.Goal) *Event {
+	e := &Event{Type: kind, Name: string(g.Kind), Broker: g.Broker, Topic: g.Topic}
+	if g.Replicas > 0 {
+		e.Values = []Value{{Name: "replicas", After: new(strconv.Itoa(g.Replicas))}}
+	}
+	return e
+}
+
+// goalsRemain reports whether any goal is stored after some records.
+func goalsRemain(img *image.Image, recs []records.Record) bool {
+	n := len(query.Goals(img))
+	for _, r := range recs {
+		if c, ok := r.(*records.Config); ok {
+			if g, _ := query.GoalOf(img, c); g != nil && c.Value != nil {
+				return true
+			} else if g != nil {
+				n--
+			}
+		}
+	}
+	return n > 0
+}
+
+// source returns the broker that a config moves a replica off, or none.
+func source(key, value string) int32 {
+	var s goals.State
+	s.Decode(key, value)
+	for _, m := range s.Moves {
+		return m.Remove
+	}
+	return goals.None
+}
+
+// drained returns the event of a drain, if a record ends the last move off its broker. The goal
+// itself stays, so no other record shows that it is reached.
+func drained(before *image.Image, r *records.Config, later []records.Record) *Event {
+	value, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
+	broker := source(r.Name, value)
+	if !goals.Draining(before, broker) {
+		return nil
+	}
+	for key, value := range before.Configs(r.ResourceType, r.ResourceName) {
+		if key != r.Name && source(key, value) == broker {
+			return nil
+		}
+	}
+	empty := !slices.ContainsFunc(later, func(r records.Record) bool { // this spares most scans
+		c, ok := r.(*records.Config)
+		return ok && c.Value != nil && source(c.Name, *c.Value) == broker
+	})
+	before.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		empty = empty && !p.HasReplica(broker)
+		return empty
+	})
+	if !empty {
+		return nil
+	}
+	return goalEvent(GoalReached, query.Goal{Kind: query.GoalDrain, Broker: &broker})
+}
+
+// goal names the goal of an event.
+func (e *Event) goal() string {
+	switch {
+	case e.Broker != nil:
+		return "The goal to " + word(e.Name) + " broker " + e.broker()
+	case e.Topic != "":
+		return "The goal of a replication factor of " + word(e.after("replicas")) + " for topic " + word(e.Topic)
+	}
+	return "The goal to " + word(e.Name) + " the cluster"
+}
