@@ -57,6 +57,6 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 	}
 	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync "+
 		"and serves. Start the brokers that `yakt why %s` names, then move the partitions with "+
-		"`kafka-reassign-partitions.sh`. If the data is lost for good, run `yakt elect %[4]s --unclean`, "+
+		"`yakt drain %[1]d`. If the data is lost for good, run `yakt elect %[4]s --unclean`, "+
 		"or delete the topic.", broker, amount(count, "partition"), example, topic)
 }

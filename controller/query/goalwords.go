@@ -4,7 +4,19 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 )
+
+// This file helps to show goals to people.
+
+// Demoted returns the brokers that lead only where no other can. It is no fault that the partitions
+// which prefer them have another leader.
+func Demoted(img *image.Image) map[int32]bool { return goals.Demotions(img) }
+
+// GoalsContinued reports whether the goals are from before a restore, a recovery or a migration.
+func GoalsContinued(img *image.Image) bool { return goals.Read(img).Continued(img) }
 
 // String returns a goal as the command that sets it, without "yakt".
 func (g Goal) String() string {
@@ -19,15 +31,14 @@ func (g Goal) String() string {
 
 // Done returns the part of the copying that is done, from 0 to 1, and says it in words.
 func (p *Progress) Done() (float64, string) {
-	moves, bytes := max(p.Moves, p.MovesLeft), max(p.Bytes, p.BytesLeft) // partitions grow meanwhile
-	if moves == 0 {
+	if p.Moves == 0 {
 		return 0, "no replica to copy"
 	}
-	words := fmt.Sprintf("%d of %d replicas copied", moves-p.MovesLeft, moves)
-	if !p.Sized || bytes == 0 {
-		return 1 - float64(p.MovesLeft)/float64(moves), words
+	words := fmt.Sprintf("%d of %d replicas copied", p.Moves-p.MovesLeft, p.Moves)
+	if !p.Sized || p.Bytes == 0 {
+		return 1 - float64(p.MovesLeft)/float64(p.Moves), words
 	}
-	return 1 - float64(p.BytesLeft)/float64(bytes), words + ", " + BytesText(p.BytesLeft) + " left"
+	return 1 - float64(p.BytesLeft)/float64(p.Bytes), words + ", " + BytesText(p.BytesLeft) + " left"
 }
 
 // Visible returns a copy that names only some topics. Its totals still count all.

@@ -8,6 +8,7 @@
 //	status.go      the verdict, and the checks of controllers
 //	brokers.go     the checks of brokers
 //	partitions.go  the checks of partitions
+//	goals.go       the checks of the balancer
 //	why.go         the explanation of one partition
 //	stop.go        whether nodes can stop
 //	remedies.go    what to do, as data and in words
@@ -100,8 +101,8 @@ type Broker struct {
 
 // Object is something that a check has found.
 type Object struct {
-	Kind   string `json:"kind" enum:"controller,broker,partition,address,election"`
-	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT or a time."`
+	Kind   string `json:"kind" enum:"controller,broker,partition,address,election,goal"`
+	Name   string `json:"name" doc:"A node id, TOPIC-PARTITION, HOST:PORT, a time or a goal."`
 	Detail string `json:"detail"`
 }
 

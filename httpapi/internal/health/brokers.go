@@ -43,7 +43,7 @@ func (c *cluster) checkBrokers(all *checks) {
 	fenced, r := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
 	c.addFencings(&fenced)
 	all.add("BROKER_FENCED", Warning, fenced, fenced.nodes("is", "are")+" fenced.",
-		r.or("If a broker is gone for good, reassign its partitions and run `yakt unregister ID`."))
+		r.or("If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."))
 	for _, check := range brokerChecks {
 		f, r := c.findBrokers(func(b *image.Broker) bool {
 			return !b.Fenced && slices.Contains(check.conditions, c.brokers[b.ID]) &&

@@ -51,6 +51,7 @@ type Node struct {
 	WaitingBrokers []int32        `json:"waitingBrokers"` // they know records that are lost
 
 	Brokers map[int32]query.Account `json:"brokers"` // nil: it runs an earlier version
+	Goals   *query.Progress         `json:"goals"`   // the same
 }
 
 // History looks up the past, as the functions of package events do. A lookup that fails finds less.
@@ -88,6 +89,7 @@ type cluster struct {
 	scope   eachPartition               // the partitions in question
 	overdue map[events.PartitionID]bool // see isOverdue
 	feeding map[int32]bool              // see feeds
+	held    tally                       // the replicas that a scan has seen
 }
 
 type eachPartition func(func(*image.Topic, int32, *image.Partition) bool)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -80,6 +81,9 @@ func (c *cluster) inDoubt(broker int32) bool { return !c.brokers[broker].Serves(
 
 // isOverdue reports whether a reassignment has taken too long. The first call looks up all of them.
 func (c *cluster) isOverdue(p *partition) bool {
+	if c.balancerMoves(p) && c.active.Goals.Sized { // the balancer sees its progress, and reports a lack of it
+		return false
+	}
 	if c.overdue == nil && c.History != nil {
 		c.overdue = map[events.PartitionID]bool{}
 		var moving []events.PartitionID
@@ -170,6 +174,9 @@ func (c *cluster) collect(all *groups, p *partition) {
 		g.waitsFor[id] = true
 	}
 	c.mend(&g.remedy, p, g.scratch)
+	if p.state == Stuck && (g.total == 1 || !c.balancerMoves(p)) {
+		g.remedy.hint = c.cancelHint(p)
+	}
 	for _, id := range p.Replicas {
 		if c.lostDisk(p, id) {
 			c.lostReplicas[id] = true
@@ -183,13 +190,16 @@ func (c *cluster) collect(all *groups, p *partition) {
 // scan judges some partitions.
 func (c *cluster) scan(each eachPartition) (*groups, *nextFailure) {
 	found, next := new(groups), &nextFailure{risks: map[int32]*query.StopRisk{}}
-	c.scope, c.overdue = each, nil
+	c.scope, c.overdue, c.held = each, nil, tally{older: map[int32]int{}}
 	each(func(t *image.Topic, id int32, in *image.Partition) bool {
 		p := c.judge(t, id, in)
 		if p.state != Well {
 			c.collect(found, &p)
 		}
 		c.addRisk(next, &p)
+		for _, id := range in.Replicas {
+			c.held.add(id)
+		}
 		return true
 	})
 	return found, next
@@ -223,18 +233,19 @@ func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
 		for _, p := range g.listed {
 			f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
 		}
-		all.add(code, severity, f, g.summary(s), g.remedy.or(hint))
+		all.add(code, severity, f, g.summary(s), g.remedy.or(cmp.Or(hint, g.remedy.hint)))
 	}
 	check("PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` says what an unclean election would risk.")
 	check("PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure, "Until then, producers with acks=all fail.")
-	check("REASSIGNMENT_STUCK", Stuck, Warning, cancelHint)
+	check("REASSIGNMENT_STUCK", Stuck, Warning, "")
 	check("PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, "")
 	check("REASSIGNMENT_RUNNING", Reassigning, Note, "")
 	next.check(all)
+	if found.of(Reassigning).total+found.of(Stuck).total == 0 {
+		c.checkBalance(all)
+	}
 	return worst(found[:slices.Index(states[:], Uncertain)]) // the checks of brokers cover the uncertain ones
 }
-
-const cancelHint = "To give up the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 
 // nextFailure counts what the failure of one more broker would do.
 type nextFailure struct {

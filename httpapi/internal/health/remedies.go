@@ -33,6 +33,13 @@ const (
 	AddBroker        Action = "add-broker"
 	AddReplicas      Action = "add-replicas"
 	SetMinISR        Action = "set-min-isr"
+	RaiseRate        Action = "raise-rate"
+	Unblock          Action = "unblock-goals"
+	PauseGoals       Action = "pause-goals"
+	ResumeGoals      Action = "resume-goals"
+	FollowGoals      Action = "follow-goals"
+	EndGoals         Action = "end-goals"
+	Rebalance        Action = "rebalance"
 )
 
 // sentences has the actions in the order in which to do them. NODES stands for the nodes of a step.
@@ -52,7 +59,7 @@ var sentences = []struct {
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart what you change."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},
 	{CheckLeader, "Check that followers can fetch from NODES: no follower is in sync with any partition led there."},
-	{Reassign, "Move the replicas of NODES, which the cluster no longer has, with `kafka-reassign-partitions.sh`."},
+	{Reassign, "Move the replicas of NODES, which the cluster no longer has, with `yakt drain ID`."},
 	{RaiseThrottle, "Raise the replication throttle of NODES."},
 	{StopFewer, "Stop fewer nodes at a time."},
 	{Wait, "Wait for NODES to catch up."},
@@ -64,9 +71,17 @@ var sentences = []struct {
 		"or `yakt migrate seal DIR` if the host is no longer needed."},
 	{AddControllers, "Add controllers, so that three or five vote."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
-	{AddReplicas, "Give each topic more replicas than its min.insync.replicas."},
+	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
 	{SetMinISR, "Set min.insync.replicas for the cluster with " +
 		"`kafka-configs.sh --entity-type brokers --entity-default`."},
+	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
+	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat the goal's command with --undo."},
+	{PauseGoals, "Run `yakt goals --pause`, let the running moves end, and ask again."},
+	{ResumeGoals, "Check the goals with `yakt goals`, and resume or undo them."},
+	{FollowGoals, "To follow it, run `yakt goals --wait`."},
+	{EndGoals, "To use the broker again, repeat the goal's command with --undo. " +
+		"To remove a drained one, stop it and run `yakt unregister ID`."},
+	{Rebalance, "Run `yakt rebalance` to see what evening out would move."},
 }
 
 // task is an action for one node. One without a kind concerns no node.

@@ -34,6 +34,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	c.checkBrokers(&all)
 	c.checkControllers(&all)
 	all = append(all, ofPartitions...)
+	c.checkGoals(&all)
 	c.checkDisks(&all)
 	c.checkCertificates(&all)
 	c.checkOldControllers(&all)

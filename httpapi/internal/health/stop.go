@@ -107,6 +107,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, An
 			"Only the brokers' own files have the min.insync.replicas of "+amount(h.uncertain.total, "partition")+".",
 			do(SetMinISR, ""))
 		c.checkDoubts(&all, brokers)
+		c.checkMoves(&all, brokers)
 	}
 	list, verdict := all.sorted()
 	return list, map[Severity]Answer{OK: Yes, Warning: Unknown, Failure: No}[verdict]

@@ -126,7 +126,7 @@ func (c *cluster) explain(p *partition) Partition {
 	case UnderReplicated:
 		e.Reason = fmt.Sprintf("Only %s: %s.", inSync, missing)
 	case Stuck:
-		e.Reason, r.hint = fmt.Sprintf("The reassignment cannot end: %s.", missing), cancelHint
+		e.Reason, r.hint = fmt.Sprintf("The reassignment cannot end: %s.", missing), c.cancelHint(p)
 		if !c.blocked(p) {
 			e.Reason = fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
 		}
@@ -220,7 +220,10 @@ func (c *cluster) mend(r *remedy, p *partition, waits []int32) {
 			r.add(CheckLeader, "broker", p.Leader)
 		}
 		if action == "" && p.state == Stuck && c.isOverdue(p) {
-			action = RaiseThrottle
+			if action = RaiseThrottle; c.balancerMoves(p) {
+				r.add(RaiseRate, "")
+				continue
+			}
 		}
 		c.ask(r, cmp.Or(action, Wait), id)
 	}

@@ -1,0 +1,120 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+var drain103 = query.Goal{Kind: query.GoalDrain, Broker: new(int32(103))}
+
+// balancer sets the state of the balancer, and returns its progress for further changes.
+func (w *world) balancer(state query.GoalState, goals ...query.Goal) *query.Progress {
+	w.Members[0].Node.Goals = &query.Progress{State: state, Goals: goals, Sized: true, Rate: 1 << 20}
+	return w.Members[0].Node.Goals
+}
+
+// move adds a partition whose replica the balancer moves from broker 103 to 104.
+func (w *world) move(others ...int32) *query.Progress {
+	id, old := int32(w.topic().NumPartitions()), append(others[:len(others):len(others)], 103)
+	w.add(append(old[:len(old):len(old)], 104), old, 104)
+	w.replay(&records.PartitionChange{TopicID: topicID, PartitionID: id, Leader: records.LeaderUnchanged,
+		LeaderRecoveryState: -1, RemovingReplicas: []int32{103}})
+	p := w.balancer(query.GoalsMoving, drain103)
+	p.Moves, p.MovesLeft, p.Bytes, p.BytesLeft = 4, 1, 4<<30, 1<<30
+	p.Running = []query.RunningMove{{Topic: "t", Partition: id, From: 103, To: 104}}
+	return p
+}
+
+func TestStatusShowsTheBalancer(t *testing.T) {
+	fill := func(w *world, n int) {
+		for i := range int32(n) { // evenly on all but broker 105
+			replicas := []int32{101 + i%4, 101 + (i+1)%4, 101 + (i+2)%4}
+			w.add(replicas, replicas)
+		}
+	}
+	const running = "REASSIGNMENT_RUNNING GOALS_RUNNING"
+	for _, test := range []struct {
+		state   func(*world)
+		verdict Severity
+		codes   string
+		text    string
+	}{
+		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
+		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
+		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "paused: drain 103"},
+		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 75 %, 3 of 4 replicas copied, 1 GiB left"},
+		{func(w *world) { w.move(101, 102); w.History = past{} }, OK, running, ""}, // for hours
+		{func(w *world) { w.move(101, 102).Sized = false; w.History = past{} },
+			Warning, "REASSIGNMENT_STUCK GOALS_RUNNING", "yakt goals --rate"},
+		{func(w *world) { w.move(101, 102); w.fence(true, 104) },
+			Warning, "BROKER_FENCED REASSIGNMENT_STUCK GOALS_RUNNING", "move of the balancer"},
+		{func(w *world) { w.move(101, 102).RateNeeded = 5<<20 + 1 }, Warning, "GOALS_RATE_TOO_LOW " + running, "--rate 6MiB"},
+		{func(w *world) {
+			w.move(101, 102).Blocked = query.NamedPartitions{Count: 7, First: []query.NamedPartition{{Topic: "t", Reason: "full"}}}
+		}, Warning, "GOALS_BLOCKED " + running, "{partition t-0 full}] 7"},
+		{func(w *world) { w.balancer(query.GoalsBlocked, drain103).Reason = "It waits." },
+			Warning, "GOALS_BLOCKED", "drain 103. It waits."},
+
+		{func(w *world) { fill(w, 12); w.balancer(query.GoalsReached) }, OK, "", ""},
+		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached) }, OK, "BROKERS_UNEVEN", "Broker 105 has far fewer"},
+		{func(w *world) { fill(w, 40); w.balancer(query.GoalsReached); w.fence(true, 105) }, Warning, "BROKER_FENCED", ""},
+		{func(w *world) {
+			fill(w, 40)
+			w.balancer(query.GoalsReached, query.Goal{Kind: query.GoalDrain, Broker: new(int32(105))})
+		}, OK, "GOALS_REACHED", ""},
+		{func(w *world) {
+			fill(w, 40)
+			w.replay(&records.RegisterBroker{BrokerID: 105, IncarnationID: records.UUID{2}, Rack: new("own")})
+			w.balancer(query.GoalsReached)
+		}, OK, "", ""},
+	} {
+		w := newWorld(true)
+		test.state(w)
+		r := w.Status(w.img)
+		text := fmt.Sprint(r.Checks)
+		if r.Verdict != test.verdict || codes(r.Checks) != test.codes || !strings.Contains(text, test.text) ||
+			strings.Contains(text, "kafka-reassign") {
+			t.Errorf("want %s [%s] with %q, got %s %s", test.verdict, test.codes, test.text, r.Verdict, text)
+		}
+	}
+}
+
+func TestTallyCountsBrokersWithTheSameLowestByte(t *testing.T) {
+	held := tally{older: map[int32]int{}}
+	for _, id := range []int32{0, 256, 256, 0, 0, 7} {
+		held.add(id)
+	}
+	if got := fmt.Sprint(held.of(0), held.of(256), held.of(7), held.of(512)); got != "3 2 1 0" {
+		t.Error(got)
+	}
+}
+
+// TestYesDuringAMoveHoldsAfterItsEnd asks for each broker, lets the move end, and asks again.
+func TestYesDuringAMoveHoldsAfterItsEnd(t *testing.T) {
+	for minISR := 1; minISR <= 3; minISR++ {
+		for _, others := range [][]int32{{}, {101}, {101, 102}}[minISR-1:] {
+			for id := int32(101); id <= 105; id++ {
+				w := newWorld(true)
+				w.setMinISR(image.ConfigTopic, "t", minISR)
+				w.move(others...)
+				during, brief := w.CanStop(w.img, id).Answer, w.Stops(w.img)[id].Answer
+				still, ended := newWorld(true), newWorld(true)
+				for world, last := range map[*world]int32{still: 103, ended: 104} {
+					world.setMinISR(image.ConfigTopic, "t", minISR)
+					replicas := append([]int32{last}, others...)
+					world.add(replicas, replicas)
+				}
+				safe := still.CanStop(still.img, id).Answer == Yes && ended.CanStop(ended.img, id).Answer == Yes
+				if (during == Yes) != safe || brief != during {
+					t.Errorf("broker %d, beside %v with a minimum of %d: %s and %s, but safe is %v",
+						id, others, minISR, during, brief, safe)
+				}
+			}
+		}
+	}
+}
