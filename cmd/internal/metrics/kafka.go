@@ -61,8 +61,8 @@ func (s *scrape) addMetadata(img *image.Image) {
 	s.gauge(kc+"globalpartitioncount", "Partitions in the cluster.", float64(img.NumPartitions()))
 	s.gauge(kc+"offlinepartitionscount", "Partitions without a leader. Clients cannot use them. "+
 		"Every controller reports them, so use the maximum instead of the sum.", float64(img.NumLeaderless()))
-	s.gauge(kc+"preferredreplicaimbalancecount", "Partitions that their preferred broker does not lead.",
-		float64(img.NumUnpreferred()))
+	s.gauge(kc+"preferredreplicaimbalancecount",
+		"Partitions that their preferred broker does not lead, unless it is demoted.", float64(unpreferred(img)))
 	s.gauge(kc+"metadataerrorcount", "Errors that this node has logged since its start, "+
 		"such as a damaged snapshot or a change that cannot be written.", float64(s.node.LoggedErrors))
 	s.gauge(kc+"lastappliedrecordoffset", "Offset of the last metadata record that this node has applied.",

@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"yakt/cmd/internal/version"
+	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // addYakt adds the metrics that Apache's controllers do not have.
@@ -44,7 +46,49 @@ func (s *scrape) addYakt() {
 	s.counter("yakt_brokers_fenced_total", fenced, float64(s.controller.Expired), "reason", "timeout")
 	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
 		float64(s.node.OldControllers))
+	s.addGoals()
 	s.addProcess()
+}
+
+// addGoals adds the progress of the balancer, which only the active controller knows.
+func (s *scrape) addGoals() {
+	p := s.node.Controller.GoalProgress()
+	if p == nil {
+		return
+	}
+	kinds := map[query.GoalKind]float64{query.GoalDrain: 0, query.GoalDemote: 0, query.GoalRebalance: 0, query.GoalReplicas: 0}
+	for _, g := range p.Goals {
+		kinds[g.Kind]++
+	}
+	for kind, n := range kinds {
+		s.gauge("yakt_balancer_goals", "Stored goals of the balancer.", n, "kind", string(kind))
+	}
+	for _, state := range []query.GoalState{
+		query.GoalsReached, query.GoalsPlanning, query.GoalsMoving, query.GoalsBlocked, query.GoalsPaused,
+	} {
+		s.flag("yakt_balancer_state", "1 for the state of the balancer. Without goals, that is reached.",
+			p.State == state, "state", string(state))
+	}
+	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer has yet to copy.", float64(p.MovesLeft))
+	if p.Sized || p.State == query.GoalsReached {
+		s.gauge("yakt_balancer_remaining_bytes", "Their size, if the brokers have told it.", float64(p.BytesLeft))
+	}
+	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(p.Running)))
+	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.", float64(p.Blocked.Count))
+}
+
+// unpreferred counts the partitions that their preferred leader should lead, and does not.
+func unpreferred(img *image.Image) int {
+	n := img.NumUnpreferred()
+	if demoted := query.Demoted(img); len(demoted) > 0 {
+		img.EachUnpreferred(image.Place{}, func(_ *image.Topic, _ int32, p *image.Partition) bool {
+			if demoted[p.Preferred()] && p.HasLeader() {
+				n--
+			}
+			return true
+		})
+	}
+	return n
 }
 
 // addProcess adds the metrics that need no log.
