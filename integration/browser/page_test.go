@@ -207,6 +207,44 @@ func TestPageFiltersByStateAndShowsOneBroker(t *testing.T) {
 	c.waitText(t, "#broker", "Broker 7 is not registered")
 }
 
+// TestPageFollowsADrain uses brokers without a process, so the moves never end.
+func TestPageFollowsADrain(t *testing.T) {
+	t.Parallel()
+	harness.Long(t)
+	c := startChromium(t, profile{})
+	y := harness.StartYakt(t)
+	yakt := func(args ...string) {
+		t.Helper()
+		if out, err := harness.RunYakt(t, append(args, "--server", y.Addr, "--timeout", "2m")...); err != nil {
+			t.Fatal(args, err, out)
+		}
+	}
+	register(t, y, 101, "left")
+	register(t, y, 102, "left")
+	ask(t, y, "test", topics(101, "orders", "payments", "visits"))
+	c.open(t, "http://"+y.Addr+"/")
+	c.waitText(t, "#balance", "101", "102", "not told their sizes")
+	c.waitFor(t, "document.querySelectorAll('#balance meter.goal').length", "0")
+
+	yakt("drain", "101", "--yes")
+	c.waitText(t, "#balance", "Drain broker 101", "0 of 3 replicas copied", "Moving now: 2 partitions",
+		"from broker 101 to broker 102")
+	c.waitText(t, `#balance [data-key="101"]`, "3 →\u00a00")
+	c.waitFor(t, `document.querySelector('#balance [data-key="102"] meter.goal').value`, "1")
+	c.waitText(t, "#checks", "GOALS_RUNNING")
+	c.waitText(t, "#events", "The goal to drain broker 101 was set")
+	c.resize(t, 360, 740)
+	c.waitFor(t, "[document.documentElement, ...document.querySelectorAll('#balance .table')]"+
+		".every(e => e.scrollWidth <= e.clientWidth)", "true")
+
+	resp, err := y.Do("PUT", "/broker_registration_change", strings.NewReader(`{"brokerId":101,"fenced":true}`))
+	check(t, err)
+	resp.Body.Close()
+	c.waitText(t, "#balance", "Blocked: 3 partitions", "visits-0")
+	yakt("goals", "--pause")
+	c.waitText(t, "#balance", "Paused", "yakt goals --resume")
+}
+
 func TestPageShowsStrangersTextAsText(t *testing.T) {
 	t.Parallel()
 	harness.Long(t)
@@ -375,7 +413,7 @@ func TestPageStaysSmallWithManyTopicsAndEvents(t *testing.T) {
 	c.open(t, "http://"+y.Addr+"/?topic=t00007&kind=topics")
 	c.waitText(t, "#events .event", "Topic t00007 was created")
 	c.waitFor(t, "document.querySelectorAll('.event').length + document.forms.filters.topic.value", "1t00007")
-	for _, kind := range []string{"deletions", "partitions", "brokers", "quorum", "configs", "security"} {
+	for _, kind := range []string{"deletions", "partitions", "brokers", "goals", "quorum", "configs", "security"} {
 		c.open(t, "http://"+y.Addr+"/?kind="+kind)
 		c.waitText(t, "#history-state", "Live") // the node knows all types of this kind
 	}

@@ -16,6 +16,7 @@ const kinds = {
   partitions: 'partitions.added,partitions.changed,partitions.unclean,reassignment.started,reassignment.ended',
   unclean: 'partitions.unclean',
   brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.changed',
+  goals: 'goal',
   quorum: 'controller.registered,controller.unregistered,controller.elected,voters.changed,cluster.continued,' +
     'feature.changed',
   configs: 'topic.configured,broker.configured,group.configured,metrics.configured,quota.changed',
@@ -165,7 +166,7 @@ function tone({ type, offline, shrank, values }) {
   if (offline > 0 || type === 'partitions.unclean') return 'failure';
   if (shrank > 0 || type === 'broker.registered' && values?.at(-1).name === 'previousShutdown') return 'warning';
   if (['broker.fenced', 'broker.stopping', 'topic.deleted', 'gap'].includes(type)) return 'warning';
-  return type === 'broker.unfenced' ? 'ok' : 'unknown';
+  return ['broker.unfenced', 'goal.reached'].includes(type) ? 'ok' : 'unknown';
 }
 
 const author = ({ principal, clientId, address, forwardedBy }) => principal && h('span.author', null,

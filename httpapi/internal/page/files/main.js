@@ -1,6 +1,7 @@
 // Asks for the cluster's health, shows the verdict, and tells the other parts when to refresh.
 
 import { askForCredentials, get, noAnswer, Poller } from './api.js';
+import { balance } from './balance.js';
 import { broker, brokers, showAccounts } from './brokers.js';
 import { showChecks, showControllers } from './cluster.js';
 import { byId, h, set, show } from './dom.js';
@@ -44,7 +45,7 @@ const health = new Poller({
     const now = { content, status: problem?.status, outdated };
     const changed = now.status !== seen.status || now.outdated !== seen.outdated;
     if (changed) nodeChanged(outdated);
-    if (changed || now.content !== seen.content) [brokers, broker, topics, topic].forEach((poller) => poller.soon());
+    if (changed || now.content !== seen.content) [brokers, broker, balance, topics, topic].forEach((p) => p.soon());
     seen = now;
   },
 });

@@ -1,0 +1,92 @@
+// Shows what each broker holds, now and once the balancer's goals are reached, and how far they are.
+
+import { link, topicLink } from './address.js';
+import { get, Poller } from './api.js';
+import { byId, h, show } from './dom.js';
+import { badge, button, capitalized, count, notice, number, onAction, plain, prose, table } from './parts.js';
+
+const tones = { reached: 'ok', planning: 'note', moving: 'note', blocked: 'warning', paused: 'warning' };
+const fewBrokers = 24;
+const fewPartitions = 5;
+let allBrokers = false;
+
+export const balance = new Poller({
+  every: 3000, // bytes change without a record
+  load: (signal) => get('v1/goals', {}, signal),
+  show: showBalance,
+});
+
+function showBalance({ value: p, problem }) {
+  const working = p && (p.goals.length > 0 || p.state !== 'reached');
+  byId('balance').hidden = !working && !(p?.brokers.length > 0) && !(problem?.status >= 500);
+  show(byId('balance-state'), working && !problem && badge(tones[p.state] ?? 'unknown', capitalized(p.state)));
+  show(byId('balance-detail'), notice(problem, p), working && progress(p), p?.brokers.length > 0 && loads(p),
+    p && partitions('Moving now', p.running.length, p.running, moving),
+    p && partitions('Blocked', p.blocked.count, p.blocked.first, ({ reason }) => prose(reason)));
+}
+
+function bytes(n) {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  for (; n >= 1024 && units.length > 1; n /= 1024) units.shift();
+  return `${number(Math.round(n * 10) / 10)}\u00a0${units[0]}`;
+}
+
+function goal({ kind, broker, topic, replicas }) {
+  if (broker !== undefined) return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`)];
+  if (kind !== 'replicas') return capitalized(kind);
+  return [`${count(replicas, 'replica')} for `, topic ? topicLink(topic, topic) : 'a topic that you may not describe'];
+}
+
+function progress(p) {
+  const sized = p.sized && p.bytes > 0;
+  const done = 1 - (sized ? p.bytesLeft / p.bytes : p.movesLeft / p.moves);
+  const copying = p.state !== 'reached' && p.moves > 0;
+  return h('div.goals', { key: 'goals' },
+    h('p.title', null, p.goals.length ? p.goals.map((g, i) => [i > 0 && ' · ', goal(g)]) : 'Ending the last moves'),
+    copying && h('meter', { value: done.toFixed(3), 'aria-label': 'Progress' }),
+    copying && h('p.faint', null, `${number(p.moves - p.movesLeft)} of ${count(p.moves, 'replica')} copied`,
+      sized && ` · ${bytes(p.bytesLeft)} left`, ` · at most ${bytes(p.rate)}/s for each broker`),
+    p.reason && h('p', null, prose(p.reason)),
+    p.rateNeeded > 0 && h('p', null, `A move cannot catch up; it needs about ${bytes(p.rateNeeded)}/s.`));
+}
+
+function loads({ brokers }) {
+  const planned = brokers.some((b) => ['replicas', 'leaders', 'bytes'].some((f) => b.now[f] !== b.goal[f]));
+  const sized = brokers.some((b) => b.now.bytes > 0);
+  // Each column has one scale. The upper bar is the present, and the lower one the goal.
+  const column = (field, text) => {
+    const most = Math.max(1, ...brokers.flatMap((b) => [b.now[field], b.goal[field]]));
+    const bar = (name, n) => h(name, { value: (n / most).toFixed(3), 'aria-hidden': 'true' });
+    return ({ now: { [field]: now }, goal: { [field]: then } }) => h('div.share', null,
+      h('div.bars', null, bar('meter', now), planned && bar('meter.goal', then)),
+      h('span', null, text(now), text(then) !== text(now) && h('span.then', null, ` →\u00a0${text(then)}`)));
+  };
+  const columns = [column('replicas', number), column('leaders', number), ...sized ? [column('bytes', bytes)] : []];
+  const shown = allBrokers ? brokers : brokers.slice(0, fewBrokers);
+  return [
+    table(['Broker', 'Replicas', 'Leaders', ...sized ? ['Data'] : []], shown.map((b) => [b.broker,
+      [link({ node: b.broker }, b.broker), b.rack && h('span.faint.wide', null, ' · ', plain(b.rack))],
+      ...columns.map((cell) => cell(b))])),
+    (planned || !sized || shown.length < brokers.length) && h('div.pager', { key: 'legend' },
+      h('span.faint', null, planned && [h('i.swatch'), 'now', h('i.swatch.goal'), 'once the goals are reached. '],
+        !sized && 'The brokers have not told their sizes.'),
+      shown.length < brokers.length && button('all', `Show all ${number(brokers.length)}`)),
+  ];
+}
+
+const moving = ({ from, to, bytes: size, copied }) =>
+  `${from < 0 ? '' : `from broker ${from} `}to broker ${to}${size > 0 ? `, ${bytes(copied)} of ${bytes(size)}` : ''}`;
+
+function partitions(title, total, listed, detail) {
+  const shown = listed.slice(0, fewPartitions);
+  return total > 0 && h('div.goals', { key: title }, h('p.title', null, `${title}: ${count(total, 'partition')}`),
+    h('ul', null, shown.map((p) => h('li', { key: `${p.topic}-${p.partition}` },
+      topicLink(p.topic, `${p.topic}-${p.partition}`), ': ', detail(p))),
+    total > shown.length && h('li.faint', null, `and ${number(total - shown.length)} more`)));
+}
+
+onAction(byId('balance'), 'all', () => {
+  allBrokers = true;
+  showBalance(balance);
+});
+balance.now();
