@@ -173,7 +173,7 @@ func configSets(img *image.Image, visible viewer) iter.Seq[configJSON] {
 		for _, kind := range kinds {
 			for name := range img.ConfigResources(kind) {
 				set := visible.configsOf(img, kind, name)
-				if set != nil && !yield(configJSON{kind, name, set}) {
+				if len(set) > 0 && !yield(configJSON{kind, name, set}) {
 					return
 				}
 			}

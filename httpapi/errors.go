@@ -56,7 +56,8 @@ var statuses = map[*kerr.Error]int{
 	kerr.ClusterAuthorizationFailed: http.StatusForbidden,
 
 	kerr.ThrottlingQuotaExceeded: http.StatusTooManyRequests,
-	kerr.NotController:           http.StatusGatewayTimeout, // leadership was lost during the operation
+	kerr.ConcurrentTransactions:  http.StatusServiceUnavailable, // two changes of the goals have met
+	kerr.NotController:           http.StatusGatewayTimeout,     // leadership was lost during the operation
 	kerr.UnknownServerError:      http.StatusInternalServerError,
 }
 

@@ -159,9 +159,17 @@ func (v viewer) configsOf(img *image.Image, kind int8, name string) map[string]s
 	}
 	set := map[string]string{}
 	for key, value := range img.Configs(kind, name) {
-		set[key] = query.PublicConfig(kind, key, value)
+		if !v.ofBalancer(&records.Config{ResourceType: kind, ResourceName: name, Name: key}) {
+			set[key] = query.PublicConfig(kind, key, value)
+		}
 	}
 	return set
+}
+
+// ofBalancer reports whether a config stores the balancer's state, which /v1/goals shows instead.
+func (v viewer) ofBalancer(r *records.Config) bool {
+	_, own := query.GoalOf(v.image, r)
+	return own
 }
 
 // quotas needs the permission of DescribeClientQuotas.
@@ -214,7 +222,7 @@ func (v viewer) record(r records.Record) bool {
 	case *records.ClearELR:
 		return v.topic(r.TopicName)
 	case *records.Config:
-		return v.configs(r.ResourceType, r.ResourceName)
+		return v.configs(r.ResourceType, r.ResourceName) && !v.ofBalancer(r)
 	case *records.ClientQuota:
 		return v.quotas()
 	case *records.DelegationToken:

@@ -12,6 +12,7 @@ import (
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/httpapi/internal/health"
 	"yakt/records"
 )
@@ -98,9 +99,9 @@ type elections struct {
 
 // due returns the partitions that a request covers and that need its kind of election.
 func (e *elections) due(body electBody) (due []image.Place, _ *problem) {
-	img := e.before.image
+	img, demoted := e.before.image, query.Demoted(e.before.image)
 	add := func(t *image.Topic, id int32, p *image.Partition) bool {
-		needed := !p.HasLeader() || !e.unclean && p.Leader != p.Preferred()
+		needed := !p.HasLeader() || !e.unclean && p.Leader != p.Preferred() && !demoted[p.Preferred()]
 		if needed && (body.Partition == nil || id == *body.Partition) {
 			due = append(due, image.Place{Topic: t.Name, Partition: id})
 		}

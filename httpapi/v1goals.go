@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -33,6 +34,8 @@ type balancer interface {
 	GoalProgress() *query.Progress
 	BrokerLoads() []query.BrokerLoad
 }
+
+var _ balancer = (*controller.Controller)(nil)
 
 type goalsJSON struct {
 	query.Progress
@@ -80,6 +83,7 @@ type goalsBody struct {
 	Add          goalList `json:"add"`
 	Undo         goalList `json:"undo" doc:"Their running moves are cancelled; finished ones stay."`
 	Rate         *int64   `json:"rate" doc:"Bytes a second that each broker may receive."`
+	DiskLimit    *int32   `json:"diskLimit" doc:"The percentage of a log directory that moves may fill."`
 	AcceptStalls *bool    `json:"acceptStalls" doc:"Also move partitions that take no writes while they move."`
 	Pause        *bool    `json:"pause" doc:"false resumes, also after a restore or a migration."`
 	ListMoves    *bool    `json:"listMoves" doc:"Add the assignments to the response."`
@@ -98,6 +102,11 @@ func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, e
 	if body.Rate != nil {
 		if change.Rate = *body.Rate; change.Rate <= 0 {
 			return query.Preview{}, badRequest("The field rate must be positive; it counts bytes a second.")
+		}
+	}
+	if body.DiskLimit != nil {
+		if change.DiskLimit = int(*body.DiskLimit); change.DiskLimit <= 0 {
+			return query.Preview{}, badRequest("The disk limit must be a percentage, such as 90.")
 		}
 	}
 	p, refusal, err := b.ChangeGoals(r.ctx, r.from, change)
