@@ -66,30 +66,36 @@ func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error
 type Options struct {
 	client.Flags
 	cli.Format
-	Yes          bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
-	Wait         bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
-	Undo         bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
-	Plan         string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions, and change nothing."`
-	Rate         Rate   `placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
-	AcceptStalls bool   `help:"Also move partitions that take no writes with acks=all while they move."`
+	Yes  bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
+	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
+	Undo bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
+	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions, and change nothing."`
+	Limits
+}
+
+// Limits apply to all goals together, and end with the last one.
+type Limits struct {
+	Rate         Rate   `json:"rate,omitempty" placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
+	DiskLimit    *int32 `json:"diskLimit" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
+	AcceptStalls bool   `json:"acceptStalls" help:"Also move partitions that take no writes with acks=all while they move."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Options) Help() string {
 	return "The preview covers this goal and all stored ones. The controllers keep a stored goal through failovers " +
-		"and restarts; `yakt goals` shows its progress. --wait fails if the goals are paused or undone, " +
-		"or stay blocked for --timeout."
+		"and restarts; `yakt goals` shows its progress. " + waitHelp
 }
+
+const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, or stay blocked for --timeout."
 
 // change is the body of POST /v1/goals.
 type change struct {
-	Add          []query.Goal `json:"add,omitempty"`
-	Undo         []query.Goal `json:"undo,omitempty"`
-	Rate         Rate         `json:"rate,omitempty"`
-	AcceptStalls bool         `json:"acceptStalls"`
-	Pause        *bool        `json:"pause"`
-	ListMoves    bool         `json:"listMoves"`
-	Store        bool         `json:"store"`
+	Limits
+	Add       []query.Goal `json:"add,omitempty"`
+	Undo      []query.Goal `json:"undo,omitempty"`
+	Pause     *bool        `json:"pause"`
+	ListMoves bool         `json:"listMoves"`
+	Store     bool         `json:"store"`
 }
 
 const route = "/v1/goals"
@@ -104,7 +110,7 @@ func (o *Options) forBrokers(ctx context.Context, screen io.Writer, kind query.G
 
 // run previews, stores or removes goals. command is what the user has typed for them.
 func (o *Options) run(ctx context.Context, screen io.Writer, command string, goals ...query.Goal) (cli.Result, error) {
-	body := change{Add: goals, Rate: o.Rate, AcceptStalls: o.AcceptStalls, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
+	body := change{Add: goals, Limits: o.Limits, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
 	switch {
 	case o.Plan != "" && (body.Store || o.Wait):
 		return nil, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
@@ -165,8 +171,11 @@ type Goals struct {
 	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
 	Pause  bool `xor:"wait,pause" help:"Start no further move. Running moves finish."`
 	Resume bool `xor:"pause" help:"Continue after --pause, a restore, a recovery or a migration."`
-	Rate   Rate `placeholder:"100MiB" help:"Change what each broker may receive a second."`
+	Limits
 }
+
+// Help implements kong.HelpProvider.
+func (*Goals) Help() string { return waitHelp }
 
 // Run implements cli.Command.
 func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
@@ -174,11 +183,11 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := change{Rate: c.Rate, Store: true}
+	body := change{Limits: c.Limits, Store: true}
 	if c.Pause || c.Resume {
 		body.Pause = &c.Pause
 	}
-	if body.Pause != nil || body.Rate != 0 {
+	if body.Pause != nil || c.Limits != (Limits{}) {
 		if err := cluster.Change(ctx, "POST", route, body, new(query.Preview)); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -65,6 +66,9 @@ func (p *preview) Text(w io.Writer) {
 		if o.Rate != 0 {
 			flags += o.Rate.flag()
 		}
+		if o.DiskLimit != nil {
+			flags += fmt.Sprint(" --disk-limit ", *o.DiskLimit)
+		}
 		if p.Stalling.Count > 0 {
 			flags += " --accept-stalls"
 		}
@@ -122,7 +126,7 @@ func (p *progress) Text(w io.Writer) {
 	if p.State != query.GoalsReached {
 		line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
 	}
-	printBrokers(w, p.Brokers, p.Sized)
+	printBrokers(w, p.Brokers, slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 }))
 	printPartitions(w, "Cannot move now", p.Blocked)
 	if p.State == query.GoalsReached && goals != nil {
 		line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))

@@ -1,0 +1,373 @@
+package balance
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/cli/remedy"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/node"
+	"yakt/controller/access"
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/integration/harness"
+)
+
+const patience = 2 * time.Minute
+
+// cluster has the brokers 101 to 103 and the topic orders, with six partitions of two replicas. The
+// brokers have no process, so a move ends only when the test lets it.
+type cluster struct {
+	t     *testing.T
+	nodes []*node.Node // that run
+	flags client.Flags
+}
+
+func newCluster(t *testing.T, nodes ...*node.Node) *cluster {
+	if nodes == nil {
+		n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+		nodes = append(nodes, n)
+	}
+	c := &cluster{t, nodes, client.Flags{Server: nodes[0].Addr(), Timeout: patience}}
+	t.Cleanup(func() {
+		for _, n := range c.nodes {
+			cmdtest.StopNode(t, n)
+		}
+	})
+	for id := 101; id <= 103; id++ {
+		c.send("POST", "/register_broker", `{"brokerId":%d,"brokerHost":"h","brokerPort":%[1]d}`, id)
+	}
+	c.send("POST", "/v1/topics", `{"name":"orders","numPartitions":6,"replicationFactor":2}`)
+	return c
+}
+
+func (c *cluster) send(method, path, format string, args ...any) (body string) {
+	c.t.Helper()
+	harness.Eventually(c.t, patience, path, func() error {
+		resp, err := (&harness.Yakt{Addr: c.nodes[0].Addr()}).Do(method, path, strings.NewReader(fmt.Sprintf(format, args...)))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		if body = string(text); resp.StatusCode >= 300 && resp.StatusCode != 409 {
+			return fmt.Errorf("%s: %s", resp.Status, body)
+		}
+		return err
+	})
+	return body
+}
+
+// serves waits until the response of a route has some fragments.
+func (c *cluster) serves(path string, fragments ...string) {
+	c.t.Helper()
+	harness.Eventually(c.t, patience, path, func() error { return lacks(c.send("GET", path, ""), fragments) })
+}
+
+func lacks(text string, fragments []string) error {
+	for _, fragment := range fragments {
+		if !strings.Contains(text, fragment) {
+			return fmt.Errorf("want %q in:\n%s", fragment, text)
+		}
+	}
+	return nil
+}
+
+func (c *cluster) image() *image.Image { return c.nodes[0].Controller().Image() }
+
+// replicas returns the replicas of each partition.
+func (c *cluster) replicas() (all [][]int32) {
+	c.image().EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		all = append(all, slices.Clone(p.Replicas))
+		return true
+	})
+	return all
+}
+
+// copy lets the leaders take all new replicas into their ISRs. Standbys refuse that.
+func (c *cluster) copy() {
+	for _, n := range c.nodes {
+		img := n.Controller().Image()
+		img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+			if leader, ok := img.Broker(p.Leader); ok && len(p.Adding) > 0 {
+				_, _ = n.Controller().Handle(c.t.Context(), access.Caller{}, &kmsg.AlterPartitionRequest{
+					Version: 2, BrokerID: p.Leader, BrokerEpoch: leader.Epoch,
+					Topics: []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{{
+						Partition: id, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+						NewISR: slices.Concat(p.ISR, p.Adding),
+					}}}},
+				})
+			}
+			return true
+		})
+	}
+}
+
+// running is a command in the background.
+type running struct {
+	c      *cluster
+	cancel context.CancelFunc
+	ended  chan error
+	mu     sync.Mutex
+	out    strings.Builder
+}
+
+func (r *running) Write(text []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.out.Write(text)
+}
+
+func (r *running) text() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.out.String()
+}
+
+func (c *cluster) start(command cli.Command) *running {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	r := &running{c: c, cancel: cancel, ended: make(chan error, 1)}
+	go func() { r.ended <- cli.Execute(ctx, command, r, r) }()
+	return r
+}
+
+func (r *running) shows(fragments ...string) *running {
+	r.c.t.Helper()
+	harness.Eventually(r.c.t, patience, "the output", func() error { return lacks(r.text(), fragments) })
+	return r
+}
+
+// ends waits for the command, which must succeed or fail, and print some fragments.
+func (r *running) ends(succeeds bool, fragments ...string) {
+	r.c.t.Helper()
+	err := <-r.ended
+	if missing := lacks(fmt.Sprint(r.text(), err), fragments); missing != nil || (err == nil) != succeeds {
+		r.c.t.Fatalf("%v; want success %v, got %v after:\n%s", missing, succeeds, err, r.text())
+	}
+}
+
+// endsByCopying is ends for a command that waits for moves.
+func (r *running) endsByCopying(fragments ...string) {
+	r.c.t.Helper()
+	harness.Eventually(r.c.t, patience, "the command ends", func() error {
+		if r.c.copy(); len(r.ended) == 0 {
+			return fmt.Errorf("it has printed:\n%s", r.text())
+		}
+		return nil
+	})
+	r.ends(true, fragments...)
+}
+
+func (c *cluster) options(edit func(*Options)) Options {
+	o := Options{Flags: c.flags}
+	edit(&o)
+	return o
+}
+
+func yes(o *Options)     { o.Yes = true }
+func yesWait(o *Options) { o.Yes, o.Wait = true, true }
+func undo(o *Options)    { o.Undo = true }
+
+func (c *cluster) drain(edit func(*Options), ids ...int32) *running {
+	return c.start(&Drain{c.options(edit), ids})
+}
+
+// history waits until these are the sentences of all events of some types.
+func (c *cluster) history(types string, want ...string) {
+	c.t.Helper()
+	harness.Eventually(c.t, patience, "the history", func() error {
+		var page struct{ Events []events.Event }
+		err := json.Unmarshal([]byte(c.send("GET", "/v1/events?type="+types, "")), &page)
+		var got []string
+		for _, e := range page.Events {
+			got = append(got, e.Text)
+		}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("got %q: %v", got, err)
+		}
+		return nil
+	})
+}
+
+func TestPreviewAndPlanChangeNothing(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	before, file := c.replicas(), filepath.Join(t.TempDir(), "plan.json")
+	c.drain(func(o *Options) { o.Rate = 3 << 20 }, 103).ends(true, "Replicas to copy:  4", "4 → 0", "4 → 6", "by counts",
+		"yakt drain 103 --server "+c.flags.Server+" --rate 3MiB --yes --wait\n")
+	c.drain(func(o *Options) { o.Plan = file }, 103).ends(true, "Nothing has changed", file)
+	var plan struct {
+		Version    int
+		Partitions []query.PartitionOrder
+	}
+	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &plan) != nil || plan.Version != 1 {
+		t.Fatalf("%s: %v", text, err)
+	}
+	after := slices.Clone(before)
+	for _, p := range plan.Partitions {
+		after[p.Partition] = p.Replicas
+	}
+	if all := slices.Concat(after...); len(all) != 12 || slices.Contains(all, 103) {
+		t.Errorf("the plan leads from %v to %v", before, after)
+	}
+
+	c.drain(func(o *Options) { o.Plan, o.Yes = file, true }, 103).ends(false, "excludes --yes")
+	c.drain(func(o *Options) { o.Plan = filepath.Join(file, "below") }, 103).ends(false, "--plan: ")
+	c.drain(func(o *Options) { o.Wait = true }, 103).ends(false, "--wait needs --yes")
+	c.drain(yes, 107).ends(false, "not registered")
+	c.drain(yes, 102, 103).ends(false, "impossible")
+	c.drain(undo, 103).ends(false, "No such goal")
+	c.start(&Replicas{c.options(yes), "order", 3}).ends(false, "does not exist")
+	c.start(&Goals{Flags: c.flags}).ends(true, "There are no goals")
+	if len(query.Goals(c.image())) > 0 || fmt.Sprint(c.replicas()) != fmt.Sprint(before) {
+		t.Errorf("the goals are %v, and the replicas %v", query.Goals(c.image()), c.replicas())
+	}
+}
+
+func TestDrainIsShownEverywhere(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	first := c.drain(yesWait, 103).shows("moving, 0 of 4 replicas copied")
+	first.cancel()
+	first.ends(false, "stopped waiting")
+	c.serves("/v1/health", "GOALS_RUNNING", "works on drain 103", "REASSIGNMENT_RUNNING")
+	c.serves("/metrics", `yakt_balancer_goals{kind="drain"} 1`, `yakt_balancer_state{state="moving"} 1`,
+		"yakt_balancer_remaining_moves 4")
+	for _, path := range []string{"/get_metadata", "/broker_mgmt/0", "/broker_mgmt/1", "/v1/events"} {
+		if body := c.send("GET", path, ""); strings.Contains(body, `"2147483647"`) || strings.Contains(body, "yakt.balance.") {
+			t.Errorf("%s shows the balancer's bookkeeping: %s", path, body)
+		}
+	}
+
+	second := c.start(&Goals{Flags: c.flags, Wait: true}).shows("moving")
+	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true, "State: paused")
+	second.ends(false, "yakt goals --resume")
+	c.serves("/v1/health", "GOALS_PAUSED")
+	c.start(&Goals{Flags: c.flags, Resume: true, Wait: true, Limits: Limits{Rate: 1 << 20}}).
+		endsByCopying("All goals are reached", "These goals stay")
+	if slices.Contains(slices.Concat(c.replicas()...), 103) {
+		t.Errorf("the replicas are %v", c.replicas())
+	}
+	c.serves("/v1/health", "GOALS_REACHED")
+	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
+	c.start(&remedy.Unregister{Flags: c.flags, Broker: 103}).ends(true)
+	c.history("goal,topic.configured",
+		"The goal to drain broker 103 was set.", "The balancer's goals were paused.", "The balancer's goals were resumed.",
+		"A limit of the balancer's goals was set: rate = 1048576.", "The goal to drain broker 103 was reached.",
+		"The goal to drain broker 103 ended.")
+}
+
+func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	waiting := c.start(&Replicas{c.options(yesWait), "orders", 3}).shows("moving")
+	c.start(&Replicas{c.options(undo), "orders", 3}).ends(true, "is undone")
+	waiting.ends(false, "gone but not reached")
+
+	c.start(&Replicas{c.options(yesWait), "orders", 3}).endsByCopying("All goals are reached")
+	if n := len(slices.Concat(c.replicas()...)); n != 18 {
+		t.Errorf("the topic has %d replicas", n)
+	}
+	const goal = "The goal of a replication factor of 3 for topic orders was "
+	c.history("goal", goal+"set.", goal+"undone.", goal+"set.", goal+"reached.")
+
+	var out strings.Builder
+	var result outcome
+	command := &Rebalance{c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
+	if err := cli.Execute(t.Context(), command, &out, io.Discard); err != nil ||
+		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != query.GoalsReached {
+		t.Errorf("%v: %s", err, &out)
+	}
+}
+
+func TestUnregisteredBrokerIsDrainedAsAdvised(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
+	c.start(&remedy.Unregister{Flags: c.flags, Broker: 103}).ends(true, "`yakt drain 103`")
+	c.serves("/v1/health", "PARTITIONS_UNDER_REPLICATED", "`yakt drain ID`")
+	c.drain(yesWait, 103).endsByCopying("All goals are reached")
+	c.serves("/v1/health", `"troubled":0`)
+}
+
+func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
+	c.start(&Rebalance{c.options(yes)}).ends(true, "yakt goals --wait")
+	c.serves("/v1/health", "GOALS_BLOCKED", "waits for broker 103")
+	harness.Eventually(t, patience, "--wait gives up", func() error { // a stall may use up so short a timeout
+		r := c.start(&Goals{Flags: client.Flags{Server: c.flags.Server, Timeout: time.Second}, Wait: true})
+		err := <-r.ended
+		return lacks(fmt.Sprint(r.text(), err), []string{"waits for broker 103", "have been blocked for 1s"})
+	})
+}
+
+func TestDemotedBrokerIsNoFault(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.start(&Demote{c.options(yesWait), []int32{101}}).ends(true, "Leaders to change: 2", "All goals are reached")
+	c.start(&remedy.Elect{Flags: c.flags}).ends(true)
+	c.serves("/metrics", "preferredreplicaimbalancecount 0")
+	if n := c.image().NumLed(101); n != 0 {
+		t.Errorf("the broker leads %d partitions", n)
+	}
+	c.start(&Demote{c.options(func(o *Options) { o.Undo, o.Wait = true, true }), []int32{101}}).ends(true, "is undone")
+	c.serves("/v1/brokers/101", `"numLeaders":2`)
+}
+
+func TestWaitSurvivesTheLossOfItsServer(t *testing.T) {
+	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	c := newCluster(t, nodes...)
+	waiting := c.drain(yesWait, 103).shows("moving")
+	c.nodes = nodes[1:]
+	cmdtest.StopNode(t, nodes[0])
+	waiting.endsByCopying("All goals are reached")
+}
+
+func TestRatesNeedAUnitOrAPlausibleSize(t *testing.T) {
+	for text, want := range map[string]Rate{
+		"100MiB": 100 << 20, "1.5GB": 1_500_000_000, "3 MiB/s": 3 << 20, "5000000": 5_000_000, "1KiB": 1024,
+		"100": 0, "0MiB": 0, "-1MiB": 0, "100Mb": 0, "100M": 0, "": 0, "9999999GiB": 0, "NaN": 0,
+	} {
+		var got, again Rate
+		if err := got.UnmarshalText([]byte(text)); got != want || (err == nil) != (want != 0) {
+			t.Errorf("%q is %d: %v", text, got, err)
+		}
+		if _ = again.UnmarshalText([]byte(strings.TrimPrefix(got.flag(), " --rate "))); again != got {
+			t.Errorf("%q becomes%s", text, got.flag())
+		}
+	}
+}
+
+func TestBarStaysInOneLineAndKeepsTextHarmless(t *testing.T) {
+	var out strings.Builder
+	b := &bar{to: &out, terminal: true}
+	p := &progress{Progress: query.Progress{State: query.GoalsMoving, Moves: 4, MovesLeft: 4}}
+	b.show(p)
+	p.MovesLeft = 1
+	b.show(p)
+	if text := out.String(); strings.Contains(text, "\n") || !strings.Contains(text, "[###############-----]  75 %") {
+		t.Errorf("%q", text)
+	}
+	p.Reason = "It waits.\x1b[2J"
+	b.show(p)
+	b.show(p)
+	if text := out.String(); strings.Count(text, `It waits.\x1b[2J`+"\n") != 1 {
+		t.Errorf("%q", text)
+	}
+}
