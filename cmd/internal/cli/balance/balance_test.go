@@ -275,8 +275,10 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	waiting := c.start(&Replicas{c.options(yesWait), "orders", 3}).shows("moving")
+	c.serves("/v1/events", "The balancer began to move")
 	c.start(&Replicas{c.options(undo), "orders", 3}).ends(true, "is undone")
 	waiting.ends(false, "gone but not reached")
+	c.serves("/v1/events", "was cancelled")
 
 	c.start(&Replicas{c.options(yesWait), "orders", 3}).endsByCopying("All goals are reached")
 	if n := len(slices.Concat(c.replicas()...)); n != 18 {

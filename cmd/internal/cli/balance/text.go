@@ -27,10 +27,7 @@ func (p *preview) Text(w io.Writer) {
 	o := p.options
 	if o.Undo {
 		line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.", p.command)
-		if !hasWork(p.Preview) {
-			return
-		}
-		line(w, "This work remains:\n")
+		return
 	}
 	if hasWork(p.Preview) {
 		line(w, "Replicas to copy:  %d", p.Moves)
@@ -56,7 +53,7 @@ func (p *preview) Text(w io.Writer) {
 		line(w, "\nNote: %s", note)
 	}
 	switch {
-	case o.Undo, o.Wait:
+	case o.Wait:
 	case p.Stored:
 		line(w, "\nThe goal is stored. To follow it:\n\n    yakt goals --wait%s", o.connection())
 	case o.Plan != "":
@@ -162,16 +159,16 @@ func printBrokers(w io.Writer, brokers []query.BrokerLoad, sized bool) {
 		return now + " → " + goal
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(table, "\nbroker\track\treplicas\tleaders\tdata")
+	fmt.Fprintln(table, "\nbroker\track\treplicas\tleaders"+map[bool]string{true: "\tdata"}[sized])
 	for _, b := range brokers {
-		rack, data := "-", "unknown"
+		rack, data := "-", ""
 		if b.Rack != "" {
 			rack = escape.Text(b.Rack)
 		}
 		if sized {
-			data = change(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
+			data = "\t" + change(query.BytesText(b.Now.Bytes), query.BytesText(b.Goal.Bytes))
 		}
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\n", b.Broker, rack,
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s%s\n", b.Broker, rack,
 			change(fmt.Sprint(b.Now.Replicas), fmt.Sprint(b.Goal.Replicas)),
 			change(fmt.Sprint(b.Now.Leaders), fmt.Sprint(b.Goal.Leaders)), data)
 	}
