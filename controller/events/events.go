@@ -151,6 +151,7 @@ const (
 	Election     Cause = "election" // on request, or because a partition could get a leader again
 	Balancing    Cause = "balancing"
 	Reassignment Cause = "reassignment"
+	ForGoal      Cause = "goal" // the work of the balancer
 )
 
 // The causes of PartitionsUnclean. They say why the next leader may lack records.

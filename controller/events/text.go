@@ -27,10 +27,13 @@ func (e *Event) Sentence() string {
 	case PartitionsUnclean:
 		return "Records of " + e.partitions("partition") + " may be lost" + e.because() + e.changes() + "."
 	case ReassignmentStarted:
+		if e.Cause == ForGoal {
+			return "The balancer began to move " + e.partitions("partition") + e.changes() + "."
+		}
 		return "A reassignment of " + e.partitions("partition") + " started" + e.changes() + "."
 	case ReassignmentEnded:
 		verb := " completed"
-		if e.Cause == Reassignment && len(e.Partitions) > 0 && e.Partitions[0].cancelled() {
+		if (e.Cause == Reassignment || e.Cause == ForGoal) && len(e.Partitions) > 0 && e.Partitions[0].cancelled() {
 			verb = " was cancelled"
 		} else if len(e.Partitions) == 0 {
 			verb = " ended"
@@ -114,6 +117,7 @@ var reasons = map[Cause]string{
 	Election:        " in an election",
 	Balancing:       " to balance the leaders",
 	Reassignment:    " in a reassignment",
+	ForGoal:         " for a goal of the balancer",
 
 	OutOfSync:         " in an unclean election of a replica that was out of sync",
 	LastKnownLeader:   " in an unclean election of the last known leader",

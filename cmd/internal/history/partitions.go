@@ -33,6 +33,8 @@ var otherCauses = map[string]events.Cause{
 	"AlterPartitionAssignments": events.Reassignment,
 	"AssignReplicasToDirs":      events.DirectoryFailed,
 	"BalanceLeaders":            events.Balancing,
+	"Balancer":                  events.ForGoal,
+	"ChangeGoals":               events.ForGoal,
 	"ElectLeaders":              events.Election,
 	"ElectLeaderless":           events.Election,
 }
