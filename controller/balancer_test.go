@@ -61,11 +61,11 @@ func TestNewTermCancelsTheMovesOfAnEarlierOne(t *testing.T) {
 	}
 	awaitImage(t, c, reassigning)
 	l.elect(2)
-	onLoop(c, func() {})
+	onLoop(c, c.leadershipChanged)
 	if refusal := changeGoals(t, c, script, draining(11)); refusal != errNotController || c.GoalProgress() != nil {
 		t.Fatalf("a standby answers %v and %+v", refusal, c.GoalProgress())
 	}
-	l.elect(1)
+	l.lead(9)
 	awaitActive(t, c, l)
 	if refusal := changeGoals(t, c, script, query.GoalChange{Undo: draining(12).Add, Store: true}); refusal != nil {
 		t.Fatal(refusal)
@@ -98,8 +98,10 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	registerManually(t, c, 11, 11)
 	changeGoals(t, c, script, draining(11))
 	manual, _ := c.RegisterManually(t.Context(), script, manualBroker(goals.BrokerID, 1))
-	if manual.Refusal == nil || register(t, c, goals.BrokerID).ErrorCode == 0 {
-		t.Error("a broker would load the goals as its configs")
+	process := plan.RegisterBroker(&plan.View{Image: c.Image(), Settings: c.writer.settings},
+		&kmsg.BrokerRegistrationRequest{BrokerID: goals.BrokerID, ClusterID: c.ClusterID()})
+	if manual.Refusal == nil || process.Refusal == nil || process.Refusal.Message != manual.Refusal.Message {
+		t.Errorf("a broker would load the goals as its configs: %v, %v", manual.Refusal, process.Refusal)
 	}
 	changeGoals(t, c, script, query.GoalChange{Undo: draining(11).Add, Store: true})
 	registerManually(t, c, goals.BrokerID, 1)

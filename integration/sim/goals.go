@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -123,6 +124,14 @@ func drained(img *image.Image) (brokers []int32) {
 		}
 	}
 	return brokers
+}
+
+// clientConfigs returns the configs of a resource without the balancer's, which no request has set.
+func clientConfigs(img *image.Image, kind int8, name string) map[string]string {
+	all := maps.Collect(img.Configs(kind, name))
+	delete(all, throttledRate)
+	delete(all, throttledReplicas)
+	return all
 }
 
 // checkRecord checks what any operation does with regard to the goals.

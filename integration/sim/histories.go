@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 
@@ -208,10 +207,10 @@ func stateOf(img *image.Image, o model.Object) model.State {
 		}
 		return model.TopicState{
 			Exists: true, ID: t.ID, Partitions: int32(t.NumPartitions()),
-			Configs: maps.Collect(img.Configs(image.ConfigTopic, o.Name)),
+			Configs: clientConfigs(img, image.ConfigTopic, o.Name),
 		}
 	case model.Configs:
-		return model.ConfigState{Set: maps.Collect(img.Configs(image.ConfigBroker, o.Name))}
+		return model.ConfigState{Set: clientConfigs(img, image.ConfigBroker, o.Name)}
 	case model.Broker:
 		id, _ := strconv.Atoi(o.Name)
 		b, ok := img.Broker(int32(id))

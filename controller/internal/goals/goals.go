@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// BrokerID is the broker whose configs hold the state, and Resource is its name.
+	// BrokerID is the broker whose configs hold the state.
 	BrokerID = math.MaxInt32
+	// Resource is its name among the configs.
 	Resource = "2147483647"
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
