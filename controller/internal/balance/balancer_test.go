@@ -310,7 +310,7 @@ func TestGoalWithSizesWaitsForThemUntilTheOperatorAgrees(t *testing.T) {
 	w := newWorld(t, brokers(4)...)
 	w.topic("orders", 100*mib, striped(12, 2, 3)...)
 	w.store(add(rebalance))
-	w.mute = true
+	w.mute = []int32{1, 2, 3, 4}
 	w.failOver(nil)
 	if w.wantBlocked("orders", "PLAINTEXT"); w.reassigning() > 0 {
 		t.Error("a replica moves to an unchecked disk")

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/planner"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -43,7 +45,7 @@ type world struct {
 	inflow     map[string]int64          // the same, a second
 	copied     map[replica]int64         // by replicas that are not in sync
 	arrivals   map[goals.Partition]int   // replicas that have been copied whole
-	mute       bool                      // no broker tells its sizes
+	mute       []int32                   // brokers that do not tell their sizes
 
 	mu    sync.Mutex
 	asked map[int32]int
@@ -101,7 +103,7 @@ func (w *world) do(decide func(*plan.View) plan.Result) (last plan.Result) {
 }
 
 func (w *world) topic(name string, size int64, assignments ...[]int32) {
-	id := records.UUID{9, byte(w.img.NumTopics())}
+	id := records.UUID{9, byte(w.img.EndOffset() >> 8), byte(w.img.EndOffset())}
 	w.size[name] = size
 	w.write(&records.Topic{Name: name, TopicID: id})
 	for i, replicas := range assignments {
@@ -155,6 +157,20 @@ func (w *world) revive(broker int32) {
 	w.do(plan.ElectLeaderless)
 }
 
+// failDirectory takes the directory of one replica offline. The replica must not lead.
+func (w *world) failDirectory(topic string, id, broker int32) {
+	t, _ := w.img.TopicByName(topic)
+	p, r := w.partition(topic, id), records.NewPartitionChange(t.ID, id)
+	r.ISR, r.Directories = without(p.ISR, broker), slices.Clone(p.Directories)
+	r.Directories[slices.Index(p.Replicas, broker)] = records.DirectoryLost
+	w.write(r)
+}
+
+func offline(p *image.Partition, broker int32) bool {
+	dir, _ := p.Directory(broker)
+	return dir == records.DirectoryLost
+}
+
 // reassign does what kafka-reassign-partitions does.
 func (w *world) reassign(topic string, id int32, replicas ...int32) {
 	req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true}
@@ -180,7 +196,7 @@ func (w *world) cluster() Cluster {
 func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.asked[b.ID]++; w.mute {
+	if w.asked[b.ID]++; slices.Contains(w.mute, b.ID) {
 		return nil, errors.New("it has no PLAINTEXT listener")
 	}
 	resp := &kmsg.DescribeLogDirsResponse{}
@@ -194,7 +210,7 @@ func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDi
 		if !p.InISR(b.ID) {
 			size = w.copied[replica{goals.Partition{Topic: t.ID, ID: id}, b.ID}]
 		}
-		if p.HasReplica(b.ID) {
+		if p.HasReplica(b.ID) && !offline(p, b.ID) {
 			dir.UsableBytes -= size
 			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
@@ -271,12 +287,19 @@ func (w *world) step() {
 
 // checkSafety fails if the balancer has taken a leader, a rack or a needed copy from a partition.
 func (w *world) checkSafety(before *image.Image) {
-	c := w.cluster()
+	c, drained := w.cluster(), goals.Read(before).Drain
+	var leaving []int32 // with their whole rack
+	for id := range drained {
+		stays := func(b planner.Broker) bool { return b.Rack == c.rack(id) && !drained[b.ID] }
+		if !slices.ContainsFunc(c.brokers(goals.State{}), stays) {
+			leaving = append(leaving, id)
+		}
+	}
 	before.EachPartition(func(t *image.Topic, id int32, was *image.Partition) bool {
 		p := w.partition(t.Name, id)
 		kept := target(&p)
 		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(was.ISR), len(kept)) ||
-			!was.Reassigning() && c.racks(kept) < min(c.racks(was.Replicas), len(kept)) {
+			!was.Reassigning() && c.racks(kept) < min(c.racks(without(was.Replicas, leaving...)), len(kept)) {
 			w.Fatalf("%s-%d went from %+v to %+v", t.Name, id, *was, p)
 		}
 		return true
@@ -287,16 +310,22 @@ func (w *world) checkSafety(before *image.Image) {
 func (w *world) copy() {
 	var behind []replica
 	shares := map[int32]int64{}
+	rate := func(broker int32) int64 {
+		own, _ := w.img.Config(image.ConfigBroker, fmt.Sprint(broker), goals.RateConfig)
+		bytes, _ := strconv.ParseInt(cmp.Or(own, w.rate()), 10, 64)
+		return bytes
+	}
 	throttled := func(r replica) bool {
 		t, _ := w.img.Topic(r.Topic)
 		list := strings.Split(w.list(t.Name), ",")
-		return w.rate() != "" && (slices.Contains(list, fmt.Sprint(r.ID, ":", r.broker)) || list[0] == "*")
+		return rate(r.broker) > 0 && (slices.Contains(list, fmt.Sprint(r.ID, ":", r.broker)) || list[0] == "*")
 	}
 	still := map[replica]int64{}
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		for _, broker := range without(p.Replicas, p.ISR...) {
 			r := replica{goals.Partition{Topic: t.ID, ID: id}, broker}
-			if still[r] = w.copied[r]; p.HasLeader() && w.conditions[broker] == "" && w.conditions[p.Leader] == "" {
+			still[r] = w.copied[r]
+			if p.HasLeader() && w.conditions[broker] == "" && w.conditions[p.Leader] == "" && !offline(p, broker) {
 				if behind = append(behind, r); throttled(r) {
 					shares[broker]++
 				}
@@ -305,11 +334,11 @@ func (w *world) copy() {
 		return true
 	})
 	w.copied = still
-	rate, _ := strconv.ParseInt(w.rate(), 10, 64)
 	for _, r := range behind {
 		t, _ := w.img.Topic(r.Topic)
 		if throttled(r) {
-			if w.copied[r] += rate * int64(tick) / int64(time.Second) / shares[r.broker]; w.copied[r] < w.size[t.Name] {
+			w.copied[r] += rate(r.broker) * int64(tick) / int64(time.Second) / shares[r.broker]
+			if w.copied[r] < w.size[t.Name] {
 				continue
 			}
 		}
