@@ -89,7 +89,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *Collector, repl
 		v = c.survey(s, collector.get(c, sizesAge*interval(c.Image), replan))
 	}
 	b.survey = v
-	if replan {
+	if replan || v.goesBySizes(s) && !b.plan.sized {
 		b.state, b.brokers, b.plan, b.worked, b.goal = s, c.brokers(s), c.plan(s, v), false, nil
 		if len(b.plan.tasks)+len(v.demoted)+len(s.Moves) > 0 {
 			b.goal, _ = c.loads(s, v.sizes, b.plan.tasks)
@@ -130,7 +130,7 @@ func (r *round) endGoals() {
 // not, if the operator has asked for even bytes. Nor does a plan that cannot move all partitions.
 func (r *round) mayTrustPlan() bool {
 	switch v := r.balancer.survey; {
-	case r.state.Planned.Bytes > 0 && !v.sizes.complete():
+	case r.state.Planned.Sized && !v.sizes.complete():
 		r.progress.Reason = noSizes(v.sizes)
 	case slices.ContainsFunc(r.balancer.plan.blocked, func(b blocked) bool { return b.reason == planner.NoRoom }):
 	case v.foreign > 0:

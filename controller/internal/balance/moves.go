@@ -333,7 +333,7 @@ func (r *round) danger(
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
 	case r.stalls(t, p) && !r.state.Stalls:
 		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
-	case !known && r.state.Planned.Bytes > 0:
+	case r.state.Planned.Sized && !(known && r.sizes.complete()):
 		return noSizes(r.sizes)
 	case room < need:
 		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",

@@ -37,6 +37,9 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 	// An undo or a pause must not wait for brokers that do not answer, nor change what was agreed.
 	agrees := len(change.Add) > 0 || change.Pause != nil && !*change.Pause
 	v := c.survey(s, collector.get(&c, time.Second, agrees))
+	if agrees {
+		s.Planned = goals.Work{Sized: v.sizes.complete(), Offset: c.Image.EndOffset()}
+	}
 	w := c.plan(s, v)
 	p := Proposal{Before: before}
 	p.Preview, p.Throttled = c.preview(s, v, w, change.ListMoves)
@@ -52,8 +55,8 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 			"lower that config, or add --accept-stalls.",
 			first[0].Topic, first[0].Partition, p.Preview.Stalling.Count)
 	}
-	if agrees || len(change.Undo) > 0 && (p.Preview.Sized || s.Planned.Bytes == 0) {
-		s.Planned = goals.Work{Moves: p.Preview.Moves, Bytes: p.Preview.Bytes}
+	if agrees || len(change.Undo) > 0 && (p.Preview.Sized || !s.Planned.Sized) {
+		s.Planned.Moves, s.Planned.Bytes = p.Preview.Moves, p.Preview.Bytes
 	}
 	p.After = s
 	return p, nil

@@ -71,6 +71,10 @@ func (c *Cluster) successor(s goals.State, replicas []int32, p *image.Partition)
 // it causes no work while it waits for the broker to be unregistered.
 func (v *survey) needsPlan(s goals.State) bool { return s.Even || len(s.Factors)+len(v.holding) > 0 }
 
+// goesBySizes reports whether a plan evens out bytes. Sizes that arrive after a preview by counts
+// would add moves that the operator has not seen.
+func (v *survey) goesBySizes(s goals.State) bool { return s.Planned.Sized && v.sizes.complete() }
+
 // task leads one partition to its new replicas, one replica at a time.
 type task struct {
 	goals.Partition
@@ -88,6 +92,7 @@ type workPlan struct {
 	tasks   []task
 	blocked []blocked
 	absent  int32 // the broker for which evening out waits, or None
+	sized   bool
 }
 
 type blocked struct {
@@ -104,11 +109,11 @@ var reasons = map[planner.Reason]string{
 
 // plan asks the planner.
 func (c *Cluster) plan(s goals.State, v *survey) workPlan {
-	w := workPlan{absent: goals.None}
+	w := workPlan{absent: goals.None, sized: v.goesBySizes(s)}
 	if !v.needsPlan(s) {
 		return w
 	}
-	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Even, Sized: v.sizes.complete()}
+	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Even, Sized: w.sized}
 	for i := range in.Brokers {
 		b := &in.Brokers[i]
 		if s.Even && !b.Live && !b.Drain { // its share would have to move a second time

@@ -47,10 +47,12 @@ type State struct {
 	Throttle Throttle
 }
 
-// Work is an amount of copying.
+// Work is the copying that an operator has agreed to.
 type Work struct {
-	Moves int
-	Bytes int64 // 0: the operator has agreed to work without sizes
+	Moves  int
+	Bytes  int64
+	Sized  bool  // the preview had sizes, so nothing moves without them
+	Offset int64 // of the preview; it tells a goal that is set again from the earlier one
 }
 
 // Partition names a partition.
@@ -186,7 +188,7 @@ func (s *State) Decode(key, value string) {
 	case key == "confirmed":
 		scan(value, "%d", &s.Confirmed)
 	case key == "planned":
-		scan(value, "%d %d", &s.Planned.Moves, &s.Planned.Bytes)
+		scan(value, "%d %d %t %d", &s.Planned.Moves, &s.Planned.Bytes, &s.Planned.Sized, &s.Planned.Offset)
 	case key == "throttle":
 		s.Throttle.Ours, s.Throttle.Previous, _ = strings.Cut(value, " ")
 	}
@@ -233,7 +235,8 @@ func (s State) encode() map[string]string {
 		set(s.Rate != 0, "rate", fmt.Sprint(s.Rate))
 		set(s.Fill != 0, "fill", fmt.Sprint(s.Fill))
 		set(s.Confirmed != 0, "confirmed", fmt.Sprint(s.Confirmed))
-		set(s.Planned != Work{}, "planned", fmt.Sprint(s.Planned.Moves, s.Planned.Bytes))
+		w := s.Planned
+		set(w != Work{}, "planned", fmt.Sprint(w.Moves, w.Bytes, w.Sized, w.Offset))
 	}
 	return all
 }
