@@ -154,6 +154,8 @@ func (r *round) summary() query.Progress {
 		p.Reason = absentNote(b.plan.absent)
 	}
 	switch {
+	case r.stuck > 0 && r.stuck == max(len(r.state.Moves), len(r.step.After.Moves)) && len(r.step.Changes) == 0:
+		p.State = query.GoalsBlocked
 	case r.active || r.state.Throttling() || len(r.step.Changes) > 0:
 		p.State = query.GoalsMoving
 	case b.worked || !r.step.After.SameGoals(r.state) || r.unheard:

@@ -22,6 +22,7 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
 	"yakt/controller/query"
+	"yakt/records"
 )
 
 // Cluster is what the active controller knows at one time.
@@ -39,6 +40,12 @@ func (c *Cluster) serves(broker int32) bool { return c.Accounts[broker].Conditio
 // otherwise change with each failover.
 func (c *Cluster) live(broker int32) bool {
 	return c.serves(broker) || c.Accounts[broker].Condition == query.Unheard
+}
+
+// online reports whether a log directory of a broker works.
+func (c *Cluster) online(broker int32, dir records.UUID) bool {
+	b, ok := c.Image.Broker(broker)
+	return ok && b.HasOnlineDir(dir)
 }
 
 // copies returns the number of replicas that are in sync and live.

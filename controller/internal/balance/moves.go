@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
@@ -28,6 +29,8 @@ const (
 	patience = time.Minute
 	// window is the time in which a new replica has to come closer to its leader.
 	window = 30 * time.Second
+	// longestEntry is the length that a throttled replica may add to a topic's list.
+	longestEntry = len(",2147483647:2147483647")
 )
 
 // round is the work on one step.
@@ -43,6 +46,7 @@ type round struct {
 	changed            map[goals.Partition]bool
 	announced          map[goals.Partition]goals.Move // and not started
 	sending, receiving map[int32]int                  // slots in use
+	stuck              int                            // running moves that will not end by themselves
 	active             bool                           // a task has made a step, or waits for a slot
 	unheard            bool                           // a task waits until a broker has shown that it serves
 }
@@ -74,17 +78,19 @@ func weight(s goals.State, sz *sizes, bytes int64) int {
 	return largeMove
 }
 
-// keep stores a move, and counts its slots.
+// keep stores a move, and counts its slots. Without a leader it copies nothing, and takes none.
 func (r *round) keep(at goals.Partition, p *image.Partition, m goals.Move) {
 	r.step.After.Moves[at] = m
-	taken := weight(r.state, r.sizes, r.sizes.of(at))
-	r.sending[p.Leader] += taken
-	r.receiving[m.Add] += taken
+	if r.live(p.Leader) {
+		taken := weight(r.state, r.sizes, r.sizes.of(at))
+		r.sending[p.Leader] += taken
+		r.receiving[m.Add] += taken
+	}
 }
 
 // watch is what the balancer has seen of a running move.
 type watch struct {
-	served    time.Time // when its target last did
+	served    time.Time // when its target last did, with the replica's directory online
 	at        time.Time // when the present window began, with the next three
 	size, gap int64
 	rate      int64
@@ -111,7 +117,7 @@ func (r *round) superviseMoves() {
 			continue
 		}
 		r.keep(at, p, m)
-		w := r.observe(at, m)
+		w := r.observe(at, p, m)
 		watches[replica{at, m.Add}] = w
 		r.progress.Running = append(r.progress.Running, query.RunningMove{
 			Topic: t.Name, Partition: at.ID, From: m.Remove, To: m.Add,
@@ -123,19 +129,31 @@ func (r *round) superviseMoves() {
 		switch {
 		case !r.live(p.Leader):
 			// Without a leader, a cancellation could elect any replica.
+			r.stuck++
 			name(&r.progress.Blocked, t, at.ID, "Its leader does not serve; the move goes on once it has one.")
+			continue
 		case unwanted && r.serves(p.Leader) && !p.InISR(m.Add):
 			r.change(at, p, goals.Cancel, nil)
 		case w.needs > 0:
-			r.progress.RateNeeded = max(r.progress.RateNeeded, w.needs)
-			name(&r.progress.Blocked, t, at.ID, fmt.Sprintf("Its replica on broker %d does not catch up at this rate; "+
-				"run `yakt goals --rate %dMiB`.", m.Add, w.needs>>20+1))
+			r.stuck++
+			name(&r.progress.Blocked, t, at.ID, r.tooSlow(m.Add, w.needs))
 		}
 		if w.alone {
 			slow[m.Add], r.receiving[m.Add] = true, slots
 		}
 	}
 	r.balancer.watches = watches
+}
+
+// tooSlow says what helps a new replica that needs a higher rate.
+func (r *round) tooSlow(broker int32, needs int64) string {
+	if _, own := r.Image.Config(image.ConfigBroker, fmt.Sprint(broker), goals.RateConfig); own {
+		return fmt.Sprintf("Its replica on broker %d does not catch up, and that broker has its own %s; "+
+			"raise or delete that config.", broker, goals.RateConfig)
+	}
+	r.progress.RateNeeded = max(r.progress.RateNeeded, needs)
+	return fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.",
+		broker, needs>>20+1)
 }
 
 // wanted reports whether a goal may still need a move.
@@ -145,18 +163,18 @@ func (r *round) wanted(t *image.Topic, m goals.Move) bool {
 }
 
 // observe notes whether the target of a running move serves, and whether it gains on the leader.
-func (r *round) observe(at goals.Partition, m goals.Move) *watch {
+func (r *round) observe(at goals.Partition, p *image.Partition, m goals.Move) *watch {
 	w := r.balancer.watches[replica{at, m.Add}]
 	if w == nil {
 		w = &watch{served: r.Now}
 	}
-	if r.serves(m.Add) {
+	if dir, _ := p.Directory(m.Add); r.serves(m.Add) && r.online(m.Add, dir) {
 		w.served = r.Now
 	}
 	size, rate := r.sizes.of(at), r.state.BytesPerSecond()
 	copied, copying := r.sizes.behind[replica{at, m.Add}]
 	switch passed := r.sizes.at.Sub(w.at); {
-	case !copying || !r.sizes.complete():
+	case !copying || !r.sizes.complete() || !r.live(p.Leader):
 		w.at, w.needs = time.Time{}, 0
 		return w
 	case w.at.IsZero() || rate != w.rate || size-copied < w.gap && passed >= window:
@@ -227,7 +245,7 @@ func (r *round) advance(task task, announced *goals.Move) (over bool) {
 	if r.heldBack(p, m) {
 		return false
 	}
-	if reason := r.danger(t, at, p, m, replicas, announced != nil); reason != "" {
+	if reason := r.danger(t, at, p, m, replicas, announced); reason != "" {
 		if announced == nil {
 			name(&r.progress.Blocked, t, at.ID, reason)
 		}
@@ -305,7 +323,7 @@ func repairsNote(v *survey) string {
 
 // danger says why the next step of a partition is not safe, or "" if it is.
 func (r *round) danger(
-	t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, replicas []int32, reserved bool,
+	t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, replicas []int32, announced *goals.Move,
 ) string {
 	if !r.serves(p.Leader) || p.RecoveryState != image.Recovered {
 		return "It has no leader that serves; start the brokers that `yakt why " + t.Name + "` names."
@@ -316,7 +334,8 @@ func (r *round) danger(
 		}
 		for _, id := range replicas {
 			if !p.InISR(id) || !r.serves(id) {
-				return fmt.Sprintf("It drops a replica only once the one on broker %d is in sync.", id)
+				return fmt.Sprintf("It drops a replica only once the one on broker %d is in sync; "+
+					"wait for that, or run `yakt drain %[1]d`.", id)
 			}
 		}
 		if len(replicas) < r.minISR(t) {
@@ -325,9 +344,10 @@ func (r *round) danger(
 		return ""
 	}
 	need := r.balancer.survey.incoming[m.Add]
-	if !reserved {
+	if announced == nil {
 		need += r.sizes.of(at)
 	}
+	list, _ := r.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
 	switch room, known := r.sizes.room(m.Add, r.state.DiskLimit()); {
 	case !r.serves(m.Add):
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
@@ -335,6 +355,8 @@ func (r *round) danger(
 		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
 	case r.state.Planned.Sized && !(known && r.sizes.complete()):
 		return noSizes(r.sizes)
+	case len(list)+longestEntry >= configs.MaxValue && (announced == nil || !announced.Listed):
+		return "The topic's " + goals.ListConfig + " is full; delete the entries that are left over."
 	case room < need:
 		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",
 			m.Add, r.state.DiskLimit())
