@@ -266,8 +266,8 @@ func (r *round) advance(task task, announced *goals.Move) (over bool) {
 }
 
 // next returns the next move towards some replicas, and the list after it. Without anything to add,
-// all that remains happens at once. It prefers a move that gains a rack, or at least loses none, and
-// then one that replaces a replica that is out of sync.
+// all that remains happens at once. It prefers a move that replaces a replica that is out of sync,
+// because any other would wait for that repair, and then one that loses no rack.
 func (r *round) next(p *image.Partition, to []int32) (best goals.Move, replicas []int32) {
 	best, replicas = goals.Move{Add: goals.None, Remove: goals.None}, to
 	removals := without(p.Replicas, to...)
@@ -281,9 +281,9 @@ func (r *round) next(p *image.Partition, to []int32) (best goals.Move, replicas 
 			if i := slices.Index(list, remove); i >= 0 {
 				list[i], list = add, list[:len(list)-1]
 			}
-			merit := 2 * min(r.racks(list), r.racks(p.Replicas))
+			merit := min(r.racks(list), r.racks(p.Replicas))
 			if !p.InISR(remove) || !r.live(remove) {
-				merit++
+				merit += len(list)
 			}
 			if merit > most {
 				best, replicas, most = goals.Move{Add: add, Remove: remove}, list, merit

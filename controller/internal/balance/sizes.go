@@ -205,12 +205,12 @@ func (s *sizes) inSync(at goals.Partition) []int32 {
 }
 
 // room returns the bytes that the fullest directory of a broker can take, because the broker chooses
-// the directory itself. Kafka may always hold a hundredth of the free space, since a disk that is
-// shared, such as that of a laptop, may be beyond the limit for other reasons.
+// the directory itself. Kafka may always hold a hundredth of what others leave free, since a disk
+// that is shared, such as that of a laptop, may be beyond the limit for other reasons.
 func (s *sizes) room(broker int32, percent int) (bytes int64, known bool) {
 	bytes = math.MaxInt64
 	for _, d := range s.dirs[broker] {
-		bytes = min(bytes, max(d.free-d.total/100*int64(100-percent), d.free/100-d.held))
+		bytes = min(bytes, max(d.free-d.total/100*int64(100-percent), (d.free+d.held)/100-d.held))
 	}
 	return bytes, len(s.dirs[broker]) > 0
 }

@@ -15,6 +15,7 @@ type survey struct {
 	sizes    *sizes
 	holding  map[int32]bool    // drained brokers that have a replica
 	incoming map[int32]int64   // bytes that a broker has to get, and lacked when it told its sizes
+	largest  int64             // bytes of the largest partition that a goal may move
 	demoted  []goals.Partition // led by a demoted broker, although another one could lead
 	lacking  int               // partitions that have a leader, but not all replicas in sync
 	absent   int32             // one of these replicas
@@ -35,6 +36,9 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 			if sz.image != nil && !slices.Contains(measured, broker) {
 				v.incoming[broker] += sz.of(at) - sz.copied(at, broker)
 			}
+		}
+		if concerned || s.Even {
+			v.largest = max(v.largest, sz.of(at))
 		}
 		if broker, ok := c.lacks(p); ok && p.HasLeader() {
 			v.lacking, v.absent = v.lacking+1, broker
@@ -84,7 +88,8 @@ type task struct {
 // onTheWay reports whether a partition has only changed as the task would change it.
 func (t task) onTheWay(replicas []int32) bool {
 	added, removed := without(replicas, t.from...), without(t.from, replicas...)
-	return len(without(added, t.to...)) == 0 && len(without(removed, t.to...)) == len(removed)
+	return len(without(added, t.to...)) == 0 && len(without(removed, t.to...)) == len(removed) &&
+		len(replicas) >= len(t.from) && len(replicas) <= max(len(t.from), len(t.to))
 }
 
 // workPlan is the result of the planner.
@@ -124,7 +129,10 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 		}
 		b.Room = planner.Unknown
 		if room, known := v.sizes.room(b.ID, s.DiskLimit()); known {
-			b.Room = max(max(room, 0)*int64(len(v.sizes.dirs[b.ID]))-v.incoming[b.ID], 0)
+			if room >= v.largest { // each move has to fit the fullest directory, but they will spread over all
+				room *= int64(len(v.sizes.dirs[b.ID]))
+			}
+			b.Room = max(room-v.incoming[b.ID], 0)
 		}
 	}
 	ids := make([]records.UUID, 0, c.Image.NumTopics())
