@@ -13,11 +13,13 @@
 package balance
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
@@ -68,23 +70,27 @@ func (c *Cluster) lacks(p *image.Partition) (broker int32, ok bool) {
 	return goals.None, false
 }
 
-// minISR returns the min.insync.replicas of a topic.
-func (c *Cluster) minISR(t *image.Topic) int {
-	const key = "min.insync.replicas"
-	value, ok := c.Image.Config(image.ConfigTopic, t.Name, key)
-	if !ok {
-		value, _ = c.Image.Config(image.ConfigBroker, "", key)
-	}
-	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
+// minISR returns the min.insync.replicas of a topic, whichever of some brokers leads.
+func (c *Cluster) minISR(t *image.Topic, brokers ...int32) int {
+	config := func(kind int8, name string) int {
+		value, _ := c.Image.Config(kind, name, configs.MinISR)
+		if value == "" {
+			return 0
+		}
+		n, _ := strconv.Atoi(strings.TrimSpace(value))
 		return n
 	}
-	return c.MinISR
+	most := cmp.Or(config(image.ConfigBroker, ""), c.MinISR)
+	for _, id := range brokers {
+		most = max(most, config(image.ConfigBroker, strconv.Itoa(int(id))))
+	}
+	return cmp.Or(config(image.ConfigTopic, t.Name), most)
 }
 
 // stalls reports whether a partition takes no writes while it gets a new replica. Brokers lower
 // min.insync.replicas to the number of replicas, and a move raises that number at once.
 func (c *Cluster) stalls(t *image.Topic, p *image.Partition) bool {
-	return len(p.Replicas) < c.minISR(t)
+	return len(p.Replicas) < c.minISR(t, p.Replicas...)
 }
 
 func (c *Cluster) rack(broker int32) string {

@@ -338,7 +338,7 @@ func (r *round) danger(
 					"wait for that, or run `yakt drain %[1]d`.", id)
 			}
 		}
-		if len(replicas) < r.minISR(t) {
+		if len(replicas) < r.minISR(t, replicas...) {
 			return "It would have fewer replicas than its min.insync.replicas; lower that first."
 		}
 		return ""

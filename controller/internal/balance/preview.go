@@ -18,7 +18,7 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 		Stalling: query.NamedPartitions{First: []query.NamedPartition{}}, Offset: c.Image.EndOffset(),
 	}
 	p.Brokers, p.LeaderChanges = c.loads(s, v.sizes, w.tasks)
-	copied := map[string]bool{}
+	copied, narrowed := map[string]bool{}, 0
 	for _, task := range w.tasks {
 		t, partition := c.partition(task.Partition)
 		p.Drops += max(len(task.from)-len(task.to), 0)
@@ -26,6 +26,9 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 			if copied[t.Name] = true; c.stalls(t, partition) {
 				name(&p.Stalling, t, task.ID, stallReason)
 			}
+		}
+		if len(v.holding) > 0 && c.racks(task.to) < min(c.racks(task.from), len(task.to)) {
+			narrowed++
 		}
 		if listMoves {
 			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to}
@@ -52,6 +55,7 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 	note(s.Paused(c.Image), "The goals are paused, so nothing starts before `yakt goals --resume`.")
 	note(w.absent != goals.None, "%s", absentNote(w.absent))
 	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
+	note(narrowed > 0, "A whole rack is drained, so partitions end up in fewer racks (%d in all).", narrowed)
 	note(v.foreign > 0, "Reassignments of others count as done, and are left alone (%d now).", v.foreign)
 	if p.Moves > 0 {
 		lists, rates := c.otherThrottles(s)
