@@ -128,7 +128,7 @@ func (c *Controller) propose(from access.Caller, change query.GoalChange) (p bal
 			return p, refusal
 		}
 	}
-	if len(change.Add) > 0 && change.Store {
+	if resumes := change.Pause != nil && !*change.Pause; change.Store && (len(change.Add) > 0 || resumes) {
 		if refusal := c.checkVotersKnowGoals(cluster.Image); refusal != nil {
 			return p, refusal
 		}

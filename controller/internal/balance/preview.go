@@ -11,7 +11,7 @@ import (
 	"yakt/controller/query"
 )
 
-// preview describes a plan. It also returns the topics that get a new replica.
+// preview describes a plan. It also returns the topics that get a new replica, now or once they can.
 func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) (_ query.Preview, topics []string) {
 	p := query.Preview{
 		Sized: v.sizes.complete(), Rate: s.BytesPerSecond(), Blocked: c.blockedPartitions(v, w), Notes: []string{},
@@ -34,6 +34,10 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to}
 			p.Assignments = append(p.Assignments, row)
 		}
+	}
+	for _, b := range w.blocked {
+		t, _ := c.partition(b.Partition)
+		copied[t.Name] = true
 	}
 	// The busiest broker decides the time. A move reaches four fifths of the rate, and its start and
 	// end take about a second. The rate limits each receiver, so a sender has it for each of its moves.

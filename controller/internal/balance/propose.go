@@ -43,7 +43,7 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 	w := c.plan(s, v)
 	p := Proposal{Before: before}
 	p.Preview, p.Throttled = c.preview(s, v, w, change.ListMoves)
-	if !agrees {
+	if !agrees && !change.AcceptStalls && change.DiskLimit == 0 { // these let further partitions move
 		p.Throttled = nil
 	}
 	if refusal := c.checkPossible(change.Add, w); refusal != nil {
