@@ -30,8 +30,9 @@ func StoreGoals(v *View, before, after goals.State) Result {
 	}
 	after.Moves, after.Throttle = now.Moves, now.Throttle
 	r := Result{Records: after.Records(v.Image)}
-	if len(after.Demote) < len(before.Demote) {
-		r.Rest = preferLeaders(func(id int32) bool { return before.Demote[id] })
+	undone := func(id int32) bool { return before.Demote[id] && !after.Demote[id] }
+	if slices.ContainsFunc(slices.Collect(maps.Keys(before.Demote)), undone) {
+		r.Rest = preferLeaders(undone)
 	}
 	return r
 }
