@@ -126,6 +126,7 @@ type partitionChange struct {
 
 	moving   transition
 	election election
+	asked    bool // an operator has asked for an unclean election
 
 	// The wanted state. Replace these lists instead of writing to them, because the image may share
 	// them.
@@ -267,7 +268,7 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return known[0], true
 	}
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
-		if best := c.view.bestLeader(c.replicas, c.canLead); best != records.NoLeader {
+		if best := c.view.bestLeader(c.uncleanCandidates(), c.canLead); best != records.NoLeader {
 			return best, true
 		}
 	}

@@ -188,7 +188,7 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	c := e.view.change(e.topic, id, p, e.rules)
 	c.election = electPreferred
 	if e.unclean {
-		c.election = electUnclean
+		c.election, c.asked = electUnclean, true
 	}
 	r := c.record()
 	if r != nil && r.Leader == records.NoLeader && p.HasLeader() {

@@ -189,6 +189,23 @@ func setConfig(kind int8, name, key, value string) *records.Config {
 	return r
 }
 
+// uncleanCandidates returns the replicas that may win an unclean election. The new replica of one of
+// the balancer's moves wins only at an operator's request: otherwise the mere restart of the source
+// would cost all records that are not copied yet.
+func (c *partitionChange) uncleanCandidates() []int32 {
+	if len(c.adding) == 0 {
+		return c.replicas
+	}
+	m, ours := goals.MoveOf(c.view.Image, goals.Partition{Topic: c.topic, ID: c.partition})
+	if !ours || !m.Runs(c.old) {
+		return c.replicas
+	}
+	if old := without(c.replicas, m.Add); !c.asked || slices.ContainsFunc(old, c.canLead) {
+		return old
+	}
+	return c.replicas
+}
+
 // demoted has the demoted brokers of the image that ends before the offset next.
 type demoted struct {
 	next    int64

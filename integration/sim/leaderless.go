@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 
 	"yakt/controller/image"
@@ -37,6 +38,9 @@ func (n *node) checkIdle() {
 		rules := n.w.oracle.rulesOf(img, t.Name)
 		rules.unclean = rules.unclean && n.guesses.awaitsUntil == 0
 		all := candidates(img, p, rules)
+		if _, ours := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", t.ID, id)); ours {
+			all = without(all, p.Adding) // only an operator elects the balancer's new replica
+		}
 		if i := slices.IndexFunc(all, func(id int32) bool { return replicaOnline(img, p, id) }); i >= 0 {
 			violate("elections-need-no-timer", "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
 				n.id, img.EndOffset(), t.Name, id, *p, all[i])

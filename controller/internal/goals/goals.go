@@ -66,6 +66,8 @@ func (p Partition) Compare(o Partition) int {
 	return cmp.Or(slices.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.ID, o.ID))
 }
 
+func (p Partition) key() string { return fmt.Sprintf("move.%s.%d", p.Topic, p.ID) }
+
 // Move is a reassignment that the balancer is about to start, runs, or has to clean up after.
 type Move struct {
 	Add, Remove int32 // Remove may be None
@@ -107,6 +109,16 @@ func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 func Draining(img *image.Image, broker int32) bool {
 	_, ok := img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
 	return ok
+}
+
+// MoveOf returns the balancer's move of a partition.
+func MoveOf(img *image.Image, at Partition) (Move, bool) {
+	var s State
+	if value, ok := img.Config(image.ConfigBroker, Resource, prefix+at.key()); ok {
+		s.Decode(prefix+at.key(), value)
+	}
+	m, ok := s.Moves[at]
+	return m, ok
 }
 
 // Demotions returns the brokers that are to lead only where no other can. It reads no move.
@@ -226,7 +238,7 @@ func (s State) encode() map[string]string {
 		all["factor."+topic.String()] = strconv.Itoa(factor)
 	}
 	for at, m := range s.Moves {
-		all[fmt.Sprintf("move.%s.%d", at.Topic, at.ID)] = fmt.Sprint(m.Add, m.Remove, m.Listed)
+		all[at.key()] = fmt.Sprint(m.Add, m.Remove, m.Listed)
 	}
 	set(s.Even, "even", "true")
 	set(s.Throttle.Ours != "", "throttle", s.Throttle.Ours+" "+s.Throttle.Previous)
