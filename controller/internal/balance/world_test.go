@@ -287,10 +287,10 @@ func (w *world) step() {
 
 // checkSafety fails if the balancer has taken a leader, a rack or a needed copy from a partition.
 func (w *world) checkSafety(before *image.Image) {
-	c, drained := w.cluster(), goals.Read(before).Drain
+	c, state := w.cluster(), goals.Read(before)
 	var leaving []int32 // with their whole rack
-	for id := range drained {
-		stays := func(b planner.Broker) bool { return b.Rack == c.rack(id) && !drained[b.ID] }
+	for id := range state.Drain {
+		stays := func(b planner.Broker) bool { return b.Rack == c.rack(id) && !state.Drain[b.ID] }
 		if !slices.ContainsFunc(c.brokers(goals.State{}), stays) {
 			leaving = append(leaving, id)
 		}
@@ -298,8 +298,9 @@ func (w *world) checkSafety(before *image.Image) {
 	before.EachPartition(func(t *image.Topic, id int32, was *image.Partition) bool {
 		p := w.partition(t.Name, id)
 		kept := target(&p)
+		racks := min(c.racks(without(was.Replicas, leaving...)), cmp.Or(state.Factors[t.ID], len(kept)), len(kept))
 		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(was.ISR), len(kept)) ||
-			!was.Reassigning() && c.racks(kept) < min(c.racks(without(was.Replicas, leaving...)), len(kept)) {
+			!was.Reassigning() && c.racks(kept) < racks {
 			w.Fatalf("%s-%d went from %+v to %+v", t.Name, id, *was, p)
 		}
 		return true

@@ -1,0 +1,191 @@
+package balance
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+var seeds = flag.Uint64("seeds", 20, "the number of random clusters")
+
+// story is a world with racks and small disks, in which operators and faults act at random.
+type story struct {
+	*world
+	*rand.Rand
+	topics int
+}
+
+func TestRandomGoalsUnderRandomFaults(t *testing.T) {
+	for seed := range *seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := &story{Rand: rand.New(rand.NewPCG(seed, 37))}
+			racks, kinds := make([]string, 4+s.IntN(4)), 1+s.IntN(3)
+			for i := range racks {
+				racks[i] = string(rune('a' + s.IntN(kinds)))
+			}
+			s.world = newWorld(t, racks...)
+			s.disks[s.broker()] = []int64{1500 * mib}
+			s.setConfig(image.ConfigBroker, "", goals.RateConfig, new("777000000"))
+			for range 3 {
+				s.createTopic()
+			}
+			for range 30 {
+				s.act()
+				for range s.IntN(6) {
+					s.checkedStep()
+				}
+			}
+			s.recover()
+		})
+	}
+}
+
+func (s *story) broker() int32 { return 1 + s.Int32N(int32(s.img.NumBrokers())) }
+
+func (s *story) replicas(n int) (all []int32) {
+	drained := goals.Read(s.img).Drain
+	for _, i := range s.Perm(s.img.NumBrokers()) {
+		if id := int32(i + 1); len(all) < n && !drained[id] && s.conditions[id] == "" && s.disks[id][0] == 1<<40 {
+			all = append(all, id)
+		}
+	}
+	return all
+}
+
+// createTopic creates one of three topics, or deletes it and creates it again.
+func (s *story) createTopic() {
+	name, factor := fmt.Sprint("t", s.topics%3), 1+s.IntN(3)
+	if len(s.replicas(1)) == 0 {
+		return
+	}
+	if t, ok := s.img.TopicByName(name); ok {
+		s.write(&records.RemoveTopic{TopicID: t.ID})
+	}
+	assignments := make([][]int32, 2+s.IntN(5))
+	for i := range assignments {
+		assignments[i] = s.replicas(factor)
+	}
+	s.topics++
+	s.topic(name, (1+s.Int64N(60))*mib, assignments...)
+}
+
+func (s *story) act() {
+	broker, topic := s.broker(), fmt.Sprint("t", s.IntN(3))
+	var change query.GoalChange
+	switch stored := query.Goals(s.img); s.IntN(14) {
+	case 0, 1:
+		change = add(drain(broker))
+	case 2:
+		change = add(rebalance)
+	case 3:
+		change = add(factor(topic, 1+s.IntN(4)))
+	case 4:
+		change = add(demote(broker))
+	case 5:
+		if len(stored) > 0 {
+			change = undo(stored[s.IntN(len(stored))])
+		}
+	case 6:
+		change.Pause = new(s.IntN(3) == 0)
+	case 7:
+		if s.conditions[broker] == "" {
+			s.kill(broker)
+		}
+	case 8, 9:
+		s.reviveAll()
+	case 10:
+		s.failOver(nil)
+	case 11:
+		to := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: s.Int32N(2), Replicas: s.replicas(s.IntN(4))}
+		if p := s.partition(topic, to.Partition); p.Reassigning() && len(without(to.Replicas, p.Replicas...)) == 0 {
+			to.Replicas = nil // cancel, because in Kafka such a replacement may never end
+		}
+		req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true}
+		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{to}},
+		}
+		s.do(func(v *plan.View) plan.Result { return plan.AlterPartitionAssignments(v, req) })
+	case 12:
+		s.createTopic()
+	case 13:
+		s.now = s.now.Add(time.Duration(s.IntN(400)-200) * time.Second)
+	}
+	if change.Store = true; len(change.Add)+len(change.Undo) > 0 || change.Pause != nil {
+		_, refusal := s.ask(change)
+		s.Logf("%v, undo %v: %v", change.Add, change.Undo, refusal)
+	}
+}
+
+func (s *story) reviveAll() {
+	for id := range int32(s.img.NumBrokers()) {
+		if s.conditions[id+1] != "" {
+			s.revive(id + 1)
+		}
+	}
+}
+
+// checkedStep fails if a disk is beyond its limit, or if goals are said to be reached and are not.
+func (s *story) checkedStep() {
+	s.step()
+	state, reached, held := goals.Read(s.img), s.progress().State == query.GoalsReached, map[int32]int64{}
+	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		for _, broker := range p.Replicas {
+			if held[broker] += s.size[t.Name]; held[broker] > s.disks[broker][0]/10*8 || reached && state.Drain[broker] {
+				s.Fatalf("broker %d has %s-%d and %d bytes: %+v", broker, t.Name, id, held[broker], s.progress())
+			}
+		}
+		if reached && s.list(t.Name) != "" {
+			s.Fatalf("%s still throttles %s", t.Name, s.list(t.Name))
+		}
+		return true
+	})
+	if reached && (s.rate() != "777000000" || state.Even || len(state.Factors) > 0) {
+		s.Fatalf("the rate is %q, and the goals are %+v", s.rate(), state)
+	}
+}
+
+// recover ends the faults. The goals must then be reached or be impossible, and nothing more is written.
+func (s *story) recover() {
+	s.reviveAll()
+	s.ask(query.GoalChange{Pause: new(false), Store: true})
+	wanted, quiet := goals.Read(s.img), 0
+	s.until("the balancer rests", func() bool {
+		before := s.img
+		if s.checkedStep(); s.img != before || s.reassigning() > 0 {
+			quiet = 0
+		}
+		quiet++
+		return quiet > 5
+	})
+	p := s.progress()
+	impossible := func(b query.NamedPartition) bool {
+		return strings.Contains(b.Reason, "Too few brokers") || strings.Contains(b.Reason, "fewer racks") ||
+			strings.Contains(b.Reason, "has room")
+	}
+	if p.State == query.GoalsBlocked && p.Reason == "" && !query.Throttling(s.img) &&
+		len(slices.DeleteFunc(p.Blocked.First, impossible)) == 0 {
+		return
+	}
+	if p = s.progress(); p.State != query.GoalsReached {
+		s.Fatalf("the balancer rests at %+v", p)
+	}
+	s.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		others := slices.ContainsFunc(p.ISR, func(id int32) bool { return !wanted.Demote[id] })
+		if n := wanted.Factors[t.ID]; n != 0 && len(p.ISR) != n || wanted.Demote[p.Leader] && others {
+			s.Errorf("%s-%d is %+v, and the goals were %+v", t.Name, id, *p, wanted)
+		}
+		return true
+	})
+}
