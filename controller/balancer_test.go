@@ -91,6 +91,12 @@ func TestGoalsWaitUntilEveryVoterKnowsThem(t *testing.T) {
 	if refusal := changeGoals(t, c, script, draining(11)); refusal != nil {
 		t.Fatal(refusal)
 	}
+	handle[*kmsg.ControllerRegistrationResponse](t, c, registrationOf(2))
+	for _, pause := range []bool{true, false} {
+		if refusal := changeGoals(t, c, script, query.GoalChange{Pause: &pause, Store: true}); (refusal == nil) != pause {
+			t.Errorf("with the older release again, pause=%v: %v", pause, refusal)
+		}
+	}
 }
 
 func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
