@@ -79,7 +79,9 @@ func TestUndoAfterAnyRoundLeavesTheOldFactorAndNoThrottle(t *testing.T) {
 		w.store(add(drain(4)))
 		w.pass(time.Duration(rounds) * tick)
 		done := w.moves()
-		w.store(undo(drain(4)))
+		if preview := w.store(undo(drain(4))); preview.Moves > 0 {
+			t.Errorf("after %d rounds, the undo counts %d moves", rounds, preview.Moves)
+		}
 		w.failOver(nil)
 		w.finish()
 		for id := range int32(12) {
@@ -485,7 +487,7 @@ func TestDemotionMovesOnlyLeadersAndItsUndoReturnsThem(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(9, 3, 3)...)
 	w.topic("single", mib, []int32{2})
-	if preview := w.store(add(demote(2))); preview.LeaderChanges != 3 || preview.Moves != 0 {
+	if preview := w.store(add(demote(2))); preview.LeaderChanges != 3 || preview.Moves != 0 || len(preview.Notes) != 1 {
 		t.Errorf("the preview is %+v", preview)
 	}
 	w.finish()

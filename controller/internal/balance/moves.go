@@ -111,7 +111,7 @@ func (r *round) superviseMoves() {
 			r.announced[at] = m
 			continue
 		case !p.Reassigning():
-			if !r.paused && r.wanted(t, m) {
+			if !r.paused && wanted(r.state, t, m) {
 				r.elect(at, p)
 			}
 			continue
@@ -125,7 +125,7 @@ func (r *round) superviseMoves() {
 		})
 		room, _ := r.sizes.room(m.Add, (r.state.DiskLimit()+100)/2) // halfway from the limit to a full disk
 		fills := room < r.sizes.of(at)-r.sizes.copied(at, m.Add)
-		unwanted := !r.wanted(t, m) || r.Now.Sub(w.served) > patience || fills || w.alone && slow[m.Add]
+		unwanted := !wanted(r.state, t, m) || r.Now.Sub(w.served) > patience || fills || w.alone && slow[m.Add]
 		switch {
 		case !r.live(p.Leader):
 			// Without a leader, a cancellation could elect any replica.
@@ -157,8 +157,7 @@ func (r *round) tooSlow(broker int32, needs int64) string {
 }
 
 // wanted reports whether a goal may still need a move.
-func (r *round) wanted(t *image.Topic, m goals.Move) bool {
-	s := r.state
+func wanted(s goals.State, t *image.Topic, m goals.Move) bool {
 	return !s.Drain[m.Add] && (s.Drain[m.Remove] || s.Even && m.Remove != goals.None || s.Factors[t.ID] != 0)
 }
 

@@ -60,6 +60,10 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 	note(w.absent != goals.None, "%s", absentNote(w.absent))
 	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
 	note(narrowed > 0, "A whole rack is drained, so partitions end up in fewer racks (%d in all).", narrowed)
+	for _, b := range p.Brokers {
+		note(s.Demote[b.Broker] && b.Goal.Leaders > 0,
+			"Broker %d still leads where only demoted brokers are in sync (%d in all).", b.Broker, b.Goal.Leaders)
+	}
 	note(v.foreign > 0, "Reassignments of others count as done, and are left alone (%d now).", v.foreign)
 	if p.Moves > 0 {
 		lists, rates := c.otherThrottles(s)

@@ -132,8 +132,8 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 		had = s.Factors[t.ID] != 0
 		delete(s.Factors, t.ID)
 	case g.Replicas < max(c.minISR(t), 1):
-		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs at least %d replicas, its min.insync.replicas; "+
-			"ask for more, or lower that config first.", t.Name, max(c.minISR(t), 1))
+		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, "+
+			"its min.insync.replicas; ask for more, or lower that config first.", t.Name, max(c.minISR(t), 1))
 	case g.Replicas > c.Image.NumBrokers():
 		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+
 			"add some, or ask for at most %d.", g.Replicas, c.Image.NumBrokers())

@@ -221,7 +221,7 @@ func (c *Cluster) loads(s goals.State, sz *sizes, tasks []task) (loads []query.B
 // eachCopy calls yield for each replica that remains to be copied, with the bytes that it lacks.
 func (c *Cluster) eachCopy(s goals.State, sz *sizes, tasks []task, yield func(from, to int32, bytes int64)) {
 	for at, m := range s.Moves {
-		if _, p := c.partition(at); p != nil && m.Runs(p) {
+		if t, p := c.partition(at); p != nil && m.Runs(p) && wanted(s, t, m) {
 			yield(p.Leader, m.Add, sz.of(at)-sz.copied(at, m.Add))
 		}
 	}
