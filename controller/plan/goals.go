@@ -52,8 +52,12 @@ func Balance(v *View, step goals.Step) Result {
 	r.Records = v.throttleReplicas(now.Moves, after.Moves)
 	after.Throttle, r.Records = v.throttleRate(now.Throttle, after, r.Records)
 	r.Records = append(r.Records, after.Records(v.Image)...)
+	lists := map[records.UUID][]string{} // a topic may have hundreds of moves
 	for _, c := range step.Changes {
-		if record := v.balancePartition(c); record != nil {
+		if t, ok := v.Image.Topic(c.Topic); ok && lists[t.ID] == nil {
+			lists[t.ID] = v.throttledReplicas(t)
+		}
+		if record := v.balancePartition(c, lists[c.Topic]); record != nil {
 			r.Records = append(r.Records, record)
 		}
 	}
@@ -74,7 +78,7 @@ func (v *View) partitionAt(at goals.Partition) (t *image.Topic, p image.Partitio
 
 // balancePartition returns the record of a change, or nil if the partition is no longer as the
 // balancer saw it.
-func (v *View) balancePartition(wanted goals.Change) *records.PartitionChange {
+func (v *View) balancePartition(wanted goals.Change, throttled []string) *records.PartitionChange {
 	t, p := v.partitionAt(wanted.Partition)
 	if t == nil || p.PartitionEpoch != wanted.Epoch {
 		return nil
@@ -88,7 +92,7 @@ func (v *View) balancePartition(wanted goals.Change) *records.PartitionChange {
 		}
 	case goals.Assign:
 		added := without(wanted.Replicas, p.Replicas...)
-		if len(added) > 0 && !v.isThrottled(t, wanted.ID, added[0]) {
+		if len(added) > 0 && !throttles(throttled, throttleEntry(wanted.ID, added[0])) {
 			return nil
 		}
 		if c.moveTo(wanted.Replicas); len(added) == 0 {
@@ -114,10 +118,6 @@ func throttles(list []string, entry string) bool {
 	return slices.Contains(list, entry) || slices.Contains(list, "*")
 }
 
-func (v *View) isThrottled(t *image.Topic, partition, broker int32) bool {
-	return throttles(v.throttledReplicas(t), throttleEntry(partition, broker))
-}
-
 // throttleReplicas returns the records that take our entries for ended moves out of the topics'
 // lists, and put in one for each other move, also if a tool has removed it. It sets Listed in after.
 func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (recs []records.Record) {
@@ -130,7 +130,7 @@ func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (r
 		if exists {
 			list = v.throttledReplicas(t)
 		}
-		old := slices.Clone(list)
+		old, length := slices.Clone(list), len(strings.Join(list, ","))
 		for ; len(all) > 0 && all[0].Topic == topic; all = all[1:] {
 			at := all[0]
 			was, m := before[at], after[at]
@@ -144,8 +144,8 @@ func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (r
 			}
 			m.Listed = was.Listed
 			entry := throttleEntry(at.ID, m.Add)
-			if !throttles(list, entry) && len(strings.Join(list, ","))+len(entry) < configs.MaxValue {
-				list, m.Listed = append(list, entry), true
+			if !throttles(list, entry) && length+len(entry) < configs.MaxValue {
+				list, length, m.Listed = append(list, entry), length+1+len(entry), true
 			}
 			after[at] = m
 		}

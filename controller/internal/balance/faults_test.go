@@ -276,3 +276,18 @@ func TestTopicsThatMoveLaterNeedThePermissionToo(t *testing.T) {
 		t.Errorf("a pause needs the permission for %v", topics)
 	}
 }
+
+func TestLargeClusterGivesTheWriterSmallSteps(t *testing.T) {
+	w := newWorld(t, brokers(60)...)
+	w.topic("orders", 1000, striped(600, 1, 60)...)
+	w.store(add(factor("orders", 2)))
+	w.until("the goal is reached", func() bool {
+		if moves := len(goals.Read(w.img).Moves); moves > maxMoves {
+			t.Fatalf("%d moves are stored", moves)
+		}
+		return w.progress().State == query.GoalsReached
+	})
+	if w.moves() != 600 {
+		t.Errorf("%d moves", w.moves())
+	}
+}

@@ -25,6 +25,8 @@ const (
 	slots, largeMove, smallMove = 10, 5, 1
 	// maxChanges limits the changes of one round, because each new leader interrupts producers.
 	maxChanges = 200
+	// maxMoves limits the moves of the whole cluster, because the writer reads them all in each step.
+	maxMoves = 200
 	// patience is how long the target of a move may not serve. It lets a broker restart.
 	patience = time.Minute
 	// window is the time in which a new replica has to come closer to its leader.
@@ -223,7 +225,8 @@ func (r *round) startTasks() {
 		switch _, moving := r.step.After.Moves[t.Partition]; {
 		case moving:
 			return false
-		case r.changed[t.Partition] || len(r.step.Changes) >= maxChanges || copies && !slices.ContainsFunc(t.to, free):
+		case r.changed[t.Partition] || len(r.step.Changes) >= maxChanges,
+			copies && (len(r.step.After.Moves)-r.stuck >= maxMoves || !slices.ContainsFunc(t.to, free)):
 			r.active = true
 			return false
 		}
