@@ -15,6 +15,7 @@ const (
 
 	maxTries  = 1_000_000 // for each price, in all racks together
 	maxSweeps = 200       // for each price
+	reach     = 2048      // how far in the list of slots a partner may be; memory nearby is much faster
 )
 
 // prices are how many bytes may be copied to bring a broker one byte closer to the band. They rise, so
@@ -48,8 +49,9 @@ func (s *state) evenBytes() (swapped bool) {
 		if w.mean == 0 || len(slots) < 2 {
 			continue
 		}
-		if s.cluster.Even { // otherwise the same bytes are copied anyway, so aim at the mean
-			w.slack = band * w.mean
+		prices := prices
+		if w.slack = band * w.mean; !s.cluster.Even { // the same bytes are copied anyway, so aim at the mean
+			w.slack, prices = 0, prices[len(prices)-1:]
 		}
 		w.fee = w.mean * float64(len(rack.takers)) / float64(replicas) / 16
 		before := w.excesses(rack.takers)
@@ -108,23 +110,29 @@ func (w *swapper) penalty(bytes int64) float64 {
 func (w *swapper) search(slots []int32, tries int) {
 	for sweep := 0; sweep < maxSweeps && tries > 0; sweep++ {
 		tries -= len(slots) / 8
-		for rest := slots; len(rest) > 0; {
-			_, end := w.slotsOfTopic(w.parts[w.partOf[rest[0]]].topic)
-			n := 1
-			for n < len(rest) && rest[n] < end {
-				n++
+		first, end := 0, 0 // of the topic
+		for i, slot := range slots {
+			if !w.planned(slot) && w.excess(w.brokers[w.at[slot]].bytes) == 0 {
+				continue
 			}
-			for _, slot := range rest[:n] {
-				if w.planned(slot) || w.excess(w.brokers[w.at[slot]].bytes) > 0 {
-					w.try(slot, rest[w.rand.IntN(n)])
-					w.try(slot, slots[w.rand.IntN(len(slots))])
-					tries -= 2
+			from, to := max(i-reach, 0), min(i+reach, len(slots))
+			if i >= end {
+				low, high := w.slotsOfTopic(w.parts[w.partOf[slot]].topic)
+				for first = i; first > 0 && slots[first-1] >= low; {
+					first--
+				}
+				for end = i; end < len(slots) && slots[end] < high; {
+					end++
 				}
 			}
-			rest = rest[n:]
+			w.try(slot, slots[w.between(max(first, from), min(end, to))])
+			w.try(slot, slots[w.between(from, to)])
+			tries -= 2
 		}
 	}
 }
+
+func (w *swapper) between(from, to int) int { return from + w.rand.IntN(to-from) }
 
 // try swaps the brokers of two slots if that is worth its price and keeps the topics even.
 func (w *swapper) try(x, y int32) {

@@ -228,8 +228,8 @@ func grown(seed uint64, all []Broker, old, topics int, sizes []int, skew float64
 		c.Topics[i].Partitions = make([]Partition, n)
 		for j := range n {
 			replicas := []int32{all[(start+j)%old].ID}
-			for k := rnd.IntN(old); len(replicas) < 3; k++ {
-				b := all[k%old]
+			for len(replicas) < 3 {
+				b := all[rnd.IntN(old)]
 				if !slices.ContainsFunc(replicas, func(id int32) bool { return id == b.ID || b.Rack != "" && all[id-1].Rack == b.Rack }) {
 					replicas = append(replicas, b.ID)
 				}

@@ -47,6 +47,7 @@ func (s *state) prefer(p, b int32) {
 type link struct {
 	from, to int32
 	parts    []int32 // some may have got another leader since
+	shuffled int     // how many of them
 }
 
 // election evens out the preferred leaders.
@@ -54,9 +55,9 @@ type election struct {
 	*state
 	leader []int32   // by partition; none if it cannot change
 	leads  []int32   // by broker
-	links  [][]*link // by the broker that gives
-	index  map[uint64]*link
-	via    []*link // by broker: how the search has reached it
+	links  [][]link  // by the broker that gives
+	index  [][]int32 // by the broker that gives and the one that takes: the place in links, from 1
+	via    []*link   // by broker: how the search has reached it
 	queue  []int32
 }
 
@@ -65,34 +66,28 @@ type election struct {
 // broker leads again when it is back, or no longer demoted.
 func (s *state) evenLeaders() {
 	n := len(s.brokers)
-	e := election{
-		state: s, leader: slices.Repeat([]int32{none}, int(s.numParts())), leads: make([]int32, n),
-		links: make([][]*link, n), index: map[uint64]*link{}, via: make([]*link, n),
-	}
-	free := make([]int32, 0, s.numParts())
+	e := election{state: s, leads: make([]int32, n), links: make([][]link, n), index: make([][]int32, n), via: make([]*link, n)}
 	for p := range s.numParts() {
-		switch now := s.now(p); {
-		case len(now) == 0 || !s.mayLead(now[0]):
-		case s.parts[p].fixed:
+		if now := s.now(p); len(now) > 0 && s.mayLead(now[0]) {
 			e.leads[now[0]]++
-		default:
-			free = append(free, p)
 		}
 	}
-	// The random order spreads the new leaders of a broker over the topics. Partitions that change anyway
-	// are offered last, and so taken first.
-	s.rand.Shuffle(len(free), func(i, j int) { free[i], free[j] = free[j], free[i] })
-	for _, changed := range []bool{false, true} {
-		for _, p := range free {
-			if e.leader[p] == none && (changed || !s.changed(p)) {
-				e.elect(p, s.now(p)[0])
+	byLeads := func(a, b int32) int { return int(e.leads[a] - e.leads[b]) }
+	givers := slices.DeleteFunc(slices.Clone(s.takers), func(b int32) bool { return !s.mayLead(b) })
+	if len(givers) == 0 || byLeads(slices.MaxFunc(givers, byLeads), slices.MinFunc(givers, byLeads)) < 2 {
+		return
+	}
+	e.leader = slices.Repeat([]int32{none}, int(s.numParts()))
+	for _, changed := range []bool{false, true} { // those that change anyway are offered last, and so taken first
+		for p := range s.numParts() {
+			if now := s.now(p); len(now) > 0 && s.mayLead(now[0]) && !s.parts[p].fixed && s.changed(p) == changed {
+				e.elect(p, now[0])
 			}
 		}
+		e.shuffle()
 	}
-	givers := slices.DeleteFunc(slices.Clone(s.takers), func(b int32) bool { return !s.mayLead(b) })
 	for len(givers) > 0 {
-		a := slices.MaxFunc(givers, func(a, b int32) int { return int(e.leads[a] - e.leads[b]) })
-		if !e.relieve(a) { // nor can any broker that the search has reached
+		if !e.relieve(slices.MaxFunc(givers, byLeads)) { // nor can any broker that the search has reached
 			givers = slices.DeleteFunc(givers, func(b int32) bool { return e.via[b] != nil })
 		}
 	}
@@ -106,29 +101,43 @@ func (s *state) evenLeaders() {
 // elect makes the broker the leader of the partition, and offers the partition to its other replicas.
 func (e *election) elect(p, leader int32) {
 	e.leader[p] = leader
-	e.leads[leader]++
+	if e.index[leader] == nil {
+		e.index[leader] = make([]int32, len(e.brokers))
+	}
 	for _, b := range e.now(p) {
 		if b == leader || !e.mayLead(b) {
 			continue
 		}
-		key := uint64(leader)<<32 | uint64(b)
-		l := e.index[key]
-		if l == nil {
-			l = &link{from: leader, to: b}
-			e.index[key], e.links[leader] = l, append(e.links[leader], l)
+		if e.index[leader][b] == 0 {
+			e.links[leader] = append(e.links[leader], link{from: leader, to: b})
+			e.index[leader][b] = int32(len(e.links[leader]))
 		}
+		l := &e.links[leader][e.index[leader][b]-1]
 		l.parts = append(l.parts, p)
 	}
 }
 
-// relieve passes one leadership from a to a broker with at least two less, by the shortest chain.
+// shuffle mixes the latest offers, so that the new leaders of a broker are spread over the topics.
+func (e *election) shuffle() {
+	for _, links := range e.links {
+		for i := range links {
+			parts := links[i].parts[links[i].shuffled:]
+			e.rand.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
+			links[i].shuffled = len(links[i].parts)
+		}
+	}
+}
+
+// relieve passes one leadership from a to a broker with at least two less, by the shortest chain. It
+// reports false if there is none.
 func (e *election) relieve(a int32) bool {
 	clear(e.via)
 	e.via[a], e.queue = &link{}, append(e.queue[:0], a)
 	best := a
 	for i := 0; i < len(e.queue) && e.leads[best] > e.leads[a]-2; i++ {
-		for _, l := range e.links[e.queue[i]] {
-			if e.via[l.to] == nil && e.usable(l) {
+		links := e.links[e.queue[i]]
+		for j := range links {
+			if l := &links[j]; e.via[l.to] == nil && len(l.parts) > 0 {
 				e.via[l.to], e.queue = l, append(e.queue, l.to)
 				if e.leads[l.to] < e.leads[best] {
 					best = l.to
@@ -140,8 +149,14 @@ func (e *election) relieve(a int32) bool {
 		return false
 	}
 	for b := best; b != a; b = e.via[b].from {
+		if !e.usable(e.via[b]) {
+			return true // search again without it
+		}
+	}
+	for b := best; b != a; b = e.via[b].from {
 		l := e.via[b]
 		e.leads[l.from]--
+		e.leads[b]++
 		e.elect(l.parts[len(l.parts)-1], b)
 	}
 	return true
