@@ -36,7 +36,8 @@ func TestRandomGoalsUnderRandomFaults(t *testing.T) {
 				racks[i] = string(rune('a' + s.IntN(kinds)))
 			}
 			s.world = newWorld(t, racks...)
-			s.disks[s.broker()] = []int64{1500 * mib}
+			s.settings.UncleanElection = seed%4 == 0
+			s.disks[s.broker()] = []int64{(200 + s.Int64N(1000)) * mib}
 			s.setConfig(image.ConfigBroker, "", goals.RateConfig, new("777000000"))
 			for range 3 {
 				s.createTopic()
@@ -84,7 +85,7 @@ func (s *story) createTopic() {
 func (s *story) act() {
 	broker, topic := s.broker(), fmt.Sprint("t", s.IntN(3))
 	var change query.GoalChange
-	switch stored := query.Goals(s.img); s.IntN(14) {
+	switch stored := query.Goals(s.img); s.IntN(15) {
 	case 0, 1:
 		change = add(drain(broker))
 	case 2:
@@ -121,14 +122,18 @@ func (s *story) act() {
 		s.createTopic()
 	case 13:
 		s.now = s.now.Add(time.Duration(s.IntN(400)-200) * time.Second)
+	case 14:
+		s.mute = []int32{broker}
 	}
 	if change.Store = true; len(change.Add)+len(change.Undo) > 0 || change.Pause != nil {
+		s.mute, s.now = nil, s.now.Add(time.Second) // goals by counts could fill a disk
 		_, refusal := s.ask(change)
 		s.Logf("%v, undo %v: %v", change.Add, change.Undo, refusal)
 	}
 }
 
 func (s *story) reviveAll() {
+	s.mute = nil
 	for id := range int32(s.img.NumBrokers()) {
 		if s.conditions[id+1] != "" {
 			s.revive(id + 1)
