@@ -291,3 +291,18 @@ func TestLargeClusterGivesTheWriterSmallSteps(t *testing.T) {
 		t.Errorf("%d moves", w.moves())
 	}
 }
+
+func TestMoveWithoutALeaderKeepsItsRoom(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("first", 100*mib, []int32{1})
+	w.disks[3] = []int64{200 * mib}
+	w.store(add(drain(1), drain(2)))
+	w.untilMoving(1)
+	w.kill(1)
+	w.topic("second", 100*mib, []int32{2})
+	w.now = w.now.Add(time.Minute)
+	w.wantBlocked("second", "room")
+	if w.reassigning() != 1 || w.moves() > 0 {
+		t.Errorf("two replicas of 100 MiB go to a disk of 200: %+v", w.progress())
+	}
+}

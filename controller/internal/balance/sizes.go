@@ -114,6 +114,9 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32) {
 	asking.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.latest != nil {
+		s.remember(c.latest)
+	}
 	close(c.running)
 	c.latest, c.running = s, nil
 }
@@ -161,6 +164,17 @@ func (s *sizes) note(broker int32, t *image.Topic, id int32, size int64) {
 	s.partitions[t.ID][id] = max(s.partitions[t.ID][id], size)
 	if !p.InISR(broker) {
 		s.behind[replica{goals.Partition{Topic: t.ID, ID: id}, broker}] = size
+	}
+}
+
+// remember keeps the earlier size of each partition whose leader has not answered. A replica that
+// is behind shows too little, and still needs room for the rest.
+func (s *sizes) remember(earlier *sizes) {
+	for r := range s.behind {
+		t, _ := s.image.Topic(r.Topic)
+		if p, _ := t.Partition(r.ID); len(s.dirs[p.Leader]) == 0 {
+			s.partitions[r.Topic][r.ID] = max(s.of(r.Partition), earlier.of(r.Partition))
+		}
 	}
 }
 
