@@ -160,7 +160,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
-		"controller/internal/planner",
+		"controller/internal/planner", "controller/configs",
 	},
 	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
