@@ -223,12 +223,12 @@ func TestPageFollowsADrain(t *testing.T) {
 	register(t, y, 102, "left")
 	ask(t, y, "test", topics(101, "orders", "payments", "visits"))
 	c.open(t, "http://"+y.Addr+"/")
-	c.waitText(t, "#balance", "101", "102", "not told their sizes")
-	c.waitFor(t, "document.querySelectorAll('#balance meter.goal').length", "0")
+	c.waitText(t, "#brokers", "101", "102")
+	c.waitFor(t, "document.getElementById('balance').hidden", "true")
 
 	yakt("drain", "101", "--yes")
 	c.waitText(t, "#balance", "Drain broker 101", "0 of 3 replicas copied", "Moving now: 2 partitions",
-		"from broker 101 to broker 102")
+		"from broker 101 to broker 102", "not told their sizes")
 	c.waitText(t, `#balance [data-key="101"]`, "3 →\u00a00")
 	c.waitFor(t, `document.querySelector('#balance [data-key="102"] meter.goal').value`, "1")
 	c.waitText(t, "#checks", "GOALS_RUNNING")

@@ -27,7 +27,7 @@ func (c *cluster) checkGoals(all *checks) {
 		commands = append(commands[:maxNamed], fmt.Sprintf("%d more", len(p.Goals)-maxNamed))
 	}
 	subject := strings.Join(commands, ", ")
-	part, done := p.Done()
+	_, done := p.Done()
 	switch p.State {
 	case query.GoalsPaused:
 		severity := Note // an operator may pause for a rolling restart, which waits for the verdict ok
@@ -42,7 +42,7 @@ func (c *cluster) checkGoals(all *checks) {
 		return
 	case query.GoalsPlanning, query.GoalsMoving:
 		all.add("GOALS_RUNNING", Note, goals,
-			fmt.Sprintf("The balancer works on %s: %.0f %%, %s.", subject, 100*part, done), do(FollowGoals, "").or(p.Reason))
+			fmt.Sprintf("The balancer works on %s: %s.", subject, done), do(FollowGoals, "").or(p.Reason))
 	}
 	if p.RateNeeded > 0 {
 		all.add("GOALS_RATE_TOO_LOW", Warning, goals,

@@ -47,7 +47,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
 		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
 		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "paused: drain 103"},
-		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 75 %, 3 of 4 replicas copied, 1 GiB left"},
+		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 3 of 4 replicas copied, 1 GiB left"},
 		{func(w *world) { w.move(101, 102); w.History = past{} }, OK, running, ""}, // for hours
 		{func(w *world) { w.move(101, 102).Sized = false; w.History = past{} },
 			Warning, "REASSIGNMENT_STUCK GOALS_RUNNING", "yakt goals --rate"},

@@ -9,21 +9,27 @@ const tones = { reached: 'ok', planning: 'note', moving: 'note', blocked: 'warni
 const fewBrokers = 24;
 const fewPartitions = 5;
 let allBrokers = false;
+let again = null;
 
 export const balance = new Poller({
-  every: 3000, // bytes change without a record
+  every: 15000,
   load: (signal) => get('v1/goals', {}, signal),
   show: showBalance,
 });
 
 function showBalance({ value: p, problem }) {
   const working = p && (p.goals.length > 0 || p.state !== 'reached');
-  byId('balance').hidden = !working && !(p?.brokers.length > 0) && !(problem?.status >= 500);
+  byId('balance').hidden = !working && !hasSizes(p?.brokers ?? []); // the list of brokers has the rest
+  // Bytes are copied without a record, and the first request only makes the controller ask for sizes.
+  clearTimeout(again);
+  if (working || !again) again = setTimeout(() => balance.soon(), 2000);
   show(byId('balance-state'), working && !problem && badge(tones[p.state] ?? 'unknown', capitalized(p.state)));
   show(byId('balance-detail'), notice(problem, p), working && progress(p), p?.brokers.length > 0 && loads(p),
     p && partitions('Moving now', p.running.length, p.running, moving),
     p && partitions('Blocked', p.blocked.count, p.blocked.first, ({ reason }) => prose(reason)));
 }
+
+const hasSizes = (brokers) => brokers.some((b) => b.now.bytes > 0);
 
 function bytes(n) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
@@ -52,7 +58,7 @@ function progress(p) {
 
 function loads({ brokers }) {
   const planned = brokers.some((b) => ['replicas', 'leaders', 'bytes'].some((f) => b.now[f] !== b.goal[f]));
-  const sized = brokers.some((b) => b.now.bytes > 0);
+  const sized = hasSizes(brokers);
   // Each column has one scale. The upper bar is the present, and the lower one the goal.
   const column = (field, text) => {
     const most = Math.max(1, ...brokers.flatMap((b) => [b.now[field], b.goal[field]]));
