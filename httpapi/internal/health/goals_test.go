@@ -47,6 +47,15 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 		{func(w *world) { w.balancer(query.GoalsReached) }, OK, "", ""},
 		{func(w *world) { w.balancer(query.GoalsReached, drain103) }, OK, "GOALS_REACHED", "yakt unregister"},
 		{func(w *world) { w.balancer(query.GoalsPaused, drain103) }, OK, "GOALS_PAUSED", "paused: drain 103"},
+		{func(w *world) {
+			w.replay(&records.Config{
+				ResourceType: image.ConfigBroker, ResourceName: "2147483647", Name: "yakt.balance.confirmed", Value: new("1"),
+			})
+			e := w.img.Edit()
+			e.ReplayControl(&records.LeaderChange{Continues: &records.Continuation{Epoch: 2}}, w.img.EndOffset())
+			w.img = e.Image()
+			w.balancer(query.GoalsPaused, drain103)
+		}, Warning, "GOALS_PAUSED", "resume or undo"},
 		{func(w *world) { w.move(101, 102) }, OK, running, "drain 103: 3 of 4 replicas copied, 1 GiB left"},
 		{func(w *world) { w.move(101, 102); w.History = past{} }, OK, running, ""}, // for hours
 		{func(w *world) { w.move(101, 102).Sized = false; w.History = past{} },
