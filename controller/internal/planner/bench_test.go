@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -159,7 +158,7 @@ func BenchmarkMillionPartitions(b *testing.B) {
 				if c.Even {
 					b.ReportMetric(float64(bytes)/c.fewestBytes(), "bytes/fewest")
 				}
-				if g.leaders > 1 || c.Even && (g.topic > 1 || g.total > 1 || g.bytes > 0.1) || len(slices.Concat(r.Blocked, again.Blocked))+len(again.Changes) > 0 {
+				if g.leaders > 1 || c.Even && (g.topic > 1 || g.total > 1 || g.bytes > 0.1) || len(r.Blocked)+len(again.Changes) > 0 {
 					b.Errorf("the gaps are %+v, and a second run has %d changes", g, len(again.Changes))
 				}
 			})

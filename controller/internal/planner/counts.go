@@ -32,6 +32,7 @@ type leveler struct {
 type offer struct {
 	slots      []int32 // some may have gone since
 	next, step int
+	smallest   int64  // bytes of their smallest partition
 	roams      bool   // one of them may move to another rack
 	refused    []bool // by broker: it can take none of them
 }
@@ -79,7 +80,9 @@ func (l *leveler) collect(counts []int32, from, to int32, planned bool) bool {
 			o := &l.offers[b]
 			if len(o.slots) == 0 {
 				l.givers, o.slots, o.roams = append(l.givers, b), slices.Grow(o.slots, int(counts[b])), false
+				o.smallest = math.MaxInt64
 			}
+			o.smallest = min(o.smallest, l.parts[l.partOf[slot]].bytes)
 			o.slots, o.roams = append(o.slots, slot), o.roams || l.roams(slot)
 		}
 	}
@@ -112,9 +115,13 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 		takers = l.racks[l.brokers[a].rack].takers
 	}
 	for {
+		need := int64(math.MinInt64)
+		if l.cramped != none { // one partition shows that room is short, so full brokers need no further search
+			need = max(o.smallest, 1)
+		}
 		b, least := int32(none), fullness(counts[a]-2, math.MaxInt32)
 		for _, x := range takers {
-			if n := fullness(counts[x], total[x]); n < least && !o.refused[x] {
+			if n := fullness(counts[x], total[x]); n < least && !o.refused[x] && l.brokers[x].Room >= need {
 				b, least = x, n
 			}
 		}
