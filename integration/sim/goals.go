@@ -207,7 +207,7 @@ func (w *world) missingGoal() string {
 	return ""
 }
 
-// setFinalGoals takes one step towards goals that are possible: it deletes a topic that has lost a
+// setFinalGoals takes one step towards goals that are possible: it deletes a topic with a hopeless
 // partition, undoes a goal that lacks brokers, or confirms the rest together with one more goal.
 func (op *operator) setFinalGoals(n *node) {
 	w, img := op.w, n.ctl.Image()
@@ -219,7 +219,8 @@ func (op *operator) setFinalGoals(n *node) {
 	for t := range img.Topics() {
 		for _, p := range t.Partitions() {
 			most = max(most, len(p.Replicas))
-			if !p.HasLeader() {
+			// As with Apache's controller, a reassignment that adds and removes one replica never ends.
+			if !p.HasLeader() || len(without(p.Adding, p.Removing)) < len(p.Adding) {
 				op.waiting = true
 				req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{t.Name}}
 				c := &retriedCall{conn: w.recovery.conn, node: &w.recovery.node, timeout: w.pace.session}
