@@ -86,7 +86,7 @@ func TestUnreachableLeaderKeepsItsTimeout(t *testing.T) {
 		start := time.Now()
 		c.net.isolate(address(c.index(l)), true)
 		c.elected(c.others(l)...)
-		if took := time.Since(start); took < l.config.LeaderTimeout/2 {
+		if took := time.Since(start); took < l.config.silence*3/4 {
 			t.Errorf("an unreachable leader was replaced after %v", took)
 		}
 		c.net.isolate(address(c.index(l)), false)

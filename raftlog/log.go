@@ -33,6 +33,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -121,9 +122,9 @@ type Config struct {
 	// HandedBack is called when the last entry is applied, see Log.HandBack. It must not block. Optional.
 	HandedBack func(*records.HandBack)
 
-	// LeaderTimeout is how long a follower waits for a silent leader; it stands for election after
-	// one to two times as long. A leader without a majority steps down after it. Default: 2 s, like
-	// Kafka. A leader whose process ends is replaced at once (docs/decisions/0011).
+	// LeaderTimeout is how long a majority waits for a silent leader, and a leader for its majority or
+	// its disk. Default: 1 s for the first, and 2 s for the others. A leader whose process ends is
+	// replaced at once (docs/decisions/0011).
 	LeaderTimeout time.Duration
 
 	SnapshotBytes    int64         // default 20 MiB
@@ -131,7 +132,8 @@ type Config struct {
 	MinFreeBytes     int64         // the reserve, see Full; default 64 MiB, negative: none
 	DiskInterval     time.Duration // between checks of the disk; default 10 s
 
-	slow func() // for tests: runs before and after each write that raft waits for
+	silence time.Duration // after which a leader is replaced
+	slow    func()        // for tests: runs before and after each write that raft waits for
 }
 
 var discard = slog.New(slog.DiscardHandler)
@@ -169,8 +171,9 @@ func (c *Config) setDefaults() error {
 			os.Exit(1)
 		}
 	}
+	c.silence = cmp.Or(c.silence, c.LeaderTimeout)
 	if c.LeaderTimeout <= 0 {
-		c.LeaderTimeout = 2 * time.Second
+		c.LeaderTimeout, c.silence = 2*time.Second, time.Second
 	}
 	if c.SnapshotBytes <= 0 {
 		c.SnapshotBytes = 20 << 20

@@ -78,6 +78,7 @@ func Open(config Config) (*Log, error) {
 func (l *Log) start() {
 	close(l.started)
 	l.transport.Start()
+	l.transport.WatchLeader(l.config.silence)
 	l.proposals.start()
 	l.running.Go(l.notifier)
 	l.running.Go(l.maintenance)

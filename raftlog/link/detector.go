@@ -14,7 +14,7 @@ import (
 // silence alone does not tell a dead leader from a slow one. But if a process ends, its connections
 // end too, and its port refuses new ones. So when a connection from the leader ends, a voter probes
 // the leader's port. If the port refuses, the voter stands for election at once. A lost machine, a
-// paused process and a cut network refuse nothing; raft's timeouts handle those.
+// paused process and a cut network refuse nothing; silence.go handles those.
 //
 // A wrong guess costs an election and never data, because votes are counted as always. See
 // docs/decisions/0011.
@@ -32,9 +32,9 @@ const (
 	turn = 200 * time.Millisecond
 )
 
-// detect stands for election each time the leader's process has ended.
+// detect stands for election each time the leader's process has ended, or a majority finds it silent.
 func (t *Transport) detect() {
-	var handled int32 // the last epoch whose leader has ended; each of its connections ends
+	var handled int32 // the last epoch whose leader is gone; there are several signs of that
 	for {
 		select {
 		case from := <-t.conns.lost:
@@ -42,6 +42,12 @@ func (t *Transport) detect() {
 			if leader == from && from != t.node.ID() && epoch > handled && t.ended(leader, epoch, probes) {
 				handled = epoch
 				t.succeed(leader, epoch)
+			}
+		case <-t.silence.due:
+			if leader, epoch, silent := t.silentLeader(); silent && epoch > handled && t.supported(leader, epoch) {
+				handled = epoch
+				t.logger.Warn("raftlog: leader is silent; standing for election", "leader", string(leader), "epoch", epoch)
+				t.Elect()
 			}
 		case <-t.done:
 			return
@@ -80,14 +86,8 @@ func (t *Transport) ended(leader raft.ServerID, epoch int32, tries int) bool {
 
 // succeed makes this node a candidate, unless another one is elected before its turn.
 func (t *Transport) succeed(leader raft.ServerID, epoch int32) {
-	before, votes := 0, false
-	for _, s := range t.node.Servers() {
-		votes = votes || s.ID == t.node.ID() && s.Suffrage == raft.Voter
-		if s.Suffrage == raft.Voter && s.ID != leader && s.ID < t.node.ID() {
-			before++
-		}
-	}
-	if !votes || t.node.Removed() || !t.pause(time.Duration(before)*turn) {
+	before, stands := t.place(leader)
+	if !stands || !t.pause(time.Duration(before)*turn) {
 		return
 	}
 	_, now := t.node.LastLeader()
@@ -96,6 +96,18 @@ func (t *Transport) succeed(leader raft.ServerID, epoch int32) {
 	}
 	t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
 	t.Elect()
+}
+
+// place returns the number of voters that stand before this node to replace a leader, and whether
+// it stands at all.
+func (t *Transport) place(leader raft.ServerID) (before int, stands bool) {
+	for _, s := range t.node.Servers() {
+		stands = stands || s.ID == t.node.ID() && s.Suffrage == raft.Voter
+		if s.Suffrage == raft.Voter && s.ID != leader && s.ID < t.node.ID() {
+			before++
+		}
+	}
+	return before, stands && !t.node.Removed()
 }
 
 // pause waits. It returns false when the transport is closed.

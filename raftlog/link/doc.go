@@ -7,10 +7,11 @@
 //	progress.go     knows how far each follower is
 //	transfer.go     which announced change of leader a voter believes
 //	detector.go     starts an election as soon as the leader's process ends
+//	silence.go      starts one when a majority no longer hears the leader
 //	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stalled.go and lastterm.go
 //	logger.go       passes raft's log lines to slog
 //	metrics.go      counts connections, requests and bytes
 //
-// Goroutines: one accepts connections, one passes requests to raft, and one is the detector. Each
-// new connection has one for its handshake.
+// Goroutines: one accepts connections, one passes requests to raft, one is the detector, and one
+// measures the leader's silence. Each new connection has one for its handshake.
 package link

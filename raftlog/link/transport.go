@@ -77,6 +77,7 @@ type Transport struct {
 	reach     reach
 	transfer  transfer
 	installed installed
+	silence   silence
 
 	rpcs    chan raft.RPC
 	ready   chan struct{} // closed by Start; requests wait until then
@@ -109,6 +110,7 @@ func NewTransport(conns *Connections, address string, node Node, patience time.D
 		addresses: addresses{known: map[raft.ServerID]location{}},
 		progress:  progress{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
 		reach:     reach{silent: map[raft.ServerID]chan struct{}{}},
+		silence:   silence{due: make(chan struct{}, 1)},
 		rpcs:      make(chan raft.RPC), ready: make(chan struct{}), done: make(chan struct{}),
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -198,6 +200,11 @@ func (t *Transport) pump() {
 
 // pass lets raft answer one request. It returns false when the transport is closed.
 func (t *Transport) pass(rpc raft.RPC) bool {
+	if t.grantPreVote(rpc) {
+		return true
+	}
+	t.silence.busy.Store(true)
+	defer t.silence.busy.Store(false)
 	if err := t.inspect(rpc.Command); err != nil {
 		t.logger.Warn("raftlog: refused a raft request", "err", err)
 		rpc.Respond(nil, err)
@@ -232,7 +239,8 @@ func (t *Transport) inspect(request any) error {
 	case *raft.InstallSnapshotRequest:
 		return t.node.CheckTerm(req.Term)
 	case *raft.RequestVoteRequest:
-		req.LeadershipTransfer = req.LeadershipTransfer && t.leaderYields(raft.ServerID(req.ID))
+		_, _, silent := t.silentLeader()
+		req.LeadershipTransfer = silent || req.LeadershipTransfer && t.leaderYields(raft.ServerID(req.ID))
 		t.admitCandidate(req)
 		return t.node.CheckTerm(req.Term)
 	case *raft.RequestPreVoteRequest: // it changes no term
@@ -247,6 +255,7 @@ func (t *Transport) noteLeader(request, response any) {
 	if !ok {
 		return
 	}
+	t.silence.end()
 	t.transfer.note(request)
 	if req, ok := request.(*raft.AppendEntriesRequest); ok {
 		t.node.Committed(req.LeaderCommitIndex)

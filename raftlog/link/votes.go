@@ -41,11 +41,7 @@ func (t *Transport) admitCandidate(request any) {
 	votes := func(s raft.Server) bool { return s.Suffrage == raft.Voter }
 	known := slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == candidate && votes(s) })
 	voter := slices.IndexFunc(servers, votes)
-	if known || voter < 0 {
-		return
-	}
-	ownIndex, ownTerm := t.node.LastEntry()
-	if term < ownTerm || term == ownTerm && index < ownIndex {
+	if known || voter < 0 || !t.isAtMost(index, term) {
 		return
 	}
 	t.logger.Info("raftlog: vote request from unknown candidate; comparing logs", "candidate", string(candidate),
@@ -55,4 +51,10 @@ func (t *Transport) admitCandidate(request any) {
 	} else {
 		header.ID = []byte(servers[voter].ID) // raft always checks here, and uses the id for nothing else
 	}
+}
+
+// isAtMost reports whether this node's log is no newer than one with this last entry.
+func (t *Transport) isAtMost(index, term uint64) bool {
+	ownIndex, ownTerm := t.node.LastEntry()
+	return term > ownTerm || term == ownTerm && index >= ownIndex
 }

@@ -122,7 +122,8 @@ func table(s *Settings) []section {
 		{Key: "controller.quorum.auto.join.enable", Value: lenient(boolean(&s.autoJoin)), Default: "true",
 			Meaning: "With false, as by default in Kafka, a node with bootstrap servers waits for `yakt quorum add`."},
 		{Key: "controller.quorum.fetch.timeout.ms", Value: duration(&s.LeaderTimeout, ms, 50, maxInt),
-			Default: "2000", Meaning: "A leader that is silent for longer is replaced."},
+			Otherwise: "1000 for silence, otherwise 2000",
+			Meaning:   "A leader is replaced if it is silent, or lacks its majority or its disk, for longer."},
 	}}, {title: "New cluster", rows: []row{
 		{Flag: "--standalone", Value: boolean(&s.Standalone),
 			Meaning: "Start a new cluster as its only voter, unless a bootstrap server or peer belongs to one."},
