@@ -23,7 +23,7 @@ type Quorum struct {
 }
 
 // SteadyLeader is a property for tests that count on the leader staying. With the default, a stall
-// of the machine for two seconds causes an election.
+// of the leader for one second, or of the machine for two, causes an election.
 const SteadyLeader = "controller.quorum.fetch.timeout.ms=30000"
 
 // StartSteadyQuorum is StartQuorum with SteadyLeader.
