@@ -193,8 +193,8 @@ func New(cfg Config) *Controller {
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c, cfg)
-	c.sessions.fetchedEnd = c.observers.FetchedEnd
 	c.balancing.sizes.Ask = cfg.AskLogDirs
+	c.sessions.fetchedEnd, c.writer.hurry = c.observers.FetchedEnd, c.observers.Hurry
 	c.referrals.askBroker = cfg.AskBroker
 	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
 	if cfg.Settings.ControllerIDs == nil {

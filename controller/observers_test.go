@@ -191,7 +191,7 @@ func TestFetchReturnsNothingAboveItsHighWatermark(t *testing.T) {
 		}
 		end = b.EndOffset()
 	}
-	if end != l.EndOffset() || p.HighWatermark < end {
+	if end == l.EndOffset() || p.HighWatermark != end {
 		t.Errorf("records up to %d of %d, high watermark %d", end, l.EndOffset(), p.HighWatermark)
 	}
 }

@@ -80,7 +80,7 @@ func (s *site) newBroker(id int32, rack string) *brokerProcess {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.Rack = 4, id, s.c.ClusterID(), &rack
 	rand.Read(req.IncarnationID[:])
-	req.LogDirs = [][16]byte{{1, byte(id)}, {2, byte(id)}}
+	req.LogDirs = [][16]byte{{1, byte(id), byte(id >> 8)}, {2, byte(id), byte(id >> 8)}}
 	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "b", Port: uint16(id)}}
 	for _, f := range records.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/crash"
@@ -40,10 +42,29 @@ const (
 type flight struct {
 	operations []*operation
 	batch      bool
-	quick      bool // it has a batch, and an operation that took less than slowPlan
+	quick      bool  // it has a batch, and an operation that took less than slowPlan
+	urgent     int64 // the end of its last operation that brokers must learn of at once; 0: none
 	settled    bool
 	err        error
 	planned    time.Time
+}
+
+// note makes a flight urgent if an operation changes a broker or a partition, because clients wait
+// for that. They do not wait when a leader changes its own ISR.
+func (f *flight) note(op *operation, result plan.Result) {
+	for _, r := range result.Records {
+		switch r := r.(type) {
+		case *records.PartitionChange:
+			if _, byLeader := op.request.(*kmsg.AlterPartitionRequest); byLeader && r.Leader == records.LeaderUnchanged {
+				continue
+			}
+		case *records.RegisterBroker, *records.BrokerRegistrationChange, *records.UnregisterBroker:
+		default:
+			continue
+		}
+		f.urgent = op.end
+		return
+	}
 }
 
 // writer is the single writer of the metadata. It plans one operation after another on the head,
@@ -77,7 +98,8 @@ type writer struct {
 	tokens    *atomic.Pointer[image.TokenIndex]
 	crashes   *crash.Detector // nil without early fencing
 	impaired  func(broker int32, now time.Time) bool
-	maxBatch  int // bytes of one operation in a batch
+	hurry     func(end int64) // sends the committed records below end to all brokers
+	maxBatch  int             // bytes of one operation in a batch
 
 	active     bool  // this node is the active controller, so operations are planned
 	term       int32 // of the present leadership or takeover; 0 on a standby
@@ -309,6 +331,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 		}
 		err = w.transact(op, result, r.now)
 		if err == nil {
+			w.pieces[len(w.pieces)-1].flight.note(op, result)
 			w.search.note(op, result, leaderless, w.head)
 			w.queueRest(op, result)
 			return false
@@ -322,6 +345,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 	w.search.note(op, result, leaderless, r.edit.View())
 	w.queueRest(op, result)
 	op.end = r.edit.View().EndOffset()
+	f.note(op, result)
 	f.operations = append(f.operations, op)
 	if result.Rest != nil {
 		return false // the commit of this step and the plan of the next one overlap
@@ -485,6 +509,9 @@ func (w *writer) propose(b records.Batch, parent, result *image.Image, authors [
 // settler returns the callback for the outcome of a flight.
 func (w *writer) settler(f *flight) func(error) {
 	return func(err error) {
+		if err == nil && f.urgent > 0 {
+			w.hurry(f.urgent) // here, because the writer may be planning the next step
+		}
 		w.mail.post(func() { w.settle(f, err) })
 	}
 }

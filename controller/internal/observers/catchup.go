@@ -34,6 +34,7 @@ type catchUp struct {
 	lowest  int64         // of these offsets
 	raised  signal        // lowest has risen
 	applied int64         // the awaited brokers reached this offset at least applyTime ago
+	pace    pace
 }
 
 // progress is the position of one broker.
@@ -43,8 +44,11 @@ type progress struct {
 	awaited bool   // it counts in catchUp.ends
 	misses  int    // waits that ran out since its last prompt Fetch
 
-	due   int64         // the high watermark that it was sent and has not reached; 0: none
-	since time.Time     // when that was sent
+	wanted  int64  // the end of a change that it has forwarded, which waits for no round
+	hurried signal // ends its wait for a round
+
+	due   int64         // the end of the records that it was offered and has not reached; 0: none
+	since time.Time     // when they were offered
 	lag   time.Duration // to reach the previous one
 }
 
@@ -69,8 +73,9 @@ func newCatchUp() *catchUp {
 	return &catchUp{brokers: map[int32]*progress{}, ends: map[int64]int{}, lowest: math.MaxInt64}
 }
 
-// note takes a Fetch of an unfenced broker into account, whose log ends at end.
-func (c *catchUp) note(id, epoch int32, end, highWatermark int64, now time.Time) {
+// note takes a Fetch of an unfenced broker into account, whose log ends at end. waited is true if
+// that Fetch was noted before.
+func (c *catchUp) note(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if epoch > c.epoch {
@@ -84,17 +89,26 @@ func (c *catchUp) note(id, epoch int32, end, highWatermark int64, now time.Time)
 		p = new(progress)
 		c.brokers[id] = p
 	}
+	round := c.round()
+	t := turn{wait: c.pace.advance(highWatermark, round, now), end: highWatermark}
+	if t.wait > 0 && end >= p.wanted {
+		t.end, t.hurried = c.pace.released, p.hurried.next()
+	}
+	if waited && end < c.pace.released {
+		c.pace.sending = now.Sub(c.pace.began)
+	}
 	reached := p.due > 0 && end >= p.due
 	if reached {
 		p.due, p.lag = 0, now.Sub(p.since)
-		if p.lag <= promptFetch {
+		if p.lag <= promptFetch+round {
 			p.misses = 0
 		}
 	}
-	if p.due == 0 && end < highWatermark {
-		p.due, p.since = highWatermark, now
+	if p.due == 0 && end < t.end {
+		p.due, p.since = t.end, now
 	}
-	c.set(p, end, p.awaited || (reached || end >= highWatermark) && p.misses < 2)
+	c.set(p, end, p.awaited || (reached || end >= t.end) && p.misses < 2)
+	return t
 }
 
 // set changes the position of a broker, and whether responses wait for it. The caller holds mu.
@@ -146,7 +160,14 @@ func (c *catchUp) remove(id int32) {
 // wait is Server.AwaitBrokers.
 func (c *catchUp) wait(ctx context.Context, end int64, forwarder int32) {
 	began := time.Now()
-	c.until(ctx, maxBrokersWait, func(late bool) *signal {
+	c.mu.Lock()
+	if p := c.brokers[forwarder]; p != nil {
+		p.wanted = max(p.wanted, end)
+		p.hurried.send()
+	}
+	paced := 2 * c.round() // until the next round begins, and until it reaches the last broker
+	c.mu.Unlock()
+	c.until(ctx, maxBrokersWait+paced, func(late bool) *signal {
 		if late {
 			for _, p := range c.brokers {
 				if p.awaited && p.end < end {
@@ -222,12 +243,13 @@ func (c *catchUp) until(ctx context.Context, limit time.Duration, check func(lat
 }
 
 // noteProgress takes a Fetch into account whose position is in this log.
-func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64) {
+func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
 	if b, ok := s.node.Image().Broker(id); ok && !b.Fenced {
-		s.catchUp.note(id, epoch, end, highWatermark, s.clock())
+		return s.catchUp.note(id, epoch, end, highWatermark, waited, s.clock())
 	} else if ok {
 		s.catchUp.forget(id)
 	}
+	return turn{end: highWatermark}
 }
 
 // AwaitBrokers waits until the brokers that keep up have fetched the committed records below end,

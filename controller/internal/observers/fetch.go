@@ -45,11 +45,22 @@ func (s *Server) Fetch(
 
 	maxBytes := min(max(int(req.MaxBytes), 1), maxFetchBytes)
 	expired := wait == 0
-	for {
-		partitions, immediate := s.read(replica, from, req.MaxWaitMillis, asked, maxBytes)
+	for waited := false; ; waited = true {
+		partitions, immediate := s.read(replica, from, req.MaxWaitMillis, asked)
 		p := &partitions[0]
+		var t turn
 		if p.HighWatermark >= 0 && p.DivergingEpoch.EndOffset < 0 {
-			s.noteProgress(replica, p.CurrentLeader.LeaderEpoch, asked.FetchOffset, p.HighWatermark)
+			t = s.noteProgress(replica, p.CurrentLeader.LeaderEpoch, asked.FetchOffset, p.HighWatermark, waited)
+		}
+		if !immediate && asked.FetchOffset < p.HighWatermark {
+			if asked.FetchOffset >= t.end && !expired {
+				expired = t.await(ctx) != nil
+				continue
+			}
+			if asked.FetchOffset >= t.end {
+				t.end = p.HighWatermark
+			}
+			p.RecordBatches, immediate = s.batches(asked.FetchOffset, t.end, maxBytes), true
 		}
 		if immediate || expired {
 			if p.HighWatermark >= 0 {
@@ -67,10 +78,21 @@ func (s *Server) Fetch(
 	}
 }
 
-// read returns the present response for the one partition, and whether to send it without a wait.
-// The slice has one element.
+// batches returns the log between two offsets, or its beginning.
+func (s *Server) batches(offset, end int64, maxBytes int) []byte {
+	batches, err := s.reader.ReadTo(s.log, offset, end, maxBytes)
+	if err != nil {
+		// The log start has moved past the offset. The next request will get a snapshot.
+		s.logger.Warn("cannot read the metadata log for Fetch", "offset", offset, "err", err)
+		return []byte{}
+	}
+	return batches
+}
+
+// read returns the present response for the one partition without its records, and whether to send
+// it as it is. The slice has one element.
 func (s *Server) read(
-	replica int32, from access.Caller, maxWaitMs int32, asked *kmsg.FetchRequestTopicPartition, maxBytes int,
+	replica int32, from access.Caller, maxWaitMs int32, asked *kmsg.FetchRequestTopicPartition,
 ) (partitions []kmsg.FetchResponseTopicPartition, immediate bool) {
 	leader, epoch := s.log.Leader()
 	partitions = noRecords(leader, epoch)
@@ -110,18 +132,7 @@ func (s *Server) read(
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = found, limit
 		return partitions, true
 	}
-	if asked.FetchOffset < end {
-		batches, err := s.reader.Read(s.log, asked.FetchOffset, maxBytes)
-		if err != nil {
-			// The log start has moved past the offset. The next request will get a snapshot.
-			s.logger.Warn("cannot read the metadata log for Fetch", "offset", asked.FetchOffset, "err", err)
-			return partitions, true
-		}
-		// The high watermark must cover a batch that was committed meanwhile.
-		out.RecordBatches, out.HighWatermark = batches, s.log.EndOffset()
-		return partitions, true
-	}
-	return partitions, end > asked.HighWatermark
+	return partitions, end == asked.FetchOffset && end > asked.HighWatermark
 }
 
 // snapshotFor returns the checkpoint that an observer must load first; ok is false if the log can

@@ -7,6 +7,7 @@
 //	snapshot.go   FetchSnapshot
 //	quorum.go     DescribeQuorum, and the positions of the observers
 //	catchup.go    lets the response to a change wait until the brokers have fetched it
+//	pace.go       under load, answers many brokers in rounds
 //	restored.go   recognizes a broker whose log has committed records that this log lacks
 //	waiting.go    remembers such brokers, which get empty responses so that they do not halt
 //

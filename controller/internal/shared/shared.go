@@ -85,22 +85,31 @@ type Log interface {
 type Reader struct {
 	long Cache[int64] // by base offset
 
-	// latest is the last short read, protected by long.mu. Most observers wait for the same batch
-	// at the end of the log.
-	latest struct {
-		offset, end int64
-		batches     []byte
-	}
+	// recent has the last short reads, protected by long.mu. Most observers ask for the same few
+	// ranges at the end of the log.
+	recent [16]shortRead
+	reads  int
+}
+
+type shortRead struct {
+	offset, end int64
+	batches     []byte
 }
 
 // Read returns batches like Log.Read. It returns at least one batch, and more while they fit into
 // both maxBytes and ShortRead. Nothing may change them.
 func (s *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
+	return s.ReadTo(log, offset, log.EndOffset(), maxBytes)
+}
+
+// ReadTo is Read without the further batches that begin at end or later.
+func (s *Reader) ReadTo(log Log, offset, end int64, maxBytes int) ([]byte, error) {
 	s.long.mu.Lock()
 	defer s.long.mu.Unlock()
-	end, latest := log.EndOffset(), &s.latest
-	if latest.offset == offset && latest.end == end && len(latest.batches) <= maxBytes && latest.batches != nil {
-		return latest.batches, nil
+	for _, r := range &s.recent {
+		if r.offset == offset && r.end == end && len(r.batches) <= maxBytes && r.batches != nil {
+			return r.batches, nil
+		}
 	}
 	if b := s.long.known(offset); b != nil {
 		return b, nil
@@ -110,7 +119,9 @@ func (s *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
 		return nil, err
 	}
 	if len(b) <= ShortRead {
-		latest.offset, latest.end, latest.batches = offset, end, b
+		b = before(end, b)
+		s.recent[s.reads%len(s.recent)] = shortRead{offset, end, b}
+		s.reads++
 		return b, nil
 	}
 	base := records.Batch(b).BaseOffset()
@@ -123,3 +134,15 @@ func (s *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
 	s.long.keep(base, b)
 	return b, nil
 }
+
+// before returns the first batch, and the others that begin before an offset.
+func before(end int64, batches []byte) []byte {
+	n := 0
+	for n < len(batches) && (n == 0 || records.Batch(batches[n:]).BaseOffset() < end) {
+		n += lengthEnd + int(records.Batch(batches[n:]).LengthField())
+	}
+	return batches[:n:n]
+}
+
+// lengthEnd is the size of a batch's base offset and length.
+const lengthEnd = 12

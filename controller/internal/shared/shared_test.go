@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 
 	"yakt/records"
@@ -114,5 +115,14 @@ func TestFailedLoadIsRepeated(t *testing.T) {
 	b, err := s.Get("a", func() ([]byte, error) { return []byte("long enough to have its own memory"), nil })
 	if err != nil || len(b) == 0 {
 		t.Errorf("%d bytes, %v", len(b), err)
+	}
+}
+
+func TestReadToLeavesOutLaterBatches(t *testing.T) {
+	r, log, _ := withLongBatch(t)
+	for _, end := range []int64{2, 1, 3, 2} {
+		if b, err := r.ReadTo(log, 0, end, manyBytes); err != nil || !bytes.Equal(b, slices.Concat(log[:end]...)) {
+			t.Errorf("up to offset %d: %d bytes, %v", end, len(b), err)
+		}
 	}
 }
