@@ -283,12 +283,17 @@ const leastRecord = 10
 
 // Decode returns the records of a data batch. It accepts the same batches as Apache's reader. The
 // records do not refer to the batch.
-func (b Batch) Decode() ([]Record, error) {
+func (b Batch) Decode() ([]Record, error) { return b.DecodeUsing(nil) }
+
+// DecodeUsing is Decode with less garbage: the first changes of partitions are the elements of spare,
+// which it overwrites. Their lists are new.
+func (b Batch) DecodeUsing(spare []PartitionChange) ([]Record, error) {
 	if b.Control() {
 		return nil, fmt.Errorf("records: the batch at offset %d holds control records", b.BaseOffset())
 	}
 	c := newCodec()
 	defer c.free()
+	c.spare = spare
 	records := make([]Record, 0, min(b.Count(), len(b)/leastRecord+1))
 	for raw, err := range b.Records() {
 		if err != nil {

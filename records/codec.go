@@ -38,6 +38,8 @@ type codec struct {
 	size    uint32 // readingTags: its declared size
 	left    int32  // readingTags: number of tagged fields left, including the current one
 	unknown *[]UnknownTag
+
+	spare []PartitionChange // see Batch.DecodeUsing
 }
 
 // mode is the operation that a codec applies to each field.
@@ -69,7 +71,7 @@ func newCodec() *codec { return codecs.Get().(*codec) }
 
 // free returns the codec to the pool, without references to its caller's memory.
 func (c *codec) free() {
-	c.buf, c.in, c.unknown, c.err = nil, nil, nil, nil
+	c.buf, c.in, c.unknown, c.err, c.spare = nil, nil, nil, nil, nil
 	codecs.Put(c)
 }
 

@@ -213,7 +213,16 @@ func (c *codec) readRecord(value []byte) (Record, int16, error) {
 	if v > int32(recordTypes[k].highest) || c.version > recordTypes[k].highest {
 		return nil, 0, errNoVersion(k, v)
 	}
-	r := recordTypes[k].new()
+	var r Record
+	if k == KeyPartitionChange && len(c.spare) > 0 {
+		c.spare[0] = *NewPartitionChange(UUID{}, 0)
+		r, c.spare = &c.spare[0], c.spare[1:]
+	} else {
+		r = recordTypes[k].new()
+	}
+	if change, ok := r.(*PartitionChange); ok && c.version >= 0 && change.readOnlyISR(value[c.off:]) {
+		return r, c.version, nil
+	}
 	c.read(r.(fielder))
 	if c.err == nil && c.off < len(value) {
 		c.fail("value", "has %d bytes too many", len(value)-c.off)

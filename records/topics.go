@@ -1,5 +1,7 @@
 package records
 
+import "encoding/binary"
+
 // Topic creates a topic without partitions.
 type Topic struct {
 	Name    string
@@ -136,6 +138,21 @@ func (r *PartitionChange) fields(c *codec) {
 	c.tagInt32sOrNull(6, 2, "eligibleLeaderReplicas", &r.EligibleLeaderReplicas)
 	c.tagInt32sOrNull(7, 2, "lastKnownElr", &r.LastKnownELR)
 	c.unknownTags(&r.Unknown)
+}
+
+// readOnlyISR reads the fields if they change nothing but the ISR, and reports whether they do. Most
+// records of a busy cluster are such, and this is several times as fast as a walk over all tags.
+func (r *PartitionChange) readOnlyISR(b []byte) bool {
+	const tags, list = 20, 24 // after the ids: one tagged field, tag 0, its size, the length plus one
+	n := (len(b) - list) / 4
+	if n < 1 || n > 31 || len(b) != list+4*n || [4]byte(b[tags:]) != [4]byte{1, 0, byte(1 + 4*n), byte(n + 1)} {
+		return false
+	}
+	r.PartitionID, r.TopicID, r.ISR = int32(binary.BigEndian.Uint32(b)), UUID(b[4:]), make([]int32, n)
+	for i := range r.ISR {
+		r.ISR[i] = int32(binary.BigEndian.Uint32(b[list+4*i:]))
+	}
+	return true
 }
 
 func (r *ClearELR) fields(c *codec) {

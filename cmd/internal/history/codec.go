@@ -155,18 +155,22 @@ func lists(s *events.PartitionState) [5]*[]int32 {
 func (c *codec) differences(s, base *events.PartitionState) {
 	fields := 0
 	if !c.reading {
+		fields = differs(s.Replicas, base.Replicas, 0) | differs(s.ISR, base.ISR, 1) | differs(s.ELR, base.ELR, 2) |
+			differs(s.Adding, base.Adding, 3) | differs(s.Removing, base.Removing, 4)
 		if s.Leader != base.Leader {
-			fields = leaderField
-		}
-		others := lists(base)
-		for i, ids := range lists(s) {
-			if !slices.Equal(*ids, *others[i]) {
-				fields |= replicasField << i
-			}
+			fields |= leaderField
 		}
 	}
 	delta(c, &fields, 0)
 	c.state(s, base, fields)
+}
+
+// differs returns the bit of one of lists, if it differs.
+func differs(a, b []int32, list int) int {
+	if slices.Equal(a, b) {
+		return 0
+	}
+	return replicasField << list
 }
 
 // state codes some fields. The others are those of base.
@@ -188,10 +192,17 @@ func (c *codec) state(s, base *events.PartitionState, fields int) {
 }
 
 func (c *codec) ids(all *[]int32) {
-	if n := c.length(len(*all)); c.reading {
-		if *all = nil; n > 0 {
-			*all = make([]int32, n)
+	if !c.reading { // most of the follower's bytes come from here
+		data := binary.AppendVarint(c.data, int64(len(*all)))
+		for _, id := range *all {
+			data = binary.AppendVarint(data, int64(id))
 		}
+		c.data = data
+		return
+	}
+	*all = nil
+	if n := c.length(0); n > 0 {
+		*all = make([]int32, n)
 	}
 	for i := range *all {
 		c.id(&(*all)[i])

@@ -46,50 +46,67 @@ const (
 // creation of a topic and a change of an ISR do not, and the follower soon moves on to the
 // controller's own image.
 type state struct {
+	*scratch
 	edit    *image.Edit
-	pending []func(*image.Edit)
-	size    int // of the pending records
+	pending []records.Batch // wait for their replay
 	authors knownAuthors
 	stored  storedEvents
 
+	// The records of the present batch or transaction follow the pending ones.
+	records  []records.Record
+	base     int64 // the offset of the first
+	replayed int   // the records before it are in the edit
+
 	// While only partitions change, the image and these make the present state without a replay.
 	changed map[partitionID]*events.PartitionState // nil: another record has come in between
-	topic   *image.Topic                           // of the last change
+	topics  map[records.UUID]knownTopic
+	topic   knownTopic // of the last change
 }
 
-type partitionID struct {
-	topic records.UUID
-	id    int32
+// scratch is memory that the follower uses again and again. A returning broker changes so many
+// partitions that their garbage would cost more than their events.
+type scratch struct {
+	rows    []row                     // empty between rounds
+	states  []events.Partition        // of the rows that are not stored yet
+	changes []change                  // of the present operation
+	decoded []records.PartitionChange // of the present batch
 }
 
-// maxPending limits the records that wait for their replay.
-const maxPending = 100_000
-
-func newState(img *image.Image, stored storedEvents) *state {
-	return &state{edit: img.Edit(), authors: knownAuthors{}, stored: stored}
+// knownTopic is a topic whose partitions have changed.
+type knownTopic struct {
+	*image.Topic
+	number int32 // counts the topics of a state
 }
 
-// image returns the state for reading until the next call.
+type partitionID struct{ topic, id int32 }
+
+// maxChanged limits the partitions that a state keeps beside its image.
+const maxChanged = 100_000
+
+func (h *History) newState(img *image.Image) *state {
+	return &state{scratch: &h.scratch, edit: img.Edit(), authors: knownAuthors{}, stored: h.lastOfBroker}
+}
+
+// image returns the state after the pending batches, for reading until the next call.
 func (s *state) image() *image.Image {
-	for _, replay := range s.pending {
-		replay(s.edit)
+	for _, b := range s.pending {
+		s.edit.ReplayBatch(b)
 	}
-	s.pending, s.size = nil, 0
+	s.pending = nil
 	return s.edit.View()
 }
 
-func (s *state) later(records int, replay func(*image.Edit)) {
-	s.pending = append(s.pending, replay)
-	if s.size += records; s.size > maxPending {
-		s.image()
+// imageAt returns the state before an offset of the present records, or a later one that was needed.
+func (s *state) imageAt(offset int64) *image.Image {
+	s.image()
+	for ; s.base+int64(s.replayed) < offset; s.replayed++ {
+		s.edit.Replay(s.records[s.replayed], s.base+int64(s.replayed))
 	}
+	return s.edit.View()
 }
 
 // skip passes a batch whose events are not needed.
-func (s *state) skip(b records.Batch) {
-	s.later(b.Count(), func(e *image.Edit) { e.ReplayBatch(b) })
-	s.changed = nil
-}
+func (s *state) skip(b records.Batch) { s.pending, s.changed = append(s.pending, b), nil }
 
 // derive appends the events of the first batch, or of all batches of a metadata transaction, and
 // returns the number of these batches. It moves the state past them. The result depends on nothing
@@ -114,7 +131,12 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 			aborted = true
 			continue
 		}
-		decoded := must(b.Decode())
+		var spare []records.PartitionChange
+		if taken == 1 {
+			s.decoded = slices.Grow(s.decoded[:0], min(b.Count(), maxStates))
+			spare = s.decoded[:cap(s.decoded)]
+		}
+		decoded := must(b.DecodeUsing(spare))
 		for _, r := range decoded {
 			switch r.(type) {
 			case *records.BeginTransaction:
@@ -138,6 +160,7 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 		return rows, taken
 	}
 	offset := first.BaseOffset()
+	s.records, s.base, s.replayed = all, offset, 0
 	var op operation
 	for _, by := range s.authors.of(entries[0].authors, len(all), transaction) {
 		op = operation{
@@ -146,6 +169,13 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 		}
 		rows = op.events()
 		all, offset = all[by.Records:], offset+int64(by.Records)
+	}
+	if s.replayed > 0 {
+		s.imageAt(offset)
+		return rows, taken
+	}
+	for _, e := range entries[:taken] {
+		s.pending = append(s.pending, e.batch)
 	}
 	return rows, taken
 }
@@ -160,7 +190,6 @@ type operation struct {
 	rows    []row
 
 	at       int                                          // the present record
-	replayed int                                          // the records before it are in the state
 	grown    map[records.UUID]int                         // the rows of topics that get partitions
 	subjects map[subject]int                              // the rows that collect values
 	acls     map[records.UUID]*records.AccessControlEntry // that the operation removes
@@ -188,29 +217,12 @@ func (op *operation) events() []row {
 		op.state.changed = nil
 	}
 	op.partitionEvents()
-	op.replayTo(len(op.records))
 	slices.SortStableFunc(op.rows[first:], func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) })
 	return op.rows
 }
 
-func (op *operation) replayTo(end int) {
-	if end <= op.replayed {
-		return
-	}
-	todo, base := op.records[op.replayed:end], op.base+int64(op.replayed)
-	op.replayed = end
-	op.state.later(len(todo), func(e *image.Edit) {
-		for i, r := range todo {
-			e.Replay(r, base+int64(i))
-		}
-	})
-}
-
 // before returns the image before the present record.
-func (op *operation) before() *image.Image {
-	op.replayTo(op.at)
-	return op.state.image()
-}
+func (op *operation) before() *image.Image { return op.state.imageAt(op.base + int64(op.at)) }
 
 // add appends an event at the present record. The result is valid until the next call.
 func (op *operation) add(e events.Event) *row {

@@ -44,8 +44,10 @@ const (
 	maxLulls   = 12
 	// upkeep is the time between two looks at the disk and at the age of events.
 	upkeep = time.Second
-	// maxRows limits the events that the follower holds before it stores them.
-	maxRows = 4096
+	// maxRows and maxStates limit the events and their partitions that the follower holds before it
+	// stores them.
+	maxRows   = 4096
+	maxStates = 2048
 	// closeTimeout limits the wait for a disk that does not answer.
 	closeTimeout = 3 * time.Second
 
@@ -90,8 +92,8 @@ type History struct {
 	scans   chan struct{} // holds a token for each running scan of a segment
 
 	// Only the follower uses these.
-	image *image.Image // before the queue's first entry
-	rows  []row        // empty; each round uses its memory again
+	image   *image.Image // before the queue's first entry
+	scratch scratch
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -259,14 +261,16 @@ func (h *History) record(entries []entry) {
 	}()
 	var s *state
 	var covers span
-	rows := h.rows
+	rows := h.scratch.rows
 	flush := func() {
 		if covers.to > covers.from {
 			h.store.change(func() { h.store.append(covers, rows) })
 		}
 		clear(rows)
-		if covers, rows = (span{}), rows[:0]; cap(rows) <= 4*maxRows {
-			h.rows = rows
+		covers, rows = span{}, rows[:0]
+		h.scratch.rows, h.scratch.states = rows, h.scratch.states[:0]
+		if cap(rows) > 4*maxRows || cap(h.scratch.states) > 2*maxStates {
+			h.scratch = scratch{} // a large operation leaves no large memory behind
 		}
 	}
 	for len(entries) > 0 {
@@ -274,9 +278,9 @@ func (h *History) record(entries []entry) {
 		switch {
 		case entries[0].before != nil:
 			flush()
-			s = newState(entries[0].before, h.lastOfBroker)
+			s = h.newState(entries[0].before)
 		case s == nil && h.image.EndOffset() == b.BaseOffset():
-			s = newState(h.image, h.lastOfBroker)
+			s = h.newState(h.image)
 		case s == nil: // the rest of a transaction that had no room
 			entries = entries[1:]
 			continue
@@ -300,7 +304,7 @@ func (h *History) record(entries []entry) {
 			first: b.Timestamp(), last: last.Timestamp(),
 		}
 		covers = covers.then(passed)
-		if entries = entries[n:]; len(rows) >= maxRows {
+		if entries = entries[n:]; len(rows) >= maxRows || len(h.scratch.states) >= maxStates {
 			flush()
 		}
 	}

@@ -75,11 +75,13 @@ func (op *operation) partition(r *records.Partition) {
 // partitionChange notes a record, if it changes a role or may lose records.
 func (op *operation) partitionChange(r *records.PartitionChange) {
 	if op.states == nil {
-		left := len(op.records) - op.at
-		op.states, op.changes = make([]events.Partition, 0, left), make([]change, 0, left)
+		op.makeRoom(len(op.records) - op.at)
 	}
-	p := events.Partition{ID: r.PartitionID, Before: op.present(r.TopicID, r.PartitionID)}
-	p.After = applied(p.Before, r)
+	now := op.present(r.TopicID, r.PartitionID)
+	p := &op.states[:len(op.states)+1][len(op.states)]
+	p.ID, p.Before = r.PartitionID, *now
+	apply(now, r)
+	p.After = *now
 	c := change{at: op.at, topic: op.state.topic.Name}
 	// A leader that changes its ISR, and a broker that hands over to a member of it, risk nothing.
 	if p.Before.Leader == records.NoLeader || r.LeaderRecoveryState == image.Recovering ||
@@ -89,10 +91,9 @@ func (op *operation) partitionChange(r *records.PartitionChange) {
 		c.risk = events.RiskOf(&before, r, op.restarted)
 	}
 	var room [8]int32
-	brokers := involved(room[:0], &p)
+	brokers := involved(room[:0], p)
 	if len(brokers) == 0 && c.risk == "" && slices.Equal(p.Before.Replicas, p.After.Replicas) &&
 		slices.Equal(p.Before.Adding, p.After.Adding) {
-		op.state.changed[partitionID{r.TopicID, r.PartitionID}] = new(p.After) // a list may have a new order
 		return
 	}
 	if n := len(op.changes); n > 0 && slices.Equal(op.changes[n-1].brokers, brokers) {
@@ -100,30 +101,48 @@ func (op *operation) partitionChange(r *records.PartitionChange) {
 	} else {
 		c.brokers = slices.Clip(append([]int32(nil), brokers...))
 	}
-	op.changes, op.states = append(op.changes, c), append(op.states, p)
-	op.state.changed[partitionID{r.TopicID, r.PartitionID}] = &op.states[len(op.states)-1].After
+	op.changes, op.states = append(op.changes, c), op.states[:len(op.states)+1]
 }
 
-// present returns a partition before the present record, and makes its topic that of the state.
-func (op *operation) present(topic records.UUID, id int32) events.PartitionState {
+// makeRoom takes the memory for n changes from the scratch.
+func (op *operation) makeRoom(n int) {
 	s := op.state
-	if s.changed == nil || len(s.changed) > maxPending {
-		op.before()
-		s.changed, s.topic = map[partitionID]*events.PartitionState{}, nil
+	if cap(s.states)-len(s.states) < n {
+		s.states = make([]events.Partition, 0, max(n, min(2*cap(s.states), 2*maxStates))) // rows keep the old ones
 	}
-	if s.topic == nil || s.topic.ID != topic {
-		s.topic, _ = s.edit.View().Topic(topic)
-	}
-	if p, ok := s.changed[partitionID{topic, id}]; ok {
-		return *p
-	}
-	p, _ := s.topic.Partition(id)
-	return events.PartitionState{
-		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, Adding: p.Adding, Removing: p.Removing,
-	}
+	used := len(s.states)
+	s.states, s.changes = s.states[:used+n], slices.Grow(s.changes[:0], n)
+	op.states, op.changes = s.states[used:used], s.changes
 }
 
-func applied(p events.PartitionState, r *records.PartitionChange) events.PartitionState {
+// present returns a partition before the present record, and makes its topic that of the state. The
+// caller applies the record to it.
+func (op *operation) present(topic records.UUID, id int32) *events.PartitionState {
+	s := op.state
+	if s.changed == nil || len(s.changed) > maxChanged {
+		op.before()
+		s.changed, s.topics, s.topic = map[partitionID]*events.PartitionState{}, map[records.UUID]knownTopic{}, knownTopic{}
+	}
+	if s.topic.Topic == nil || s.topic.ID != topic {
+		if s.topic = s.topics[topic]; s.topic.Topic == nil {
+			t, _ := s.edit.View().Topic(topic)
+			s.topic = knownTopic{t, int32(len(s.topics))}
+			s.topics[topic] = s.topic
+		}
+	}
+	key := partitionID{s.topic.number, id}
+	now := s.changed[key]
+	if now == nil {
+		p, _ := s.topic.Partition(id)
+		now = &events.PartitionState{
+			Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, Adding: p.Adding, Removing: p.Removing,
+		}
+		s.changed[key] = now
+	}
+	return now
+}
+
+func apply(p *events.PartitionState, r *records.PartitionChange) {
 	if r.Leader != records.LeaderUnchanged {
 		p.Leader = r.Leader
 	}
@@ -137,7 +156,6 @@ func applied(p events.PartitionState, r *records.PartitionChange) events.Partiti
 	set(&p.ELR, r.EligibleLeaderReplicas)
 	set(&p.Adding, r.AddingReplicas)
 	set(&p.Removing, r.RemovingReplicas)
-	return p
 }
 
 func kindOf(p *events.Partition) events.Type {
@@ -214,7 +232,6 @@ func (op *operation) partitionEvents() {
 // topicEvents adds the rows of single topics, and returns the number of the unclean ones. Plans
 // change one topic after the other.
 func (op *operation) topicEvents(broker *int32, cause events.Cause) (unclean int) {
-	op.rows = slices.Grow(op.rows, min(len(op.changes), maxRows))
 	topicBegins := len(op.rows)
 	for n := range op.changes {
 		c, p := &op.changes[n], &op.states[n]
@@ -322,20 +339,25 @@ func include(sum, e *events.Event) {
 // involved adds the brokers that have gained or lost a role in a partition to a sorted set.
 func involved(set []int32, p *events.Partition) []int32 {
 	before, after := &p.Before, &p.After
-	for _, lists := range [...][2][]int32{
-		{{before.Leader}, {after.Leader}}, {before.Replicas, after.Replicas}, {before.ISR, after.ISR},
-		{before.ELR, after.ELR}, {before.Removing, after.Removing},
-	} {
-		if slices.Equal(lists[0], lists[1]) {
-			continue
-		}
-		for i, own := range lists {
-			for _, id := range own {
-				if id != records.NoLeader && !slices.Contains(lists[1-i], id) {
-					set = union(set, id)
-				}
+	if before.Leader != after.Leader {
+		set = inOnlyOne(set, []int32{before.Leader}, []int32{after.Leader})
+	}
+	set = inOnlyOne(inOnlyOne(set, before.Replicas, after.Replicas), before.ISR, after.ISR)
+	return inOnlyOne(inOnlyOne(set, before.ELR, after.ELR), before.Removing, after.Removing)
+}
+
+// inOnlyOne adds the brokers that only one of two lists has to a sorted set.
+func inOnlyOne(set, a, b []int32) []int32 {
+	if slices.Equal(a, b) {
+		return set
+	}
+	for range 2 {
+		for _, id := range a {
+			if id != records.NoLeader && !slices.Contains(b, id) {
+				set = union(set, id)
 			}
 		}
+		a, b = b, a
 	}
 	return set
 }
