@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/raftlog"
 	"yakt/records"
 )
 
@@ -30,8 +33,9 @@ type banner struct {
 	security     string // one of plan.SecurityProtocols
 	others       []config.Listener
 
-	needsBroker bool    // the cluster is known to have no broker, and was not migrated or restored
-	controllers []int32 // their ids
+	needsBroker bool             // the cluster is known to have no broker, and was not migrated or restored
+	controllers []int32          // their ids
+	voters      map[int32]string // the addresses of the other controllers, as far as they are known
 	level       records.MetadataVersion
 	minISR      string // the stored default of all brokers, or empty
 }
@@ -74,13 +78,17 @@ func (n *Node) Banner() string {
 		security:     s.Protocol,
 		others:       s.Others,
 		needsBroker:  n.needsBroker(),
+		voters:       map[int32]string{},
 	}
 	for _, p := range slices.Concat(s.Peers, s.Voters) {
-		b.controllers = append(b.controllers, p.NodeID)
+		b.controllers, b.voters[p.NodeID] = append(b.controllers, p.NodeID), p.Addr
 	}
 	for _, v := range n.log.Voters() {
 		b.controllers = append(b.controllers, v.ID)
+		b.voters[v.ID] = net.JoinHostPort(v.Endpoints[0].Host, fmt.Sprint(v.Endpoints[0].Port))
 	}
+	delete(b.voters, s.NodeID)
+	delete(b.voters, raftlog.AnyNode) // such a peer may be this node
 	img := n.controller.Image()
 	for c := range img.Controllers() {
 		b.controllers = append(b.controllers, c.ControllerID)
@@ -131,6 +139,14 @@ func (b banner) String() string {
 		for _, property := range b.brokerProperties() {
 			line("  %s", property)
 		}
+		if len(b.voters) > 0 {
+			line("")
+			line("Consumer groups and transactions need three brokers. For a trial with fewer, add:")
+			line("")
+			for _, property := range singleReplica {
+				line("  %s", property)
+			}
+		}
 		line("")
 		line("Then run these commands in the directory of Apache Kafka:")
 		line("")
@@ -171,9 +187,16 @@ func (b banner) String() string {
 	return text.String()
 }
 
-// brokerProperties returns the properties of a single broker on this machine. The three lines on
-// internal topics are for clusters of fewer than three brokers. With Kafka's defaults, the topics
-// of consumer groups and transactions could not be created there.
+// singleReplica is for clusters of fewer than three brokers. With Kafka's defaults, the topics of
+// consumer groups and transactions could not be created there.
+var singleReplica = []string{
+	"offsets.topic.replication.factor=1",
+	"transaction.state.log.replication.factor=1",
+	"transaction.state.log.min.isr=1",
+}
+
+// brokerProperties returns the properties of a broker on this machine. Only a single controller
+// assumes that it is the only one.
 func (b banner) brokerProperties() []string {
 	broker := b.nodeID + 100
 	if broker < 0 { // int32 overflow
@@ -182,16 +205,21 @@ func (b banner) brokerProperties() []string {
 	for broker == b.nodeID || slices.Contains(b.controllers, broker) {
 		broker = max(broker+1, 0)
 	}
+	servers := map[int32]string{b.nodeID: b.advertise}
+	maps.Copy(servers, b.voters)
 	properties := []string{
 		"process.roles=broker",
 		fmt.Sprintf("node.id=%d", broker),
 		"listeners=PLAINTEXT://127.0.0.1:9092",
 		"controller.listener.names=" + b.listenerName,
-		"controller.quorum.bootstrap.servers=" + b.advertise,
+		"controller.quorum.bootstrap.servers=" + strings.Join(slices.Sorted(maps.Values(servers)), ","),
 		fmt.Sprintf("log.dirs=kafka-data/%d", broker),
-		"offsets.topic.replication.factor=1",
-		"transaction.state.log.replication.factor=1",
-		"transaction.state.log.min.isr=1",
+		// After a crash, producers wait until the followers fetch from the new leaders.
+		"replica.fetch.backoff.ms=50",
+		"replica.fetch.wait.max.ms=100",
+	}
+	if len(b.voters) == 0 {
+		properties = append(properties, singleReplica...)
 	}
 	if b.security == "" || b.security == "PLAINTEXT" {
 		return properties

@@ -2,6 +2,8 @@ package node
 
 import (
 	"math"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -16,5 +18,13 @@ func TestSuggestedBrokerIDIsValid(t *testing.T) {
 func TestSuggestedBrokerIDIsFree(t *testing.T) {
 	if got := (banner{nodeID: 1, controllers: []int32{102, 1, 101}}).brokerProperties(); got[1] != "node.id=103" {
 		t.Error(got[1])
+	}
+}
+
+func TestQuorumNamesAllControllersAndKeepsTheReplicasOfOffsets(t *testing.T) {
+	got := banner{nodeID: 2, advertise: "b:1", voters: map[int32]string{1: "a:1", 3: "c:1"}}.brokerProperties()
+	if !slices.Contains(got, "controller.quorum.bootstrap.servers=a:1,b:1,c:1") ||
+		strings.Contains(strings.Join(got, "\n"), "replication.factor") {
+		t.Error(got)
 	}
 }

@@ -1,11 +1,14 @@
 package node_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/node"
+	"yakt/integration/harness"
 	"yakt/raftlog"
 )
 
@@ -33,4 +36,20 @@ func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
 	joined, _ := cmdtest.RunNode(t, s)
 	defer cmdtest.StopNode(t, joined)
 	check(joined, "bin/kafka", false)
+}
+
+func TestBannerOfAJoinedNodeNamesBothControllers(t *testing.T) {
+	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	defer cmdtest.StopNode(t, first)
+	s := cmdtest.SettingsIn(t.TempDir())
+	s.NodeID, s.Peers = 2, []raftlog.Peer{{NodeID: raftlog.AnyNode, Addr: addr}}
+	joined, own := cmdtest.RunNode(t, s)
+	defer cmdtest.StopNode(t, joined)
+	want := "controller.quorum.bootstrap.servers=" + min(addr, own) + "," + max(addr, own) + "\n"
+	harness.Eventually(t, time.Minute, want, func() error {
+		if got := joined.Banner(); !strings.Contains(got, want) {
+			return errors.New(got)
+		}
+		return nil
+	})
 }
