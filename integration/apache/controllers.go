@@ -36,6 +36,17 @@ func StartYaktControllers(t testing.TB) *Controllers {
 	return controllersOf(t, harness.StartQuorum(t))
 }
 
+// StartYaktWith starts three of YAKt's controllers with some properties.
+func StartYaktWith(t testing.TB, properties ...string) *Controllers {
+	t.Helper()
+	q := harness.ListedQuorum(t)
+	for _, y := range q.Nodes {
+		y.Configure(t, properties...)
+	}
+	q.StartAll(t)
+	return controllersOf(t, q)
+}
+
 // controllersOf returns the running nodes of a quorum.
 func controllersOf(t testing.TB, q *harness.Quorum) *Controllers {
 	c := &Controllers{

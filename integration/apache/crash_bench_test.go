@@ -24,9 +24,52 @@ const (
 
 // BenchmarkBrokerCrash ends one of three brokers with kill -9 in each iteration, and starts it
 // again. Producers send 100 records a second meanwhile, with acks=all. It reports the longest wait
-// for an acknowledgement of each, and fails if an acknowledged record is lost. All settings are the
-// defaults, except that a second franz-go producer has short back-offs. Use -benchtime 10x.
+// for an acknowledgement of each, and fails if an acknowledged record is lost. The brokers have the
+// default settings, and then the recommended ones. A second franz-go producer has short back-offs. Use
+// -benchtime 10x.
 func BenchmarkBrokerCrash(b *testing.B) {
+	b.Run("default", func(b *testing.B) { compareCrashes(b, nil) })
+	b.Run("recommended", func(b *testing.B) { compareCrashes(b, recommended) })
+}
+
+// recommended are the settings for followers that YAKt prints.
+var recommended = []string{"replica.fetch.backoff.ms=50", "replica.fetch.wait.max.ms=100"}
+
+// BenchmarkIdleFollowers measures what the recommended settings cost three idle brokers with 1,000
+// partitions of three replicas. Both clusters run at the same time. Each iteration is a second.
+func BenchmarkIdleFollowers(b *testing.B) {
+	clusters := map[string][]*Broker{}
+	for name, properties := range map[string][]string{"default": nil, "recommended": recommended} {
+		brokers, admin := startThreeBrokers(b, StartYaktControllers(b), properties)
+		if _, err := admin.CreateTopic(b.Context(), 1000, 3, nil, "idle"); err != nil {
+			b.Fatal(err)
+		}
+		clusters[name] = brokers
+	}
+	<-time.After(time.Minute) // the brokers create their logs, and the JVMs compile
+	used := map[string]time.Duration{}
+	count := func(sign time.Duration) {
+		for name, brokers := range clusters {
+			for _, broker := range brokers {
+				cpu, err := broker.Process().CPUTime()
+				if err != nil {
+					b.Fatal(err)
+				}
+				used[name] += sign * cpu
+			}
+		}
+	}
+	count(-1)
+	for b.Loop() {
+		<-time.After(time.Second)
+	}
+	count(1)
+	for name, cpu := range used {
+		b.ReportMetric(100*cpu.Seconds()/b.Elapsed().Seconds()/3, "%core/broker-"+name)
+	}
+}
+
+func compareCrashes(b *testing.B, properties []string) {
 	clients := []string{"java", "franz-go", "franz-go-short-back-off"}
 	waits := map[string][]time.Duration{} // by system and client, sorted
 	for _, system := range []struct {
@@ -34,7 +77,7 @@ func BenchmarkBrokerCrash(b *testing.B) {
 		start func(testing.TB) *Controllers
 	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
 		b.Run(system.name, func(b *testing.B) {
-			for i, w := range crashBrokers(b, system.start(b), clients) {
+			for i, w := range crashBrokers(b, system.start(b), clients, properties) {
 				slices.Sort(w)
 				waits[system.name+clients[i]] = w
 				b.ReportMetric(float64(w[len(w)/2].Milliseconds()), "ms/median-"+clients[i])
@@ -53,19 +96,24 @@ func BenchmarkBrokerCrash(b *testing.B) {
 	}
 }
 
-// crashBrokers returns the longest wait of each client in each iteration. Its name is its topic.
-func crashBrokers(b *testing.B, c *Controllers, clients []string) [][]time.Duration {
+// startThreeBrokers returns brokers that serve, and a client of all.
+func startThreeBrokers(b *testing.B, c *Controllers, properties []string) (brokers []*Broker, _ *kadm.Client) {
 	c.WaitInSync(b)
-	var brokers []*Broker
 	var addrs []string
 	for i := range int32(3) {
-		brokers = append(brokers, c.StartBroker(b, 101+i))
+		brokers = append(brokers, c.StartBroker(b, 101+i, properties...))
 		addrs = append(addrs, brokers[i].Addr)
 	}
 	for _, broker := range brokers {
 		broker.WaitServing(b)
 	}
-	admin := kadm.NewClient(brokers[0].Client(b, kgo.SeedBrokers(addrs...)))
+	return brokers, kadm.NewClient(brokers[0].Client(b, kgo.SeedBrokers(addrs...)))
+}
+
+// crashBrokers returns the longest wait of each client in each iteration. Its name is its topic.
+func crashBrokers(b *testing.B, c *Controllers, clients, properties []string) [][]time.Duration {
+	brokers, admin := startThreeBrokers(b, c, properties)
+	addrs := []string{brokers[0].Addr, brokers[1].Addr, brokers[2].Addr}
 	if _, err := admin.CreateTopics(b.Context(), crashPartitions, 3, nil, clients...); err != nil {
 		b.Fatal(err)
 	}

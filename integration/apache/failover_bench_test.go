@@ -1,10 +1,16 @@
 package apache
 
 import (
+	"context"
+	"crypto/rand"
 	"fmt"
+	mathrand "math/rand/v2"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
 )
@@ -72,4 +78,81 @@ func (c *Controllers) failover(b *testing.B, prefix string, steady *steadyProduc
 	b.ReportMetric(float64(pauses[len(pauses)-1].Milliseconds()), "ms/max")
 	b.ReportMetric(float64(steady.pause().Milliseconds()), "ms/producer-max")
 	b.Logf("pauses without an acknowledged create: %v", pauses)
+}
+
+// BenchmarkSilentLeader freezes the active one of three controllers in each iteration, and measures
+// the time until another one reports that it leads. Use -benchtime 10x.
+func BenchmarkSilentLeader(b *testing.B) {
+	for _, kind := range []struct {
+		name  string
+		start func(testing.TB) *Controllers
+	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
+		b.Run(kind.name, func(b *testing.B) {
+			c := kind.start(b)
+			c.whileLeaderIsFrozen(b, func(leader int) {
+				others := &Controllers{Addrs: slices.Delete(slices.Clone(c.Addrs), leader, leader+1)}
+				ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+				defer cancel()
+				for _, err := others.Describe(ctx); err != nil; _, err = others.Describe(ctx) {
+					if ctx.Err() != nil {
+						b.Fatal(err)
+					}
+					<-time.After(10 * time.Millisecond)
+				}
+			})
+		})
+	}
+}
+
+// BenchmarkForwardedToSilentLeader measures a change that a broker forwards to a frozen controller,
+// for two values of the broker's controller.socket.timeout.ms. The first is the default.
+func BenchmarkForwardedToSilentLeader(b *testing.B) {
+	for _, timeout := range []string{"30000", "5000"} {
+		b.Run(timeout, func(b *testing.B) {
+			c := StartYaktControllers(b)
+			broker := c.StartBroker(b, 101, "controller.socket.timeout.ms="+timeout)
+			broker.WaitServing(b)
+			conn, err := harness.DialKafka(b.Context(), broker.Addr, "forwarded")
+			if err != nil {
+				b.Fatal(err)
+			}
+			defer conn.Close()
+			create := func(int) {
+				topic := kmsg.CreateTopicsRequestTopic{Topic: rand.Text(), NumPartitions: 1, ReplicationFactor: 1}
+				req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+				resp, err := conn.RequestWithin(req, 2*time.Minute)
+				if err == nil {
+					err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+			create(0) // opens the broker's connection
+			c.whileLeaderIsFrozen(b, create)
+		})
+	}
+}
+
+// whileLeaderIsFrozen reports how long f takes.
+func (c *Controllers) whileLeaderIsFrozen(b *testing.B, f func(leader int)) {
+	var times []time.Duration
+	for b.Loop() {
+		<-time.After(2*time.Second + mathrand.N(time.Second)) // the last leader has returned, and timers are in any phase
+		leader := c.WaitInSync(b)
+		began := time.Now()
+		thaw, err := c.process(leader).Freeze()
+		if err != nil {
+			b.Skip(err)
+		}
+		f(leader)
+		times = append(times, time.Since(began).Round(time.Millisecond))
+		if err := thaw(); err != nil {
+			b.Fatal(err)
+		}
+	}
+	slices.Sort(times)
+	b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "ms/median")
+	b.ReportMetric(float64(times[len(times)-1].Milliseconds()), "ms/max")
+	b.Log(times)
 }

@@ -81,12 +81,7 @@ func startAuthorizing(b *testing.B, system string) *Controllers {
 	if system == "apache" {
 		return Apache{Version: Current, JVM: kafkaDefaults, Properties: authorizing}.Start(b)
 	}
-	q := harness.ListedQuorum(b)
-	for _, y := range q.Nodes {
-		y.Configure(b, authorizing...)
-	}
-	q.StartAll(b)
-	return controllersOf(b, q)
+	return StartYaktWith(b, authorizing...)
 }
 
 // readBack is a kind of metadata that a client creates and reads.

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
 
@@ -26,6 +27,30 @@ func BenchmarkHistoryCreates(b *testing.B) {
 		return q
 	}
 	compareCreates(b, 64, start("yakt.history.retention.bytes=0"), start())
+}
+
+// BenchmarkHistoryISRs measures what the history adds to AlterPartition with 100 partitions a request.
+func BenchmarkHistoryISRs(b *testing.B) {
+	var clusters []*cluster
+	for _, properties := range [][]string{{"yakt.history.retention.bytes=0"}, nil} {
+		start := func(t testing.TB) *apache.Controllers { return apache.StartYaktWith(t, properties...) }
+		clusters = append(clusters, newCluster(b, system{start: start}))
+	}
+	var rates, cpu [2]float64
+	for round := 0; b.Loop(); round++ {
+		for turn := range 2 {
+			i := (round + turn) % 2
+			r, err := manyISRs.measure(b, clusters[i], time.Second)
+			if err != nil {
+				b.Fatal(err)
+			}
+			rates[i], cpu[i] = rates[i]+r.value, cpu[i]+float64(r.cpu)
+		}
+	}
+	b.ReportMetric(rates[0]/float64(b.N), "changes/s-without")
+	b.ReportMetric(cpu[0]/float64(b.N), "cpu-ns/change-without")
+	b.ReportMetric(100*(cpu[1]/cpu[0]-1), "%-more-cpu")
+	b.ReportMetric(100*(1-rates[1]/rates[0]), "%-fewer-changes")
 }
 
 // compareCreates lets clients create one topic a request in two quorums, in turn. It reports the

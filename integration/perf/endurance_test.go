@@ -53,7 +53,7 @@ func BenchmarkEndurance(b *testing.B) {
 		client  func(*testing.B, *cluster, int) request
 		into    *latencies
 	}{
-		{8, createAndDelete, &changes}, {8, alterPartition, &changes}, {4, heartbeats, &changes},
+		{8, createAndDelete, &changes}, {8, alterPartitions(1), &changes}, {4, heartbeats, &changes},
 		{8, metadataOfOne, &reads}, {4, describeOne, &reads},
 	} {
 		for i := range group.clients {

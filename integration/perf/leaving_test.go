@@ -18,7 +18,7 @@ var leadersFlag = flag.Int("leaders", 0, "partitions that the broker of BrokerLe
 
 // BenchmarkBrokerLeaves ends one of three simulated brokers, with a crash or a controlled shutdown.
 // It leads a third of the partitions and follows the others. The times run from the closing of its
-// sockets, or from its wish to stop, until another broker has fetched:
+// sockets, or from its wish to stop, until another broker, and every twentieth of -fleet, has fetched:
 //
 //	ms/elections  the last election
 //	ms/fenced     the record that fences it, which follows all changes of ISRs
@@ -51,7 +51,7 @@ func BenchmarkBrokerLeaves(b *testing.B) {
 func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced time.Duration) {
 	c := &cluster{Controllers: s.start(b)}
 	c.leader = c.Addrs[c.WaitInSync(b)]
-	brokers := c.simulate(b, 101, 3)
+	brokers := c.simulate(b, 101, 3+*fleetFlag)
 	defer func() {
 		for _, broker := range brokers {
 			broker.crash()
@@ -63,13 +63,13 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 	c.spread(b, 3*leaders)
 	<-time.After(2*heartbeatInterval + time.Second) // each broker reports all topics, and its Fetches count as proof
 
-	type arrival struct {
-		at      time.Time
-		batches []byte
+	var observed []chan arrival
+	for i := len(brokers) - 1; i > 0; i -= 20 {
+		arrivals := make(chan arrival, 10_000)
+		note := func(batches []byte) { arrivals <- arrival{time.Now(), batches} }
+		brokers[i].onFetch.Store(&note)
+		observed = append(observed, arrivals)
 	}
-	arrivals := make(chan arrival, 10_000)
-	note := func(batches []byte) { arrivals <- arrival{time.Now(), batches} }
-	brokers[1].onFetch.Store(&note)
 	began := time.Now()
 	if crash {
 		brokers[0].crash()
@@ -78,14 +78,28 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 	}
 	// Decoding must not compete with the controllers, so it begins after they are done.
 	harness.Eventually(b, time.Minute, "the changes", func() error {
-		if len(arrivals) == 0 {
+		if len(observed[0]) == 0 {
 			return fmt.Errorf("none after %v", time.Since(began))
 		}
 		return nil
 	})
 	<-time.After(2 * time.Second)
+	for _, arrivals := range observed {
+		e, f := awaitFencing(b, arrivals, brokers[0].id, leaders)
+		elections, fenced = max(elections, e.Sub(began)), max(fenced, f.Sub(began))
+	}
+	return elections, fenced
+}
+
+type arrival struct {
+	at      time.Time
+	batches []byte
+}
+
+// awaitFencing returns when a broker got the last election, and the fencing of another one.
+func awaitFencing(b *testing.B, arrivals <-chan arrival, broker int32, leaders int) (elections, fenced time.Time) {
 	elected := 0
-	for timeout := time.After(time.Minute); fenced == 0; {
+	for timeout := time.After(time.Minute); fenced.IsZero(); {
 		var a arrival
 		select {
 		case a = <-arrivals:
@@ -96,11 +110,11 @@ func leave(b *testing.B, s system, crash bool, leaders int) (elections, fenced t
 			switch r := r.(type) {
 			case *records.PartitionChange:
 				if r.Leader >= 0 {
-					elected, elections = elected+1, a.at.Sub(began)
+					elected, elections = elected+1, a.at
 				}
 			case *records.BrokerRegistrationChange:
-				if r.Fenced > 0 && r.BrokerID == brokers[0].id {
-					fenced = a.at.Sub(began)
+				if r.Fenced > 0 && r.BrokerID == broker {
+					fenced = a.at
 				}
 			}
 		}

@@ -76,47 +76,59 @@ func createTopics(each int) func(*testing.B, *cluster, int) request {
 	}
 }
 
-// alterPartition returns a client that acts as the leader of a partition of its own. One of three
-// replicas leaves the ISR and returns, again and again.
-func alterPartition(b *testing.B, c *cluster, _ int) request {
+// alterPartitions returns a client that acts as the leader of a topic of its own. One of three
+// replicas leaves the ISRs of all its partitions and returns, again and again.
+func alterPartitions(count int32) func(*testing.B, *cluster, int) request {
+	return func(b *testing.B, c *cluster, _ int) request {
+		var isr []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
+		for _, s := range c.brokers {
+			isr = append(isr, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: s.ID, BrokerEpoch: s.Epoch()})
+		}
+		partitions := make([]kmsg.AlterPartitionRequestTopicPartition, count)
+		req := kmsg.NewPtrAlterPartitionRequest()
+		req.Version, req.BrokerID, req.BrokerEpoch = 3, c.brokers[0].ID, c.brokers[0].Epoch()
+		req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: c.createLedByFirst(b, count), Partitions: partitions}}
+		size := 3
+		return func(conn *harness.Conn) error {
+			size = 5 - size // 2, 3, 2, 3, …
+			for i := range partitions {
+				partitions[i].Partition, partitions[i].NewEpochISR = int32(i), isr[:size]
+			}
+			answer, err := conn.Request(req)
+			if err != nil {
+				return err
+			}
+			resp := answer.(*kmsg.AlterPartitionResponse)
+			if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+				return err
+			}
+			for _, altered := range resp.Topics[0].Partitions {
+				if err := kerr.ErrorForCode(altered.ErrorCode); err != nil {
+					return err
+				}
+				partitions[altered.Partition].PartitionEpoch = altered.PartitionEpoch
+			}
+			return nil
+		}
+	}
+}
+
+// createLedByFirst creates a topic on the three brokers, and returns its id.
+func (c *cluster) createLedByFirst(b *testing.B, partitions int32) [16]byte {
 	conn := c.dial(b)
 	defer conn.Close()
 	topic := newTopic(rand.Text(), -1)
 	topic.ReplicationFactor = -1
-	replicas := []int32{c.brokers[0].ID, c.brokers[1].ID, c.brokers[2].ID} // the first one leads
-	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
-	createReq := kmsg.NewPtrCreateTopicsRequest()
-	createReq.Topics = append(createReq.Topics, topic)
-	created, err := create(conn, createReq)
+	for p := range partitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+			Partition: p, Replicas: []int32{c.brokers[0].ID, c.brokers[1].ID, c.brokers[2].ID},
+		})
+	}
+	created, err := create(conn, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}})
 	if err != nil {
 		b.Fatal(err)
 	}
-
-	var isr []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
-	for _, s := range c.brokers {
-		isr = append(isr, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: s.ID, BrokerEpoch: s.Epoch()})
-	}
-	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, c.brokers[0].ID, c.brokers[0].Epoch()
-	req.Topics = []kmsg.AlterPartitionRequestTopic{{
-		TopicID:    created.Topics[0].TopicID,
-		Partitions: []kmsg.AlterPartitionRequestTopicPartition{{NewEpochISR: isr}},
-	}}
-	partition := &req.Topics[0].Partitions[0]
-	return func(conn *harness.Conn) error {
-		partition.NewEpochISR = isr[:5-len(partition.NewEpochISR)] // 2, 3, 2, 3, …
-		answer, err := conn.Request(req)
-		if err != nil {
-			return err
-		}
-		resp := answer.(*kmsg.AlterPartitionResponse)
-		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return err
-		}
-		altered := resp.Topics[0].Partitions[0]
-		partition.PartitionEpoch = altered.PartitionEpoch
-		return kerr.ErrorForCode(altered.ErrorCode)
-	}
+	return created.Topics[0].TopicID
 }
 
 // heartbeats returns a client that acts as a further broker without partitions.

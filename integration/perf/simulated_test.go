@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/integration/apache"
 	"yakt/integration/harness"
 )
 
@@ -145,5 +146,40 @@ func (s *simulatedBroker) beat(ctx context.Context, conn *harness.Conn, cluster,
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// BenchmarkReadsBesideFleet creates a topic through one of Apache's brokers in each iteration, and
+// reads it back at once from a second one, beside the simulated brokers of -fleet. Use -benchtime 300x.
+func BenchmarkReadsBesideFleet(b *testing.B) {
+	for _, s := range systems {
+		b.Run(s.name, func(b *testing.B) {
+			c := newCluster(b, s)
+			var conns []*harness.Conn
+			for _, broker := range []*apache.Broker{c.StartBroker(b, 201), c.StartBroker(b, 202)} {
+				broker.WaitServing(b)
+				conn, err := harness.DialKafka(b.Context(), broker.Addr, "perf")
+				if err != nil {
+					b.Fatal(err)
+				}
+				defer conn.Close()
+				conns = append(conns, conn)
+			}
+			c.simulate(b, 10_000, *fleetFlag)
+			missing := 0.0
+			for b.Loop() {
+				topic := newTopic(rand.Text(), 1)
+				req := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+				if _, err := create(conns[0], req); err != nil {
+					b.Fatal(err)
+				}
+				found, err := conns[1].Partitions(topic.Topic)
+				if err != nil {
+					b.Fatal(err)
+				}
+				missing += float64(1 - found)
+			}
+			b.ReportMetric(100*missing/float64(b.N), "%missing")
+		})
 	}
 }

@@ -20,7 +20,7 @@ var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
-	fleetFlag  = flag.Int("fleet", 0, "simulated brokers that send heartbeats and fetch the log during Workloads")
+	fleetFlag  = flag.Int("fleet", 0, "further simulated brokers in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
 
 // workload is a row of the table. Its clients send one request after another, each on a connection
@@ -44,7 +44,8 @@ var workloads = []workload{
 	{name: "Metadata, 1,000 topics with 10,000 partitions, 1 client", clients: 1, reads: true, client: metadataOfAll},
 	{name: "DescribeTopicPartitions, first page of the same, 1 client", clients: 1, reads: true, client: describeAll},
 	{name: "DescribeTopicPartitions, one topic, 16 clients", clients: 16, reads: true, client: describeOne},
-	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartition},
+	{name: "AlterPartition, one partition a request, 16 clients", clients: 16, client: alterPartitions(1)},
+	manyISRs,
 	{name: "CreateTopics, 64 clients, one topic each", clients: 64, client: createTopics(1)},
 	{name: "CreateTopics, 256 clients, one topic each", clients: 256, client: createTopics(1)},
 	{name: "CreateTopics, 100 topics a request, 16 clients", clients: 16, items: 100, client: createTopics(100)},
@@ -52,6 +53,11 @@ var workloads = []workload{
 	{name: "heartbeats, 64 connections", clients: 64, client: heartbeats},
 	{name: "acknowledged → seen by 1,000 observers, p99, ms", latency: observers},
 	{name: "controlled shutdown of a broker with 100,000 leaders, ms", latency: controlledShutdown},
+}
+
+// manyISRs is what leaders send when a broker returns.
+var manyISRs = workload{
+	name: "AlterPartition, 100 partitions a request, 16 clients", clients: 16, items: 100, client: alterPartitions(100),
 }
 
 // system is one of the compared programs. A JVM needs time to compile before it is fast.
@@ -103,12 +109,15 @@ func BenchmarkWorkloads(b *testing.B) {
 			})
 		}
 	}
-	fmt.Println("\n| workload | Apache | YAKt | ratio | CPU, Apache | CPU, YAKt |")
+	fmt.Println("\n| workload | Apache | YAKt | times as fast | CPU, Apache | CPU, YAKt |")
 	fmt.Println("| --- | --- | --- | --- | --- | --- |")
 	for _, w := range rows {
 		theirs, ours := median(results["apache"+w.name]), median(results["yakt"+w.name])
-		fmt.Printf("| %s | %.0f | %.0f | %.2f | %v | %v |\n",
-			w.name, theirs.value, ours.value, ours.value/theirs.value, theirs.cpu, ours.cpu)
+		ratio := ours.value / theirs.value
+		if w.latency != nil {
+			ratio = 1 / ratio
+		}
+		fmt.Printf("| %s | %.0f | %.0f | %.2f | %v | %v |\n", w.name, theirs.value, ours.value, ratio, theirs.cpu, ours.cpu)
 	}
 }
 
@@ -174,5 +183,5 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 	count := (answered.Load() - before) * int64(max(w.items, 1))
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
 	each := used / time.Duration(max(count, 1))
-	return result{value: float64(count) / took.Seconds(), cpu: each.Round(time.Microsecond)}, nil
+	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, nil
 }
