@@ -335,7 +335,8 @@ func TestDemotedBrokerIsNoFault(t *testing.T) {
 func TestWaitSurvivesTheLossOfItsServer(t *testing.T) {
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	c := newCluster(t, nodes...)
-	waiting := c.drain(yesWait, 103).shows("moving")
+	harness.Eventually(t, patience, "store the goal", func() error { return <-c.drain(yes, 103).ended }) // an election may come first
+	waiting := c.start(&Goals{Flags: c.flags, Wait: true}).shows("moving")
 	c.nodes = nodes[1:]
 	cmdtest.StopNode(t, nodes[0])
 	waiting.endsByCopying("All goals are reached")
