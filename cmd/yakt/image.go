@@ -1,13 +1,18 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path"
 	"slices"
+	"syscall"
 
+	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 )
@@ -27,6 +32,18 @@ func imageArgs(args []string) ([]string, error) {
 			"Remove the container's command; YAKt formats its directory itself", args[0])
 	}
 	return args, nil
+}
+
+// idle is `yakt idle`. The image has no other program that could keep a container running.
+type idle struct{}
+
+// Run implements cli.Command.
+func (*idle) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	fmt.Fprintln(screen, "No controller runs here. This container only waits for your commands.")
+	<-ctx.Done()
+	return nil, nil
 }
 
 // withRemedy adds the remedy for an error of the disk. Inside a container, nobody can run chown.

@@ -61,6 +61,7 @@ type commandLine struct {
 	Signpost migration.Signpost `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
 
 	Probe      probe.Command      `cmd:"" help:"Check that the controller on this machine is ready."`
+	Idle       idle               `cmd:"" help:"Keep a container running without a controller, to repair its volume."`
 	Completion completion.Command `cmd:"" help:"Print the script that completes yakt's command lines in a shell."`
 
 	Version kong.VersionFlag `help:"Print the version and exit."`

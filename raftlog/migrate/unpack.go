@@ -25,14 +25,39 @@ func Unpack(file, dir string, progress func(bytes int64)) (Backup, error) {
 	return unpack(vfs.Default, file, dir, progress)
 }
 
+// UnpackStream is Unpack for a stream, which it reads to the end. name stands for it in errors.
+func UnpackStream(from io.Reader, name, dir string, progress func(bytes int64)) (Backup, error) {
+	counted := &Counter{Reader: from, Progress: progress}
+	buffered := bufio.NewReaderSize(counted, 64<<10)
+	b, err := unpackWith(vfs.Default, dir, func(take takeFile) (Backup, error) {
+		return readArchive(buffered, name, take)
+	})
+	if err != nil {
+		return b, err
+	}
+	const block = 512 // an archive ends with two empty ones
+	rest, err := io.Copy(io.Discard, buffered)
+	if err == nil && (rest < 2*block || counted.bytes%block != 0) {
+		err = damaged(name, io.EOF)
+	}
+	return b, err
+}
+
 func unpack(fs vfs.FS, file, dir string, progress func(int64)) (Backup, error) {
+	return unpackWith(fs, dir, func(take takeFile) (Backup, error) { return readBackup(fs, file, progress, take) })
+}
+
+// takeFile gets a file of the log in a backup.
+type takeFile func(name string, from io.Reader) error
+
+func unpackWith(fs vfs.FS, dir string, read func(takeFile) (Backup, error)) (Backup, error) {
 	if err := fs.RemoveAll(dir); err != nil {
 		return Backup{}, err
 	}
 	if err := store.MakeDir(fs, fs.PathJoin(dir, store.MetadataDir)); err != nil {
 		return Backup{}, err
 	}
-	return readBackup(fs, file, progress, func(name string, from io.Reader) error {
+	return read(func(name string, from io.Reader) error {
 		to, err := create(fs, fs.PathJoin(dir, name))
 		if err != nil {
 			return err
@@ -44,32 +69,37 @@ func unpack(fs vfs.FS, file, dir string, progress func(int64)) (Backup, error) {
 
 // readBackup passes each file of the log to take, and compares all checksums. It fails unless the
 // file is a whole backup.
-func readBackup(
-	fs vfs.FS, path string, progress func(int64), take func(name string, from io.Reader) error,
-) (Backup, error) {
+func readBackup(fs vfs.FS, path string, progress func(int64), take takeFile) (Backup, error) {
 	file, err := fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
 		return Backup{}, err
 	}
 	defer file.Close()
-	counted := &Counter{Reader: file, Progress: progress}
-	r := &backupReader{tar: tar.NewReader(bufio.NewReaderSize(counted, 64<<10)), take: take}
+	return readArchive(bufio.NewReaderSize(&Counter{Reader: file, Progress: progress}, 64<<10), path, take)
+}
+
+func readArchive(from io.Reader, name string, take takeFile) (_ Backup, err error) {
+	r := &backupReader{tar: tar.NewReader(from), take: take}
 	for !r.complete && err == nil {
 		err = r.next()
 	}
 	if err == nil || isIOError(err) {
 		return r.backup, err
 	}
+	return r.backup, damaged(name, err)
+}
+
+func damaged(name string, err error) error {
 	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("its end is missing")
 	}
-	return r.backup, fmt.Errorf("%s is damaged: %w; use another backup", path, err)
+	return fmt.Errorf("%s is damaged: %w; use another backup", name, err)
 }
 
 // backupReader reads the files of an archive in their order.
 type backupReader struct {
 	tar      *tar.Reader
-	take     func(name string, from io.Reader) error
+	take     takeFile
 	backup   Backup
 	sums     string
 	complete bool // the checksums of all files are correct

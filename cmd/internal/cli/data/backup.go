@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"yakt/cmd/internal/cli"
@@ -21,55 +22,121 @@ import (
 // Backup saves the metadata of a running quorum in one file. The controllers may be Apache's or
 // YAKt's.
 type Backup struct {
-	File string `arg:"" help:"The file to write. An older backup of that name is replaced at the end."`
+	File string `arg:"" help:"The file to write, or - for standard output. It replaces an older backup at the end."`
+	Keep *int   `placeholder:"N" help:"Add the backup to the directory <file>, and keep the newest N there."`
 	client.Flags
 	cli.Format
 }
 
+// standardStream is the file name of standard input and output.
+const standardStream = "-"
+
+// isDevice reports whether a file is a terminal, or another device that holds no data.
+func isDevice(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
 // Run implements cli.Command.
-func (c *Backup) Run(ctx context.Context, screen io.Writer) (result cli.Result, err error) {
-	if err := migrate.CheckBackupName(c.File); err != nil {
+func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
+	file := c.File
+	switch {
+	case c.Keep != nil && (*c.Keep < 1 || file == standardStream):
+		return nil, errors.New("--keep needs a directory, and a number from 1")
+	case c.Keep != nil:
+		file = filepath.Join(file, nextInSeries)
+	case file == standardStream:
+		return cli.Stream(func(stdout io.Writer) error { return c.stream(ctx, stdout) }), nil
+	}
+	if err := migrate.CheckBackupName(file); err != nil {
 		return nil, err
 	}
-	err = migrate.Reserve(c.File, func() error {
-		result, err = c.write(ctx, screen)
+	var result cli.Result
+	err := migrate.Reserve(file, func() error {
+		dir := migrate.CopyBeside(file) // the next backup continues it if this process is killed
+		remove := cli.Temporary(func() error {
+			return errors.Join(migrate.RemoveCopy(dir), os.RemoveAll(migrate.Unfinished(file)))
+		})
+		s, err := c.save(ctx, dir, file, screen)
+		if err := errors.Join(err, remove()); err != nil {
+			return err
+		}
+		if c.Keep != nil {
+			err = s.joinSeries(*c.Keep)
+		}
+		result = s
 		return err
 	})
 	return result, err
 }
 
-func (c *Backup) write(ctx context.Context, screen io.Writer) (cli.Result, error) {
+// stream prints nothing before the whole backup has been checked in a temporary file.
+func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
+	if f, ok := stdout.(*os.File); ok && isDevice(f) {
+		return errors.New("standard output is a terminal or a device; add > FILE, " +
+			"and run kubectl exec or docker exec without -t")
+	}
+	dir, remove, err := cli.TemporaryDir(os.TempDir(), "yakt-backup-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	s, err := c.save(ctx, filepath.Join(dir, "copy"), filepath.Join(dir, "backup"), os.Stderr)
+	if err != nil {
+		return err
+	}
+	file, err := os.Open(s.File)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if _, err := io.Copy(stdout, file); err != nil {
+		return err
+	}
+	s.File = standardStream
+	if c.JSON {
+		return cli.WriteJSON(os.Stderr, s, "  ")
+	}
+	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", s.content)
+	return nil
+}
+
+// save copies the log to dir, and writes the file from there.
+func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (saved, error) {
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
-		return nil, err
+		return saved{}, err
 	}
-	dir := migrate.CopyBeside(c.File) // the next backup continues it if this process is killed
-	remove := cli.Temporary(func() error {
-		return errors.Join(migrate.RemoveCopy(dir), os.RemoveAll(migrate.Unfinished(c.File)))
-	})
-	var b migrate.Backup
-	var img *image.Image
-	if err = cluster.CopyLog(ctx, dir, screen); err == nil {
-		b, img, err = c.pack(dir, screen)
+	if err := cluster.CopyLog(ctx, dir, screen); err != nil {
+		return saved{}, err
 	}
-	if err := errors.Join(err, remove()); err != nil {
-		return nil, err
+	b, img, err := pack(dir, file, screen)
+	if err != nil {
+		return saved{}, err
 	}
-	return saved{c.File, contentOf(b, img)}, nil
+	return saved{File: file, content: contentOf(b, img)}, nil
 }
 
 type saved struct {
 	File string `json:"file"`
 	content
+	Deleted []string `json:"deleted,omitempty"`
+	Spared  []string `json:"spared,omitempty"` // beyond --keep
 }
 
 func (s saved) Text(w io.Writer) {
 	fmt.Fprintf(w, "%s: %v\nIt contains password hashes, so only you can read it. Keep it on another machine.\n",
 		s.File, s.content)
+	for _, file := range s.Deleted {
+		fmt.Fprintln(w, "Deleted", file)
+	}
+	for _, file := range s.Spared {
+		fmt.Fprintf(w, "Kept %s, because it is unreadable or may have records that the cluster lacks.\n", file)
+	}
 }
 
 // pack writes the file, after a replay of the whole log.
-func (c *Backup) pack(dir string, screen io.Writer) (b migrate.Backup, img *image.Image, err error) {
+func pack(dir, file string, screen io.Writer) (b migrate.Backup, img *image.Image, err error) {
 	steps := progress.New(screen)
 	a, err := datadir.OpenApache(dir, steps)
 	if err != nil {
@@ -83,7 +150,7 @@ func (c *Backup) pack(dir string, screen io.Writer) (b migrate.Backup, img *imag
 	if img.InTransaction() { // a large change of Apache's controllers
 		return b, nil, errors.New("the cluster is in the middle of a large change; run the command again")
 	}
-	b, err = a.Pack(c.File, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
+	b, err = a.Pack(file, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
 	return b, img, err
 }
 

@@ -20,7 +20,7 @@ import (
 // Restore writes a data directory from a backup. Its node leads alone, and other nodes can join
 // it. Without --yes the command only reports.
 type Restore struct {
-	File      string `arg:"" help:"A file that yakt backup has written."`
+	File      string `arg:"" help:"A file that yakt backup has written, or - for standard input."`
 	DataDir   string `short:"d" required:"" placeholder:"NEW" help:"The data directory to write: a new or empty one."`
 	NodeID    *int32 `short:"i" placeholder:"ID" help:"Id of the new node (default: that of an old controller)."`
 	Advertise string `short:"a" placeholder:"HOST:PORT" help:"Address of the new node (default: that of the old one)."`
@@ -45,7 +45,7 @@ func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
 	dir := migrate.UnpackDir(c.DataDir)
 	remove := cli.Temporary(func() error { return os.RemoveAll(dir) })
 	defer func() { err = errors.Join(err, remove()) }()
-	b, err := migrate.Unpack(c.File, dir, func(bytes int64) { steps.Show("read %d MiB of the backup", bytes>>20) })
+	b, err := c.unpack(dir, func(bytes int64) { steps.Show("read %d MiB of the backup", bytes>>20) })
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,17 @@ func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
 		return nil
 	}
 	return c.write(a, img, steps)
+}
+
+func (c *Restore) unpack(dir string, progress func(int64)) (migrate.Backup, error) {
+	if c.File != standardStream {
+		return migrate.Unpack(c.File, dir, progress)
+	}
+	if isDevice(os.Stdin) {
+		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, " +
+			"and give kubectl exec or docker exec the flag -i without -t")
+	}
+	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, progress)
 }
 
 // complete takes the id and the address of an old controller, unless the flags have others.
