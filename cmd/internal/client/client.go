@@ -33,8 +33,8 @@ type Flags struct {
 	local bool // Server is the default
 }
 
-// OrLocal returns flags whose server defaults to a node that runs here without flags, or to
-// the controller whose own file is the --command-config.
+// OrLocal returns flags whose server defaults to the controller whose own file is the
+// --command-config, to the node of this container, or to a node that runs here without flags.
 func (f Flags) OrLocal() Flags {
 	f.local = f.local || f.Server == ""
 	f.Server = cmp.Or(f.Server, config.Default().Addr)
@@ -68,6 +68,10 @@ func (f Flags) Client() (*Client, error) {
 	}
 	if f.local && c.own != "" {
 		c.Servers = []string{c.own}
+	} else if f.local && config.InImage(os.Environ()) {
+		if err := c.useContainer(); err != nil {
+			return nil, fmt.Errorf("cannot find the node of this container; add --server: %w", err)
+		}
 	}
 	return c, nil
 }

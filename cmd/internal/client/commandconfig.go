@@ -24,6 +24,9 @@ func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 	}
 	if isControllers(config.NewValues(list).Properties()) {
 		flags := config.Flags{Config: file, Sources: config.Sources{Environ: environ}}
+		if config.InImage(environ) { // the variables complete the file, as for the node
+			flags.Environment = true
+		}
 		if s, err := config.LoadRunning(flags); err == nil {
 			return c.actAs(s)
 		}
