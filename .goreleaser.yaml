@@ -72,6 +72,8 @@ nfpms:
       - src: docs/deploy/yakt.service
         dst: /usr/lib/systemd/system/yakt.service
         file_info: &packaged {mode: 0644, mtime: *time}
+      - {src: docs/deploy/yakt-backup.service, dst: /usr/lib/systemd/system/yakt-backup.service, file_info: *packaged}
+      - {src: docs/deploy/yakt-backup.timer, dst: /usr/lib/systemd/system/yakt-backup.timer, file_info: *packaged}
       - {src: LICENSE, dst: /usr/share/doc/yakt/copyright, file_info: *packaged}
       - {src: dist/THIRD-PARTY.txt, dst: /usr/share/doc/yakt/THIRD-PARTY.txt, file_info: *packaged}
       - {src: docs/, dst: /usr/share/doc/yakt, file_info: *packaged}

@@ -61,6 +61,42 @@ func (m machine) checkUnit(t *testing.T) {
 	t.Log(report[strings.LastIndex(report, "\n")+1:])
 }
 
+// checkBoot lets systemd order the units. A service that waits for its quorum must hold up no target,
+// and must still stop before the machine does.
+func (m machine) checkBoot(t *testing.T) {
+	t.Helper()
+	m.sh(t, "mkdir -p /run/systemd/system/multi-user.target.wants; ln -s "+unitFile+
+		" /run/systemd/system/multi-user.target.wants")
+	describe := func(unit string) string {
+		return m.sh(t, "SYSTEMD_LOG_LEVEL=debug systemd-analyze verify --man=no "+unit+" 2>/dev/null || true")
+	}
+	target := describe("multi-user.target")
+	mustContain(t, target, "Wants: yakt.service")
+	if strings.Contains(target, "After: yakt.service") {
+		t.Error("multi-user.target waits for the service")
+	}
+	mustContain(t, describe("yakt.service"), "After: basic.target", "Conflicts: shutdown.target", "Before: shutdown.target")
+}
+
+// checkTimer runs the command of the backup service as its user, once more than it keeps backups.
+func (m machine) checkTimer(t *testing.T) {
+	t.Helper()
+	const service, timer = "/usr/lib/systemd/system/yakt-backup.service", "/usr/lib/systemd/system/yakt-backup.timer"
+	if complaints := m.sh(t, "systemd-analyze verify --recursive-errors=no "+service+" "+timer+" 2>&1"); complaints != "" {
+		t.Error(complaints)
+	}
+	files := m.sh(t, `field() { sed -n "s/^$1=//p" `+service+`; }
+		dir=/var/lib/$(field StateDirectory); install -d -o $(field User) -m $(field StateDirectoryMode) $dir
+		for i in 1 2 3; do
+			setpriv --reuid $(field User) --regid $(field Group) --init-groups env -i YAKT_BACKUPS=2 \
+				sh -c "$(field ExecStart)" >&2
+		done
+		ls -A $dir`)
+	if len(strings.Fields(files)) != 2 {
+		t.Errorf("the timer has left:\n%s", files)
+	}
+}
+
 // startService runs the unit's command as the unit's user, and waits until it reports readiness.
 func (m machine) startService(t *testing.T, addr string) *harness.Yakt {
 	t.Helper()
@@ -104,11 +140,13 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 		t.Errorf("settings and data have\n%s\nwant\n%s", got, modes)
 	}
 	m.checkUnit(t)
+	m.checkBoot(t)
 
 	addr := harness.FreeAddr(t)
 	m.sh(t, "sed -i s/127.0.0.1:5010/"+addr+"/ "+settingsFile)
 	y := m.startService(t, addr)
 	checkBroker(t, y)
+	m.checkTimer(t)
 	y.Stop(t)
 
 	const listData = "find /var/lib/yakt -printf '%p %u %m %T@\n' -type f -exec cksum {} ';' | sort"
@@ -119,7 +157,7 @@ func checkPackage(t *testing.T, install, upgrade, remove string) {
 		t.Errorf("installation and upgrade must leave the service alone, but called systemctl with:\n%s", calls)
 	}
 	m.sh(t, remove+"; test ! -e /usr/bin/yakt")
-	mustContain(t, m.sh(t, "cat /run/systemctl.log"), "disable --now yakt.service")
+	mustContain(t, m.sh(t, "cat /run/systemctl.log"), "disable --now yakt.service yakt-backup.timer")
 	if after := m.sh(t, listData); after != data {
 		t.Errorf("the data was\n%s\nand is\n%s", data, after)
 	}

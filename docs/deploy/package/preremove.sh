@@ -4,7 +4,7 @@ set -e
 case $1 in
 remove | 0)
   if [ -d /run/systemd/system ]; then
-    systemctl disable --now yakt.service || true
+    systemctl disable --now yakt.service yakt-backup.timer || true
   fi
   ;;
 esac
