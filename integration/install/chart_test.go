@@ -221,9 +221,19 @@ func TestChartPassesLintAndRefusesMistakes(t *testing.T) {
 		"resources.limit.memory=1Gi": "limit",
 		"replicas=5,shrinkFrom=5":    "shrinkFrom=0",
 		"port=8080":                  "healthPort",
+		"backup.keep=0":              "keep",
 	} {
 		_, stderr, _ := try(t, "", "helm", "template", chart, "--set", values)
 		mustContain(t, stderr, advice)
+	}
+}
+
+func TestRenderedChartStartsNoRolloutAndTakesANumericTag(t *testing.T) {
+	inCI(t)
+	file := filepath.Join(harness.TempDir(t), "values.yaml")
+	write(t, file, "image: {tag: 20261226}")
+	for _, values := range []string{"--values=" + file, "--set=image.tag=20261226"} {
+		mustContain(t, run(t, "", "helm", "template", chart, values), `"yakt:20261226"`, "type: OnDelete")
 	}
 }
 

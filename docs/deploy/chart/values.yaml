@@ -1,10 +1,10 @@
-# docs/install.md describes the chart, and how to grow and shrink the quorum.
+# docs/install.md describes the chart, with upgrades, backups and rescues.
 
 image:
   # Build the image, push it to your registry, and name it here. The bare name only works on nodes
   # that already have the image.
   repository: yakt
-  # Empty: the appVersion of the chart.
+  # Empty: the appVersion of the chart. Quote a tag such as "1.10".
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -20,6 +20,27 @@ firstNodeId: 1
 clusterId: ""
 # For a new cluster, such as 4.0-IV3 for brokers of Kafka 4.0. Empty: YAKt's default.
 metadataVersion: ""
+
+# RollingUpdate restarts the pods after a change, and with OnDelete you do. Empty: RollingUpdate if Helm
+# can check the pods first, and OnDelete for tools that only render the templates.
+updateStrategy: ""
+# Each pod that you delete returns without a controller, so that commands can repair its volume.
+maintenance: false
+# An image such as apache/kafka:4.4.0 runs Apache's controllers instead, after `yakt migrate out`.
+apacheImage: ""
+# Continue the log that Apache's controllers have left on the volumes. Keep it afterwards.
+takeOver: false
+
+backup:
+  # When to add a backup to the volume NAME-backups, such as "0 3 * * *". Empty: never.
+  schedule: ""
+  keep: 14
+  # Room for two backups more than you keep.
+  size: 10Gi
+  # Empty: the default class. Choose one that does not fail together with the controllers' volumes.
+  className: ""
+  # An image such as busybox starts the pod NAME-backups, through which you can read that volume.
+  readerImage: ""
 
 port: 9093
 # For the probes and Prometheus, without TLS or authentication.
@@ -60,8 +81,8 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Pods are spread evenly over nodes, and over zones where that is possible. With ScheduleAnyway, an
-# uneven spread over nodes is accepted too.
+# Pods are spread evenly over at least three nodes, and over zones where that is possible. With fewer
+# nodes you need ScheduleAnyway, and the loss of one node can then cost the majority.
 spreadOverNodes: DoNotSchedule
 nodeSelector: {}
 tolerations: []

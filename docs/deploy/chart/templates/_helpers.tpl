@@ -26,6 +26,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end }}
 
+{{- define "yakt.servers" -}}
+{{ regexReplaceAll "[0-9]+@" (include "yakt.voters" .) "" }}
+{{- end }}
+
 {{/* The command `yakt quorum SUBCOMMAND` in the first pod. It takes a list: the root and the subcommand. */}}
 {{- define "yakt.quorum" -}}
 {{- $root := first . -}}
