@@ -2,7 +2,8 @@
 #
 #     docker compose up --wait
 #
-# Clients on this machine use localhost:19092, localhost:29092 and localhost:39092.
+# Clients on this machine use localhost:19092, localhost:29092 and localhost:39092. The web page is at
+# http://localhost:19093/, and on the other controllers at the ports 29093 and 39093.
 name: yakt
 
 x-cluster: &cluster
@@ -38,6 +39,11 @@ x-broker: &broker
   image: apache/kafka:4.4.0
   restart: unless-stopped
   stop_grace_period: 1m
+  # A broker opens its ports once the controller has unfenced it.
+  healthcheck:
+    test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/9092"]
+    interval: 2s
+    start_period: 2m
   depends_on:
     controller-1: {condition: service_healthy}
     controller-2: {condition: service_healthy}
@@ -49,6 +55,7 @@ services:
     environment:
       <<: *controller-variables
       KAFKA_NODE_ID: 1
+    ports: ["127.0.0.1:19093:9093"]
     volumes: ["controller-1:/var/lib/kafka/data"]
 
   controller-2:
@@ -56,6 +63,7 @@ services:
     environment:
       <<: *controller-variables
       KAFKA_NODE_ID: 2
+    ports: ["127.0.0.1:29093:9093"]
     volumes: ["controller-2:/var/lib/kafka/data"]
 
   controller-3:
@@ -63,6 +71,7 @@ services:
     environment:
       <<: *controller-variables
       KAFKA_NODE_ID: 3
+    ports: ["127.0.0.1:39093:9093"]
     volumes: ["controller-3:/var/lib/kafka/data"]
 
   broker-1:

@@ -2,7 +2,9 @@ package install
 
 import (
 	"crypto/x509"
+	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,13 +16,22 @@ import (
 	"yakt/integration/harness"
 )
 
+type service struct {
+	Environment map[string]string
+	Ports       []string
+	Healthcheck struct{ Test []string }
+}
+
+func composeService(t *testing.T, name string) service {
+	t.Helper()
+	type file struct{ Services map[string]service }
+	return parseYAML[file](t, read(t, filepath.Join(release(t), "compose.yaml"))).Services[name]
+}
+
 // composeVariables returns the variables of a service, as compose resolves them.
 func composeVariables(t *testing.T, service string) map[string]string {
 	t.Helper()
-	type file struct {
-		Services map[string]struct{ Environment map[string]string }
-	}
-	variables := parseYAML[file](t, read(t, filepath.Join(release(t), "compose.yaml"))).Services[service].Environment
+	variables := composeService(t, service).Environment
 	for name, value := range variables {
 		variables[name] = os.Expand(value, func(reference string) string {
 			_, fallback, _ := strings.Cut(reference, ":-")
@@ -47,6 +58,19 @@ func checkComposeBroker(t *testing.T, y *harness.Yakt, hosts []string) {
 	}
 	b := apache.StartBroker(t, apache.Current, 101, y, "", properties...)
 	b.Addr = published
+	health := composeService(t, "broker-1").Healthcheck.Test[1:]
+	health[len(health)-1] = strings.Replace(health[len(health)-1], "127.0.0.1/9092", strings.Replace(internal, ":", "/", 1), 1)
+	await(t, "the broker is healthy", func() error {
+		_, _, err := try(t, "", health...)
+		return err
+	})
+	response, err := y.Do(http.MethodPost, "/create_topic", strings.NewReader(`{"name": "hello", "replicationFactor": 1}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.Body.Close(); response.StatusCode == http.StatusBadRequest { // an election would give another status
+		t.Error("a healthy broker takes no topic")
+	}
 	b.WaitRunning(t)
 	b.Kill()
 }
@@ -99,6 +123,15 @@ func TestControllersOfComposeServeABrokerAndReplaceAVolume(t *testing.T) {
 		q.Nodes = append(q.Nodes, harness.Attach(t, c.process, c.host+":9093", dataDir))
 	}
 	q.WaitVoters(t, 3)
+	page := strings.Split(composeService(t, "controller-1").Ports[0], ":")
+	containers[0].waitForStatus(t, page[len(page)-1], "/", http.StatusOK)
+	await(t, "yakt status finds its own node", func() error {
+		stdout, stderr, err := try(t, "", containers[1].line("yakt", "status", "--json")...)
+		if !strings.Contains(stdout, `"nodeId": 2`) {
+			return fmt.Errorf("%v: %s%s", err, stdout, stderr)
+		}
+		return nil
+	})
 	checkComposeBroker(t, q.Nodes[0], hosts)
 
 	first := containers[0] // it has started the cluster, and must not start another
