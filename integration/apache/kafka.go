@@ -109,6 +109,9 @@ func unavailable(t testing.TB, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
+// Classpath returns the classpath of the version Current.
+func Classpath(t testing.TB) string { return classpath(t, Current) }
+
 // classpath returns Kafka's classpath and downloads Kafka if necessary.
 func classpath(t testing.TB, version string) string {
 	t.Helper()

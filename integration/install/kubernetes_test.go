@@ -79,11 +79,13 @@ func startKubernetes(t *testing.T) api {
 	return a
 }
 
-// await is harness.Eventually with pauses that leave the processors to Kubernetes.
+// await is harness.Eventually at a pace that leaves the processors to the programs under test.
 func await(t *testing.T, name string, f func() error) {
 	t.Helper()
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
 	harness.Eventually(t, patience, name, func() error {
-		time.Sleep(200 * time.Millisecond)
+		<-tick.C
 		return f()
 	})
 }
