@@ -44,7 +44,7 @@ func (m *fleetMember) followBatches() {
 		rest := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches
 		if len(rest) > 0 {
 			m.responses.Add(1)
-			time.Sleep(time.Duration(m.delay.Load())) // virtual
+			<-time.After(time.Duration(m.delay.Load()))
 		}
 		for len(rest) > 0 {
 			var b records.Batch
