@@ -118,9 +118,9 @@ func crashBrokers(b *testing.B, c *Controllers, clients, properties []string) []
 		b.Fatal(err)
 	}
 	producers := []*acknowledgements{
-		startJavaProducer(b, addrs, clients[0]),
-		startGoProducer(b, addrs, clients[1]),
-		startGoProducer(b, addrs, clients[2], kgo.MetadataMinAge(50*time.Millisecond),
+		startJavaProducer(b, addrs, clients[0], crashPartitions),
+		startGoProducer(b, addrs, clients[1], crashPartitions),
+		startGoProducer(b, addrs, clients[2], crashPartitions, kgo.MetadataMinAge(50*time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })),
 	}
 	waits := make([][]time.Duration, len(producers))
@@ -172,22 +172,24 @@ type acknowledgements struct {
 	complete int // all records below this number are acknowledged
 	highest  int
 	longest  time.Duration
+	waits    []time.Duration
 }
 
 // takeLongest returns the longest wait since the previous call.
-func (a *acknowledgements) takeLongest(b *testing.B) time.Duration {
+func (a *acknowledgements) takeLongest(b testing.TB) time.Duration {
 	a.read(b)
 	longest := a.longest
 	a.longest = 0
 	return longest
 }
 
-func (a *acknowledgements) read(b *testing.B) {
+func (a *acknowledgements) read(b testing.TB) {
 	for line := range strings.Lines(a.lines()) {
 		var n, micros int
 		if _, err := fmt.Sscanf(line, "acknowledged %d %d", &n, &micros); err == nil {
 			a.has[n], a.highest = true, max(a.highest, n)
-			a.longest = max(a.longest, time.Duration(micros)*time.Microsecond)
+			wait := time.Duration(micros) * time.Microsecond
+			a.longest, a.waits = max(a.longest, wait), append(a.waits, wait)
 		} else if strings.HasPrefix(line, "failed") {
 			b.Fatal(line)
 		}
@@ -199,7 +201,7 @@ func (a *acknowledgements) read(b *testing.B) {
 
 // awaitMore waits until this many further records are acknowledged, with all before them. It
 // returns the result of takeLongest.
-func (a *acknowledgements) awaitMore(b *testing.B, n int) time.Duration {
+func (a *acknowledgements) awaitMore(b testing.TB, n int) time.Duration {
 	a.read(b)
 	enough := a.highest + n
 	harness.Eventually(b, 2*time.Minute, "acknowledgements", func() error {
@@ -212,11 +214,12 @@ func (a *acknowledgements) awaitMore(b *testing.B, n int) time.Duration {
 }
 
 // checkStored consumes until it has each acknowledged record.
-func (a *acknowledgements) checkStored(ctx context.Context, b *testing.B, client *kgo.Client) {
+func (a *acknowledgements) checkStored(ctx context.Context, b testing.TB, client *kgo.Client) {
 	for len(a.has) > 0 {
 		for r := range client.PollFetches(ctx).RecordsAll() {
-			n, _ := strconv.Atoi(string(r.Value))
-			delete(a.has, n)
+			if n, err := strconv.Atoi(string(r.Value)); err == nil {
+				delete(a.has, n)
+			}
 		}
 		if ctx.Err() != nil {
 			b.Fatalf("%d acknowledged records are lost", len(a.has))
@@ -224,9 +227,9 @@ func (a *acknowledgements) checkStored(ctx context.Context, b *testing.B, client
 	}
 }
 
-func startJavaProducer(b *testing.B, brokers []string, topic string) *acknowledgements {
+func startJavaProducer(b testing.TB, brokers []string, topic string, partitions int) *acknowledgements {
 	cmd := java(b, Current, toolHeap, "error", logToStderr, shortLivedFlags, filepath.Join("testdata", "Producer.java"),
-		strings.Join(brokers, ","), topic, strconv.Itoa(crashPartitions))
+		strings.Join(brokers, ","), topic, strconv.Itoa(partitions))
 	output, read := harness.StartProcess(b, "Java producer", cmd).Output(), 0
 	return &acknowledgements{has: map[int]bool{}, lines: func() string {
 		text := output.Since(read)
@@ -236,7 +239,7 @@ func startJavaProducer(b *testing.B, brokers []string, topic string) *acknowledg
 	}}
 }
 
-func startGoProducer(b *testing.B, brokers []string, topic string, options ...kgo.Opt) *acknowledgements {
+func startGoProducer(b testing.TB, brokers []string, topic string, partitions int, options ...kgo.Opt) *acknowledgements {
 	client, err := kgo.NewClient(
 		append(options, kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
@@ -249,7 +252,7 @@ func startGoProducer(b *testing.B, brokers []string, topic string, options ...kg
 		defer pace.Stop()
 		for n := 0; ctx.Err() == nil; n++ {
 			began := <-pace.C
-			record := &kgo.Record{Topic: topic, Partition: int32(n % crashPartitions), Value: fmt.Append(nil, n)}
+			record := &kgo.Record{Topic: topic, Partition: int32(n % partitions), Value: fmt.Append(nil, n)}
 			client.Produce(ctx, record, func(_ *kgo.Record, err error) {
 				if err != nil {
 					results <- fmt.Sprintln("failed", err)

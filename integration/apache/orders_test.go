@@ -34,14 +34,7 @@ var wrongOrders = []struct {
 // and hands it back in between.
 func TestWrongOrdersLoseNothing(t *testing.T) {
 	needJava(t)
-	orders := wrongOrders
-	if chosen := cmp.Or(os.Getenv("YAKT_ORDER"), "0"); chosen != "all" {
-		n, err := strconv.ParseUint(chosen, 10, 31)
-		if err != nil {
-			t.Fatalf("YAKT_ORDER=%s: use a number, or all", chosen)
-		}
-		orders = orders[int(n)%len(orders):][:1]
-	}
+	orders := byNumber(t, "YAKT_ORDER", wrongOrders)
 	// A hand-back makes any quorum dynamic.
 	c := migration{version: Current, brokers: 1, checkpoints: true, dynamic: orders[0].dynamic}.start(t)
 	for i, order := range orders {
@@ -56,6 +49,20 @@ func TestWrongOrdersLoseNothing(t *testing.T) {
 		})
 	}
 	c.finish(t)
+}
+
+// byNumber returns the case that the number in an environment variable selects, or all of them.
+func byNumber[T any](t *testing.T, variable string, cases []T) []T {
+	t.Helper()
+	chosen := cmp.Or(os.Getenv(variable), "0")
+	if chosen == "all" {
+		return cases
+	}
+	n, err := strconv.ParseUint(chosen, 10, 31)
+	if err != nil {
+		t.Fatalf("%s=%s: use a number, or all", variable, chosen)
+	}
+	return cases[int(n)%len(cases):][:1]
 }
 
 // giveBackLate lets the second node seal in the belief that the first one takes part.
