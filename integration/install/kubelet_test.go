@@ -305,7 +305,9 @@ func (k *kubelet) start(p *localPod) error {
 		value := e.Value + fields[e.ValueFrom.FieldRef.FieldPath]
 		env, references = append(env, e.Name+"="+value), append(references, "$("+e.Name+")", value)
 	}
-	script = append(script, "exec env -i "+quote(env...)+` /usr/sbin/chroot --userspec=1000:1000 . "$@"`)
+	// If chroot changed the user, the pod would outlive a test that crashes.
+	script = append(script, "exec setpriv --reuid 1000 --regid 1000 --clear-groups --pdeathsig keep "+
+		"--inh-caps +sys_chroot --ambient-caps +sys_chroot env -i "+quote(env...)+` /usr/sbin/chroot . "$@"`)
 	place, _ := strconv.Atoi(cmp.Or(index, strconv.Itoa(maxPods+1)))
 	host, prefix := k.network.Node(place - 1)
 	file := filepath.Join(k.dir, name+".sh")
