@@ -3,6 +3,7 @@ package apache
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,7 +25,11 @@ const (
 func BenchmarkBalance(b *testing.B) {
 	b.Run("yakt", func(b *testing.B) {
 		growAndDrain(b, func(c *balanced, goal []string, _ string) {
-			c.yakt(b, append(goal, "--yes", "--wait", "--rate", fmt.Sprint(benchRate), "--disk-limit", "98")...)
+			args := c.command(append(goal, "--yes", "--wait", "--rate", fmt.Sprint(benchRate), "--disk-limit", "98")...)
+			command := harness.StartProcess(b, "yakt", exec.Command(harness.Binary(b), args...))
+			if err := command.Wait(10 * time.Minute); err != nil {
+				b.Fatal(err)
+			}
 		})
 	})
 	b.Run("tool", func(b *testing.B) {
