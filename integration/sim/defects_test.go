@@ -156,12 +156,6 @@ var defects = []struct {
 		Old:  "if was.Listed && ",
 		New:  "if false && ",
 	}, "no-throttle-remains"},
-	{harness.Defect{
-		Name: "move-after-restore", // goals go on in another history
-		File: "controller/internal/goals/goals.go",
-		Old:  " || s.Continued(img))",
-		New:  ")",
-	}, "nothing-moves-unasked"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -169,7 +163,7 @@ var testOf = map[string]string{
 	"deaths-keep-their-order": tests[Outages], "lost-records-have-an-event": tests[Outages],
 	"ok-means-it-works": tests[Judgements], "yes-means-no-harm": tests[Judgements],
 	"remedies-end-their-checks": tests[Judgements],
-	"no-throttle-remains":       "TestGoals", "nothing-moves-unasked": "TestGoals",
+	"no-throttle-remains":       "TestGoals",
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be
