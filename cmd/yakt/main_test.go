@@ -65,7 +65,7 @@ func TestEachLineOfAnErrorNamesTheCommand(t *testing.T) {
 
 func TestDirectoryInUseHasItsOwnExitCode(t *testing.T) {
 	dir := t.TempDir()
-	defer cmdtest.StopNode(t, cmdtest.RunFixedNode(t, dir))
+	cmdtest.RunFixedNode(t, dir)
 	for _, c := range []cli.Command{
 		&data.Dump{Files: []string{dir}},
 		&data.Export{Dir: dir, To: filepath.Join(t.TempDir(), "out")},

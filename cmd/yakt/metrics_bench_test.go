@@ -15,7 +15,6 @@ import (
 func BenchmarkScrape(b *testing.B) {
 	keepHeapFloor()
 	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
-	defer cmdtest.StopNode(b, n)
 	c := &large{b: b, controller: n.Controller()}
 	c.fill()
 	scrape := func() {

@@ -23,7 +23,6 @@ func BenchmarkObservers(b *testing.B) {
 	const observers = 1000
 	keepHeapFloor()
 	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
-	defer cmdtest.StopNode(b, n)
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 9092}
 	if r, err := n.Controller().RegisterManually(b.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		b.Fatal(r.Refusal, err)

@@ -14,7 +14,6 @@ import (
 // under-replicated. Then a broker is fenced too.
 func BenchmarkStatus(b *testing.B) {
 	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
-	defer cmdtest.StopNode(b, n)
 	c := &large{b: b, controller: n.Controller()}
 	c.fill()
 	measure := func(b *testing.B) {

@@ -39,7 +39,6 @@ func (c *startingController) Begin(
 
 func TestDescribeWaitsForAStartingController(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +64,6 @@ func (l lines) Write(p []byte) (int, error) {
 func TestDescribeExplainsAMissingMajority(t *testing.T) {
 	harness.Long(t)
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, nodes[0])
 	gone := []string{nodes[1].Addr(), nodes[2].Addr()}
 	cmdtest.StopNode(t, nodes[1])
 	cmdtest.StopNode(t, nodes[2])

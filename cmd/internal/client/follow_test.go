@@ -21,7 +21,6 @@ import (
 // a checkpoint, and the second one adds records. Before the third one, the node deletes records.
 func TestCopyContinuesAfterCompaction(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	dir := filepath.Join(t.TempDir(), "copy")
 	var checkpoints []int64
 	for run := range 3 {
@@ -48,8 +47,7 @@ func TestCopyContinuesAfterCompaction(t *testing.T) {
 	if checkpoints[0] != checkpoints[1] || checkpoints[1] >= checkpoints[2] {
 		t.Errorf("checkpoints at %d; only the last copy needs a new one", checkpoints)
 	}
-	other, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, other)
+	_, addr = cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	cmdtest.CheckRefused(t, clientOf(addr).CopyLog(t.Context(), dir, io.Discard), "choose another directory")
 }
 

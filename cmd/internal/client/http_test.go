@@ -38,8 +38,7 @@ func clientWith(t *testing.T, properties ...string) *client.Client {
 func runNode(t *testing.T, s config.Settings) string {
 	t.Helper()
 	s.DataDir = t.TempDir()
-	n, addr := cmdtest.RunNode(t, s)
-	t.Cleanup(func() { cmdtest.StopNode(t, n) })
+	_, addr := cmdtest.RunNode(t, s)
 	return addr
 }
 

@@ -20,8 +20,8 @@ import (
 	"yakt/raftlog"
 )
 
-// RunNode starts a node on a free port and waits until it serves requests. The caller stops the
-// node with StopNode.
+// RunNode starts a node on a free port and waits until it serves requests. The node stops with
+// the test, or earlier with StopNode.
 func RunNode(t testing.TB, s config.Settings) (n *node.Node, addr string) {
 	t.Helper()
 	s.Addr, s.Health = "127.0.0.1:0", cmp.Or(s.Health, config.HealthOff)
@@ -29,6 +29,7 @@ func RunNode(t testing.TB, s config.Settings) (n *node.Node, addr string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { StopNode(t, n) })
 	harness.Eventually(t, time.Minute, "the node serves requests", n.Ready)
 	return n, n.Addr()
 }
@@ -41,8 +42,7 @@ func StopNode(t testing.TB, n *node.Node) {
 	}
 }
 
-// RunQuorum starts three nodes of one quorum, and returns the address of the first one. The caller
-// stops them with StopNode.
+// RunQuorum starts three nodes of one quorum, and returns the address of the first one.
 func RunQuorum(t *testing.T, first config.Settings) (nodes []*node.Node, addr string) {
 	t.Helper()
 	n, addr := RunNode(t, first)

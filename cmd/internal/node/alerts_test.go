@@ -9,7 +9,6 @@ import (
 
 func TestMetadataErrorsCountLoggedErrors(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	const name = "kafka_controller_kafkacontroller_metadataerrorcount"
 	before, logger := scrapeNode(t, addr).one(t, name), n.Logger()
 	logger.With("node", 1).Error("a snapshot is damaged")

@@ -41,7 +41,6 @@ func TestNodeRepeatsTheFirstGroupsRequestAtABroker(t *testing.T) {
 	go broker.Serve(l)
 	defer broker.Shutdown(t.Context())
 	n, _ := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	handle := func(req kmsg.Request) kmsg.Response {
 		resp, err := n.Controller().Handle(t.Context(), access.Caller{Principal: access.Anonymous, ClientID: "app"},
 			req)

@@ -20,7 +20,6 @@ func runWithTLS(t *testing.T, file string) (*node.Node, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cmdtest.StopNode(t, n) })
 	return n, n.HealthAddr()
 }
 

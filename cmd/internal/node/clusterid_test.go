@@ -13,12 +13,10 @@ func TestAnyTextIsAClusterID(t *testing.T) {
 	first, _ := cmdtest.RunNode(t, s)
 	cmdtest.StopNode(t, first)
 	again, addr := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, again)
 	if banner := again.Banner(); !strings.Contains(banner, "format -t '"+given+"' ") {
 		t.Error(banner)
 	}
 	joined, _ := cmdtest.RunNode(t, cmdtest.Settings(t, "", "-i", "2", "-e", "1/"+addr, "-d", t.TempDir()))
-	defer cmdtest.StopNode(t, joined)
 	if got := joined.Log().ClusterID(); got != ofBrokers {
 		t.Errorf("the second node is in cluster %q", got)
 	}

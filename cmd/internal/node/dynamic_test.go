@@ -17,7 +17,6 @@ import (
 
 func TestNodeAppliesDynamicLimitsOfConnections(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	const patience = time.Minute
 	set := func(resource, key string, value *string) {
 		t.Helper()

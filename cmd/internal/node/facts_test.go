@@ -16,7 +16,6 @@ import (
 func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
 	const factsTag = 0x59414c // as released
 	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, cmdtest.WithAuthorizer, "-d", t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	tagsFor := func(from access.Caller) int {
 		req := client.NewDescribeQuorum()
 		req.UnknownTags.Set(factsTag, []byte{1})

@@ -26,7 +26,6 @@ func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
 	cmdtest.StopNode(t, n)
 
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
-	defer cmdtest.StopNode(t, n)
 	check(n, "kafka-storage.sh format", true)
 	cmdtest.MakeChanges(t, n.Controller(), 0, 1)
 	check(n, "bin/kafka", false)
@@ -34,17 +33,14 @@ func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID, s.Peers = 2, []raftlog.Peer{{NodeID: 1, Addr: addr}}
 	joined, _ := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, joined)
 	check(joined, "bin/kafka", false)
 }
 
 func TestBannerOfAJoinedNodeNamesBothControllers(t *testing.T) {
-	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, first)
+	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID, s.Peers = 2, []raftlog.Peer{{NodeID: raftlog.AnyNode, Addr: addr}}
 	joined, own := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, joined)
 	want := "controller.quorum.bootstrap.servers=" + min(addr, own) + "," + max(addr, own) + "\n"
 	harness.Eventually(t, time.Minute, want, func() error {
 		if got := joined.Banner(); !strings.Contains(got, want) {

@@ -122,13 +122,11 @@ func readSeries(t *testing.T, file string) (names []string, labels []map[string]
 // that dashboards, alert rules and Apache's own pages have.
 func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, first)
 	addrs := []string{addr}
 	for id := int32(2); id <= 3; id++ {
 		s := cmdtest.SettingsIn(t.TempDir())
 		s.NodeID, s.Peers = id, []raftlog.Peer{{NodeID: 1, Addr: addr}}
-		n, addr := cmdtest.RunNode(t, s)
-		defer cmdtest.StopNode(t, n)
+		_, addr := cmdtest.RunNode(t, s)
 		addrs = append(addrs, addr)
 	}
 	broker := harness.StartFakeBroker(t, &harness.Yakt{Addr: addr, ClusterID: first.Log().ClusterID()}, 101)
@@ -306,8 +304,7 @@ func alertQueries(t *testing.T) (all []string) {
 }
 
 func TestMetricsHaveNoLabelsOfTheScraper(t *testing.T) {
-	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
+	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	page := scrapeNode(t, addr)
 	for name, all := range page.series {
 		for _, s := range all {

@@ -77,12 +77,14 @@ type Node struct {
 
 	background     sync.WaitGroup // see startBackground
 	stopBackground context.CancelFunc
+	closeOnce      func() error
 }
 
 func newNode(s config.Settings, o Options) *Node {
 	s.Others = slices.Clone(s.Others)
 	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
 	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	n.closeOnce = sync.OnceValue(n.close)
 	return n
 }
 
@@ -217,8 +219,10 @@ func (n *Node) Wait(ctx context.Context) error {
 }
 
 // Close stops the node. Requests in progress have ShutdownTimeout to finish. The log closes last,
-// because requests read it.
-func (n *Node) Close() error {
+// because requests read it. Further calls return the first result.
+func (n *Node) Close() error { return n.closeOnce() }
+
+func (n *Node) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
 	defer cancel()
 	n.stopBackground()

@@ -21,13 +21,11 @@ import (
 // After its removal, a node no longer receives the metadata log. Its image still lists it as a
 // voter, but the active controller refuses its registration.
 func TestRemovedNodeDoesNotRegister(t *testing.T) {
-	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, first)
+	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID = 2
 	s.Peers = []raftlog.Peer{{NodeID: 1, Addr: addr}}
 	second, _ := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, second)
 	harness.Eventually(t, time.Minute, "node 2 knows that it is a voter", func() error {
 		voters := second.Controller().Image().Voters()
 		if voters == nil || len(voters.Voters) != 2 {

@@ -74,8 +74,7 @@ func TestLoginBeforeTheLogIsOpen(t *testing.T) {
 }
 
 func TestRunningNodeRefusesStrangers(t *testing.T) {
-	n, addr := cmdtest.RunNode(t, scramSettings(t))
-	defer cmdtest.StopNode(t, n)
+	_, addr := cmdtest.RunNode(t, scramSettings(t))
 	if err := logInAsStranger(t, addr); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("got %v, want a refusal", err)
 	}

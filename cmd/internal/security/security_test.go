@@ -183,8 +183,7 @@ func TestCertificateWithAnEmptySubjectIsAPrincipal(t *testing.T) {
 		"ssl.truststore.type=PEM\nssl.truststore.location=%[1]s\n", store)
 	s := cmdtest.Settings(t, stores+"listener.security.protocol.map=CONTROLLER:SSL\nssl.client.auth=required\n"+
 		cmdtest.WithAuthorizer+"super.users=User:", "-d", t.TempDir())
-	n, addr := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, n)
+	_, addr := cmdtest.RunNode(t, s)
 	secure, err := security.Load(s)
 	if err != nil {
 		t.Fatal(err)
@@ -224,14 +223,13 @@ func TestNodeFetchesTheKeysOfTokensWithoutALogin(t *testing.T) {
 	if err := os.WriteFile(ca, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, fmt.Sprintf(`listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT
+	cmdtest.RunNode(t, cmdtest.Settings(t, fmt.Sprintf(`listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT
 sasl.enabled.mechanisms=OAUTHBEARER
 sasl.oauthbearer.jwks.endpoint.url=%s
 sasl.oauthbearer.expected.issuer=i
 sasl.oauthbearer.expected.audience=kafka
 sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
   ssl.truststore.type=PEM ssl.truststore.location=%q;`, issuer.URL, ca), "-d", dir))
-	defer cmdtest.StopNode(t, n)
 	harness.Eventually(t, time.Minute, "the data directory has the keys", func() error {
 		files, err := filepath.Glob(filepath.Join(dir, "jwks-*.json"))
 		if len(files) != 1 {

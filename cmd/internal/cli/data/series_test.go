@@ -52,7 +52,6 @@ func TestSeriesKeepsTheNewestGoodBackups(t *testing.T) {
 
 	settings.DataDir = t.TempDir() // the cluster has lost its volumes, and starts again
 	n, backup.Server = cmdtest.RunNode(t, settings)
-	defer cmdtest.StopNode(t, n)
 	backup.Timeout = time.Minute
 	add()
 	check(byHand, second, third, add())

@@ -121,7 +121,6 @@ func TestRecoverDoesNotChangeAnOnlyVoter(t *testing.T) {
 		t.Fatal(err, out.String())
 	}
 	n = cmdtest.RunFixedNode(t, dir)
-	defer cmdtest.StopNode(t, n)
 	if n.Log().DirectoryID() != id {
 		t.Error("the directory id has changed")
 	}

@@ -30,7 +30,6 @@ func register(t *testing.T, n *node.Node, id int32) {
 
 func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	for id := range int32(3) {
 		register(t, n, 101+id)
 	}
@@ -71,7 +70,6 @@ func TestFollowMovesToAnotherNode(t *testing.T) {
 			first, servers = n, append([]string{n.Addr()}, servers...)
 		} else {
 			servers = append(servers, n.Addr())
-			defer cmdtest.StopNode(t, n)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

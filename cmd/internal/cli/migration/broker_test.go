@@ -38,7 +38,6 @@ func TestOldControllerBecomesABroker(t *testing.T) {
 	}
 	s := cmdtest.SettingsIn(in.DataDir)
 	n, addr := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, n)
 	toBroker := &Broker{Dir: old, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
 	for range 2 { // a repetition changes nothing
 		if err := cmdtest.Execute(t, toBroker, io.Discard); err != nil {
@@ -78,8 +77,7 @@ func TestControllerStaysSealed(t *testing.T) {
 	if err := cmdtest.Execute(t, in, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(in.DataDir))
-	defer cmdtest.StopNode(t, n)
+	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(in.DataDir))
 	toBroker := &Broker{Dir: in.Dir, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
 	cmdtest.CheckRefused(t, cmdtest.Execute(t, toBroker, io.Discard), "node 1 is a controller of this quorum")
 	if _, sealed, _ := migrate.ReadIdentity(in.Dir); !sealed {

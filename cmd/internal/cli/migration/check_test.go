@@ -17,7 +17,6 @@ import (
 func TestCheckPrintsOnePage(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
 	cmdtest.Snapshot(t, n)
 	cmdtest.MakeChanges(t, n.Controller(), 0, 1)

@@ -196,7 +196,6 @@ func TestCopyContinuesOnlyWithAcceptedLoss(t *testing.T) {
 				t.Fatal(err)
 			}
 			n := cmdtest.RunFixedNode(t, q.cmd.DataDir)
-			defer cmdtest.StopNode(t, n)
 			if img := n.Controller().Image(); img.NumTopics() == 0 || img.Epoch() < records.RestoredGap {
 				t.Errorf("%d topics in epoch %d", img.NumTopics(), img.Epoch())
 			}

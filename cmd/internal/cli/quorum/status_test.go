@@ -34,7 +34,6 @@ func TestStatusProtectsPartitions(t *testing.T) {
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.SessionTimeout = 2 * time.Second
 	n, addr := cmdtest.RunNode(t, s)
-	defer cmdtest.StopNode(t, n)
 	y := &harness.Yakt{Addr: addr, ClusterID: n.Log().ClusterID()}
 	defer harness.StartFakeBroker(t, y, 101).Stop()
 	idle := harness.StartFakeBroker(t, y, 102)
@@ -65,8 +64,6 @@ func TestStatusProtectsPartitions(t *testing.T) {
 
 func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, nodes[0])
-	defer cmdtest.StopNode(t, nodes[1])
 	status := func(patterns ...string) error {
 		var out strings.Builder
 		err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &out)

@@ -31,7 +31,6 @@ func newCluster(t *testing.T, partitions int) *cluster {
 	settings := cmdtest.SettingsIn(t.TempDir())
 	settings.LeaderImbalanceInterval = 0
 	n, addr := cmdtest.RunNode(t, settings)
-	t.Cleanup(func() { cmdtest.StopNode(t, n) })
 	c := &cluster{t, n, addr, client.Flags{Server: harness.FreeAddr(t) + "," + addr, Timeout: time.Minute}}
 	for id := 101; id <= 102; id++ {
 		c.send("POST", "/register_broker", `{"brokerId":%d,"brokerHost":"h","brokerPort":%[1]d}`, id)

@@ -62,7 +62,6 @@ func (f writerFunc) Write(p []byte) (int, error) {
 
 func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1, Rack: new("a\x1b[2J")}
 	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
 		t.Fatalf("%+v, %v", r, err)

@@ -15,7 +15,6 @@ import (
 // TestComparisonFindsDifferences compares a checkpoint with an image that has more topics.
 func TestComparisonFindsDifferences(t *testing.T) {
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	defer cmdtest.StopNode(t, n)
 	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
 	cmdtest.Snapshot(t, n)
 	dir := filepath.Join(t.TempDir(), "copy")
