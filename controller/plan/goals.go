@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -55,7 +54,7 @@ func Balance(v *View, step goals.Step) Result {
 	lists := map[records.UUID][]string{} // a topic may have hundreds of moves
 	for _, c := range step.Changes {
 		if t, ok := v.Image.Topic(c.Topic); ok && lists[t.ID] == nil {
-			lists[t.ID] = v.throttledReplicas(t)
+			lists[t.ID] = goals.Throttled(v.Image, t.Name)
 		}
 		if record := v.balancePartition(c, lists[c.Topic]); record != nil {
 			r.Records = append(r.Records, record)
@@ -92,7 +91,7 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 		}
 	case goals.Assign:
 		added := without(wanted.Replicas, p.Replicas...)
-		if len(added) > 0 && !throttles(throttled, throttleEntry(wanted.ID, added[0])) {
+		if len(added) > 0 && !throttles(throttled, goals.Entry(wanted.ID, added[0])) {
 			return nil
 		}
 		if c.moveTo(wanted.Replicas); len(added) == 0 {
@@ -105,14 +104,6 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 	}
 	return r
 }
-
-// throttledReplicas returns a topic's list of throttled replicas.
-func (v *View) throttledReplicas(t *image.Topic) []string {
-	list, _ := v.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
-}
-
-func throttleEntry(partition, broker int32) string { return fmt.Sprint(partition, ":", broker) }
 
 func throttles(list []string, entry string) bool {
 	return slices.Contains(list, entry) || slices.Contains(list, "*")
@@ -128,7 +119,7 @@ func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (r
 		t, exists := v.Image.Topic(topic)
 		var list []string
 		if exists {
-			list = v.throttledReplicas(t)
+			list = goals.Throttled(v.Image, t.Name)
 		}
 		old, length := slices.Clone(list), len(strings.Join(list, ","))
 		for ; len(all) > 0 && all[0].Topic == topic; all = all[1:] {
@@ -136,14 +127,14 @@ func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (r
 			was, m := before[at], after[at]
 			_, stays := after[at]
 			if was.Listed && (!stays || was.Add != m.Add) {
-				list = slices.DeleteFunc(list, func(e string) bool { return e == throttleEntry(at.ID, was.Add) })
+				list = slices.DeleteFunc(list, func(e string) bool { return e == goals.Entry(at.ID, was.Add) })
 				was.Listed = false
 			}
 			if !stays {
 				continue
 			}
 			m.Listed = was.Listed
-			entry := throttleEntry(at.ID, m.Add)
+			entry := goals.Entry(at.ID, m.Add)
 			if !throttles(list, entry) && length+len(entry) < configs.MaxValue {
 				list, length, m.Listed = append(list, entry), length+1+len(entry), true
 			}
@@ -216,7 +207,7 @@ type demoted struct {
 // each image, because one plan may hold thousands of elections.
 func (v *View) isDemoted(broker int32) bool {
 	if next := v.Image.EndOffset() + 1; v.demoted.next != next {
-		v.demoted = demoted{next, goals.Demotions(v.Image)}
+		v.demoted = demoted{next, goals.OfBrokers(v.Image).Demote}
 	}
 	return v.demoted.brokers[broker]
 }

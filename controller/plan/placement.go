@@ -89,10 +89,10 @@ type placeable struct {
 
 func newPool(i *image.Image) *pool {
 	p := &pool{offset: i.EndOffset(), brokers: make([]placeable, 0, i.NumBrokers()), unfenced: []int{0}}
-	drains := goals.Drains(i)
+	drains := goals.OfBrokers(i).Drain
 	racks, unnamed := map[string]int32{}, map[string]int32{} // an empty name differs from no rack
 	for b := range i.Brokers() {
-		if b.InControlledShutdown && !b.Fenced || allCordoned(b) {
+		if b.InControlledShutdown && !b.Fenced || b.Cordoned() {
 			continue
 		}
 		if drains[b.ID] {
@@ -260,14 +260,4 @@ func passLead(brokers []*placeable) {
 			brokers[0], brokers[i] = b, leader
 		}
 	}
-}
-
-// allCordoned reports whether the broker has directories and all of them are cordoned.
-func allCordoned(b *image.Broker) bool {
-	for _, dir := range b.LogDirs {
-		if !slices.Contains(b.CordonedLogDirs, dir) {
-			return false
-		}
-	}
-	return len(b.LogDirs) > 0
 }

@@ -302,7 +302,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 		case !ok:
 			return refuse(kerr.InvalidReplicaAssignment,
 				"Broker %d is not registered; assign partition %d to another broker.", id, partition)
-		case allCordoned(b): // as in Apache Kafka 4.4, also if the broker has the replica already
+		case b.Cordoned(): // as in Apache Kafka 4.4, also if the broker has the replica already
 			return refuse(kerr.InvalidReplicaAssignment,
 				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
 					"or change its cordoned.log.dirs.", id, partition)

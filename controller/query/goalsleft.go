@@ -25,13 +25,12 @@ func GoalsLeft(img *image.Image) (lines []string) {
 	ours := map[string][]string{} // the entries in the list of each topic
 	for at, m := range s.Moves {
 		if t, exists := img.Topic(at.Topic); exists && m.Listed {
-			ours[t.Name] = append(ours[t.Name], fmt.Sprint(at.ID, ":", m.Add))
+			ours[t.Name] = append(ours[t.Name], goals.Entry(at.ID, m.Add))
 		}
 	}
 	var commands []string
 	for _, topic := range slices.Sorted(maps.Keys(ours)) {
-		list, _ := img.Config(image.ConfigTopic, topic, goals.ListConfig)
-		others := slices.DeleteFunc(strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' }),
+		others := slices.DeleteFunc(goals.Throttled(img, topic),
 			func(entry string) bool { return slices.Contains(ours[topic], entry) })
 		commands = append(commands,
 			configCommand("topics --entity-name="+shellWord(topic), goals.ListConfig, strings.Join(others, ",")))

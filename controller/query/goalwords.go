@@ -13,7 +13,7 @@ import (
 
 // Demoted returns the brokers that lead only where no other can. It is no fault that the partitions
 // which prefer them have another leader.
-func Demoted(img *image.Image) map[int32]bool { return goals.Demotions(img) }
+func Demoted(img *image.Image) map[int32]bool { return goals.OfBrokers(img).Demote }
 
 // GoalsContinued reports whether the goals are from before a restore, a recovery or a migration.
 func GoalsContinued(img *image.Image) bool { return goals.Read(img).Continued(img) }

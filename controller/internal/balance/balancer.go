@@ -85,7 +85,7 @@ func (b *Balancer) Round(look func() Cluster, collector *Collector) *goals.Step 
 // refresh looks at all partitions again, and may replace the plan.
 func (b *Balancer) refresh(c *Cluster, s goals.State, collector *Collector, replan bool) {
 	v := c.survey(s, new(sizes))
-	if v.needsPlan(s) && !s.Paused(c.Image) || len(s.Moves) > 0 {
+	if v.needsPlan(s) || len(s.Moves) > 0 {
 		v = c.survey(s, collector.get(c, sizesAge*interval(c.Image), replan))
 	}
 	b.survey = v
@@ -184,6 +184,9 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 		p.State = query.GoalsReached
 	case r != nil && r.state.SameGoals(s):
 		p = r.progress
+	case r != nil && r.state.Planned == s.Planned: // a pause or another rate leaves the work as it is
+		p.MovesLeft, p.BytesLeft, p.Sized = r.progress.MovesLeft, r.progress.BytesLeft, r.progress.Sized
+		p.Running = r.progress.Running
 	}
 	switch {
 	case s.Paused(img) && s.Continued(img):
@@ -203,7 +206,7 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 func (b *Balancer) Loads(c Cluster, collector *Collector) []query.BrokerLoad {
 	s := goals.Read(c.Image)
 	loads, _ := c.loads(s, collector.get(&c, 10*sizesAge*interval(c.Image), false), nil)
-	if r := b.report.Load(); r != nil && s.HasGoal() && r.state.SameGoals(s) {
+	if r := b.report.Load(); r != nil && s.HasGoal() && r.state.Planned == s.Planned {
 		for _, planned := range r.loads {
 			same := func(l query.BrokerLoad) bool { return l.Broker == planned.Broker }
 			if i := slices.IndexFunc(loads, same); i >= 0 {

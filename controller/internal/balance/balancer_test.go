@@ -483,6 +483,34 @@ func TestGoalsWaitAfterARestore(t *testing.T) {
 	w.finish()
 }
 
+func TestPauseKeepsTheProgressAndTheGoalOfEachBroker(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1, 2}}, 6)...)
+	w.store(add(drain(2)))
+	w.until("half is done", func() bool { return w.progress().MovesLeft == 4 && len(w.progress().Running) == 2 })
+	check := func(movesLeft int) {
+		t.Helper()
+		p, loads := w.progress(), w.balancer.Loads(w.cluster(), w.collector)
+		if w.settle(); p.State != query.GoalsPaused || p.Moves != 6 || p.MovesLeft != movesLeft || !p.Sized ||
+			p.BytesLeft < 200*mib || p.BytesLeft > 400*mib || loads[2].Goal.Bytes != 600*mib {
+			t.Errorf("the progress is %+v, and broker 3 has %+v", p, loads[2])
+		}
+	}
+	w.store(query.GoalChange{Pause: new(true)})
+	check(4)
+	w.pass(5 * time.Minute)
+	check(2)
+}
+
+func TestEmptyPartitionsHaveNoBytesToCopy(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 0, []int32{1, 2})
+	if p := w.store(add(drain(2))); !p.Sized || p.Moves != 1 || p.Bytes != 0 || p.Brokers[2].Goal.Bytes != 0 {
+		t.Errorf("the preview is %+v", p)
+	}
+	w.finish()
+}
+
 func TestDemotionMovesOnlyLeadersAndItsUndoReturnsThem(t *testing.T) {
 	w := newWorld(t, brokers(3)...)
 	w.topic("orders", mib, striped(9, 3, 3)...)

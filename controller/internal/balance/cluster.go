@@ -130,7 +130,7 @@ func (c *Cluster) brokers(s goals.State) (all []planner.Broker) {
 	for b := range c.Image.Brokers() {
 		all = append(all, planner.Broker{
 			ID: b.ID, Rack: c.rack(b.ID), Live: c.live(b.ID), Drain: s.Drain[b.ID], Demote: s.Demote[b.ID],
-			Open: c.live(b.ID) && !cordoned(b) && b.Manual() != processes,
+			Open: c.live(b.ID) && !b.Cordoned() && b.Manual() != processes,
 		})
 	}
 	for id := range s.Drain {
@@ -140,10 +140,6 @@ func (c *Cluster) brokers(s goals.State) (all []planner.Broker) {
 	}
 	slices.SortFunc(all, func(a, b planner.Broker) int { return int(a.ID) - int(b.ID) })
 	return all
-}
-
-func cordoned(b *image.Broker) bool {
-	return len(b.LogDirs) > 0 && len(without(b.LogDirs, b.CordonedLogDirs...)) == 0
 }
 
 // target returns the replicas that a partition has once its reassignment has ended.

@@ -262,7 +262,7 @@ func (r *round) advance(task task, announced *goals.Move) (over bool) {
 		r.change(at, p, goals.Assign, replicas)
 	case announced == nil && r.sending[p.Leader]+takes <= slots && r.receiving[m.Add]+takes <= slots:
 		r.keep(at, p, m)
-		r.balancer.survey.incoming[m.Add] += r.sizes.of(at)
+		r.balancer.survey.incoming[m.Add] += r.sizes.space(at)
 	}
 	return false
 }
@@ -347,7 +347,7 @@ func (r *round) danger(
 	}
 	need := r.balancer.survey.incoming[m.Add]
 	if announced == nil {
-		need += r.sizes.of(at)
+		need += r.sizes.space(at)
 	}
 	list, _ := r.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
 	switch room, known := r.sizes.room(m.Add, r.state.DiskLimit()); {

@@ -144,7 +144,7 @@ func (s *sizes) add(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
 			s.dirs[broker] = append(s.dirs[broker], d)
 		}
 	}
-	if b, _ := s.image.Broker(broker); len(s.dirs[broker]) == 0 && !cordoned(b) {
+	if b, _ := s.image.Broker(broker); len(s.dirs[broker]) == 0 && !b.Cordoned() {
 		return errors.New("it names no working log directory with its free space")
 	}
 	return nil
@@ -189,13 +189,17 @@ func (s *sizes) problem() string {
 	return "no broker has been asked for its sizes"
 }
 
-// of returns the size of a partition. With any sizes it is at least 1, so nothing fits a full disk.
+// of returns the size of a partition.
 func (s *sizes) of(at goals.Partition) int64 {
 	if all := s.partitions[at.Topic]; int(at.ID) < len(all) {
-		return max(all[at.ID], 1)
+		return all[at.ID]
 	}
-	return int64(min(len(s.dirs), 1))
+	return 0
 }
+
+// space returns the room that a new replica needs. With any sizes it is at least 1, so nothing fits a
+// full disk.
+func (s *sizes) space(at goals.Partition) int64 { return max(s.of(at), int64(min(len(s.dirs), 1))) }
 
 // copied returns the bytes of a partition that a broker had.
 func (s *sizes) copied(at goals.Partition, broker int32) int64 {

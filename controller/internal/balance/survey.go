@@ -38,7 +38,7 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 			}
 		}
 		if concerned || s.Even {
-			v.largest = max(v.largest, sz.of(at))
+			v.largest = max(v.largest, sz.space(at))
 		}
 		if broker, ok := c.lacks(p); ok && p.HasLeader() {
 			v.lacking, v.absent = v.lacking+1, broker
@@ -52,7 +52,7 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 				name(&v.waiting, t, id, "Another reassignment runs; wait for it, or cancel it.")
 			}
 		} else if ours && !p.HasReplica(m.Add) {
-			v.incoming[m.Add] += sz.of(at)
+			v.incoming[m.Add] += sz.space(at)
 		}
 		return true
 	})
@@ -141,7 +141,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 		topic := planner.Topic{Factor: s.Factors[t.ID], Partitions: make([]planner.Partition, t.NumPartitions())}
 		for id, p := range t.Partitions() {
 			one := planner.Partition{
-				Replicas: target(&p), Pinned: p.Reassigning(), Bytes: v.sizes.of(goals.Partition{Topic: t.ID, ID: id}),
+				Replicas: target(&p), Pinned: p.Reassigning(), Bytes: v.sizes.space(goals.Partition{Topic: t.ID, ID: id}),
 			}
 			if p.HasLeader() {
 				one.InSync = int32(c.copies(&p))

@@ -121,28 +121,16 @@ func MoveOf(img *image.Image, at Partition) (Move, bool) {
 	return m, ok
 }
 
-// Demotions returns the brokers that are to lead only where no other can. It reads no move.
-func Demotions(img *image.Image) map[int32]bool {
+// OfBrokers returns a state with only the drains and demotions. It reads no move.
+func OfBrokers(img *image.Image) State {
 	var s State
 	for key, value := range img.Configs(image.ConfigBroker, Resource) {
-		if key > prefix+"drain" { // the keys are in order
+		if key >= prefix+"even" { // the keys are in order
 			break
 		}
 		s.Decode(key, value)
 	}
-	return s.Demote
-}
-
-// Drains returns the brokers that are to get nothing new. It reads no move.
-func Drains(img *image.Image) map[int32]bool {
-	var s State
-	for key, value := range img.Configs(image.ConfigBroker, Resource) {
-		if key >= prefix+"even" {
-			break
-		}
-		s.Decode(key, value)
-	}
-	return s.Drain
+	return State{Drain: s.Drain, Demote: s.Demote}
 }
 
 // HasGoal reports whether an operator has asked for anything.

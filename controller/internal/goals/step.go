@@ -1,5 +1,12 @@
 package goals
 
+import (
+	"fmt"
+	"strings"
+
+	"yakt/controller/image"
+)
+
 // The configs of Kafka with which the balancer throttles. It throttles only the new replica, on the
 // follower's side: replicas in sync would use up the quota of any other list, and the move would
 // never finish.
@@ -7,6 +14,15 @@ const (
 	RateConfig = "follower.replication.throttled.rate"     // as the default of all brokers
 	ListConfig = "follower.replication.throttled.replicas" // of a topic
 )
+
+// Throttled returns the entries of a topic's ListConfig.
+func Throttled(img *image.Image, topic string) []string {
+	list, _ := img.Config(image.ConfigTopic, topic, ListConfig)
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
+}
+
+// Entry returns the entry for a replica.
+func Entry(partition, broker int32) string { return fmt.Sprint(partition, ":", broker) }
 
 const (
 	defaultRate      = 50 << 20

@@ -123,7 +123,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, command string, goa
 	if err != nil {
 		return nil, err
 	}
-	p := &preview{options: o, command: command}
+	p := &preview{options: o, command: command, lasting: goals[0].Broker != nil}
 	if err := cluster.Change(ctx, "POST", route, body, &p.Preview); err != nil {
 		return nil, err
 	}

@@ -225,6 +225,8 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 		t.Errorf("the plan leads from %v to %v", before, after)
 	}
 
+	c.start(&Replicas{c.options(func(o *Options) { o.Plan = file }), "orders", 2}).
+		ends(true, "Nothing has to move", "has no partition")
 	c.drain(func(o *Options) { o.Plan, o.Yes = file, true }, 103).ends(false, "excludes --yes")
 	c.drain(func(o *Options) { o.Plan = filepath.Join(file, "below") }, 103).ends(false, "--plan: ")
 	c.drain(func(o *Options) { o.Wait = true }, 103).ends(false, "--wait needs --yes")

@@ -19,6 +19,7 @@ type preview struct {
 	query.Preview
 	options *Options
 	command string
+	lasting bool // the goal still counts once it is reached
 }
 
 func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
@@ -56,8 +57,11 @@ func (p *preview) Text(w io.Writer) {
 	case o.Wait:
 	case p.Stored:
 		line(w, "\nThe goal is stored. To follow it:\n\n    yakt goals --wait%s", o.connection())
+	case o.Plan != "" && len(p.Assignments) == 0:
+		line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
 	case o.Plan != "":
 		line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, partitions(len(p.Assignments)))
+	case !hasWork(p.Preview) && !p.lasting:
 	default:
 		flags := o.connection()
 		if o.Rate != 0 {
@@ -69,7 +73,11 @@ func (p *preview) Text(w io.Writer) {
 		if p.Stalling.Count > 0 {
 			flags += " --accept-stalls"
 		}
-		line(w, "\nNothing has changed. To start:\n\n    yakt %s%s --yes --wait", p.command, flags)
+		aim := "start"
+		if !hasWork(p.Preview) {
+			aim = "keep it that way"
+		}
+		line(w, "\nNothing has changed. To %s:\n\n    yakt %s%s --yes --wait", aim, p.command, flags)
 	}
 }
 

@@ -113,7 +113,7 @@ func (e *elections) Text(w io.Writer) {
 	case e.unclean:
 		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
 	default:
-		fmt.Fprintln(w, "Each of these partitions has its preferred leader already.")
+		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that one is demoted.")
 	}
 }
 
