@@ -27,6 +27,7 @@ type simulatedBroker struct {
 	crash func() // closes all sockets
 
 	fetched  atomic.Int64                 // end of its log
+	late     atomic.Int64                 // heartbeats that have timed out
 	onFetch  atomic.Pointer[func([]byte)] // gets the fetched batches
 	stopping chan struct{}                // close it to begin a controlled shutdown
 	mayStop  chan struct{}                // closed when the controller allows that
@@ -40,7 +41,16 @@ func (c *cluster) simulate(b *testing.B, first int32, count int) (all []*simulat
 		b.Fatal(err)
 	}
 	var running, unfenced sync.WaitGroup
-	b.Cleanup(running.Wait)
+	b.Cleanup(func() {
+		running.Wait()
+		var late int64
+		for _, s := range all {
+			late += s.late.Load()
+		}
+		if late > 0 {
+			b.Logf("%d heartbeats have timed out", late)
+		}
+	})
 	for id := first; len(all) < count; id++ {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -129,6 +139,9 @@ func (s *simulatedBroker) beat(ctx context.Context, conn *harness.Conn, cluster,
 		}
 		resp, pause := answer.(*kmsg.BrokerHeartbeatResponse), heartbeatInterval
 		switch {
+		case resp.ErrorCode == kerr.RequestTimedOut.Code: // the controller is overloaded, and a real broker repeats it
+			s.late.Add(1)
+			continue
 		case resp.ErrorCode != 0:
 			return kerr.ErrorForCode(resp.ErrorCode)
 		case resp.ShouldShutdown:

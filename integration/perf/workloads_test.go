@@ -5,8 +5,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +25,7 @@ var (
 	runsFlag   = flag.Int("runs", 3, "runs of Workloads; the table has the medians")
 	windowFlag = flag.Duration("window", 5*time.Second, "time for which Workloads measures each row")
 	onlyFlag   = flag.String("only", "", "regular expression for the rows of Workloads")
+	pprofFlag  = flag.String("pprof", "", "directory for a CPU profile of YAKt's active controller in each row of Workloads")
 	fleetFlag  = flag.Int("fleet", 0, "further simulated brokers in Workloads, BrokerLeaves and ReadsBesideFleet")
 )
 
@@ -176,6 +182,9 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 	if err := wait(warmUp); err != nil {
 		return result{}, err
 	}
+	if *pprofFlag != "" && strings.Contains(b.Name(), "/yakt") {
+		clients.Go(func() { saveProfile(b, c.leader, filepath.Join(*pprofFlag, w.name+".pprof")) })
+	}
 	began, cpu, before := time.Now(), c.cpuTime(b), answered.Load()
 	if err := wait(*windowFlag); err != nil {
 		return result{}, err
@@ -184,4 +193,18 @@ func (w workload) measure(b *testing.B, c *cluster, warmUp time.Duration) (resul
 	used, took := c.cpuTime(b)-cpu, time.Since(began)
 	each := used / time.Duration(max(count, 1))
 	return result{value: float64(count) / took.Seconds(), cpu: each.Round(10 * time.Nanosecond)}, nil
+}
+
+// saveProfile lets a node profile itself for the window.
+func saveProfile(b *testing.B, addr, file string) {
+	resp, err := http.Get(fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", addr, windowFlag.Seconds()))
+	if err != nil {
+		b.Error(err)
+		return
+	}
+	defer resp.Body.Close()
+	profile, err := io.ReadAll(resp.Body)
+	if err = cmp.Or(err, os.WriteFile(file, profile, 0o666)); err != nil || resp.StatusCode != http.StatusOK {
+		b.Errorf("no profile: %s, %v", resp.Status, err)
+	}
 }
