@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.lang.reflect.Modifier;
 import java.util.Collections;
+import java.util.stream.Stream;
 import java.util.zip.ZipEntry;
 import java.util.zip.ZipFile;
 import kafka.server.QuorumTestHarness;
@@ -21,11 +22,24 @@ public final class Classes {
                     String code = new String(jar.getInputStream(entry).readAllBytes(), ISO_8859_1);
                     Class<?> type = Class.forName(name, false, Classes.class.getClassLoader());
                     if (!Modifier.isAbstract(type.getModifiers()) && (QuorumTestHarness.class.isAssignableFrom(type)
-                        || code.contains("/common/test/api/ClusterTe") || code.contains("/KafkaClusterTestKit"))) {
+                        || code.contains("/common/test/api/ClusterTe") || code.contains("/KafkaClusterTestKit"))
+                        && hasTests(type)) {
                         System.out.println(name);
                     }
                 }
             }
+        }
+    }
+
+    /** Is false also for a class that needs a library which pom.xml lacks, because JUnit would then run nothing. */
+    private static boolean hasTests(Class<?> type) {
+        try {
+            type.getDeclaredFields();
+            return Stream.of(type.getMethods(), type.getDeclaredMethods()).flatMap(Stream::of)
+                .flatMap(method -> Stream.of(method.getAnnotations()))
+                .anyMatch(annotation -> annotation.annotationType().getSimpleName().matches(".*Te(st|mplate).*"));
+        } catch (NoClassDefFoundError e) {
+            return false;
         }
     }
 }
