@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"math"
 	"net/http"
 	"time"
 
@@ -90,6 +91,14 @@ type goalsBody struct {
 	Store        *bool    `json:"store" doc:"Without it, the request is only a dry run."`
 }
 
+func (goalsBody) refine(s *schema) {
+	for name, least := range map[string]int64{"rate": 1 << 10, "diskLimit": 1} {
+		field := s.Properties[name]
+		field.Minimum = &least
+		s.Properties[name] = field
+	}
+}
+
 func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, error) {
 	b, ok := s.config.Controller.(balancer)
 	if !ok {
@@ -124,6 +133,17 @@ type goalList []query.Goal
 
 func (*goalList) expected() string {
 	return `a list of goals, such as [{"kind": "drain", "broker": 104}, {"kind": "replicas", "topic": "t", "replicas": 3}]`
+}
+
+func (*goalList) schema() schema {
+	kind := stringSchema()
+	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
+	return schema{Type: types{"array"}, Items: &schema{
+		Type: types{"object"}, Required: []string{"kind"}, Others: new(nothing()),
+		Properties: map[string]schema{
+			"kind": kind, "broker": brokerIDSchema(), "topic": topicNameSchema(), "replicas": integerIn(1, math.MaxInt16),
+		},
+	}}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
