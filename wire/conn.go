@@ -502,8 +502,16 @@ func (c *call) respond(buf []byte) (out frame.Response, last bool, err error) {
 	return out, last, nil
 }
 
+// pieces has the buffers in which the parts of a response are joined.
+var pieces = sync.Pool{New: func() any { return new([writePiece]byte) }}
+
 // send writes a response. Only its own memory counts as unread, not the shared field.
 func (c *conn) send(out frame.Response) error {
+	if len(out.Shared) > 0 && len(out.Head)+len(out.Shared)+len(out.Tail) <= writePiece { // one write for three
+		piece := pieces.Get().(*[writePiece]byte)
+		defer pieces.Put(piece)
+		out = frame.Response{Head: append(append(append(piece[:0], out.Head...), out.Shared...), out.Tail...)}
+	}
 	if cap(out.Head) > keptBuffer {
 		c.server.unread.add(c, cap(out.Head))
 		defer c.server.unread.remove(c)

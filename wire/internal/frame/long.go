@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// longField is the size from which a field is not copied.
-const longField = 64 << 10
+// longField is the size from which a field is not copied. Shorter ones fit the buffer of a connection.
+const longField = 12 << 10
 
 // placeholder stands for the long field while kmsg encodes the rest of the response.
 var placeholder = []byte("the long field goes here")
