@@ -41,7 +41,7 @@ func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 // Cordoned reports whether the broker has log directories, and all of them are cordoned (KIP-1066).
 func (b *Broker) Cordoned() bool {
 	open := func(dir records.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
-	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
+	return len(b.CordonedLogDirs) > 0 && len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
 }
 
 // HasOnlineDir reports whether a replica in dir is in a working directory of the broker (KIP-858).
