@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/wire/internal/frame"
 )
 
 // metadata returns a request for one topic. The tests tell requests apart by its name.
@@ -276,6 +278,31 @@ func TestLargeAndSmallResponsesArriveComplete(t *testing.T) {
 	if m := s.Metrics(); m.BytesOut != uint64(received) {
 		t.Errorf("counted %d of %d sent bytes", m.BytesOut, received)
 	}
+}
+
+// All connections join the parts of their responses in the same few buffers.
+func TestWaitingResponsesKeepTheirSharedFields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, wanted := NewServer(Config{Handler: emptyResponses()}), map[net.Conn]string{}
+		for i, size := range []int{20_000, 20_000, writePiece - 8, writePiece - 7} {
+			client, server := net.Pipe()
+			shared := strings.Repeat(fmt.Sprint(i), size)
+			wanted[client] = "head" + shared + "tail"
+			go func() {
+				defer server.Close()
+				out := frame.Response{Head: []byte("head"), Shared: []byte(shared), Tail: []byte("tail")}
+				if err := newConn(s, server).send(out); err != nil {
+					t.Error(err)
+				}
+			}()
+			synctest.Wait()
+		}
+		for client, want := range wanted {
+			if got, err := io.ReadAll(client); err != nil || string(got) != want {
+				t.Errorf("got %d bytes, %.10q, for %d bytes, %.10q: %v", len(got), got, len(want), want, err)
+			}
+		}
+	})
 }
 
 func TestRequestsInProgressAreLimited(t *testing.T) {
