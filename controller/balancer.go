@@ -166,7 +166,7 @@ func (c *Controller) checkVotersKnowGoals(img *image.Image) *plan.Refusal {
 				"raise it with kafka-features.sh.", v.ID)
 		default:
 			return refuse("Controller %d has not registered with a release that knows goals; "+
-				"start it with this release, or run `yakt quorum remove %[1]d`.", v.ID)
+				"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", v.ID)
 		}
 	}
 	return nil

@@ -376,13 +376,18 @@ func TestBalancerLeavesNothingToApache(t *testing.T) {
 		}
 	}
 	m.topics.waitFor(t, 150) // so that Apache's checkpoints have the goal
+	m.log = nil              // they replace all of it
 	runYakt(t, "migrate", "check", "--server", m.Addrs[0], "--config", m.fileOf(0))
 
 	m.rollIn(t, 0)
 	if page := c.yakt(t, "goals"); !strings.Contains(page, "a restore, a recovery or a migration") {
 		t.Errorf("the goal is not paused:\n%s", page)
 	}
-	c.yakt(t, "goals", "--resume", "--wait") // at the old rate, that would take hours
+	harness.Eventually(t, time.Minute, "the last controller has registered", func() error {
+		_, err := harness.RunYakt(t, c.command("goals", "--resume")...)
+		return err
+	})
+	c.yakt(t, "goals", "--wait") // at the old rate, that would take hours
 	if after := c.metadata(t).throttles(); !slices.Equal(after, before) {
 		t.Errorf("the throttles are %q, and were %q", after, before)
 	}
