@@ -24,6 +24,7 @@ func BenchmarkCreateTopics(b *testing.B) {
 func benchmarkCreateTopics(b *testing.B, clients int) {
 	keepHeapFloor()
 	n, addr := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
 	broker := harness.StartFakeBroker(b, &harness.Yakt{Addr: addr, ClusterID: n.Log().ClusterID()}, 101)
 	defer broker.Stop()
 	harness.Eventually(b, 10*time.Second, "an unfenced broker", func() error {

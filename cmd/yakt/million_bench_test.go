@@ -114,6 +114,7 @@ func (c *large) inMemory(dir string) {
 		c.b.Fatal(err)
 	}
 	n, _ := cmdtest.RunNode(c.b, cmdtest.SettingsIn(copied))
+	defer cmdtest.StopNode(c.b, n)
 	c.controller = n.Controller()
 	c.setFenced(105, false)
 	c.b.ReportMetric(mean(c.alterations()), "alter-in-memory-µs")

@@ -26,6 +26,7 @@ func BenchmarkOutage(b *testing.B) {
 
 func outage(b *testing.B) {
 	n, _ := cmdtest.RunNode(b, cmdtest.SettingsIn(b.TempDir()))
+	defer cmdtest.StopNode(b, n)
 	c := &large{b: b, controller: n.Controller()}
 	brokers := []int32{101, 102, 103}
 	for _, id := range brokers {

@@ -144,6 +144,7 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 		}
 	}
 	n, backup.Server = cmdtest.RunNode(t, cmdtest.SettingsIn(dir))
+	defer cmdtest.StopNode(t, n)
 	if err := cmdtest.Execute(t, backup, io.Discard); err != nil {
 		t.Error(err)
 	}
@@ -175,6 +176,7 @@ func checkRestored(t *testing.T, dir, lost string) {
 	}
 
 	n := cmdtest.RunFixedNode(t, dir)
+	defer cmdtest.StopNode(t, n)
 	img := n.Controller().Image()
 	if _, epoch := n.Controller().Leader(); epoch < records.RestoredGap {
 		t.Errorf("the node leads in epoch %d; brokers may know it", epoch)
