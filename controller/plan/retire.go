@@ -23,9 +23,12 @@ func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
 		err = refuse(err.Err, "Node %d is a controller; remove it with `yakt quorum remove %[1]d`.", broker)
 	case err != nil:
 	case !b.Manual() && (!b.Fenced || v.Sessions.Alive(b.ID, b.Epoch, v.Now)):
-		err = refuse(kerr.PolicyViolation, "Broker %d is running, or its session has not ended yet. Move its "+
-			"partitions to other brokers, stop it, and repeat this once it has been silent for %v.",
-			b.ID, v.Settings.SessionTimeout)
+		stop := "stop it"
+		if replicas, _ := v.Image.NumReplicas(b.ID); replicas > 0 {
+			stop = fmt.Sprintf("empty it with `yakt drain %d`, stop it", b.ID)
+		}
+		err = refuse(kerr.PolicyViolation, "Broker %d is running, or its session has not ended yet; "+
+			"%s, and repeat this once it has been silent for %v.", b.ID, stop, v.Settings.SessionTimeout)
 	default:
 		err = v.checkOtherCopies(b.ID)
 	}
