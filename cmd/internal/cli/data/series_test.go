@@ -51,7 +51,7 @@ func TestSeriesKeepsTheNewestGoodBackups(t *testing.T) {
 	check(byHand, second, third)
 
 	settings.DataDir = t.TempDir() // the cluster has lost its volumes, and starts again
-	n, backup.Server = cmdtest.RunNode(t, settings)
+	_, backup.Server = cmdtest.RunNode(t, settings)
 	backup.Timeout = time.Minute
 	add()
 	check(byHand, second, third, add())
