@@ -221,10 +221,10 @@ func checkPaths(t *testing.T, y *harness.Yakt, certificates bool, credentials []
 	t.Helper()
 	paths := append(append(kafkaPaths(t, y), httpPaths(t)...), path{name: "raft", raft: true, try: tryRaft})
 	results := make([][]result, len(paths))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	var all errgroup.Group
-	all.SetLimit(128) // with more TLS handshakes at once, a slow node would let the oldest expire
+	all.SetLimit(32) // with more TLS handshakes at once, a slow node would let the oldest expire
 	for i, p := range paths {
 		results[i] = make([]result, len(credentials))
 		for j, c := range credentials {
