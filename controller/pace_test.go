@@ -44,7 +44,9 @@ func (m *fleetMember) followBatches() {
 		rest := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches
 		if len(rest) > 0 {
 			m.responses.Add(1)
-			<-time.After(time.Duration(m.delay.Load()))
+			if delay := time.Duration(m.delay.Load()); delay > 0 { // many timers of 0 crash Go's race detector
+				<-time.After(delay)
+			}
 		}
 		for len(rest) > 0 {
 			var b records.Batch
