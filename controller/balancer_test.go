@@ -151,7 +151,8 @@ func TestGoalsNeedThePermissionsForReassignmentsAndConfigs(t *testing.T) {
 // It reports the time and the additional heap of a preview, and the p99 of another change: without
 // any goal, and from the preview until moves have run for some seconds.
 func BenchmarkPlanningBesideChanges(b *testing.B) {
-	c, _ := start(b)
+	c, l := start(b)
+	l.trusts.Store(true)
 	for id := range int32(200) {
 		if id == 180 {
 			for i := range 1000 {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yakt/integration/harness"
@@ -19,6 +20,7 @@ import (
 // fakeLog is the log of one node. It commits each batch at once, on its own goroutine.
 type fakeLog struct {
 	machine *Controller
+	trusts  atomic.Bool // apply compares no images, which is too slow for large ones
 
 	mu        sync.Mutex
 	leader    int32
@@ -110,6 +112,10 @@ func (l *fakeLog) Append(b records.Batch, _ []byte, done func(error)) {
 // apply applies batches. The controller may adopt the image that it planned. The result must be the
 // same as if it had replayed them.
 func (l *fakeLog) apply(batches []records.Batch) {
+	if l.trusts.Load() {
+		l.machine.Apply(batches)
+		return
+	}
 	replayed := l.machine.Image()
 	for _, b := range batches {
 		replayed = replay(replayed, b)
