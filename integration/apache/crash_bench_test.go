@@ -112,6 +112,7 @@ func startThreeBrokers(b *testing.B, c *Controllers, properties []string) (broke
 
 // crashBrokers returns the longest wait of each client in each iteration. Its name is its topic.
 func crashBrokers(b *testing.B, c *Controllers, clients, properties []string) [][]time.Duration {
+	c.jvm = []string{shortLivedFlags} // the compilers of restarted brokers would take both cores
 	brokers, admin := startThreeBrokers(b, c, properties)
 	addrs := []string{brokers[0].Addr, brokers[1].Addr, brokers[2].Addr}
 	if _, err := admin.CreateTopics(b.Context(), crashPartitions, 3, nil, clients...); err != nil {
