@@ -90,7 +90,7 @@ func compareCrashes(b *testing.B, properties []string) {
 	for _, client := range clients {
 		if theirs, ours := waits["apache"+client], waits["yakt"+client]; len(theirs) > 0 && len(ours) > 0 {
 			a, y := theirs[len(theirs)/2], ours[len(ours)/2]
-			fmt.Printf("| %s | %v | %v | %v | %v | 1/%.1f |\n",
+			fmt.Printf("| %s | %v | %v | %v | %v | %.1f |\n",
 				client, a, slices.Max(theirs), y, slices.Max(ours), a.Seconds()/y.Seconds())
 		}
 	}

@@ -73,7 +73,7 @@ func BenchmarkReadYourWrites(b *testing.B) {
 			continue // only one system was selected
 		}
 		fmt.Printf("| %s | %.1f %% | %.1f %% | %.1f ms | %.1f ms | %.2f |\n", name, theirs.missing, ours.missing,
-			theirs.median.Seconds()*1000, ours.median.Seconds()*1000, ours.median.Seconds()/theirs.median.Seconds())
+			theirs.median.Seconds()*1000, ours.median.Seconds()*1000, theirs.median.Seconds()/ours.median.Seconds())
 	}
 }
 
