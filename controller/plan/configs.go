@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -401,9 +402,10 @@ func (v *View) checkGroup(name string, set, was map[string]string) *Refusal {
 		if wrong := d.Check(set[key]); wrong != "" {
 			return refuse(kerr.InvalidConfig, "%s", wrong)
 		}
-		if key == configs.StreamsAssignor && !v.hasStreamsAssignor(set[key]) {
-			return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use one from there.",
-				key, configs.Quote(set[key]), configs.PropertyStreamsAssignors)
+		if key == configs.StreamsAssignor {
+			if r := v.checkStreamsAssignor(set[key]); r != nil {
+				return r
+			}
 		}
 		for _, bound := range configs.GroupBounds(key) {
 			parsed, _ := d.Parse(set[key])
@@ -430,18 +432,24 @@ func (v *View) checkGroup(name string, set, was map[string]string) *Refusal {
 	return nil
 }
 
-// hasStreamsAssignor reports whether this controller's properties list an assignor for streams
-// groups (KIP-1071). The properties can also list classes. Only brokers know the names of those, so
-// any name is valid then.
-func (v *View) hasStreamsAssignor(name string) bool {
-	assignors := v.Settings.Properties[configs.PropertyStreamsAssignors]
-	if assignors == "" {
-		assignors = "sticky"
+// checkStreamsAssignor refuses an assignor for streams groups (KIP-1071) that this controller's
+// properties do not list. They can also list classes. Only brokers know the short names of those, so
+// any name is valid then, except that of a class itself.
+func (v *View) checkStreamsAssignor(name string) *Refusal {
+	known := false
+	for listed := range strings.SplitSeq(cmp.Or(v.Settings.Properties[configs.PropertyStreamsAssignors], "sticky"), ",") {
+		isClass, same := strings.Contains(listed, "."), strings.TrimSpace(listed) == strings.TrimSpace(name)
+		if isClass && same {
+			return refuse(kerr.InvalidConfig, "%s cannot be %s: that is a class; use the short name of its assignor.",
+				configs.StreamsAssignor, configs.Quote(name))
+		}
+		known = known || isClass || same
 	}
-	return slices.ContainsFunc(strings.Split(assignors, ","), func(listed string) bool {
-		listed = strings.TrimSpace(listed)
-		return listed == strings.TrimSpace(name) || strings.Contains(listed, ".")
-	})
+	if !known {
+		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use one from there.",
+			configs.StreamsAssignor, configs.Quote(name), configs.PropertyStreamsAssignors)
+	}
+	return nil
 }
 
 // groupNumber returns the effective value of a group's config. The set must be valid.
