@@ -11,15 +11,19 @@ import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.util.Base64;
 import java.util.Map;
+import javax.net.SocketFactory;
 import javax.security.auth.login.Configuration;
+import kafka.server.KafkaConfig;
+import org.apache.kafka.common.Endpoint;
 import org.apache.kafka.common.message.SaslAuthenticateRequestData;
 import org.apache.kafka.common.message.SaslHandshakeRequestData;
+import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.requests.RequestUtils;
-import org.apache.kafka.common.security.auth.SecurityProtocol;
+import org.apache.kafka.common.security.ssl.DefaultSslEngineFactory;
 
 /** Asks one node, with the credentials of brokers. It has no threads, because tests look for leaked ones. */
 final class Client {
@@ -27,13 +31,23 @@ final class Client {
     private final int port;
     private final String user;
     private final String password;
+    private final SocketFactory sockets;
 
-    Client(int port, SecurityProtocol protocol) {
-        Map<String, ?> login = protocol == SecurityProtocol.PLAINTEXT ? Map.of()
+    Client(int port, Endpoint listener, KafkaConfig config) {
+        String protocol = listener.securityProtocol().name;
+        Map<String, ?> login = !protocol.startsWith("SASL") ? Map.of()
             : Configuration.getConfiguration().getAppConfigurationEntry("KafkaServer")[0].getOptions();
         this.port = port;
+        sockets = protocol.endsWith("SSL") ? tls(listener, config) : SocketFactory.getDefault();
         user = (String) login.get("username");
         password = (String) login.get("password");
+    }
+
+    private static SocketFactory tls(Endpoint listener, KafkaConfig config) {
+        try (var factory = new DefaultSslEngineFactory()) {
+            factory.configure(config.valuesWithPrefixOverride(new ListenerName(listener.listener()).configPrefix()));
+            return factory.sslContext().getSocketFactory();
+        }
     }
 
     /** The metadata as this node knows it. */
@@ -85,8 +99,8 @@ final class Client {
         }
     }
 
-    private static Socket connect(int to) throws IOException {
-        Socket socket = new Socket(InetAddress.getLoopbackAddress(), to);
+    private Socket connect(int to) throws IOException {
+        Socket socket = sockets.createSocket(InetAddress.getLoopbackAddress(), to);
         socket.setSoTimeout(30_000);
         return socket;
     }

@@ -47,7 +47,7 @@ public final class StandIn {
         }
         try {
             Launch launch = new Launch(server);
-            Client client = new Client(launch.port(), launch.first.securityProtocol());
+            Client client = new Client(launch.port(), launch.first, server.config());
             log = Recorder.newLog();
             LoggerFactory.getLogger(ControllerServer.class).info("YAKt logs to {}", log); // tests expect this logger
             process = launch.start(log);
