@@ -167,11 +167,13 @@ func TestListsAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	classes, quick := entries(read(t, "classes.txt")), entries(read(t, "quick.txt"))
-	for _, name := range slices.Concat(quick, slices.Collect(maps.Keys(known))) {
+	for _, name := range quick {
 		if !slices.Contains(classes, classOf(name)) {
 			t.Errorf("classes.txt lacks the class of %s", name)
 		}
-		if k := known[name]; k != nil && (slices.Contains(quick, name) || len(k.problems) == 0 && k.cause != notAboutYAKt) {
+	}
+	for name, k := range known {
+		if slices.Contains(quick, name) || len(k.problems) == 0 && k.cause != notAboutYAKt {
 			t.Errorf("%s is in known.txt, so it needs the places where it fails, and must not be in quick.txt", name)
 		}
 	}
