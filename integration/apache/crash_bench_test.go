@@ -3,6 +3,7 @@ package apache
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -17,19 +18,36 @@ import (
 )
 
 const (
+	crashTopic      = "crash"
 	crashPartitions = 6
 	// defaultSession is broker.session.timeout.ms. Without racks, one broker is fenced early in it.
 	defaultSession = 9 * time.Second
 )
 
 // BenchmarkBrokerCrash ends one of three brokers with kill -9 in each iteration, and starts it
-// again. Producers send 100 records a second meanwhile, with acks=all. It reports the longest wait
-// for an acknowledgement of each, and fails if an acknowledged record is lost. The brokers have the
-// default settings, and then the recommended ones. A second franz-go producer has short back-offs. Use
-// -benchtime 10x.
+// again. A producer sends 100 records a second meanwhile, with acks=all. It reports the longest wait
+// for an acknowledgement, and fails if an acknowledged record is lost. The brokers have the
+// default settings, and then the recommended ones. Each producer has a cluster of its own, because
+// the load of three would take the brokers' cores. Use -benchtime 10x.
 func BenchmarkBrokerCrash(b *testing.B) {
-	b.Run("default", func(b *testing.B) { compareCrashes(b, nil) })
-	b.Run("recommended", func(b *testing.B) { compareCrashes(b, recommended) })
+	for _, client := range slices.Sorted(maps.Keys(producers)) {
+		b.Run(client+"/default", func(b *testing.B) { compareCrashes(b, client, nil) })
+		b.Run(client+"/recommended", func(b *testing.B) { compareCrashes(b, client, recommended) })
+	}
+}
+
+// producers start a client that writes to crashTopic.
+var producers = map[string]func(b *testing.B, brokers []string) *acknowledgements{
+	"java": func(b *testing.B, brokers []string) *acknowledgements {
+		return startJavaProducer(b, brokers, crashTopic, crashPartitions)
+	},
+	"franz-go": func(b *testing.B, brokers []string) *acknowledgements {
+		return startGoProducer(b, brokers, crashTopic, crashPartitions)
+	},
+	"franz-go-short-back-off": func(b *testing.B, brokers []string) *acknowledgements {
+		return startGoProducer(b, brokers, crashTopic, crashPartitions, kgo.MetadataMinAge(50*time.Millisecond),
+			kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
+	},
 }
 
 // recommended are the settings for followers that YAKt prints.
@@ -69,30 +87,22 @@ func BenchmarkIdleFollowers(b *testing.B) {
 	}
 }
 
-func compareCrashes(b *testing.B, properties []string) {
-	clients := []string{"java", "franz-go", "franz-go-short-back-off"}
-	waits := map[string][]time.Duration{} // by system and client, sorted
+func compareCrashes(b *testing.B, client string, properties []string) {
+	medians := map[string]time.Duration{}
 	for _, system := range []struct {
 		name  string
 		start func(testing.TB) *Controllers
 	}{{"yakt", StartYaktControllers}, {"apache", StartApacheControllers}} {
 		b.Run(system.name, func(b *testing.B) {
-			for i, w := range crashBrokers(b, system.start(b), clients, properties) {
-				slices.Sort(w)
-				waits[system.name+clients[i]] = w
-				b.ReportMetric(float64(w[len(w)/2].Milliseconds()), "ms/median-"+clients[i])
-				b.Logf("%s: %v", clients[i], w)
-			}
+			waits := crashBrokers(b, system.start(b), client, properties)
+			slices.Sort(waits)
+			medians[system.name] = (waits[(len(waits)-1)/2] + waits[len(waits)/2]) / 2
+			b.ReportMetric(float64(medians[system.name].Milliseconds()), "ms/median")
+			b.Log(waits)
 		})
 	}
-	fmt.Println("\n| producer | Apache, median | maximum | YAKt, median | maximum | ratio of the medians |")
-	fmt.Println("| --- | --- | --- | --- | --- | --- |")
-	for _, client := range clients {
-		if theirs, ours := waits["apache"+client], waits["yakt"+client]; len(theirs) > 0 && len(ours) > 0 {
-			a, y := theirs[len(theirs)/2], ours[len(ours)/2]
-			fmt.Printf("| %s | %v | %v | %v | %v | %.1f |\n",
-				client, a, slices.Max(theirs), y, slices.Max(ours), a.Seconds()/y.Seconds())
-		}
+	if theirs, ours := medians["apache"], medians["yakt"]; theirs > 0 && ours > 0 {
+		fmt.Printf("%s: Apache %v, YAKt %v, ratio %.1f\n", b.Name(), theirs, ours, theirs.Seconds()/ours.Seconds())
 	}
 }
 
@@ -110,50 +120,34 @@ func startThreeBrokers(b *testing.B, c *Controllers, properties []string) (broke
 	return brokers, kadm.NewClient(brokers[0].Client(b, kgo.SeedBrokers(addrs...)))
 }
 
-// crashBrokers returns the longest wait of each client in each iteration. Its name is its topic.
-func crashBrokers(b *testing.B, c *Controllers, clients, properties []string) [][]time.Duration {
+// crashBrokers returns the client's longest wait in each iteration.
+func crashBrokers(b *testing.B, c *Controllers, client string, properties []string) (waits []time.Duration) {
 	c.jvm = []string{shortLivedFlags} // the compilers of restarted brokers would take both cores
 	brokers, admin := startThreeBrokers(b, c, properties)
-	addrs := []string{brokers[0].Addr, brokers[1].Addr, brokers[2].Addr}
-	if _, err := admin.CreateTopics(b.Context(), crashPartitions, 3, nil, clients...); err != nil {
+	if _, err := admin.CreateTopic(b.Context(), crashPartitions, 3, nil, crashTopic); err != nil {
 		b.Fatal(err)
 	}
-	producers := []*acknowledgements{
-		startJavaProducer(b, addrs, clients[0], crashPartitions),
-		startGoProducer(b, addrs, clients[1], crashPartitions),
-		startGoProducer(b, addrs, clients[2], crashPartitions, kgo.MetadataMinAge(50*time.Millisecond),
-			kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })),
-	}
-	waits := make([][]time.Duration, len(producers))
+	producer := producers[client](b, []string{brokers[0].Addr, brokers[1].Addr, brokers[2].Addr})
 	for n := 0; b.Loop(); n++ {
-		restoreLeaders(b, admin, clients)
-		for _, p := range producers {
-			p.awaitMore(b, 600) // franz-go looks for new leaders at most every five seconds
-		}
+		restoreLeaders(b, admin)
+		producer.awaitMore(b, 600) // franz-go looks for new leaders at most every five seconds
 		victim, session := brokers[n%len(brokers)], time.After(defaultSession)
-		for _, p := range producers {
-			p.takeLongest(b)
-		}
 		victim.Kill()
-		for i, p := range producers {
-			waits[i] = append(waits[i], p.awaitMore(b, 200).Round(time.Millisecond))
-		}
+		waits = append(waits, producer.awaitMore(b, 200).Round(time.Millisecond))
 		victim.Start(b)
 		waitStarted(b, victim.Process())
 		<-session
 	}
-	for i, p := range producers {
-		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-		p.checkStored(ctx, b, brokers[0].Client(b, kgo.ConsumeTopics(clients[i])))
-		cancel()
-	}
+	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+	defer cancel()
+	producer.checkStored(ctx, b, brokers[0].Client(b, kgo.ConsumeTopics(crashTopic)))
 	return waits
 }
 
 // restoreLeaders waits until all replicas are in sync, and the preferred ones lead.
-func restoreLeaders(b *testing.B, admin *kadm.Client, topics []string) {
+func restoreLeaders(b *testing.B, admin *kadm.Client) {
 	harness.Eventually(b, runningTimeout, "preferred leaders", func() error {
-		all, err := admin.ListTopics(b.Context(), topics...)
+		all, err := admin.ListTopics(b.Context(), crashTopic)
 		all.EachPartition(func(p kadm.PartitionDetail) {
 			if err == nil && (len(p.ISR) < 3 || p.Leader != p.Replicas[0]) {
 				err = fmt.Errorf("%+v", p)
@@ -176,14 +170,6 @@ type acknowledgements struct {
 	waits    []time.Duration
 }
 
-// takeLongest returns the longest wait since the previous call.
-func (a *acknowledgements) takeLongest(b testing.TB) time.Duration {
-	a.read(b)
-	longest := a.longest
-	a.longest = 0
-	return longest
-}
-
 func (a *acknowledgements) read(b testing.TB) {
 	for line := range strings.Lines(a.lines()) {
 		var n, micros int
@@ -201,7 +187,7 @@ func (a *acknowledgements) read(b testing.TB) {
 }
 
 // awaitMore waits until this many further records are acknowledged, with all before them. It
-// returns the result of takeLongest.
+// returns the longest wait since the previous call.
 func (a *acknowledgements) awaitMore(b testing.TB, n int) time.Duration {
 	a.read(b)
 	enough := a.highest + n
@@ -211,7 +197,9 @@ func (a *acknowledgements) awaitMore(b testing.TB, n int) time.Duration {
 		}
 		return nil
 	})
-	return a.takeLongest(b)
+	longest := a.longest
+	a.longest = 0
+	return longest
 }
 
 // checkStored consumes until it has each acknowledged record.
