@@ -96,7 +96,7 @@ func compareCrashes(b *testing.B, client string, properties []string) {
 		b.Run(system.name, func(b *testing.B) {
 			waits := crashBrokers(b, system.start(b), client, properties)
 			slices.Sort(waits)
-			medians[system.name] = (waits[(len(waits)-1)/2] + waits[len(waits)/2]) / 2
+			medians[system.name] = waits[len(waits)/2]
 			b.ReportMetric(float64(medians[system.name].Milliseconds()), "ms/median")
 			b.Log(waits)
 		})
