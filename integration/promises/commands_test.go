@@ -20,7 +20,7 @@ func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) { eachRelease(t, acce
 func acceptsCommands(t *testing.T, commit string) {
 	old, current := programOf(t, commit), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
-	if want := map[string]int{released: 16, lastReleased: 24}[commit]; len(commands) != want {
+	if want := map[string]int{released: 16, withHistory: 24, lastReleased: 32}[commit]; len(commands) != want {
 		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)
 	}
 	if version := current.run(t, "--version"); !strings.HasPrefix(version, "yakt") {
@@ -60,7 +60,9 @@ func commandLine(help string) (args []string, shorts names) {
 		if flag == "--version" { // it would end the program before the help
 			continue
 		}
-		if hasValue {
+		if flag == "--rate" {
+			flag += "=1MiB"
+		} else if hasValue {
 			flag += "=0" // a valid number, duration and name
 		}
 		args = append(args, flag)

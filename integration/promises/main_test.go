@@ -7,6 +7,7 @@
 //	http_test.go        routes, JSON fields and metrics
 //	v1_test.go          /openapi.json, --json and the codes of checks
 //	data_test.go        data directories, their history, and backups
+//	goals_test.go       goals and running moves
 //	migration_test.go   seals and the notes of a migration
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
@@ -26,14 +27,16 @@ const (
 	firstReleased = "6af455c"
 	// released has the promised interfaces, backups, seals and migration notes.
 	released = "4080192"
-	// lastReleased adds /v1, --json and the history to these.
-	lastReleased = "d1c5545"
+	// withHistory adds /v1, --json and the history to these.
+	withHistory = "d1c5545"
+	// lastReleased adds the balancer, and the history's frames R.
+	lastReleased = "6b80c1f"
 )
 
 // eachRelease runs a test for each commit whose interfaces are promised.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	long(t)
-	for _, commit := range []string{released, lastReleased} {
+	for _, commit := range []string{released, withHistory, lastReleased} {
 		t.Run(commit, func(t *testing.T) { test(t, commit) })
 	}
 }

@@ -37,6 +37,9 @@ func keysOf(t *testing.T, commit string) names {
 
 func ignoresNoKey(t *testing.T, commit string) {
 	promised, files := keysOf(t, commit), sourceFiles(t, "testdata", "*.properties")
+	if commit != released {
+		files = append(files, sourceFiles(t, "testdata", withHistory, "*.properties")...)
+	}
 	if commit == lastReleased {
 		files = append(files, sourceFiles(t, "testdata", commit, "*.properties")...)
 	}
@@ -82,5 +85,6 @@ func fillIn(t *testing.T, file string) string {
 	return strings.NewReplacer(
 		"${addr}", harness.FreeAddr(t), "${data}", newDir(t), "${stores}", ca.Dir, "${password}", "secret",
 		"${key}", pem[:chain], "${chain}", pem[chain:], "${jwks}", "file://"+jwks,
+		"${client}", writeProperties(t, []string{"security.protocol=PLAINTEXT"}),
 	).Replace(readFile(t, file))
 }

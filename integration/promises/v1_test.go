@@ -27,12 +27,17 @@ var readsOfV1 = []request{
 // TestReleasedCodesAndFieldsAreInTheSource covers those that only appear in rare situations.
 func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	long(t)
-	source, current := harness.KeptSourceOf(t, lastReleased), sourceTree(t, today, "cmd", "controller", "httpapi")
+	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
-	matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
-		keptIn(t, matches(t, code, current), "no check has the code")
-	results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", "cmd/internal/rehearsal")
-	matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
+	for commit, rehearsal := range map[string]string{
+		withHistory: "cmd/internal/rehearsal", lastReleased: "cmd/internal/migration",
+	} {
+		source := harness.KeptSourceOf(t, commit)
+		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
+			keptIn(t, matches(t, code, current), "no check has the code")
+		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", rehearsal)
+		matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
+	}
 }
 
 // addResultsOfRunning adds the fields of the commands that ask a running node.
