@@ -31,20 +31,6 @@ func asInText(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// logFailure makes the error that ends a server the last line of a log in JSON.
-func logFailure(logger *slog.Logger, format string, err error) error {
-	if err == nil || format != jsonFormat {
-		return err
-	}
-	logger.Error("exiting", "err", withRemedy(err))
-	return loggedError{err}
-}
-
-// loggedError is an error that the log already has.
-type loggedError struct{ error }
-
-func (e loggedError) Unwrap() error { return e.error }
-
 // logWriter turns each write into a line of the log.
 type logWriter struct{ *slog.Logger }
 

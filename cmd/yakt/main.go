@@ -123,13 +123,13 @@ func run(command reflect.Value) error {
 	case *server:
 		return c.run()
 	case *migration.Signpost:
-		logger, stdout := newLogger(os.Stderr, "info", c.LogFormat), io.Writer(os.Stdout)
+		out := newOutput(os.Stdout, os.Stderr, "info", c.LogFormat)
 		if c.LogFormat == jsonFormat {
-			stdout = logWriter{logger}
+			out.stdout = logWriter{out.logger}
 		}
-		ctx, stop := untilSignal(logger)
+		ctx, stop := untilSignal(out)
 		defer stop()
-		return logFailure(logger, c.LogFormat, c.Serve(ctx, logger, stdout))
+		return out.end(c.LogFormat, c.Serve(ctx, out.logger, out.stdout))
 	default:
 		return cli.Execute(context.Background(), c.(cli.Command), os.Stdout, os.Stderr)
 	}

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"strings"
 
@@ -17,9 +17,10 @@ type server struct{ config.Flags }
 
 func (c *server) run() error {
 	s, err := config.Load(c.Flags)
-	logger := newLogger(os.Stderr, s.LogLevel, s.LogFormat)
+	out := newOutput(os.Stdout, os.Stderr, s.LogLevel, s.LogFormat)
+	logger := out.logger
 	if err != nil {
-		return logFailure(logger, s.LogFormat, err)
+		return out.end(s.LogFormat, err)
 	}
 	keepHeapFloor()
 	if len(s.Ignored) > 0 {
@@ -29,19 +30,21 @@ func (c *server) run() error {
 	for _, warning := range s.Values.Warnings {
 		logger.Warn("doubtful setting", "reason", warning)
 	}
-	ctx, stop := untilSignal(logger)
+	ctx, stop := untilSignal(out)
 	defer stop()
-	return logFailure(logger, s.LogFormat, serve(ctx, s, logger, os.Stdout))
+	return out.end(s.LogFormat, serve(ctx, s, out))
 }
 
 // serve runs a node until ctx ends or the node fails. After a hand-back it only reports that.
-func serve(ctx context.Context, s config.Settings, logger *slog.Logger, stdout io.Writer) error {
-	o := node.Options{Logger: logger, Live: watchForSystemd(ctx, logger), Fatal: func(err error) {
-		// No cleanup is needed. Each acknowledged change is on disk.
-		logger.Error("metadata log failed; exiting", "err", err)
-		os.Exit(1)
-	}}
-	err := control(ctx, s, o, stdout)
+func serve(ctx context.Context, s config.Settings, out *output) error {
+	o := node.Options{
+		Logger: out.logger, DroppedLines: out.dropped.Load, Live: watchForSystemd(ctx, out.logger),
+		Fatal: func(err error) {
+			out.logger.Error("metadata log failed; exiting", "err", err)
+			out.exit()
+		},
+	}
+	err := control(ctx, s, o, out.stdout)
 	if errors.Is(err, node.ErrHandedBack) {
 		err = node.Report(ctx, s, o)
 	}
@@ -63,8 +66,8 @@ func control(ctx context.Context, s config.Settings, o node.Options, stdout io.W
 	if s.LogFormat == jsonFormat {
 		logger.Info("controller is up", "node", s.NodeID, "address", n.Addr(), "health", n.HealthAddr(),
 			"dir", s.DataDir, "cluster", n.Log().ClusterID())
-	} else if _, err := io.WriteString(stdout, n.Banner()); err != nil {
-		logger.Warn("cannot write to standard output", "err", err)
+	} else {
+		fmt.Fprint(stdout, n.Banner())
 	}
 	if err := errors.Join(n.Wait(ctx), n.Close()); err != nil {
 		return err

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -35,7 +34,7 @@ func TestSignalDoesNotHideOtherErrors(t *testing.T) {
 			s.Addr = "127.0.0.1:0"
 			s.DataDir = test.dir
 			s.Peers = test.peers
-			err := serve(stopped, s, slog.New(slog.DiscardHandler), io.Discard)
+			err := serve(stopped, s, newOutput(io.Discard, io.Discard, "info", "text"))
 			if (err != nil) != test.wantError {
 				t.Error(err)
 			}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -19,7 +18,8 @@ const repeatedSignal = 500 * time.Millisecond
 // process at once. That loses no data, because each acknowledged change is on disk.
 //
 // A server outlives its terminal and the reader of its output, so SIGHUP and SIGPIPE end nothing.
-func untilSignal(logger *slog.Logger) (context.Context, context.CancelFunc) {
+func untilSignal(out *output) (context.Context, context.CancelFunc) {
+	logger := out.logger
 	cli.SurviveClosedOutput()
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -39,7 +39,7 @@ func untilSignal(logger *slog.Logger) (context.Context, context.CancelFunc) {
 			s = <-signals
 		}
 		logger.Warn("second signal; exiting at once", "signal", s.String())
-		os.Exit(1)
+		out.exit()
 	}()
 	return ctx, cancel
 }

@@ -33,6 +33,7 @@ type Node struct {
 	NamedVoters    int  // the number of controllers in the settings
 	OldControllers int64
 	LoggedErrors   uint64
+	DroppedLines   uint64
 	Certificates   map[string]time.Time // their expiry, by listener
 }
 

@@ -94,6 +94,8 @@ func unpreferred(img *image.Image) int {
 // addProcess adds the metrics that need no log.
 func (s *scrape) addProcess() {
 	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.Ready)
+	s.counter("yakt_dropped_log_lines_total", "Lines that are missing in the log, because its reader has stalled.",
+		float64(s.node.DroppedLines))
 	for listener, expiry := range s.node.Certificates {
 		s.gauge("yakt_certificate_expiry_timestamp_seconds", "When the certificate that a listener uses expires.",
 			float64(expiry.Unix()), "listener", listener)

@@ -21,6 +21,9 @@ func (n *Node) Metrics() metrics.Node {
 		LoggedErrors:   n.loggedErrors.Load(),
 		Certificates:   n.security.Expiries(),
 	}
+	if n.droppedLines != nil {
+		m.DroppedLines = n.droppedLines()
+	}
 	if n.whyNoLog() == nil {
 		m.Log, m.Kafka = n.log, n.kafka
 	}

@@ -39,6 +39,8 @@ const never = 100 * 365 * 24 * time.Hour
 // Options has what a node needs beside its settings. The zero value works.
 type Options struct {
 	Logger *slog.Logger // nil: no log
+	// DroppedLines returns the number of lines that the log has lost. Nil: it loses none.
+	DroppedLines func() uint64
 	// Fatal is called if the metadata log cannot go on, and must not return. Nil: it panics.
 	Fatal func(error)
 	// Port replaces the socket of the first listener. The node closes it.
@@ -74,6 +76,7 @@ type Node struct {
 	surveys        surveys     // see facts
 	isolated       atomic.Bool // see watchOtherClusters
 	loggedErrors   atomic.Uint64
+	droppedLines   func() uint64 // may be nil
 
 	background     sync.WaitGroup // see startBackground
 	stopBackground context.CancelFunc
@@ -82,7 +85,7 @@ type Node struct {
 
 func newNode(s config.Settings, o Options) *Node {
 	s.Others = slices.Clone(s.Others)
-	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4)}
+	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4), droppedLines: o.DroppedLines}
 	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
 	n.closeOnce = sync.OnceValue(n.close)
 	return n
