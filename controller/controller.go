@@ -11,6 +11,7 @@
 //	transactions.go splits an operation that is too large for one batch
 //	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down
+//	lease.go        acts as the leader only while a majority confirms it; notices a stuck writer
 //	sessions.go     knows which brokers are alive, with heartbeats.go
 //	account.go      says from all evidence whether a broker serves
 //	crashes.go      fences a broker as soon as its process has ended
@@ -76,6 +77,9 @@ type Config struct {
 	Clock          func() time.Time // nil: the wall clock
 	Rand           *rand.Rand       // nil: seeded at random; only the run loop uses it
 	Logger         *slog.Logger     // nil: no log
+	// Lease is how long this node acts as the leader after a majority has last confirmed it. 0: for as
+	// long as the log says that it leads.
+	Lease time.Duration
 	// MaxBatch limits the bytes of one operation in a batch. A larger operation becomes a metadata
 	// transaction. 0: 8 MiB.
 	MaxBatch int
@@ -122,7 +126,9 @@ type Controller struct {
 	producerIDs  producerIDs
 	referrals    referrals
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
-	changing     sync.Mutex   // held during a change of the quorum
+	lease        lease
+	movement     movement
+	changing     sync.Mutex // held during a change of the quorum
 	counters     counters
 	olderCluster func(witness string)
 	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
@@ -168,6 +174,8 @@ func New(cfg Config) *Controller {
 		olderCluster: cfg.OlderCluster,
 		probeBroker:  cfg.ProbeBroker,
 	}
+	c.lease.limit = cfg.Lease
+	c.lease.end()
 	c.writer = &writer{
 		logger:    cfg.Logger,
 		clock:     cfg.Clock,
@@ -275,7 +283,7 @@ func (c *Controller) WaitFor(ctx context.Context, end int64) error {
 }
 
 // Active reports whether this node is the active controller and accepts changes.
-func (c *Controller) Active() bool { return c.activeTerm.Load() != 0 }
+func (c *Controller) Active() bool { return c.activeTerm.Load() != 0 && c.confirmed() }
 
 // ClusterID returns the id of the cluster.
 func (c *Controller) ClusterID() string { return c.clusterID }
@@ -291,12 +299,6 @@ func (c *Controller) Leader() (id int32, epoch int32) {
 		id = -1
 	}
 	return id, epoch
-}
-
-// leads reports whether this node still leads the epoch.
-func (c *Controller) leads(epoch int32) bool {
-	term, leading := c.log.Leading()
-	return leading && term == epoch
 }
 
 // Step does the next part of the writer's work. It returns false if there was none. Calls must not
@@ -342,7 +344,7 @@ func (c *Controller) submit(
 		ctx: ctx, caller: from, request: req, row: row, respond: respond, arrived: now,
 		source: fair.Source{Share: c.shareOf(req), Client: c.clientOf(from), Port: from.Port},
 	}
-	if c.activeTerm.Load() == 0 || c.observers.FromWaitingBroker(req, now) {
+	if !c.Active() || c.observers.FromWaitingBroker(req, now) {
 		respond(op.refused(errNotController))
 		return
 	}
@@ -426,12 +428,17 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 			return answer{response: c.ask(ctx, from, respond)}, nil
 		})
 	}
-	answers := make(chan answer, 1)
+	answers, deposed := make(chan answer, 1), *c.lease.ended.Load()
 	c.submit(ctx, row, from, req, func(a answer) { answers <- a })
 	return func() (answer, error) {
 		select {
 		case a := <-answers:
 			return a, nil
+		case <-deposed:
+			if len(answers) == 1 {
+				return <-answers, nil
+			}
+			return answer{response: row.refuse(req, errNotController), notController: true}, nil
 		case <-ctx.Done():
 			return answer{}, fmt.Errorf("controller: %s: %w", kmsg.NameForKey(req.Key()), ctx.Err())
 		}

@@ -16,13 +16,19 @@ const stall = 20 * tickInterval
 // maintain does the periodic work of the active controller.
 func (c *Controller) maintain() {
 	now := c.clock()
-	if gap := now.Sub(c.lastTick); gap > stall {
+	c.movement.note(c.writer, now)
+	// Without a majority this node sends the brokers away, so their silence means nothing either.
+	unconfirmed := c.writer.active && !c.confirmed()
+	if gap := now.Sub(c.lastTick); gap > stall || unconfirmed {
 		c.sessions.extend(gap, now)
 		c.early.calm = now.Add(stall)
 	}
 	c.lastTick = now
 	c.writer.search.failed = false
-	if !c.writer.active {
+	if unconfirmed {
+		c.lease.end()
+	}
+	if !c.writer.active || unconfirmed {
 		return
 	}
 	c.examineAll(now)

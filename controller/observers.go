@@ -51,6 +51,8 @@ type observedNode struct {
 	self atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
 }
 
+func (n *observedNode) Leads(epoch int32) bool { return n.leads(epoch) }
+
 func (n *observedNode) Voters() []records.Voter { return n.voters() }
 
 func (n *observedNode) ReportOlderCluster(witness string) bool { return n.reportOlderCluster(witness) }

@@ -119,8 +119,12 @@ func (l *Log) confirm() error {
 }
 
 // Confirmed reports whether a majority has confirmed, within this time, that this node leads.
-// raft's own heartbeats suffice for that.
+// raft's own heartbeats suffice for that. No confirmation counts once a write has blocked for so long
+// that the others elect another leader.
 func (l *Log) Confirmed(within time.Duration) bool {
+	if l.store.Blocked() > l.config.LeaderTimeout && !l.quorum.OnlyVoter() {
+		return false
+	}
 	last := l.confirmed.Load()
 	if last != nil && time.Since(*last) <= within {
 		return true

@@ -220,13 +220,14 @@ func (n local) LastEntry() (index, term uint64) {
 // Removed implements link.Node.
 func (n local) Removed() bool { return n.l.quorum.Removed() }
 
-// DiskHangs implements link.Node. It reports whether raft has waited for one write longer than a
-// follower waits for its leader. A leader then sends nothing. Its heartbeats come from another
-// goroutine than the blocked one. They would keep the others from electing a node that can write.
+// DiskHangs implements link.Node. It reports whether raft has waited for one write for half of
+// LeaderTimeout. A leader then sends nothing, and the others notice that during the second half. Its
+// heartbeats come from another goroutine than the blocked one. They would keep the others from
+// electing a node that can write.
 func (n local) DiskHangs() bool {
 	l := n.l
 	waited := l.store.Blocked()
-	hangs := waited > l.config.LeaderTimeout
+	hangs := waited > l.config.LeaderTimeout/2
 	was := l.silent.Swap(hangs)
 	if hangs && !was {
 		l.logger.Warn("raftlog: disk hangs; another node may be elected", "dir", l.config.Dir, "for", waited)

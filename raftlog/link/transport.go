@@ -34,8 +34,7 @@ type Node interface {
 	LastEntry() (index, term uint64)
 	// Removed reports whether the leader has said that this node is no longer a member.
 	Removed() bool
-	// DiskHangs reports whether a write has blocked for longer than a follower waits for its
-	// leader.
+	// DiskHangs reports whether a write has blocked for so long that another node should lead.
 	DiskHangs() bool
 	// Moved notes that a server runs at another address than before.
 	Moved(server raft.ServerID, address string)

@@ -85,6 +85,12 @@ func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger) *wir
 	})
 }
 
+// lease is twice the time after which the log gives up a leader without a majority. A confirmation
+// counts from the leader's request, and a slow disk delays both that answer and the next.
+func lease(leaderTimeout time.Duration) time.Duration {
+	return 2 * cmp.Or(leaderTimeout, 2*time.Second)
+}
+
 func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderCluster func(string)) controller.Config {
 	s := n.settings
 	s.Self = self
@@ -92,6 +98,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		NodeID:         s.NodeID,
 		ListenerName:   s.ListenerName,
 		HideController: !s.ListController,
+		Lease:          lease(s.LeaderTimeout),
 		AskBroker:      askBroker,
 		AskLogDirs:     n.logDirs.Ask,
 		OlderCluster:   olderCluster,

@@ -34,7 +34,6 @@ type Log interface {
 	shared.Log
 	ClusterID() string
 	Confirmed(within time.Duration) bool
-	Leading() (term int32, ok bool)
 	Leader() (id int32, epoch int32)
 	StartOffset() int64
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
@@ -55,6 +54,8 @@ type Node interface {
 	Image() *image.Image
 	// Active reports whether the node is the active controller.
 	Active() bool
+	// Leads reports whether the node leads an epoch, and still has its majority.
+	Leads(epoch int32) bool
 	// Voters returns the voters of the quorum.
 	Voters() []records.Voter
 	// VoterEndpoint returns the endpoint of a voter on the listener that a caller uses.
@@ -125,13 +126,7 @@ func (s *Server) check(epoch, currentEpoch int32, leader int32) int16 {
 }
 
 // leads reports whether this node is the given leader and still has its majority.
-func (s *Server) leads(leader, epoch int32) bool {
-	if leader != s.nodeID {
-		return false
-	}
-	led, leading := s.log.Leading()
-	return leading && led == epoch
-}
+func (s *Server) leads(leader, epoch int32) bool { return leader == s.nodeID && s.node.Leads(epoch) }
 
 // deposed reports whether this node has refused a broker that takes it for the leader. The connection
 // must end then, because Apache's brokers (4.3.0) ask another node only after that.
