@@ -112,6 +112,70 @@ func clusterWithSlowDisks(t *testing.T) (*cluster, []*atomic.Int64) {
 	return c, delays
 }
 
+// TestSlowDisksSplitNoVoteAfterADeath lets each election take longer than the turn of the second voter.
+// A first candidate that lacks an entry uses up one term.
+func TestSlowDisksSplitNoVoteAfterADeath(t *testing.T) {
+	for _, write := range []time.Duration{0, 60, 120, 250, 400} {
+		for _, lags := range []int32{0, 1} {
+			synctest.Test(t, func(t *testing.T) {
+				c, delays := clusterWithSlowDisks(t)
+				l := c.leader(0, 1, 2)
+				c.converge()
+				term, _ := l.Leading()
+				if lags == 1 {
+					c.net.block(address(c.index(l)), address(c.others(l)[0]))
+					l.set("a", "2")
+				}
+				for _, delay := range delays {
+					delay.Store(int64(write * time.Millisecond / 2))
+				}
+				start := time.Now()
+				c.net.endProcess(address(c.index(l)))
+				now, _ := c.elected(c.others(l)...).Leading()
+				// The candidate and its voter each write a term and a vote.
+				limit := time.Duration(1+lags)*4*write*time.Millisecond + 300*time.Millisecond
+				if took := time.Since(start); now > term+1+lags || took > limit { // virtual
+					t.Errorf("writes of %d ms, lag %d: term %d follows term %d after %v", write, lags, now, term, took)
+				}
+			})
+		}
+	}
+}
+
+// TestLeaderWhoseEntriesAreDroppedIsReplaced has a link that only carries small packets. With one follower
+// down, nobody else could lead, so the leader stays.
+func TestLeaderWhoseEntriesAreDroppedIsReplaced(t *testing.T) {
+	for _, oneDown := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			l := c.leader(0, 1, 2)
+			c.converge()
+			term, _ := l.Leading()
+			others := c.others(l)
+			if oneDown {
+				c.stop(others[0])
+			}
+			c.net.dropLarge(address(c.index(l)), true)
+			l.Append(l.batch("a", strings.Repeat("x", 2000)), nil, func(error) {})
+			time.Sleep(8 * time.Second) // virtual
+			if now, leads := l.Leading(); oneDown && (now != term || !leads) {
+				t.Errorf("the only possible leader of term %d has given up", term)
+			}
+			time.Sleep(time.Second) // virtual
+			if l.Standing().Connected {
+				t.Error("the node counts as connected")
+			}
+			if !oneDown {
+				c.leader(others...).set("a", "2")
+			}
+			c.net.dropLarge(address(c.index(l)), false)
+			c.net.closeConnections(address(c.index(l)))
+			c.mustWrite("3")
+			c.converge()
+		})
+	}
+}
+
 // TestSlowFollowerDelaysNoCommit makes each write of a follower take two seconds. This delays no
 // commit and causes no election.
 func TestSlowFollowerDelaysNoCommit(t *testing.T) {
@@ -154,8 +218,12 @@ func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 		l.Append(l.batch("a", "hangs"), nil, func(err error) { pending <- err })
 		l2 := c.leader(c.others(l)...)
 		l2.set("b", "2")
-		if took := time.Since(start); took > 5*l.config.LeaderTimeout {
+		if took := time.Since(start); took > l.config.LeaderTimeout*5/4 {
 			t.Fatalf("the next leader writes only after %v", took)
+		}
+		time.Sleep(l.config.LeaderTimeout / 4) // virtual
+		if l.Confirmed(time.Minute) {
+			t.Error("the old leader still counts as confirmed")
 		}
 		delays[c.index(l)].Store(0)
 		if err := <-pending; err == nil {

@@ -23,10 +23,11 @@ var ErrDropped = errors.New("raftlog: the batch was dropped")
 // snapshot's index. ApplyBatch returns after the state machine has published, because raft labels a
 // snapshot with the last entry that it passed on.
 type fsm struct {
-	log  *Log
-	seq  records.Sequence
-	held []placed // the batches that seq holds back
-	lost bool     // this node has another log than its quorum, see origin.go
+	log    *Log
+	seq    records.Sequence
+	held   []placed             // the batches that seq holds back
+	voters *records.KRaftVoters // the last record; nil: none
+	lost   bool                 // this node has another log than its quorum, see origin.go
 }
 
 // placed is a batch with the index of its entry.
@@ -73,12 +74,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		if err != nil {
 			answers[i] = err
+			f.log.dropped.Store(l.Index)
 			f.log.logger.Warn("raftlog: dropped a batch", "index", l.Index, "term", l.Term, "err", err)
 			f.log.wake() // a batch of another term shows that leadership was lost
 			continue
 		}
 		for _, p := range counts {
-			f.log.offsets.add(p.batch.LeaderEpoch(), position{p.batch.BaseOffset(), p.index})
+			f.log.offsets.add(p.batch.LeaderEpoch(), positionOf(p.batch, p.index))
 			batches = append(batches, p.batch)
 			size += len(p.batch)
 			if committed := f.log.config.Committed; committed != nil {
@@ -93,9 +95,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 				case *records.LeaderChange:
 					led = c
 				case *records.KRaftVoters:
-					if _, leads := f.log.Leading(); !leads { // the leader knows newer ones
-						f.log.learnVoters(c)
-					}
+					f.applyVoters(c, p)
 				}
 			}
 		}
@@ -113,6 +113,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if voters != nil {
 		f.log.setMembers(*voters, votersIndex)
+	}
+	if f.log.dueForVoters() {
+		signal(f.log.snapshotDue)
 	}
 	return answers
 }
@@ -135,6 +138,9 @@ func (f *fsm) next(l *raft.Log) ([]placed, error) {
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.seq.End == 0 || f.lost || f.log.ending.index.Load() > 0 { // a snapshot would hide the entry that tells
+		return nil, raft.ErrNothingNewToSnapshot
+	}
+	if f.log.Verdict() != "" { // its log may be the only one with some records
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if f.seq.Holding() {
@@ -169,7 +175,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 		return fmt.Errorf("raftlog: restore snapshot %s: %w", id.FileName(), err)
 	}
 	f.seq, f.held = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}, nil
-	if err := l.index(of); err != nil {
+	if err := errors.Join(l.index(of), f.restoreVoters(id)); err != nil {
 		return err
 	}
 	l.setMembers(of.Row.Configuration, of.Row.ConfigurationIndex)

@@ -309,3 +309,23 @@ func TestUnknownRequestClosesTheConnection(t *testing.T) {
 		}
 	})
 }
+
+// TestReplacedDiskCausesNoError restarts a follower whose replay passes the member with the lost directory.
+func TestReplacedDiskCausesNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.nodes[1].snapshot()
+		c.stop(2)
+		c.disks[2] = vfs.NewMem()
+		c.join(2, 0)
+		c.awaitVoters(c.nodes[2], 1, 2, 3)
+		c.nodes[0].set("a", "2")
+		c.converge()
+		c.stop(1)
+		var log logBuffer
+		n := c.moveTo(1, address(1), logTo(&log))
+		if voters := n.Voters(); len(voters) != 3 || strings.Contains(string(log.tail(100)), "ERROR") {
+			t.Errorf("the voters are %v:\n%s", voters, log.tail(100))
+		}
+	})
+}

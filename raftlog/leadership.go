@@ -84,14 +84,19 @@ func (l *Log) Leading() (term int32, ok bool) {
 		before := l.raft.CurrentTerm()
 		state := l.raft.State()
 		if l.raft.CurrentTerm() == before {
-			return int32(before), state == raft.Leader
+			return int32(before), state == raft.Leader && l.verdict.Load() == nil
 		}
 	}
 }
 
 // Leader returns the pair for brokers. The id is -1 while the leader of the epoch is unknown. It is
 // this node's id only after this node has applied its own LeaderChange.
-func (l *Log) Leader() (id int32, epoch int32) { return l.leaders.get() }
+func (l *Log) Leader() (id int32, epoch int32) {
+	if id, epoch = l.leaders.get(); l.verdict.Load() != nil {
+		id = -1
+	}
+	return id, epoch
+}
 
 // quickAttempts is more attempts than confirm needs while the voters answer.
 const quickAttempts = 4

@@ -12,6 +12,8 @@
 //	offsets.go      maps offsets to raft entries and epochs to offsets
 //	leadership.go   which leader and epoch brokers may see
 //	members.go      the members for quorum, link and the controller
+//	voters.go       the voters' addresses in records
+//	contacts.go     the calls between members, and the verdict that sets a directory aside
 //	requests.go     requests about the quorum on a connection
 //	origin.go       keeps nodes with different logs apart
 //	maintenance.go  snapshots by size and age; a nearly full disk
@@ -22,12 +24,13 @@
 //	snapshot/       Kafka checkpoints as raft's snapshots
 //	link/           the connections between controllers
 //	quorum/         the members: bootstrap, join, add, remove, leadership transfer
+//	internal/contact/  which process runs at a member's address, and whether it has the same log
 //	offline/        reads or recovers the directory of a stopped node
 //	migrate/        migrates the log between Apache's directories and YAKt's
 //
 // Goroutines: raft has one for entries and votes, one that applies and one that writes snapshots.
-// This package has the proposer, the settler, the verifier, the notifier and the maintenance. No
-// callback runs inside the call that registers it, or under a lock.
+// This package has the proposer, the settler, the verifier, the notifier, the maintenance and the
+// watch for rivals. No callback runs inside the call that registers it, or under a lock.
 //
 // The process must end after Config.Fatal was called. Until then the log accepts nothing.
 package raftlog
@@ -49,6 +52,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/raftlog/snapshot"
@@ -109,6 +113,9 @@ type Config struct {
 	Voters []Peer
 	Wait   bool
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
+	// HasBrokers reports whether brokers of this cluster may be alive. A restored node with such brokers
+	// gives way to no other. Optional.
+	HasBrokers func() bool
 	// Standalone lets an empty directory become a new cluster if none of Peers belongs to one.
 	Standalone bool
 	// Mistaken is called when a controller takes this node for another member of its quorum, such as
@@ -156,6 +163,9 @@ func (c *Config) setDefaults() error {
 	if c.Context == nil {
 		c.Context = context.Background()
 	}
+	if c.Awaits == nil {
+		c.Awaits = func(string) {}
+	}
 	if c.FS == nil {
 		c.FS = vfs.Default
 	}
@@ -197,7 +207,11 @@ type Log struct {
 	machine   StateMachine
 	identity  store.Identity
 	self      records.ReplicaKey
+	process   string               // see link.Hello
 	known     *records.KRaftVoters // in the log at start; nil: none
+	openedIn  int32                // the term at start
+	restored  *contact.Rank        // nil unless it may have rivals
+	contacts  *contact.Book
 	lock      *pebble.Lock
 	store     *store.Store
 	snapshots *snapshot.Store
@@ -236,6 +250,11 @@ type Log struct {
 	handedOver time.Time                 // when a low disk last moved leadership; only checkDisk uses it
 	freeBytes  atomic.Pointer[uint64]    // at the last look at the disk; nil: unknown
 	counters   counters
+	recordedAt atomic.Pointer[string]    // this node's address in the last KRaftVoters record; nil: none
+	retired    atomic.Int64              // the end of the last such record that lacks an address of the one before
+	dropped    atomic.Uint64             // the index of the last entry whose batch has not counted
+	resignedAt atomic.Uint64             // the last index when this node began to stop as the leader; 0: it did not lead
+	verdict    atomic.Pointer[string]    // see Verdict
 	asked      atomic.Int64              // raft's futures that have not answered yet
 	silent     atomic.Bool               // a write has blocked for too long
 	confirmed  atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it

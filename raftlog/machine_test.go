@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -32,6 +33,7 @@ type machine struct {
 	end           int64
 	epoch         int32
 	batches       []records.Batch
+	voters        *records.KRaftVoters
 	applied       chan struct{} // gets a token, if there is room, after each Apply
 	hold          chan struct{} // if not nil, Apply waits until it is closed
 	checkpointErr error         // if not nil, Checkpoint returns it
@@ -58,6 +60,7 @@ func (m *machine) Apply(batches []records.Batch) {
 		m.end, m.epoch = b.EndOffset(), b.LeaderEpoch()
 		m.batches = append(m.batches, b)
 		if b.Control() {
+			m.voters = cmp.Or(b.KRaftVoters(), m.voters)
 			continue
 		}
 		all, err := b.Decode()
@@ -91,9 +94,9 @@ func (m *machine) Checkpoint() (records.SnapshotID, func(io.Writer) error, error
 	if m.checkpointErr != nil {
 		return id, nil, m.checkpointErr
 	}
-	state := maps.Clone(m.state)
+	state, voters := maps.Clone(m.state), m.voters
 	return id, func(to io.Writer) error {
-		w := records.NewCheckpointWriter(to, id, 1, 2, nil, nil)
+		w := records.NewCheckpointWriter(to, id, 1, 2, nil, voters)
 		for _, name := range slices.Sorted(maps.Keys(state)) {
 			if err := w.Append([]records.Record{config(name, state[name])}, records.LatestMetadataVersion); err != nil {
 				return err
@@ -110,7 +113,7 @@ func (m *machine) Restore(id records.SnapshotID, checkpoint io.Reader) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state, m.batches = map[string]string{}, nil
+	m.state, m.batches, m.voters = map[string]string{}, nil, r.Voters
 	for {
 		all, err := r.Next()
 		if err == io.EOF {

@@ -44,10 +44,11 @@ func (l *Log) maintenance() {
 	for {
 		select {
 		case <-l.snapshotDue:
-			if time.Since(failed) < snapshotPause {
-				continue
+			why := "size"
+			if l.dueForVoters() {
+				why = "voters"
 			}
-			if !l.snapshotNow("size") {
+			if time.Since(failed) >= snapshotPause && !l.snapshotNow(why) {
 				failed = time.Now()
 			}
 			age.Reset(l.untilDue())
@@ -73,7 +74,7 @@ const snapshotPause = time.Second
 // untilDue returns the time until the next snapshot by age. After a failed snapshot by size it is
 // short, even if no client writes.
 func (l *Log) untilDue() time.Duration {
-	if l.unsnapped.Load() >= l.config.SnapshotBytes {
+	if l.unsnapped.Load() >= l.config.SnapshotBytes || l.dueForVoters() {
 		return snapshotPause
 	}
 	interval := l.config.SnapshotInterval

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,21 +39,6 @@ func (l *Log) setMembers(c raft.Configuration, index uint64) {
 	l.mu.Unlock()
 	l.quorum.Changed()
 	l.wake()
-}
-
-// learnVoters takes the voters' addresses from a record of the active controller. It may replay an
-// old record, so it keeps the address that the current leader sends with its requests.
-func (l *Log) learnVoters(r *records.KRaftVoters) {
-	if r == nil {
-		return
-	}
-	for _, v := range r.Voters {
-		key := records.ReplicaKey{ID: v.ID, DirectoryID: v.DirectoryID}
-		if leader, _ := l.Leader(); len(v.Endpoints) > 0 && key != l.self && v.ID != leader {
-			at := v.Endpoints[0]
-			l.transport.Learn(serverID(key), net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
-		}
-	}
 }
 
 // Voters returns the committed voters with their current addresses. Each has one endpoint, named
@@ -138,8 +124,14 @@ func (l *Log) Progress(f func(node int32, directory records.UUID, voter bool, en
 }
 
 // AddVoter adds a running node as a non-voter and returns when that is committed. The node votes
-// once it has caught up. The error is os.ErrInvalid if a retry cannot succeed.
+// once it has caught up. A member gets this address instead, unless it lacks entries that it has
+// acknowledged. The error is os.ErrInvalid if a retry cannot succeed.
 func (l *Log) AddVoter(ctx context.Context, id int32, directory records.UUID, address string) error {
+	// The operator may know the node under another name than the one that it advertises.
+	if c, peer, err := l.conns.Ask(ctx, address, l.hello()); err == nil {
+		c.Close()
+		address = cmp.Or(peer.Address, address)
+	}
 	return l.quorum.Add(ctx, records.ReplicaKey{ID: id, DirectoryID: directory}, address)
 }
 
@@ -218,7 +210,7 @@ func (n local) LastEntry() (index, term uint64) {
 }
 
 // Removed implements link.Node.
-func (n local) Removed() bool { return n.l.quorum.Removed() }
+func (n local) Removed() bool { return n.l.quorum.Removed() || n.l.Verdict() != "" }
 
 // DiskHangs implements link.Node. It reports whether raft has waited for one write for half of
 // LeaderTimeout. A leader then sends nothing, and the others notice that during the second half. Its
@@ -286,7 +278,7 @@ func (n local) members(servers []raft.Server) []quorum.Member {
 		m := quorum.Member{ReplicaKey: key, Configured: string(s.Address), Voter: s.Suffrage == raft.Voter}
 		m.Address = n.l.config.Advertise
 		if key != n.l.self {
-			m.Address = n.l.transport.Address(s.ID)
+			m.Address = cmp.Or(n.l.transport.Address(s.ID), m.Configured) // the newest entry may have removed it
 		}
 		members = append(members, m)
 	}
@@ -374,17 +366,22 @@ func markKey(m quorum.Mark) []byte {
 
 // Reach implements quorum.Network. A server that is not a member must also have this log, or none.
 func (n local) Reach(ctx context.Context, server records.ReplicaKey, address string) error {
+	var origin error
+	if !n.l.quorum.IsMember(server) {
+		origin = n.l.checkOrigin(ctx, server, address)
+	}
+	if errors.Is(origin, errOtherLog) { // that node would refuse raft's connection, and not say why
+		return origin
+	}
 	c, err := n.l.conns.Connect(ctx, serverID(server), address)
 	if err != nil {
 		return err
 	}
-	if err := c.Close(); err != nil || n.l.quorum.IsMember(server) {
-		return err
-	}
-	return n.l.checkOrigin(ctx, server.ID, address)
+	return cmp.Or(c.Close(), origin)
 }
 
 // Learn implements quorum.Network.
 func (n local) Learn(server records.ReplicaKey, address string) {
 	n.l.transport.Learn(serverID(server), address)
+	n.l.contacts.KnowsUs(serverID(server))
 }

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,33 @@ func (c *cluster) moveTo(i int, addr string, change ...func(*Config)) *node {
 	n := openNode(c.t, c.disks[i], "d", append([]func(*Config){setID, c.at(addr)}, change...)...)
 	c.nodes[i] = n
 	return n
+}
+
+// listing returns an option whose settings name these addresses, for node 1 and the following ones.
+func listing(addrs ...string) func(*Config) {
+	return func(config *Config) {
+		for i, addr := range addrs {
+			config.Voters = append(config.Voters, Peer{NodeID: int32(i + 1), Addr: addr})
+		}
+	}
+}
+
+// relist restarts node i at its address with a list of voters.
+func (c *cluster) relist(i int, addrs ...string) {
+	c.t.Helper()
+	at := c.nodes[i].config.Advertise
+	c.stop(i)
+	c.moveTo(i, at, listing(addrs...))
+}
+
+// mustAskFor fails the test unless node i says that its settings would have to name an address.
+func (c *cluster) mustAskFor(i int, node int32, addr string) {
+	c.t.Helper()
+	await(c.t, c.nodes[i], "the node asks for "+addr, func() bool {
+		return slices.ContainsFunc(c.nodes[i].Standing().Strangers, func(s Stranger) bool {
+			return s.Node == node && s.Address == addr && s.Unlisted
+		})
+	})
 }
 
 // mustWrite commits a value. Leadership may change meanwhile.
@@ -142,7 +170,69 @@ func TestMovedMemberIsFoundAtItsNewAddress(t *testing.T) {
 	}
 }
 
-// TestOneOfTwoMembersMoves checks that the moved node finds the other one, which cannot lead alone.
+// TestFollowerThatMissedAMoveFollowsTheMover learns the address of its leader from another member.
+func TestFollowerThatMissedAMoveFollowsTheMover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterOf(t, 5)
+		l := c.leader(0, 1, 2, 3, 4)
+		misses, mover := c.others(l)[0], c.others(l)[1]
+		c.converge()
+		c.stop(misses)
+		c.stop(mover)
+		n := c.moveTo(mover, "moved:9093")
+		want := []string{address(0), address(1), address(2), address(3), address(4)}
+		want[mover] = "moved:9093"
+		c.awaitAddresses(want...)
+		if err := (local{l.Log}).Transfer(n.self); err != nil {
+			t.Fatal(err)
+		}
+		c.leader(mover).set("a", "2")
+		c.start(misses)
+		c.converge()
+	})
+}
+
+// TestOperatorAdmitsAMoveThatNoLeaderHasSeen moves a member that has never answered the present leader.
+func TestOperatorAdmitsAMoveThatNoLeaderHasSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.stop(2)
+		c.stop(0)
+		c.join(0)
+		l := c.leader(0, 1)
+		n := c.moveTo(2, "moved:9093")
+		c.mustAskFor(c.index(l), 3, "moved:9093")
+		if err := l.add(n); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitAddresses(address(0), address(1), "moved:9093")
+		c.converge()
+		if strangers := l.Standing().Strangers; strangers != nil {
+			t.Errorf("the leader still refuses %v", strangers)
+		}
+	})
+}
+
+// TestAllMembersMoveBehindTheNamesInTheirSettings is like containers that get a new host name at each start.
+func TestAllMembersMoveBehindTheNamesInTheirSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		behind := map[string]string{"a:1": "host1:9093", "b:1": "host2:9093", "c:1": "host3:9093"}
+		resolving := func(config *Config) {
+			dial := config.Dial
+			config.Dial = func(ctx context.Context, to string) (net.Conn, error) { return dial(ctx, cmp.Or(behind[to], to)) }
+		}
+		for i := range c.nodes {
+			c.stop(i)
+		}
+		for i := range c.nodes {
+			c.moveTo(i, fmt.Sprintf("host%d:9093", i+1), listing("a:1", "b:1", "c:1"), resolving)
+		}
+		c.awaitAddresses("host1:9093", "host2:9093", "host3:9093")
+	})
+}
+
+// TestOneOfTwoMembersMoves has no leader that could admit the move, so the other member's settings must.
 func TestOneOfTwoMembersMoves(t *testing.T) {
 	for i := range 2 {
 		synctest.Test(t, func(t *testing.T) {
@@ -154,7 +244,11 @@ func TestOneOfTwoMembersMoves(t *testing.T) {
 			c.stop(i)
 			time.Sleep(time.Minute) // virtual
 			c.moveTo(i, "moved:9093")
-			c.awaitAddresses("moved:9093", address(1-i))
+			c.mustAskFor(1-i, int32(i+1), "moved:9093")
+			want := []string{address(0), address(1)}
+			want[i] = "moved:9093"
+			c.relist(1-i, want...)
+			c.awaitAddresses(want...)
 			c.mustWrite("2")
 			c.converge()
 		})
@@ -183,13 +277,8 @@ func TestAllMembersMoveWithAList(t *testing.T) {
 			c.stop(i)
 		}
 		moved := []string{"first:9093", "second:9093", "third:9093"}
-		list := func(config *Config) {
-			for i, addr := range moved {
-				config.Voters = append(config.Voters, Peer{NodeID: int32(i + 1), Addr: addr})
-			}
-		}
 		for i := range c.nodes {
-			c.moveTo(i, moved[i], list)
+			c.moveTo(i, moved[i], listing(moved...))
 		}
 		c.awaitAddresses(moved...)
 		c.mustWrite("2")
@@ -205,9 +294,10 @@ func TestAllMembersMoveWithAList(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // virtual
 		log.mustContain(t, "no other member can be found", 12)
-		c.stop(0)
-		c.moveTo(0, moved[0]) // the other members know this address
-		c.awaitAddresses(moved[0], again[1], again[2])
+		for i := range c.nodes {
+			c.relist(i, again...)
+		}
+		c.awaitAddresses(again...)
 		c.mustWrite("3")
 		c.converge()
 	})
@@ -219,8 +309,11 @@ func TestMembersExchangeAddresses(t *testing.T) {
 		c := threeVoters(t)
 		c.stop(1)
 		c.stop(2)
-		c.moveTo(1, address(2))
-		c.moveTo(2, address(1))
+		traded := listing(address(0), address(2), address(1))
+		c.relist(0, address(0), address(2), address(1))
+		c.moveTo(1, address(2), traded)
+		c.moveTo(2, address(1), traded)
+		c.awaitAddresses(address(0), address(1), address(2))
 		c.mustWrite("2")
 		for _, leader := range []int{1, 2, 0} {
 			l := c.elected(0, 1, 2)
@@ -251,14 +344,16 @@ func TestMemberMovesWhileTheLeaderDies(t *testing.T) {
 			c := threeVoters(t)
 			l := c.leader(0, 1, 2)
 			mover, dies := c.others(l)[0], c.index(l)
+			want := []string{address(0), address(1), address(2)}
+			want[mover] = "moved:9093"
+			c.relist(c.others(l)[1], want...)
+			c.converge()
 			c.stop(mover)
 			c.moveTo(mover, "moved:9093")
 			time.Sleep(after) // virtual
 			c.stop(dies)
 			c.mustWrite("2")
 			c.join(dies)
-			want := []string{address(0), address(1), address(2)}
-			want[mover] = "moved:9093"
 			c.awaitAddresses(want...)
 			c.mustWrite("3")
 			c.converge()
@@ -375,6 +470,7 @@ func TestMemberMovesWhileAnotherOneHangs(t *testing.T) {
 		c := threeVoters(t)
 		c.stop(2)
 		c.mustWrite("2")
+		c.relist(1, address(0), address(1), "moved:9093")
 		c.converge()
 		thaw := c.net.freeze(address(0))
 		defer thaw()
@@ -389,8 +485,9 @@ func TestTwoMembersExchangeAddressesWithoutTheThird(t *testing.T) {
 		for i := range c.nodes {
 			c.stop(i)
 		}
-		c.moveTo(1, address(2))
-		c.moveTo(2, address(1))
+		traded := listing(address(0), address(2), address(1))
+		c.moveTo(1, address(2), traded)
+		c.moveTo(2, address(1), traded)
 		c.leader(1, 2).set("a", "2")
 	})
 }

@@ -17,13 +17,14 @@ type network struct {
 	paused    map[string]chan struct{} // these nodes receive no request until the channel is closed
 	frozen    map[string]chan struct{} // these nodes send and receive nothing until then
 	conns     map[*pipeConn]bool
-	budget    map[string]int // bytes that a node may still send; absent: no limit
+	small     map[string]bool // these nodes lose what they write beyond one packet
+	budget    map[string]int  // bytes that a node may still send; absent: no limit
 }
 
 func newNetwork() *network {
 	return &network{
 		listeners: map[string]*pipeListener{}, cut: map[[2]string]bool{}, paused: map[string]chan struct{}{},
-		frozen: map[string]chan struct{}{}, conns: map[*pipeConn]bool{}, budget: map[string]int{},
+		frozen: map[string]chan struct{}{}, conns: map[*pipeConn]bool{}, budget: map[string]int{}, small: map[string]bool{},
 	}
 }
 
@@ -92,8 +93,9 @@ func (c *pipeConn) Write(p []byte) (int, error) {
 	if limited {
 		c.on.budget[c.me] = left - len(p)
 	}
+	dropped := c.on.small[c.me] && len(p) > 1500
 	c.on.mu.Unlock()
-	if limited && left < len(p) {
+	if limited && left < len(p) || dropped {
 		<-c.closed
 		return 0, net.ErrClosed
 	}
@@ -233,6 +235,13 @@ func (n *network) limitBytes(addr string, after int) {
 		return
 	}
 	n.budget[addr] = after
+}
+
+// dropLarge lets each connection of addr hang at its first large write.
+func (n *network) dropLarge(addr string, on bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.small[addr] = on
 }
 
 // limitReached reports whether addr has sent all that limitBytes allows.

@@ -3,10 +3,12 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"slices"
 	"sort"
 	"sync"
 
+	"yakt/raftlog/internal/contact"
 	"yakt/records"
 )
 
@@ -14,14 +16,15 @@ import (
 var ErrOutOfRange = errors.New("raftlog: offset out of range")
 
 // offsets maps offsets to raft entries, from the log's start to the high watermark, and knows where
-// each leader epoch starts. It is rebuilt at each start and takes 16 bytes for each batch.
+// each leader epoch starts. It is rebuilt at each start and takes 24 bytes for each batch.
 //
 // It has only applied batches, so nothing is ever taken back. One goroutine adds them, compaction
 // trims them, and any goroutine may read.
 type offsets struct {
 	mu      sync.RWMutex
-	start   int64 // log start offset
-	end     int64 // high watermark
+	start   int64  // log start offset
+	end     int64  // high watermark
+	sum     uint64 // of the hashes of all batches that were ever added
 	batches []position
 	epochs  []epochStart // ascending; if start > 0, the first is that of the last batch below start
 }
@@ -29,6 +32,16 @@ type offsets struct {
 type position struct {
 	offset int64 // of the batch's first record
 	index  uint64
+	sum    uint64 // the hash of the batch; in offsets, the sum of the hashes before it
+}
+
+// hashedBytes is the beginning of a batch: its offset, length, leader epoch, version and the CRC of the rest.
+const hashedBytes = 21
+
+func positionOf(b records.Batch, index uint64) position {
+	hash := fnv.New64a()
+	hash.Write(b[:hashedBytes])
+	return position{b.BaseOffset(), index, hash.Sum64()}
 }
 
 type epochStart struct {
@@ -51,13 +64,14 @@ func (o *offsets) reset(id records.SnapshotID) {
 func (o *offsets) replace(with *offsets) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.start, o.end, o.batches, o.epochs = with.start, with.end, with.batches, with.epochs
+	o.start, o.end, o.sum, o.batches, o.epochs = with.start, with.end, with.sum, with.batches, with.epochs
 }
 
 // add appends a batch that counts. advance makes it visible.
 func (o *offsets) add(epoch int32, p position) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.sum, p.sum = o.sum+p.sum, o.sum
 	o.batches = append(o.batches, p)
 	if n := len(o.epochs); n == 0 || o.epochs[n-1].epoch != epoch {
 		o.epochs = append(o.epochs, epochStart{epoch, p.offset})
@@ -143,4 +157,26 @@ func (o *offsets) endAt(index uint64) int64 {
 		return min(o.batches[i].offset, o.end)
 	}
 	return o.end
+}
+
+// checksum returns that of the visible part of a range. It is the sum of the hashes of its batches.
+func (o *offsets) checksum(r contact.Range) contact.Checksum {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	below := func(offset int64) uint64 {
+		if i := sort.Search(len(o.batches), func(i int) bool { return o.batches[i].offset >= offset }); i < len(o.batches) {
+			return o.batches[i].sum
+		}
+		return o.sum
+	}
+	r = r.Within(contact.Range{From: o.start, To: o.end})
+	return contact.Checksum{Range: r, Sum: below(r.To) - below(r.From)}
+}
+
+// has reports whether the batch of an entry counts.
+func (o *offsets) has(index uint64) bool {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	i := sort.Search(len(o.batches), func(i int) bool { return o.batches[i].index >= index })
+	return i < len(o.batches) && o.batches[i].index == index
 }

@@ -77,7 +77,7 @@ func TestOffsetsMatchASimpleModel(t *testing.T) {
 				}
 				index += 2 + uint64(rng.IntN(3))
 				batch := b.Batch()
-				o.add(epoch, position{batch.BaseOffset(), index})
+				o.add(epoch, position{offset: batch.BaseOffset(), index: index})
 				d.batches, d.indexes = append(d.batches, batch), append(d.indexes, index)
 			}
 			if start, end := o.bounds(); start != d.start || end != d.end {

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/raftlog/snapshot"
@@ -36,7 +38,7 @@ func Open(config Config) (*Log, error) {
 		config: config, logger: config.Logger, machine: config.Machine, offsets: &offsets{}, leaders: leaders{id: -1},
 		woken: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), diskDue: make(chan struct{}, 1),
 		closing: make(chan struct{}), dead: make(chan struct{}), snapping: make(chan struct{}, 1),
-		started: make(chan struct{}),
+		started: make(chan struct{}), process: rand.Text(),
 	}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.fsm = &fsm{log: l}
@@ -46,13 +48,16 @@ func Open(config Config) (*Log, error) {
 	voters := quorum.Config{
 		NodeID: config.NodeID, ClusterID: config.ClusterID, Dir: config.Dir, Advertise: config.Advertise,
 		Peers: config.Peers, Voters: config.Voters, Wait: config.Wait, InUse: config.InUse, Logger: config.Logger,
-		Awaits: config.Awaits, Standalone: config.Standalone,
+		Awaits: config.Awaits, Standalone: config.Standalone, Move: l.move,
 	}
 	if err := voters.SetVoters(); err != nil {
 		return nil, errors.Join(err, closeListener(config))
 	}
 	l.config.Peers = voters.Peers
 	l.quorum = quorum.New(l.ctx, voters, local{l}, local{l})
+	l.contacts = contact.New(contact.Config{
+		Node: contacted{l}, Address: config.Advertise, Listed: voters.Peers, Logger: config.Logger,
+	})
 	if err := store.CatchPanic(l.openDirectory); err != nil {
 		l.end(ErrClosed)
 		return nil, errors.Join(err, l.closeConnections(), l.closeDirectory())
@@ -76,17 +81,22 @@ func Open(config Config) (*Log, error) {
 
 // start starts the goroutines of the log. From here on raft answers requests.
 func (l *Log) start() {
+	l.contacts.Run(l.ctx, serverID(l.self), l.transport, l.running.Go)
 	close(l.started)
 	l.transport.Start()
 	l.transport.WatchLeader(l.config.silence)
 	l.proposals.start()
 	l.running.Go(l.notifier)
 	l.running.Go(l.maintenance)
+	l.running.Go(func() { l.contacts.WatchRivals(l.ctx) })
 	l.quorum.Run(l.running.Go)
 }
 
 // enterQuorum returns when this node may serve: as a member, or as a node that waits to be added.
 func (l *Log) enterQuorum() error {
+	if l.Verdict() != "" {
+		return nil
+	}
 	admitted := false
 	if l.identity.Joined {
 		var err error
@@ -117,7 +127,7 @@ func closeListener(c Config) error {
 	return c.Listener.Close()
 }
 
-// openDirectory opens the data directory and checks it.
+// openDirectory opens the data directory and checks it. Then the node accepts connections.
 func (l *Log) openDirectory() error {
 	if err := l.openIdentity(); err != nil {
 		return err
@@ -126,7 +136,11 @@ func (l *Log) openDirectory() error {
 		return err
 	}
 	l.counters.old, _ = l.store.LastIndex()
-	return l.openSnapshots()
+	l.openedIn = int32(l.store.Term())
+	if err := errors.Join(l.loadVerdict(), l.openSnapshots()); err != nil {
+		return err
+	}
+	return l.contest()
 }
 
 // openIdentity locks the directory and reads its identity. An empty directory gets a new one.
@@ -242,13 +256,12 @@ func (l *Log) openRaft() error {
 			l.offsets.trim(c[0].ID, c[0].Row.Index)
 		}
 	}
-	l.listen(l.hello())
 	l.transport = link.NewTransport(l.conns, l.config.Advertise, local{l}, l.config.LeaderTimeout, l.logger)
 	var err error
 	if l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, l.snapshots, l.transport); err != nil {
 		return fmt.Errorf("raftlog: start raft: %w", err)
 	}
-	l.learnVoters(l.known)
+	l.learnVoters(l.known, nil)
 	// An observer's filter runs inside raft's change of state. Unlike a channel, it cannot miss
 	// one.
 	l.raft.RegisterObserver(raft.NewObserver(nil, false, func(*raft.Observation) bool {
@@ -259,13 +272,15 @@ func (l *Log) openRaft() error {
 }
 
 func (l *Log) hello() link.Hello {
-	return link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self)}
+	return link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self), Address: l.config.Advertise, Process: l.process}
 }
 
 // listen accepts connections from now on, or changes how this node introduces itself.
 func (l *Log) listen(self link.Hello) {
+	self.Address, self.Process = l.config.Advertise, l.process
 	if l.conns == nil {
-		l.conns = link.Listen(l.config.Listener, l.config.Dial, self, l.serveRequest, l.config.Sender, l.logger)
+		c := l.config
+		l.conns = link.ListenGuarded(c.Listener, c.Dial, self, l.serveRequest, c.Sender, l.contacts, l.logger)
 		l.conns.OnMistaken(l.mistaken)
 		return
 	}
@@ -355,6 +370,7 @@ func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
 		l.resign()
+		l.showPosition()
 		// raft forgets its queues when it stops, and a caller would wait forever. So all proposals
 		// are settled first.
 		l.proposals.close()
@@ -367,6 +383,19 @@ func (l *Log) Close() error {
 		l.closeErr = errors.Join(l.closeRaft(), l.closeDirectory())
 	})
 	return l.closeErr
+}
+
+// showPosition lets a node that has resigned stay until it has acknowledged an entry of the next leader.
+// Only a leader that knows its position admits it at another address.
+func (l *Log) showPosition() {
+	last := l.resignedAt.Load()
+	for start := time.Now(); last > 0 && time.Since(start) < hearing/2; <-time.After(time.Millisecond) {
+		_, term := local{l}.LastEntry()
+		leader, epoch := l.Leader()
+		if leader < 0 || leader == l.self.ID || term == uint64(epoch) && l.raft.CommitIndex() > last+1 {
+			return
+		}
+	}
 }
 
 func (l *Log) closeRaft() error {
@@ -417,7 +446,7 @@ func (l *Log) index(c snapshot.Snapshot) error {
 		if err != nil {
 			return nil
 		}
-		held, counts = records.Hold(held, position{b.BaseOffset(), index}, n)
+		held, counts = records.Hold(held, positionOf(b, index), n)
 		for _, p := range counts { // held back and let go together, they are of one epoch
 			o.add(b.LeaderEpoch(), p)
 		}

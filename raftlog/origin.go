@@ -38,12 +38,7 @@ func (l *Log) origin() (o records.Origin, err error) {
 	}
 	newest, found := l.snapshots.Newest()
 	if found {
-		file, err := l.snapshots.OpenFile(newest.ID)
-		if err != nil {
-			return o, err
-		}
-		defer file.Close()
-		checkpoint, err := records.ReadCheckpoint(io.NewSectionReader(file, 0, file.Size()))
+		checkpoint, err := l.readCheckpoint(newest.ID)
 		if err != nil {
 			return o, err
 		}
@@ -79,13 +74,18 @@ func (l *Log) answerOrigin(ctx context.Context, c net.Conn, from Sender) {
 	}
 }
 
-// checkOrigin returns an os.ErrInvalid if the node at an address has another log.
-func (l *Log) checkOrigin(ctx context.Context, node int32, address string) error {
-	c, _, err := l.conns.Ask(ctx, address, l.hello())
+var errOtherLog = errors.New("has another log than this quorum")
+
+// checkOrigin returns an errOtherLog, which is an os.ErrInvalid too, if a server has another log.
+func (l *Log) checkOrigin(ctx context.Context, server records.ReplicaKey, address string) error {
+	c, peer, err := l.conns.Ask(ctx, address, l.hello())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if peer.From != serverID(server) {
+		return fmt.Errorf("raftlog: node %s answers at %s", peer.From, address)
+	}
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	var theirs records.Origin
 	err = errors.Join(c.SetDeadline(time.Now().Add(2*requestTimeout)), BeginQuestion(c, originQuestion))
@@ -96,14 +96,14 @@ func (l *Log) checkOrigin(ctx context.Context, node int32, address string) error
 	case err == io.EOF: // an older release hangs up
 		return nil
 	case err != nil:
-		return fmt.Errorf("raftlog: ask node %d which log it has: %w", node, err)
+		return fmt.Errorf("raftlog: ask node %d which log it has: %w", server.ID, err)
 	}
 	own, err := l.origin()
 	if err != nil || own.Admits(theirs) {
 		return err
 	}
-	return fmt.Errorf("%w: node %d has another log than this quorum, because it has missed a migration, a restore "+
-		"or a recovery; %s", os.ErrInvalid, node, emptyItAdvice)
+	return fmt.Errorf("%w: node %d %w, because it has missed a migration, a restore or a recovery; %s",
+		os.ErrInvalid, server.ID, errOtherLog, emptyItAdvice)
 }
 
 // checkDropped returns an error if a dropped entry counts on the other nodes. A leader may propose a

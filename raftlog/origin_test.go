@@ -59,6 +59,7 @@ func TestNodeThatCannotFollowStops(t *testing.T) {
 		fatal := make(chan error, 1)
 		leader, stale := afterRecovery(t, true, func(c *Config) {
 			c.Questions = map[byte]Answerer{originQuestion: func(context.Context, net.Conn, Sender) {}}
+			c.Peers = peersOf(2)
 			c.Fatal = func(err error) { fatal <- err }
 		})
 		for i := range 5 {

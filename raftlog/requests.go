@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/records"
@@ -139,6 +140,10 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	}
 	if err == nil && kind == originQuestion {
 		l.answerOrigin(ctx, c, from.Sender)
+		return
+	}
+	if err == nil && kind == contact.Question {
+		l.contacts.Answer(ctx, c, from)
 		return
 	}
 	var req quorum.Request

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/link"
@@ -33,7 +34,12 @@ func (s fakePeer) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 // uses it.
 func (c *cluster) impersonate(to *node, as raft.ServerID) *raft.NetworkTransport {
 	c.t.Helper()
-	hi := link.Hello{Cluster: to.ClusterID(), From: as}
+	hi := link.Hello{Cluster: to.ClusterID(), From: as, Address: to.transport.Address(as), Process: "forged"}
+	for _, n := range c.nodes { // any client can ask for these
+		if n != nil && serverID(n.self) == as {
+			hi = n.hello()
+		}
+	}
 	conns := link.Listen(nil, c.net.dialer("client"), hi, nil, link.Anyone, discard)
 	t := raft.NewNetworkTransport(fakePeer{conns, serverID(to.self), to.config.Advertise}, 1, time.Second, io.Discard)
 	c.t.Cleanup(func() { t.Close() })
@@ -181,6 +187,26 @@ func TestLaggingVoterElectsAKnownNonVoter(t *testing.T) {
 	})
 }
 
+// TestVoterElectsAMemberThatJoinedInItsAbsence replaces node 3 by node 4 while node 2 is down. Then node 1
+// is lost, and nobody can tell node 2 of node 4.
+func TestVoterElectsAMemberThatJoinedInItsAbsence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.nodes, c.disks = append(c.nodes, nil), append(c.disks, vfs.NewMem())
+		c.stop(1)
+		c.join(3, 0)
+		c.awaitVoters(c.nodes[0], 1, 2, 3, 4)
+		c.removeAndStop(2)
+		c.nodes[0].set("a", "2")
+		c.converge()
+		c.net.endProcess(address(0))
+		c.stop(0)
+		c.join(1)
+		c.leader(3).set("a", "3")
+		c.converge()
+	})
+}
+
 // TestUnknownCandidateNeedsALongEnoughLog requests votes for a node outside the voter's
 // configuration. The voter grants them if the candidate's log is at least as long as its own. It
 // refuses all others before they can raise its term. While it has a leader, it refuses every
@@ -191,6 +217,7 @@ func TestUnknownCandidateNeedsALongEnoughLog(t *testing.T) {
 		n := c.nodes[2]
 		last, term := n.raft.LastIndex(), n.raft.CurrentTerm()
 		unknown := serverID(records.ReplicaKey{ID: 7, DirectoryID: records.UUID{7}})
+		n.transport.Learn(unknown, "node7:9093")
 		candidate := c.impersonate(n, unknown)
 		granted := func(index, of uint64) (preVote, vote bool) {
 			t.Helper()

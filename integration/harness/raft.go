@@ -11,7 +11,8 @@ import (
 )
 
 // AskForRaft asks the node to speak raft on a new connection, as docs/formats.md describes it. It
-// returns the reason of a refusal.
+// returns the reason if the node refuses the credentials. It names no member, which a node only notices
+// after it has accepted those.
 func (y *Yakt) AskForRaft(conn net.Conn) (refusal string, err error) {
 	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return "", err
@@ -41,6 +42,9 @@ func (y *Yakt) AskForRaft(conn net.Conn) (refusal string, err error) {
 			return "", err
 		}
 		refusal = string(part)
+	}
+	if strings.HasPrefix(refusal, "node 9 of an older release answers neither at its address") {
+		return "", nil
 	}
 	return refusal, nil
 }

@@ -3,7 +3,6 @@ package link
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -40,6 +39,14 @@ var ErrUndecided = errors.New("not known yet")
 // Anyone is the Sender of all connections without authentication.
 func Anyone(net.Conn) Sender { return Sender{Operator: true} }
 
+// A Guard decides with which servers this node speaks raft, once their ids are right.
+type Guard interface {
+	// CheckCaller returns the reason for refusing a server that has opened a connection.
+	CheckCaller(ctx context.Context, caller Hello) error
+	// CheckCallee returns the reason for hanging up on a server that has answered at an address.
+	CheckCallee(callee Hello, address string) error
+}
+
 // Dialer opens a connection to a host:port.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
@@ -50,6 +57,7 @@ type Connections struct {
 	dial     Dialer       // nil: this node cannot connect to others
 	serve    func(ctx context.Context, c net.Conn, from Hello)
 	sender   func(net.Conn) Sender
+	guard    Guard // nil: none
 	logger   *slog.Logger
 	self     atomic.Pointer[Hello]
 	mistaken atomic.Pointer[func(by raft.ServerID, from net.Addr)]
@@ -72,8 +80,14 @@ type Connections struct {
 // request about the quorum; its connection is closed when it returns.
 func Listen(l net.Listener, dial Dialer, self Hello, serve func(context.Context, net.Conn, Hello),
 	sender func(net.Conn) Sender, logger *slog.Logger) *Connections {
+	return ListenGuarded(l, dial, self, serve, sender, nil, logger)
+}
+
+// ListenGuarded is Listen for a node that speaks raft only with the servers that a guard admits.
+func ListenGuarded(l net.Listener, dial Dialer, self Hello, serve func(context.Context, net.Conn, Hello),
+	sender func(net.Conn) Sender, guard Guard, logger *slog.Logger) *Connections {
 	s := &Connections{
-		listener: l, dial: dial, serve: serve, sender: sender, logger: logger,
+		listener: l, dial: dial, serve: serve, sender: sender, guard: guard, logger: logger,
 		ready: make(chan net.Conn), lost: make(chan raft.ServerID, maxLost), open: map[*conn]struct{}{},
 		opening: limit{most: maxOpening}, requests: limit{most: maxRequests},
 	}
@@ -108,7 +122,7 @@ func (s *Connections) handshake(c *conn) {
 	leave := s.opening.enter(func() { c.Close() })
 	defer leave()
 	self := *s.self.Load()
-	peer, err := acceptHandshake(c, self, s.sender(c.Conn))
+	peer, err := acceptHandshake(s.ctx, c, self, s.sender(c.Conn), s.guard)
 	if err != nil {
 		s.logger.Warn("raftlog: refused a connection", "from", c.RemoteAddr(), "peer", string(peer.From), "err", err)
 		c.Close()
@@ -123,7 +137,7 @@ func (s *Connections) handshake(c *conn) {
 		return
 	}
 	s.mu.Lock()
-	c.peer = peer.From
+	c.peer, c.address = peer.From, peer.Address
 	s.mu.Unlock()
 	select {
 	case s.ready <- c:
@@ -142,54 +156,6 @@ func (s *Connections) serveRequest(c *conn, from Hello) {
 	}
 	defer s.requests.enter(evict)()
 	s.serve(ctx, c, from)
-}
-
-// Ask dials an address and introduces this node as self, to send a request about the quorum. The
-// caller closes the connection.
-func (s *Connections) Ask(ctx context.Context, address string, self Hello) (net.Conn, Hello, error) {
-	if s.dial == nil {
-		return nil, Hello{}, errors.New("this node was given no dialer")
-	}
-	dialing, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	c, err := s.dial(dialing, address)
-	if err != nil {
-		return nil, Hello{}, err
-	}
-	defer context.AfterFunc(dialing, func() { c.Close() })()
-	peer, err := Greet(c, self)
-	if err != nil {
-		c.Close()
-		return nil, Hello{}, err
-	}
-	return c, peer, nil
-}
-
-// Connect opens a raft connection to the server with this id at an address.
-func (s *Connections) Connect(ctx context.Context, id raft.ServerID, address string) (net.Conn, error) {
-	if s.dial == nil {
-		return nil, fmt.Errorf("raftlog: dial %s: this node was given no dialer", address)
-	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	dialed, err := s.dial(ctx, address)
-	if err != nil {
-		return nil, fmt.Errorf("raftlog: dial node %s: %w", id, err)
-	}
-	c := s.track(dialed)
-	c.dialed = true
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	hi := *s.self.Load()
-	hi.to = id
-	if err := dialHandshake(c, hi); err != nil {
-		c.Close()
-		return nil, fmt.Errorf("raftlog: node %s at %s: %w", id, address, err)
-	}
-	s.mu.Lock()
-	c.target = id
-	s.mu.Unlock()
-	return c, nil
 }
 
 // Accept implements net.Listener for raft.
@@ -221,6 +187,22 @@ func (s *Connections) matching(match func(*conn) bool) (all []*conn) {
 // hangUp closes the connections that a server has opened to this node.
 func (s *Connections) hangUp(id raft.ServerID) {
 	for _, c := range s.openedBy(id) {
+		c.Close()
+	}
+}
+
+// hangUpElsewhere closes the raft connections with a server at another address than this one.
+func (s *Connections) hangUpElsewhere(id raft.ServerID, address string) {
+	for _, c := range s.matching(func(c *conn) bool {
+		return (c.peer == id || c.target == id) && c.address != "" && c.address != address
+	}) {
+		c.Close()
+	}
+}
+
+// HangUp closes all raft connections. The guard decides about new ones.
+func (s *Connections) HangUp() {
+	for _, c := range s.matching(func(c *conn) bool { return c.peer != "" || c.target != "" }) {
 		c.Close()
 	}
 }
@@ -272,6 +254,8 @@ type conn struct {
 	dialed bool          // by this node
 	peer   raft.ServerID // opened it and speaks raft on it; empty for others. Guarded by from.mu
 	target raft.ServerID // this node opened it to speak raft with that server. Guarded by from.mu
+	// address is that of the peer or the target; empty for a peer of version 1. Guarded by from.mu.
+	address string
 }
 
 // Close implements net.Conn. raft closes a connection that another node opened only after a read

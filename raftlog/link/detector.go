@@ -27,8 +27,7 @@ const (
 	probePause = 20 * time.Millisecond
 	// probeTimeout bounds one probe. A machine that answers refuses at once.
 	probeTimeout = 200 * time.Millisecond
-	// turn is the head start of each voter over the next one, in the order of their ids. An
-	// election takes a round trip and two synced writes.
+	// turn is the head start of each voter over the next one, in the order of their ids.
 	turn = 200 * time.Millisecond
 )
 
@@ -84,10 +83,11 @@ func (t *Transport) ended(leader raft.ServerID, epoch int32, tries int) bool {
 	return false
 }
 
-// succeed makes this node a candidate, unless another one is elected before its turn.
+// succeed makes this node a candidate, unless another one has stood before its turn.
 func (t *Transport) succeed(leader raft.ServerID, epoch int32) {
+	since := time.Now().Add(-turn) // another voter may have noticed the end sooner
 	before, stands := t.place(leader)
-	if !stands || !t.pause(time.Duration(before)*turn) {
+	if !stands || !t.pause(time.Duration(before)*turn) || t.yields(epoch, since) {
 		return
 	}
 	_, now := t.node.LastLeader()
@@ -95,6 +95,7 @@ func (t *Transport) succeed(leader raft.ServerID, epoch int32) {
 		return
 	}
 	t.logger.Info("raftlog: leader's process ended; standing for election", "leader", string(leader), "epoch", epoch)
+	t.announceCandidacy(leader, epoch)
 	t.Elect()
 }
 

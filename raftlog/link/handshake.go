@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,8 +17,12 @@ import (
 // Each connection between controllers opens with one message in each direction. A string is a
 // length byte and its bytes.
 //
-//	caller:    "YAKtraft" │ version u8 = 1 │ cluster id │ own server id │ wanted server id
-//	receiver:  "YAKtraft" │ version u8 = 1 │ cluster id │ own server id │ refusal, or empty
+//	caller:    "YAKtraft" │ version u8 │ cluster id │ own server id │ wanted server id
+//	receiver:  "YAKtraft" │ version u8 │ cluster id │ own server id │ refusal, or empty
+//	  2 adds:                          │ own address │ own process
+//
+// Tools and older releases speak version 1, and the receiver answers them in it. An older release
+// hangs up on version 2.
 //
 // A caller that wants a certain server speaks raft afterwards. A caller that names no server sends
 // one request about the quorum instead; it may leave out the cluster id. A receiver with an empty
@@ -28,7 +33,8 @@ import (
 // vote under its old name, and acknowledged data could be lost.
 const (
 	handshakeMagic   = "YAKtraft"
-	handshakeVersion = 1
+	firstVersion     = 1
+	handshakeVersion = 2
 	handshakeTimeout = 5 * time.Second
 
 	reasonYourself = "this is yourself"
@@ -40,6 +46,10 @@ type Hello struct {
 	From    raft.ServerID
 	to      raft.ServerID // empty: the caller has a request about the quorum
 	Sender  Sender        // of an accepted connection
+
+	// A copy of a directory has the ids of its original. Only version 2 has what tells them apart.
+	Address string // host:port, as the server advertises it
+	Process string // random, and new at each start; empty: version 1
 }
 
 // expectsAnother reports whether the caller is a controller that wants to speak raft with another
@@ -60,19 +70,19 @@ func (r refused) Error() string { return r.reason }
 func (refused) Is(target error) bool { return target == os.ErrInvalid }
 
 // dialHandshake introduces this node over c, to speak raft with the server hi.to.
-func dialHandshake(c net.Conn, hi Hello) error {
+func dialHandshake(c net.Conn, hi Hello) (Hello, error) {
 	answer, reason, err := exchange(c, hi)
 	switch {
 	case err != nil:
-		return err
+		return Hello{}, err
 	case reason != "":
-		return refused{"refused: " + reason}
+		return Hello{}, refused{"refused: " + reason}
 	case answer.Cluster != hi.Cluster:
-		return refused{fmt.Sprintf("belongs to cluster %s, this node to %s", answer.Cluster, hi.Cluster)}
+		return Hello{}, refused{fmt.Sprintf("belongs to cluster %s, this node to %s", answer.Cluster, hi.Cluster)}
 	case answer.From != hi.to:
-		return refused{fmt.Sprintf("node %s answers there", answer.From)}
+		return Hello{}, refused{fmt.Sprintf("node %s answers there", answer.From)}
 	}
-	return c.SetDeadline(time.Time{})
+	return answer, c.SetDeadline(time.Time{})
 }
 
 // Greet introduces a node over c, to send a request about the quorum. It returns the Hello of the
@@ -100,34 +110,41 @@ func exchange(c net.Conn, hi Hello) (answer Hello, reason string, err error) {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return answer, "", err
 	}
-	if _, err := c.Write(appendHello(nil, hi.Cluster, string(hi.From), string(hi.to))); err != nil {
+	if _, err := c.Write(appendHello(nil, hi, string(hi.to))); err != nil {
 		return answer, "", fmt.Errorf("handshake: %w", err)
 	}
-	cluster, from, reason, err := readHello(c)
-	if err != nil {
+	if answer, reason, err = readHello(c); err != nil {
 		return answer, "", fmt.Errorf("handshake: %w", err)
 	}
-	return Hello{Cluster: cluster, From: raft.ServerID(from)}, reason, nil
+	return answer, reason, nil
 }
 
 // acceptHandshake reads a Hello from c and answers it. The error is the reason for a refusal.
-func acceptHandshake(c net.Conn, self Hello, sender Sender) (peer Hello, err error) {
+func acceptHandshake(ctx context.Context, c net.Conn, self Hello, sender Sender, guard Guard) (Hello, error) {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return peer, err
+		return Hello{}, err
 	}
-	cluster, from, to, err := readHello(c)
+	peer, to, err := readHello(c)
 	if err != nil {
-		return peer, fmt.Errorf("handshake: %w", err)
+		return Hello{}, fmt.Errorf("handshake: %w", err)
 	}
-	if doubt, ok := sender.Stranger.(Doubt); ok && from != "" {
+	if doubt, ok := sender.Stranger.(Doubt); ok && peer.From != "" {
 		sender = doubt.Resolve()
 	}
-	peer = Hello{Cluster: cluster, From: raft.ServerID(from), to: raft.ServerID(to), Sender: sender}
+	peer.to, peer.Sender = raft.ServerID(to), sender
 	reason := refusal(self, peer)
+	if reason == "" && to != "" && guard != nil {
+		if err := guard.CheckCaller(ctx, peer); err != nil {
+			reason = err.Error()
+		}
+	}
 	if sender.Unknown {
 		self = Hello{}
 	}
-	if _, err := c.Write(appendHello(nil, self.Cluster, string(self.From), reason)); err != nil {
+	if peer.Process == "" {
+		self.Process = ""
+	}
+	if _, err := c.Write(appendHello(nil, self, reason)); err != nil {
 		return peer, fmt.Errorf("handshake: %w", err)
 	}
 	if reason != "" {
@@ -154,24 +171,35 @@ func refusal(self, peer Hello) string {
 	return ""
 }
 
-func appendHello(b []byte, parts ...string) []byte {
+// appendHello appends one side of the handshake. third is the wanted server, or the refusal.
+func appendHello(b []byte, h Hello, third string) []byte {
 	b = append(b, handshakeMagic...)
-	return AppendStrings(append(b, handshakeVersion), parts...)
+	if h.Process == "" {
+		return AppendStrings(append(b, firstVersion), h.Cluster, string(h.From), third)
+	}
+	return AppendStrings(append(b, handshakeVersion), h.Cluster, string(h.From), third, h.Address, h.Process)
 }
 
-func readHello(r io.Reader) (cluster, from, third string, err error) {
+func readHello(r io.Reader) (h Hello, third string, err error) {
 	var head [len(handshakeMagic) + 1]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return "", "", "", err
+		return h, "", err
 	}
 	if string(head[:len(handshakeMagic)]) != handshakeMagic {
-		return "", "", "", fmt.Errorf("not a raft connection: it begins with %x", binary.BigEndian.Uint64(head[:]))
+		return h, "", fmt.Errorf("not a raft connection: it begins with %x", binary.BigEndian.Uint64(head[:]))
 	}
-	if v := head[len(handshakeMagic)]; v != handshakeVersion {
-		return "", "", "", fmt.Errorf("handshake of version %d; this program speaks version %d", v, handshakeVersion)
+	parts := []*string{&h.Cluster, (*string)(&h.From), &third, &h.Address, &h.Process}
+	switch v := head[len(handshakeMagic)]; v {
+	case firstVersion:
+		err = ReadStrings(r, parts[:3]...)
+	case handshakeVersion:
+		if err = ReadStrings(r, parts...); err == nil && h.Process == "" {
+			err = errors.New("it names no process")
+		}
+	default:
+		err = fmt.Errorf("handshake of version %d; this program speaks version %d", v, handshakeVersion)
 	}
-	err = ReadStrings(r, &cluster, &from, &third)
-	return cluster, from, third, err
+	return h, third, err
 }
 
 // AppendStrings appends strings in the form of the handshake. It cuts each at 255 bytes.

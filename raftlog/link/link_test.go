@@ -20,13 +20,14 @@ import (
 // sent.
 func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("YAKtraft\x01\x01c\x032:b\x031:a"))
-	f.Add([]byte("YAKtraft\x02"))
+	f.Add([]byte("YAKtraft\x02\x01c\x032:b\x031:a\x03h:1\x01p"))
+	f.Add([]byte("YAKtraft\x03"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		cluster, from, third, err := readHello(bytes.NewReader(data))
+		h, third, err := readHello(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
-		if again := appendHello(nil, cluster, from, third); !bytes.HasPrefix(data, again) {
+		if again := appendHello(nil, h, third); !bytes.HasPrefix(data, again) {
 			t.Fatalf("%q from %q", again, data)
 		}
 	})
@@ -103,10 +104,11 @@ func TestHandshakeRefusesAMismatch(t *testing.T) {
 		a, b := net.Pipe()
 		accepted := make(chan error, 1)
 		go func() {
-			_, err := acceptHandshake(b, self, c.sender)
+			_, err := acceptHandshake(t.Context(), b, self, c.sender, nil)
 			accepted <- err
 		}()
-		for err, want := range map[error]string{dialHandshake(a, c.dial): c.dialer, <-accepted: c.receiver} {
+		_, dialed := dialHandshake(a, c.dial)
+		for err, want := range map[error]string{dialed: c.dialer, <-accepted: c.receiver} {
 			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %q is not in: %v", c.name, want, err)
 			}
@@ -123,15 +125,15 @@ func TestClientsWithoutLoginLearnNothing(t *testing.T) {
 	accepted := make(chan error, 1)
 	go func() {
 		sender := Sender{Stranger: errors.New("no login"), Unknown: true}
-		_, err := acceptHandshake(b, Hello{Cluster: "c", From: "1:a"}, sender)
+		_, err := acceptHandshake(t.Context(), b, Hello{Cluster: "c", From: "1:a", Address: "h:1", Process: "p"}, sender, nil)
 		accepted <- err
 	}()
-	if _, err := a.Write(appendHello(nil, "", "", "")); err != nil {
+	if _, err := a.Write(appendHello(nil, Hello{}, "")); err != nil {
 		t.Fatal(err)
 	}
-	cluster, from, reason, err := readHello(a)
-	if cluster != "" || from != "" || reason != "no login" || err != nil {
-		t.Errorf("cluster %q, node %q, %q, %v", cluster, from, reason, err)
+	h, reason, err := readHello(a)
+	if h != (Hello{}) || reason != "no login" || err != nil {
+		t.Errorf("%+v, %q, %v", h, reason, err)
 	}
 	if err := <-accepted; err == nil {
 		t.Error("the client may send a request")
@@ -139,7 +141,7 @@ func TestClientsWithoutLoginLearnNothing(t *testing.T) {
 }
 
 func TestHandshakeRefusesOtherProtocols(t *testing.T) {
-	version7 := appendHello(nil, "c", "2:b", "1:a")
+	version7 := appendHello(nil, Hello{Cluster: "c", From: "2:b"}, "1:a")
 	version7[len(handshakeMagic)] = 7
 	for first, want := range map[string]string{
 		"GET / HTTP/1.1\r\n": "not a raft connection",
@@ -147,7 +149,7 @@ func TestHandshakeRefusesOtherProtocols(t *testing.T) {
 	} {
 		a, b := net.Pipe()
 		go a.Write([]byte(first))
-		_, err := acceptHandshake(b, Hello{Cluster: "c", From: "1:a"}, Sender{})
+		_, err := acceptHandshake(t.Context(), b, Hello{Cluster: "c", From: "1:a"}, Sender{}, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in: %v", want, err)
 		}
@@ -161,10 +163,10 @@ func TestDialerRefusesAnotherServer(t *testing.T) {
 	defer a.Close()
 	go func() {
 		readHello(b)
-		b.Write(appendHello(nil, "c", "9:x", ""))
+		b.Write(appendHello(nil, Hello{Cluster: "c", From: "9:x"}, ""))
 		b.Close()
 	}()
-	err := dialHandshake(a, Hello{Cluster: "c", From: "2:b", to: "1:a"})
+	_, err := dialHandshake(a, Hello{Cluster: "c", From: "2:b", to: "1:a"})
 	if err == nil || !strings.Contains(err.Error(), "node 9:x answers there") {
 		t.Fatal(err)
 	}
@@ -183,7 +185,7 @@ func TestSilentConnectionBlocksNoOther(t *testing.T) {
 		silent, good := l.Dial(), l.Dial()
 		defer good.Close()
 		start := time.Now()
-		if err := dialHandshake(good, Hello{Cluster: "c", From: "2:b", to: "1:a"}); err != nil {
+		if _, err := dialHandshake(good, Hello{Cluster: "c", From: "2:b", to: "1:a"}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conns.Accept(); err != nil || time.Since(start) > 0 {
@@ -216,27 +218,16 @@ func TestFullLimitEvictsTheOldest(t *testing.T) {
 	}
 }
 
-// TestAddressesAlternateAfterAFailure covers a wrong entry, which a forged request could cause.
-func TestAddressesAlternateAfterAFailure(t *testing.T) {
-	a := addresses{known: map[raft.ServerID]location{}}
-	var tried []string
-	try := func() {
-		at := a.next("1:a", "configured:1")
-		tried = append(tried, at)
-		a.failed("1:a", at)
-	}
-	try()
+func TestOnlyAnotherAddressIsAMove(t *testing.T) {
+	a := addresses{known: map[raft.ServerID]string{}}
 	if !a.learn("1:a", "configured:1", "moved:1") || a.learn("1:a", "configured:1", "moved:1") {
 		t.Error("only the first report is news")
 	}
 	if a.learn("2:b", "", "new:1") {
 		t.Error("a new member counts as moved")
 	}
-	try()
-	try()
-	try()
-	if want := []string{"configured:1", "moved:1", "configured:1", "moved:1"}; !slices.Equal(tried, want) {
-		t.Error(tried)
+	if at := a.of("1:a", "configured:1"); at != "moved:1" {
+		t.Errorf("the member is at %s", at)
 	}
 }
 

@@ -44,6 +44,7 @@ func (t *Transport) WatchLeader(limit time.Duration) {
 	t.stopped.Go(func() {
 		for t.pause(limit / silentTicks) {
 			t.tick()
+			t.watchEntries(limit / silentTicks)
 		}
 	})
 }
@@ -84,11 +85,7 @@ func (t *Transport) silentLeader() (leader raft.ServerID, epoch int32, silent bo
 // supported reports whether a majority would elect this node in place of a silent leader. Elect
 // skips raft's own pre-vote, and its new term would depose a leader that the others still hear.
 func (t *Transport) supported(leader raft.ServerID, epoch int32) bool {
-	index, term := t.node.LastEntry()
-	req := &raft.RequestPreVoteRequest{
-		RPCHeader: t.header(), Term: uint64(epoch) + 1, LastLogIndex: index, LastLogTerm: term,
-	}
-	servers := t.node.Servers()
+	req, servers := t.preVote(epoch), t.node.Servers()
 	granted, voters, open := make(chan bool, len(servers)), 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -118,6 +115,14 @@ func (t *Transport) supported(leader raft.ServerID, epoch int32) bool {
 	}
 	_, now, silent := t.silentLeader()
 	return missing == 0 && silent && now == epoch
+}
+
+// preVote returns the request of this node for a pre-vote in the term after an epoch.
+func (t *Transport) preVote(epoch int32) *raft.RequestPreVoteRequest {
+	index, term := t.node.LastEntry()
+	return &raft.RequestPreVoteRequest{
+		RPCHeader: t.header(), Term: uint64(epoch) + 1, LastLogIndex: index, LastLogTerm: term,
+	}
 }
 
 // grantPreVote answers a pre-vote that raft would refuse only because it still knows a silent leader.

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -52,7 +54,8 @@ type Node interface {
 //   - An accepted AppendEntries or InstallSnapshot proves the leader of its term. Nothing else
 //     proves it without a race.
 //   - Each response shows how far a follower is, see progress.go.
-//   - A leader sends nothing while its disk hangs, so that another node can win.
+//   - A leader sends nothing while its disk hangs, so that another node can win. It sends no
+//     heartbeats while only those get through, see undelivered.go.
 //   - A deposed leader sends nothing. raft may wait ten seconds before its replication to an
 //     unreachable follower ends. It would then send the next leader's entries in the old term.
 //   - A stale connection in raft's pool loses no request, see stale.go.
@@ -71,12 +74,14 @@ type Transport struct {
 	patience time.Duration // with a silent leader
 	logger   *slog.Logger
 
-	addresses addresses
-	progress  progress
-	reach     reach
-	transfer  transfer
-	installed installed
-	silence   silence
+	addresses   addresses
+	progress    progress
+	reach       reach
+	transfer    transfer
+	installed   installed
+	silence     silence
+	undelivered undelivered
+	candidate   atomic.Pointer[candidacy] // the latest one
 
 	rpcs    chan raft.RPC
 	ready   chan struct{} // closed by Start; requests wait until then
@@ -106,7 +111,7 @@ func NewTransport(conns *Connections, address string, node Node, patience time.D
 	logger *slog.Logger) *Transport {
 	t := &Transport{
 		conns: conns, node: node, address: raft.ServerAddress(address), patience: patience, logger: logger,
-		addresses: addresses{known: map[raft.ServerID]location{}},
+		addresses: addresses{known: map[raft.ServerID]string{}},
 		progress:  progress{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
 		reach:     reach{silent: map[raft.ServerID]chan struct{}{}},
 		silence:   silence{due: make(chan struct{}, 1)},
@@ -141,14 +146,10 @@ func (l layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	server := raft.ServerID(id)
-	address := l.t.addresses.next(server, l.t.configured(server))
-	c, err := l.Connect(ctx, server, address)
+	c, err := l.connect(ctx, raft.ServerID(id), l.t.Address(raft.ServerID(id)), l.guard)
 	if err != nil {
-		l.t.addresses.failed(server, address)
 		return nil, dialError{err}
 	}
-	l.t.Learn(server, address)
 	return c, nil
 }
 
@@ -174,6 +175,7 @@ func (t *Transport) configured(id raft.ServerID) string {
 // Learn stores the host:port of a server.
 func (t *Transport) Learn(id raft.ServerID, address string) {
 	if t.addresses.learn(id, t.configured(id), address) {
+		t.conns.hangUpElsewhere(id, address)
 		t.node.Moved(id, address)
 	}
 }
@@ -199,6 +201,7 @@ func (t *Transport) pump() {
 
 // pass lets raft answer one request. It returns false when the transport is closed.
 func (t *Transport) pass(rpc raft.RPC) bool {
+	t.noteCandidate(rpc.Command)
 	if t.grantPreVote(rpc) {
 		return true
 	}
@@ -326,7 +329,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 	var announced *announcement
 	if isHeartbeat(req) {
 		sent, announced = t.transfer.announce(req)
-		err = t.maySend(req.Term)
+		err = cmp.Or(t.maySend(req.Term), t.undelivered.err())
 	} else {
 		err = t.maySendTo(id, req.Term)
 	}

@@ -1,6 +1,7 @@
 package offline
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -28,7 +29,9 @@ import (
 // prevents that, the next start does it.
 func (d *Directory) Recover(r records.Restoration) error {
 	self := d.Self()
-	if d.Alone() {
+	// The new directory id ends a verdict, so an operator can decide for the side that has lost.
+	verdict, _ := d.store.Value(store.KeyVerdict)
+	if d.Alone() && !bytes.HasPrefix(verdict, []byte(d.identity.Directory.String())) {
 		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
 	}
 	if self.Addr == "" {

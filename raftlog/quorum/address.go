@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -15,13 +16,11 @@ import (
 
 // A member may run at another address than before. Then this happens:
 //
-//  1. It tells every member that it can find, until it hears a leader.
-//  2. Each of them dials it there from now on, so it follows and votes at once. No leader changes.
+//  1. It tells the controllers in its settings, or without any the members, until it hears a leader.
+//  2. The leader admits the address, unless the node may be a copy. Without a leader, each member
+//     whose settings name the address does. Config.Move decides.
 //  3. The active controller writes the new address as a KRaftVoters record, which reaches all nodes
 //     and brokers.
-//
-// A connection belongs to a server id, and a member stores an address only after the server has
-// answered there. So a forged request cannot cut a member off.
 //
 // The log's configuration also has an address for each member. Nodes use it for a member that they
 // know nothing newer about. A leader corrects its own. It cannot correct another member's, because
@@ -74,11 +73,11 @@ func (q *Quorum) belongs() bool {
 	return admitted && err == nil
 }
 
-// announce tells all members and peers that can be found. It returns how many it has told. It asks
-// them all at once, because one that hangs must not delay the others.
+// announce tells the peers. Only a node without any tells the members, since their addresses in the log
+// of a copied cluster are those of its original. It returns how many it has told. It asks them all at
+// once, because one that hangs must not delay the others.
 //
-// The address alone counts, because members may have traded theirs. For the same reason it also
-// asks at the address that the configuration has for this node.
+// The address alone counts, because members may have traded theirs.
 func (q *Quorum) announce() (told int, err error) {
 	ctx, cancel := context.WithTimeout(q.ctx, signOfLife)
 	defer cancel()
@@ -87,7 +86,9 @@ func (q *Quorum) announce() (told int, err error) {
 		addresses = append(addresses, p.Addr)
 	}
 	for _, m := range q.log.Latest() {
-		addresses = append(addresses, m.Address, m.Configured)
+		if len(q.config.Peers) == 0 {
+			addresses = append(addresses, m.Address)
+		}
 	}
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)
@@ -108,12 +109,11 @@ func (q *Quorum) announce() (told int, err error) {
 	return told, errors.Join(errs...)
 }
 
-// noteMove stores where a member runs now, if it answers there. Any program can send this request
-// in the name of a member, so noteMove tries the address first.
+// noteMove stores where a member runs now, if it may move there. ordered means that an operator says so.
 //
 // A follower leaves that to its leader, which knows whether the member still answers at its old
-// address. Then two nodes run on copies of one directory.
-func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, address string) Reply {
+// address, and what it has acknowledged.
+func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, address string, ordered bool) Reply {
 	if !q.IsMember(server) {
 		return refuse("node %d with this directory is not a member", server.ID)
 	}
@@ -132,8 +132,8 @@ func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, addres
 			return notNow("node %d still answers at %s: if it runs there, too, stop one of the two",
 				server.ID, m.Address)
 		}
-		if err := q.network.Reach(ctx, server, address); err != nil {
-			return notNow("node %d does not answer at %s: %v", server.ID, address, err)
+		if err := q.move(ctx, server, address, ordered); err != nil {
+			return notNow("%v", err)
 		}
 	}
 	q.network.Learn(server, address)
@@ -141,6 +141,16 @@ func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, addres
 		return notNow("no leader is known")
 	}
 	return Reply{Outcome: Done}
+}
+
+func (q *Quorum) move(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
+	if q.config.Move != nil {
+		return q.config.Move(ctx, server, address, ordered)
+	}
+	if err := q.network.Reach(ctx, server, address); err != nil {
+		return fmt.Errorf("node %d does not answer at %s: %w", server.ID, address, err)
+	}
+	return nil
 }
 
 // correctAddress brings the log's configuration in line with this leader's address.

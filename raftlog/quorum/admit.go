@@ -39,7 +39,7 @@ func (q *Quorum) admit(ctx context.Context, server records.ReplicaKey, req Reque
 	case server.ID == q.config.NodeID:
 		return refuse("node id %d is this node's own, with directory %s", server.ID, q.key().DirectoryID)
 	case req.Kind == Moved:
-		return q.noteMove(ctx, server, req.Address)
+		return q.noteMove(ctx, server, req.Address, false)
 	}
 	if _, leads := q.log.Leading(); !leads {
 		return q.nameLeader()
@@ -98,14 +98,14 @@ func (q *Quorum) addNonVoter(ctx context.Context, server records.ReplicaKey, req
 	for _, m := range members {
 		switch {
 		case m.ReplicaKey == server && m.Voter && req.Kind == Rejoin:
-			return q.noteMove(ctx, server, req.Address)
+			return q.noteMove(ctx, server, req.Address, false)
 		case m.ReplicaKey == server && m.Voter && req.Kind == Join:
 			// Entries that this directory acknowledged are gone, and it must not vote as if it had
 			// them.
 			return refuse("directory %s has voted here and its log is gone: start node %d with an empty directory",
 				server.DirectoryID, server.ID)
 		case m.ReplicaKey == server:
-			if reply := q.noteMove(ctx, server, req.Address); reply.Outcome != Done {
+			if reply := q.noteMove(ctx, server, req.Address, false); reply.Outcome != Done {
 				return reply
 			}
 			configured = m.Configured // raft reads it without a lock, so it must stay

@@ -18,7 +18,7 @@ import (
 // an operator can add it again.
 
 // Add makes a running node a non-voter and returns when that is committed. The node votes once it
-// has caught up. The error is os.ErrInvalid if a retry cannot succeed.
+// has caught up. A member moves to the address instead. The error is os.ErrInvalid if a retry cannot succeed.
 func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address string) error {
 	if _, leads := q.log.Leading(); !leads {
 		return errNotLeading
@@ -26,6 +26,11 @@ func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address str
 	if server != q.key() {
 		if err := q.network.Reach(ctx, server, address); err != nil {
 			return err
+		}
+	}
+	if server != q.key() && q.IsMember(server) {
+		if reply := q.noteMove(ctx, server, address, true); reply.Outcome == NotNow {
+			return fmt.Errorf("raftlog: %s", reply.Why)
 		}
 	}
 	reply := q.admit(ctx, server, Request{Kind: Rejoin, Address: address})

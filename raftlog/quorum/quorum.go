@@ -132,6 +132,10 @@ type Config struct {
 	Awaits    func(reason string) // see awaits; optional
 	Logger    *slog.Logger
 
+	// Move returns why a member may not move to an address. ordered means that an operator has asked
+	// for it. Nil: the member only has to answer there.
+	Move func(ctx context.Context, member records.ReplicaKey, address string, ordered bool) error
+
 	Standalone bool // an empty directory starts a new quorum if no peer belongs to one
 }
 

@@ -28,6 +28,8 @@ var (
 	KeyAdmitted = []byte("LetIn")
 	// KeyBootstrapped is set once a majority of the listed voters of a new quorum votes.
 	KeyBootstrapped = []byte("Begun")
+	// KeyVerdict has a directory id, and why that directory must be set aside.
+	KeyVerdict = []byte("Aside")
 )
 
 func stableKey(name string) []byte { return append([]byte{keyStable}, name...) }

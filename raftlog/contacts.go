@@ -1,0 +1,193 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/internal/contact"
+	"yakt/raftlog/link"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+// Standing is what the calls between this node and the other members have shown.
+type Standing = contact.Standing
+
+// Stranger is a node with the ids of a member that is refused at its address.
+type Stranger = contact.Stranger
+
+// Standing returns the present evidence.
+func (l *Log) Standing() Standing { return l.contacts.Standing() }
+
+// DiskBlocked returns how long raft has waited for its present write, or 0.
+func (l *Log) DiskBlocked() time.Duration { return l.store.Blocked() }
+
+// Led reports whether a leader works with this node now. It waits briefly for a request of the leader,
+// or as the leader for the responses of a majority.
+func (l *Log) Led(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, hearing/2)
+	defer cancel()
+	for since := time.Now(); ; {
+		leader, _ := l.Leader()
+		if _, leads := l.Leading(); leads && l.Confirmed(time.Since(since)) ||
+			!leads && leader >= 0 && l.raft.LastContact().After(since) {
+			return true
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// hearing is how long a follower counts as hearing its leader after a request.
+const hearing = time.Second
+
+// contacted is this node as package contact needs it.
+type contacted struct{ *Log }
+
+var _ contact.Node = contacted{}
+
+// Open implements contact.Node.
+func (n contacted) Open(ctx context.Context, address string) (net.Conn, link.Hello, error) {
+	c, peer, err := n.conns.Ask(ctx, address, n.hello())
+	if err == nil && peer.Process != "" {
+		if err = BeginQuestion(c, contact.Question); err != nil {
+			c.Close()
+		}
+	}
+	return c, peer, err
+}
+
+// Members implements contact.Node.
+func (n contacted) Members() (all []contact.Member) {
+	for _, m := range (local{n.Log}).Latest() {
+		if m.ReplicaKey == n.self {
+			m.Address = m.Configured
+			if recorded := n.recordedAt.Load(); recorded != nil {
+				m.Address = *recorded
+			}
+		}
+		all = append(all, contact.Member{ID: serverID(m.ReplicaKey), Address: m.Address, Voter: m.Voter})
+	}
+	return all
+}
+
+// Card implements contact.Node.
+func (n contacted) Card() contact.Card {
+	self := local{n.Log}
+	card := contact.Card{Term: self.Term(), Replayed: n.Replayed()}
+	card.Index, card.LastTerm = self.LastEntry()
+	if _, leads := n.Leading(); leads {
+		card.Leader = self.ID()
+	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < hearing && n.Verdict() == "" {
+		card.Leader = id
+	}
+	card.Brokers = n.config.HasBrokers != nil && n.config.HasBrokers()
+	if servers := self.Servers(); len(servers) == 1 && servers[0].ID == self.ID() {
+		card.Restored = n.restored
+	}
+	return card
+}
+
+// Checksum implements contact.Node.
+func (n contacted) Checksum(r contact.Range) contact.Checksum { return n.offsets.checksum(r) }
+
+// Dropped implements contact.Node.
+func (n contacted) Dropped() uint64 { return n.dropped.Load() }
+
+// Counts implements contact.Node.
+func (n contacted) Counts(index uint64) bool { return n.offsets.has(index) }
+
+// Removed implements contact.Node.
+func (n contacted) Removed() bool { return n.quorum.Removed() }
+
+// Transfer implements contact.Node.
+func (n contacted) Transfer(to raft.ServerID) error {
+	key, err := records.ParseReplicaKey(string(to))
+	if err != nil {
+		return err
+	}
+	return local{n.Log}.Transfer(key)
+}
+
+// move is quorum.Config.Move.
+func (l *Log) move(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
+	claim := contact.Announced
+	if ordered {
+		claim = contact.Ordered
+	}
+	return l.contacts.Move(ctx, serverID(server), address, claim)
+}
+
+// Verdict returns why the directory of this node must be set aside, or nothing. Such a node does not
+// lead, vote or replicate, and it takes no snapshot, so its log stays as it is.
+func (l *Log) Verdict() string {
+	if why := l.verdict.Load(); why != nil {
+		return *why
+	}
+	return ""
+}
+
+// SetAside implements contact.Node. The verdict is stored with the directory id, so a recovery ends it.
+func (n contacted) SetAside(why string) {
+	if !n.judged(why) {
+		return
+	}
+	n.conns.HangUp()
+	n.advanced()
+	n.wake()
+	_ = n.store.SetValue(store.KeyVerdict, []byte(n.self.DirectoryID.String()+why)) // a failure ends the process
+}
+
+// loadVerdict reads what SetAside has stored.
+func (l *Log) loadVerdict() error {
+	stored, err := l.store.Value(store.KeyVerdict)
+	if why, own := strings.CutPrefix(string(stored), l.self.DirectoryID.String()); own {
+		l.judged(why)
+	}
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// judged reports whether a verdict is the first one.
+func (l *Log) judged(why string) bool {
+	first := l.verdict.CompareAndSwap(nil, &why)
+	if first {
+		l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice",
+			fmt.Sprintf("stop it, set %s aside without deleting it, and start it with an empty directory", l.config.Dir))
+	}
+	return first
+}
+
+// contest lets a restored node that has never led agree with its rivals. It begins to accept connections.
+func (l *Log) contest() (err error) {
+	var origin records.Origin
+	// A take-over has listed its voters, and has agreed with them on the log.
+	if len(l.config.Peers) > 0 && l.openedIn >= records.RestoredGap && l.identity.Listed == "" && l.Verdict() == "" {
+		if origin, err = l.origin(); err != nil {
+			return fmt.Errorf("raftlog: find the origin of the log: %w", err)
+		}
+	}
+	if origin.Epoch > 0 {
+		l.restored = &contact.Rank{Offset: origin.Offset, ID: serverID(l.self)}
+	}
+	if l.restored == nil || origin.Epoch != l.openedIn {
+		l.listen(l.hello())
+		return nil
+	}
+	l.contacts.Undecided(*l.restored)
+	l.listen(l.hello())
+	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
+	defer l.config.Awaits("")
+	return l.contacts.Contest(l.config.Context)
+}

@@ -1,0 +1,160 @@
+package contact
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/link"
+	"yakt/raftlog/quorum"
+	"yakt/records"
+)
+
+// A copy of a data directory has the ids of its original, so a member is its ids and its address. A
+// caller counts as the member only if it advertises that address, and if no other process answers
+// there. Only evidence refuses it: a node that cannot call anybody still replicates and votes.
+// See docs/decisions/0015-addresses-in-a-table.md.
+
+var errAside = errors.New("the directory of this node is set aside")
+
+// CheckCaller implements link.Guard.
+func (b *Book) CheckCaller(ctx context.Context, caller link.Hello) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	select {
+	case <-b.running:
+	case <-ctx.Done():
+		return errStarting
+	}
+	if b.Node.Verdict() != "" {
+		return errAside
+	}
+	return b.recognize(ctx, caller, true)
+}
+
+// recognize returns nil if a caller is the member that it names. Without mayCall it judges by the
+// address alone.
+func (b *Book) recognize(ctx context.Context, caller link.Hello, mayCall bool) (err error) {
+	switch known := b.transport.Address(caller.From); {
+	case !b.isMember(b.self), b.Node.Removed(): // it waits to be added, and its vote counts nowhere
+	case caller.Process == "":
+		err = b.recognizeOlder(ctx, caller.From)
+	case !sameAddress(known, caller.Address) && !mayCall:
+		return fmt.Errorf("node %d is not known at %s", nodeOf(caller.From), caller.Address)
+	case !sameAddress(known, caller.Address):
+		err = b.Move(ctx, caller.From, caller.Address, Called)
+	case mayCall && b.isCopy(ctx, caller):
+		return b.refuse(caller.From, known, errTwin)
+	}
+	if err == nil {
+		b.KnowsUs(caller.From)
+	}
+	return err
+}
+
+// isCopy reports whether another process than the caller has answered at its address since it first called.
+func (b *Book) isCopy(ctx context.Context, caller link.Hello) bool {
+	if c := b.get(caller.From); c.process == caller.Process {
+		return false
+	}
+	c, fresh := b.refresh(ctx, caller.From, patience)
+	switch {
+	case c.process == caller.Process:
+		return false
+	case fresh && c.err == nil:
+		b.update(caller.From, func(c *contact) { c.copy = caller.Process })
+		return true
+	}
+	return c.copy == caller.Process
+}
+
+// recognizeOlder judges a caller of an older release, which names no address. An older release must
+// answer at the member's address too.
+func (b *Book) recognizeOlder(ctx context.Context, id raft.ServerID) error {
+	if known := b.transport.Address(id); known != "" {
+		switch c, fresh := b.refresh(ctx, id, callTimeout/2); {
+		case !fresh || c.err != nil:
+		case c.process == "":
+			return nil
+		default:
+			return fmt.Errorf("node %d runs a newer release at %s, so the caller is a copy", nodeOf(id), known)
+		}
+	}
+	if peer, address := b.findListed(ctx, id); peer.From == id && peer.Process == "" {
+		return b.Move(ctx, id, address, Called)
+	}
+	return fmt.Errorf("node %d of an older release answers neither at its address nor at one in the settings", nodeOf(id))
+}
+
+// refresh calls a member while another node waits. fresh is false if that has taken too long.
+func (b *Book) refresh(ctx context.Context, id raft.ServerID, timeout time.Duration) (_ contact, fresh bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return b.callMember(ctx, id, true)
+}
+
+// KnowsUs notes that a server has this node's address.
+func (b *Book) KnowsUs(id raft.ServerID) { b.update(id, func(c *contact) { c.knowsUs = true }) }
+
+// CheckCallee implements link.Guard.
+func (b *Book) CheckCallee(callee link.Hello, address string) error {
+	switch {
+	case b.Node.Verdict() != "":
+		return errAside
+	case callee.Process == "" && !b.get(callee.From).knowsUs && b.mayBeCopy(address):
+		return errors.New("it runs an older release, which cannot tell this node from a copy; " +
+			"waiting until it calls this node")
+	}
+	return advertises(callee, address)
+}
+
+// mayBeCopy reports whether a member's address may belong to the original of this node's cluster. This
+// node has just moved, or its settings have the addresses of the other members, but not that one.
+func (b *Book) mayBeCopy(address string) bool {
+	others, _ := b.others()
+	listed := func(m Member) bool { return b.lists(quorum.AnyNode, m.Address) }
+	return b.Moving() ||
+		len(b.Listed) >= len(others) && slices.ContainsFunc(others, listed) && !b.lists(quorum.AnyNode, address)
+}
+
+// Moving reports whether this node's log has it at another address than the one that it advertises.
+func (b *Book) Moving() bool {
+	logged := Card{Members: b.Node.Members()}.address(b.self)
+	return logged != "" && !sameAddress(logged, b.Address)
+}
+
+// advertises returns an error if a server that has answered at an address advertises another one. A
+// name may still lead to an IP address that a copy has got since.
+func advertises(peer link.Hello, address string) error {
+	if peer.Process != "" && !sameAddress(peer.Address, address) {
+		return fmt.Errorf("the node there advertises %s", peer.Address)
+	}
+	return nil
+}
+
+func (b *Book) isMember(id raft.ServerID) bool {
+	return Card{Members: b.Node.Members()}.address(id) != ""
+}
+
+// nodeOf returns the node id in a server id, or -1.
+func nodeOf(id raft.ServerID) int32 {
+	key, err := records.ParseReplicaKey(string(id))
+	if err != nil {
+		return -1
+	}
+	return key.ID
+}
+
+// sameAddress compares two addresses without asking DNS. quorum.UniqueAddress puts zeros before a port.
+func sameAddress(a, b string) bool {
+	hostA, portA, errA := net.SplitHostPort(a)
+	hostB, portB, errB := net.SplitHostPort(b)
+	return errA == nil && errB == nil && strings.EqualFold(hostA, hostB) &&
+		strings.TrimLeft(portA, "0") == strings.TrimLeft(portB, "0")
+}

@@ -1,0 +1,168 @@
+package contact
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/link"
+)
+
+// Question is the kind of the question, see raftlog.BeginQuestion. It and its answer are JSON.
+const Question = 162
+
+// maxMessage leaves room for 255 members.
+const maxMessage = 256 << 10
+
+// padding makes each message larger than one packet, so a link that drops large packets fails the call.
+var padding = strings.Repeat(" ", 4<<10)
+
+// errStarting is the failure of a call of a node whose log is not open yet.
+var errStarting = errors.New("it is starting")
+
+type question struct {
+	Back    bool   `json:"back"` // the receiver has called, and waits for this call; so it must not call again
+	Range   Range  `json:"range"`
+	Dropped uint64 `json:"dropped"` // see Node.Dropped
+}
+
+type answer struct {
+	Card
+	Refusal  string   `json:"refusal"` // why the caller does not count as a member
+	Back     string   `json:"back"`    // why the latest call of the caller has failed
+	Checksum Checksum `json:"checksum"`
+	Counts   bool     `json:"counts"` // the batch that the caller has dropped
+}
+
+// Card is what a node says about itself.
+type Card struct {
+	Members  []Member      `json:"members"` // see Node.Members
+	Leader   raft.ServerID `json:"leader"`  // that it has just heard, or itself; empty: none
+	Term     uint64        `json:"term"`
+	Index    uint64        `json:"index"` // of its last entry
+	LastTerm uint64        `json:"lastTerm"`
+	Replayed bool          `json:"replayed"`
+	Brokers  bool          `json:"brokers"`  // some may be alive
+	Restored *Rank         `json:"restored"` // nil: it is not the only member of a restored cluster
+
+	Starting  bool `json:"starting"`  // no other field above has a value, except Restored if it is Undecided
+	Undecided bool `json:"undecided"` // see Contest
+	Aside     bool `json:"aside"`
+	Connected bool `json:"connected"`
+}
+
+// address returns where the node has a member, or nothing.
+func (c Card) address(id raft.ServerID) string {
+	for _, m := range c.Members {
+		if m.ID == id {
+			return m.Address
+		}
+	}
+	return ""
+}
+
+// ask asks whichever node runs at an address. The answer is nil if that is an older release.
+func (b *Book) ask(ctx context.Context, address string, q question) (link.Hello, *answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, peer, err := b.Node.Open(ctx, address)
+	if err != nil {
+		return link.Hello{}, nil, err
+	}
+	defer c.Close()
+	if peer.Process == "" {
+		return peer, nil, nil
+	}
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	a := new(answer)
+	if err = write(c, q); err == nil {
+		err = json.NewDecoder(io.LimitReader(c, maxMessage)).Decode(a)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return peer, nil, errors.New("it accepts connections, but a message of 4 KiB gets no answer; check the MTU")
+	case err != nil:
+		return peer, nil, err
+	}
+	return peer, a, nil
+}
+
+// call is ask for a server that must advertise this address, and have an open log. The Hello is empty
+// if another one answers.
+func (b *Book) call(
+	ctx context.Context, id raft.ServerID, address string, q question,
+) (link.Hello, *answer, error) {
+	peer, a, err := b.ask(ctx, address, q)
+	switch {
+	case peer.From == "" && err != nil:
+		return link.Hello{}, nil, err
+	case peer.From != id:
+		return link.Hello{}, nil, fmt.Errorf("node %s answers there", peer.From)
+	case advertises(peer, address) != nil:
+		return link.Hello{}, nil, advertises(peer, address)
+	case a != nil && a.Starting:
+		return peer, nil, errStarting
+	}
+	return peer, a, err
+}
+
+// write sends a message. The padding comes first, so that the reader needs it.
+func write[Message question | answer](c net.Conn, m Message) error {
+	text, err := json.Marshal(m)
+	if err == nil {
+		_, err = c.Write(append([]byte(padding), text...))
+	}
+	return err
+}
+
+// Answer reads the rest of the question, and answers it.
+func (b *Book) Answer(ctx context.Context, c net.Conn, from link.Hello) {
+	var q question
+	if json.NewDecoder(io.LimitReader(c, maxMessage)).Decode(&q) == nil {
+		_ = write(c, b.answer(ctx, q, from)) // the caller asks again
+	}
+}
+
+func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
+	if err := from.Sender.Stranger; err != nil {
+		return answer{Refusal: err.Error()}
+	}
+	select {
+	case <-b.running:
+	default:
+		rank := b.undecided.Load()
+		return answer{Card: Card{Starting: true, Undecided: rank != nil, Restored: rank}}
+	}
+	var a answer
+	if err := b.recognize(ctx, from, !q.Back); err != nil {
+		a.Refusal = err.Error()
+	} else if !q.Back {
+		a.Back = b.callBack(ctx, from.From)
+	}
+	a.Card, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.Counts(q.Dropped)
+	return a
+}
+
+// callBack returns why this node cannot call a member that has just called it, or nothing.
+func (b *Book) callBack(ctx context.Context, id raft.ServerID) string {
+	c := b.get(id)
+	if c.err != nil || c.back != "" {
+		c, _ = b.refresh(ctx, id, patience)
+	}
+	if c.err == nil || errors.Is(c.err, errStarting) {
+		return ""
+	}
+	return c.err.Error()
+}
+
+func (b *Book) card() Card {
+	card := b.Node.Card()
+	card.Members, card.Aside, card.Connected = b.Node.Members(), b.Node.Verdict() != "", b.connected()
+	return card
+}

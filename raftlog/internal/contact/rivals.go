@@ -1,0 +1,97 @@
+package contact
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/quorum"
+)
+
+// A restore, a recovery or a migration by hand makes one node the only voter. If an operator does that
+// on each controller, each leads a cluster of its own, under the same id. So such a node asks the
+// controllers in its settings before its first election, and gives way to a rival.
+//
+// Each node answers that question before it asks. Of two that reach each other, at least one therefore
+// learns of the other. If they meet only later, one without live brokers gives way then.
+
+// Rank orders restored nodes.
+type Rank struct {
+	Offset int64         `json:"offset"` // the end of the restored log
+	ID     raft.ServerID `json:"id"`
+}
+
+// beats reports whether a node has restored the longer log, or else has the lower id.
+func (r Rank) beats(other Rank) bool {
+	return cmp.Or(
+		cmp.Compare(other.Offset, r.Offset), cmp.Compare(nodeOf(r.ID), nodeOf(other.ID)), cmp.Compare(r.ID, other.ID),
+	) < 0
+}
+
+// Undecided makes this node a rival of others. Call it before the first question can arrive, and then Contest.
+func (b *Book) Undecided(rank Rank) { b.undecided.Store(&rank) }
+
+// Contest returns when it is decided whether this node may lead. If not, it has a Verdict.
+func (b *Book) Contest(ctx context.Context) error {
+	own := *b.undecided.Load()
+	for {
+		wait := false
+		for _, r := range b.askRivals(ctx) {
+			its := r.answer.Card
+			if its.Undecided && its.Restored.beats(own) || its.serves() && (its.Restored != nil || its.Brokers) {
+				b.giveWay(r)
+				b.undecided.Store(nil)
+				return nil
+			}
+			alone := len(its.Members) == 1 && its.Members[0].ID == r.peer.From
+			wait = wait || its.Starting || alone && !its.Replayed // it may be about to serve
+		}
+		if !wait && ctx.Err() == nil {
+			b.undecided.Store(nil)
+			return nil
+		}
+		select {
+		case <-time.After(tick):
+		case <-ctx.Done():
+			return fmt.Errorf("raftlog: stopped before the restored controllers had agreed: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// WatchRivals goes on asking for as long as this node is the only member of a restored cluster.
+func (b *Book) WatchRivals(ctx context.Context) {
+	for b.Node.Verdict() == "" && b.Node.Card().Restored != nil {
+		for _, r := range b.askRivals(ctx) {
+			own, its := b.Node.Card(), r.answer.Card
+			if own.Restored != nil && own.Replayed && !own.Brokers && its.serves() && its.address(b.self) == "" &&
+				(its.Brokers || its.Restored != nil && its.Restored.beats(*own.Restored)) {
+				b.giveWay(r)
+			}
+		}
+		select {
+		case <-time.After(callPause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// askRivals returns the answers of the listed nodes that have a log of this cluster, and may serve it.
+func (b *Book) askRivals(ctx context.Context) (rivals []reply) {
+	for _, r := range b.askListed(ctx, quorum.AnyNode) {
+		if r.answer != nil && r.peer.Cluster != "" && !r.answer.Aside && (!r.answer.Undecided || r.answer.Restored != nil) {
+			rivals = append(rivals, r)
+		}
+	}
+	return rivals
+}
+
+func (c Card) serves() bool { return c.Leader != "" && c.Replayed }
+
+func (b *Book) giveWay(to reply) {
+	b.Node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too",
+		nodeOf(to.peer.From), to.address))
+}

@@ -1,0 +1,116 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Ask dials an address and introduces this node as self, to send a request about the quorum. The
+// caller closes the connection.
+func (s *Connections) Ask(ctx context.Context, address string, self Hello) (net.Conn, Hello, error) {
+	return s.introduce(ctx, address, self, func(c net.Conn, hi Hello) (net.Conn, Hello, error) {
+		peer, err := Greet(c, hi)
+		return c, peer, err
+	})
+}
+
+// Connect opens a raft connection to the server with this id at an address. It does not ask the guard.
+func (s *Connections) Connect(ctx context.Context, id raft.ServerID, address string) (net.Conn, error) {
+	return s.connect(ctx, id, address, nil)
+}
+
+func (s *Connections) connect(ctx context.Context, id raft.ServerID, address string, guard Guard) (net.Conn, error) {
+	hi := *s.self.Load()
+	hi.to = id
+	c, _, err := s.introduce(ctx, address, hi, func(dialed net.Conn, hi Hello) (net.Conn, Hello, error) {
+		c := s.track(dialed)
+		c.dialed = true
+		peer, err := dialHandshake(c, hi)
+		if err == nil && guard != nil {
+			err = guard.CheckCallee(peer, address)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		c.target, c.address = id, address
+		return c, peer, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("raftlog: node %s at %s: %w", id, address, err)
+	}
+	return c, nil
+}
+
+// introduce dials an address and does a handshake. If the other end hangs up on version 2, as an older
+// release does, it tries version 1.
+func (s *Connections) introduce(ctx context.Context, address string, hi Hello,
+	handshake func(net.Conn, Hello) (net.Conn, Hello, error)) (net.Conn, Hello, error) {
+	if s.dial == nil {
+		return nil, Hello{}, errors.New("this node was given no dialer")
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	for {
+		dialed, err := s.dial(ctx, address)
+		if err != nil {
+			return nil, Hello{}, err
+		}
+		stop := context.AfterFunc(ctx, func() { dialed.Close() })
+		c, peer, err := handshake(dialed, hi)
+		if !stop() {
+			err = fmt.Errorf("handshake: %w", ctx.Err())
+		}
+		if err == nil {
+			return c, peer, nil
+		}
+		c.Close()
+		if hi.Process == "" || !broken(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil, Hello{}, err
+		}
+		hi.Process = ""
+	}
+}
+
+// Position asks the server at an address for its term and the index of its last entry. The request
+// has term 0, so raft of any release refuses it and changes nothing.
+func (t *Transport) Position(ctx context.Context, id raft.ServerID, address string) (term, index uint64, _ error) {
+	c, err := t.conns.Connect(ctx, id, address)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	once := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: single{c, make(chan struct{})}, Logger: NewRaftLogger(t.logger), MsgpackUseNewTimeFormat: true,
+	})
+	defer once.Close()
+	var resp raft.AppendEntriesResponse
+	err = once.AppendEntries(id, "", &raft.AppendEntriesRequest{RPCHeader: t.header()}, &resp)
+	return resp.Term, resp.LastLog, err
+}
+
+// single is a raft.StreamLayer that dials one open connection, and accepts none.
+type single struct {
+	conn   net.Conn
+	closed chan struct{}
+}
+
+func (s single) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) { return s.conn, nil }
+
+func (s single) Addr() net.Addr { return s.conn.LocalAddr() }
+
+func (s single) Accept() (net.Conn, error) {
+	<-s.closed
+	return nil, net.ErrClosed
+}
+
+func (s single) Close() error {
+	close(s.closed)
+	return nil
+}
