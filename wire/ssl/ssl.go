@@ -6,6 +6,7 @@
 //	keys.go        the keys of a key store, and the choice between them
 //	verify.go      checks a peer's certificate as Java does
 //	reload.go      loads changed stores, unless connections would fail with them
+//	own.go         what a peer would find in this side's own certificate
 //	principals.go  from the subject of a certificate to a principal
 //	subject.go     the text of a subject, as Java writes it
 //
@@ -246,16 +247,6 @@ func (t *TLS) Client(ctx context.Context, opened net.Conn, host string) (*Conn, 
 			"connect with PLAINTEXT or SASL_PLAINTEXT", err)
 	}
 	return conn, err
-}
-
-// Expiry returns when this side's own certificate expires, or the zero time without one. Like a
-// handshake, it first loads changed files.
-func (t *TLS) Expiry() time.Time {
-	own := t.current().certificate
-	if own == nil {
-		return time.Time{}
-	}
-	return own.Leaf.NotAfter
 }
 
 // Self returns the principal of this side's own certificate, or an empty string without one.

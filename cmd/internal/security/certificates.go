@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Expiries returns when the certificate of each listener with TLS expires, by listener name.
+// Expiries returns when the first certificate in the chain of each listener with TLS expires, by listener name.
 func (n *Node) Expiries() map[string]time.Time {
 	all := map[string]time.Time{}
 	for _, l := range n.All() {
@@ -22,7 +22,7 @@ func (n *Node) Expiries() map[string]time.Time {
 func (n *Node) CheckCertificates() error {
 	for _, l := range n.All() {
 		if l.TLS != nil && time.Now().After(l.TLS.Expiry()) {
-			return fmt.Errorf("the certificate of the listener %s expired at %s; replace its key store",
+			return fmt.Errorf("a certificate in the chain of the listener %s expired at %s; replace its key store",
 				l.ListenerName, l.TLS.Expiry().Format(time.RFC3339))
 		}
 	}

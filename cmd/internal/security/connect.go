@@ -5,12 +5,19 @@ import (
 	"errors"
 	"net"
 
+	"yakt/raftlog/link"
 	"yakt/wire/ssl"
 )
 
 // Connect opens a connection, with TLS unless secure is nil.
 func Connect(ctx context.Context, addr string, secure *ssl.TLS) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return connect(ctx, addr, secure, func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	})
+}
+
+func connect(ctx context.Context, addr string, secure *ssl.TLS, dial link.Dialer) (net.Conn, error) {
+	conn, err := dial(ctx, addr)
 	if err != nil || secure == nil {
 		return conn, err
 	}

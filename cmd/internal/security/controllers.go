@@ -46,6 +46,17 @@ func (l *Listener) User() string {
 	return l.login.User()
 }
 
+// CheckOwnCredential returns an error if a controller with this node's settings would refuse its calls.
+func (l *Listener) CheckOwnCredential() error {
+	switch {
+	case l.login != nil && !l.acceptsOwnLogin:
+		return fmt.Errorf("the password that it sends is not the one of user_%s in its sasl.jaas.config", l.User())
+	case l.TLS != nil && (l.TLS.DemandsCertificates() || l.login == nil && l.TLS.Authenticates()):
+		return l.TLS.CheckAsClient()
+	}
+	return nil
+}
+
 // Login returns the credentials of this node at other controllers. Nil: its certificate is enough.
 func (l *Listener) Login() *Login { return l.login }
 
@@ -108,9 +119,9 @@ func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (net.Conn, error) {
-	conn, err := Connect(ctx, addr, l.TLS)
+	conn, err := connect(ctx, addr, l.TLS, l.names.dial)
 	if l.plaintext && wire.HungUp(err) {
-		return Connect(ctx, addr, nil)
+		return connect(ctx, addr, nil, l.names.dial)
 	}
 	if err == nil && l.Authenticates() {
 		err = l.authenticate(ctx, conn, addr, login)

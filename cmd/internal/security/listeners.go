@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,10 +35,12 @@ type Listener struct {
 	SASL *sasl.Server // nil: clients need not authenticate
 
 	// Only the first listener has these.
-	login       *Login   // at other controllers; nil: the certificate is enough
-	controllers []string // principals of other controllers
-	voters      *voters  // recognizes controllers with credentials of their own
-	plaintext   bool     // accepted beside TLS, and used if another controller has no TLS yet
+	login           *Login // at other controllers; nil: the certificate is enough
+	acceptsOwnLogin bool
+	names           names
+	controllers     []string // principals of other controllers
+	voters          *voters  // recognizes controllers with credentials of their own
+	plaintext       bool     // accepted beside TLS, and used if another controller has no TLS yet
 }
 
 // Load reads the stores and login modules of all listeners.
@@ -47,6 +51,7 @@ func Load(s config.Settings) (_ *Node, err error) {
 		Users:    &Users{tokenKey: s.TokenKey, otherKey: s.OtherTokenKey},
 		settings: s,
 	}
+	n.names.lookUp = net.DefaultResolver.LookupNetIP
 	n.voters = &voters{authorizer: s.Authorizer, addresses: n.controllerAddresses, answered: map[string]credential{}}
 	for _, l := range s.Others {
 		n.Others = append(n.Others, &Listener{Listener: l})
@@ -181,5 +186,11 @@ func (n *Node) loadPlain(l *Listener, jaas, otherJAAS string, server *sasl.Confi
 	if other, err := sasl.ParseLogin(sasl.Plain, otherJAAS); err == nil && otherJAAS != jaas {
 		n.login = NewLogin(other, login) // each YAKt with the same file accepts the first one
 	}
+	n.acceptsOwnLogin = slices.ContainsFunc(n.login.readings, func(own sasl.Login) bool {
+		_, message, _ := own.Start() // PLAIN sends the user and the password
+		return slices.ContainsFunc([]map[string]string{server.Passwords, server.OtherPasswords}, func(of map[string]string) bool {
+			return string(message) == "\x00"+own.User()+"\x00"+of[own.User()]
+		})
+	})
 	return nil
 }
