@@ -27,6 +27,7 @@
 //	rights.go       the rights that whole requests need
 //	heartbeats.go   heartbeats that change nothing
 //	observers.go    Fetch, FetchSnapshot and DescribeQuorum, which internal/observers answers
+//	refusedbrokers.go the brokers that cannot join
 //	unused.go       notices that a new cluster has taken the place of an older one
 //	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
@@ -125,6 +126,7 @@ type Controller struct {
 	observers    *observers.Server
 	producerIDs  producerIDs
 	referrals    referrals
+	refused      refusedBrokers
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	lease        lease
 	movement     movement
@@ -183,6 +185,7 @@ func New(cfg Config) *Controller {
 		settings:  &cfg.Settings,
 		sessions:  c.sessions,
 		impaired:  c.impaired,
+		refused:   c.noteRefusal,
 		mutations: newMutationBuckets(),
 		maxBatch:  cfg.MaxBatch,
 		search:    leaderSearch{vacating: map[*operation]bool{}},
@@ -416,6 +419,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
+		c.noteRefusal(from, req, refusal)
 		refused := answer{response: row.refuse(req, refusal), notController: refusal == errNotController}
 		return func() (answer, error) { return refused, nil }, true
 	}

@@ -14,7 +14,8 @@ import (
 // Any goroutine may call the methods. A callback never runs inside the call that received it.
 //
 // A log may also have the method Full() bool. While it returns true, the disk has only its reserve
-// left, and the controller refuses the changes of users.
+// left, and the controller refuses the changes of users. While its method StartsWithOldVoters() bool
+// returns true, new observers wait.
 type Log interface {
 	// ClusterID returns the id of the cluster.
 	ClusterID() string

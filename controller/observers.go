@@ -14,6 +14,7 @@ import (
 // fetch serves Fetch v4–18.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
 	c.sessions.noteFetch(ctx, observers.ReplicaID(req), c.clock())
+	c.noteOtherCluster(from, req)
 	ctx, answered := c.watchFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
 		defer answered()

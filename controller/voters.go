@@ -123,7 +123,9 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 func (c *Controller) add(ctx context.Context, key records.ReplicaKey, address string, wait bool) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		for _, v := range c.Image().Voters().Voters {
-			if v.ID == key.ID {
+			if known, _ := c.Image().Voters().Address(v.ID); voterWith(key)(v) && known != address {
+				return c.move(ctx, key, address)
+			} else if v.ID == key.ID {
 				return refuseVoter(kerr.DuplicateVoter,
 					"Node %d is already a voter, with directory %s; to add it with another directory, remove it first.",
 					v.ID, v.DirectoryID)
@@ -138,6 +140,20 @@ func (c *Controller) add(ctx context.Context, key records.ReplicaKey, address st
 		}
 		return nil
 	})
+}
+
+// move gives a voter another address. Apache's controller cannot, and its error stands for each failure.
+func (c *Controller) move(ctx context.Context, key records.ReplicaKey, address string) *plan.Refusal {
+	if err := c.log.AddVoter(ctx, key.ID, key.DirectoryID, address); err != nil {
+		return refuseVoter(kerr.DuplicateVoter, "Node %d is already a voter, and cannot move to %s: %v.", key.ID, address, err)
+	}
+	recorded := func(v []records.Voter) bool {
+		return sameVoters(&records.KRaftVoters{Voters: v}, c.raftVoters(c.Image()))
+	}
+	if !c.reported(ctx, recorded) {
+		return c.unreported("Node %d has moved, but the record of that is not committed yet.", key.ID)
+	}
+	return nil
 }
 
 // remove removes a member, which need not vote.

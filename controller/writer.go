@@ -98,6 +98,7 @@ type writer struct {
 	tokens    *atomic.Pointer[image.TokenIndex]
 	crashes   *crash.Detector // nil without early fencing
 	impaired  func(broker int32, now time.Time) bool
+	refused   func(access.Caller, kmsg.Request, *plan.Refusal)
 	hurry     func(end int64) // sends the committed records below end to all brokers
 	maxBatch  int             // bytes of one operation in a batch
 
@@ -379,6 +380,7 @@ func (w *writer) decide(r *round, op *operation) plan.Result {
 	op.response = result.Response
 	if result.Refusal != nil {
 		w.logger.Info("request refused", "operation", op, "err", result.Refusal)
+		w.refused(op.caller, op.request, result.Refusal)
 	}
 	return result
 }

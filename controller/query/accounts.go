@@ -1,5 +1,7 @@
 package query
 
+import "time"
+
 // Account is what the active controller knows about a broker, from all evidence. Controllers
 // exchange it as JSON.
 type Account struct {
@@ -37,4 +39,12 @@ func (c Condition) Known() bool {
 		return true
 	}
 	return false
+}
+
+// RefusedBroker is a broker that a controller has lately refused. Controllers exchange it as JSON.
+type RefusedBroker struct {
+	ID     int32     `json:"id"`
+	Host   string    `json:"host"`
+	Reason string    `json:"reason"`
+	Time   time.Time `json:"time"` // of the last refusal
 }

@@ -117,6 +117,9 @@ func (s *Server) read(
 		s.keepWaiting(replica, from, asked, at)
 		return partitions, false
 	}
+	if s.startsWithOldVoters(from, asked) {
+		return partitions, false
+	}
 	end := s.log.EndOffset()
 	out.HighWatermark = end
 	if verdict == rollsBack {
@@ -133,6 +136,15 @@ func (s *Server) read(
 		return partitions, true
 	}
 	return partitions, end == asked.FetchOffset && end > asked.HighWatermark
+}
+
+// startsWithOldVoters reports whether a new observer must wait for the next checkpoint. A broker registers
+// with the first voters that it reads, and those may be the controllers of the cluster that this one was
+// restored from. A backup by YAKt's command must not depend on room for a checkpoint.
+func (s *Server) startsWithOldVoters(from access.Caller, asked *kmsg.FetchRequestTopicPartition) bool {
+	log, ok := s.log.(interface{ StartsWithOldVoters() bool })
+	return ok && asked.FetchOffset < max(s.log.StartOffset(), 1) && from.ClientID != "yakt-quorum" &&
+		log.StartsWithOldVoters()
 }
 
 // snapshotFor returns the checkpoint that an observer must load first; ok is false if the log can
