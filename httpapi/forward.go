@@ -54,7 +54,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
 		writeProblem(w, noLeader("This node has won the election and is taking over."))
 		return
 	}
-	addr, ok := s.config.Controller.Image().Voters().Address(leader)
+	addr, ok := s.config.Voters().Address(leader)
 	if !ok {
 		writeProblem(w, noLeader("The address of the leader is not known yet."))
 		return

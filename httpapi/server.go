@@ -51,6 +51,7 @@ import (
 	"yakt/controller/events"
 	"yakt/controller/image"
 	"yakt/controller/plan"
+	"yakt/records"
 )
 
 // Controller is the part of the controller that a Server uses. Many goroutines call its methods. An
@@ -104,6 +105,8 @@ type Config struct {
 	Authorizer *access.Authorizer
 	// Dial connects to the active controller. The default is plain TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Voters returns the voters where they run now. Nil: those of the image, which may be out of date.
+	Voters func() *records.KRaftVoters
 	// Sender returns the other end of a connection. By default it is anonymous.
 	Sender func(net.Conn) Sender
 	Logger *slog.Logger // discards by default; must limit the rate of warnings, which clients can cause
@@ -122,6 +125,9 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	if c.Voters == nil {
+		c.Voters = func() *records.KRaftVoters { return c.Controller.Image().Voters() }
+	}
 	if c.Dial == nil {
 		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", addr)

@@ -25,9 +25,10 @@ type (
 
 // What these answers need beside the image. See Config.Facts.
 type (
-	Facts       = health.Facts
-	MemberFacts = health.Member
-	NodeFacts   = health.Node
+	Facts         = health.Facts
+	MemberFacts   = health.Member
+	NodeFacts     = health.Node
+	StrangerFacts = health.Stranger
 )
 
 // maxStopping limits the ids of one question.

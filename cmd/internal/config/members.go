@@ -159,3 +159,15 @@ func (s *Settings) NamedVoters() int {
 	}
 	return max(len(s.Voters), len(s.Peers))
 }
+
+// HowToList says where to name a controller's address in these settings.
+func (s *Settings) HowToList(node int32, addr string) string {
+	key, entry := "controller.quorum.voters", fmt.Sprintf("%d@%s", node, addr)
+	if len(s.voters) == 0 {
+		key, entry = "controller.quorum.bootstrap.servers", addr
+	}
+	if origin, set := s.Values.Origin(key); set && s.peers == nil {
+		return fmt.Sprintf("put %s into %s (%v)", entry, key, origin)
+	}
+	return fmt.Sprintf("put %d/%s into the flag -e", node, addr)
+}

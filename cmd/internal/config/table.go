@@ -112,7 +112,7 @@ func table(s *Settings) []section {
 			Default: "600000", Meaning: "Closes idle Kafka connections; -1: never. For HTTP it is a minute."},
 	}}, {title: "Quorum", intro: "`-e` overrides the voters, which override the bootstrap servers.", rows: []row{
 		{Flag: "-e, --peers=ID/HOST:PORT,…", Value: parsed(&s.peers, "list", pointer),
-			Meaning: "Other controllers. An empty node joins them. A member needs them after all addresses changed."},
+			Meaning: "Other controllers. An empty node joins them. A member admits a move to these addresses."},
 		{Flag: "--wait", Value: boolean(&s.Wait),
 			Meaning: "With -e: wait for `yakt quorum add` instead of joining at once."},
 		{Key: "controller.quorum.voters", Value: optional(list(&s.voters, "ID@HOST:PORT", parseVoter)),

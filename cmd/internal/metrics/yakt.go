@@ -97,8 +97,8 @@ func (s *scrape) addProcess() {
 	s.counter("yakt_dropped_log_lines_total", "Lines that are missing in the log, because its reader has stalled.",
 		float64(s.node.DroppedLines))
 	for listener, expiry := range s.node.Certificates {
-		s.gauge("yakt_certificate_expiry_timestamp_seconds", "When the certificate that a listener uses expires.",
-			float64(expiry.Unix()), "listener", listener)
+		s.gauge("yakt_certificate_expiry_timestamp_seconds",
+			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)
 	}
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
 }

@@ -39,16 +39,12 @@ const (
 	catchUpTimeout = 2 * time.Second
 )
 
-// Begin implements Receiver. It adds to the controller's responses the facts of this node, or the
-// answers for the stop of each node.
-func (n serving) Begin(
-	ctx context.Context, from access.Caller, req kmsg.Request,
+// describeQuorum adds to the controller's response the facts of this node, or the answers for the stop
+// of each node.
+func (n serving) describeQuorum(
+	ctx context.Context, from access.Caller, describe *kmsg.DescribeQuorumRequest,
 ) (_ func() (kmsg.Response, error), ready bool) {
-	finish, ready := n.controller.Begin(ctx, from, req)
-	describe, ok := req.(*kmsg.DescribeQuorumRequest)
-	if !ok {
-		return finish, ready
-	}
+	finish, ready := n.controller.Begin(ctx, from, describe)
 	var facts, stops bool
 	describe.UnknownTags.Each(func(tag uint32, _ []byte) {
 		facts, stops = facts || tag == factsTag, stops || tag == client.StopsTag
@@ -79,6 +75,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		FreeBytes: n.log.Metrics().FreeBytes, DiskFull: n.log.Full(),
 		Certificates: n.security.Expiries(), OldControllers: n.oldControllers.Found(),
 	}
+	n.addStanding(&f)
 	if f.Active = n.controller.Active(); f.Active {
 		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()
 		f.Brokers, f.Goals = n.controller.BrokerAccounts(), n.controller.GoalProgress()
@@ -159,9 +156,23 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 		defer cancel()
 		f.Stale = !n.log.Member() || n.controller.WaitFor(waiting, q.End) != nil
 	}
+	// New connections can fail while the old ones carry every change.
+	if leader, _ := n.controller.Leader(); leader >= 0 && (q == nil || !mostAnswer(replies)) && n.log.Led(ctx) {
+		f.LeaderID, f.Led, f.Stale = leader, true, true
+	}
 	slices.SortStableFunc(f.Members, func(a, b httpapi.MemberFacts) int { return cmp.Compare(a.ID, b.ID) })
 	f.Time = time.Now().UTC().Truncate(time.Millisecond)
 	return f
+}
+
+func mostAnswer(replies map[int32]*reply) bool {
+	answering := 0
+	for _, r := range replies {
+		if r.Reachable {
+			answering++
+		}
+	}
+	return 2*answering > len(replies)
 }
 
 // fetchesOf judges the brokers by their positions, which is all that an earlier version tells.

@@ -176,6 +176,9 @@ func (n *Node) prepare() (err error) {
 	for _, r := range n.security.Risks(n.isLocal) {
 		n.logger.Warn(r.Warning, "advice", r.Advice)
 	}
+	if err := n.security.CheckOwnCredential(); err != nil && len(s.Peers)+len(s.Voters) > 0 {
+		n.logger.Warn("other controllers may refuse the calls of this node", "err", err)
+	}
 	for _, warning := range n.logDirs.Warnings {
 		n.logger.Warn(warning)
 	}

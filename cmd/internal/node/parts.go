@@ -19,6 +19,7 @@ import (
 	"yakt/controller"
 	"yakt/httpapi"
 	"yakt/raftlog"
+	"yakt/records"
 	"yakt/wire"
 )
 
@@ -145,6 +146,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCl
 				olderCluster(fmt.Sprintf("controller %d at %s", by, host))
 			}
 		},
+		HasBrokers: n.hasBrokers,
 		InUse: func(id int32) bool {
 			_, isBroker := n.controller.Image().Broker(id)
 			return isBroker
@@ -167,6 +169,7 @@ func (n *Node) serveHTTP() {
 		ReadOnly:   s.HTTP == config.HTTPRead,
 		Authorizer: s.Authorizer,
 		Dial:       n.security.Dial,
+		Voters:     func() *records.KRaftVoters { return &records.KRaftVoters{Voters: n.voters()} },
 		Sender:     n.security.HTTPSender,
 		Metrics:    metrics.Handler(n.Metrics),
 		Logger:     logger,

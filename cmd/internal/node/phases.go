@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -67,20 +69,37 @@ func (w *waiting) whyNoLog() error {
 
 func (w *waiting) ready() error { return w.whyNoLog() }
 
-// serving is the phase with a log and a controller. facts.go has its Begin.
+// serving is the phase with a log and a controller. serving.go has its Begin.
 type serving struct{ *Node }
 
-func (serving) whyNoLog() error { return nil }
+func (n serving) whyNoLog() error {
+	if why := n.log.Verdict(); why != "" {
+		return fmt.Errorf("this node takes no part in its quorum, because %s; stop it, set its data directory aside "+
+			"without deleting it, and start it with an empty one", why)
+	}
+	return nil
+}
 
 func (n serving) ready() error {
 	leader, _ := n.controller.Leader()
+	standing := n.log.Standing()
 	switch {
+	case n.whyNoLog() != nil:
+		return n.whyNoLog()
+	case n.stuck() != "":
+		return errors.New("this node is stuck: " + n.stuck())
 	case n.log.Full():
 		return errors.New("the disk of the data directory is nearly full; free some space")
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
 	case n.isolated.Load():
 		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
+	case leader < 0 && standing.Moving && n.otherVoters() != "":
+		return errors.New("this node has another address than before, and no leader has admitted that yet; " +
+			"its settings must list a controller that runs, and `yakt status` there says what is missing" + n.otherVoters())
+	case !standing.Connected && len(standing.Unheard) > 0:
+		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
+			slices.Sorted(maps.Keys(standing.Unheard)), n.settings.Advertise)
 	case leader < 0:
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
 			n.otherVoters())
@@ -88,6 +107,8 @@ func (n serving) ready() error {
 		return errors.New("this node has won the election and is taking over")
 	case !n.log.Replayed():
 		return errors.New("this node is replaying its log")
+	case !standing.Connected:
+		return errors.New("this node has not reached a majority of the voters; `yakt status` says why")
 	}
 	if ids := n.controller.WaitingBrokers(); len(ids) > 0 {
 		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+

@@ -148,7 +148,8 @@ func (r *registrar) send(ctx context.Context, leader int32) (kmsg.Response, erro
 	if leader == r.request.ControllerID {
 		return r.controller.Handle(ctx, access.Caller{ClientID: clientID, Internal: true}, r.request)
 	}
-	addr, found := r.voters().Address(leader)
+	// The image of a copied cluster may still have the addresses of its original.
+	addr, found := (&records.KRaftVoters{Voters: r.log.Voters()}).Address(leader)
 	if !found {
 		return nil, errors.New("the address of the leader is not known yet")
 	}

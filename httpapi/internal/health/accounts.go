@@ -25,6 +25,9 @@ const (
 	noLeader     query.Condition = "no-leader"
 	diskFull     query.Condition = "disk-full"
 	expired      query.Condition = "certificate-expired"
+	setAside     query.Condition = "set-aside"
+	stuck        query.Condition = "stuck"
+	cutOff       query.Condition = "cut-off"
 )
 
 // meaning has the words for a condition, which follow the name of the node, and what ends it.
@@ -58,6 +61,9 @@ var controllerConditions = map[query.Condition]meaning{
 	noLeader:       {"knows no leader", Wait},
 	diskFull:       {"has a full disk", FreeDisk},
 	expired:        {"has an expired certificate", RenewCertificate},
+	setAside:       {"has another log than its cluster", SetAside},
+	stuck:          {"does not get on with its work", CheckDisk},
+	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
 }
 
 // findConditions decides for each broker whether it serves.
@@ -137,6 +143,8 @@ func (c *cluster) findSharers() map[int32]string {
 // controllerCondition says whether a member can help to commit a change.
 func (c *cluster) controllerCondition(m Member) query.Condition {
 	switch {
+	case m.Node != nil && m.Node.SetAside != "":
+		return setAside
 	case !m.votes():
 		return joining
 	case m.Expired,
@@ -150,8 +158,12 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 		return unreachable
 	case m.Node != nil && m.Node.DiskFull:
 		return diskFull
+	case m.Node != nil && m.Node.Stuck != "":
+		return stuck
 	case c.LeaderID < 0:
 		return noLeader
+	case m.Node != nil && m.Node.CutOff:
+		return cutOff
 	case !m.CaughtUp || c.takesOver(m):
 		return behind
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -110,4 +111,20 @@ func (c *cluster) addFencings(f *finding) {
 			f.objects[i].Detail += ", since " + clock(e.Time)
 		}
 	}
+}
+
+// checkRefused names each broker once, although it tries all controllers.
+func (c *cluster) checkRefused(all *checks) {
+	var refused []query.RefusedBroker
+	c.eachNode(func(_ int32, n *Node) { refused = append(refused, n.Refused...) })
+	slices.SortFunc(refused, func(a, b query.RefusedBroker) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Host, b.Host), b.Time.Compare(a.Time))
+	})
+	var f finding
+	for _, b := range slices.CompactFunc(refused, func(a, b query.RefusedBroker) bool {
+		return a.ID == b.ID && a.Host == b.Host
+	}) {
+		f.addNode("broker", b.ID, fmt.Sprintf("from %s, last refused at %s with %s", b.Host, clock(b.Time), b.Reason))
+	}
+	all.add("BROKER_REFUSED", Warning, f, f.nodes("is", "are")+" refused, and cannot join the cluster.", f.do(FixBroker))
 }

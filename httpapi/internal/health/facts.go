@@ -21,6 +21,8 @@ type Facts struct {
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
 	OtherClusters map[string]string
+	// Led reports that this node works with its leader now, although it cannot ask that or a majority.
+	Led bool
 }
 
 // Member is a controller with what it has said about itself.
@@ -44,6 +46,18 @@ type Node struct {
 	OldControllers []string             `json:"oldControllers"`
 	NamedVoters    int                  `json:"namedVoters"` // in its settings
 
+	// An earlier version says none of these. The maps have the reasons, by node id.
+	SetAside   string                `json:"setAside"`   // why it takes no part in the quorum
+	Stuck      string                `json:"stuck"`      // the work that stands still
+	CutOff     bool                  `json:"cutOff"`     // it cannot call, or be called by, a majority
+	Uncalled   map[int32]string      `json:"uncalled"`   // the voters that it cannot call
+	Unheard    map[int32]string      `json:"unheard"`    // those that it can call, but that cannot call it
+	Differing  map[int32]string      `json:"differing"`  // those with another committed log
+	Unresolved map[int32]string      `json:"unresolved"` // those whose names it cannot resolve
+	Credential string                `json:"credential"` // why it would refuse its own
+	Strangers  []Stranger            `json:"strangers"`
+	Refused    []query.RefusedBroker `json:"refused"`
+
 	// Only the active controller knows the rest.
 	Active         bool           `json:"active"`
 	Learners       []int32        `json:"learners"`       // members that do not vote yet
@@ -52,6 +66,14 @@ type Node struct {
 
 	Brokers map[int32]query.Account `json:"brokers"` // nil: it runs an earlier version
 	Goals   *query.Progress         `json:"goals"`   // the same
+}
+
+// Stranger has the ids of a member, and is refused at its address.
+type Stranger struct {
+	ID      int32  `json:"id"`
+	Address string `json:"address"`
+	Why     string `json:"why"`
+	Edit    string `json:"edit"` // the change of the settings that would admit it; empty: none would
 }
 
 // History looks up the past, as the functions of package events do. A lookup that fails finds less.
@@ -100,7 +122,7 @@ func newCluster(img *image.Image, f Facts, sight Sight) *cluster {
 		gone: map[int32]bool{}, lostReplicas: map[int32]bool{}, feeding: map[int32]bool{},
 	}
 	c.Offset = img.EndOffset()
-	if voters, _ := c.voters(); c.count(func(m Member) bool { return m.Reachable }) < majority(voters) {
+	if voters, _ := c.voters(); c.count(func(m Member) bool { return m.Reachable }) < majority(voters) && !f.Led {
 		c.LeaderID = -1 // it has not noticed yet
 	}
 	c.Stale = c.Stale || c.LeaderID < 0

@@ -12,6 +12,15 @@ type Action string
 const (
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
+	SetAside         Action = "set-aside"
+	CompareLogs      Action = "compare-logs"
+	AdmitAddress     Action = "admit-address"
+	StopCopy         Action = "stop-copy"
+	RepairCalls      Action = "repair-calls"
+	RepairDNS        Action = "repair-dns"
+	FixCredential    Action = "fix-credential"
+	CheckDisk        Action = "check-disk"
+	FixBroker        Action = "fix-broker"
 	Start            Action = "start"
 	Reconnect        Action = "reconnect"
 	AskReadiness     Action = "ask-readiness"
@@ -50,6 +59,21 @@ var sentences = []struct {
 	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost records" in docs/operations.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
 		"directories aside, and start them with empty directories and -e."},
+	{SetAside, "Stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
+		"Never delete that directory: it may be the only one with some changes."},
+	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
+		"Meanwhile run `yakt backup`."},
+	{AdmitAddress, "If the node has moved, make the change above, and restart NODES. " +
+		"While there is a leader, `yakt quorum add ID/HOST:PORT` does the same."},
+	{StopCopy, "Stop a node that runs on a copy of a directory, or keep it away from these controllers. " +
+		"If it is to replace the member, start it with an empty directory."},
+	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},
+	{FixCredential, "Correct the credential of NODES. " +
+		"A controller's certificate must be valid for servers and for clients."},
+	{RepairCalls, "Let NODES and the other controllers connect to each other in both directions: " +
+		"check credentials, DNS and firewalls. Stop no other controller until then."},
+	{CheckDisk, "Check the disk and the load of NODES."},
+	{FixBroker, "Correct the settings of NODES as the reason says, or stop the process."},
 	{Start, "Start NODES with the same data, or repair the network if the process runs."},
 	{Reconnect, "Check the process and the log of NODES, and the network path to the controllers."},
 	{AskReadiness, "Wait for NODES to start; /readyz says what is missing."},

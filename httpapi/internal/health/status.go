@@ -29,11 +29,18 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	var all, ofPartitions checks
 	r.Partitions, r.Counts.Troubled = c.checkPartitions(&ofPartitions)
 	c.checkMajority(&all)
+	c.checkLogs(&all)
 	c.checkOtherClusters(&all)
+	c.checkStuck(&all)
+	c.checkStrangers(&all)
+	c.checkCredentials(&all)
+	c.checkNames(&all)
+	c.checkCalls(&all)
 	c.checkLosses(&all)
 	c.checkBrokers(&all)
 	c.checkControllers(&all)
 	all = append(all, ofPartitions...)
+	c.checkRefused(&all)
 	c.checkGoals(&all)
 	c.checkDisks(&all)
 	c.checkCertificates(&all)
@@ -113,7 +120,7 @@ func (c *cluster) checkOtherClusters(all *checks) {
 }
 
 func (c *cluster) checkControllers(all *checks) {
-	if c.LeaderID < 0 {
+	if c.LeaderID < 0 || c.Led {
 		return
 	}
 	var down, slow, learning, unchecked finding
@@ -125,6 +132,7 @@ func (c *cluster) checkControllers(all *checks) {
 		case !m.Reachable:
 			down.addNode("controller", m.ID, m.Address+": "+m.Silence)
 			c.bringBack(&missing, m)
+		case c.controllerCondition(m) == setAside:
 		case c.takesOver(m):
 			slow.addNode("controller", m.ID, "it has won the election and is taking over")
 		case !m.CaughtUp && m.Lag > 0:
@@ -152,7 +160,7 @@ func (c *cluster) checkControllers(all *checks) {
 // checkSpareController finds out what the failure of one more controller would do.
 func (c *cluster) checkSpareController(all *checks) {
 	voters, working := c.voters()
-	if c.LeaderID < 0 || working > majority(voters) {
+	if c.LeaderID < 0 || c.Led || working > majority(voters) {
 		return
 	}
 	var f finding
@@ -216,7 +224,7 @@ func (c *cluster) checkCertificates(all *checks) {
 	c.eachNode(func(id int32, n *Node) {
 		for _, listener := range slices.Sorted(maps.Keys(n.Certificates)) {
 			end := n.Certificates[listener]
-			detail := fmt.Sprintf("listener %s, valid until %s", listener, clock(end))
+			detail := fmt.Sprintf("listener %s, whose chain is valid until %s", listener, clock(end))
 			if c.Time.After(end) {
 				invalid.addNode("controller", id, detail)
 			} else if end.Sub(c.Time) < soonExpiry {

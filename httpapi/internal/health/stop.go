@@ -117,7 +117,13 @@ func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, An
 func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 	stops := func(m Member) bool { return slices.Contains(ids, m.ID) }
 	voters, _ := c.voters()
-	left := c.count(func(m Member) bool { return c.works(m) && !stops(m) })
+	remains := func(m Member) bool { return c.works(m) && !stops(m) }
+	left := 0 // the most that one leader would have
+	for _, leader := range c.Members {
+		if remains(leader) {
+			left = max(left, c.count(func(m Member) bool { return remains(m) && linked(leader, m) }))
+		}
+	}
 	if c.LeaderID < 0 || left >= majority(voters) {
 		return
 	}
@@ -131,6 +137,9 @@ func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 		case !c.works(m):
 			f.addNode("controller", m.ID, "it "+controllerConditions[c.controllerCondition(m)].words)
 			c.bringBack(&r, m)
+		case c.count(func(other Member) bool { return remains(other) && !linked(m, other) }) > 0:
+			f.addNode("controller", m.ID, "it and another voter that would remain cannot call each other")
+			r.add(RepairCalls, "controller", m.ID)
 		}
 	}
 	if stopping := c.count(stops); voters-stopping < majority(voters) && stopping > 1 {

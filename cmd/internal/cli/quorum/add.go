@@ -15,7 +15,7 @@ import (
 	"yakt/raftlog"
 )
 
-// Add adds a controller to the quorum.
+// Add adds a controller to the quorum, or gives a voter a new address.
 type Add struct {
 	client.Flags
 	cli.Format
@@ -50,7 +50,7 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 	}
 	votes := func(q *client.Quorum) bool {
 		m, found := q.Find(node.ID, node.DirectoryID)
-		return found && m.Votes
+		return found && m.Votes && config.SameAddr(m.Address(), p.Addr)
 	}
 	err = change(ctx, cluster, votes, func(q *client.Quorum) kmsg.Request {
 		listener := kmsg.NewAddRaftVoterRequestListener()

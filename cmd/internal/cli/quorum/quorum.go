@@ -15,7 +15,7 @@ import (
 // Commands groups them below `yakt quorum`.
 type Commands struct {
 	Status   Status       `cmd:"" help:"Show the leader, the voters and their progress."`
-	Add      Add          `cmd:"" help:"Add a running controller to the quorum."`
+	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or admit its new address."`
 	Remove   Remove       `cmd:"" help:"Remove a controller from the quorum. Its process keeps running."`
 	Transfer Transfer     `cmd:"" help:"Transfer leadership to another voter."`
 	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`

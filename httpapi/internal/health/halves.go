@@ -1,0 +1,148 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+)
+
+// byNode yields the reasons of a map in the order of the node ids.
+func byNode(reasons map[int32]string) iter.Seq2[int32, string] {
+	return func(yield func(int32, string) bool) {
+		for _, id := range slices.Sorted(maps.Keys(reasons)) {
+			if !yield(id, reasons[id]) {
+				return
+			}
+		}
+	}
+}
+
+// member returns the zero value for an id that no member has.
+func (c *cluster) member(id int32) Member {
+	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
+		return c.Members[i]
+	}
+	return Member{}
+}
+
+// linked reports whether two members can call each other, as far as they say.
+func linked(a, b Member) bool {
+	fails := func(m Member, other int32) bool {
+		return m.Node != nil && cmp.Or(m.Node.Uncalled[other], m.Node.Unheard[other]) != ""
+	}
+	return !fails(a, b.ID) && !fails(b, a.ID)
+}
+
+func (c *cluster) checkLogs(all *checks) {
+	var judged, differing finding
+	c.eachNode(func(id int32, n *Node) {
+		if n.SetAside != "" {
+			judged.addNode("controller", id, n.SetAside)
+			return
+		}
+		for other, how := range byNode(n.Differing) {
+			differing.addNode("controller", id, fmt.Sprintf("compared with controller %d, %s", other, how))
+		}
+	})
+	all.add("CONTROLLER_SET_ASIDE", Failure, judged,
+		judged.nodes("has another log than its cluster, and takes", "have another log than their cluster, and take")+
+			" no part in the quorum.", judged.do(SetAside))
+	all.add("LOGS_DIFFER", Failure, differing, "The committed logs of the controllers differ.", do(CompareLogs, ""))
+}
+
+func (c *cluster) checkStuck(all *checks) {
+	var f finding
+	c.eachNode(func(id int32, n *Node) {
+		if n.Stuck != "" {
+			f.addNode("controller", id, n.Stuck)
+		}
+	})
+	severity := Warning
+	if slices.Contains(f.ids, c.LeaderID) {
+		severity = Failure
+	}
+	all.add("CONTROLLER_STUCK", severity, f, f.nodes("is", "are")+" stuck.", f.do(CheckDisk))
+}
+
+// checkStrangers warns only if the quorum lacks a node. A copy beside a whole quorum does no harm.
+func (c *cluster) checkStrangers(all *checks) {
+	var moved, copies finding
+	var r remedy
+	c.eachNode(func(id int32, n *Node) {
+		for _, s := range n.Strangers {
+			detail := fmt.Sprintf("controller %d refuses node %d there: %s", id, s.ID, s.Why)
+			if m := c.member(s.ID); s.Edit == "" || c.works(c.member(id)) && (m.Reachable || m.Role == "") {
+				copies.add("address", s.Address, detail)
+				continue
+			}
+			moved.add("address", s.Address, fmt.Sprintf("%s; to admit it, %s on controller %d", detail, s.Edit, id))
+			r.add(AdmitAddress, "controller", id)
+		}
+	})
+	all.add("CONTROLLER_MOVED", Warning, moved, "A controller runs at an address at which it is not admitted.",
+		r.or("If it runs on a copy of the member's directory, stop it instead."))
+	all.add("CONTROLLER_COPY", Note, copies, "A node with the ids of a member runs elsewhere, and is refused.",
+		do(StopCopy, ""))
+}
+
+// checkCredentials only notes one that all other voters accept, since their files may differ.
+func (c *cluster) checkCredentials(all *checks) {
+	var f finding
+	severity := Note
+	c.eachNode(func(id int32, n *Node) {
+		if n.Credential == "" {
+			return
+		}
+		f.addNode("controller", id, n.Credential)
+		if len(n.Uncalled) > 0 || n.NamedVoters > len(c.Members) {
+			severity = Warning
+		}
+	})
+	all.add("CREDENTIAL_REFUSED", severity, f,
+		f.nodes("calls", "call")+" other controllers with a credential that the same settings refuse.",
+		f.do(FixCredential))
+}
+
+func (c *cluster) checkNames(all *checks) {
+	var f finding
+	c.eachNode(func(id int32, n *Node) {
+		for _, why := range byNode(n.Unresolved) {
+			f.addNode("controller", id, why)
+		}
+	})
+	all.add("NAME_UNRESOLVED", Warning, f, f.nodes("cannot", "cannot")+" resolve the name of another controller.",
+		f.do(RepairDNS).or("Until then, a node uses the last IP address that has worked."))
+}
+
+// checkCalls leaves out the calls of a node that is down, which has a check of its own.
+func (c *cluster) checkCalls(all *checks) {
+	var f finding
+	heard := map[int32]bool{} // nodes that this one cannot ask, but that another node has just heard
+	c.eachNode(func(_ int32, n *Node) {
+		for other := range n.Unheard {
+			heard[other] = true
+		}
+	})
+	c.eachNode(func(id int32, n *Node) {
+		if n.SetAside != "" {
+			return
+		}
+		for other, why := range byNode(n.Uncalled) {
+			if m := c.member(other); (m.Reachable || heard[other] || c.Led) && c.controllerCondition(m) != setAside {
+				f.addNode("controller", id, fmt.Sprintf("it cannot call controller %d: %s", other, why))
+			}
+		}
+		for other, why := range byNode(n.Unheard) {
+			if m := c.member(other); m.Node == nil || m.Node.Uncalled[id] == "" {
+				f.addNode("controller", other, fmt.Sprintf("it cannot call controller %d: %s", id, why))
+			}
+		}
+		if n.CutOff && c.LeaderID >= 0 && len(n.Uncalled)+len(n.Unheard) == 0 {
+			f.addNode("controller", id, "it has not reached a majority yet")
+		}
+	})
+	all.add("CONTROLLER_CUT_OFF", Warning, f, f.nodes("cannot", "cannot")+" call all other controllers.",
+		f.do(RepairCalls))
+}

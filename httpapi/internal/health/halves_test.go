@@ -1,0 +1,70 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"yakt/controller/query"
+)
+
+func TestStatusNamesEachHalfFault(t *testing.T) {
+	const next = " NEXT_CONTROLLER_FAILURE"
+	cannotCall := func(n *Node, others ...int32) {
+		n.Uncalled = map[int32]string{}
+		for _, id := range others {
+			n.Uncalled[id] = "bad certificate"
+		}
+		n.CutOff = len(others) == 2
+	}
+	mover := []Stranger{{ID: 3, Address: "new:1", Why: "unlisted", Edit: "put 3@new:1 into voters (c1.properties:7)"}}
+	for _, test := range []struct {
+		fault   func(w *world, first, third *Node)
+		verdict Severity
+		codes   string
+		text    string
+	}{
+		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it differs", false },
+			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete that directory"},
+		{func(_ *world, _, n *Node) { n.Differing = map[int32]string{1: "offsets 3 to 9"} },
+			Failure, "LOGS_DIFFER", "controller 1, offsets 3 to 9"},
+		{func(_ *world, _, n *Node) { n.Stuck = "its disk" }, Warning, "CONTROLLER_STUCK" + next, "its disk"},
+		{func(_ *world, n, _ *Node) { n.Stuck = "its disk" }, Failure, "CONTROLLER_STUCK" + next, "Controller 1"},
+		{func(_ *world, _, n *Node) { cannotCall(n, 1, 2) }, Warning, "CONTROLLER_CUT_OFF" + next, "bad certificate"},
+		{func(_ *world, _, n *Node) { cannotCall(n, 2) }, Warning, "CONTROLLER_CUT_OFF", "cannot call controller 2"},
+		{func(w *world, n, _ *Node) { cannotCall(n, 3); w.down(3) }, Warning, "CONTROLLER_DOWN" + next, "3 does not"},
+		{func(w *world, n, _ *Node) { cannotCall(n, 2, 3); w.down(2, 3); w.Led = true },
+			Warning, "CONTROLLER_CUT_OFF", "Controller 1 cannot call"},
+		{func(_ *world, _, n *Node) { n.Credential = "for servers only" }, OK, "CREDENTIAL_REFUSED", "servers only"},
+		{func(_ *world, _, n *Node) { n.Credential = "for servers only"; cannotCall(n, 1, 2) },
+			Warning, "CREDENTIAL_REFUSED CONTROLLER_CUT_OFF" + next, "servers only"},
+		{func(_ *world, _, n *Node) { n.Unresolved = map[int32]string{1: "lookup c1: no such host"} },
+			Warning, "NAME_UNRESOLVED", "lookup c1"},
+		{func(_ *world, n, _ *Node) { n.Strangers = mover }, OK, "CONTROLLER_COPY", "new:1"},
+		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
+			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "(c1.properties:7) on controller 1"},
+		{func(_ *world, a, b *Node) {
+			a.Refused = []query.RefusedBroker{{ID: 701, Host: "h", Reason: "another cluster", Time: now}}
+			b.Refused = a.Refused
+		}, Warning, "BROKER_REFUSED", "another cluster}] 1 "},
+	} {
+		w := newWorld(true)
+		test.fault(w, w.Members[0].Node, w.Members[2].Node)
+		r := Status(w.img, w.Facts, seesAll)
+		if text := fmt.Sprint(r.Checks); r.Verdict != test.verdict || codes(r.Checks) != test.codes ||
+			!strings.Contains(text, test.text) {
+			t.Errorf("%s %s, want %s [%s] %q", r.Verdict, text, test.verdict, test.codes, test.text)
+		}
+	}
+}
+
+// TestStopLeavesVotersThatCanCallEachOther has two followers that each work with the leader only.
+func TestStopLeavesVotersThatCanCallEachOther(t *testing.T) {
+	w := newWorld(true)
+	w.Members[2].Node.Unheard = map[int32]string{2: "no route"}
+	for id, want := range map[int32]Answer{1: No, 2: Yes, 3: Yes} {
+		if got := w.CanStop(w.img, id); got.Answer != want {
+			t.Errorf("controller %d: %+v", id, got)
+		}
+	}
+}
