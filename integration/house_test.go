@@ -136,7 +136,10 @@ var mayImport = map[string][]string{
 
 	"raftlog": {
 		"records/histogram", "records", "raftlog/link", "raftlog/quorum", "raftlog/snapshot", "raftlog/store",
+		"raftlog/internal/contact",
 	},
+	"raftlog/internal/contact": {"records", "raftlog/link", "raftlog/quorum"},
+
 	"raftlog/link":       {"records/histogram"},
 	"raftlog/quorum":     {"records"},
 	"raftlog/migrate":    {"records", "raftlog/offline", "raftlog/snapshot", "raftlog/store"},

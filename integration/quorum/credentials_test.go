@@ -3,6 +3,7 @@ package quorum
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -108,5 +109,49 @@ func forwards(t *testing.T, q *harness.Quorum, broker int) {
 			}
 			return err
 		})
+	}
+}
+
+// TestRollStopsAtANodeThatCannotCall restarts a follower with a password that nobody accepts. It still
+// follows its leader, but could never be elected.
+func TestRollStopsAtANodeThatCannotCall(t *testing.T) {
+	t.Parallel()
+	const module = `org.apache.kafka.common.security.plain.PlainLoginModule required username="controller" password="%s"`
+	sending := func(password string) []string {
+		return []string{
+			"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN",
+			"sasl.mechanism.controller.protocol=PLAIN", harness.SteadyLeader,
+			"listener.name.controller.plain.sasl.jaas.config=" + fmt.Sprintf(module, password) + ` user_controller="old";`,
+		}
+	}
+	q := harness.ListedQuorum(t)
+	for _, y := range q.Nodes {
+		y.Login = y.WithPlain("controller", "old")
+		y.Configure(t, sending("old")...)
+	}
+	q.StartAll(t)
+	leader := q.Leader(t)
+	y, next := q.Nodes[(leader+1)%3], strconv.Itoa((leader+2)%3+1)
+	y.Stop(t)
+	y.Configure(t, sending("new")...)
+	y.Launch()
+	register(t, q, leader, 101)
+	q.WaitVoters(t, 3)
+	for _, asked := range []*harness.Yakt{q.Nodes[leader], y} {
+		ask := func(args ...string) (string, int) {
+			return yakt(t, append(args, "--server", asked.Addr, "--command-config", q.Nodes[leader].Args[1])...)
+		}
+		harness.Eventually(t, stepTimeout, "the status names the credential", func() error {
+			if out, status := ask("status"); status != 1 || !strings.Contains(out, "[warning] CREDENTIAL_REFUSED") {
+				return fmt.Errorf("status %d:\n%s", status, out)
+			}
+			return nil
+		})
+		if out, status := ask("can-stop", next); status != 2 {
+			t.Errorf("can-stop ends with %d:\n%s", status, out)
+		}
+	}
+	if err := y.Ready(); err == nil {
+		t.Error("the node is ready")
 	}
 }

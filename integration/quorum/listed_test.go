@@ -104,7 +104,7 @@ func TestNodesMoveOneAtATime(t *testing.T) {
 	for i, y := range q.Nodes {
 		c.create(t)
 		y.Stop(t)
-		y.Addr = addrs[i]
+		relocate(q, i, addrs[i])
 		y.Launch()
 		launched, longest := time.Now(), c.create(t)
 		harness.Eventually(t, stepTimeout, "the new address "+y.Addr, func() error {

@@ -2,7 +2,9 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,12 +39,27 @@ func (u *upgrade) restart(node int, program string) {
 	u.Nodes[node].Start(u.t)
 }
 
+// relocate gives a stopped node another address, and lists the present ones of all nodes for it. The
+// settings of the others stay as they are.
+func relocate(q *harness.Quorum, node int, addr string) {
+	y := q.Nodes[node]
+	y.Addr = addr
+	var list []string
+	for i, member := range q.Nodes {
+		list = append(list, fmt.Sprintf("%d/%s", i+1, member.Addr))
+	}
+	if i := slices.Index(y.Args, "-e"); i >= 0 {
+		y.Args = slices.Delete(y.Args, i, i+2)
+	}
+	y.Args = append(y.Args, "-e", strings.Join(list, ","))
+}
+
 // move restarts a node at another address and waits until the leader reports it.
 func (u *upgrade) move(node int, addr string) {
 	u.t.Helper()
 	y := u.Nodes[node]
 	y.Stop(u.t)
-	y.Addr = addr
+	relocate(u.Quorum, node, addr)
 	y.Start(u.t)
 	harness.Eventually(u.t, stepTimeout, "the new address of node "+strconv.Itoa(node+1), func() error {
 		voters, err := u.Voters(u.t.Context())

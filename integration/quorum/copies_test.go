@@ -1,0 +1,166 @@
+package quorum
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/integration/harness"
+)
+
+// backedUp returns a running quorum with a broker, and its backup.
+func backedUp(t *testing.T) (q *harness.Quorum, file string) {
+	q, file = harness.ListedQuorum(t), filepath.Join(harness.TempDir(t), "metadata.backup")
+	q.StartAll(t)
+	register(t, q, q.Leader(t), 101)
+	succeed(t, "backup", file, "--server", q.Nodes[0].Addr)
+	return q, file
+}
+
+// TestRestoredClusterShowsNoReaderItsOriginal asks as a new broker does, from the first moment on.
+func TestRestoredClusterShowsNoReaderItsOriginal(t *testing.T) {
+	t.Parallel()
+	q, file := backedUp(t)
+	addr, dir := harness.FreeAddr(t), filepath.Join(harness.TempDir(t), "restored")
+	succeed(t, "restore", file, "-d", dir, "-i", "1", "-a", addr, "--yes")
+	y := harness.LaunchYakt(t, addr, dir)
+	restored := &harness.Quorum{Nodes: []*harness.Yakt{y}}
+
+	describe := kmsg.NewPtrDescribeClusterRequest()
+	describe.Version, describe.EndpointType = 1, 2
+	harness.Eventually(t, stepTimeout, "the controllers", func() error {
+		resp, err := restored.Ask(t.Context(), 0, describe)
+		if err != nil {
+			return err
+		}
+		nodes := resp.(*kmsg.DescribeClusterResponse).Brokers
+		if len(nodes) != 1 || !strings.HasSuffix(addr, fmt.Sprint(":", nodes[0].Port)) {
+			t.Errorf("the controllers are %+v", nodes)
+		}
+		return nil
+	})
+
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.MaxBytes, fetch.ReplicaState.ID = 17, 1<<20, 102
+	fetch.Topics = []kmsg.FetchRequestTopic{{TopicID: [16]byte{15: 1}, Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}}
+	harness.Eventually(t, stepTimeout, "a snapshot to begin with", func() error {
+		resp, err := restored.Ask(t.Context(), 0, fetch)
+		if err != nil {
+			return err
+		}
+		p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		if fetch.Topics[0].Partitions[0].CurrentLeaderEpoch = p.CurrentLeader.LeaderEpoch; len(p.RecordBatches) > 0 {
+			t.Fatal("a new broker reads the log from its start")
+		}
+		text, err := os.ReadFile(filepath.Join(dir, "__cluster_metadata-0",
+			fmt.Sprintf("%020d-%010d.checkpoint", p.SnapshotID.EndOffset, p.SnapshotID.Epoch)))
+		for _, original := range q.Nodes {
+			if id := directoryOf(t, original); bytes.Contains(text, id) {
+				t.Errorf("the snapshot has the voter at %s", original.Addr)
+			}
+		}
+		return err
+	})
+}
+
+func directoryOf(t *testing.T, y *harness.Yakt) []byte {
+	text, err := os.ReadFile(filepath.Join(y.Dir, "meta.properties"))
+	_, rest, _ := strings.Cut(string(text), "directory.id=")
+	id, err2 := base64.RawURLEncoding.DecodeString(strings.Fields(rest)[0])
+	if err := errors.Join(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	return id
+}
+
+// TestRestoreOnEachControllerEndsAsOneQuorum follows the advice of the nodes that give way.
+func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
+	t.Parallel()
+	q, file := backedUp(t)
+	for i, y := range q.Nodes {
+		y.Kill()
+		y.Dir = filepath.Join(harness.TempDir(t), "restored")
+		succeed(t, "restore", file, "-d", y.Dir, "-i", strconv.Itoa(i+1), "-a", y.Addr, "--yes")
+	}
+	for _, y := range q.Nodes {
+		y.Launch()
+	}
+	var aside []*harness.Yakt
+	harness.Eventually(t, stepTimeout, "two nodes give way", func() error {
+		aside = nil
+		for _, y := range q.Nodes {
+			if err := y.Ready(); err != nil && strings.Contains(err.Error(), "set its data directory aside") {
+				aside = append(aside, y)
+			}
+		}
+		if len(aside) != 2 {
+			return fmt.Errorf("%d do", len(aside))
+		}
+		return nil
+	})
+	for _, y := range aside {
+		if out, status := yakt(t, "status", "--server", y.Addr); status == 0 || !strings.Contains(out, "aside") {
+			t.Errorf("status %d:\n%s", status, out)
+		}
+		y.Stop(t)
+		y.Dir = filepath.Join(harness.TempDir(t), "empty")
+		y.Start(t)
+	}
+	q.WaitVoters(t, 3)
+	register(t, q, q.Leader(t), 102)
+}
+
+// TestUpgradeKeepsCopiesOfOtherReleasesOut tries an upgrade on snapshots of the volumes, and a way back.
+// Only two copies run, so their log keeps the address of the third original.
+func TestUpgradeKeepsCopiesOfOtherReleasesOut(t *testing.T) {
+	harness.Long(t)
+	released, todays := harness.BinaryOf(t, "6b80c1f"), harness.Binary(t)
+	for name, programs := range map[string][2]string{"new copies": {released, todays}, "old copies": {todays, released}} {
+		t.Run(name, func(t *testing.T) {
+			original, copies := harness.ListedQuorum(t), harness.ListedQuorum(t)
+			for _, y := range original.Nodes {
+				y.Program = programs[0]
+			}
+			original.StartAll(t)
+			register(t, original, original.Leader(t), 101)
+			original.WaitVoters(t, 3)
+			copies.Nodes = copies.Nodes[:2]
+			for _, y := range original.Nodes {
+				y.Kill()
+			}
+			for i, y := range copies.Nodes {
+				y.Program = programs[1]
+				if err := os.CopyFS(y.Dir, os.DirFS(original.Nodes[i].Dir)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			original.StartAll(t)
+			u := &upgrade{Quorum: original, t: t, load: &load{client: newClient(t, original), topics: map[string]bool{}}}
+			u.step("the copies run and restart", func() {
+				for round := range 4 { // their terms outgrow the original's
+					for _, y := range copies.Nodes {
+						y.Launch()
+					}
+					copies.Nodes[0].WaitReady(t)
+					register(t, copies, copies.Leader(t), 201+int32(round))
+					for _, y := range copies.Nodes {
+						y.Kill()
+					}
+				}
+			})
+			for _, y := range original.Nodes {
+				if brokers := y.MustMetadata(t).Brokers; len(brokers) != 1 {
+					t.Errorf("the original at %s has the brokers %+v", y.Addr, brokers)
+				}
+			}
+		})
+	}
+}
