@@ -64,6 +64,7 @@ func (c *Controller) noteHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbea
 	defer s.mu.Unlock()
 	e := s.get(b.ID, b.Epoch)
 	if !e.heard {
+		c.heardBroker.Store(true)
 		e.owed, e.owedSince = img.EndOffset(), now
 	} else if !b.Fenced { // a broker that starts is quicker
 		e.pace = max(now.Sub(e.contact), e.pace-e.pace/8)
@@ -87,6 +88,10 @@ func (c *Controller) noteHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbea
 	}
 	e.heard, e.lagging = true, e.lagging || s.stoppedFetching(e, now)
 }
+
+// HasHeardBroker reports whether this process has had a heartbeat from a registered broker. The image
+// cannot tell that: a backup has unfenced brokers too.
+func (c *Controller) HasHeardBroker() bool { return c.heardBroker.Load() }
 
 // noteFetch notes a Fetch with the id of a broker. ctx ends with its connection.
 func (s *sessions) noteFetch(ctx context.Context, id int32, now time.Time) {

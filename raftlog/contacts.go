@@ -90,11 +90,15 @@ func (n contacted) Card() contact.Card {
 	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < hearing && n.Verdict() == "" {
 		card.Leader = id
 	}
-	card.Brokers = n.config.HasBrokers != nil && n.config.HasBrokers()
-	if servers := self.Servers(); len(servers) == 1 && servers[0].ID == self.ID() {
-		card.Restored = n.restored
-	}
+	card.Brokers, card.Restored = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(), n.restored
 	return card
+}
+
+// MarkInUse implements contact.Node.
+func (n contacted) MarkInUse() {
+	if !n.inUse.Swap(true) {
+		_ = n.store.SetValue(store.KeyInUse, []byte(n.self.DirectoryID.String())) // a failure ends the process
+	}
 }
 
 // Checksum implements contact.Node.
@@ -147,8 +151,10 @@ func (n contacted) SetAside(why string) {
 	_ = n.store.SetValue(store.KeyVerdict, []byte(n.self.DirectoryID.String()+why)) // a failure ends the process
 }
 
-// loadVerdict reads what SetAside has stored.
+// loadVerdict reads what SetAside and MarkInUse have stored.
 func (l *Log) loadVerdict() error {
+	used, _ := l.store.Value(store.KeyInUse) // the next call reports a damaged store
+	l.inUse.Store(string(used) == l.self.DirectoryID.String())
 	stored, err := l.store.Value(store.KeyVerdict)
 	if why, own := strings.CutPrefix(string(stored), l.self.DirectoryID.String()); own {
 		l.judged(why)

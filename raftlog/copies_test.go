@@ -1,13 +1,18 @@
 package raftlog
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/raftlog/link"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -101,7 +106,8 @@ func TestCopyNeverReplacesItsCrashedMember(t *testing.T) {
 					original, copies := copiedCluster(t)
 					original.leader(0).set("since", "1")
 					original.converge()
-					n := copies.moveTo(member, stagingAddrs[member], listing(list...), func(c *Config) { c.Advertise = advertised })
+					advertise := func(c *Config) { c.Advertise = advertised }
+					n := copies.moveTo(member, stagingAddrs[member], listing(list...), advertise)
 					time.Sleep(5 * time.Second) // virtual
 					original.crash(member)
 					time.Sleep(30 * time.Second) // virtual
@@ -118,24 +124,46 @@ func TestCopyNeverReplacesItsCrashedMember(t *testing.T) {
 }
 
 // TestCopyWithAnUnchangedFileGetsNoVote would elect the copy: it has all that the other voter has. But only
-// the crashed leader and the frozen voter have the last change.
+// two crashed voters have the last change. The copy and that voter restart, so neither remembers a process.
 func TestCopyWithAnUnchangedFileGetsNoVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		original, copies := copiedCluster(t)
-		n := copies.moveTo(0, stagingAddrs[0], func(c *Config) { c.Advertise = address(0) })
+		unchanged := func(c *Config) { c.Advertise = address(0) }
+		copies.moveTo(0, stagingAddrs[0], unchanged)
 		time.Sleep(5 * time.Second) // virtual
 		original.net.block(address(0), address(2))
 		original.leader(0).set("since", "1")
-		thaw := original.net.freeze(address(1))
+		original.crash(1)
 		original.crash(0)
+		original.relist(2, originalAddrs...)
+		copies.stop(0)
+		n := copies.moveTo(0, stagingAddrs[0], unchanged)
 		time.Sleep(30 * time.Second) // virtual
-		if _, leads := n.Leading(); leads {
-			t.Error("the copy leads")
+		if _, leads := n.Leading(); leads || !strings.Contains(n.Verdict(), "it is a copy") {
+			t.Errorf("the copy leads: %v; its verdict is %q", leads, n.Verdict())
 		}
-		thaw()
+		original.moveTo(1, address(1))
 		original.moveTo(0, address(0))
 		original.mustWrite("2")
 		original.mustBeWhole(map[string]string{"a": "2", "since": "1"})
+	})
+}
+
+// TestMemberMovesAgainBeforeItHasStoredItsMove loses the leader too, so only the settings can admit it.
+func TestMemberMovesAgainBeforeItHasStoredItsMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.awaitAddresses(originalAddrs...)
+		c.stop(2)
+		c.moveTo(2, "second:9093")
+		await(t, c.nodes[0], "the move", func() bool { return c.nodes[0].voterAddresses()[2] == "second:9093" })
+		c.crash(2)
+		c.awaitAddresses(address(0), address(1), "second:9093")
+		list := []string{address(0), address(1), "third:9093"}
+		c.relist(1, list...)
+		c.crash(0)
+		c.moveTo(2, "third:9093", listing(list...))
+		c.leader(1, 2).set("a", "2")
 	})
 }
 
@@ -162,19 +190,144 @@ func TestDirectoryLeftBehindByAMoveStaysOut(t *testing.T) {
 	})
 }
 
-// TestReusedIPAddressGivesACopyNothing lets the name of a member lead to its copy, as a stale DNS cache can.
-func TestReusedIPAddressGivesACopyNothing(t *testing.T) {
+// dialing passes the calls of a node through a function, which returns the address to use.
+func dialing(through func(ctx context.Context, to string) string) func(*Config) {
+	return func(c *Config) {
+		dial := c.Dial
+		c.Dial = func(ctx context.Context, to string) (net.Conn, error) {
+			if to = through(ctx, to); ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			return dial(ctx, to)
+		}
+	}
+}
+
+// restartEach restarts the three voters with more settings. Node 1 leads afterwards.
+func (c *cluster) restartEach(option func(*Config)) {
+	for i := range c.nodes {
+		c.stop(i)
+		c.moveTo(i, address(i), listing(originalAddrs...), option)
+		c.mustWrite("1")
+		c.converge()
+	}
+	c.letLead(0, 0, 1, 2)
+	c.converge()
+}
+
+func (c *cluster) letLead(i int, among ...int) *node {
+	if l := c.elected(among...); l != c.nodes[i] {
+		if err := (local{l.Log}).Transfer(c.nodes[i].self); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	return c.leader(i)
+}
+
+// runAsStaging runs the copies of nodes 1 and 2 until their terms have outgrown the original's. Node 1 leads.
+func (c *cluster) runAsStaging(list ...string) {
+	for i := range 2 {
+		c.moveTo(i, stagingAddrs[i], listing(list...))
+	}
+	c.awaitAddresses(stagingAddrs[0], stagingAddrs[1], address(2))
+	for round := range 8 {
+		c.commit(func(n *node) error { return n.append(n.batch("staging", fmt.Sprint(round))) })
+		c.crash(round % 2)
+		time.Sleep(3 * time.Second) // virtual
+		c.moveTo(round%2, stagingAddrs[round%2], listing(list...))
+	}
+	c.mustWrite("s")
+	c.letLead(0, 0, 1)
+}
+
+// TestStaleNameGivesACopyNothing lets the name of a crashed leader lead to its copy, which has got its IP address.
+func TestStaleNameGivesACopyNothing(t *testing.T) {
+	for _, startCopies := range []func(*cluster){
+		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(stagingAddrs...)) },
+		func(c *cluster) { c.moveTo(0, stagingAddrs[0], listing(originalAddrs...)) },
+		func(c *cluster) { c.runAsStaging(stagingAddrs...) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			original, copies := copiedCluster(t)
+			var stale atomic.Bool
+			original.restartEach(dialing(func(_ context.Context, to string) string {
+				if to == address(0) && stale.Load() {
+					return stagingAddrs[0]
+				}
+				return to
+			}))
+			original.nodes[0].set("since", "1")
+			original.converge()
+			startCopies(copies)
+			original.crash(0)
+			stale.Store(true)
+			time.Sleep(30 * time.Second) // virtual
+			original.mustWrite("2")
+			stale.Store(false)
+			original.moveTo(0, address(0))
+			original.mustBeWhole(map[string]string{"a": "2", "since": "1"})
+			if copies.nodes[0].machine.get("since") != "" {
+				t.Error("the copy has received entries")
+			}
+		})
+	}
+}
+
+func TestRemovedNodeDoesNotFollowACopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		original, copies := copiedCluster(t)
-		original.leader(0).set("since", "1")
-		original.converge()
-		original.crash(2)
-		n := copies.moveTo(2, address(2), func(c *Config) { c.Advertise = stagingAddrs[2] })
-		time.Sleep(30 * time.Second) // virtual
-		if n.machine.get("since") != "" {
-			t.Error("the copy has received entries")
+		copies.runAsStaging(stagingAddrs...)
+		l, n := original.leader(0), original.nodes[2]
+		if err := l.remove(n); err != nil {
+			t.Fatal(err)
 		}
+		time.Sleep(30 * time.Second) // virtual
+		if err := l.add(n); err != nil {
+			t.Fatal(err)
+		}
+		original.mustWrite("2")
+		original.mustBeWhole(map[string]string{"a": "2"})
 	})
+}
+
+// TestCopyWaitsUntilAnOlderReleaseCallsIt covers an original that cannot protect itself.
+func TestCopyWaitsUntilAnOlderReleaseCallsIt(t *testing.T) {
+	for _, list := range [][]string{stagingAddrs, stagingAddrs[:2]} {
+		synctest.Test(t, func(t *testing.T) {
+			original, copies := copiedCluster(t)
+			copies.runAsStaging(list...)
+			if copies.nodes[0].contacts.CheckCallee(link.Hello{From: serverID(original.nodes[2].self)}, address(2)) == nil {
+				t.Errorf("with the list %v, the copy speaks raft with the original", list)
+			}
+		})
+	}
+}
+
+// TestCopyBesideItsMemberGetsNoVote has a voter that cannot check in time who runs at the leader's address.
+// The copy has an unchanged file and a log as new, so raft takes it for the leader.
+func TestCopyBesideItsMemberGetsNoVote(t *testing.T) {
+	for _, delay := range []time.Duration{600 * time.Millisecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			original, copies := copiedCluster(t)
+			original.stop(2)
+			original.moveTo(2, address(2), dialing(func(ctx context.Context, to string) string {
+				if to == address(0) {
+					ctx, cancel := context.WithTimeout(ctx, delay)
+					defer cancel()
+					<-ctx.Done()
+				}
+				return to
+			}))
+			time.Sleep(10 * time.Second) // virtual
+			n := copies.moveTo(0, stagingAddrs[0], func(c *Config) { c.Advertise = address(0) })
+			time.Sleep(30 * time.Second) // virtual
+			if _, epoch := n.Leader(); n.raft.LastIndex() > original.nodes[0].raft.LastIndex() {
+				t.Errorf("the copy has led epoch %d", epoch)
+			}
+			original.mustWrite("2")
+			original.mustBeWhole(map[string]string{"a": "2"})
+		})
+	}
 }
 
 func TestStandingShowsCallsThatWorkOneWay(t *testing.T) {

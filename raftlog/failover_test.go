@@ -1,12 +1,17 @@
 package raftlog
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"yakt/records"
 )
 
 // TestDeadLeaderIsReplacedAtOnce ends the leader's process. The other nodes do not wait for their
@@ -284,5 +289,38 @@ func TestLeaderStallsWhileSendingASnapshot(t *testing.T) {
 		if n.machine.get("a") != "2" || len(n.machine.get("key-19")) != 20_000 {
 			t.Fatal("the follower has not caught up")
 		}
+	})
+}
+
+// slowConn writes 1 MiB a second.
+type slowConn struct{ net.Conn }
+
+func (s slowConn) Write(p []byte) (n int, err error) {
+	for part := range slices.Chunk(p, 32<<10) {
+		time.Sleep(time.Duration(len(part)) * time.Second >> 20) // virtual
+		written, err := s.Conn.Write(part)
+		if n += written; err != nil {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// TestSlowLinksCarryALargeChange needs longer for one entry than a leader may fail to deliver it.
+func TestSlowLinksCarryALargeChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.restartEach(func(c *Config) {
+			dial := c.Dial
+			c.Dial = func(ctx context.Context, to string) (net.Conn, error) {
+				conn, err := dial(ctx, to)
+				return slowConn{conn}, err
+			}
+		})
+		l, value := c.nodes[0], strings.Repeat("x", 30<<10)
+		if err := l.append(l.batch("a", "2", slices.Repeat([]records.Record{config("large", value)}, 200)...)); err != nil {
+			t.Error(err)
+		}
+		c.converge()
 	})
 }

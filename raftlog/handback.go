@@ -118,9 +118,8 @@ func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
 func (l *Log) resign() {
 	last := l.ending.index.Load()
 	if last == 0 {
-		if _, leads := l.Leading(); leads {
-			l.resignedAt.Store(l.raft.LastIndex())
-		}
+		_, leads := l.Leading()
+		l.resigned.Store(leads)
 		l.quorum.Resign()
 		return
 	}

@@ -113,8 +113,8 @@ type Config struct {
 	Voters []Peer
 	Wait   bool
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
-	// HasBrokers reports whether brokers of this cluster may be alive. A restored node with such brokers
-	// gives way to no other. Optional.
+	// HasBrokers reports whether a broker has used this node. A restored node gives way to no other
+	// from then on. Optional.
 	HasBrokers func() bool
 	// Standalone lets an empty directory become a new cluster if none of Peers belongs to one.
 	Standalone bool
@@ -253,8 +253,9 @@ type Log struct {
 	recordedAt atomic.Pointer[string]    // this node's address in the last KRaftVoters record; nil: none
 	retired    atomic.Int64              // the end of the last such record that lacks an address of the one before
 	dropped    atomic.Uint64             // the index of the last entry whose batch has not counted
-	resignedAt atomic.Uint64             // the last index when this node began to stop as the leader; 0: it did not lead
+	resigned   atomic.Bool               // it led when it began to close
 	verdict    atomic.Pointer[string]    // see Verdict
+	inUse      atomic.Bool               // see contacted.MarkInUse
 	asked      atomic.Int64              // raft's futures that have not answered yet
 	silent     atomic.Bool               // a write has blocked for too long
 	confirmed  atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it

@@ -388,11 +388,16 @@ func (l *Log) Close() error {
 // showPosition lets a node that has resigned stay until it has acknowledged an entry of the next leader.
 // Only a leader that knows its position admits it at another address.
 func (l *Log) showPosition() {
-	last := l.resignedAt.Load()
-	for start := time.Now(); last > 0 && time.Since(start) < hearing/2; <-time.After(time.Millisecond) {
+	var stored time.Time // when it had that entry; the next request shows that the response has left
+	for start := time.Now(); l.resigned.Load() && time.Since(start) < hearing/2; <-time.After(time.Millisecond) {
 		_, term := local{l}.LastEntry()
-		leader, epoch := l.Leader()
-		if leader < 0 || leader == l.self.ID || term == uint64(epoch) && l.raft.CommitIndex() > last+1 {
+		switch leader, epoch := l.Leader(); {
+		case leader < 0, leader == l.self.ID:
+			return
+		case term != uint64(epoch):
+		case stored.IsZero():
+			stored = time.Now()
+		case l.raft.LastContact().After(stored):
 			return
 		}
 	}

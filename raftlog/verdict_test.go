@@ -115,12 +115,7 @@ func TestDifferenceWithoutAMajorityStopsNobody(t *testing.T) {
 		c.rewrite(0, saying("yes", 0))
 		damaged := c.join(0)
 		c.join(1)
-		if l := c.leader(0, 1); l != damaged {
-			if err := (local{l.Log}).Transfer(damaged.self); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.leader(0)
+		c.letLead(0, 0, 1)
 		time.Sleep(time.Minute) // virtual
 		damaged.set("a", "3")
 		c.mustHaveNoVerdict(0, 1)
@@ -268,6 +263,40 @@ func TestRestoreWithLiveBrokersNeverGivesWay(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRestoreGivesWayToOneThatHasGrown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := restoredThrice(t)
+		c.moveTo(2, address(2), listing(originalAddrs...)).lead()
+		c.disks[1] = vfs.NewMem()
+		c.join(1, 2)
+		c.awaitVoters(c.nodes[2], 2, 3)
+		if c.moveTo(0, address(0), listing(originalAddrs...)).Verdict() == "" {
+			t.Error("both restores serve")
+		}
+	})
+}
+
+// TestRecoveredClusterOutlastsItsPast lets the lost machines return while its brokers are down.
+func TestRecoveredClusterOutlastsItsPast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		for i := range c.nodes {
+			c.crash(2 - i)
+		}
+		recoverDir(t, c.disks[0])
+		used := func(c *Config) { c.HasBrokers = func() bool { return true } }
+		c.moveTo(0, address(0), listing(originalAddrs...), used).lead()
+		time.Sleep(5 * time.Second) // virtual
+		c.relist(0, originalAddrs...)
+		c.nodes[0].lead()
+		c.moveTo(1, address(1), listing(originalAddrs...), used)
+		c.moveTo(2, address(2), listing(originalAddrs...), used)
+		c.leader(1, 2)
+		time.Sleep(time.Minute) // virtual
+		c.mustHaveNoVerdict(0, 1, 2)
+	})
 }
 
 // TestSnapshotHidesTheAddressesThatVotersHaveLeft also covers a restore, whose first record replaces them all.

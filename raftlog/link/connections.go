@@ -137,7 +137,7 @@ func (s *Connections) handshake(c *conn) {
 		return
 	}
 	s.mu.Lock()
-	c.peer, c.address = peer.From, peer.Address
+	c.peer, c.address, c.process = peer.From, peer.Address, peer.Process
 	s.mu.Unlock()
 	select {
 	case s.ready <- c:
@@ -191,11 +191,9 @@ func (s *Connections) hangUp(id raft.ServerID) {
 	}
 }
 
-// hangUpElsewhere closes the raft connections with a server at another address than this one.
-func (s *Connections) hangUpElsewhere(id raft.ServerID, address string) {
-	for _, c := range s.matching(func(c *conn) bool {
-		return (c.peer == id || c.target == id) && c.address != "" && c.address != address
-	}) {
+// hangUpIf closes the raft connections with a server that match.
+func (s *Connections) hangUpIf(id raft.ServerID, match func(*conn) bool) {
+	for _, c := range s.matching(func(c *conn) bool { return (c.peer == id || c.target == id) && match(c) }) {
 		c.Close()
 	}
 }
@@ -254,8 +252,8 @@ type conn struct {
 	dialed bool          // by this node
 	peer   raft.ServerID // opened it and speaks raft on it; empty for others. Guarded by from.mu
 	target raft.ServerID // this node opened it to speak raft with that server. Guarded by from.mu
-	// address is that of the peer or the target; empty for a peer of version 1. Guarded by from.mu.
-	address string
+	// These are of the peer or the target; empty for a peer of version 1. Guarded by from.mu.
+	address, process string
 }
 
 // Close implements net.Conn. raft closes a connection that another node opened only after a read

@@ -37,7 +37,7 @@ func (s *Connections) connect(ctx context.Context, id raft.ServerID, address str
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		c.target, c.address = id, address
+		c.target, c.address, c.process = id, address, peer.Process
 		return c, peer, err
 	})
 	if err != nil {

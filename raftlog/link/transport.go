@@ -175,9 +175,14 @@ func (t *Transport) configured(id raft.ServerID) string {
 // Learn stores the host:port of a server.
 func (t *Transport) Learn(id raft.ServerID, address string) {
 	if t.addresses.learn(id, t.configured(id), address) {
-		t.conns.hangUpElsewhere(id, address)
+		t.conns.hangUpIf(id, func(c *conn) bool { return c.address != "" && c.address != address })
 		t.node.Moved(id, address)
 	}
+}
+
+// HangUpOnOthers closes the raft connections with any other process of a server.
+func (t *Transport) HangUpOnOthers(id raft.ServerID, process string) {
+	t.conns.hangUpIf(id, func(c *conn) bool { return c.process != process })
 }
 
 // pump passes requests to raft, one at a time.

@@ -11,8 +11,8 @@ import (
 
 // A link that drops large packets lets heartbeats pass, but no entries. Such a leader would keep its
 // followers for ever and commit nothing. So it stops its heartbeats while its entries reach no
-// majority, provided that the voters which answer can elect a leader without it. If they cannot, a slow
-// transfer is the best that the quorum has.
+// majority, provided that the voters which answer can elect a leader without it. A link that is only slow
+// is no reason, because the next leader would need as long. A probe of a few packets tells them apart.
 
 var errUndelivered = errors.New("raftlog: the entries of this leader reach no majority")
 
@@ -24,7 +24,8 @@ type undelivered struct {
 	// Only the goroutine of WatchLeader uses these.
 	match   uint64 // the last entry that a majority has
 	waited  time.Duration
-	halfway time.Time // of the limit; the answers since then count
+	halfway time.Time     // of the limit; the answers since then count
+	passed  *atomic.Int32 // the probes that were sent then, and have been answered; nil: none were sent
 }
 
 func (u *undelivered) err() error {
@@ -38,6 +39,7 @@ func (u *undelivered) err() error {
 func (t *Transport) watchEntries(tick time.Duration) {
 	u := &t.undelivered
 	var matches []uint64
+	var followers []raft.ServerID
 	answering := 0
 	if _, leads := t.node.Leading(); leads {
 		for _, s := range t.node.Servers() {
@@ -45,7 +47,7 @@ func (t *Transport) watchEntries(tick time.Duration) {
 				continue
 			}
 			p, _ := t.Progress(s.ID)
-			matches = append(matches, p.Match)
+			matches, followers = append(matches, p.Match), append(followers, s.ID)
 			if p.Answered.After(u.halfway) {
 				answering++
 			}
@@ -56,14 +58,32 @@ func (t *Transport) watchEntries(tick time.Duration) {
 		slices.Sort(matches)
 		match = matches[len(matches)/2]
 	}
-	if u.waited += tick; match != u.match || match >= t.node.LastIndex() {
-		u.match, u.waited = match, 0
+	onlySlow := u.passed != nil && int(u.passed.Load()) >= (len(matches)+1)/2
+	if u.waited += tick; match != u.match || match >= t.node.LastIndex() || onlySlow {
+		u.match, u.waited, u.passed = match, 0, nil
 	}
 	if u.waited <= t.patience/4 {
 		u.halfway = time.Now()
+	} else if u.passed == nil {
+		u.passed = t.probeLinks(followers)
 	}
 	tooLong := u.waited > t.patience/2 && answering > (len(matches)+1)/2
 	if was := u.tooLong.Swap(tooLong); tooLong && !was {
 		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected", "after", u.match)
 	}
+}
+
+// probeLinks sends each follower a large request, and counts the answers. It has term 0, so raft of any
+// release refuses it and changes nothing.
+func (t *Transport) probeLinks(followers []raft.ServerID) *atomic.Int32 {
+	passed := new(atomic.Int32)
+	req := &raft.AppendEntriesRequest{RPCHeader: t.header(), Entries: []*raft.Log{{Data: make([]byte, 16<<10)}}}
+	for _, id := range followers {
+		t.stopped.Go(func() {
+			if t.deliver(id, func() error { return t.inner.AppendEntries(id, "", req, new(raft.AppendEntriesResponse)) }) == nil {
+				passed.Add(1)
+			}
+		})
+	}
+	return passed
 }

@@ -30,6 +30,8 @@ var (
 	KeyBootstrapped = []byte("Begun")
 	// KeyVerdict has a directory id, and why that directory must be set aside.
 	KeyVerdict = []byte("Aside")
+	// KeyInUse has the id of a restored directory once a broker has used it.
+	KeyInUse = []byte("InUse")
 )
 
 func stableKey(name string) []byte { return append([]byte{keyStable}, name...) }

@@ -81,13 +81,3 @@ func (n *Node) addStanding(f *httpapi.NodeFacts) {
 		f.Strangers = append(f.Strangers, facts)
 	}
 }
-
-// hasBrokers reports whether the process of a broker may rely on this cluster.
-func (n *Node) hasBrokers() bool {
-	for b := range n.controller.Image().Brokers() {
-		if !b.Fenced && !b.Manual() {
-			return true
-		}
-	}
-	return false
-}

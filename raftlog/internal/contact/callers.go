@@ -42,15 +42,18 @@ func (b *Book) CheckCaller(ctx context.Context, caller link.Hello) error {
 // address alone.
 func (b *Book) recognize(ctx context.Context, caller link.Hello, mayCall bool) (err error) {
 	switch known := b.transport.Address(caller.From); {
-	case !b.isMember(b.self), b.Node.Removed(): // it waits to be added, and its vote counts nowhere
+	case !b.isMember(b.self), b.Node.Removed():
+		if mayCall && caller.Process != "" && !sameAddress(known, caller.Address) {
+			err = b.askOthers(ctx, caller)
+		}
 	case caller.Process == "":
 		err = b.recognizeOlder(ctx, caller.From)
 	case !sameAddress(known, caller.Address) && !mayCall:
 		return fmt.Errorf("node %d is not known at %s", nodeOf(caller.From), caller.Address)
 	case !sameAddress(known, caller.Address):
 		err = b.Move(ctx, caller.From, caller.Address, Called)
-	case mayCall && b.isCopy(ctx, caller):
-		return b.refuse(caller.From, known, errTwin)
+	case mayCall:
+		err = b.checkProcess(ctx, caller)
 	}
 	if err == nil {
 		b.KnowsUs(caller.From)
@@ -58,20 +61,66 @@ func (b *Book) recognize(ctx context.Context, caller link.Hello, mayCall bool) (
 	return err
 }
 
-// isCopy reports whether another process than the caller has answered at its address since it first called.
-func (b *Book) isCopy(ctx context.Context, caller link.Hello) bool {
-	if c := b.get(caller.From); c.process == caller.Process {
-		return false
+// askOthers judges an unknown caller of a node that waits to be added, and so has an outdated log. A member
+// at its known address that has a leader knows better.
+func (b *Book) askOthers(ctx context.Context, caller link.Hello) error {
+	if b.lists(nodeOf(caller.From), caller.Address) {
+		return nil
 	}
-	c, fresh := b.refresh(ctx, caller.From, patience)
-	switch {
-	case c.process == caller.Process:
-		return false
-	case fresh && c.err == nil:
-		b.update(caller.From, func(c *contact) { c.copy = caller.Process })
-		return true
+	others, _ := b.others()
+	var members []quorum.Peer
+	for _, m := range others {
+		members = append(members, quorum.Peer{NodeID: nodeOf(m.ID), Addr: m.Address})
 	}
-	return c.copy == caller.Process
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for i, r := range b.askAll(ctx, members) {
+		if r.answer != nil && r.peer.From == others[i].ID && r.answer.Leader != "" &&
+			!sameAddress(r.answer.address(caller.From), caller.Address) {
+			return fmt.Errorf("node %d at %s has no such member at %s", nodeOf(r.peer.From), r.address, caller.Address)
+		}
+	}
+	return nil
+}
+
+// checkProcess refuses a caller if another process has answered at its address since it first called. If
+// that address cannot be called, a member still has one process at a time: the one that was there first.
+func (b *Book) checkProcess(ctx context.Context, caller link.Hello) (err error) {
+	if b.get(caller.From).process != caller.Process {
+		if c, fresh := b.refresh(ctx, caller.From, patience); fresh && c.err == nil && c.process != caller.Process {
+			b.update(caller.From, func(c *contact) { c.copy = caller.Process })
+		}
+	}
+	b.update(caller.From, func(c *contact) {
+		switch other := c.process != caller.Process; {
+		case other && c.copy == caller.Process:
+			err = errTwin
+		case other && time.Since(c.heard) < lingering:
+			err = errors.New("another process with its ids was running a moment ago")
+		default:
+			c.process, c.heard = caller.Process, time.Now()
+		}
+	})
+	if err == errTwin {
+		return b.refuse(caller.From, caller.Address, err)
+	}
+	return err
+}
+
+// judgeTwin sets this node aside if a majority reaches another process at its address. The members would
+// forget that at a restart, and the copy could be elected while the original is down.
+func (b *Book) judgeTwin() {
+	others, majority := b.others()
+	var witnesses []int32
+	for _, m := range others {
+		if c := b.get(m.ID); m.Voter && c.card != nil && c.card.Twin {
+			witnesses = append(witnesses, nodeOf(m.ID))
+		}
+	}
+	if len(witnesses) >= majority {
+		b.Node.SetAside(fmt.Sprintf("it is a copy: the controllers %v reach another process with its ids at %s. "+
+			"A copy needs addresses of its own", witnesses, b.Address))
+	}
 }
 
 // recognizeOlder judges a caller of an older release, which names no address. An older release must
@@ -115,12 +164,11 @@ func (b *Book) CheckCallee(callee link.Hello, address string) error {
 }
 
 // mayBeCopy reports whether a member's address may belong to the original of this node's cluster. This
-// node has just moved, or its settings have the addresses of the other members, but not that one.
+// node has just moved, or its settings have the address of another member, but not that one.
 func (b *Book) mayBeCopy(address string) bool {
 	others, _ := b.others()
 	listed := func(m Member) bool { return b.lists(quorum.AnyNode, m.Address) }
-	return b.Moving() ||
-		len(b.Listed) >= len(others) && slices.ContainsFunc(others, listed) && !b.lists(quorum.AnyNode, address)
+	return b.Moving() || slices.ContainsFunc(others, listed) && !b.lists(quorum.AnyNode, address)
 }
 
 // Moving reports whether this node's log has it at another address than the one that it advertises.

@@ -42,6 +42,8 @@ const (
 	callTimeout = 3 * time.Second
 	// patience is how long a caller waits while this node calls it back.
 	patience = 500 * time.Millisecond
+	// lingering is how long a process that cannot be called counts as running after its last sign.
+	lingering = callPause + callTimeout
 	// tolerated is the number of failures in a row that mean nothing: a pause of this process fails a call.
 	tolerated = 1
 	// transferAfter is how long a leader is cut off before it gives way. By then the calls are its own, and
@@ -69,6 +71,8 @@ type Node interface {
 	SetAside(why string)
 	// Verdict returns the reason of SetAside, or nothing.
 	Verdict() string
+	// MarkInUse makes Card.Brokers last, for as long as this node has its directory.
+	MarkInUse()
 	// Transfer lets another voter lead.
 	Transfer(to raft.ServerID) error
 }
@@ -112,11 +116,12 @@ type contact struct {
 	failures int       // calls in a row with one of these two
 	worked   bool      // there was a call with neither
 
-	process string   // that has answered last at its address; empty: none, or an older release
-	copy    string   // another process that has claimed to be the one at that address
-	knowsUs bool     // it has called this node, so it has this node's address
-	card    *Card    // of the latest call; nil: none
-	differs *finding // in the latest comparison; nil: nothing
+	process string    // that has answered last at its address, or else has called; empty: none, or an older release
+	heard   time.Time // when that one has last answered or called
+	copy    string    // another process that has claimed to be the one at that address
+	knowsUs bool      // it has called this node, so it has this node's address
+	card    *Card     // of the latest call; nil: none
+	differs *finding  // in the latest comparison; nil: nothing
 }
 
 // works reports whether the two nodes can call each other.
@@ -227,6 +232,12 @@ func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now
 		}
 		now = *c
 	})
+	if was.process != now.process {
+		b.transport.HangUpOnOthers(id, now.process)
+	}
+	if a != nil && a.Twin {
+		b.judgeTwin()
+	}
 	if was.works() && !now.works() {
 		b.Logger.Warn("raftlog: calls between this node and a member fail", "node", string(id), "out", err, "in", now.back)
 	}
@@ -244,7 +255,7 @@ func (c *contact) note(began time.Time, peer link.Hello, a *answer, err error) {
 		c.back, c.card = a.Back, &a.Card
 	}
 	if peer.From != "" {
-		c.process = peer.Process
+		c.process, c.heard = peer.Process, time.Now()
 	}
 	pause := callPause
 	if err != nil || c.back != "" {

@@ -95,8 +95,8 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 	if err != nil {
 		return fmt.Errorf("node %d does not answer at %s: %w", nodeOf(id), address, err)
 	}
-	// Its log shows that it comes from where this node has it. A directory that was left behind at an
-	// earlier move does not, nor does one that has served in another cluster since it was copied.
+	// Its log shows that it comes from where this node has it. A directory that has served in another
+	// cluster since it was copied does not.
 	fromThere := peer.Process == "" || sameAddress(mover.address(id), known)
 	newer := mover.LastTerm > own.LastTerm || mover.LastTerm == own.LastTerm && mover.Index >= own.Index
 	measured := leads && progress.Match > 0
@@ -111,9 +111,9 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 		return nil
 	case known == "" && !newer && peer.Process != "":
 		return fmt.Errorf("%s is not a member", id)
-	case !b.names(ctx, peer, address):
+	case !b.lists(nodeOf(id), address) && !b.listsAlias(ctx, peer, mover, known):
 		return errUnlisted
-	case known != "" && !fromThere && !newer:
+	case known != "" && !newer && sameAddress(mover.address(id), address):
 		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeOf(id), known)}
 	}
 	return nil
@@ -152,13 +152,15 @@ func (b *Book) isNewcomer(own, its Card, id raft.ServerID, address string) bool 
 	return missing <= 0 && sameAddress(its.address(id), address)
 }
 
-// names reports whether the settings name a server's address, or another name for it.
-func (b *Book) names(ctx context.Context, peer link.Hello, address string) bool {
-	if b.lists(nodeOf(peer.From), address) {
-		return true
+// listsAlias reports whether the settings have another name for a mover's address. A stale name may lead
+// to a copy, so it must not be the address that the member leaves, and both must list the same quorum.
+func (b *Book) listsAlias(ctx context.Context, peer link.Hello, mover Card, known string) bool {
+	shared := func(address string) bool { return b.lists(quorum.AnyNode, address) || sameAddress(address, b.Address) }
+	if !slices.ContainsFunc(mover.Listed, shared) {
+		return false
 	}
-	listed, _ := b.findListed(ctx, peer.From)
-	return peer.Process != "" && listed.Process == peer.Process
+	listed, alias := b.findListed(ctx, peer.From)
+	return listed.Process == peer.Process && !sameAddress(alias, known)
 }
 
 // lists reports whether the settings have an address for a node, which may be quorum.AnyNode.
@@ -182,22 +184,26 @@ func (b *Book) findListed(ctx context.Context, id raft.ServerID) (link.Hello, st
 	return link.Hello{}, ""
 }
 
-// reply is what has answered at an address in the settings.
+// reply is what has answered at an address.
 type reply struct {
 	address string
 	peer    link.Hello
 	answer  *answer // nil: none
 }
 
-// askListed asks at once at all addresses that the settings may have for a node.
+// askListed asks at all addresses that the settings may have for a node.
 func (b *Book) askListed(ctx context.Context, node int32) []reply {
-	replies := make([]reply, len(b.Listed))
+	return b.askAll(ctx, slices.DeleteFunc(slices.Clone(b.Listed), func(p quorum.Peer) bool { return !fits(p, node) }))
+}
+
+// askAll asks at several addresses at once.
+func (b *Book) askAll(ctx context.Context, peers []quorum.Peer) []reply {
+	replies := make([]reply, len(peers))
 	var asking sync.WaitGroup
-	for i, p := range b.Listed {
-		if r := &replies[i]; fits(p, node) {
-			r.address = p.Addr
-			asking.Go(func() { r.peer, r.answer, _ = b.ask(ctx, p.Addr, question{Back: true}) })
-		}
+	for i, p := range peers {
+		r := &replies[i]
+		r.address = p.Addr
+		asking.Go(func() { r.peer, r.answer, _ = b.ask(ctx, p.Addr, question{Back: true}) })
 	}
 	asking.Wait()
 	return replies

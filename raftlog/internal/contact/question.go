@@ -48,13 +48,15 @@ type Card struct {
 	Index    uint64        `json:"index"` // of its last entry
 	LastTerm uint64        `json:"lastTerm"`
 	Replayed bool          `json:"replayed"`
-	Brokers  bool          `json:"brokers"`  // some may be alive
-	Restored *Rank         `json:"restored"` // nil: it is not the only member of a restored cluster
+	Brokers  bool          `json:"brokers"`  // one has used it; that never reverts while it is alone
+	Restored *Rank         `json:"restored"` // nil: its log has not been restored
+	Listed   []string      `json:"listed"`   // the addresses in its settings
 
 	Starting  bool `json:"starting"`  // no other field above has a value, except Restored if it is Undecided
 	Undecided bool `json:"undecided"` // see Contest
 	Aside     bool `json:"aside"`
 	Connected bool `json:"connected"`
+	Twin      bool `json:"twin"` // it reaches another process at the caller's address
 }
 
 // address returns where the node has a member, or nothing.
@@ -140,12 +142,14 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 		return answer{Card: Card{Starting: true, Undecided: rank != nil, Restored: rank}}
 	}
 	var a answer
-	if err := b.recognize(ctx, from, !q.Back); err != nil {
-		a.Refusal = err.Error()
+	refusal := b.recognize(ctx, from, !q.Back)
+	if refusal != nil {
+		a.Refusal = refusal.Error()
 	} else if !q.Back {
 		a.Back = b.callBack(ctx, from.From)
 	}
 	a.Card, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.Counts(q.Dropped)
+	a.Twin = errors.Is(refusal, errTwin)
 	return a
 }
 
@@ -164,5 +168,8 @@ func (b *Book) callBack(ctx context.Context, id raft.ServerID) string {
 func (b *Book) card() Card {
 	card := b.Node.Card()
 	card.Members, card.Aside, card.Connected = b.Node.Members(), b.Node.Verdict() != "", b.connected()
+	for _, p := range b.Listed {
+		card.Listed = append(card.Listed, p.Addr)
+	}
 	return card
 }

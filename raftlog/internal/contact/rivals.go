@@ -16,7 +16,8 @@ import (
 // controllers in its settings before its first election, and gives way to a rival.
 //
 // Each node answers that question before it asks. Of two that reach each other, at least one therefore
-// learns of the other. If they meet only later, one without live brokers gives way then.
+// learns of the other. If they meet only later, one that no broker has used gives way then. Both
+// decide by facts that never revert, so they cannot both give way.
 
 // Rank orders restored nodes.
 type Rank struct {
@@ -46,8 +47,7 @@ func (b *Book) Contest(ctx context.Context) error {
 				b.undecided.Store(nil)
 				return nil
 			}
-			alone := len(its.Members) == 1 && its.Members[0].ID == r.peer.From
-			wait = wait || its.Starting || alone && !its.Replayed // it may be about to serve
+			wait = wait || its.Starting || its.alone(r.peer.From) && !its.Replayed // it may be about to serve
 		}
 		if !wait && ctx.Err() == nil {
 			b.undecided.Store(nil)
@@ -61,13 +61,18 @@ func (b *Book) Contest(ctx context.Context) error {
 	}
 }
 
-// WatchRivals goes on asking for as long as this node is the only member of a restored cluster.
+// WatchRivals goes on asking for as long as this node is the only member of a restored cluster, and no
+// broker has used it.
 func (b *Book) WatchRivals(ctx context.Context) {
-	for b.Node.Verdict() == "" && b.Node.Card().Restored != nil {
+	for own := b.card(); own.Restored != nil && own.alone(b.self) && !own.Aside; own = b.card() {
+		if own.Brokers {
+			b.Node.MarkInUse()
+			return
+		}
 		for _, r := range b.askRivals(ctx) {
-			own, its := b.Node.Card(), r.answer.Card
-			if own.Restored != nil && own.Replayed && !own.Brokers && its.serves() && its.address(b.self) == "" &&
-				(its.Brokers || its.Restored != nil && its.Restored.beats(*own.Restored)) {
+			own, its := b.card(), r.answer.Card
+			if own.alone(b.self) && own.Replayed && !own.Brokers && its.serves() && its.address(b.self) == "" &&
+				(its.Brokers || its.Restored != nil && (!its.alone(r.peer.From) || its.Restored.beats(*own.Restored))) {
 				b.giveWay(r)
 			}
 		}
@@ -90,6 +95,8 @@ func (b *Book) askRivals(ctx context.Context) (rivals []reply) {
 }
 
 func (c Card) serves() bool { return c.Leader != "" && c.Replayed }
+
+func (c Card) alone(id raft.ServerID) bool { return len(c.Members) == 1 && c.Members[0].ID == id }
 
 func (b *Book) giveWay(to reply) {
 	b.Node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too",
