@@ -3,6 +3,7 @@ package harness
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -75,6 +76,41 @@ func (y *Yakt) MustMetadata(t testing.TB) Metadata {
 		t.Fatal(err)
 	}
 	return m
+}
+
+// ImageText returns the end offset, the epoch and the text of this node's image. All nodes have the
+// same text at an offset, because it omits facts that a node can lose with a checkpoint: the leader
+// and the owners of producer ids.
+func (y *Yakt) ImageText() (offset int64, epoch int32, text string, err error) {
+	body, err := y.Get("/get_metadata")
+	if err != nil {
+		return 0, 0, "", err
+	}
+	var position struct {
+		Offset int64 `json:"offset"`
+		Epoch  int32 `json:"epoch"`
+	}
+	if err := json.Unmarshal(body, &position); err != nil {
+		return 0, 0, "", err
+	}
+	var lines []string
+	for line := range strings.Lines(string(body)) {
+		line, _, _ = strings.Cut(strings.TrimSpace(line), `,"blocks":`)
+		if !strings.HasPrefix(line, `"controllerId":`) {
+			lines = append(lines, line)
+		}
+	}
+	return position.Offset, position.Epoch, strings.Join(lines, "\n"), nil
+}
+
+// SurplusLine returns the first line of a text that another text lacks.
+func SurplusLine(text, other string) string {
+	for line := range strings.Lines(text) {
+		if !strings.Contains(other, line) {
+			return strings.TrimSpace(line)
+		}
+	}
+	return "less"
 }
 
 // Topic returns a topic by its name.

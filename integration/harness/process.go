@@ -226,6 +226,17 @@ func Poll(within time.Duration, f func() error) error {
 	}
 }
 
+// Pause waits for a duration or until the context ends. It paces a load or holds a fault. To wait
+// for a state, use Eventually.
+func Pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
 // LockFile creates a file if necessary and waits until no other process has locked it. Close the
 // file to unlock it.
 func LockFile(path string) (io.Closer, error) {

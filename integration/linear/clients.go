@@ -93,19 +93,9 @@ func (c *cluster) client(seed uint64, id int) *client {
 	return &client{cluster: c, id: id, rand: rand.New(rand.NewPCG(seed, uint64(id))), node: id % len(c.addrs)}
 }
 
-// wait waits for a duration or until the context ends.
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // rest leaves the processors to others for a moment.
 func (c *client) rest(ctx context.Context) {
-	wait(ctx, time.Duration(c.rand.Int64N(int64(retryPause))))
+	harness.Pause(ctx, time.Duration(c.rand.Int64N(int64(retryPause))))
 }
 
 // disconnect closes the connection. A client that is not pinned goes to another node.
@@ -180,7 +170,7 @@ func (c *client) do(ctx context.Context, in model.Input, req kmsg.Request) model
 		if ctx.Err() != nil {
 			return model.Output{Unknown: true} // the history does not need it, because the client did not send it
 		}
-		wait(ctx, retryPause)
+		harness.Pause(ctx, retryPause)
 	}
 	return c.send(in, req)
 }
@@ -288,7 +278,7 @@ func (c *client) runBrokers(ctx context.Context) {
 		}
 		out := c.do(ctx, in, request(c.clusterID, in))
 		if out.Unknown || out.Code != 0 {
-			wait(ctx, 5*retryPause) // another process holds the id
+			harness.Pause(ctx, 5*retryPause) // another process holds the id
 			continue
 		}
 		epoch := out.Epoch
@@ -339,13 +329,13 @@ func (c *client) probe(ctx context.Context, maxRest time.Duration) {
 	c.pinned = true
 	for ctx.Err() == nil {
 		if !c.connect(ctx) {
-			wait(ctx, 10*retryPause)
+			harness.Pause(ctx, 10*retryPause)
 			continue
 		}
-		wait(ctx, time.Duration(c.rand.Int64N(int64(maxRest))))
+		harness.Pause(ctx, time.Duration(c.rand.Int64N(int64(maxRest))))
 		in := c.leaderQuestion()
 		if c.do(ctx, in, request("", in)).Unknown {
-			wait(ctx, 5*retryPause)
+			harness.Pause(ctx, 5*retryPause)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (n *nemesis) run(until time.Duration) {
 		}
 		f := next[0]
 		next = next[1:]
-		wait(n.t.Context(), n.between(300*time.Millisecond, 1500*time.Millisecond))
+		harness.Pause(n.t.Context(), n.between(300*time.Millisecond, 1500*time.Millisecond))
 		n.cause(f, n.quorum.Leader(n.t))
 		n.counts[f.name]++
 	}
@@ -161,7 +161,7 @@ func (n *nemesis) cause(f fault, leader int) {
 	if f.tolerated {
 		n.waitWrites(before+20+n.rand.IntN(60), maxFault)
 	}
-	wait(n.t.Context(), n.between(200*time.Millisecond, 2500*time.Millisecond))
+	harness.Pause(n.t.Context(), n.between(200*time.Millisecond, 2500*time.Millisecond))
 	e.Healed = n.now()
 	if err := end(); err != nil {
 		n.t.Fatalf("end of fault %q: %v", f.name, err)
@@ -240,7 +240,7 @@ func (n *nemesis) waitApplied(ctx context.Context) {
 	for i, y := range n.quorum.Nodes {
 		goal := fmt.Sprintf("node %d is at offset %d", i+1, p.HighWatermark)
 		harness.Eventually(n.t, maxRecovery, goal, func() error {
-			offset, _, _, err := image(y)
+			offset, _, _, err := y.ImageText()
 			if err == nil && offset < p.HighWatermark {
 				err = fmt.Errorf("it is at offset %d", offset)
 			}

@@ -2,10 +2,8 @@ package linear
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +45,7 @@ func (s *images) compare(offset int64, node int, text string) error {
 		return nil
 	}
 	return fmt.Errorf("at offset %d node %d shows %s, and node %d shows %s",
-		offset, node+1, surplusLine(text, first.text), first.node+1, surplusLine(first.text, text))
+		offset, node+1, harness.SurplusLine(text, first.text), first.node+1, harness.SurplusLine(first.text, text))
 }
 
 func (s *images) dropOld(offset int64) {
@@ -59,16 +57,6 @@ func (s *images) dropOld(offset int64) {
 			delete(s.byOffset, old)
 		}
 	}
-}
-
-// surplusLine returns the first line of a text that another text lacks.
-func surplusLine(text, other string) string {
-	for line := range strings.Lines(text) {
-		if !strings.Contains(other, line) {
-			return strings.TrimSpace(line)
-		}
-	}
-	return "less"
 }
 
 // processView has the responses of one process so far. None may be older than the one before.
@@ -92,7 +80,7 @@ func (c *client) read(ctx context.Context, all *images) {
 	var nextImage time.Duration
 	for ctx.Err() == nil {
 		if !c.connect(ctx) {
-			wait(ctx, 10*retryPause)
+			harness.Pause(ctx, 10*retryPause)
 			continue
 		}
 		if view == nil || view.restarts != c.restarts {
@@ -100,13 +88,13 @@ func (c *client) read(ctx context.Context, all *images) {
 		}
 		if err := c.readTopics(view); err != nil {
 			c.disconnect()
-			wait(ctx, retryPause)
+			harness.Pause(ctx, retryPause)
 		}
 		if now := c.now(); now > nextImage && c.conn != nil {
 			nextImage = now + imageInterval
 			c.readImage(view, all)
 		}
-		wait(ctx, retryPause)
+		harness.Pause(ctx, retryPause)
 	}
 }
 
@@ -199,7 +187,7 @@ func (v *processView) config(key, value string) error {
 
 // readImage reads the whole image over HTTP.
 func (c *client) readImage(view *processView, all *images) {
-	offset, epoch, text, err := image(c.quorum.Nodes[c.node])
+	offset, epoch, text, err := c.quorum.Nodes[c.node].ImageText()
 	if err != nil || !c.sameProcess(view) {
 		return
 	}
@@ -212,28 +200,4 @@ func (c *client) readImage(view *processView, all *images) {
 	if err := all.compare(offset, c.node, text); err != nil {
 		c.problem("two nodes differ: %v", err)
 	}
-}
-
-// image returns the end offset, the epoch and the text of a node's image. The text omits facts that
-// a node can lose with a checkpoint: the leader and the owners of producer ids.
-func image(y *harness.Yakt) (offset int64, epoch int32, text string, err error) {
-	body, err := y.Get("/get_metadata")
-	if err != nil {
-		return 0, 0, "", err
-	}
-	var position struct {
-		Offset int64 `json:"offset"`
-		Epoch  int32 `json:"epoch"`
-	}
-	if err := json.Unmarshal(body, &position); err != nil {
-		return 0, 0, "", err
-	}
-	var lines []string
-	for line := range strings.Lines(string(body)) {
-		line, _, _ = strings.Cut(strings.TrimSpace(line), `,"blocks":`)
-		if !strings.HasPrefix(line, `"controllerId":`) {
-			lines = append(lines, line)
-		}
-	}
-	return position.Offset, position.Epoch, strings.Join(lines, "\n"), nil
 }
