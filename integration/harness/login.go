@@ -45,6 +45,7 @@ func (l Login) Connect(ctx context.Context, addr, clientID string) (*Conn, error
 	if l.User == nil {
 		return c, nil
 	}
+	defer context.AfterFunc(ctx, func() { c.Close() })() // a frozen server accepts, and never answers
 	if err := c.LogIn(ctx, l.mechanism()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +26,8 @@ import (
 type Network struct {
 	subnet string // "198.18.7."
 	nodes  int
+	moves  int         // calls of Renumber
+	moved  map[int]int // the last byte of the address of each node that has moved
 }
 
 // nowhere is a hardware address that no interface on the bridge has.
@@ -37,7 +40,7 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 	if err := removeLeftovers(); err != nil {
 		return nil, err
 	}
-	n := &Network{nodes: nodes}
+	n := &Network{nodes: nodes, moved: map[int]int{}}
 	t.Cleanup(func() {
 		if err := n.remove(); err != nil {
 			t.Errorf("remove the test's network: %v", err)
@@ -49,7 +52,7 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 	}
 	commands := []string{
 		"link add " + bridgeName(os.Getpid()) + " type bridge",
-		"addr add " + n.subnet + "254/24 dev " + bridgeName(os.Getpid()),
+		"addr add " + n.Outside() + "/24 dev " + bridgeName(os.Getpid()),
 		"link set " + bridgeName(os.Getpid()) + " up",
 	}
 	for i := range nodes {
@@ -58,7 +61,7 @@ func StartNetwork(t testing.TB, nodes int) (*Network, error) {
 			"netns add "+space,
 			"link add "+cable+" type veth peer name eth0 netns "+space,
 			"link set "+cable+" master "+bridgeName(os.Getpid())+" up",
-			"-n "+space+" addr add "+n.subnet+strconv.Itoa(i+1)+"/24 dev eth0",
+			"-n "+space+" addr add "+n.addr(i)+"/24 dev eth0",
 			"-n "+space+" link set eth0 up",
 			"-n "+space+" link set lo up",
 		)
@@ -93,7 +96,39 @@ func (n *Network) Node(i int) (host string, prefix []string) {
 	return n.addr(i), []string{"ip", "netns", "exec", spaceName(os.Getpid(), i)}
 }
 
-func (n *Network) addr(i int) string { return n.subnet + strconv.Itoa(i+1) }
+func (n *Network) addr(i int) string { return n.subnet + strconv.Itoa(cmp.Or(n.moved[i], i+1)) }
+
+// Outside returns the IP address at which the nodes reach the test process.
+func (n *Network) Outside() string { return n.subnet + "254" }
+
+// Renumber gives a node another IP address, as a pod gets at each start.
+func (n *Network) Renumber(i int) error {
+	n.moved[i] = 50 + n.moves%200
+	n.moves++
+	space := spaceName(os.Getpid(), i)
+	return errors.Join(ip("-n "+space+" -4 addr flush dev eth0"), ip("-n "+space+" addr add "+n.addr(i)+"/24 dev eth0"))
+}
+
+// Direction selects the packets that a node sends, or those that it receives.
+type Direction bool
+
+// The directions of packets.
+const (
+	Sent     Direction = true
+	Received Direction = false
+)
+
+// Filter loses some packets between a node and the other nodes, until end is called. match selects
+// them in the words of iptables, such as "-p tcp --syn". Packets of the test process always pass.
+func (n *Network) Filter(i int, d Direction, match string) (end func() error, err error) {
+	rule := "INPUT -i eth0 ! -s "
+	if d == Sent {
+		rule = "OUTPUT -o eth0 ! -d "
+	}
+	rule += n.Outside() + " " + match + " -j DROP"
+	iptables := "netns exec " + spaceName(os.Getpid(), i) + " iptables --wait "
+	return func() error { return ip(iptables + "-D " + rule) }, ip(iptables + "-A " + rule)
+}
 
 // Drop loses each packet from one node to another. Packets in the other direction still arrive, and
 // so do those of the test process.
@@ -130,7 +165,7 @@ func (n *Network) Slow(i, kilobits int) error {
 		"rate", strconv.Itoa(kilobits)+"kbit", "burst", "4kb", "latency", "2s")
 }
 
-// Heal removes all faults.
+// Heal removes all faults, except those of Filter.
 func (n *Network) Heal() error {
 	var errs []error
 	for i := range n.nodes {

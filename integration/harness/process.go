@@ -6,6 +6,8 @@
 //	yakt.go          a controller: start, kill, stop, restart
 //	quorum.go        a quorum of three controllers
 //	network.go       network namespaces that separate controllers from each other
+//	disk_linux.go    a disk whose syncs are slow, hang or fail
+//	wallclock.go     builds whose wall clock a test can set
 //	certificates.go  a CA and its certificates
 //	secure.go        the files that secure a whole cluster
 //	metadata.go      the response of GET /get_metadata
@@ -48,14 +50,22 @@ type Process struct {
 
 // StartProcess starts a program and kills it at the end of the test. If the test process itself
 // dies, for example of a timeout, Linux kills the program. After a failed test, the log shows the
-// output of each process that the test did not end itself.
+// output of each process that the test did not end itself. A command that already has a Stdout keeps
+// its streams, and its Output stays empty.
 func StartProcess(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
+	return startProcess(t, name, cmd, starts())
+}
+
+func startProcess(t testing.TB, name string, cmd *exec.Cmd, parent thread) *Process {
+	t.Helper()
 	p := &Process{name: name, cmd: cmd, output: newOutput(), exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = p.output, p.output
+	if cmd.Stdout == nil {
+		cmd.Stdout, cmd.Stderr = p.output, p.output
+	}
 	cmd.WaitDelay = 5 * time.Second
 	cmd.SysProcAttr = ownGroup()
-	if err := startOnLastingThread(cmd); err != nil {
+	if err := parent.run(cmd.Start); err != nil {
 		t.Fatalf("start %s: %v", name, err)
 	}
 	go func() {
@@ -66,7 +76,7 @@ func StartProcess(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Cleanup(func() {
 		wanted := p.ended.Load()
 		p.Kill()
-		if t.Failed() && !wanted {
+		if t.Failed() && !wanted && cmd.Stdout == p.output {
 			t.Logf("last lines of %s (%v):\n%s", name, p.err, lastLines(p.output.String(), 60))
 		}
 	})
@@ -109,24 +119,29 @@ func (p *Process) Wait(within time.Duration) error {
 // Signal sends a signal to the process, but not to its children.
 func (p *Process) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
 
-// starts runs commands on one goroutine that keeps its thread. With Pdeathsig, the kernel kills a
-// child when the thread that started it ends.
-var starts = sync.OnceValue(func() chan func() {
-	work := make(chan func())
+// thread is a goroutine that keeps its thread as long as the test process lives.
+type thread chan func()
+
+func newThread() thread {
+	work := make(thread)
 	go func() {
 		runtime.LockOSThread()
-		for start := range work {
-			start()
+		for f := range work {
+			f()
 		}
 	}()
 	return work
-})
+}
 
-func startOnLastingThread(cmd *exec.Cmd) error {
+func (t thread) run(f func() error) error {
 	result := make(chan error)
-	starts() <- func() { result <- cmd.Start() }
+	t <- func() { result <- f() }
 	return <-result
 }
+
+// starts returns the thread that starts commands. With Pdeathsig, the kernel kills a child when the
+// thread that started it ends.
+var starts = sync.OnceValue(newThread)
 
 // Output collects the output of a process. Any goroutine may use it.
 type Output struct {
@@ -266,7 +281,7 @@ func TempDir(t testing.TB) string {
 func RunProcess(ctx context.Context, cmd *exec.Cmd) error {
 	cmd.WaitDelay = 5 * time.Second
 	cmd.SysProcAttr = ownGroup()
-	if err := startOnLastingThread(cmd); err != nil {
+	if err := starts().run(cmd.Start); err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { killGroup(cmd.Process) })
