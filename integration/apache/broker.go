@@ -118,7 +118,7 @@ func (b *Broker) Start(t testing.TB) {
 	process := harness.StartProcess(b.life, fmt.Sprintf("broker %d", b.ID), cmd)
 	b.process = process
 	b.life.Cleanup(func() {
-		for _, line := range faults(process.Output().String()) {
+		for _, line := range Faults(process.Output().String()) {
 			b.life.Errorf("broker %d: %s", b.ID, line)
 		}
 	})
@@ -130,8 +130,8 @@ var faultTexts = []string{
 	" FATAL ", "Unexpected error in raft IO thread",
 }
 
-// faults returns the lines of a broker's log that report a fault.
-func faults(log string) []string {
+// Faults returns the lines of a broker's log that report a fault.
+func Faults(log string) []string {
 	var lines []string
 	for line := range strings.Lines(log) {
 		if slices.ContainsFunc(faultTexts, func(text string) bool { return strings.Contains(line, text) }) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,20 @@ func java(t testing.TB, version, heap, level, stream string, args ...string) *ex
 	}
 	options := []string{heap, "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + config, "-cp", path}
 	return exec.Command("java", append(options, args...)...)
+}
+
+// ServerCommand returns the command of a broker or controller of the version Current, for a test that
+// starts the process itself. file has the properties, and jvm further options of the JVM.
+func ServerCommand(t testing.TB, file string, jvm ...string) *exec.Cmd {
+	t.Helper()
+	args := slices.Concat(jvm, []string{shortLivedFlags, brokerMain, file})
+	return java(t, Current, brokerHeap, brokerLogLevel, logToStdout, args...)
+}
+
+// Format assigns the empty directory of such a server to a cluster.
+func Format(t testing.TB, clusterID, file string) {
+	t.Helper()
+	Tool(t, Current, storageTool, "format", "-t", clusterID, "-c", file)
 }
 
 // Tool runs one of Kafka's tools, which must succeed, and returns its standard output.
