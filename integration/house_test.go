@@ -255,6 +255,7 @@ var mayImport = map[string][]string{
 	"integration/promises":     {"records", "controller/image", "integration/harness"},
 	"integration/follow":       {"records", "controller", "controller/configs", "controller/query", "integration/apache"},
 	"integration/linear/model": {},
+	"integration/linear/hunt":  {"integration/apache", "integration/harness"},
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 }
 

@@ -10,6 +10,7 @@
 //	history.go      records operations and faults with the times of one clock
 //	check.go        checks the history, object by object, with porcupine
 //	model           the sequential specification
+//	hunt            two half-faults at a time, beside real brokers
 package linear
 
 import (

@@ -1,0 +1,110 @@
+//go:build linux
+
+package hunt
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"yakt/integration/apache"
+	"yakt/integration/harness"
+)
+
+// A hunt runs in a second test process, with namespaces of its own for the network, the mounts and
+// the process ids. So it can use fixed ports and its own name server, and reaches nothing outside.
+// However that process ends, the kernel removes all that it has started or mounted.
+var unshare = []string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"}
+
+// ordersVariable has the orders of that process, as JSON.
+const ordersVariable = "YAKT_HUNT_ORDERS"
+
+// needSandbox skips a test unless a hunt is wanted and possible.
+func needSandbox(t *testing.T) {
+	t.Helper()
+	if os.Getenv("YAKT_HUNT") != "1" {
+		t.Skip("runs on demand: set YAKT_HUNT=1")
+	}
+	if runtime.GOARCH != "amd64" {
+		t.Skip("a hunt needs amd64, for its hook into the wall clock")
+	}
+	const probe = "ip link add probe type bridge && iptables -A INPUT -m length --length 1 -j DROP"
+	out, err := exec.Command("unshare", append(unshare, "sh", "-c", probe)...).CombinedOutput()
+	if err == nil {
+		_, err = harness.NewDisk()
+	}
+	if err != nil {
+		t.Skipf("a hunt needs root, network namespaces, iptables and seccomp: %v %s", err, out)
+	}
+}
+
+// runInSandbox builds and downloads what a hunt needs, and runs it in the test of the given name. It
+// returns an error after a finding.
+func runInSandbox(t *testing.T, test string, o orders, output io.Writer) error {
+	t.Helper()
+	apache.Classpath(t)
+	o.Programs = build(t, o)
+	text, err := json.Marshal(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("unshare", append(unshare, os.Args[0], "-test.v", "-test.run=^"+test+"$")...)
+	cmd.Env = append(os.Environ(), ordersVariable+"="+string(text), "TMPDIR="+harness.TempDir(t),
+		"JAVA_TOOL_OPTIONS=-XX:-UsePerfData") // or JVMs with the same process id would share a file
+	cmd.Stdout, cmd.Stderr = output, output
+	return harness.RunProcess(t.Context(), cmd)
+}
+
+// programs are the paths of what a hunt runs.
+type programs struct {
+	Yakt         string
+	Releases     map[string]string // by commit
+	ClockLibrary string            // for Apache's controllers
+}
+
+func build(t *testing.T, o orders) programs {
+	t.Helper()
+	if o.Apache {
+		return programs{ClockLibrary: harness.WallClockLibrary(t)}
+	}
+	s, err := o.schedule()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := programs{Yakt: harness.BinaryWithWallClock(t, o.Commit), Releases: map[string]string{}}
+	for _, k := range s.kinds {
+		if commit, ok := strings.CutPrefix(k.name, releasePrefix); ok {
+			p.Releases[commit] = harness.BinaryOf(t, commit)
+		}
+	}
+	return p
+}
+
+// furnishSandbox gives the sandbox its own files for names and namespaces, and temporary files in
+// memory. It returns the path by which to write /etc/resolv.conf.
+func furnishSandbox() (resolvConf string, err error) {
+	if os.Getpid() != 1 {
+		return "", fmt.Errorf("%s is set outside of the hunt's namespaces", ordersVariable)
+	}
+	const spaces = "/run/netns"
+	resolvConf, nsswitch := filepath.Join(os.TempDir(), "resolv.conf"), filepath.Join(os.TempDir(), "nsswitch.conf")
+	return resolvConf, errors.Join(
+		exec.Command("ip", "link", "set", "lo", "up").Run(),
+		os.MkdirAll(spaces, 0o755),
+		syscall.Mount("spaces", spaces, "tmpfs", 0, ""),
+		syscall.Mount("temporary", os.TempDir(), "tmpfs", 0, ""),
+		os.Chdir(os.TempDir()), // git may remove the package's folder meanwhile, and no JVM starts there
+		os.WriteFile(resolvConf, nil, 0o644),
+		os.WriteFile(nsswitch, []byte("hosts: files dns\n"), 0o644),
+		syscall.Mount(resolvConf, "/etc/resolv.conf", "", syscall.MS_BIND, ""),
+		syscall.Mount(nsswitch, "/etc/nsswitch.conf", "", syscall.MS_BIND, ""),
+	)
+}
