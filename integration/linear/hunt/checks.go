@@ -97,26 +97,25 @@ func (c *cluster) changeSucceeds(since time.Duration) demand {
 	}}
 }
 
-// follows demands that a server shows all changes that were acknowledged until a time.
-func (c *cluster) follows(m *machine, until time.Duration) demand {
-	name := soundNodesFollow
-	if m.isBroker() {
-		name = liveBrokersServe
+// follows returns an error unless a server shows all changes that were acknowledged until a time.
+func (c *cluster) follows(m *machine, until time.Duration) error {
+	if upTo := c.ledger.upTo(m); upTo < until {
+		return fmt.Errorf("%v shows the changes only until %.2f", m, upTo.Seconds())
 	}
-	return demand{name, func() error {
-		if upTo := c.ledger.upTo(m); upTo < until {
-			return fmt.Errorf("%v shows the changes only until %.2f", m, upTo.Seconds())
-		}
-		return nil
-	}}
+	return nil
 }
 
 // works returns the demands on a cluster with a sound majority, from now on.
 func (c *cluster) works(sound, live []*machine) []demand {
 	now := c.now()
 	demands := []demand{c.changeSucceeds(now)}
-	for _, m := range slices.Concat(sound, live) {
-		demands = append(demands, c.follows(m, now))
+	for _, m := range sound {
+		demands = append(demands, demand{soundNodesFollow, func() error {
+			if latest := c.ledger.latest(c.controllers); latest.sent > now && !slices.Contains(sound, latest.by) {
+				return nil // a half-dead leader may stay while it commits, even if it cannot reach this node
+			}
+			return c.follows(m, now)
+		}})
 	}
 	for _, m := range c.brokers {
 		if !slices.Contains(live, m) {
@@ -124,6 +123,7 @@ func (c *cluster) works(sound, live []*machine) []demand {
 			continue
 		}
 		demands = append(demands,
+			demand{liveBrokersServe, func() error { return c.follows(m, now) }},
 			demand{liveBrokersServe, func() error { return c.isFenced(m, m, false) }},
 			demand{liveBrokersServe, func() error {
 				if latest := c.ledger.latest([]*machine{m}); latest.sent < now {

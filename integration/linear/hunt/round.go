@@ -191,35 +191,41 @@ func (r *round) followCanStop() error {
 	}})
 }
 
-// heal ends the faults, the later one first. Harmless ones go last, because the cluster has to
-// recover in spite of them: a node must get its place back while its copy still runs.
+// heal ends one fault after another, and the cluster has to work in between. So a first fault is
+// also judged if the second has cost the majority. Harmless ones end last: a node must get its place
+// back while its copy still runs.
 func (r *round) heal() error {
-	for _, last := range []bool{false, true} {
-		if err := r.checkProcesses(); err != nil {
-			return err
-		}
+	for _, harmlessOnes := range []bool{false, true} {
 		for _, f := range slices.Backward(r.faults) {
-			if !f.ended && (last || !f.is(harmless)) {
-				r.note("%v ends", f.blow)
-				f.end()
-				f.ended = true
+			if f.is(harmless) != harmlessOnes {
+				continue
 			}
-		}
-		if r.some(fatal) {
-			harness.Pause(r.ctx, time.Second) // a process may still be ending
-		}
-		for _, m := range r.servers() {
-			if !m.runs() {
-				r.start(m)
+			if err := r.checkProcesses(); err != nil {
+				return err
 			}
-		}
-		if !last && r.some(harmless) {
+			r.revive()
 			if err := r.demandService(recoveryLimit); err != nil {
 				return err
 			}
+			r.note("%v ends", f.blow)
+			f.end()
+			if f.is(fatal) {
+				harness.Pause(r.ctx, time.Second) // the process may be just ending
+			}
+			f.ended = true
+			r.revive()
 		}
 	}
 	return r.settle(recoveryLimit)
+}
+
+// revive starts the servers that are down, unless a fault keeps them down.
+func (r *round) revive() {
+	for _, m := range r.servers() {
+		if !m.runs() && !r.suffers(m, having(halts|fatal)) {
+			r.start(m)
+		}
+	}
 }
 
 // review checks what must not have happened at any time of the round.
