@@ -83,7 +83,7 @@ func (n contacted) Members() (all []contact.Member) {
 // Card implements contact.Node.
 func (n contacted) Card() contact.Card {
 	self := local{n.Log}
-	card := contact.Card{Term: self.Term(), Replayed: n.Replayed()}
+	card := contact.Card{Term: self.Term(), Replayed: n.Replayed(), Full: n.Full()}
 	card.Index, card.LastTerm = self.LastEntry()
 	if _, leads := n.Leading(); leads {
 		card.Leader = self.ID()

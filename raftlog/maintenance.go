@@ -154,7 +154,7 @@ func (l *Log) checkRoomForSnapshot() error {
 
 // handOverPause is the time between two transfers of leadership from a nearly full disk. The disks
 // of all voters may be as full, and each new leader renews all sessions. With constant transfers, no
-// dead broker would be fenced.
+// dead broker would be fenced. A voter that says that it has room gets leadership sooner, see package contact.
 const handOverPause = 5 * time.Minute
 
 // checkDisk notices a nearly full disk and transfers leadership, as long as the disk still works.

@@ -30,6 +30,15 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 		if _, leads := l.Leading(); leads {
 			t.Fatal("the node with the full disk still leads")
 		}
+
+		// With a little more room it can be elected, right after it has handed over.
+		c.disks[c.index(l)].TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 19, TotalBytes: 1 << 40})
+		time.Sleep(time.Minute) // virtual
+		c.letLead(c.index(l), 0, 1, 2)
+		time.Sleep(10 * time.Second) // virtual
+		if _, leads := l.Leading(); leads {
+			t.Error("the node with the nearly full disk stays the leader")
+		}
 	})
 }
 

@@ -46,7 +46,7 @@ const (
 	lingering = callPause + callTimeout
 	// tolerated is the number of failures in a row that mean nothing: a pause of this process fails a call.
 	tolerated = 1
-	// transferAfter is how long a leader is cut off before it gives way. By then the calls are its own, and
+	// transferAfter is how long a leader is unfit before it gives way. By then the calls are its own, and
 	// not those from before its election.
 	transferAfter = callPause + time.Second
 )
@@ -163,7 +163,7 @@ func (b *Book) Run(ctx context.Context, self raft.ServerID, transport *link.Tran
 			if to, ok := b.betterLeader(); !ok {
 				fine = time.Now()
 			} else if time.Since(fine) > transferAfter {
-				b.Logger.Warn("raftlog: a majority cannot call this leader; transferring leadership", "to", string(to))
+				b.Logger.Warn("raftlog: this leader is cut off or has a full disk; transferring leadership", "to", string(to))
 				_ = b.Node.Transfer(to) // it is tried again
 				fine = time.Now()
 			}
@@ -270,19 +270,25 @@ func (c *contact) note(began time.Time, peer link.Hello, a *answer, err error) {
 	c.due = time.Now().Add(pause)
 }
 
-// betterLeader returns a voter that is in contact with a majority, if this node leads and is not.
-// Brokers that connect anew would probably not reach this node either.
-func (b *Book) betterLeader() (raft.ServerID, bool) {
-	if b.connected() || b.Node.Card().Leader != b.self {
+// betterLeader returns a voter that is in contact with a majority and has a sound disk, if this node leads
+// and lacks one of these. Brokers that connect anew would probably not reach a leader that is cut off.
+func (b *Book) betterLeader() (best raft.ServerID, found bool) {
+	own := b.Node.Card()
+	if own.Leader != b.self {
 		return "", false
 	}
+	cutOff, index := !b.connected(), uint64(0)
 	others, _ := b.others()
 	for _, m := range others {
-		if c := b.get(m.ID); m.Voter && c.failures > tolerated && c.card != nil && c.card.Connected {
-			return m.ID, true
+		c := b.get(m.ID)
+		if !m.Voter || c.card == nil || !c.card.Connected || c.card.Aside || c.card.Full || c.card.Index <= index {
+			continue
+		}
+		if cutOff && c.failures > tolerated || own.Full && c.works() {
+			best, found, index = m.ID, true, c.card.Index
 		}
 	}
-	return "", false
+	return best, found
 }
 
 // connected reports whether this node can call, and be called by, a majority that includes itself.

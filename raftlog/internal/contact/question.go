@@ -48,6 +48,7 @@ type Card struct {
 	Index    uint64        `json:"index"` // of its last entry
 	LastTerm uint64        `json:"lastTerm"`
 	Replayed bool          `json:"replayed"`
+	Full     bool          `json:"full"`     // its disk is nearly full
 	Brokers  bool          `json:"brokers"`  // one has used it; that never reverts while it is alone
 	Restored *Rank         `json:"restored"` // nil: its log has not been restored
 	Listed   []string      `json:"listed"`   // the addresses in its settings
