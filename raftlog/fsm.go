@@ -114,9 +114,6 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	if voters != nil {
 		f.log.setMembers(*voters, votersIndex)
 	}
-	if f.log.dueForVoters() {
-		signal(f.log.snapshotDue)
-	}
 	return answers
 }
 

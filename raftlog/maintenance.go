@@ -45,8 +45,8 @@ func (l *Log) maintenance() {
 		select {
 		case <-l.snapshotDue:
 			why := "size"
-			if l.dueForVoters() {
-				why = "voters"
+			if l.unsnapped.Load() < l.config.SnapshotBytes {
+				why = "a new reader"
 			}
 			if time.Since(failed) >= snapshotPause && !l.snapshotNow(why) {
 				failed = time.Now()
@@ -74,7 +74,7 @@ const snapshotPause = time.Second
 // untilDue returns the time until the next snapshot by age. After a failed snapshot by size it is
 // short, even if no client writes.
 func (l *Log) untilDue() time.Duration {
-	if l.unsnapped.Load() >= l.config.SnapshotBytes || l.dueForVoters() {
+	if l.unsnapped.Load() >= l.config.SnapshotBytes {
 		return snapshotPause
 	}
 	interval := l.config.SnapshotInterval

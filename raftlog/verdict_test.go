@@ -317,10 +317,13 @@ func TestSnapshotHidesTheAddressesThatVotersHaveLeft(t *testing.T) {
 		}
 		l.machine.failCheckpoints(nil)
 		for _, n := range c.nodes {
-			await(t, n, "a snapshot of the move", func() bool {
-				id, _ := n.LatestSnapshot()
-				return id.EndOffset == l.EndOffset() && !n.StartsWithOldVoters()
-			})
+			for range 5 { // a reader asks again and again
+				n.StartsWithOldVoters()
+				time.Sleep(time.Second) // virtual
+			}
+			if id, _ := n.LatestSnapshot(); id.EndOffset != l.EndOffset() || n.StartsWithOldVoters() {
+				t.Errorf("node %d has the snapshot %v", n.config.NodeID, id)
+			}
 		}
 	})
 }

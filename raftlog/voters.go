@@ -92,14 +92,15 @@ func (l *Log) readCheckpoint(id records.SnapshotID) (*records.CheckpointReader, 
 }
 
 // StartsWithOldVoters reports whether a reader that begins now would meet the address of a voter that
-// has left it. That ends with the next snapshot, which is under way.
+// has left it. If so, it causes the snapshot that ends this.
 func (l *Log) StartsWithOldVoters() bool {
 	latest, _ := l.LatestSnapshot()
-	return l.retired.Load() > latest.EndOffset
+	old := l.retired.Load() > latest.EndOffset
+	if old {
+		signal(l.snapshotDue)
+	}
+	return old
 }
-
-// dueForVoters reports whether to take that snapshot now. A replay may have more such records.
-func (l *Log) dueForVoters() bool { return l.StartsWithOldVoters() && l.Replayed() }
 
 // MayNameOtherVoters reports whether the applied metadata may have the voters of the cluster that this
 // one was copied or restored from. That ends when it has caught up with a leader that knows its address.
