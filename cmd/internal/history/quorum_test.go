@@ -41,7 +41,7 @@ func (q *quorum) add() *running {
 	s := cmdtest.SettingsIn(q.t.TempDir())
 	s.NodeID, s.LeaderTimeout = int32(len(q.nodes)+1), 10*time.Second // a stall must not move the leader
 	if len(q.nodes) > 0 {
-		s.Peers = []raftlog.Peer{{NodeID: q.leader().settings.NodeID, Addr: q.leader().Addr()}}
+		s.Peers = q.leaderAsPeer()
 	}
 	q.set(&s)
 	n := start(q.t, s)
@@ -53,6 +53,17 @@ func (q *quorum) add() *running {
 		return nil
 	})
 	return n
+}
+
+// restart starts a stopped node. It gets a new port, as the others may have, so it lists the leader's present one.
+func (q *quorum) restart(n *running) {
+	n.settings.Peers = q.leaderAsPeer()
+	n.start()
+}
+
+func (q *quorum) leaderAsPeer() []raftlog.Peer {
+	leader := q.leader()
+	return []raftlog.Peer{{NodeID: leader.settings.NodeID, Addr: leader.Addr()}}
 }
 
 func (q *quorum) leader() (leader *running) {
@@ -131,7 +142,7 @@ func TestNodeThatWasAwayFillsItsGap(t *testing.T) {
 	away.stop()
 	q.leader().create("missed")
 	q.leader().compact()
-	away.start()
+	q.restart(away)
 	s := mustFollow(t, away.Addr(), "type=topic", "Last-Event-ID", before[len(before)-1].ID)
 	s.want(t, "Topic missed was created with 1 partition.")
 	q.agree()
@@ -173,7 +184,7 @@ func TestConsumerResumesThroughFailovers(t *testing.T) {
 			}
 		case changes / 8:
 			if stopped != nil {
-				stopped.start()
+				q.restart(stopped)
 			}
 		}
 		q.leader().create(numbered("t", made, made+perRequest)...)
