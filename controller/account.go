@@ -89,9 +89,16 @@ func (c *Controller) noteHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbea
 	e.heard, e.lagging = true, e.lagging || s.stoppedFetching(e, now)
 }
 
-// HasHeardBroker reports whether this process has had a heartbeat from a registered broker. The image
-// cannot tell that: a backup has unfenced brokers too.
-func (c *Controller) HasHeardBroker() bool { return c.heardBroker.Load() }
+// HasBrokers reports whether this process has had a heartbeat, or a broker has registered at this offset or
+// later. An older registration shows nothing: a backup has unfenced brokers too.
+func (c *Controller) HasBrokers(since int64) bool {
+	for b := range c.Image().Brokers() {
+		if b.Epoch >= since {
+			return true
+		}
+	}
+	return c.heardBroker.Load()
+}
 
 // noteFetch notes a Fetch with the id of a broker. ctx ends with its connection.
 func (s *sessions) noteFetch(ctx context.Context, id int32, now time.Time) {

@@ -127,7 +127,7 @@ type Controller struct {
 	producerIDs  producerIDs
 	referrals    referrals
 	refused      refusedBrokers
-	heardBroker  atomic.Bool  // see HasHeardBroker
+	heardBroker  atomic.Bool  // see HasBrokers
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	lease        lease
 	movement     movement

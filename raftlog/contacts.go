@@ -90,7 +90,11 @@ func (n contacted) Card() contact.Card {
 	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < hearing && n.Verdict() == "" {
 		card.Leader = id
 	}
-	card.Brokers, card.Restored = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(), n.restored
+	var since int64
+	if card.Restored = n.restored; n.restored != nil {
+		since = n.restored.Offset
+	}
+	card.Brokers = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
 	return card
 }
 
@@ -170,7 +174,7 @@ func (l *Log) judged(why string) bool {
 	first := l.verdict.CompareAndSwap(nil, &why)
 	if first {
 		l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice",
-			fmt.Sprintf("stop it, set %s aside without deleting it, and start it with an empty directory", l.config.Dir))
+			fmt.Sprintf("see CONTROLLER_SET_ASIDE in docs/health.md, and never delete %s", l.config.Dir))
 	}
 	return first
 }

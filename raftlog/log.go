@@ -113,9 +113,9 @@ type Config struct {
 	Voters []Peer
 	Wait   bool
 	InUse  func(nodeID int32) bool // reports whether a broker uses this id; optional
-	// HasBrokers reports whether a broker has used this node. A restored node gives way to no other
-	// from then on. Optional.
-	HasBrokers func() bool
+	// HasBrokers reports whether a broker has used this node, or has registered at this offset or later. A
+	// restored node gives way to no other from then on. Optional.
+	HasBrokers func(since int64) bool
 	// Standalone lets an empty directory become a new cluster if none of Peers belongs to one.
 	Standalone bool
 	// Mistaken is called when a controller takes this node for another member of its quorum, such as

@@ -252,7 +252,7 @@ func TestRestoreWithLiveBrokersNeverGivesWay(t *testing.T) {
 				c.net.isolate(address(i), true)
 			}
 			for i := range c.nodes {
-				has := func(config *Config) { config.HasBrokers = func() bool { return brokers[i] } }
+				has := func(config *Config) { config.HasBrokers = func(int64) bool { return brokers[i] } }
 				c.moveTo(i, address(i), listing(originalAddrs...), has).lead()
 			}
 			for i := range c.nodes {
@@ -286,7 +286,7 @@ func TestRecoveredClusterOutlastsItsPast(t *testing.T) {
 			c.crash(2 - i)
 		}
 		recoverDir(t, c.disks[0])
-		used := func(c *Config) { c.HasBrokers = func() bool { return true } }
+		used := func(c *Config) { c.HasBrokers = func(int64) bool { return true } }
 		c.moveTo(0, address(0), listing(originalAddrs...), used).lead()
 		time.Sleep(5 * time.Second) // virtual
 		c.relist(0, originalAddrs...)

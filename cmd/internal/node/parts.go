@@ -146,7 +146,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCl
 				olderCluster(fmt.Sprintf("controller %d at %s", by, host))
 			}
 		},
-		HasBrokers: n.controller.HasHeardBroker,
+		HasBrokers: n.controller.HasBrokers,
 		InUse: func(id int32) bool {
 			_, isBroker := n.controller.Image().Broker(id)
 			return isBroker

@@ -43,7 +43,7 @@ func (b *Book) Contest(ctx context.Context) error {
 		for _, r := range b.askRivals(ctx) {
 			its := r.answer.Card
 			if its.Undecided && its.Restored.beats(own) || its.serves() && (its.Restored != nil || its.Brokers) {
-				b.giveWay(r)
+				b.giveWay(r, "")
 				b.undecided.Store(nil)
 				return nil
 			}
@@ -73,7 +73,7 @@ func (b *Book) WatchRivals(ctx context.Context) {
 			own, its := b.card(), r.answer.Card
 			if own.alone(b.self) && own.Replayed && !own.Brokers && its.serves() && its.address(b.self) == "" &&
 				(its.Brokers || its.Restored != nil && (!its.alone(r.peer.From) || its.Restored.beats(*own.Restored))) {
-				b.giveWay(r)
+				b.giveWay(r, fmt.Sprintf(". It has served alone, so only it has the changes since offset %d", own.Restored.Offset))
 			}
 		}
 		select {
@@ -98,7 +98,7 @@ func (c Card) serves() bool { return c.Leader != "" && c.Replayed }
 
 func (c Card) alone(id raft.ServerID) bool { return len(c.Members) == 1 && c.Members[0].ID == id }
 
-func (b *Book) giveWay(to reply) {
-	b.Node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too",
-		nodeOf(to.peer.From), to.address))
+func (b *Book) giveWay(to reply, warning string) {
+	b.Node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too%s",
+		nodeOf(to.peer.From), to.address, warning))
 }
