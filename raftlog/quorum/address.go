@@ -54,7 +54,7 @@ func (q *Quorum) announcer() {
 			if told > 0 {
 				warn("raftlog: no leader reaches this node yet", err)
 			} else {
-				warn("raftlog: no other member can be found. If they have moved, name them with -e", err)
+				warn("raftlog: no other member can be found. If they have moved, name them with -e or in the list of controllers", err)
 			}
 		}
 		if !q.pause(announcePause) {

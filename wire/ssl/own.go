@@ -55,3 +55,11 @@ func (t *TLS) CheckAsClient() error {
 	}
 	return fmt.Errorf("its own trust store refuses its certificate as that of a client: %w", accept(s.keys.all[0]))
 }
+
+// Refusal returns why the changed files of the stores are not in use, or nothing.
+func (t *TLS) Refusal() string {
+	t.current()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.refusal
+}

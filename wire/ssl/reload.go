@@ -136,7 +136,7 @@ func (t *TLS) checkChange(before, after stores) error {
 		}
 		if err := after.accept(after.ownKey, usage); err != nil {
 			return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
-				"correct the files, keep both CAs in the trust store while you replace one, or restart", err)
+				"correct the files, and keep both CAs in the trust store while you replace one", err)
 		}
 		// The peers are taken to have stores like those before. An expired node has nothing to lose.
 		if hasPeers && checkDates(before.certificate.Leaf) == nil &&

@@ -162,12 +162,21 @@ func (s *Settings) NamedVoters() int {
 
 // HowToList says where to name a controller's address in these settings.
 func (s *Settings) HowToList(node int32, addr string) string {
-	key, entry := "controller.quorum.voters", fmt.Sprintf("%d@%s", node, addr)
+	place, separator := s.List()
+	if separator != "" {
+		addr = fmt.Sprint(node, separator, addr)
+	}
+	return fmt.Sprintf("put %s into %s", addr, place)
+}
+
+// List says where the settings list the controllers, and what stands there between an id and an address.
+func (s *Settings) List() (place, separator string) {
+	key, separator := "controller.quorum.voters", "@"
 	if len(s.voters) == 0 {
-		key, entry = "controller.quorum.bootstrap.servers", addr
+		key, separator = "controller.quorum.bootstrap.servers", ""
 	}
 	if origin, set := s.Values.Origin(key); set && s.peers == nil {
-		return fmt.Sprintf("put %s into %s (%v)", entry, key, origin)
+		return fmt.Sprintf("%s (%v)", key, origin), separator
 	}
-	return fmt.Sprintf("put %d/%s into the flag -e", node, addr)
+	return "the flag -e", "/"
 }

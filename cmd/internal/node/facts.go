@@ -141,7 +141,8 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 			q = r.quorum
 		}
 	}
-	f := httpapi.Facts{ClusterID: n.log.ClusterID(), OtherClusters: n.otherClusters(ctx)}
+	f := httpapi.Facts{ClusterID: n.log.ClusterID()}
+	f.OtherClusters, f.SetAside = n.otherClusters(ctx)
 	f.NodeID, f.LeaderID = n.controller.NodeID(), -1
 	if q == nil {
 		for _, r := range replies {

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"yakt/cmd/internal/peers"
+	"yakt/httpapi"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -25,7 +28,8 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 		return
 	}
 	for n.controller.Image().NumBrokers() == 0 {
-		n.isolated.Store(len(n.otherClusters(ctx)) > 0)
+		others, _ := n.otherClusters(ctx)
+		n.isolated.Store(len(others) > 0)
 		if !peers.Pause(ctx, otherClustersPause) {
 			return
 		}
@@ -34,37 +38,36 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 
 // otherClusters returns the controllers that the settings name, but that belong to another cluster,
 // by address. That happens if nodes were first started without the list of voters: each has then
-// begun a cluster of its own, and ignores the list.
-func (n *Node) otherClusters(ctx context.Context) map[string]string {
+// begun a cluster of its own, and ignores the list. aside has the verdicts of those that have given way.
+func (n *Node) otherClusters(ctx context.Context) (found map[string]string, aside map[int32]string) {
 	voters := n.voters()
 	if len(voters) >= max(n.settings.NamedVoters(), 2) || !n.log.Member() {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, otherClustersTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Concat(n.settings.Voters, n.settings.Peers), func(p raftlog.Peer) bool {
 		return slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == p.NodeID })
 	})
-	found := map[string]string{}
-	for i, detail := range peers.All(others, func(p raftlog.Peer) string { return n.foreignAt(ctx, p.Addr, voters) }) {
-		if detail != "" {
-			found[others[i].Addr] = detail
+	type answer struct {
+		resp  *kmsg.DescribeQuorumResponse
+		facts *httpapi.NodeFacts
+	}
+	found, aside = map[string]string{}, map[int32]string{}
+	for i, a := range peers.All(others, func(p raftlog.Peer) (a answer) {
+		a.resp, a.facts, _ = n.askFacts(ctx, raftlog.AnyNode, p.Addr)
+		return a
+	}) {
+		switch addr := others[i].Addr; {
+		case a.facts == nil:
+		case a.facts.ClusterID != n.log.ClusterID():
+			found[addr] = fmt.Sprintf("node %d of cluster %.40s answers there", a.facts.ID, a.facts.ClusterID)
+		case slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == a.facts.ID }):
+		case a.facts.SetAside != "":
+			aside[a.facts.ID] = a.facts.SetAside
+		case leaderIn(a.resp) == a.facts.ID:
+			found[addr] = fmt.Sprintf("node %d leads a quorum of its own there, with the same cluster id", a.facts.ID)
 		}
 	}
-	return found
-}
-
-// foreignAt describes the node at an address if it belongs to another cluster. Two clusters can have
-// the same id; then each has its own leader.
-func (n *Node) foreignAt(ctx context.Context, addr string, voters []records.Voter) string {
-	resp, facts, err := n.askFacts(ctx, raftlog.AnyNode, addr)
-	switch {
-	case err != nil || facts == nil:
-	case facts.ClusterID != n.log.ClusterID():
-		return fmt.Sprintf("node %d of cluster %.40s answers there", facts.ID, facts.ClusterID)
-	case leaderIn(resp) == facts.ID &&
-		!slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == facts.ID }):
-		return fmt.Sprintf("node %d leads a quorum of its own there, with the same cluster id", facts.ID)
-	}
-	return ""
+	return found, aside
 }

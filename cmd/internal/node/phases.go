@@ -74,11 +74,20 @@ type serving struct{ *Node }
 
 func (n serving) whyNoLog() error {
 	if why := n.log.Verdict(); why != "" {
-		return fmt.Errorf("this node takes no part in its quorum, because %s; stop it, set its data directory aside "+
-			"without deleting it, and start it with an empty one", why)
+		return setAside(why)
 	}
 	return nil
 }
+
+// setAside is a verdict as an error. Like the end of a hand-back, it does not pass.
+type setAside string
+
+func (why setAside) Error() string {
+	return "this node takes no part in its quorum, because " + string(why) +
+		"; see CONTROLLER_SET_ASIDE in docs/health.md, and never delete its data directory"
+}
+
+func (setAside) Is(target error) bool { return target == net.ErrClosed }
 
 func (n serving) ready() error {
 	leader, _ := n.controller.Leader()
@@ -96,7 +105,7 @@ func (n serving) ready() error {
 		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
 	case leader < 0 && standing.Moving && n.otherVoters() != "":
 		return errors.New("this node has another address than before, and no leader has admitted that yet; " +
-			"its settings must list a controller that runs, and `yakt status` there says what is missing" + n.otherVoters())
+			"`yakt status` says what is missing" + n.otherVoters())
 	case !standing.Connected && len(standing.Unheard) > 0:
 		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
 			slices.Sorted(maps.Keys(standing.Unheard)), n.settings.Advertise)

@@ -73,6 +73,11 @@ func (n *Node) addStanding(f *httpapi.NodeFacts) {
 	if err := n.security.CheckOwnCredential(); err != nil {
 		f.Credential = err.Error()
 	}
+	f.Reload = n.security.RefusedFiles()
+	if leader, _ := n.controller.Leader(); leader < 0 && s.Moving && n.otherVoters() != "" && f.SetAside == "" {
+		place, _ := n.settings.List()
+		f.Unadmitted = fmt.Sprintf("it runs at %s, and takes the other controllers from %s", n.settings.Advertise, place)
+	}
 	for _, stranger := range s.Strangers {
 		facts := httpapi.StrangerFacts{ID: stranger.Node, Address: stranger.Address, Why: stranger.Why}
 		if stranger.Unlisted {

@@ -45,3 +45,13 @@ func (n *Node) WatchCertificates(ctx context.Context, logger *slog.Logger) {
 		}
 	}
 }
+
+// RefusedFiles returns why a listener does not use its changed stores, or nothing.
+func (n *Node) RefusedFiles() string {
+	for _, l := range n.All() {
+		if l.TLS != nil && l.TLS.Refusal() != "" {
+			return fmt.Sprintf("listener %s: %s", l.ListenerName, l.TLS.Refusal())
+		}
+	}
+	return ""
+}

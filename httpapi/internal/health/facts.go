@@ -21,6 +21,8 @@ type Facts struct {
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
 	OtherClusters map[string]string
+	// SetAside has the reasons of the nodes in those settings that are no members, and are set aside.
+	SetAside map[int32]string
 	// Led reports that this node works with its leader now, although it cannot ask that or a majority.
 	Led bool
 }
@@ -48,6 +50,7 @@ type Node struct {
 
 	// An earlier version says none of these. The maps have the reasons, by node id.
 	SetAside   string                `json:"setAside"`   // why it takes no part in the quorum
+	Unadmitted string                `json:"unadmitted"` // its new address, and where its settings list the controllers
 	Stuck      string                `json:"stuck"`      // the work that stands still
 	CutOff     bool                  `json:"cutOff"`     // it cannot call, or be called by, a majority
 	Uncalled   map[int32]string      `json:"uncalled"`   // the voters that it cannot call
@@ -55,6 +58,7 @@ type Node struct {
 	Differing  map[int32]string      `json:"differing"`  // those with another committed log
 	Unresolved map[int32]string      `json:"unresolved"` // those whose names it cannot resolve
 	Credential string                `json:"credential"` // why it would refuse its own
+	Reload     string                `json:"reload"`     // why it refuses its changed certificates
 	Strangers  []Stranger            `json:"strangers"`
 	Refused    []query.RefusedBroker `json:"refused"`
 

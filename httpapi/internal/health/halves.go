@@ -35,8 +35,28 @@ func linked(a, b Member) bool {
 	return !fails(a, b.ID) && !fails(b, a.ID)
 }
 
+// checkAdmitted comes first. If the node that answers is a copy, the other members are those of its original.
+func (c *cluster) checkAdmitted(all *checks) {
+	var f finding
+	severity := Warning
+	c.eachNode(func(id int32, n *Node) {
+		if n.Unadmitted != "" {
+			f.addNode("controller", id, n.Unadmitted)
+		}
+	})
+	summary := f.nodes("has", "have") + " another address than before, and no leader has admitted that."
+	if slices.Contains(f.ids, c.NodeID) {
+		severity, summary = Failure, summary+" The other checks describe the controllers at the old addresses."
+	}
+	all.add("CONTROLLER_NOT_ADMITTED", severity, f, summary, f.do(ListAddresses).or(
+		"If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."))
+}
+
 func (c *cluster) checkLogs(all *checks) {
 	var judged, differing finding
+	for id, why := range byNode(c.SetAside) {
+		judged.addNode("controller", id, why)
+	}
 	c.eachNode(func(id int32, n *Node) {
 		if n.SetAside != "" {
 			judged.addNode("controller", id, n.SetAside)
@@ -70,6 +90,7 @@ func (c *cluster) checkStuck(all *checks) {
 func (c *cluster) checkStrangers(all *checks) {
 	var moved, copies finding
 	var r remedy
+	var hint string
 	c.eachNode(func(id int32, n *Node) {
 		for _, s := range n.Strangers {
 			detail := fmt.Sprintf("controller %d refuses node %d there: %s", id, s.ID, s.Why)
@@ -78,20 +99,27 @@ func (c *cluster) checkStrangers(all *checks) {
 				continue
 			}
 			moved.add("address", s.Address, fmt.Sprintf("%s; to admit it, %s on controller %d", detail, s.Edit, id))
-			r.add(AdmitAddress, "controller", id)
+			if c.LeaderID >= 0 { // a restart would cost the majority
+				hint = fmt.Sprintf("If the node has moved, run `yakt quorum add %d/%s`, which needs no restart. ", s.ID, s.Address)
+			} else {
+				r.add(AdmitAddress, "controller", id)
+			}
 		}
 	})
 	all.add("CONTROLLER_MOVED", Warning, moved, "A controller runs at an address at which it is not admitted.",
-		r.or("If it runs on a copy of the member's directory, stop it instead."))
+		r.or(hint+"If it runs on a copy of the member's directory, stop it instead."))
 	all.add("CONTROLLER_COPY", Note, copies, "A node with the ids of a member runs elsewhere, and is refused.",
 		do(StopCopy, ""))
 }
 
 // checkCredentials only notes one that all other voters accept, since their files may differ.
 func (c *cluster) checkCredentials(all *checks) {
-	var f finding
+	var f, files finding
 	severity := Note
 	c.eachNode(func(id int32, n *Node) {
+		if n.Reload != "" {
+			files.addNode("controller", id, n.Reload)
+		}
 		if n.Credential == "" {
 			return
 		}
@@ -103,6 +131,8 @@ func (c *cluster) checkCredentials(all *checks) {
 	all.add("CREDENTIAL_REFUSED", severity, f,
 		f.nodes("calls", "call")+" other controllers with a credential that the same settings refuse.",
 		f.do(FixCredential))
+	all.add("CERTIFICATE_NOT_LOADED", Warning, files,
+		files.nodes("refuses", "refuse")+" a changed key store or trust store. A restart would use it.", files.do(FixCredential))
 }
 
 func (c *cluster) checkNames(all *checks) {

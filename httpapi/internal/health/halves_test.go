@@ -43,6 +43,13 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 		{func(_ *world, n, _ *Node) { n.Strangers = mover }, OK, "CONTROLLER_COPY", "new:1"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "(c1.properties:7) on controller 1"},
+		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
+			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "`yakt quorum add 3/new:1`"},
+		{func(_ *world, n, _ *Node) { n.Unadmitted = "new:1" }, Warning, "CONTROLLER_NOT_ADMITTED", "new:1"},
+		{func(w *world, n, _ *Node) { n.Unadmitted, w.NodeID = "new:1", 1 },
+			Failure, "CONTROLLER_NOT_ADMITTED", "the old addresses"},
+		{func(_ *world, _, n *Node) { n.Reload = "key usage" }, Warning, "CERTIFICATE_NOT_LOADED", "key usage"},
+		{func(w *world, _, _ *Node) { w.SetAside = map[int32]string{4: "restored"} }, Failure, "CONTROLLER_SET_ASIDE", "restored"},
 		{func(_ *world, a, b *Node) {
 			a.Refused = []query.RefusedBroker{{ID: 701, Host: "h", Reason: "another cluster", Time: now}}
 			b.Refused = a.Refused

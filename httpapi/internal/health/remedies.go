@@ -15,6 +15,7 @@ const (
 	SetAside         Action = "set-aside"
 	CompareLogs      Action = "compare-logs"
 	AdmitAddress     Action = "admit-address"
+	ListAddresses    Action = "list-addresses"
 	StopCopy         Action = "stop-copy"
 	RepairCalls      Action = "repair-calls"
 	RepairDNS        Action = "repair-dns"
@@ -63,8 +64,9 @@ var sentences = []struct {
 		"Never delete that directory: it may be the only one with some changes."},
 	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
 		"Meanwhile run `yakt backup`."},
-	{AdmitAddress, "If the node has moved, make the change above, and restart NODES. " +
-		"While there is a leader, `yakt quorum add ID/HOST:PORT` does the same."},
+	{ListAddresses, "In a copy of a cluster, or if all have moved, list only the new addresses in the settings " +
+		"of each controller, and restart NODES."},
+	{AdmitAddress, "If the node has moved, make the change above, and restart NODES."},
 	{StopCopy, "Stop a node that runs on a copy of a directory, or keep it away from these controllers. " +
 		"If it is to replace the member, start it with an empty directory."},
 	{RepairDNS, "Repair the name, or the DNS of NODES, before you restart a controller."},

@@ -74,6 +74,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 
 // checkMajority finds out whether there is a leader, and whether this node has its metadata.
 func (c *cluster) checkMajority(all *checks) {
+	c.checkAdmitted(all)
 	var f finding
 	if c.LeaderID >= 0 {
 		if c.Stale {
@@ -224,7 +225,7 @@ func (c *cluster) checkCertificates(all *checks) {
 	c.eachNode(func(id int32, n *Node) {
 		for _, listener := range slices.Sorted(maps.Keys(n.Certificates)) {
 			end := n.Certificates[listener]
-			detail := fmt.Sprintf("listener %s, whose chain is valid until %s", listener, clock(end))
+			detail := fmt.Sprintf("listener %s, whose certificate or one of its CAs is valid until %s", listener, clock(end))
 			if c.Time.After(end) {
 				invalid.addNode("controller", id, detail)
 			} else if end.Sub(c.Time) < soonExpiry {

@@ -54,6 +54,22 @@ func newAsker(flags client.Flags) (*asker, error) {
 	return &asker{cluster, slices.Clone(cluster.Servers)}, nil
 }
 
+const (
+	// headStart is how long a node is asked alone. One that is frozen must not use up the time.
+	headStart = 500 * time.Millisecond
+	// afterStale is how long the others may take once there is a stale answer. A node needs four seconds
+	// if another one is frozen.
+	afterStale = 6 * time.Second
+)
+
+// attempt is the outcome of asking one node.
+type attempt[Answer any] struct {
+	addr   string
+	answer *Answer
+	health *httpapi.Health // of that node; empty if it was not needed
+	err    error
+}
+
 // ask returns the first answer that is up to date, or else the newest. about tells whether an
 // answer is stale, and its offset.
 func ask[Answer any](
@@ -61,36 +77,44 @@ func ask[Answer any](
 ) (best *Answer, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, a.cluster.Timeout)
 	defer cancel()
+	done := make(chan attempt[Answer])
 	var failures []error
 	newest, runs := int64(-1), false
-	for i := 0; i < len(a.addrs) && ctx.Err() == nil; i++ {
-		addr, answer := a.addrs[i], new(Answer)
-		deadline, _ := ctx.Deadline() // a machine that is down must not use all the time
-		share, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(a.addrs)-i))
-		err := a.cluster.GetJSON(share, addr, path, answer)
-		var stale bool
-		var offset int64
-		p := new(client.Problem)
-		refused := errors.As(err, &p)
-		if refused && p.Status != http.StatusServiceUnavailable {
-			cancel()
-			return nil, err // the others would say the same
-		} else if err != nil {
-			failures, runs = append(failures, err), runs || refused
-		} else if stale, offset = about(answer); offset > newest || !stale {
-			best, newest = answer, offset
+	for asked, open := 0, 0; asked < len(a.addrs) || open > 0; {
+		var next <-chan time.Time
+		if asked < len(a.addrs) {
+			addr := a.addrs[asked]
+			go func() { done <- askAt(ctx, a.cluster, addr, path, about) }()
+			asked, open, next = asked+1, open+1, time.After(headStart)
 		}
-		if health, ok := any(answer).(*httpapi.Health); ok {
-			a.learn(health)
-		} else if health = new(httpapi.Health); stale || refused {
-			if a.cluster.GetJSON(share, addr, healthPath, health) == nil {
-				a.learn(health)
+		var got attempt[Answer]
+		select {
+		case <-next:
+			continue
+		case got = <-done:
+			open--
+		}
+		a.learn(got.health)
+		p, refused := errors.AsType[*client.Problem](got.err)
+		stale, offset := about(got.answer)
+		if got.err == nil && !stale || refused && p.Status != http.StatusServiceUnavailable { // the others would say the same
+			for cancel(); open > 0; open-- {
+				<-done
 			}
+			if refused {
+				return nil, got.err
+			}
+			i := slices.Index(a.addrs, got.addr)
+			a.addrs[0], a.addrs[i] = got.addr, a.addrs[0]
+			return got.answer, nil
 		}
-		cancel()
-		if err == nil && !stale {
-			a.addrs[0], a.addrs[i] = addr, a.addrs[0]
-			break
+		if got.err != nil {
+			failures, runs = append(failures, got.err), runs || refused
+		} else if offset > newest {
+			if best == nil {
+				defer time.AfterFunc(afterStale, cancel).Stop()
+			}
+			best, newest = got.answer, offset
 		}
 	}
 	if best != nil {
@@ -103,8 +127,26 @@ func ask[Answer any](
 	return nil, err
 }
 
-// learn adds the addresses of the other controllers.
+// askAt asks one node. If that has no current answer, its health names the others.
+func askAt[Answer any](
+	ctx context.Context, cluster *client.Client, addr, path string, about func(*Answer) (bool, int64),
+) attempt[Answer] {
+	got := attempt[Answer]{addr: addr, answer: new(Answer), health: new(httpapi.Health)}
+	got.err = cluster.GetJSON(ctx, addr, path, got.answer)
+	p, refused := errors.AsType[*client.Problem](got.err)
+	if health, ok := any(got.answer).(*httpapi.Health); ok {
+		got.health = health
+	} else if stale, _ := about(got.answer); stale || refused && p.Status == http.StatusServiceUnavailable {
+		_ = cluster.GetJSON(ctx, addr, healthPath, got.health) // it only adds addresses
+	}
+	return got
+}
+
+// learn adds the addresses of the other controllers. Those that a copy knows belong to its original.
 func (a *asker) learn(health *httpapi.Health) {
+	if slices.ContainsFunc(health.Checks, func(c httpapi.HealthCheck) bool { return c.Code == "CONTROLLER_NOT_ADMITTED" }) {
+		return
+	}
 	for _, c := range health.Controllers {
 		if c.ID != health.NodeID && c.Address != "" && !slices.Contains(a.addrs, c.Address) {
 			a.addrs = append(a.addrs, c.Address)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -178,6 +179,34 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFrozenNodeDoesNotDelayTheAnswer(t *testing.T) {
+	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer frozen.Close()
+	addr := harness.FreeAddr(t)
+	startAt(t, t.TempDir(), addr, "-i", "1")
+	flags := at(frozen.Addr().String(), addr)
+	flags.Timeout = 24 * time.Hour // no share of it may pass first
+	expect(t, &Status{Flags: flags}, 0, "1 (leader)")
+}
+
+func TestStatusOfACopyIsNotThatOfItsOriginal(t *testing.T) {
+	dir, copied, first, second := t.TempDir(), t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
+	startAt(t, t.TempDir(), first, "-i", "1")
+	_, stop := startAt(t, dir, second, "-i", "2", "-e", "1/"+first)
+	expect(t, &Status{Flags: at(first)}, 1, "1 (leader), 2 (voter)")
+	stop()
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	startAt(t, dir, second, "-i", "2", "-e", "1/"+first)
+	staging := harness.FreeAddr(t)
+	startAt(t, copied, staging, "-i", "2", "-e", "1/"+harness.FreeAddr(t))
+	expect(t, &Status{Flags: at(staging)}, 2, "CONTROLLER_NOT_ADMITTED", "it runs at "+staging, "the flag -e")
 }
 
 // TestDiagnosticsWorkWithoutAMajority has a node that restarts alone before its first snapshot. The
