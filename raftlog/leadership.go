@@ -98,6 +98,13 @@ func (l *Log) Leader() (id int32, epoch int32) {
 	return id, epoch
 }
 
+// HasLeader reports whether raft still counts on a leader. Leader names one until the next election, and
+// without a majority none ever begins.
+func (l *Log) HasLeader() bool {
+	_, id := l.raft.LeaderWithID()
+	return id != ""
+}
+
 // quickAttempts is more attempts than confirm needs while the voters answer.
 const quickAttempts = 4
 

@@ -56,6 +56,26 @@ func TestSilentLeaderIsReplacedInAboutASecond(t *testing.T) {
 	}
 }
 
+// TestFollowerGivesUpOnItsLeaderWithoutAnElection has no majority, so the epoch never changes.
+func TestFollowerGivesUpOnItsLeaderWithoutAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterOf(t, 3)
+		l := c.leader(0, 1, 2)
+		c.converge()
+		others := c.others(l)
+		follower := c.nodes[others[0]]
+		if !follower.HasLeader() || !l.HasLeader() {
+			t.Fatal("a sound quorum has no leader")
+		}
+		defer c.net.freeze(address(c.index(l)))()
+		defer c.net.freeze(address(others[1]))()
+		time.Sleep(10 * time.Second) // virtual
+		if follower.HasLeader() {
+			t.Error("the follower still counts on its leader")
+		}
+	})
+}
+
 // TestVotersWithSlowDisksDoNotSplitTheVote lets the first candidate write its term beyond the turn of
 // the second.
 func TestVotersWithSlowDisksDoNotSplitTheVote(t *testing.T) {

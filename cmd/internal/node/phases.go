@@ -109,7 +109,7 @@ func (n serving) ready() error {
 	case !standing.Connected && len(standing.Unheard) > 0:
 		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
 			slices.Sorted(maps.Keys(standing.Unheard)), n.settings.Advertise)
-	case leader < 0:
+	case leader < 0 || !n.log.HasLeader():
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
 			n.otherVoters())
 	case leader == n.controller.NodeID() && !n.controller.Active():
