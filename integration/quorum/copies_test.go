@@ -97,7 +97,7 @@ func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
 	harness.Eventually(t, stepTimeout, "two nodes give way", func() error {
 		aside = nil
 		for _, y := range q.Nodes {
-			if err := y.Ready(); err != nil && strings.Contains(err.Error(), "set its data directory aside") {
+			if err := y.Ready(); err != nil && strings.Contains(err.Error(), "CONTROLLER_SET_ASIDE") {
 				aside = append(aside, y)
 			}
 		}
@@ -107,7 +107,7 @@ func TestRestoreOnEachControllerEndsAsOneQuorum(t *testing.T) {
 		return nil
 	})
 	for _, y := range aside {
-		if out, status := yakt(t, "status", "--server", y.Addr); status == 0 || !strings.Contains(out, "aside") {
+		if out, status := yakt(t, "status", "--server", y.Addr); status == 0 || !strings.Contains(out, "CONTROLLER_SET_ASIDE") {
 			t.Errorf("status %d:\n%s", status, out)
 		}
 		y.Stop(t)
