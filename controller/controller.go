@@ -109,6 +109,7 @@ type Config struct {
 type Controller struct {
 	nodeID       int32
 	listenerName string
+	ownEndpoints []records.VoterEndpoint
 	hidden       bool
 	clusterID    string
 	logger       *slog.Logger
@@ -205,6 +206,9 @@ func New(cfg Config) *Controller {
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
 	c.observers = newObservers(c, cfg)
+	if self := cfg.Settings.Self; self != nil {
+		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
+	}
 	c.balancing.sizes.Ask = cfg.AskLogDirs
 	c.sessions.fetchedEnd, c.writer.hurry = c.observers.FetchedEnd, c.observers.Hurry
 	c.referrals.askBroker = cfg.AskBroker
@@ -482,6 +486,7 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		OnlyListener:     listener.further,
 		SecurityProtocol: listener.protocol,
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
+		OwnEndpoints:     c.ownEndpoints,
 		HideController:   c.hidden,
 		Properties:       c.writer.settings.Properties,
 		SecretProperties: c.writer.settings.SecretProperties,

@@ -41,6 +41,9 @@ type Context struct {
 	// Voters returns the voters as raft knows them. The image has none in a cluster without a
 	// KRaftVoters record. Few queries need them.
 	Voters func() []records.Voter
+	// OwnEndpoints are those that this process registers, or nil. Just after a restore, the image still
+	// has the registration of its original.
+	OwnEndpoints []records.VoterEndpoint
 	// HideController removes the active controller from the nodes for clients. They see a broker
 	// as the controller instead, and it forwards their requests.
 	HideController bool
@@ -166,6 +169,9 @@ func (q *Context) registrations() []node {
 	var out []node
 	for c := range q.Image.Controllers() {
 		as := records.Voter{Endpoints: c.VoterEndpoints()}
+		if c.ControllerID == q.NodeID && q.OwnEndpoints != nil {
+			as.Endpoints = q.OwnEndpoints
+		}
 		if e, ok := as.Endpoint(q.Listener, q.OnlyListener); ok {
 			out = append(out, node{id: c.ControllerID, host: e.Host, port: int32(e.Port)})
 		}
