@@ -98,14 +98,14 @@ func newParser() *kong.Kong {
 		Config: settings.Command{Flags: config.NewFlags()},
 		Probe:  probe.Command{Flags: config.NewFlags()},
 	}
-	return kong.Must(&line,
+	return kong.Must(&line, append(numberMappers(),
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
 		kong.Vars{"version": version.Current().String()},
 		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
-	)
+	)...)
 }
 
 // parse reads the arguments. The server takes only flags, so a first word must be a command, and a
