@@ -110,7 +110,7 @@ func checkBounds(t testing.TB, c Cluster) string {
 		switch {
 		case len(r.Blocked) > 0:
 			t.Errorf("%s: %d partitions are blocked", line, len(r.Blocked))
-		case g.leaders > 1 || c.Even && (g.topic > 1 || g.total > 1):
+		case c.Even && (g.leaders > 1 || g.topic > 1 || g.total > 1):
 			t.Errorf("%s: the counts are uneven", line)
 		case moves != fewest && !(c.Even && c.Sized):
 			t.Errorf("%s: the fewest moves are %d", line, fewest)
@@ -158,7 +158,7 @@ func BenchmarkMillionPartitions(b *testing.B) {
 				if c.Even {
 					b.ReportMetric(float64(bytes)/c.fewestBytes(), "bytes/fewest")
 				}
-				if g.leaders > 1 || c.Even && (g.topic > 1 || g.total > 1 || g.bytes > 0.1) || len(r.Blocked)+len(again.Changes) > 0 {
+				if c.Even && (g.leaders > 1 || g.topic > 1 || g.total > 1 || g.bytes > 0.1) || len(r.Blocked)+len(again.Changes) > 0 {
 					b.Errorf("the gaps are %+v, and a second run has %d changes", g, len(again.Changes))
 				}
 			})

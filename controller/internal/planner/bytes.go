@@ -22,68 +22,88 @@ const (
 // that the swaps that gain most for what they copy come first.
 var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 
-// evenBytes swaps replicas between the brokers of each rack, which keeps the counts even. It reports
-// whether it has swapped any.
+// evenBytes swaps replicas, which keeps the counts even: within each rack, and between racks as far as
+// partitions may change theirs. It reports whether it has swapped any.
 //
 // Most swaps cost no further move: they send a planned replica home, and move another in its place.
 func (s *state) evenBytes() (swapped bool) {
-	var slots, origin []int32
-	for r, rack := range s.racks {
-		if len(rack.takers) < 2 {
-			continue
+	const rounds = 3
+	w := swapper{state: s}
+	for round := 1; ; round++ {
+		w.across = false
+		for r, rack := range s.racks {
+			inRack := func(slot int32) bool { return s.brokers[s.at[slot]].rack == int32(r) }
+			swapped = w.even(rack.takers, inRack) || swapped
 		}
-		w := swapper{state: s}
-		replicas := 0
-		for _, b := range rack.takers {
-			w.mean += float64(s.brokers[b].bytes) / float64(len(rack.takers))
-			replicas += int(s.total[b])
+		if w.across = true; round == rounds || len(s.racks) == 1 || !w.even(s.takers, s.roams) {
+			return swapped
 		}
-		slots, origin = slices.Grow(slots[:0], replicas), slices.Grow(origin[:0], replicas)
-		moving := false
-		for slot, b := range s.at {
-			if b != none && s.brokers[b].rack == int32(r) && s.movable(int32(slot)) {
-				slots, origin = append(slots, int32(slot)), append(origin, b)
-				moving = moving || s.planned(int32(slot))
-			}
-		}
-		if w.mean == 0 || len(slots) < 2 {
-			continue
-		}
-		prices := prices
-		if w.slack = band * w.mean; !s.cluster.Even { // the same bytes are copied anyway, so aim at the mean
-			w.slack, prices = 0, prices[len(prices)-1:]
-		}
-		w.fee = w.mean * float64(len(rack.takers)) / float64(replicas) / 16
-		before := w.excesses(rack.takers)
-		if !moving && slices.Max(before) < worthwhile*w.mean {
-			continue
-		}
-		for _, w.price = range prices {
-			w.search(slots, maxTries*len(rack.takers)/len(s.takers))
-			if slices.Max(w.excesses(rack.takers)) <= margin*w.mean {
-				break
-			}
-		}
-		for i, after := range w.excesses(rack.takers) {
-			moving = moving || before[i]-after >= worthwhile*w.mean
-		}
-		if !moving {
-			for i, slot := range slots {
-				s.move(slot, origin[i])
-			}
-		}
-		swapped = swapped || moving && w.swapped
+		swapped = true
 	}
-	return swapped
 }
 
-// swapper searches one rack. All its amounts are bytes.
+// even evens out some brokers with some of their slots.
+func (w *swapper) even(brokers []int32, among func(slot int32) bool) (swapped bool) {
+	if len(brokers) < 2 {
+		return false
+	}
+	w.mean, w.swapped, w.refused = 0, false, none
+	replicas := 0
+	for _, b := range brokers {
+		w.mean += float64(w.brokers[b].bytes) / float64(len(brokers))
+		replicas += int(w.total[b])
+	}
+	slots, origin, moving := w.slots[:0], w.origin[:0], false
+	for slot, b := range w.at {
+		if b != none && w.brokers[b].takes && w.movable(int32(slot)) && among(int32(slot)) {
+			slots, origin = append(slots, int32(slot)), append(origin, b)
+			moving = moving || w.planned(int32(slot))
+		}
+	}
+	if w.slots, w.origin = slots, origin; w.mean == 0 || len(slots) < 2 {
+		return false
+	}
+	prices := prices
+	if w.slack = band * w.mean; !w.cluster.Even { // the same bytes are copied anyway, so aim at the mean
+		w.slack, prices = 0, prices[len(prices)-1:]
+	}
+	w.fee = w.mean * float64(len(brokers)) / float64(replicas) / 16
+	before := w.excesses(brokers)
+	if !moving && slices.Max(before) < worthwhile*w.mean {
+		return false
+	}
+	for _, w.price = range prices {
+		w.search(slots, maxTries*len(brokers)/len(w.takers))
+		if slices.Max(w.excesses(brokers)) <= margin*w.mean {
+			break
+		}
+	}
+	after := w.excesses(brokers)
+	if w.refused != none && slices.Max(after) >= worthwhile*w.mean {
+		w.unswapped = w.refused
+	}
+	for i := range after {
+		moving = moving || before[i]-after[i] >= worthwhile*w.mean
+	}
+	if !moving {
+		for i, slot := range slots {
+			w.move(slot, origin[i])
+		}
+	}
+	return moving && w.swapped
+}
+
+// swapper searches one rack, or across all. All its amounts are bytes.
 type swapper struct {
 	*state
 	mean, slack float64
 	fee         float64 // what a move costs besides its bytes
 	price       float64
+	across      bool
 	swapped     bool
+	refused     int32 // a partition whose swap has failed for room alone, or none
+
+	slots, origin []int32 // buffers
 }
 
 // excess returns how far a broker with these bytes is outside the band.
@@ -137,19 +157,31 @@ func (w *swapper) between(from, to int) int { return from + w.rand.IntN(to-from)
 // try swaps the brokers of two slots if that is worth its price and keeps the topics even.
 func (w *swapper) try(x, y int32) {
 	a, b, p, q := w.at[x], w.at[y], w.partOf[x], w.partOf[y]
-	if a == b {
+	if a == b || w.across && w.brokers[a].rack == w.brokers[b].rack {
 		return
 	}
 	onA, onB, shift := w.brokers[a].bytes, w.brokers[b].bytes, w.parts[p].bytes-w.parts[q].bytes
 	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-shift) - w.penalty(onB+shift)
-	if gain-w.cost(p, a, b)-w.cost(q, b, a) < 0.5 || !w.canMove(x, b) || !w.canMove(y, a) {
+	if gain-w.cost(p, a, b)-w.cost(q, b, a) < 0.5 || !w.suits(x, b) || !w.suits(y, a) {
 		return
 	}
-	if t, u := w.parts[p].topic, w.parts[q].topic; t == u || w.count(t, a) > w.count(t, b) && w.count(u, b) > w.count(u, a) {
+	switch t, u := w.parts[p].topic, w.parts[q].topic; {
+	case t != u && (w.count(t, a) <= w.count(t, b) || w.count(u, b) <= w.count(u, a)):
+	case !w.fits(p, b, shift):
+		w.refused = p
+	case !w.fits(q, a, -shift):
+		w.refused = q
+	default:
 		w.move(x, b)
 		w.move(y, a)
 		w.swapped = true
 	}
+}
+
+// fits reports whether a broker can get a partition in a swap that changes its bytes by an amount.
+func (w *swapper) fits(p, b int32, change int64) bool {
+	x := &w.brokers[b]
+	return x.Room >= 0 && w.hasRoom(p, b) || x.bytes+change < x.held
 }
 
 // cost returns how much more is copied if the partition is on one broker instead of another.

@@ -161,6 +161,7 @@ func meanOf(bytes map[int32]float64, ids []int32) (mean float64) {
 func plan(t testing.TB, c Cluster) Result {
 	t.Helper()
 	r := Plan(c)
+	before, after := c.bytesByBroker(), c.after(r.Changes).bytesByBroker()
 	received, seen := map[int32]int64{}, map[[2]int32]bool{}
 	for i, change := range r.Changes {
 		old := c.at(change)
@@ -175,6 +176,8 @@ func plan(t testing.TB, c Cluster) Result {
 		switch n := len(change.Replicas); {
 		case seen[[2]int32{change.Topic, change.Partition}], slices.Equal(old.Replicas, change.Replicas):
 			fail("is needless")
+		case (!c.Even || c.Topics[change.Topic].Exempt) && factor == 0 && len(removed) == 0:
+			fail("is outside the goals")
 		case old.Pinned || old.InSync == 0:
 			fail("cannot be made")
 		case len(slices.Compact(slices.Sorted(slices.Values(change.Replicas)))) != n:
@@ -193,12 +196,12 @@ func plan(t testing.TB, c Cluster) Result {
 		seen[[2]int32{change.Topic, change.Partition}] = true
 		for _, id := range added {
 			received[id] += old.Bytes
-			if b := c.broker(id); !b.Open || b.Drain || b.Room != Unknown && received[id] > b.Room {
+			if b := c.broker(id); !b.Open || b.Drain || b.Room != Unknown && received[id] > b.Room && after[id] >= before[id] {
 				fail(fmt.Sprintf("overfills broker %d", id))
 			}
 		}
 		for _, id := range removed {
-			if b := c.broker(id); !b.Drain && (factor == 0 || factor >= len(old.Replicas)) && (!c.Even || !b.Open) {
+			if b := c.broker(id); !b.Drain && (factor == 0 || factor >= len(old.Replicas)) && (!c.Even || c.Topics[change.Topic].Exempt || !b.Open) {
 				fail(fmt.Sprintf("takes from broker %d", id))
 			}
 		}

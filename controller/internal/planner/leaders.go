@@ -1,6 +1,10 @@
 package planner
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 // arrange orders the replicas of the changed partitions. Those that stay keep their places, and the new
 // ones take the places that are left. A new first replica is one that may lead, if there is one.
@@ -47,14 +51,20 @@ func (s *state) prefer(p, b int32) {
 type link struct {
 	from, to int32
 	parts    []int32 // some may have got another leader since
-	shuffled int     // how many of them
 }
 
-// election evens out the preferred leaders.
+// election evens out the preferred leaders of some partitions at a time: those of one topic, or all.
 type election struct {
 	*state
-	leader []int32   // by partition; none if it cannot change
-	leads  []int32   // by broker
+	leader []int32   // by partition; none if its first replica may not lead
+	totals []int32   // leaders by broker
+	large  [][]int32 // the same by topic; a small topic has none
+
+	leads     []int32 // of the present partitions, by broker
+	inTotal   bool    // all partitions are present
+	forTotals bool    // a chain that leaves the present topic as even also gains if it helps the totals
+
+	givers []int32
 	links  [][]link  // by the broker that gives
 	index  [][]int32 // by the broker that gives and the one that takes: the place in links, from 1
 	via    []*link   // by broker: how the search has reached it
@@ -62,34 +72,27 @@ type election struct {
 }
 
 // evenLeaders makes the brokers that may lead the first replica of as equal a number of partitions as
-// their replicas allow. A partition whose first replica may not lead keeps its order, so that the
-// broker leads again when it is back, or no longer demoted.
+// their replicas allow: in each topic, since its partitions carry about the same traffic, and then in
+// total. A partition whose first replica may not lead keeps its order, so that the broker leads again when
+// it is back, or no longer demoted.
 func (s *state) evenLeaders() {
 	n := len(s.brokers)
-	e := election{state: s, leads: make([]int32, n), links: make([][]link, n), index: make([][]int32, n), via: make([]*link, n)}
+	e := election{
+		state: s, leader: make([]int32, s.numParts()), totals: make([]int32, n), large: make([][]int32, s.numTopics()),
+		links: make([][]link, n), index: make([][]int32, n), via: make([]*link, n),
+	}
+	for t := range s.numTopics() {
+		if 8*int(s.topics[t+1].start-s.topics[t].start) >= n {
+			e.large[t] = make([]int32, n)
+		}
+	}
 	for p := range s.numParts() {
-		if now := s.now(p); len(now) > 0 && s.mayLead(now[0]) {
-			e.leads[now[0]]++
+		if e.leader[p] = none; len(s.now(p)) > 0 && s.mayLead(s.now(p)[0]) {
+			e.lead(p, s.now(p)[0])
 		}
 	}
-	byLeads := func(a, b int32) int { return int(e.leads[a] - e.leads[b]) }
-	givers := slices.DeleteFunc(slices.Clone(s.takers), func(b int32) bool { return !s.mayLead(b) })
-	if len(givers) == 0 || byLeads(slices.MaxFunc(givers, byLeads), slices.MinFunc(givers, byLeads)) < 2 {
-		return
-	}
-	e.leader = slices.Repeat([]int32{none}, int(s.numParts()))
-	for _, changed := range []bool{false, true} { // those that change anyway are offered last, and so taken first
-		for p := range s.numParts() {
-			if now := s.now(p); len(now) > 0 && s.mayLead(now[0]) && !s.parts[p].fixed && s.changed(p) == changed {
-				e.elect(p, now[0])
-			}
-		}
-		e.shuffle()
-	}
-	for len(givers) > 0 {
-		if !e.relieve(slices.MaxFunc(givers, byLeads)) { // nor can any broker that the search has reached
-			givers = slices.DeleteFunc(givers, func(b int32) bool { return e.via[b] != nil })
-		}
+	e.evenTopics(false)
+	for e.uneven() && (e.evenTotals() || e.evenTopics(true)) {
 	}
 	for p, b := range e.leader {
 		if b != none {
@@ -98,74 +101,172 @@ func (s *state) evenLeaders() {
 	}
 }
 
-// elect makes the broker the leader of the partition, and offers the partition to its other replicas.
-func (e *election) elect(p, leader int32) {
-	e.leader[p] = leader
-	if e.index[leader] == nil {
-		e.index[leader] = make([]int32, len(e.brokers))
+// lead makes a broker the leader of a partition.
+func (e *election) lead(p, b int32) {
+	counts := e.large[e.parts[p].topic]
+	if a := e.leader[p]; a != none {
+		if e.totals[a]--; counts != nil {
+			counts[a]--
+		}
+	}
+	if e.leader[p], e.totals[b] = b, e.totals[b]+1; counts != nil {
+		counts[b]++
+	}
+}
+
+// led returns the partitions of a topic that a broker leads.
+func (e *election) led(t, b int32) int32 {
+	if counts := e.large[t]; counts != nil {
+		return counts[b]
+	}
+	return occurrences(e.leader[e.topics[t].start:e.topics[t+1].start], b)
+}
+
+func (e *election) uneven() bool {
+	least, most := int32(math.MaxInt32), int32(0)
+	for _, b := range e.takers {
+		if e.mayLead(b) {
+			least, most = min(least, e.totals[b]), max(most, e.totals[b])
+		}
+	}
+	return most-least >= 2
+}
+
+// evenTopics evens out each topic. It reports whether any leader has changed.
+func (e *election) evenTopics(forTotals bool) (changed bool) {
+	e.leads, e.inTotal, e.forTotals = make([]int32, len(e.brokers)), false, forTotals
+	for t := range e.numTopics() {
+		from, to, several := e.topics[t].start, e.topics[t+1].start, false
+		for _, b := range e.leader[from:to] {
+			if b != none {
+				e.leads[b]++
+				several = several || e.leads[b] > 1
+			}
+		}
+		if several || forTotals && to-from > 1 {
+			changed = e.even(from, to) || changed
+		}
+		for _, b := range e.leader[from:to] {
+			if b != none {
+				e.leads[b] = 0
+			}
+		}
+	}
+	return changed
+}
+
+// evenTotals hands over only partitions whose topics stay as even as they are.
+func (e *election) evenTotals() (changed bool) {
+	e.leads, e.inTotal, e.forTotals = slices.Clone(e.totals), true, false
+	return e.even(0, e.numParts())
+}
+
+// even passes on the leadership of a range of partitions as long as that gains.
+func (e *election) even(from, to int32) (changed bool) {
+	for _, anyway := range []bool{false, true} { // those that change anyway are offered last, and so taken first
+		for p := from; p < to; p++ {
+			moves := e.changed(p)
+			if b := e.leader[p]; b != none && !e.parts[p].fixed && (moves || e.parts[p].evens) && (moves || b != e.now(p)[0]) == anyway {
+				e.offer(p)
+			}
+		}
+	}
+	for givers := slices.Clone(e.givers); len(givers) > 0; {
+		a := slices.MaxFunc(givers, e.compare)
+		switch found, passed := e.relieve(a); {
+		case passed:
+			changed = true
+		case !found && !e.forTotals: // nor can any broker that the search has reached
+			givers = slices.DeleteFunc(givers, func(b int32) bool { return e.via[b] != nil })
+		case !found:
+			givers = slices.DeleteFunc(givers, func(b int32) bool { return b == a })
+		}
+	}
+	for _, a := range e.givers {
+		for _, l := range e.links[a] {
+			e.index[a][l.to] = 0
+		}
+		e.links[a] = e.links[a][:0]
+	}
+	e.givers = e.givers[:0]
+	return changed
+}
+
+// gains reports whether it is more even if b gets one of a's leaders.
+func (e *election) gains(a, b int32) bool {
+	return e.leads[a]-e.leads[b] >= 2 || e.forTotals && e.leads[a] > e.leads[b] && e.totals[a]-e.totals[b] >= 2
+}
+
+func (e *election) compare(a, b int32) int {
+	return cmp.Compare(fullness(e.leads[a], e.totals[a]), fullness(e.leads[b], e.totals[b]))
+}
+
+// offer offers a partition to its other replicas.
+func (e *election) offer(p int32) {
+	a := e.leader[p]
+	if e.index[a] == nil {
+		e.index[a] = make([]int32, len(e.brokers))
 	}
 	for _, b := range e.now(p) {
-		if b == leader || !e.mayLead(b) {
+		if b == a || !e.mayLead(b) {
 			continue
 		}
-		if e.index[leader][b] == 0 {
-			e.links[leader] = append(e.links[leader], link{from: leader, to: b})
-			e.index[leader][b] = int32(len(e.links[leader]))
+		if n := len(e.links[a]); e.index[a][b] == 0 {
+			if n == 0 {
+				e.givers = append(e.givers, a)
+			}
+			e.links[a] = slices.Grow(e.links[a], 1)[:n+1]
+			e.links[a][n], e.index[a][b] = link{a, b, e.links[a][n].parts[:0]}, int32(n+1)
 		}
-		l := &e.links[leader][e.index[leader][b]-1]
+		l := &e.links[a][e.index[a][b]-1]
 		l.parts = append(l.parts, p)
 	}
 }
 
-// shuffle mixes the latest offers, so that the new leaders of a broker are spread over the topics.
-func (e *election) shuffle() {
-	for _, links := range e.links {
-		for i := range links {
-			parts := links[i].parts[links[i].shuffled:]
-			e.rand.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
-			links[i].shuffled = len(links[i].parts)
-		}
+// relieve passes one leadership from a to a broker that gains, by the shortest chain. If it has found a chain
+// with a link that is used up, it passes nothing, and has to search again.
+func (e *election) relieve(a int32) (found, passed bool) {
+	for _, b := range e.queue {
+		e.via[b] = nil
 	}
-}
-
-// relieve passes one leadership from a to a broker with at least two less, by the shortest chain. It
-// reports false if there is none.
-func (e *election) relieve(a int32) bool {
-	clear(e.via)
 	e.via[a], e.queue = &link{}, append(e.queue[:0], a)
-	best := a
-	for i := 0; i < len(e.queue) && e.leads[best] > e.leads[a]-2; i++ {
+	best := int32(none)
+	for i := 0; i < len(e.queue) && best == none; i++ {
 		links := e.links[e.queue[i]]
 		for j := range links {
 			if l := &links[j]; e.via[l.to] == nil && len(l.parts) > 0 {
 				e.via[l.to], e.queue = l, append(e.queue, l.to)
-				if e.leads[l.to] < e.leads[best] {
+				if e.gains(a, l.to) && (best == none || e.compare(l.to, best) < 0) {
 					best = l.to
 				}
 			}
 		}
 	}
-	if e.leads[best] > e.leads[a]-2 {
-		return false
+	if best == none {
+		return false, false
 	}
 	for b := best; b != a; b = e.via[b].from {
 		if !e.usable(e.via[b]) {
-			return true // search again without it
+			return true, false
 		}
 	}
+	e.leads[a]--
+	e.leads[best]++
 	for b := best; b != a; b = e.via[b].from {
-		l := e.via[b]
-		e.leads[l.from]--
-		e.leads[b]++
-		e.elect(l.parts[len(l.parts)-1], b)
+		parts := e.via[b].parts
+		e.lead(parts[len(parts)-1], b)
+		e.offer(parts[len(parts)-1])
 	}
-	return true
+	return true, true
 }
 
 // usable reports whether the link has a partition to hand over, which is then its last one.
 func (e *election) usable(l *link) bool {
-	for len(l.parts) > 0 && e.leader[l.parts[len(l.parts)-1]] != l.from {
-		l.parts = l.parts[:len(l.parts)-1]
+	for ; len(l.parts) > 0; l.parts = l.parts[:len(l.parts)-1] {
+		p := l.parts[len(l.parts)-1]
+		if t := e.parts[p].topic; e.leader[p] == l.from && (!e.inTotal || e.led(t, l.from) > e.led(t, l.to)) {
+			return true
+		}
 	}
-	return len(l.parts) > 0
+	return false
 }

@@ -31,8 +31,11 @@ type Broker struct {
 	Live   bool // its replicas are alive
 	Drain  bool
 	Demote bool
+	// Spare says that others have a rack, and this broker has none. It gets only what no other can take.
+	Spare bool
 	// Room is the bytes that the broker may still receive, or Unknown. Replicas that leave give no
-	// room back, because they may leave later than the others arrive.
+	// room back, because they may leave later than the others arrive. But a swap that lowers the bytes of
+	// a broker needs no room there.
 	Room int64
 }
 
@@ -48,7 +51,8 @@ type Partition struct {
 
 // Topic is a topic and the replication factor that it should get.
 type Topic struct {
-	Factor     int // 0 keeps the factor of each partition
+	Factor     int  // 0 keeps the factor of each partition
+	Exempt     bool // from the goal rebalance
 	Partitions []Partition
 }
 
@@ -94,8 +98,8 @@ type Result struct {
 // Plan returns the changes that reach the goals of the cluster: repairs, then the rest of drains and
 // factors, then moves that even out, and last those that only reorder replicas.
 //
-// Unless the goal is to even out, only drained replicas and the topics with a factor move. If a lack of
-// room leaves the counts uneven, one of the partitions that could have moved is blocked.
+// Apart from the topics that are to be evened out, only drained replicas and the topics with a factor change.
+// If a lack of room leaves the counts or the bytes uneven, one of the partitions that could have moved is blocked.
 func Plan(c Cluster) Result {
 	s := newState(c)
 	blocked := s.placeRequired()
@@ -104,8 +108,8 @@ func Plan(c Cluster) Result {
 	if c.Sized && s.evenBytes() {
 		s.evenCounts() // a swap can open the way into another rack, which the next plan would take
 	}
-	if c.Even && s.cramped != none {
-		topic, partition := s.name(s.cramped)
+	if cramped := max(s.cramped, s.unswapped); c.Even && cramped != none {
+		topic, partition := s.name(cramped)
 		if !slices.ContainsFunc(blocked, func(b Blocked) bool { return b.Topic == topic && b.Partition == partition }) {
 			blocked = append(blocked, Blocked{topic, partition, NoRoom})
 		}

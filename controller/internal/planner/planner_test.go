@@ -12,6 +12,7 @@ func drain(b *Broker)  { b.Drain = true }
 func kill(b *Broker)   { b.Open, b.Live = false, false }
 func cordon(b *Broker) { b.Open = false }
 func demote(b *Broker) { b.Demote = true }
+func spare(b *Broker)  { b.Spare = true }
 func full(b *Broker)   { b.Room = 0 }
 
 // states has what happens to each broker, by id.
@@ -75,6 +76,15 @@ func TestOnePartition(t *testing.T) {
 		},
 		"a lower factor waits for the rack of a dead replica": {
 			racks: "aab", with: states{3: {kill}}, factor: 2, from: []int32{1, 2, 3}, blocked: []Reason{NoRack},
+		},
+		"a broker without a rack comes last": {
+			racks: "aab-", with: states{3: {drain}, 4: {spare}}, from: []int32{1, 3}, to: []int32{1, 2},
+		},
+		"but it takes what no other can": {
+			racks: "ab-", with: states{2: {drain}, 3: {spare}}, from: []int32{1, 2}, to: []int32{1, 3},
+		},
+		"it does not stand for a rack": {
+			racks: "abb-", with: states{2: {drain}, 3: {cordon}, 4: {spare}}, from: []int32{1, 2}, blocked: []Reason{NoRack},
 		},
 		"a demotion alone": {racks: "---", with: states{1: {demote}}, from: []int32{1, 2}},
 		"a demoted broker replaces the leader": {
@@ -207,6 +217,40 @@ func TestBytesAloneMoveOnlyIfTheyAreClearlyUneven(t *testing.T) {
 		}
 		if r := plan(t, c); len(r.Changes) != test.moves {
 			t.Errorf("the sizes %v: %+v, want %d moves", test.sizes, r, test.moves)
+		}
+	}
+}
+
+func TestLeadersOfABusyTopicStayEven(t *testing.T) {
+	c := clusterOf("---", nil, topicOf(slices.Repeat([][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, 8)...))
+	c.Even, c.Topics = true, append(c.Topics, slices.Repeat([]Topic{topicOf([]int32{1, 2, 3})}, 18)...)
+	r := plan(t, c)
+	if busy := func(c Change) bool { return c.Topic == 0 }; slices.ContainsFunc(r.Changes, busy) || len(r.Changes) != 12 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestBytesCrossRacksWhereCountsMay(t *testing.T) {
+	c := clusterOf("abcd", nil, topicOf(slices.Repeat([][]int32{{1, 2, 3}, {2, 3, 4}, {3, 4, 1}, {4, 1, 2}}, 4)...))
+	c.Even, c.Sized = true, true
+	for i := range c.Topics[0].Partitions {
+		c.Topics[0].Partitions[i].Bytes = 1 + 99*int64(one(i%4 == 0))
+	}
+	if bytes := c.after(plan(t, c).Changes).bytesByBroker(); bytes[4] < 300 {
+		t.Errorf("the brokers hold %v", bytes)
+	}
+}
+
+func TestFullBrokerIsRelievedOrThePlanSaysWhyNot(t *testing.T) {
+	for _, with := range []states{{1: {full}}, {1: {full}, 2: {full}}} {
+		c := clusterOf("--", with, topicOf(slices.Repeat([][]int32{{1}, {2}}, 4)...))
+		c.Even, c.Sized = true, true
+		for i := range c.Topics[0].Partitions {
+			c.Topics[0].Partitions[i].Bytes = 220 - 219*int64(i%2)
+		}
+		r := plan(t, c)
+		if held := c.after(r.Changes).bytesByBroker()[1]; (held == 442) != (len(with) == 1) || len(r.Blocked) != len(with)-1 {
+			t.Errorf("%d brokers are full: the first keeps %v, with %+v", len(with), held, r)
 		}
 	}
 }

@@ -89,16 +89,21 @@ func (s *search) best(p int, sum score) score {
 	return lowest
 }
 
-// leaderSquares returns the lowest sum of the squares of the leaders, if each list gives one.
-func leaderSquares(lists [][]int32, leads *[8]int) int {
+// bestLeaders returns the lowest score if each of the last lists gives one leader.
+func (s *search) bestLeaders(lists [][]int32, sum score) score {
 	if len(lists) == 0 {
-		return 0
+		return sum
 	}
-	lowest := 1 << 30
+	lowest, counts, total := score{1 << 30}, &s.counts[s.topic[len(s.topic)-len(lists)]], &s.total[0]
 	for _, id := range lists[0] {
-		leads[id]++
-		lowest = min(lowest, 2*leads[id]-1+leaderSquares(lists[1:], leads))
-		leads[id]--
+		counts[id]++
+		total[id]++
+		next := score{0, sum[1] + 2*counts[id] - 1, sum[2] + 2*total[id] - 1}
+		if found := s.bestLeaders(lists[1:], next); slices.Compare(found[:], lowest[:]) < 0 {
+			lowest = found
+		}
+		counts[id]--
+		total[id]--
 	}
 	return lowest
 }
@@ -118,6 +123,7 @@ func TestNoPlacementOfASmallClusterIsBetterThanThePlan(t *testing.T) {
 		}
 		all, planned := search{c: c}, search{c: c}
 		var lists, firsts [][]int32
+		var olds []*Partition
 		for topic, p := range c.partitions {
 			old, least := setOf(p.Replicas), 1<<30
 			var sets []int
@@ -131,18 +137,23 @@ func TestNoPlacementOfASmallClusterIsBetterThanThePlan(t *testing.T) {
 					sets = append(sets, set)
 				}
 			}
+			olds = append(olds, p)
 			all.old, all.topic, all.choices = append(all.old, old), append(all.topic, topic), append(all.choices, sets)
 		}
 		planned.old, planned.topic = all.old, all.topic
 		for _, p := range c.after(r.Changes).partitions {
 			planned.choices = append(planned.choices, []int{setOf(p.Replicas)})
-			lists, firsts = append(lists, p.Replicas), append(firsts, p.Replicas[:1])
+			old, choices := olds[len(lists)].Replicas, p.Replicas
+			if !c.Even && !slices.Contains(old, 1) { // a drain leaves it alone
+				choices = old[:1]
+			}
+			lists, firsts = append(lists, choices), append(firsts, p.Replicas[:1])
 		}
 		if got, want := planned.best(0, score{}), all.best(0, score{}); got != want {
 			t.Fatalf("seed %d: the plan scores %v, and the best placement %v\n%+v\n%+v", seed, got, want, c, r)
 		}
-		if got, want := leaderSquares(firsts, new([8]int)), leaderSquares(lists, new([8]int)); got != want {
-			t.Fatalf("seed %d: the leaders score %d, and the best ones %d: %v", seed, got, want, lists)
+		if got, want := all.bestLeaders(firsts, score{}), all.bestLeaders(lists, score{}); got != want {
+			t.Fatalf("seed %d: the leaders score %v, and the best ones %v: %v", seed, got, want, lists)
 		}
 	}
 }
@@ -176,7 +187,7 @@ func troubled(seed uint64) Cluster {
 		c.Brokers = c.Brokers[1:] // unregistered
 	}
 	for i := range c.Topics {
-		c.Topics[i].Factor = max(rnd.IntN(12)-6, 0)
+		c.Topics[i].Factor, c.Topics[i].Exempt = max(rnd.IntN(12)-6, 0), seed%3 == 0 && i%2 == 0
 	}
 	for _, p := range c.partitions {
 		live := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !c.broker(id).Live })

@@ -12,7 +12,7 @@ func (s *state) placeRequired() (blocked []Blocked) {
 	for p := range s.numParts() {
 		if size(s.now(p)) != s.factor(p) || slices.ContainsFunc(s.now(p), s.drained) {
 			steps = append(steps, step{p, required, s.safety(p)})
-		} else if s.cluster.Even && !s.parts[p].fixed && s.crowded(p) != none {
+		} else if s.parts[p].evens && !s.parts[p].fixed && s.crowded(p) != none {
 			steps = append(steps, step{p, evening, 0})
 		}
 	}
@@ -84,7 +84,7 @@ func (s *state) place(p int32) (reason Reason, ok bool) {
 			break
 		}
 	}
-	for s.cluster.Even || s.numRacks(now) < racks { // the latter after dropping a dead or drained replica
+	for s.parts[p].evens || s.numRacks(now) < racks { // the latter after dropping a dead or drained replica
 		slot := s.crowded(p)
 		if slot == none {
 			break
@@ -145,6 +145,17 @@ func (s *state) fill(slot int32, racks int) (reason Reason, ok bool) {
 			default:
 				best, fewest = b, n
 			}
+		}
+	}
+	for _, b := range s.spares {
+		switch {
+		case b == from || slices.Contains(now, b):
+		case needsRack:
+			reason = max(reason, NoRack)
+		case !s.hasRoom(p, b):
+			reason = NoRoom
+		case best == none || s.brokers[best].Spare && s.emptier(counts, b, best):
+			best = b
 		}
 	}
 	if best == none {

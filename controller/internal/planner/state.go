@@ -18,6 +18,7 @@ type state struct {
 	rand    *rand.Rand // with a fixed seed
 	brokers []broker
 	takers  []int32 // the brokers that may receive replicas
+	spares  []int32 // those that may if no taker can
 	total   []int32 // replicas by broker
 	racks   []rack
 	topics  []topic // with one more, where the last one ends
@@ -29,7 +30,8 @@ type state struct {
 	lent     []int32 // the counts of the small topic that is in focus
 	borrower int32   // that topic, or none
 
-	cramped int32 // a partition that would even out further if there were room for it, or none
+	cramped   int32 // a partition that would even out further if there were room for it, or none
+	unswapped int32 // the same for the bytes
 }
 
 type broker struct {
@@ -37,6 +39,7 @@ type broker struct {
 	rack  int32
 	takes bool  // it may receive replicas
 	bytes int64 // that it holds in the plan
+	held  int64 // and in the cluster
 }
 
 type rack struct {
@@ -54,10 +57,11 @@ type part struct {
 	start int32 // its first slot
 	topic int32
 	fixed bool // it is pinned, or has no source
+	evens bool // the goal rebalance covers it
 }
 
 func newState(c Cluster) *state {
-	s := &state{cluster: c, rand: rand.New(rand.NewPCG(1, 2)), borrower: none, cramped: none}
+	s := &state{cluster: c, rand: rand.New(rand.NewPCG(1, 2)), borrower: none, cramped: none, unswapped: none}
 	racks, index := map[string]int32{}, map[int32]int32{}
 	add := func(b Broker) int32 {
 		r, ok := racks[b.Rack]
@@ -70,15 +74,17 @@ func newState(c Cluster) *state {
 			b.Room = math.MaxInt64
 		}
 		index[b.ID] = int32(len(s.brokers))
-		s.brokers = append(s.brokers, broker{Broker: b, rack: r, takes: b.Open && !b.Drain})
+		s.brokers = append(s.brokers, broker{Broker: b, rack: r, takes: b.Open && !b.Drain && !b.Spare})
 		return index[b.ID]
 	}
 	for _, b := range c.Brokers {
 		i := add(b)
 		r := &s.racks[s.brokers[i].rack]
-		r.stays = r.stays || !b.Drain
+		r.stays = r.stays || !b.Drain && !b.Spare
 		if s.brokers[i].takes {
 			r.takers, s.takers = append(r.takers, i), append(s.takers, i)
+		} else if b.Open && !b.Drain {
+			s.spares = append(s.spares, i)
 		}
 	}
 	s.loadPartitions(func(id int32) int32 {
@@ -96,6 +102,9 @@ func newState(c Cluster) *state {
 	for slot, b := range s.at {
 		s.account(s.partOf[slot], b, 1)
 	}
+	for i := range s.brokers {
+		s.brokers[i].held = s.brokers[i].bytes
+	}
 	return s
 }
 
@@ -112,7 +121,8 @@ func (s *state) loadPartitions(index func(id int32) int32) {
 	for i, t := range s.cluster.Topics {
 		s.topics = append(s.topics, topic{start: int32(len(s.parts))})
 		for _, p := range t.Partitions {
-			s.parts = append(s.parts, part{p.Bytes, int32(len(s.was)), int32(i), p.Pinned || p.InSync == 0})
+			fixed, evens := p.Pinned || p.InSync == 0, s.cluster.Even && !t.Exempt
+			s.parts = append(s.parts, part{p.Bytes, int32(len(s.was)), int32(i), fixed, evens})
 			for j := range s.width(t, p) {
 				b := int32(none)
 				if j < len(p.Replicas) {
@@ -129,7 +139,7 @@ func (s *state) loadPartitions(index func(id int32) int32) {
 
 // width returns the number of slots that a partition needs. Brokers limit it, however high the factor.
 func (s *state) width(t Topic, p Partition) int {
-	return max(len(p.Replicas), min(t.Factor, len(p.Replicas)+len(s.takers)))
+	return max(len(p.Replicas), min(t.Factor, len(p.Replicas)+len(s.takers)+len(s.spares)))
 }
 
 func (s *state) numTopics() int32 { return int32(len(s.topics) - 1) }
@@ -229,7 +239,7 @@ func (s *state) planned(slot int32) bool {
 
 // movable reports whether the slot may move in order to even out.
 func (s *state) movable(slot int32) bool {
-	if !s.cluster.Even {
+	if !s.parts[s.partOf[slot]].evens {
 		return s.planned(slot)
 	}
 	b := s.at[slot]
