@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/plan"
 	"yakt/records"
 )
 
@@ -183,6 +184,28 @@ func TestBrokerThatReturnsBeforeThePlanIsNotFenced(t *testing.T) {
 		a.fetch(s.l.EndOffset())
 		onLoop(s.c, func() { s.c.writer.abandoning = false })
 		s.pass(time.Second)
+		a.wantFenced(false)
+	})
+}
+
+func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
+	inSite(t, nil, func(s *site) {
+		a := s.startBroker(11, "")
+		s.startBroker(12, "") // it gives no further sign
+		both := []int32{11, 12}
+		onLoop(s.c, func() {
+			s.c.writer.abandoning = true // the writer plans nothing
+			s.c.schedule("CreateTopics", func(*plan.View) plan.Result {
+				return plan.Result{Records: []records.Record{
+					&records.Topic{Name: "orders", TopicID: records.UUID{7}},
+					&records.Partition{TopicID: records.UUID{7}, Replicas: both, ISR: both, Leader: 11},
+				}}
+			}, nil)
+		})
+		a.crash()
+		onLoop(s.c, func() { s.c.writer.abandoning = false })
+		s.pass(time.Second)
+		s.wantLeader(11)
 		a.wantFenced(false)
 	})
 }
