@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -21,6 +23,8 @@ import (
 // balancerName names the balancer's own operations in logs and authors.
 const balancerName = "Balancer"
 
+const defaultLagTime = 30 * time.Second
+
 // balancing connects the balancer to the writer. A round of the balancer reads the published image
 // beside the writer, because it may plan for seconds. The writer then checks and writes its step.
 type balancing struct {
@@ -28,14 +32,35 @@ type balancing struct {
 	sizes    balance.Collector
 	balancer atomic.Pointer[balance.Balancer] // of the present term; nil on a standby
 	busy     bool                             // a round or its step is under way; only the run loop uses it
-	preview  atomic.Bool                      // one is under way
+	preview  chan struct{}                    // full while one is under way
 }
 
 // cluster returns what the balancer may know.
 func (c *Controller) cluster() balance.Cluster {
+	accounts, img := c.BrokerAccounts(), c.Image()
 	return balance.Cluster{
-		Accounts: c.BrokerAccounts(), Image: c.Image(), Now: c.clock(), MinISR: int(c.writer.settings.MinISR),
+		Accounts: accounts, Image: img, Now: c.clock(), MinISR: int(c.writer.settings.MinISR),
+		Outdated: c.votersBelow(img, goals.Level),
 	}
+}
+
+// noteChanges shows the balancer what the writer has planned.
+func (c *Controller) noteChanges(op *operation, recs []records.Record, before *image.Image) {
+	if balancer := c.balancing.balancer.Load(); balancer != nil {
+		_, reported := op.request.(*kmsg.AlterPartitionRequest)
+		balancer.Note(balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.writer.settings.MinISR)}, recs, reported)
+	}
+}
+
+// votersBelow returns the other voters that have not registered with a level of the balancer's feature.
+func (c *Controller) votersBelow(img *image.Image, level int16) (ids []int32) {
+	knows := func(f records.FeatureRange) bool { return f.Name == goals.Feature && f.Max >= level }
+	for _, v := range c.raftVoters(img) {
+		if r, registered := img.Controller(v.ID); v.ID != c.nodeID && !(registered && slices.ContainsFunc(r.Features, knows)) {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids
 }
 
 // balance begins the next round of the balancer, once the step of the last one is committed.
@@ -83,7 +108,7 @@ func (c *Controller) ChangeGoals(
 func (c *Controller) SubmitGoals(
 	ctx context.Context, from access.Caller, change query.GoalChange, respond func(query.Preview, *plan.Refusal),
 ) {
-	proposal, refusal := c.propose(from, change)
+	proposal, refusal := c.propose(ctx, from, change)
 	if refusal != nil || !change.Store {
 		respond(proposal.Preview, refusal)
 		return
@@ -110,7 +135,9 @@ func (c *Controller) SubmitGoals(
 }
 
 // propose checks a change of the goals, and plans the work that it means.
-func (c *Controller) propose(from access.Caller, change query.GoalChange) (p balance.Proposal, refusal *plan.Refusal) {
+func (c *Controller) propose(
+	ctx context.Context, from access.Caller, change query.GoalChange,
+) (p balance.Proposal, refusal *plan.Refusal) {
 	cluster := c.cluster()
 	if cluster.Accounts == nil {
 		return p, errNotController
@@ -133,10 +160,15 @@ func (c *Controller) propose(from access.Caller, change query.GoalChange) (p bal
 			return p, refusal
 		}
 	}
-	if !c.balancing.preview.CompareAndSwap(false, true) { // a plan of a large cluster takes much memory
+	select {
+	case c.balancing.preview <- struct{}{}: // a plan of a large cluster takes much memory
+		defer func() { <-c.balancing.preview }()
+	case <-ctx.Done():
 		return p, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
 	}
-	defer c.balancing.preview.Store(false)
+	if cluster = c.cluster(); cluster.Accounts == nil {
+		return p, errNotController
+	}
 	if p, refusal = balance.Propose(cluster, &c.balancing.sizes, change); refusal != nil {
 		return p, refusal
 	}
@@ -157,19 +189,51 @@ func (c *Controller) checkVotersKnowGoals(img *image.Image) *plan.Refusal {
 	if _, taken := img.Broker(goals.BrokerID); taken || c.isController(goals.BrokerID) {
 		return refuse("Goals are stored under id %d, which a node has; give it another node.id.", goals.BrokerID)
 	}
-	knows := func(f records.FeatureRange) bool { return f.Name == goals.Feature }
-	for _, v := range c.raftVoters(img) {
-		switch r, registered := img.Controller(v.ID); {
-		case v.ID == c.nodeID || registered && slices.ContainsFunc(r.Features, knows):
-		case !img.MetadataVersion().HasControllerRegistration():
-			return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows goals; "+
-				"raise it with kafka-features.sh.", v.ID)
-		default:
-			return refuse("Controller %d has not registered with a release that knows goals; "+
-				"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", v.ID)
-		}
+	switch older := c.votersBelow(img, 1); {
+	case older == nil:
+		return nil
+	case !img.MetadataVersion().HasControllerRegistration():
+		return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows goals; "+
+			"raise it with kafka-features.sh.", older[0])
+	default:
+		return refuse("Controller %d has not registered with a release that knows goals; "+
+			"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
 	}
-	return nil
+}
+
+// Elections is the result of HoldElections.
+type Elections struct {
+	Response *kmsg.ElectLeadersResponse
+	Records  []records.Record // one for each success
+	Findings map[image.Place]query.Finding
+}
+
+// HoldElections answers a request that names its partitions, but first asks the brokers about their logs. A
+// preferred leader must have the records of the present one. An unclean election takes the log that keeps
+// most, or that of a broker if one is given. It checks no permission.
+func (c *Controller) HoldElections(
+	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, broker *int32, dryRun bool,
+) (Elections, error) {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
+	}
+	choices := balancer.Choose(ctx, c.cluster, &c.balancing.sizes, req, broker)
+	var planned plan.Result
+	done, err := c.manual(ctx, from, "ElectLeaders", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		if planned = plan.ElectChosen(v, req, choices.Leaders); dryRun {
+			return plan.ManualResponse{}, plan.Result{}
+		}
+		return plan.ManualResponse{}, plan.Result{Records: planned.Records}
+	})
+	switch {
+	case err != nil:
+		return Elections{}, err
+	case done.Refusal != nil:
+		return Elections{Response: plan.ElectLeadersRefusal(req, done.Refusal)}, nil
+	}
+	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
+	return Elections{resp, planned.Records, choices.Findings}, nil
 }
 
 // GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the

@@ -102,6 +102,9 @@ type Config struct {
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer works by counts.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskOffsets sends ListOffsets to a broker in the same way. With nil, the balancer trusts an ISR once
+	// it has been steady for a while.
+	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
@@ -209,7 +212,8 @@ func New(cfg Config) *Controller {
 	if self := cfg.Settings.Self; self != nil {
 		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
 	}
-	c.balancing.sizes.Ask = cfg.AskLogDirs
+	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
+	c.writer.planned, c.balancing.preview = c.noteChanges, make(chan struct{}, 1)
 	c.sessions.fetchedEnd, c.writer.hurry = c.observers.FetchedEnd, c.observers.Hurry
 	c.referrals.askBroker = cfg.AskBroker
 	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
@@ -226,6 +230,7 @@ func (c *Controller) Attach(log Log) {
 	c.observers.Attach(log)
 	c.watchBrokers(context.Background(), nil)
 	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
+	c.balancing.sizes.Beside = c.balancing.beside
 	log.Notify(func() { c.writer.mail.post(c.leadershipChanged) })
 }
 
@@ -236,6 +241,7 @@ func (c *Controller) Start(log Log) {
 	c.stop = cancel
 	c.watchBrokers(ctx, c.examineSoon)
 	c.balancing.sizes.Life, c.balancing.beside = ctx, c.running.Go
+	c.balancing.sizes.Beside = func(collect func()) { go collect() } // a request may cause it during Close
 	c.running.Go(func() { c.run(ctx) })
 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -170,7 +171,7 @@ func (c *Controller) activated() {
 	}
 	w.sessions.restart(unfenced, now)
 	c.resumeEarlyFencing(now)
-	c.balancing.balancer.Store(new(balance.Balancer))
+	c.balancing.balancer.Store(balance.New(w.head, now, cmp.Or(w.settings.ReplicaLagTime, defaultLagTime)))
 	c.lastTick, c.lastBalance = now, now
 	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
 	w.active = true

@@ -99,6 +99,7 @@ type writer struct {
 	crashes   *crash.Detector // nil without early fencing
 	impaired  func(broker int32, now time.Time) bool
 	refused   func(access.Caller, kmsg.Request, *plan.Refusal)
+	planned   func(op *operation, recs []records.Record, before *image.Image)
 	hurry     func(end int64) // sends the committed records below end to all brokers
 	maxBatch  int             // bytes of one operation in a batch
 
@@ -398,6 +399,7 @@ func (w *writer) take(r *round, op *operation, result plan.Result) error {
 		}
 		r.authors = append(r.authors, op.authorOf(result, head))
 		w.warnOfLosses(op, result, head)
+		w.planned(op, result.Records, head)
 		for i, record := range result.Records {
 			r.edit.Replay(record, next+int64(i))
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,7 @@ type electBody struct {
 	Partition  *int32  `json:"partition" doc:"The default is all of the topic."`
 	Unclean    *bool   `json:"unclean" doc:"Give partitions without a leader any running replica. It loses records."`
 	AcceptLoss *bool   `json:"acceptLoss" doc:"Without it, unclean elections are only a dry run."`
+	Broker     *int32  `json:"broker" doc:"Wins the unclean elections. The default is the replica that keeps most records."`
 }
 
 type electionsJSON struct {
@@ -37,6 +39,8 @@ type electionsJSON struct {
 	Elected    int            `json:"elected"`
 	Failed     int            `json:"failed"`
 	Partitions []electionJSON `json:"partitions" doc:"Up to 100 elected and 100 failed ones, of visible topics."`
+	Waiting    int            `json:"waiting" doc:"Failed ones whose preferred leader may soon have all records."`
+	WaitMillis int64          `json:"waitMillis" doc:"When to repeat the request for them."`
 	Offset     int64          `json:"offset"`
 }
 
@@ -54,7 +58,15 @@ type electionPlanner interface {
 		*kmsg.ElectLeadersResponse, []records.Record, error)
 }
 
-var _ electionPlanner = (*controller.Controller)(nil)
+// electionHolder is the part of the controller that asks the brokers about their logs first.
+type electionHolder interface {
+	HoldElections(context.Context, access.Caller, *kmsg.ElectLeadersRequest, *int32, bool) (controller.Elections, error)
+}
+
+var (
+	_ electionPlanner = (*controller.Controller)(nil)
+	_ electionHolder  = (*controller.Controller)(nil)
+)
 
 const (
 	electLeadersVersion = 2
@@ -66,7 +78,11 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 	if p := s.needs(r.Request, access.Alter, access.Cluster); p != nil {
 		return electionsJSON{}, p
 	}
-	e := elections{server: s, request: r, before: s.viewer(r.Request), unclean: isTrue(body.Unclean)}
+	e := elections{server: s, request: r, before: s.viewer(r.Request), unclean: isTrue(body.Unclean), broker: body.Broker}
+	if e.broker != nil && !e.unclean {
+		return electionsJSON{}, badRequest("Only an unclean election takes a broker; " +
+			"to move leaders off one, use `yakt demote`.")
+	}
 	e.result = electionsJSON{DryRun: e.unclean && !isTrue(body.AcceptLoss), Partitions: []electionJSON{}}
 	due, p := e.due(body)
 	if p != nil {
@@ -93,6 +109,7 @@ type elections struct {
 	request *changeRequest
 	before  viewer
 	unclean bool
+	broker  *int32
 	result  electionsJSON
 	listed  struct{ elected, failed int }
 }
@@ -141,10 +158,11 @@ func (e *elections) hold(places []image.Place) error {
 		last := &req.Topics[len(req.Topics)-1]
 		last.Partitions = append(last.Partitions, at.Partition)
 	}
-	resp, planned, err := e.send(req)
+	held, err := e.send(req)
 	if err != nil {
 		return err
 	}
+	resp, planned := held.Response, held.Records
 	if err := kafkaError(resp.ErrorCode, nil); err != nil {
 		return err
 	}
@@ -158,31 +176,47 @@ func (e *elections) hold(places []image.Place) error {
 				continue
 			case refusal != nil:
 				one.Detail = refusal.Error()
+				e.waitFor(p.ErrorCode, held.Findings[at].Wait)
 			default:
 				if e.result.DryRun { // each success has one record
 					one.Leader, planned = planned[0].(*records.PartitionChange).Leader, planned[1:]
 				}
 				one.Elected, one.Detail = true, risk(partitionAt(e.before.image, at), one.Leader)
 			}
+			one.Detail = strings.TrimSpace(one.Detail + " " + held.Findings[at].Text)
 			e.add(one)
 		}
 	}
 	return nil
 }
 
-// send returns the response to a request, and in a dry run the records that it would write.
-func (e *elections) send(req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, []records.Record, error) {
+// send holds the elections, or plans them in a dry run.
+func (e *elections) send(req *kmsg.ElectLeadersRequest) (held controller.Elections, err error) {
 	c, r := e.server.config.Controller, e.request
-	if !e.result.DryRun {
-		resp, err := c.Handle(r.ctx, r.from, req)
-		answered, _ := resp.(*kmsg.ElectLeadersResponse)
-		return answered, nil, err
+	planner, plans := c.(electionPlanner)
+	switch holder, holds := c.(electionHolder); {
+	case holds:
+		return holder.HoldElections(r.ctx, r.from, req, e.broker, e.result.DryRun)
+	case e.broker != nil:
+		err = lacksMethod("HoldElections")
+	case !e.result.DryRun:
+		var resp kmsg.Response
+		resp, err = c.Handle(r.ctx, r.from, req)
+		held.Response, _ = resp.(*kmsg.ElectLeadersResponse)
+	case plans:
+		held.Response, held.Records, err = planner.PlanElections(r.ctx, r.from, req)
+	default:
+		err = lacksMethod("PlanElections")
 	}
-	planner, ok := c.(electionPlanner)
-	if !ok {
-		return nil, nil, lacksMethod("PlanElections")
+	return held, err
+}
+
+// waitFor notes an election that has failed for want of evidence.
+func (e *elections) waitFor(code int16, wait time.Duration) {
+	if code == kerr.ReplicaNotAvailable.Code || code == kerr.PolicyViolation.Code && wait > 0 {
+		e.result.Waiting++
+		e.result.WaitMillis = max(e.result.WaitMillis, wait.Milliseconds()+1)
 	}
-	return planner.PlanElections(r.ctx, r.from, req)
 }
 
 func (e *elections) add(one electionJSON) {
@@ -220,6 +254,6 @@ func risk(p image.Partition, leader int32) string {
 	for _, id := range holders {
 		names = append(names, idText(id))
 	}
-	return "It was out of sync, so the election loses acknowledged records that only broker " +
-		strings.Join(names, " or ") + " has."
+	return "It was out of sync, so only broker " + strings.Join(names, " or ") +
+		" is known to have all acknowledged records. The election loses those that it lacks."
 }

@@ -142,6 +142,7 @@ func (*goalList) schema() schema {
 		Type: types{"object"}, Required: []string{"kind"}, Others: new(nothing()),
 		Properties: map[string]schema{
 			"kind": kind, "broker": brokerIDSchema(), "topic": topicNameSchema(), "replicas": integerIn(1, math.MaxInt16),
+			"topics": stringSchema(), "except": stringSchema(),
 		},
 	}}
 }

@@ -152,9 +152,11 @@ var mayImport = map[string][]string{
 	"controller/access":  {"records", "controller/image"},
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
+		"controller/internal/shell",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
+		"controller/internal/shell",
 	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
@@ -168,6 +170,7 @@ var mayImport = map[string][]string{
 	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
+	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image"},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},

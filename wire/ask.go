@@ -17,7 +17,7 @@ import (
 // maxResponse is far above the length of a response between controllers, except those with records.
 const maxResponse = 1 << 20
 
-// maxLogDirs is enough for DescribeLogDirs of a broker with 50,000 topics, whatever their names.
+// maxLogDirs is enough for DescribeLogDirs or ListOffsets of a broker with 50,000 topics, whatever their names.
 const maxLogDirs = 16 << 20
 
 // Ask sends one request and returns the response. The request keeps its version.
@@ -25,7 +25,7 @@ const maxLogDirs = 16 << 20
 // No other request may use the connection at the same time. After an error, close the connection.
 // Controllers use Ask to call each other. Clients have libraries, which also find the right node.
 func Ask(ctx context.Context, conn net.Conn, clientID string, req kmsg.Request) (kmsg.Response, error) {
-	if req.Key() == kmsg.DescribeLogDirs.Int16() {
+	if req.Key() == kmsg.DescribeLogDirs.Int16() || req.Key() == kmsg.ListOffsets.Int16() {
 		return ask(ctx, conn, clientID, req, maxLogDirs)
 	}
 	return ask(ctx, conn, clientID, req, maxResponse)

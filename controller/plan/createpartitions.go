@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -136,7 +137,8 @@ func (v *View) newReplicas(
 	topic *image.Topic, additional int, assigned []kmsg.CreatePartitionsRequestTopicAssignment,
 ) ([][]int32, *Refusal) {
 	first, _ := topic.Partition(0)
-	factor := len(first.Replicas)
+	move, _ := goals.MoveOf(v.Image, goals.Partition{Topic: topic.ID})
+	factor := len(move.Target(&first)) // Apache Kafka also counts the replicas that are leaving
 	if assigned == nil {
 		return v.place(topic, additional, factor)
 	}

@@ -37,7 +37,6 @@ type election int8
 const (
 	electOnline    election = iota // the current leader, else a replica with every acknowledged record
 	electPreferred                 // the same, but the first replica comes before the current leader
-	electFirst                     // the same, but all replicas come in their order
 	electUnclean                   // as electOnline, else a replica that may lack records
 )
 
@@ -126,7 +125,8 @@ type partitionChange struct {
 
 	moving   transition
 	election election
-	asked    bool // an operator has asked for an unclean election
+	asked    bool  // an operator has asked for an unclean election
+	chosen   int32 // wins if the election admits it; NoLeader: none
 
 	// The wanted state. Replace these lists instead of writing to them, because the image may share
 	// them.
@@ -153,8 +153,8 @@ func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partit
 	*c = partitionChange{
 		view: c.view, topic: t.ID, partition: partition, old: p, rules: rules,
 		elrOn: c.elrOn, level: c.level,
-		moving: noTransition,
-		isr:    p.ISR, replicas: p.Replicas, removing: p.Removing, adding: p.Adding, recovery: p.RecoveryState,
+		moving: noTransition, chosen: records.NoLeader,
+		isr: p.ISR, replicas: p.Replicas, removing: p.Removing, adding: p.Adding, recovery: p.RecoveryState,
 		elr: p.ELR,
 	}
 	if rules.unclean {
@@ -252,7 +252,10 @@ func (c *partitionChange) keepEligible() {
 
 // elect returns the new leader, or NoLeader. unclean reports whether it may lack records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
-	if c.eligible(c.old.Leader) && c.election != electFirst {
+	if c.eligible(c.chosen) {
+		return c.chosen, false
+	}
+	if c.eligible(c.old.Leader) {
 		if c.election == electPreferred && len(c.replicas) > 0 {
 			return c.view.bestLeader([]int32{c.replicas[0], c.old.Leader}, c.eligible), false
 		}
@@ -268,6 +271,9 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return known[0], true
 	}
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
+		if c.canLead(c.chosen) {
+			return c.chosen, true
+		}
 		if best := c.view.bestLeader(c.uncleanCandidates(), c.canLead); best != records.NoLeader {
 			return best, true
 		}

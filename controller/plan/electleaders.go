@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -24,8 +25,12 @@ const (
 // A request without topics covers all partitions, in steps. The response then lists only those that
 // needed an election, and at most 10,000 that still have no such leader. A request that names more
 // than 10,000 partitions to elect is refused as a whole.
-func ElectLeaders(v *View, req *kmsg.ElectLeadersRequest) Result {
-	e := elector{view: v, unclean: req.ElectionType == electionUnclean}
+func ElectLeaders(v *View, req *kmsg.ElectLeadersRequest) Result { return ElectChosen(v, req, nil) }
+
+// ElectChosen is ElectLeaders with evidence about the logs, for a request that names its partitions. With
+// choices, a partition gives up a leader only as its choice says. Only the controller passes any.
+func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Partition]goals.Choice) Result {
+	e := elector{view: v, unclean: req.ElectionType == electionUnclean, choices: choices}
 	if req.ElectionType != electionPreferred && !e.unclean {
 		return refuseElections(req, refuse(kerr.InvalidRequest,
 			"There is no election type %d; use %d (preferred) or %d (unclean).",
@@ -117,6 +122,7 @@ func (v *View) withOtherTopics(elected []kmsg.ElectLeadersResponseTopic) []kmsg.
 type elector struct {
 	view    *View
 	unclean bool
+	choices map[goals.Partition]goals.Choice // nil: as Apache Kafka
 	topic   *image.Topic
 	rules   topicRules
 	recs    []records.Record // at most one more than maxRecords
@@ -176,6 +182,8 @@ var (
 		"The partition already has such a leader; it needs no election.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
 		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
+	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
+		"What the brokers have said about its logs is out of date; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
 		"All replicas are offline; start one of their brokers.")
 )
@@ -190,11 +198,20 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	if e.unclean {
 		c.election, c.asked = electUnclean, true
 	}
+	choice, made := e.choices[goals.Partition{Topic: e.topic.ID, ID: id}]
+	holds := made && choice.Holds(p, e.view.Now)
+	if e.unclean && holds {
+		c.chosen = choice.Leader
+	}
 	r := c.record()
 	if r != nil && r.Leader == records.NoLeader && p.HasLeader() {
 		r = nil // Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
 	}
-	switch {
+	switch measured := e.choices != nil && r != nil && (p.HasLeader() || e.unclean); {
+	case measured && choice.Objection != "":
+		return refuse(kerr.PolicyViolation, "%s", choice.Objection)
+	case measured && (!holds || choice.Leader != records.NoLeader && r.Leader != choice.Leader):
+		return errOutdatedChoice
 	case r != nil && len(e.recs) <= maxRecords:
 		e.recs = append(e.recs, r)
 	case r == nil && e.unclean && c.awaitedReplica() != records.NoLeader:

@@ -28,24 +28,19 @@ func StoreGoals(v *View, before, after goals.State) Result {
 			"The goals have changed in the meantime; look at `yakt goals`, and repeat the command.")}
 	}
 	after.Moves, after.Throttle = now.Moves, now.Throttle
-	r := Result{Records: after.Records(v.Image)}
-	undone := func(id int32) bool { return before.Demote[id] && !after.Demote[id] }
-	if slices.ContainsFunc(slices.Collect(maps.Keys(before.Demote)), undone) {
-		r.Rest = preferLeaders(undone)
-	}
-	return r
+	return Result{Records: after.Records(v.Image)}
 }
 
 // Balance writes one step of the balancer. Only the controller calls it.
 func Balance(v *View, step goals.Step) Result {
 	now, after := goals.Read(v.Image), step.After
-	if !now.SameGoals(step.Before) || !maps.Equal(now.Moves, step.Before.Moves) {
+	if !now.SameGoals(step.Before) || !maps.EqualFunc(now.Moves, step.Before.Moves, goals.Move.Equal) {
 		return Result{}
 	}
 	after.Moves = maps.Clone(after.Moves)
 	maps.DeleteFunc(after.Moves, func(at goals.Partition, m goals.Move) bool {
 		_, p := v.partitionAt(at)
-		return p.Reassigning() && now.Moves[at] != m // somebody else was quicker
+		return p.Reassigning() && !now.Moves[at].Equal(m) // somebody else was quicker
 	})
 	var r Result
 	r.Records = v.throttleReplicas(now.Moves, after.Moves)
@@ -59,9 +54,6 @@ func Balance(v *View, step goals.Step) Result {
 		if record := v.balancePartition(c, lists[c.Topic]); record != nil {
 			r.Records = append(r.Records, record)
 		}
-	}
-	if step.Preferred {
-		r.Rest = preferLeaders(func(int32) bool { return true })
 	}
 	return r
 }
@@ -79,23 +71,25 @@ func (v *View) partitionAt(at goals.Partition) (t *image.Topic, p image.Partitio
 // balancer saw it.
 func (v *View) balancePartition(wanted goals.Change, throttled []string) *records.PartitionChange {
 	t, p := v.partitionAt(wanted.Partition)
-	if t == nil || p.PartitionEpoch != wanted.Epoch {
+	if t == nil || !wanted.Holds(&p, v.Now) {
 		return nil
 	}
 	c := v.change(t, wanted.ID, &p, v.topicRules(t))
-	c.election = electFirst
+	c.election = electOnline
 	switch wanted.Kind {
 	case goals.Cancel:
-		if c.election = electOnline; c.cancelReassignment() != nil {
+		if c.cancelReassignment() != nil {
 			return nil
 		}
-	case goals.Assign:
-		added := without(wanted.Replicas, p.Replicas...)
-		if len(added) > 0 && !throttles(throttled, goals.Entry(wanted.ID, added[0])) {
+	case goals.Start:
+		if !throttles(throttled, goals.Entry(wanted.ID, wanted.Replicas[len(wanted.Replicas)-1])) {
 			return nil
 		}
-		if c.moveTo(wanted.Replicas); len(added) == 0 {
-			c.election = electFirst
+		c.moveTo(wanted.Replicas)
+	case goals.Set:
+		c.replicas, c.isr = wanted.Replicas, without(p.ISR, without(p.Replicas, wanted.Replicas...)...)
+		if c.chosen = wanted.Leader; !c.eligible(c.chosen) {
+			return nil
 		}
 	}
 	r := c.record()
@@ -184,11 +178,8 @@ func setConfig(kind int8, name, key, value string) *records.Config {
 // the balancer's moves wins only at an operator's request: otherwise the mere restart of the source
 // would cost all records that are not copied yet.
 func (c *partitionChange) uncleanCandidates() []int32 {
-	if len(c.adding) == 0 {
-		return c.replicas
-	}
 	m, ours := goals.MoveOf(c.view.Image, goals.Partition{Topic: c.topic, ID: c.partition})
-	if !ours || !m.Runs(c.old) {
+	if !ours || m.Stage(c.old) != goals.Copying {
 		return c.replicas
 	}
 	if old := without(c.replicas, m.Add); !c.asked || slices.ContainsFunc(old, c.canLead) {

@@ -109,6 +109,9 @@ type Settings struct {
 	// auto.leader.rebalance.enable is false.
 	LeaderImbalanceInterval time.Duration
 
+	// ReplicaLagTime is the brokers' replica.lag.time.max.ms; 0: Kafka's default.
+	ReplicaLagTime time.Duration
+
 	// MaxIdleInterval is metadata.max.idle.interval.ms. If it is 0, an idle cluster gets no NoOp
 	// records.
 	MaxIdleInterval time.Duration

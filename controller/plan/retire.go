@@ -8,6 +8,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/shell"
 )
 
 // RetireBroker is [UnregisterManually] for a broker that the cluster can do without. Its process
@@ -59,7 +60,8 @@ func (v *View) checkOtherCopies(broker int32) *Refusal {
 		return nil
 	}
 	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync "+
-		"and serves. Start the brokers that `yakt why %s` names, then move the partitions with "+
-		"`yakt drain %[1]d`. If the data is lost for good, run `yakt elect %[4]s --unclean`, "+
-		"or delete the topic.", broker, amount(count, "partition"), example, topic)
+		"and serves. Start the brokers that `%s` names, then move the partitions with "+
+		"`yakt drain %[1]d`. If the data is lost for good, run `%[5]s`, or delete the topic.",
+		broker, amount(count, "partition"), example,
+		shell.Command("why", []string{topic}), shell.Command("elect", []string{topic}, "--unclean"))
 }

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"time"
+
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/records"
@@ -25,6 +27,8 @@ type Goal struct {
 	Broker   *int32   `json:"broker,omitempty" doc:"For drain and demote."`
 	Topic    string   `json:"topic,omitempty" doc:"For replicas."`
 	Replicas int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
+	Topics   string   `json:"topics,omitempty" doc:"For rebalance: only these; names or patterns, separated by commas."`
+	Except   string   `json:"except,omitempty" doc:"For rebalance: the topics to leave alone, in the same form."`
 }
 
 // GoalChange is a change of the stored goals.
@@ -51,6 +55,7 @@ type Preview struct {
 	Brokers       []BrokerLoad     `json:"brokers"`
 	Blocked       NamedPartitions  `json:"blocked" doc:"Cannot move now."`
 	Stalling      NamedPartitions  `json:"stalling" doc:"Take no writes while they move."`
+	Uneven        string           `json:"uneven,omitempty" doc:"Why a rebalance leaves the bytes uneven."`
 	Notes         []string         `json:"notes"`
 	Assignments   []PartitionOrder `json:"assignments,omitempty" doc:"The new replicas of each partition that changes."`
 	Offset        int64            `json:"offset"`
@@ -127,10 +132,20 @@ type RunningMove struct {
 	To        int32  `json:"to"`
 	Bytes     int64  `json:"bytes"`
 	Copied    int64  `json:"copied"`
+	Problem   string `json:"problem,omitempty" doc:"Why it is slow, or what it waits for."`
+}
+
+// Finding is what the brokers' logs have shown for an operator's election.
+type Finding struct {
+	Text string        // the figures, and why they decide as they do
+	Wait time.Duration // after which a refused election may succeed; 0: waiting does not help
 }
 
 // GoalsFeature is in the registration of each controller that knows goals.
 const GoalsFeature = goals.Feature
+
+// GoalsLevel is the version of that feature in this release.
+const GoalsLevel = goals.Level
 
 // Goals returns the goals that an image stores.
 func Goals(img *image.Image) []Goal {
@@ -173,7 +188,7 @@ func goalOf(img *image.Image, key, value string) (Goal, bool) {
 	for id := range s.Demote {
 		return Goal{Kind: GoalDemote, Broker: &id}, true
 	}
-	return Goal{Kind: GoalRebalance}, s.Even
+	return Goal{Kind: GoalRebalance, Topics: s.Scope.Topics, Except: s.Scope.Except}, s.Even
 }
 
 // Throttling reports whether the balancer has set throttles that it has yet to remove. Apache's

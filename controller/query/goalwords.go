@@ -7,6 +7,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/shell"
 )
 
 // This file helps to show goals to people.
@@ -18,15 +19,36 @@ func Demoted(img *image.Image) map[int32]bool { return goals.OfBrokers(img).Demo
 // GoalsContinued reports whether the goals are from before a restore, a recovery or a migration.
 func GoalsContinued(img *image.Image) bool { return goals.Read(img).Continued(img) }
 
-// String returns a goal as the command that sets it, without "yakt".
-func (g Goal) String() string {
+// Command returns a command of yakt for a shell, whatever its arguments contain. Pass a flag with a value
+// as one text, such as "--rate=1MiB".
+func Command(name string, args []string, flags ...string) string {
+	return shell.Command(name, args, flags...)
+}
+
+// ShellWord quotes a text for a shell, if that is necessary.
+func ShellWord(text string) string { return shell.Word(text) }
+
+// Words returns the arguments and flags of the command that sets a goal.
+func (g Goal) Words() (args, flags []string) {
 	switch {
 	case g.Broker != nil:
-		return fmt.Sprint(g.Kind, " ", *g.Broker)
+		args = []string{fmt.Sprint(*g.Broker)}
 	case g.Topic != "":
-		return fmt.Sprint(g.Kind, " ", g.Topic, " ", g.Replicas)
+		args = []string{g.Topic, fmt.Sprint(g.Replicas)}
 	}
-	return string(g.Kind)
+	if g.Topics != "" {
+		flags = append(flags, "--topics="+g.Topics)
+	}
+	if g.Except != "" {
+		flags = append(flags, "--except="+g.Except)
+	}
+	return args, flags
+}
+
+// String returns a goal as the command that sets it, without "yakt".
+func (g Goal) String() string {
+	args, flags := g.Words()
+	return strings.TrimPrefix(Command(string(g.Kind), args, flags...), "yakt ")
 }
 
 // Done returns the part of the copying that is done, from 0 to 1, and says it in words.
@@ -41,6 +63,16 @@ func (p *Progress) Done() (float64, string) {
 	return 1 - float64(p.BytesLeft)/float64(p.Bytes), words + ", " + BytesText(p.BytesLeft) + " left"
 }
 
+// Slow returns the running moves that have a problem, but are not blocked by it.
+func (p *Progress) Slow() (slow NamedPartitions) {
+	for _, m := range p.Running {
+		if named := (NamedPartition{m.Topic, m.Partition, m.Problem}); m.Problem != "" && !slices.Contains(p.Blocked.First, named) {
+			slow.Count, slow.First = slow.Count+1, append(slow.First, named)
+		}
+	}
+	return slow
+}
+
 // Visible returns a copy that names only some topics. Its totals still count all.
 func (p Progress) Visible(topic func(string) bool) Progress {
 	p.Goals = append([]Goal{}, p.Goals...)
@@ -48,10 +80,22 @@ func (p Progress) Visible(topic func(string) bool) Progress {
 		if g.Topic != "" && !topic(g.Topic) {
 			p.Goals[i].Topic = ""
 		}
+		p.Goals[i].Topics, p.Goals[i].Except = visible(g.Topics, topic), visible(g.Except, topic)
 	}
 	p.Running = slices.DeleteFunc(append([]RunningMove{}, p.Running...), func(m RunningMove) bool { return !topic(m.Topic) })
 	p.Blocked = p.Blocked.Visible(topic)
 	return p
+}
+
+// visible replaces the patterns that could give a topic away with an ellipsis.
+func visible(patterns string, topic func(string) bool) string {
+	all := strings.Split(patterns, ",")
+	for i, pattern := range all {
+		if pattern != "" && !topic(pattern) {
+			all[i] = "..."
+		}
+	}
+	return strings.Join(slices.Compact(all), ",")
 }
 
 // Visible returns a copy that names only the partitions of some topics.
@@ -68,3 +112,24 @@ func BytesText(bytes int64) string {
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", n), ".0") + " " + units[0]
 }
+
+// WithoutRack returns the brokers that have no rack although others have one. Drained ones do not count.
+func WithoutRack(img *image.Image, drained map[int32]bool) (ids []int32) {
+	racks := false
+	for b := range img.Brokers() {
+		switch {
+		case drained[b.ID]:
+		case b.Rack == nil || *b.Rack == "":
+			ids = append(ids, b.ID)
+		default:
+			racks = true
+		}
+	}
+	if !racks {
+		return nil
+	}
+	return ids
+}
+
+// Drained returns the brokers that are to give up their replicas.
+func Drained(img *image.Image) map[int32]bool { return goals.OfBrokers(img).Drain }

@@ -88,7 +88,7 @@ func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refus
 		req := &kmsg.ControllerRegistrationRequest{
 			ControllerID: voter.id,
 			Listeners:    []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "node", Port: 9093}},
-			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: 1}},
+			Features:     []kmsg.ControllerRegistrationRequestFeature{{Name: query.GoalsFeature, MaxSupportedVersion: query.GoalsLevel}},
 		}
 		if err := n.ctl.Submit(operatorCaller, req, func(kmsg.Response) {}); err != nil {
 			panic(err)
@@ -148,9 +148,8 @@ func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 // checkBalancer checks that a change by the balancer leaves a partition as safe as it was.
 func (c *changeCheck) checkBalancer(now *image.Image) {
 	op, before, key := c.o.w.operator, c.before, partitionKey{c.topic.ID, c.record.PartitionID}
+	move, announced := now.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", key.topic, key.id))
 	if c.api == "AlterPartitionAssignments" {
-		move := fmt.Sprintf("yakt.balance.move.%v.%d", key.topic, key.id)
-		_, announced := now.Config(image.ConfigBroker, "2147483647", move)
 		op.foreign[key] = !announced // nobody can tell the same move from the balancer's own
 	}
 	if c.api != "Balancer" {
@@ -159,11 +158,18 @@ func (c *changeCheck) checkBalancer(now *image.Image) {
 	added, dropped := without(c.replicas, before.Replicas), without(without(before.Replicas, c.replicas), before.Adding)
 	list, _ := now.Config(image.ConfigTopic, c.topic.Name, throttledReplicas)
 	_, limited := now.Config(image.ConfigBroker, "", throttledRate)
+	var pair [2]int32 // the new replica of a move, and the old one
+	_, _ = fmt.Sscan(move, &pair[0], &pair[1])
+	ends := announced && len(dropped) == 1 && (slices.Contains(pair[:], dropped[0]) || slices.Contains(drained(now), dropped[0]))
 	switch {
 	case c.record.Leader == records.NoLeader || !before.HasLeader() && c.record.Replicas != nil:
 		c.fail("moves-keep-partitions-safe", "a leader before and after")
 	case len(dropped) == 0 && len(c.isr) < len(before.ISR):
 		c.fail("moves-keep-partitions-safe", "as many replicas in sync as before")
+	case ends && before.InISR(dropped[0]) && pair[1] >= 0 && len(without(pair[:], c.isr)) > 1:
+		c.fail("moves-keep-partitions-safe", "the other replica of the move in sync")
+	case ends:
+		c.o.w.count("moves ended")
 	case len(dropped) > 0 && len(c.isr) < max(len(c.replicas), c.rules.minISR):
 		c.fail("moves-keep-partitions-safe", "enough replicas, and all of them in sync")
 	case len(c.removing) > len(c.adding) && !before.Reassigning():

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +26,10 @@ import (
 // maxListeners limits the connections that one registration can cause.
 const maxListeners = 8
 
-// LogDirs asks brokers for the sizes of their replicas. Whoever registers a broker chooses its
+// headStart is how long a listener is tried alone. A firewall may drop the packets to the first one.
+const headStart = 100 * time.Millisecond
+
+// LogDirs asks brokers for the sizes and offsets of their replicas. Whoever registers a broker chooses its
 // addresses. So a registration decides neither which listener gets credentials, nor how they travel.
 type LogDirs struct {
 	Warnings []string // about the settings
@@ -90,57 +95,109 @@ func (l *LogDirs) load(s config.Settings) error {
 
 // Ask is controller.Config.AskLogDirs.
 func (l *LogDirs) Ask(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	resp, listener, err := l.ask(ctx, b, kmsg.NewPtrDescribeLogDirsRequest(), 0)
+	if err != nil {
+		return nil, err
+	}
+	dirs := resp.(*kmsg.DescribeLogDirsResponse)
+	if dirs.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the "+
+			"user in the file of %s, or without one for User:ANONYMOUS", listener, config.SizesConfigKey)
+	}
+	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
+}
+
+// AskOffsets is controller.Config.AskOffsets.
+func (l *LogDirs) AskOffsets(
+	ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest,
+) (*kmsg.ListOffsetsResponse, error) {
+	const knowsMaxTimestamp = 7
+	req.TimeoutMillis = 1000
+	resp, _, err := l.ask(ctx, b, req, knowsMaxTimestamp)
+	offsets, _ := resp.(*kmsg.ListOffsetsResponse)
+	return offsets, err
+}
+
+// ask sends a request in the highest version that both sides know, and returns the listener that has answered.
+func (l *LogDirs) ask(ctx context.Context, b *image.Broker, req kmsg.Request, oldest int16) (kmsg.Response, string, error) {
+	c := l.connect(ctx, b)
+	if c.err != nil {
+		return nil, "", c.err
+	}
+	defer c.conn.Close()
+	i := slices.IndexFunc(c.apis, func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == req.Key() })
+	if i < 0 || c.apis[i].MinVersion > req.MaxVersion() || c.apis[i].MaxVersion < oldest {
+		return nil, "", fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
+	}
+	req.SetVersion(min(c.apis[i].MaxVersion, req.MaxVersion()))
+	resp, err := wire.Ask(ctx, c.conn, peers.ClientID, req)
+	if err != nil {
+		return nil, "", listenerError(c.listener, err)
+	}
+	return resp, c.listener, nil
+}
+
+// connection is the outcome of trying one listener.
+type connection struct {
+	listener string
+	conn     net.Conn
+	apis     []kmsg.ApiVersionsResponseApiKey
+	err      error
+}
+
+// connect returns a connection to the usable listener that answers first.
+func (l *LogDirs) connect(ctx context.Context, b *image.Broker) connection {
 	if b.Manual() {
-		return nil, errors.New("it was registered over HTTP, so it is not asked")
+		return connection{err: errors.New("it was registered over HTTP, so it is not asked")}
 	}
 	usable := slices.DeleteFunc(slices.Clone(b.EndPoints), func(e records.Endpoint) bool {
 		return l.listener != "" && e.Name != l.listener ||
 			int(e.SecurityProtocol) != slices.Index(plan.SecurityProtocols[:], l.protocol)
 	})
-	err := fmt.Errorf("it has no %s listener; set %s and %s", l.protocol, config.SizesListenerKey, config.SizesConfigKey)
+	best := connection{
+		err: fmt.Errorf("it has no %s listener; set %s and %s", l.protocol, config.SizesListenerKey, config.SizesConfigKey),
+	}
 	if l.listener != "" {
-		err = fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
+		best.err = fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
 			l.listener, l.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
 	}
-	for _, e := range usable[:min(len(usable), maxListeners)] {
-		var resp *kmsg.DescribeLogDirsResponse
-		resp, err = l.describe(ctx, peers.Addr(e.Host, e.Port))
-		switch {
-		case err == nil:
-			return resp, nil
-		case errors.Is(err, kerr.ClusterAuthorizationFailed):
-			return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the "+
-				"user in the file of %s, or without one for User:ANONYMOUS", e.Name, config.SizesConfigKey)
+	usable = usable[:min(len(usable), maxListeners)]
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tried := make(chan connection)
+	for i, e := range usable {
+		go func() {
+			peers.Pause(ctx, time.Duration(i)*headStart)
+			tried <- l.open(ctx, e)
+		}()
+	}
+	for range usable {
+		switch c := <-tried; {
+		case best.err != nil:
+			best = c
+		case c.err == nil:
+			c.conn.Close()
 		}
-		err = fmt.Errorf("its listener %s: %w; check %s and %s", e.Name, err, config.SizesListenerKey, config.SizesConfigKey)
-		if ctx.Err() != nil {
-			break
+		if best.err == nil {
+			cancel()
 		}
 	}
-	return nil, err
+	return best
 }
 
-// describe sends DescribeLogDirs for all partitions, in the highest version that both sides know.
-func (l *LogDirs) describe(ctx context.Context, addr string) (*kmsg.DescribeLogDirsResponse, error) {
-	conn, err := l.client.Dial(ctx, addr)
+func (l *LogDirs) open(ctx context.Context, e records.Endpoint) connection {
+	conn, err := l.client.Dial(ctx, peers.Addr(e.Host, e.Port))
 	if err != nil {
-		return nil, err
+		return connection{err: listenerError(e.Name, err)}
 	}
-	defer conn.Close()
 	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
-		return nil, err
+		conn.Close()
+		return connection{err: listenerError(e.Name, err)}
 	}
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	apis := resp.(*kmsg.ApiVersionsResponse).ApiKeys
-	i := slices.IndexFunc(apis, func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == req.Key() })
-	if i < 0 || apis[i].MinVersion > req.MaxVersion() || apis[i].MaxVersion < 0 {
-		return nil, fmt.Errorf("%s supports no known version of DescribeLogDirs", addr)
-	}
-	req.Version = min(apis[i].MaxVersion, req.MaxVersion())
-	if resp, err = wire.Ask(ctx, conn, peers.ClientID, req); err != nil {
-		return nil, err
-	}
-	dirs := resp.(*kmsg.DescribeLogDirsResponse)
-	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
+	return connection{listener: e.Name, conn: conn, apis: resp.(*kmsg.ApiVersionsResponse).ApiKeys}
+}
+
+func listenerError(listener string, err error) error {
+	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)
 }

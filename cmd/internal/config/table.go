@@ -166,6 +166,9 @@ func table(s *Settings) []section {
 			Meaning: "An unused quota on metadata changes adds up for this many windows."},
 		{Key: "controller.quota.window.size.seconds", Value: duration(&s.quotaWindow, time.Second, 1, 1_000_000),
 			Default: "1", Meaning: "Length of such a window."},
+		{Key: "replica.lag.time.max.ms", Value: duration(&s.ReplicaLagTime, time.Millisecond, 0, maxLong), Default: "30000",
+			Meaning: "The brokers' value. Where they cannot be asked, the balancer [waits](balancing.md#no-leader-loses-records) " +
+				"1.5 times as long."},
 		{Key: SizesListenerKey, Value: optional(text(&s.SizesListener)), Otherwise: "any with PLAINTEXT",
 			Meaning: "The listener at which the balancer [asks brokers for sizes](security.md#sizes-for-the-balancer)."},
 		{Key: SizesConfigKey, Value: optional(parsed(&s.SizesConfig, "file", verbatim)),

@@ -38,6 +38,7 @@ func TestEachSupportedKeyChangesItsSetting(t *testing.T) {
 		"min.insync.replicas=2":                             func(s *S) { s.MinISR = 2 },
 		"unclean.leader.election.enable=TRUE":               func(s *S) { s.UncleanElection = true },
 		"auto.leader.rebalance.enable=false":                func(s *S) { s.LeaderImbalanceInterval = 0 },
+		"replica.lag.time.max.ms=10000":                     func(s *S) { s.ReplicaLagTime = 10 * second },
 		"leader.imbalance.check.interval.seconds=30":        func(s *S) { s.LeaderImbalanceInterval = 30 * second },
 		"socket.request.max.bytes=4096":                     func(s *S) { s.MaxFrameBytes = 4096 },
 		"yakt.health.address=off":                           func(s *S) { s.Health = "off" },

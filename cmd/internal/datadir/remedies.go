@@ -7,11 +7,10 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 
+	"yakt/controller/query"
 	"yakt/raftlog/store"
 )
 
@@ -63,7 +62,7 @@ func permissionRemedy(path string) string {
 }
 
 func chownCommand(owner, dir string) string {
-	return "chown -R " + ShellWord(owner) + " " + ShellWord(dir)
+	return "chown -R " + query.ShellWord(owner) + " " + query.ShellWord(dir)
 }
 
 // userName falls back to the number, because containers often have no entry for their user.
@@ -72,14 +71,4 @@ func userName(id int) string {
 		return u.Username
 	}
 	return strconv.Itoa(id)
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
-
-// ShellWord quotes text for a command that the operator may paste.
-func ShellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

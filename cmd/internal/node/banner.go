@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -150,7 +150,7 @@ func (b banner) String() string {
 		line("")
 		line("Then run these commands in the directory of Apache Kafka:")
 		line("")
-		line("  bin/kafka-storage.sh format -t %s -c FILE", datadir.ShellWord(config.ClusterIDArgument(b.clusterID)))
+		line("  bin/kafka-storage.sh format -t %s -c FILE", query.ShellWord(config.ClusterIDArgument(b.clusterID)))
 		line("  bin/kafka-server-start.sh FILE")
 		line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
 	}

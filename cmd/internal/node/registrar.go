@@ -61,7 +61,7 @@ func registrationOf(s *config.Settings) (*kmsg.ControllerRegistrationRequest, er
 			Name: l.ListenerName, Host: host, Port: port, SecurityProtocol: protocol,
 		})
 	}
-	own := []records.FeatureRange{{Name: handback.Feature, Max: 1}, {Name: query.GoalsFeature, Max: 1}}
+	own := []records.FeatureRange{{Name: handback.Feature, Max: 1}, {Name: query.GoalsFeature, Max: query.GoalsLevel}}
 	for _, f := range append(records.SupportedFeatures(), own...) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{
 			Name:                f.Name,

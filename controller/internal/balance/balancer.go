@@ -1,9 +1,11 @@
 package balance
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 	"yakt/records"
 )
 
-// Balancer works on the goals for one term of the active controller. The zero value is ready.
+// Balancer works on the goals for one term of the active controller.
 // Calls of Round must not overlap; any goroutine may call the other methods.
 //
 // It never assumes that a step was written. Each round reads from the image how far a task is.
@@ -32,7 +34,17 @@ type Balancer struct {
 	worked   bool // since the plan was made, so only another plan can show that the goals are reached
 	watches  map[replica]*watch
 
-	report atomic.Pointer[report]
+	checker    checker
+	objected   time.Time // when a check has last found a handover that has to wait
+	objections map[goals.Partition]*handover
+
+	changes changes
+	report  atomic.Pointer[report]
+}
+
+// New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
+func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
+	return &Balancer{changes: changes{wait: min(lagTime, 24*time.Hour) * 3 / 2, began: now, turned: now, inherited: img}}
 }
 
 // report is the result of the latest round.
@@ -70,10 +82,12 @@ func (b *Balancer) Round(look func() Cluster, collector *Collector) *goals.Step 
 	r.superviseMoves()
 	if !r.paused {
 		r.startTasks()
-		r.demote()
-		r.endGoals()
 	}
-	b.idle = !r.active
+	r.moveLeaders()
+	b.checker.collector, b.checker.changes = collector, &b.changes
+	r.writeHandovers()
+	r.endGoals()
+	b.idle = r.others[proceeds] == 0
 	b.worked = b.worked || len(r.step.Changes) > 0 || len(s.Moves) > 0
 	b.report.Store(&report{state: s, progress: r.summary(), loads: b.goal})
 	if len(r.step.Changes) == 0 && len(plan.Balance(&plan.View{Image: c.Image}, r.step).Records) == 0 {
@@ -91,7 +105,7 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *Collector, repl
 	b.survey = v
 	if replan || v.goesBySizes(s) && !b.plan.sized {
 		b.state, b.brokers, b.plan, b.worked, b.goal = s, c.brokers(s), c.plan(s, v), false, nil
-		if len(b.plan.tasks)+len(v.demoted)+len(s.Moves) > 0 {
+		if len(b.plan.tasks)+len(v.misled)+len(s.Moves) > 0 {
 			b.goal, _ = c.loads(s, v.sizes, b.plan.tasks)
 		}
 	}
@@ -99,12 +113,18 @@ func (b *Balancer) refresh(c *Cluster, s goals.State, collector *Collector, repl
 	c.eachCopy(s, v.sizes, b.plan.tasks, func(_, _ int32, bytes int64) {
 		b.left.Moves, b.left.Bytes = b.left.Moves+1, b.left.Bytes+bytes
 	})
+	for _, at := range b.plan.blocked { // the plan has no task for these, but they are not done
+		if _, p := c.partition(at.Partition); p != nil && !p.Reassigning() {
+			b.left.Moves, b.left.Bytes = b.left.Moves+1, b.left.Bytes+v.sizes.of(at.Partition)
+		}
+	}
 }
 
 // endGoals removes the goals that are reached, or whose subject is gone.
 func (r *round) endGoals() {
 	b, s := r.balancer, &r.step.After
-	if b.worked || len(r.step.Changes) > 0 {
+	maps.DeleteFunc(s.Return, func(id int32, _ bool) bool { return !b.survey.returning[id] })
+	if r.paused || b.worked || len(r.step.Changes) > 0 {
 		return
 	}
 	gone := func(id int32, _ bool) bool {
@@ -121,24 +141,24 @@ func (r *round) endGoals() {
 		open[at.Topic] = true
 	}
 	maps.DeleteFunc(s.Factors, func(topic records.UUID, _ int) bool { return !open[topic] })
-	if s.Even && b.plan.absent == goals.None && len(b.plan.tasks)+len(r.state.Moves) == 0 && r.mayTrustPlan() {
-		s.Even, r.step.Preferred = false, true
+	if s.Even && b.plan.waits == "" && len(b.plan.tasks)+len(r.state.Moves) == 0 {
+		reason, unfinished := r.doubtsPlan()
+		s.Even, r.progress.Reason = unfinished, cmp.Or(reason, r.progress.Reason)
 	}
 }
 
-// mayTrustPlan reports whether an empty plan shows that the cluster is even. A plan by counts does
-// not, if the operator has asked for even bytes. Nor does a plan that cannot move all partitions.
-func (r *round) mayTrustPlan() bool {
+// doubtsPlan reports whether an empty plan fails to show that the cluster is even. A plan by counts does
+// not show it, if the operator has asked for even bytes. Nor does a plan that cannot move all partitions.
+func (r *round) doubtsPlan() (reason string, doubts bool) {
 	switch v := r.balancer.survey; {
 	case r.state.Planned.Sized && !v.sizes.complete():
-		r.progress.Reason = noSizes(v.sizes)
-	case slices.ContainsFunc(r.balancer.plan.blocked, func(b blocked) bool { return b.reason == planner.NoRoom }):
+		return noSizes(v.sizes), true
+	case slices.ContainsFunc(r.balancer.plan.blocked, func(b impossible) bool { return b.reason == planner.NoRoom }):
+		return "", true
 	case v.foreign > 0:
-		r.progress.Reason = "The rebalance ends when the reassignments of others have ended."
-	default:
-		return true
+		return "The rebalance ends when the reassignments of others have ended.", true
 	}
-	return false
+	return "", false
 }
 
 func noSizes(sz *sizes) string {
@@ -150,19 +170,23 @@ func noSizes(sz *sizes) string {
 func (r *round) summary() query.Progress {
 	b, p := r.balancer, r.progress
 	p.MovesLeft, p.BytesLeft, p.Sized = b.left.Moves, b.left.Bytes, b.survey.sizes.complete()
-	if b.plan.absent != goals.None && p.Reason == "" {
-		p.Reason = absentNote(b.plan.absent)
+	if p.Reason = cmp.Or(p.Reason, b.plan.waits); p.Reason == "" && len(b.plan.tasks) > 0 {
+		p.Reason = strings.Join(b.plan.warnings, " ") // a plan after a failure may differ from the preview
 	}
 	switch {
-	case r.stuck > 0 && r.stuck == max(len(r.state.Moves), len(r.step.After.Moves)) && len(r.step.Changes) == 0:
-		p.State = query.GoalsBlocked
-	case r.active || r.state.Throttling() || len(r.step.Changes) > 0:
+	case len(r.step.Changes) > 0 || r.moves[proceeds] > 0:
 		p.State = query.GoalsMoving
-	case b.worked || !r.step.After.SameGoals(r.state) || r.unheard:
+	case r.moves[blocked] > 0 && r.moves[blocked] == max(len(r.state.Moves), len(r.step.After.Moves)) && len(r.handovers) == 0:
+		p.State = query.GoalsBlocked // tasks that wait for a slot wait for these
+	case r.others[proceeds] > 0 || r.state.Throttling() && r.moves[blocked] == 0:
+		p.State = query.GoalsMoving
+	case len(r.handovers) > 0:
+		p.State = query.GoalsBlocked
+	case b.worked || !r.step.After.SameGoals(r.state) || r.others[unheard]+r.moves[unheard] > 0:
 		p.State = query.GoalsPlanning
 	case p.Blocked.Count > 0 || p.Reason != "":
 		p.State = query.GoalsBlocked
-	case b.survey.needsPlan(r.state) || len(b.survey.demoted) > 0:
+	case b.survey.needsPlan(r.state) || len(b.survey.misled)+len(r.state.Moves) > 0:
 		p.State = query.GoalsPlanning
 	default:
 		p.State = query.GoalsReached
@@ -180,7 +204,7 @@ func (b *Balancer) Progress(img *image.Image) *query.Progress {
 	s := goals.Read(img)
 	p := query.Progress{State: query.GoalsPlanning, MovesLeft: s.Planned.Moves, BytesLeft: s.Planned.Bytes}
 	switch r := b.report.Load(); {
-	case !s.HasGoal() && !s.Throttling():
+	case !s.HasGoal() && !s.Throttling() && len(s.Return) == 0:
 		p.State = query.GoalsReached
 	case r != nil && r.state.SameGoals(s):
 		p = r.progress

@@ -531,7 +531,7 @@ func TestDemotionMovesOnlyLeadersAndItsUndoReturnsThem(t *testing.T) {
 	w.until("the demoted broker has handed over", func() bool { return w.img.NumLed(2) == 1 })
 	w.pass(time.Second)
 	w.store(undo(demote(2)))
-	if w.img.NumLed(2) != 4 || w.moves() != 0 {
+	if w.finish(); w.img.NumLed(2) != 4 || w.moves() != 0 {
 		t.Errorf("the brokers lead %v after %d moves", w.leaders(3), w.moves())
 	}
 }

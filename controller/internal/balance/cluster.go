@@ -4,12 +4,17 @@
 // Nothing here runs on the writer: each decision is made on a published image, and the writer drops
 // it if that is out of date.
 //
-//	cluster.go   what the balancer knows, and the input of internal/planner
-//	sizes.go     the sizes of partitions and disks, as brokers report them
-//	survey.go    one pass over all partitions, and the plan
-//	propose.go   checks an operator's change of the goals; preview.go describes it
-//	balancer.go  when to plan, when a goal is reached, and the progress
-//	moves.go     which move may start, and which one has to be cancelled
+//	cluster.go    what the balancer knows, and the input of internal/planner
+//	sizes.go      the sizes of partitions and disks, as brokers report them; offsets.go asks for offsets
+//	survey.go     one pass over all partitions
+//	plan.go       the tasks that the planner returns; racks.go warns of those that spread a partition worse
+//	propose.go    checks an operator's change of the goals; preview.go describes it
+//	balancer.go   when to plan, when a goal is reached, and the progress
+//	round.go      collects one step from the next two files
+//	tasks.go      which move may start
+//	moves.go      the stages of a move that has started; pace.go says why it is slow
+//	handover.go   the evidence that a replica has its leader's records; changes.go without the brokers' help
+//	elections.go  the same evidence for an operator's elections, and the best log for an unclean one
 package balance
 
 import (
@@ -33,6 +38,7 @@ type Cluster struct {
 	Now      time.Time
 	Accounts map[int32]query.Account // nil: this node is no longer the active controller
 	MinISR   int                     // of the controller's properties
+	Outdated []int32                 // the voters that have not registered with goals.Level
 }
 
 // serves reports whether there is evidence that a broker serves. Each move needs it.
@@ -42,6 +48,11 @@ func (c *Cluster) serves(broker int32) bool { return c.Accounts[broker].Conditio
 // otherwise change with each failover.
 func (c *Cluster) live(broker int32) bool {
 	return c.serves(broker) || c.Accounts[broker].Condition == query.Unheard
+}
+
+// unheardOf reports whether one of some brokers has yet to show that it serves.
+func (c *Cluster) unheardOf(brokers ...int32) bool {
+	return slices.ContainsFunc(brokers, func(id int32) bool { return c.live(id) && !c.serves(id) })
 }
 
 // online reports whether a log directory of a broker works.
@@ -60,10 +71,10 @@ func (c *Cluster) copies(p *image.Partition) (n int) {
 	return n
 }
 
-// lacks returns a replica that should be in sync and live, but is not.
-func (c *Cluster) lacks(p *image.Partition) (broker int32, ok bool) {
+// lacks returns a replica that should be in sync and live, but is not. added is the new one of a move.
+func (c *Cluster) lacks(p *image.Partition, added int32) (broker int32, ok bool) {
 	for _, id := range p.Replicas {
-		if !slices.Contains(p.Adding, id) && (!p.InISR(id) || !c.live(id)) {
+		if id != added && !slices.Contains(p.Adding, id) && (!p.InISR(id) || !c.live(id)) {
 			return id, true
 		}
 	}
@@ -127,10 +138,11 @@ func (c *Cluster) brokers(s goals.State) (all []planner.Broker) {
 	for b := range c.Image.Brokers() {
 		processes = processes || !b.Manual()
 	}
+	mixed := query.WithoutRack(c.Image, s.Drain) != nil
 	for b := range c.Image.Brokers() {
 		all = append(all, planner.Broker{
 			ID: b.ID, Rack: c.rack(b.ID), Live: c.live(b.ID), Drain: s.Drain[b.ID], Demote: s.Demote[b.ID],
-			Open: c.live(b.ID) && !b.Cordoned() && b.Manual() != processes,
+			Open: c.live(b.ID) && !b.Cordoned() && b.Manual() != processes, Spare: mixed && c.rack(b.ID) == "",
 		})
 	}
 	for id := range s.Drain {
@@ -142,8 +154,13 @@ func (c *Cluster) brokers(s goals.State) (all []planner.Broker) {
 	return all
 }
 
-// target returns the replicas that a partition has once its reassignment has ended.
-func target(p *image.Partition) []int32 { return without(p.Replicas, p.Removing...) }
+// begun returns the move of a partition that has its new replica. Otherwise Add is None.
+func begun(s goals.State, at goals.Partition, p *image.Partition) (_ goals.Move, ok bool) {
+	if m, stored := s.Moves[at]; stored && m.Begun(p) {
+		return m, true
+	}
+	return goals.Move{Add: goals.None, Remove: goals.None}, false
+}
 
 // without returns a list without some values. It never writes to the list.
 func without[T comparable](list []T, values ...T) []T {

@@ -32,7 +32,7 @@ func TestUndoOfADemotionReturnsLeadersWhileAnotherBegins(t *testing.T) {
 	w.store(add(demote(2)))
 	w.finish()
 	w.store(query.GoalChange{Undo: []query.Goal{demote(2)}, Add: []query.Goal{demote(1)}})
-	if w.img.NumLed(2) != 3 {
+	if w.finish(); w.img.NumLed(2) < 3 || w.img.NumLed(1) > 0 {
 		t.Errorf("the brokers lead %v", w.leaders(3))
 	}
 }
@@ -305,4 +305,80 @@ func TestMoveWithoutALeaderKeepsItsRoom(t *testing.T) {
 	if w.reassigning() != 1 || w.moves() > 0 {
 		t.Errorf("two replicas of 100 MiB go to a disk of 200: %+v", w.progress())
 	}
+}
+
+func TestRebalanceChangesOnlyItsScope(t *testing.T) {
+	for _, scope := range []query.Goal{{Except: "pin*"}, {Topics: "orders"}, {Topics: "*", Except: "pinne?"}} {
+		w := newWorld(t, brokers(4)...)
+		w.topic("pinned", mib, slices.Repeat([][]int32{{1, 2}}, 6)...)
+		w.topic("orders", mib, striped(12, 3, 3)...)
+		w.kill(1)
+		w.revive(1) // it no longer leads its partitions
+		scope.Kind = query.GoalRebalance
+		w.store(add(scope))
+		if w.failOver(nil); w.progress().Goals[0] != scope {
+			t.Errorf("%v is stored", w.progress().Goals)
+		}
+		w.finish()
+		w.wantReplicas(15, 15, 9, 9)
+		w.wantPartition("pinned", 2, 1, 2)
+		w.wantRefusal(add(query.Goal{Kind: query.GoalRebalance, Except: "orders,pined"}), `"pined"`)
+		w.outdated = []int32{7}
+		w.wantRefusal(add(scope), "Controller 7")
+	}
+}
+
+func TestBrokerWithoutARackGetsOnlyWhatNoOtherCanTake(t *testing.T) {
+	w := newWorld(t, "a", "a", "b", "b", "")
+	w.topic("two", mib, []int32{1, 3}, []int32{1, 4})
+	w.topic("four", mib, []int32{1, 2, 3, 4})
+	w.wantRefusal(add(rebalance), "have none although others have one: 5")
+	w.store(add(factor("two", 3)))
+	w.finish()
+	w.wantReplicas(3, 3, 2, 2, 0)
+	if notes := strings.Join(w.store(add(factor("four", 5))).Notes, " "); !strings.Contains(notes, "no other can take: 5") {
+		t.Errorf("the notes are: %s", notes)
+	}
+	w.finish()
+	w.wantReplicas(3, 3, 2, 2, 1)
+}
+
+func TestPreviewSaysThatTwoSitesBecomeUneven(t *testing.T) {
+	w := newWorld(t, "east", "east", "west", "west", "west")
+	w.topic("orders", mib, []int32{1, 2, 3, 4})
+	for broker, warns := range map[int32]bool{1: true, 3: false} {
+		if p, _ := w.ask(add(drain(broker))); strings.Contains(strings.Join(p.Notes, ""), "from 2+2 to 1+3") != warns {
+			t.Errorf("the drain of broker %d has the notes %q", broker, p.Notes)
+		}
+	}
+}
+
+func TestRebalanceRelievesAFullBroker(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.disks[1], w.disks[2] = []int64{1000 * mib}, []int64{1000 * mib}
+	for _, name := range []string{"a", "b", "c", "d"} {
+		w.topic("large-"+name, 220*mib, []int32{1})
+		w.topic("small-"+name, mib, []int32{2})
+	}
+	if p := w.store(add(rebalance)); p.Uneven != "" || p.Brokers[0].Goal.Bytes != 442*mib {
+		t.Errorf("the preview is %+v", p)
+	}
+	w.finish()
+	w.wantReplicas(4, 4)
+}
+
+func TestBytesThatStayUnevenAreReported(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("large", 500*mib, []int32{1})
+	w.topic("small", mib, []int32{2})
+	if p, _ := w.ask(add(rebalance)); !strings.Contains(p.Uneven, "500 MiB on broker 1 and 1 MiB on broker 2") {
+		t.Errorf("the preview is %+v", p)
+	}
+}
+
+func TestRefusalForRoomNamesTheDirectoryAndItsCordon(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", 15*mib, []int32{1})
+	w.disks[2], w.otherFiles[2] = []int64{300 * mib, 100 * mib}, 84*mib
+	w.wantRefusal(add(drain(1)), "broker 2 is 84 % full. A broker may choose any of its directories, so put that one into")
 }

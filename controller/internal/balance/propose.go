@@ -1,12 +1,17 @@
 package balance
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
@@ -41,12 +46,15 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 		s.Planned = goals.Work{Sized: v.sizes.complete(), Offset: c.Image.EndOffset()}
 	}
 	w := c.plan(s, v)
+	if agrees {
+		v.noOffsets = c.tryOffsets(collector, v, w)
+	}
 	p := Proposal{Before: before}
 	p.Preview, p.Throttled = c.preview(s, v, w, change.ListMoves)
 	if !agrees && !change.AcceptStalls && change.DiskLimit == 0 { // these let further partitions move
 		p.Throttled = nil
 	}
-	if refusal := c.checkPossible(change.Add, w); refusal != nil {
+	if refusal := c.checkPossible(s, change.Add, w); refusal != nil {
 		return Proposal{}, refusal
 	}
 	if first := p.Preview.Stalling.First; len(first) > 0 && len(change.Add) > 0 && change.Store && !s.Stalls {
@@ -56,10 +64,39 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 			first[0].Topic, first[0].Partition, p.Preview.Stalling.Count)
 	}
 	if agrees || len(change.Undo) > 0 && (p.Preview.Sized || !s.Planned.Sized) {
-		s.Planned.Moves, s.Planned.Bytes = p.Preview.Moves, p.Preview.Bytes
+		s.Planned.Moves, s.Planned.Bytes = p.Preview.Moves+len(w.blocked), p.Preview.Bytes
 	}
 	p.After = s
 	return p, nil
+}
+
+// tryOffsets asks each broker about one log of each topic that the work touches, and returns the first refusal.
+func (c *Cluster) tryOffsets(collector *Collector, v *survey, w workPlan) error {
+	const most = 1000
+	var logs []replica
+	tried := map[replica]bool{}
+	try := func(at goals.Partition) {
+		_, p := c.partition(at)
+		for _, id := range p.ISR {
+			b, registered := c.Image.Broker(id)
+			if key := (replica{goals.Partition{Topic: at.Topic}, id}); registered && !b.Manual() && c.live(id) && !tried[key] {
+				tried[key], logs = true, append(logs, replica{at, id})
+			}
+		}
+	}
+	for i := 0; i < len(w.tasks) && len(logs) < most; i++ {
+		try(w.tasks[i].Partition)
+	}
+	for i := 0; i < len(v.misled) && len(logs) < most; i++ {
+		try(v.misled[i])
+	}
+	answers := collector.positions(c.Image, c.Now, logEnd, logs)
+	for _, log := range logs {
+		if answers[log].mute || errors.Is(answers[log].err, context.DeadlineExceeded) {
+			return answers[log].err
+		}
+	}
+	return nil
 }
 
 // apply changes a state as an operator asks.
@@ -111,9 +148,10 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	switch {
 	case !ofBroker && !ofTopic && g.Kind != query.GoalRebalance:
 		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
-	case ofBroker != (g.Broker != nil) || ofTopic != (g.Topic != "") || !ofTopic && g.Replicas != 0:
+	case ofBroker != (g.Broker != nil) || ofTopic != (g.Topic != "") || !ofTopic && g.Replicas != 0,
+		(ofBroker || ofTopic) && g.Topics+g.Except != "":
 		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; drain and demote take a broker, "+
-			"replicas takes a topic and a number, and rebalance takes nothing.", g.Kind)
+			"replicas takes a topic and a number, and rebalance may take topics and except.", g.Kind)
 	case ofBroker:
 		brokers := &s.Demote
 		if g.Kind == query.GoalDrain {
@@ -121,11 +159,17 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 		}
 		if had = (*brokers)[*g.Broker]; !on {
 			delete(*brokers, *g.Broker)
+			if g.Kind == query.GoalDemote {
+				goals.Put(&s.Return, *g.Broker, true)
+			}
 		} else if goals.Put(brokers, *g.Broker, true); !c.knows(*g.Broker, g.Kind) {
 			return refuse(kerr.BrokerIDNotRegistered, "Broker %d is not registered; check the id.", *g.Broker)
 		}
+	case !ofTopic && !on:
+		s.Even, s.Scope = false, goals.Scope{}
 	case !ofTopic:
-		s.Even = on
+		s.Even, s.Scope = true, goals.Scope{Topics: g.Topics, Except: g.Except}
+		return c.checkScope(s.Scope)
 	case !exists:
 		return refuse(kerr.UnknownTopicOrPartition, "Topic %.300q does not exist; check the name.", g.Topic)
 	case !on:
@@ -147,6 +191,39 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	return nil
 }
 
+var topicPattern = regexp.MustCompile(`^[\w.*?-]+$`)
+
+// maxScope limits the patterns of a scope, because each survey matches each topic against them.
+const maxScope = 100
+
+// checkScope refuses a pattern that matches no topic: a misspelt exception would move what is to stay.
+func (c *Cluster) checkScope(scope goals.Scope) *plan.Refusal {
+	var patterns []string
+	for _, list := range without([]string{scope.Topics, scope.Except}, "") {
+		patterns = append(patterns, strings.SplitN(list, ",", maxScope+1)...)
+	}
+	switch {
+	case len(patterns) > maxScope || len(scope.Topics)+len(scope.Except) >= configs.MaxValue:
+		return refuse(kerr.InvalidRequest, "A rebalance takes at most %d names or patterns; use * for several topics.", maxScope)
+	case patterns != nil && len(c.Outdated) > 0:
+		return refuse(kerr.PolicyViolation, "Controller %d has not registered with a release that can limit a rebalance "+
+			"to some topics; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", c.Outdated[0])
+	}
+	for _, pattern := range patterns {
+		found := false
+		for t := range c.Image.Topics() {
+			if found = topicPattern.MatchString(pattern) && goals.Matches(pattern, t.Name); found {
+				break
+			}
+		}
+		if !found {
+			return refuse(kerr.UnknownTopicOrPartition,
+				"No topic matches %.300q; check the name. In a pattern, * stands for any text and ? for one character.", pattern)
+		}
+	}
+	return nil
+}
+
 // knows reports whether a broker is registered. A drain may also name one that only has replicas.
 func (c *Cluster) knows(broker int32, kind query.GoalKind) bool {
 	_, known := c.Image.Broker(broker)
@@ -161,7 +238,11 @@ func (c *Cluster) knows(broker int32, kind query.GoalKind) bool {
 
 // checkPossible refuses goals that the brokers cannot reach. A partition without a live copy does
 // not count, because it must not keep the others from being repaired.
-func (c *Cluster) checkPossible(added []query.Goal, w workPlan) *plan.Refusal {
+func (c *Cluster) checkPossible(s goals.State, added []query.Goal, w workPlan) *plan.Refusal {
+	rebalances := func(g query.Goal) bool { return g.Kind == query.GoalRebalance }
+	if ids := query.WithoutRack(c.Image, s.Drain); ids != nil && slices.ContainsFunc(added, rebalances) {
+		return refuse(kerr.PolicyViolation, "%s", racklessNote(ids))
+	}
 	var list query.NamedPartitions
 	for _, b := range w.blocked {
 		t, p := c.partition(b.Partition)
@@ -169,7 +250,7 @@ func (c *Cluster) checkPossible(added []query.Goal, w workPlan) *plan.Refusal {
 			return g.Topic == t.Name || g.Kind == query.GoalDrain && p.HasReplica(*g.Broker)
 		}
 		if b.reason != planner.NoSource && slices.ContainsFunc(added, concerns) {
-			name(&list, t, b.ID, reasons[b.reason])
+			name(&list, t, b.ID, w.explain(b.reason))
 		}
 	}
 	if list.Count == 0 {

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,28 +22,46 @@ import (
 // askTimeout limits the wait for the brokers' answers.
 const askTimeout = 10 * time.Second
 
-// Collector asks the brokers for their sizes, but only while somebody needs them. Any goroutine may
+// Collector asks the brokers for their sizes and offsets, but only while somebody needs them. Any goroutine may
 // use it.
 type Collector struct {
 	// Ask sends DescribeLogDirs to a broker. With nil there are never any sizes.
 	Ask func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskOffsets sends ListOffsets. With nil no broker tells any.
+	AskOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+	// Beside runs a collection, usually on another goroutine.
+	Beside func(func())
 	// Life ends the questions to the brokers. They outlast the request that has caused them.
 	Life context.Context
 
 	mu      sync.Mutex
 	latest  *sizes
 	running chan struct{} // closed when the brokers have answered; nil while nobody asks them
+	mute    map[int32]muteBroker
 }
 
 // sizes is what the brokers have answered at one time. It is immutable. The zero value knows nothing.
 type sizes struct {
-	at         time.Time
-	image      *image.Image // at that time
-	asked      []int32
-	partitions map[records.UUID][]int64 // the largest replica of each
-	behind     map[replica]int64        // the replicas that were not in sync
-	dirs       map[int32][]directory    // of each broker that has answered
-	failures   map[int32]error
+	at       time.Time
+	image    *image.Image // at that time
+	asked    []int32
+	topics   map[records.UUID]*topicSizes
+	spans    map[goals.Partition]*span // of the moves that were copying
+	dirs     map[int32][]directory     // of each broker that has answered
+	failures map[int32]error
+}
+
+// topicSizes has the sizes of one topic.
+type topicSizes struct {
+	cost  []int64   // of a copy of each partition: what its leader holds, or else its largest replica
+	logs  []logSize // width for each partition
+	width int
+}
+
+type logSize struct {
+	size   int64
+	broker int32
+	told   bool
 }
 
 type replica struct {
@@ -51,7 +70,10 @@ type replica struct {
 }
 
 // directory is a log directory that can get replicas.
-type directory struct{ total, free, held int64 }
+type directory struct {
+	path              string
+	total, free, held int64
+}
 
 // get returns the latest sizes. If they are too old it asks the brokers again, and may wait for them.
 func (c *Collector) get(cluster *Cluster, maxAge time.Duration, wait bool) *sizes {
@@ -72,12 +94,17 @@ func (c *Collector) get(cluster *Cluster, maxAge time.Duration, wait bool) *size
 		}
 		if c.running == nil {
 			c.running = make(chan struct{})
-			go c.collect(cluster.Image, cluster.Now, brokers)
-		}
-		if !wait {
-			break
+			img, now, earlier := cluster.Image, cluster.Now, c.latest
+			c.mu.Unlock()
+			c.Beside(func() { c.collect(img, now, brokers, earlier) })
+			c.mu.Lock()
 		}
 		running := c.running
+		if !wait {
+			break
+		} else if running == nil {
+			continue
+		}
 		c.mu.Unlock()
 		<-running
 		c.mu.Lock()
@@ -88,11 +115,11 @@ func (c *Collector) get(cluster *Cluster, maxAge time.Duration, wait bool) *size
 	return c.latest
 }
 
-func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32) {
+func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, earlier *sizes) {
 	ctx, cancel := context.WithTimeout(c.Life, askTimeout)
 	defer cancel()
 	s := &sizes{
-		at: now, image: img, asked: brokers, partitions: map[records.UUID][]int64{}, behind: map[replica]int64{},
+		at: now, image: img, asked: brokers, topics: map[records.UUID]*topicSizes{},
 		dirs: map[int32][]directory{}, failures: map[int32]error{},
 	}
 	var asking sync.WaitGroup
@@ -111,14 +138,33 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32) {
 			}
 		})
 	}
+	s.spans = c.spans(img, now)
 	asking.Wait()
+	if earlier != nil && (len(s.failures) > 0 || len(brokers) < img.NumBrokers()) {
+		s.remember(earlier)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.latest != nil {
-		s.remember(c.latest)
-	}
 	close(c.running)
 	c.latest, c.running = s, nil
+}
+
+// spans returns the offsets of the moves that are copying.
+func (c *Collector) spans(img *image.Image, now time.Time) map[goals.Partition]*span {
+	var leaders, targets []replica
+	for at, m := range goals.Read(img).Moves {
+		if _, p := (&Cluster{Image: img}).partition(at); p != nil && p.HasLeader() && m.Stage(p) == goals.Copying {
+			leaders, targets = append(leaders, replica{at, p.Leader}), append(targets, replica{at, m.Add})
+		}
+	}
+	starts, ends := c.positions(img, now, logStart, leaders), c.positions(img, now, logEnd, slices.Concat(leaders, targets))
+	all := map[goals.Partition]*span{}
+	for i, leader := range leaders {
+		if start, end, reached := starts[leader], ends[leader], ends[targets[i]]; cmp.Or(start.err, end.err, reached.err) == nil {
+			all[leader.Partition] = &span{start.offset, end.offset, reached.offset}
+		}
+	}
+	return all
 }
 
 // add notes the answer of a broker. It believes it only about the broker's own replicas.
@@ -130,7 +176,7 @@ func (s *sizes) add(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
 		if dir.ErrorCode != 0 {
 			continue
 		}
-		d := directory{total: min(dir.TotalBytes, maxBytes), free: min(dir.UsableBytes, maxBytes)}
+		d := directory{path: dir.Dir, total: min(dir.TotalBytes, maxBytes), free: min(dir.UsableBytes, maxBytes)}
 		for _, topic := range dir.Topics {
 			t, known := s.image.TopicByName(topic.Topic)
 			for _, log := range topic.Partitions {
@@ -158,24 +204,50 @@ func (s *sizes) note(broker int32, t *image.Topic, id int32, size int64) {
 	if !ok || !p.HasReplica(broker) {
 		return
 	}
-	if s.partitions[t.ID] == nil {
-		s.partitions[t.ID] = make([]int64, t.NumPartitions())
+	all := s.topics[t.ID]
+	if all == nil {
+		all = &topicSizes{cost: make([]int64, t.NumPartitions())}
+		for _, p := range t.Partitions() {
+			all.width = max(all.width, len(p.Replicas))
+		}
+		all.logs, s.topics[t.ID] = make([]logSize, len(all.cost)*all.width), all
 	}
-	s.partitions[t.ID][id] = max(s.partitions[t.ID][id], size)
-	if !p.InISR(broker) {
-		s.behind[replica{goals.Partition{Topic: t.ID, ID: id}, broker}] = size
+	all.logs[int(id)*all.width+slices.Index(p.Replicas, broker)] = logSize{size, broker, true}
+	all.cost[id] = max(all.cost[id], size)
+	if size, told := s.told(goals.Partition{Topic: t.ID, ID: id}, p.Leader); told {
+		all.cost[id] = size
 	}
 }
 
-// remember keeps the earlier size of each partition whose leader has not answered. A replica that
-// is behind shows too little, and still needs room for the rest.
-func (s *sizes) remember(earlier *sizes) {
-	for r := range s.behind {
-		t, _ := s.image.Topic(r.Topic)
-		if p, _ := t.Partition(r.ID); len(s.dirs[p.Leader]) == 0 {
-			s.partitions[r.Topic][r.ID] = max(s.of(r.Partition), earlier.of(r.Partition))
+// told returns the size that a broker has reported for its replica.
+func (s *sizes) told(at goals.Partition, broker int32) (size int64, ok bool) {
+	if all := s.topics[at.Topic]; all != nil && int(at.ID) < len(all.cost) {
+		for _, l := range all.logs[int(at.ID)*all.width:][:all.width] {
+			if l.told && l.broker == broker {
+				return l.size, true
+			}
 		}
 	}
+	return 0, false
+}
+
+// remember keeps the earlier size of each partition of which no replica in sync has answered. One that
+// is behind shows too little, and still needs room for the rest.
+func (s *sizes) remember(earlier *sizes) {
+	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at, told := goals.Partition{Topic: t.ID, ID: id}, false
+		for _, broker := range p.ISR {
+			told = told || len(s.dirs[broker]) > 0
+		}
+		if told || earlier.of(at) <= s.of(at) {
+			return true
+		}
+		if s.topics[t.ID] == nil {
+			s.topics[t.ID] = &topicSizes{cost: make([]int64, t.NumPartitions())}
+		}
+		s.topics[t.ID].cost[id] = earlier.of(at)
+		return true
+	})
 }
 
 // complete reports whether all brokers that were asked have answered.
@@ -189,12 +261,34 @@ func (s *sizes) problem() string {
 	return "no broker has been asked for its sizes"
 }
 
-// of returns the size of a partition.
+// of returns what a copy of a partition costs.
 func (s *sizes) of(at goals.Partition) int64 {
-	if all := s.partitions[at.Topic]; int(at.ID) < len(all) {
-		return all[at.ID]
+	if all := s.topics[at.Topic]; all != nil && int(at.ID) < len(all.cost) {
+		return all.cost[at.ID]
 	}
 	return 0
+}
+
+// held returns the size of a replica. One whose broker has not answered counts as a copy.
+func (s *sizes) held(at goals.Partition, broker int32) int64 {
+	if size, told := s.told(at, broker); told {
+		return size
+	}
+	return s.of(at)
+}
+
+// will returns the size of a replica once it is in sync.
+func (s *sizes) will(at goals.Partition, broker int32) int64 {
+	if size := s.held(at, broker); size == s.of(at) || slices.Contains(s.inSync(at), broker) {
+		return size
+	}
+	return s.of(at)
+}
+
+// sample returns the state of a new replica, if it and its leader have answered.
+func (s *sizes) sample(at goals.Partition, broker int32) (_ sample, ok bool) {
+	size, told := s.told(at, broker)
+	return sample{s.of(at), size, s.spans[at]}, told && s.complete() && !slices.Contains(s.inSync(at), broker)
 }
 
 // space returns the room that a new replica needs. With any sizes it is at least 1, so nothing fits a
@@ -206,7 +300,11 @@ func (s *sizes) copied(at goals.Partition, broker int32) int64 {
 	if slices.Contains(s.inSync(at), broker) {
 		return s.of(at)
 	}
-	return s.behind[replica{at, broker}]
+	now, _ := s.sample(at, broker)
+	if _, told := s.told(at, broker); !told {
+		return 0
+	}
+	return s.of(at) - now.left()
 }
 
 // inSync returns the ISR that a partition had.
@@ -231,4 +329,15 @@ func (s *sizes) room(broker int32, percent int) (bytes int64, known bool) {
 		bytes = min(bytes, max(d.free-d.total/100*int64(100-percent), (d.free+d.held)/100-d.held))
 	}
 	return bytes, len(s.dirs[broker]) > 0
+}
+
+// fullest describes the fullest directory of a broker, after a space.
+func (s *sizes) fullest(broker int32) string {
+	fill := func(d directory) int64 { return 100 - int64(float64(d.free)/float64(d.total)*100) }
+	d := slices.MaxFunc(s.dirs[broker], func(a, b directory) int { return cmp.Compare(fill(a), fill(b)) })
+	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", d.path, broker, fill(d))
+	if len(s.dirs[broker]) > 1 {
+		text += " A broker may choose any of its directories, so put that one into its cordoned.log.dirs."
+	}
+	return text
 }

@@ -5,27 +5,37 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
-	"yakt/controller/internal/planner"
 	"yakt/controller/query"
 	"yakt/records"
 )
 
 // survey is what one pass over all partitions has shown.
 type survey struct {
-	sizes    *sizes
-	holding  map[int32]bool    // drained brokers that have a replica
-	incoming map[int32]int64   // bytes that a broker has to get, and lacked when it told its sizes
-	largest  int64             // bytes of the largest partition that a goal may move
-	demoted  []goals.Partition // led by a demoted broker, although another one could lead
-	lacking  int               // partitions that have a leader, but not all replicas in sync
-	absent   int32             // one of these replicas
-	foreign  int               // reassignments of others
-	waiting  query.NamedPartitions
-	unsolved map[records.UUID]bool // topics with a blocked partition
+	sizes        *sizes
+	holding      map[int32]bool    // drained brokers that have a replica
+	incoming     map[int32]int64   // bytes that a broker has to get, and lacked when it told its sizes
+	largest      int64             // bytes of the largest partition that a goal may move
+	misled       []goals.Partition // that a goal gives another leader
+	returning    map[int32]bool    // those leaders
+	lacking      int               // partitions that have a leader, but not all replicas in sync
+	absent       int32             // one of these replicas
+	foreign      int               // reassignments of others
+	foreignLists int               // topics whose lists of throttled followers have entries of others
+	noOffsets    error             // why a broker does not tell its log ends; only for a preview
+	waiting      query.NamedPartitions
+	unsolved     map[records.UUID]bool // topics with a blocked partition
 }
 
 func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
-	v := &survey{sizes: sz, holding: map[int32]bool{}, incoming: map[int32]int64{}, unsolved: map[records.UUID]bool{}}
+	v := &survey{
+		sizes: sz, holding: map[int32]bool{}, returning: map[int32]bool{}, incoming: map[int32]int64{},
+		unsolved: map[records.UUID]bool{},
+	}
+	if len(s.Moves) > 0 {
+		lists, _ := c.otherThrottles(s)
+		v.foreignLists = len(lists)
+	}
+	evens := evenedTopics(s)
 	c.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := goals.Partition{Topic: t.ID, ID: id}
 		concerned, measured := s.Factors[t.ID] != 0, sz.inSync(at)
@@ -37,26 +47,39 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 				v.incoming[broker] += sz.of(at) - sz.copied(at, broker)
 			}
 		}
-		if concerned || s.Even {
+		if concerned || evens(t) {
 			v.largest = max(v.largest, sz.space(at))
 		}
-		if broker, ok := c.lacks(p); ok && p.HasLeader() {
+		m, ours := begun(s, at, p)
+		if broker, ok := c.lacks(p, m.Add); ok && p.HasLeader() {
 			v.lacking, v.absent = v.lacking+1, broker
 		}
-		if s.Demote[p.Leader] && c.successor(s, p.Replicas, p) != p.Leader {
-			v.demoted = append(v.demoted, at)
+		if c.misled(s, p, evens(t)) {
+			v.misled, v.returning[p.Preferred()] = append(v.misled, at), true
 		}
-		if m, ours := s.Moves[at]; p.Reassigning() && (!ours || !m.Runs(p)) {
+		if p.Reassigning() && !ours {
 			if v.foreign++; concerned {
 				v.unsolved[t.ID] = true
 				name(&v.waiting, t, id, "Another reassignment runs; wait for it, or cancel it.")
 			}
-		} else if ours && !p.HasReplica(m.Add) {
+		} else if m, stored := s.Moves[at]; stored && !p.HasReplica(m.Add) {
 			v.incoming[m.Add] += sz.space(at)
 		}
 		return true
 	})
 	return v
+}
+
+// evenedTopics returns State.Evens for a pass over the partitions, which come topic by topic.
+func evenedTopics(s goals.State) func(*image.Topic) bool {
+	var last *image.Topic
+	var evens bool
+	return func(t *image.Topic) bool {
+		if t != last {
+			last, evens = t, s.Evens(t.Name)
+		}
+		return evens
+	}
 }
 
 // successor returns the broker that should lead a partition with these replicas.
@@ -71,6 +94,16 @@ func (c *Cluster) successor(s goals.State, replicas []int32, p *image.Partition)
 	return p.Leader
 }
 
+// misled reports whether a goal gives a partition another leader. evens means that a rebalance is to do that.
+func (c *Cluster) misled(s goals.State, p *image.Partition, evens bool) bool {
+	if !p.HasLeader() || p.Leader == p.Preferred() && !s.Demote[p.Leader] {
+		return false
+	}
+	leader, works := c.successor(s, p.Replicas, p), !s.Paused(c.Image)
+	return leader != p.Leader &&
+		(works && s.Demote[p.Leader] || leader == p.Preferred() && (s.Return[leader] || works && evens))
+}
+
 // needsPlan reports whether a goal may need other replicas. A drain that is reached needs none, so
 // it causes no work while it waits for the broker to be unregistered.
 func (v *survey) needsPlan(s goals.State) bool { return s.Even || len(s.Factors)+len(v.holding) > 0 }
@@ -78,101 +111,6 @@ func (v *survey) needsPlan(s goals.State) bool { return s.Even || len(s.Factors)
 // goesBySizes reports whether a plan evens out bytes. Sizes that arrive after a preview by counts
 // would add moves that the operator has not seen.
 func (v *survey) goesBySizes(s goals.State) bool { return s.Planned.Sized && v.sizes.complete() }
-
-// task leads one partition to its new replicas, one replica at a time.
-type task struct {
-	goals.Partition
-	from, to []int32
-}
-
-// onTheWay reports whether a partition has only changed as the task would change it.
-func (t task) onTheWay(replicas []int32) bool {
-	added, removed := without(replicas, t.from...), without(t.from, replicas...)
-	return len(without(added, t.to...)) == 0 && len(without(removed, t.to...)) == len(removed) &&
-		len(replicas) >= len(t.from) && len(replicas) <= max(len(t.from), len(t.to))
-}
-
-// workPlan is the result of the planner.
-type workPlan struct {
-	tasks   []task
-	blocked []blocked
-	absent  int32 // the broker for which evening out waits, or None
-	sized   bool
-}
-
-type blocked struct {
-	goals.Partition
-	reason planner.Reason
-}
-
-var reasons = map[planner.Reason]string{
-	planner.NoBroker: "Too few brokers can take a replica; add or start one, or lower the replication factor.",
-	planner.NoRack:   "It would be in fewer racks; add or start a broker in the rack that it leaves.",
-	planner.NoRoom:   "No broker that could take it has room; add one, free some space, or raise --disk-limit.",
-	planner.NoSource: "No replica that is in sync serves, so nothing can be copied; start its broker.",
-}
-
-// plan asks the planner.
-func (c *Cluster) plan(s goals.State, v *survey) workPlan {
-	w := workPlan{absent: goals.None, sized: v.goesBySizes(s)}
-	if !v.needsPlan(s) {
-		return w
-	}
-	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Even, Sized: w.sized}
-	for i := range in.Brokers {
-		b := &in.Brokers[i]
-		if s.Even && !b.Live && !b.Drain { // its share would have to move a second time
-			in.Even, w.absent = false, b.ID
-		}
-		if b.Drain && !v.holding[b.ID] { // that goal is reached, and no reason to even out leaders again
-			b.Drain, b.Open = false, false
-		}
-		b.Room = planner.Unknown
-		if room, known := v.sizes.room(b.ID, s.DiskLimit()); known {
-			if room >= v.largest { // each move has to fit the fullest directory, but they will spread over all
-				room *= int64(len(v.sizes.dirs[b.ID]))
-			}
-			b.Room = max(room-v.incoming[b.ID], 0)
-		}
-	}
-	ids := make([]records.UUID, 0, c.Image.NumTopics())
-	in.Topics = make([]planner.Topic, 0, c.Image.NumTopics())
-	for t := range c.Image.Topics() {
-		topic := planner.Topic{Factor: s.Factors[t.ID], Partitions: make([]planner.Partition, t.NumPartitions())}
-		for id, p := range t.Partitions() {
-			one := planner.Partition{
-				Replicas: target(&p), Pinned: p.Reassigning(), Bytes: v.sizes.space(goals.Partition{Topic: t.ID, ID: id}),
-			}
-			if p.HasLeader() {
-				one.InSync = int32(c.copies(&p))
-			}
-			topic.Partitions[id] = one
-		}
-		ids, in.Topics = append(ids, t.ID), append(in.Topics, topic)
-	}
-	result := planner.Plan(in)
-	w.tasks = make([]task, len(result.Changes))
-	for i, change := range result.Changes {
-		from := in.Topics[change.Topic].Partitions[change.Partition].Replicas
-		w.tasks[i] = task{goals.Partition{Topic: ids[change.Topic], ID: change.Partition}, from, change.Replicas}
-	}
-	for _, b := range result.Blocked {
-		w.blocked = append(w.blocked, blocked{goals.Partition{Topic: ids[b.Topic], ID: b.Partition}, b.Reason})
-	}
-	return w
-}
-
-// blockedPartitions names the partitions that the plan cannot help, and notes their topics.
-func (c *Cluster) blockedPartitions(v *survey, w workPlan) query.NamedPartitions {
-	list := query.NamedPartitions{Count: v.waiting.Count, First: append([]query.NamedPartition{}, v.waiting.First...)}
-	for _, b := range w.blocked {
-		if t, _ := c.partition(b.Partition); t != nil {
-			v.unsolved[t.ID] = true
-			name(&list, t, b.ID, reasons[b.reason])
-		}
-	}
-	return list
-}
 
 // loads returns what each broker holds now, and what it holds after some tasks. It also counts the
 // partitions that get another leader.
@@ -187,6 +125,7 @@ func (c *Cluster) loads(s goals.State, sz *sizes, tasks []task) (loads []query.B
 	for _, t := range tasks {
 		to[t.Partition] = t.to
 	}
+	evens := evenedTopics(s)
 	add := func(load *query.Load, bytes int64, leads bool) {
 		if load.Replicas, load.Bytes = load.Replicas+1, load.Bytes+bytes; leads {
 			load.Leaders++
@@ -195,22 +134,23 @@ func (c *Cluster) loads(s goals.State, sz *sizes, tasks []task) (loads []query.B
 	c.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at, leader := goals.Partition{Topic: t.ID, ID: id}, p.Leader
 		replicas, changes := to[at]
+		m, moving := begun(s, at, p)
 		if !changes {
-			replicas = target(p)
+			replicas = m.Target(p)
 		}
-		if p.HasLeader() && (changes || s.Even || s.Demote[leader] || p.Reassigning()) {
+		if p.HasLeader() && (changes || moving || p.Reassigning() || c.misled(s, p, evens(t))) {
 			if leader = c.successor(s, replicas, p); leader != p.Leader {
 				leaders++
 			}
 		}
-		for _, broker := range without(p.Replicas, p.Adding...) {
+		for _, broker := range without(without(p.Replicas, p.Adding...), m.Add) {
 			if b := of[broker]; b != nil {
-				add(&b.Now, sz.of(at), broker == p.Leader)
+				add(&b.Now, sz.held(at, broker), broker == p.Leader)
 			}
 		}
 		for _, broker := range replicas {
 			if b := of[broker]; b != nil {
-				add(&b.Goal, sz.of(at), broker == leader)
+				add(&b.Goal, sz.will(at, broker), broker == leader)
 			}
 		}
 		return true
@@ -221,7 +161,7 @@ func (c *Cluster) loads(s goals.State, sz *sizes, tasks []task) (loads []query.B
 // eachCopy calls yield for each replica that remains to be copied, with the bytes that it lacks.
 func (c *Cluster) eachCopy(s goals.State, sz *sizes, tasks []task, yield func(from, to int32, bytes int64)) {
 	for at, m := range s.Moves {
-		if t, p := c.partition(at); p != nil && m.Runs(p) && wanted(s, t, m) {
+		if t, p := c.partition(at); p != nil && m.Stage(p) == goals.Copying && wanted(s, t, m) {
 			yield(p.Leader, m.Add, sz.of(at)-sz.copied(at, m.Add))
 		}
 	}

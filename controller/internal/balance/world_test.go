@@ -2,13 +2,9 @@ package balance
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -29,7 +25,7 @@ const (
 	tick = 500 * time.Millisecond
 )
 
-// world is a cluster whose brokers copy bytes at the rate that the configs allow, in simulated time.
+// world is a cluster in simulated time. brokers_test.go has what its brokers do.
 type world struct {
 	*testing.T
 	img       *image.Image
@@ -41,9 +37,16 @@ type world struct {
 	conditions map[int32]query.Condition // of the brokers that do not serve
 	disks      map[int32][]int64         // capacities; new replicas go to the first
 	otherFiles map[int32]int64           // on the last disk
-	size       map[string]int64          // of each partition of a topic
-	inflow     map[string]int64          // the same, a second
-	copied     map[replica]int64         // by replicas that are not in sync
+	size       map[string]int64          // bytes ever written to each partition of a topic
+	inflow     map[string]int64          // the same, a second, with acks=1
+	deleted    map[string]int64          // the same, by retention at the leader
+	copied     map[replica]*follower     // the replicas that lack records
+	marks      map[goals.Partition]int64 // high watermarks that stand still
+	slow       map[int32]int64           // bytes a second that a broker can fetch, if it is slow
+	extra      map[int32]int64           // bytes in each replica of a broker that the others have cleaned
+	shy        []int32                   // brokers that refuse ListOffsets
+	autoReturn bool                      // preferred leaders are elected after each step
+	outdated   []int32                   // voters
 	arrivals   map[goals.Partition]int   // replicas that have been copied whole
 	mute       []int32                   // brokers that do not tell their sizes
 
@@ -56,7 +59,8 @@ func newWorld(t *testing.T, racks ...string) *world {
 	w := &world{
 		T: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
 		conditions: map[int32]query.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
-		size: map[string]int64{}, inflow: map[string]int64{}, copied: map[replica]int64{},
+		size: map[string]int64{}, inflow: map[string]int64{}, deleted: map[string]int64{},
+		copied: map[replica]*follower{}, marks: map[goals.Partition]int64{}, slow: map[int32]int64{}, extra: map[int32]int64{},
 		arrivals: map[goals.Partition]int{}, asked: map[int32]int{},
 	}
 	w.write(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.DefaultMetadataVersion)})
@@ -79,10 +83,19 @@ func (w *world) failOver(continues *records.Continuation) {
 	edit := w.img.Edit()
 	edit.ReplayControl(&records.LeaderChange{Continues: continues}, w.img.EndOffset())
 	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
-	w.img, w.balancer, w.collector = edit.Image(), new(Balancer), &Collector{Ask: w.logDirs, Life: w.Context()}
+	w.img = edit.Image()
+	w.balancer, w.collector = New(w.img, w.now, lagTime), &Collector{
+		Ask: w.logDirs, AskOffsets: w.offsets, Life: w.Context(), Beside: func(collect func()) { go collect() },
+	}
 }
 
-func (w *world) write(recs ...records.Record) {
+func (w *world) write(recs ...records.Record) { w.writeFor(false, recs) }
+
+// writeFor commits records. reported marks those of a partition's leader.
+func (w *world) writeFor(reported bool, recs []records.Record) {
+	if w.balancer != nil {
+		w.balancer.Note(w.cluster(), recs, reported)
+	}
 	edit := w.img.Edit()
 	for i, r := range recs {
 		edit.Replay(r, w.img.EndOffset()+int64(i))
@@ -97,7 +110,8 @@ func (w *world) do(decide func(*plan.View) plan.Result) (last plan.Result) {
 			Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings, Rand: rand.New(rand.NewPCG(1, 2)),
 			Impaired: func(id int32) bool { return w.conditions[id] != "" },
 		})
-		w.write(last.Records...)
+		_, reported := last.Response.(*kmsg.AlterPartitionResponse)
+		w.writeFor(reported, last.Records)
 	}
 	return last
 }
@@ -183,7 +197,7 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 }
 
 func (w *world) cluster() Cluster {
-	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR)}
+	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
 	for b := range w.img.Brokers() {
 		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
@@ -191,34 +205,6 @@ func (w *world) cluster() Cluster {
 		}
 	}
 	return c
-}
-
-func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.asked[b.ID]++; slices.Contains(w.mute, b.ID) {
-		return nil, errors.New("it has no PLAINTEXT listener")
-	}
-	resp := &kmsg.DescribeLogDirsResponse{}
-	for _, total := range w.disks[b.ID] {
-		resp.Dirs = append(resp.Dirs, kmsg.DescribeLogDirsResponseDir{TotalBytes: total, UsableBytes: total})
-	}
-	resp.Dirs[len(resp.Dirs)-1].UsableBytes -= w.otherFiles[b.ID]
-	dir := &resp.Dirs[0]
-	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		size := w.size[t.Name]
-		if !p.InISR(b.ID) {
-			size = w.copied[replica{goals.Partition{Topic: t.ID, ID: id}, b.ID}]
-		}
-		if p.HasReplica(b.ID) && !offline(p, b.ID) {
-			dir.UsableBytes -= size
-			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
-				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
-			})
-		}
-		return true
-	})
-	return resp, nil
 }
 
 // settle waits for the answers to questions that nobody has waited for.
@@ -277,15 +263,15 @@ func (w *world) step() {
 	w.settle()
 	if before := w.img; step != nil {
 		w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) })
+		if w.autoReturn {
+			w.do(plan.BalanceLeaders)
+		}
 		w.checkSafety(before)
-	}
-	for topic, bytes := range w.inflow {
-		w.size[topic] += bytes * int64(tick) / int64(time.Second)
 	}
 	w.copy()
 }
 
-// checkSafety fails if the balancer has taken a leader, a rack or a needed copy from a partition.
+// checkSafety fails if the balancer has taken a record, a leader, a rack or a needed copy from a partition.
 func (w *world) checkSafety(before *image.Image) {
 	c, state := w.cluster(), goals.Read(before)
 	var leaving []int32 // with their whole rack
@@ -297,63 +283,20 @@ func (w *world) checkSafety(before *image.Image) {
 	}
 	before.EachPartition(func(t *image.Topic, id int32, was *image.Partition) bool {
 		p := w.partition(t.Name, id)
-		kept := target(&p)
+		at := goals.Partition{Topic: t.ID, ID: id}
+		if lost := w.size[t.Name] - w.end(at, &p, p.Leader); was.HasLeader() && p.Leader != was.Leader && lost > w.mayLose(t) {
+			w.Fatalf("%s-%d has lost %d bytes on its way from %+v to %+v", t.Name, id, lost, *was, p)
+		}
+		move, _ := begun(goals.Read(w.img), at, &p)
+		earlier, moving := begun(state, at, was)
+		kept := move.Target(&p)
 		racks := min(c.racks(without(was.Replicas, leaving...)), cmp.Or(state.Factors[t.ID], len(kept)), len(kept))
-		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(was.ISR), len(kept)) ||
-			!was.Reassigning() && c.racks(kept) < racks {
+		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(without(was.ISR, earlier.Add)), len(kept)) ||
+			!was.Reassigning() && !moving && c.racks(kept) < racks {
 			w.Fatalf("%s-%d went from %+v to %+v", t.Name, id, *was, p)
 		}
 		return true
 	})
-}
-
-// copy lets each broker fetch. Its throttled replicas share the rate, and the others are done at once.
-func (w *world) copy() {
-	var behind []replica
-	shares := map[int32]int64{}
-	rate := func(broker int32) int64 {
-		own, _ := w.img.Config(image.ConfigBroker, fmt.Sprint(broker), goals.RateConfig)
-		bytes, _ := strconv.ParseInt(cmp.Or(own, w.rate()), 10, 64)
-		return bytes
-	}
-	throttled := func(r replica) bool {
-		t, _ := w.img.Topic(r.Topic)
-		list := strings.Split(w.list(t.Name), ",")
-		return rate(r.broker) > 0 && (slices.Contains(list, fmt.Sprint(r.ID, ":", r.broker)) || list[0] == "*")
-	}
-	still := map[replica]int64{}
-	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
-		for _, broker := range without(p.Replicas, p.ISR...) {
-			r := replica{goals.Partition{Topic: t.ID, ID: id}, broker}
-			still[r] = w.copied[r]
-			if p.HasLeader() && w.conditions[broker] == "" && w.conditions[p.Leader] == "" && !offline(p, broker) {
-				if behind = append(behind, r); throttled(r) {
-					shares[broker]++
-				}
-			}
-		}
-		return true
-	})
-	w.copied = still
-	for _, r := range behind {
-		t, _ := w.img.Topic(r.Topic)
-		if throttled(r) {
-			w.copied[r] += rate(r.broker) * int64(tick) / int64(time.Second) / shares[r.broker]
-			if w.copied[r] < w.size[t.Name] {
-				continue
-			}
-		}
-		p := w.partition(t.Name, r.ID)
-		if slices.Contains(p.Adding, r.broker) {
-			w.arrivals[r.Partition]++
-		}
-		req := &kmsg.AlterPartitionRequest{Version: 2, BrokerID: p.Leader, BrokerEpoch: 1}
-		req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{{
-			Partition: r.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-			NewISR: append(slices.Clone(p.ISR), r.broker),
-		}}}}
-		w.do(func(v *plan.View) plan.Result { return plan.AlterPartition(v, req) })
-	}
 }
 
 func (w *world) progress() *query.Progress { return w.balancer.Progress(w.img) }

@@ -25,6 +25,8 @@ const (
 	Resource = "2147483647"
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
+	// Level is the version of Feature in this release. A release with level 1 would misread Move.Then, and knows no Scope.
+	Level = 2
 	// None stands for no broker.
 	None = -1
 
@@ -35,7 +37,9 @@ const (
 type State struct {
 	Drain, Demote map[int32]bool
 	Even          bool
+	Scope         Scope                // of Even
 	Factors       map[records.UUID]int // by topic
+	Return        map[int32]bool       // brokers whose demotion is undone, until they have their leaders back
 
 	Rate      int64 // bytes a second; 0: the default
 	Fill      int   // percent of a log directory that moves may fill; 0: the default
@@ -67,18 +71,6 @@ func (p Partition) Compare(o Partition) int {
 }
 
 func (p Partition) key() string { return fmt.Sprintf("move.%s.%d", p.Topic, p.ID) }
-
-// Move is a reassignment that the balancer is about to start, runs, or has to clean up after.
-type Move struct {
-	Add, Remove int32 // Remove may be None
-	Listed      bool  // the balancer has put the new replica into the topic's list of throttled ones
-}
-
-// Runs reports whether the move is the reassignment of a partition.
-func (m Move) Runs(p *image.Partition) bool {
-	return slices.Equal(p.Adding, []int32{m.Add}) &&
-		(m.Remove == None && len(p.Removing) == 0 || slices.Equal(p.Removing, []int32{m.Remove}))
-}
 
 // Throttle is the rate that the balancer has set for all brokers, and the one before; "" is none.
 type Throttle struct{ Ours, Previous string }
@@ -136,6 +128,9 @@ func OfBrokers(img *image.Image) State {
 // HasGoal reports whether an operator has asked for anything.
 func (s State) HasGoal() bool { return len(s.Drain)+len(s.Demote)+len(s.Factors) > 0 || s.Even }
 
+// Evens reports whether a rebalance covers a topic.
+func (s State) Evens(topic string) bool { return s.Even && s.Scope.Covers(topic) }
+
 // BytesPerSecond returns what each broker may receive.
 func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, defaultRate) }
 
@@ -173,12 +168,17 @@ func (s *State) Decode(key, value string) {
 		Put(&s.Drain, id, true)
 	case kind == "demote" && scan(name, "%d", &id):
 		Put(&s.Demote, id, true)
+	case kind == "return" && scan(name, "%d", &id):
+		Put(&s.Return, id, true)
 	case kind == "factor" && scan(value, "%d", &factor) && factor > 0:
 		Put(&s.Factors, topic, factor)
-	case kind == "move" && scan(partition+" "+value, "%d %d %d %t", &id, &m.Add, &m.Remove, &m.Listed):
+	case kind == "move" && scan(partition, "%d", &id) && m.decode(value):
 		Put(&s.Moves, Partition{topic, id}, m)
 	case key == "even":
 		s.Even = true
+	case key == "even.in": // level 1 would take a scope under the key "even" for all topics
+		s.Even = true
+		s.Scope.Topics, s.Scope.Except, _ = strings.Cut(value, " ")
 	case key == "stalls":
 		s.Stalls = true
 	case key == "rate":
@@ -222,13 +222,17 @@ func (s State) encode() map[string]string {
 	for id := range s.Demote {
 		all[fmt.Sprint("demote.", id)] = "true"
 	}
+	for id := range s.Return {
+		all[fmt.Sprint("return.", id)] = "true"
+	}
 	for topic, factor := range s.Factors {
 		all["factor."+topic.String()] = strconv.Itoa(factor)
 	}
 	for at, m := range s.Moves {
-		all[at.key()] = fmt.Sprint(m.Add, m.Remove, m.Listed)
+		all[at.key()] = m.encode()
 	}
-	set(s.Even, "even", "true")
+	set(s.Even && s.Scope == Scope{}, "even", "true")
+	set(s.Even && s.Scope != Scope{}, "even.in", s.Scope.Topics+" "+s.Scope.Except)
 	set(s.Throttle.Ours != "", "throttle", s.Throttle.Ours+" "+s.Throttle.Previous)
 	if s.HasGoal() {
 		set(s.Stalls, "stalls", "true")

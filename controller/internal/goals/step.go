@@ -3,6 +3,7 @@ package goals
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"yakt/controller/image"
 )
@@ -16,8 +17,11 @@ const (
 )
 
 // Throttled returns the entries of a topic's ListConfig.
-func Throttled(img *image.Image, topic string) []string {
-	list, _ := img.Config(image.ConfigTopic, topic, ListConfig)
+func Throttled(img *image.Image, topic string) []string { return Listed(img, topic, ListConfig) }
+
+// Listed returns the entries of one of a topic's lists of throttled replicas.
+func Listed(img *image.Image, topic, config string) []string {
+	list, _ := img.Config(image.ConfigTopic, topic, config)
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
 }
 
@@ -34,7 +38,6 @@ const (
 type Step struct {
 	Before, After State // the writer sets Throttle and Listed in After
 	Changes       []Change
-	Preferred     bool // also elect all preferred leaders
 }
 
 // Change is a change of one partition. The writer drops it if the partition has a later epoch.
@@ -42,7 +45,14 @@ type Change struct {
 	Partition
 	Epoch    int32
 	Kind     ChangeKind
-	Replicas []int32 // for Assign
+	Replicas []int32   // for Start and Set
+	Leader   int32     // for Set
+	Until    time.Time // when the evidence for it expires; zero: never
+}
+
+// Holds reports whether the decision is still valid.
+func (c Change) Holds(p *image.Partition, now time.Time) bool {
+	return p.PartitionEpoch == c.Epoch && (c.Until.IsZero() || !now.After(c.Until))
 }
 
 // ChangeKind is the kind of a Change.
@@ -50,7 +60,14 @@ type ChangeKind int8
 
 // The kinds of changes.
 const (
-	Assign ChangeKind = iota // start a move; without a new replica, change the list at once and elect
-	Cancel                   // cancel the move
-	Elect                    // give the leadership to the first replica that is fit and not demoted
+	Start  ChangeKind = iota // the reassignment of a move
+	Cancel                   // that reassignment
+	Set                      // the leader, and the list without any new replica
 )
+
+// Choice is the leader that an operator's election may give a partition. With the leader None, it is up
+// to the usual rules.
+type Choice struct {
+	Change
+	Objection string // why there must be no election now
+}

@@ -115,6 +115,7 @@ type cluster struct {
 	scope   eachPartition               // the partitions in question
 	overdue map[events.PartitionID]bool // see isOverdue
 	feeding map[int32]bool              // see feeds
+	behind  map[[2]int32]bool           // followers and leaders; see checkPairs
 	held    tally                       // the replicas that a scan has seen
 }
 

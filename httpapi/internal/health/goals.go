@@ -44,20 +44,28 @@ func (c *cluster) checkGoals(all *checks) {
 		all.add("GOALS_RUNNING", Note, goals,
 			fmt.Sprintf("The balancer works on %s: %s.", subject, done), do(FollowGoals, "").or(p.Reason))
 	}
+	slow := namedPartitions(p.Slow())
+	all.add("GOALS_SLOW", Note, slow, "The balancer makes little progress with "+amount(slow.total, "partition")+".",
+		do(FollowGoals, ""))
 	if p.RateNeeded > 0 {
 		all.add("GOALS_RATE_TOO_LOW", Warning, goals,
 			fmt.Sprintf("A move of the balancer cannot catch up at %s/s.", query.BytesText(p.Rate)),
 			do(RaiseRate, "").or(fmt.Sprintf("It needs about --rate %dMiB.", p.RateNeeded>>20+1)))
 	}
-	blocked := finding{total: p.Blocked.Count}
-	for _, b := range p.Blocked.First[:min(len(p.Blocked.First), MaxListed)] {
-		blocked.objects = append(blocked.objects, Object{"partition", fmt.Sprintf("%s-%d", b.Topic, b.Partition), b.Reason})
-	}
+	blocked := namedPartitions(p.Blocked)
 	summary := "The balancer cannot move " + amount(blocked.total, "partition") + "."
 	if blocked.total == 0 && p.State == query.GoalsBlocked {
 		blocked, summary = goals, "The balancer cannot go on with "+subject+"."
 	}
 	all.add("GOALS_BLOCKED", Warning, blocked, strings.TrimSpace(summary+" "+p.Reason), do(Unblock, ""))
+}
+
+func namedPartitions(list query.NamedPartitions) finding {
+	f := finding{total: list.Count}
+	for _, p := range list.First[:min(len(list.First), MaxListed)] {
+		f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
+	}
+	return f
 }
 
 var goalMeanings = map[query.GoalKind]string{
@@ -95,12 +103,12 @@ func (c *cluster) checkMoves(all *checks, stopping []int32) {
 			continue
 		}
 		now, ok := t.Partition(m.Partition)
-		if !ok || !now.Reassigning() || c.marginOf(t, &now).Harm(&now, stopping...) != query.Harmless {
+		if !ok || !now.HasReplica(m.To) || c.marginOf(t, &now).Harm(&now, stopping...) != query.Harmless {
 			continue
 		}
-		leaves := func(id int32) bool { return slices.Contains(now.Removing, id) }
+		leaves := func(id int32) bool { return id == m.From }
 		after := image.Partition{
-			Replicas: slices.DeleteFunc(slices.Clone(now.Replicas), leaves), ISR: slices.Concat(now.ISR, now.Adding),
+			Replicas: slices.DeleteFunc(slices.Clone(now.Replicas), leaves), ISR: slices.DeleteFunc(slices.Concat(now.ISR, now.Adding), leaves),
 		}
 		if c.marginOf(t, &after).Harm(&after, stopping...) != query.Harmless {
 			f.addNode("broker", m.To, "a partition is moving to it")
@@ -130,6 +138,15 @@ func (t *tally) of(broker int32) int {
 		return t.older[broker] + int(slot.n)
 	}
 	return t.older[broker]
+}
+
+// checkRacks is only a note, because a rolling restart that sets the racks waits for the verdict ok.
+func (c *cluster) checkRacks(all *checks) {
+	var f finding
+	for _, id := range query.WithoutRack(c.img, query.Drained(c.img)) {
+		f.addNode("broker", id, "new topics treat it as a rack of its own, and a rebalance is refused")
+	}
+	all.add("BROKER_WITHOUT_RACK", Note, f, f.nodes("has", "have")+" no rack, although others have one.", f.do(SetRack))
 }
 
 // minImbalance is the difference in replicas that is worth a note, if it is also a fifth of the

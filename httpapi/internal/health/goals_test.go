@@ -80,7 +80,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 			fill(w, 40)
 			w.replay(&records.RegisterBroker{BrokerID: 105, IncarnationID: records.UUID{2}, Rack: new("own")})
 			w.balancer(query.GoalsReached)
-		}, OK, "", ""},
+		}, OK, "BROKER_WITHOUT_RACK", "Brokers 101, 102, 103 and 104 have no rack"},
 	} {
 		w := newWorld(true)
 		test.state(w)

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"yakt/controller/query"
 )
 
 // byNode yields the reasons of a map in the order of the node ids.
@@ -100,7 +102,8 @@ func (c *cluster) checkStrangers(all *checks) {
 			}
 			moved.add("address", s.Address, fmt.Sprintf("%s; to admit it, %s on controller %d", detail, s.Edit, id))
 			if c.LeaderID >= 0 { // a restart would cost the majority
-				hint = fmt.Sprintf("If the node has moved, run `yakt quorum add %d/%s`, which needs no restart. ", s.ID, s.Address)
+				hint = fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ",
+					query.Command("quorum add", []string{fmt.Sprint(s.ID, "/", s.Address)}))
 			} else {
 				r.add(AdmitAddress, "controller", id)
 			}

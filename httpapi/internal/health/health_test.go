@@ -363,6 +363,9 @@ func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
 				}
 			}
 			s, _ := CanStop(w.img, w.Facts, seesAll, ids)
+			if want == Yes && codes(s.Checks) == "STOP_NEEDS_FOLLOWER" { // the plan cannot show that
+				want = Unknown
+			}
 			if answers[s.Answer]++; s.Answer != want {
 				t.Fatalf("seed %d: %+v, want %s", seed, s, want)
 			}
@@ -374,6 +377,18 @@ func TestCanStopAllowsExactlyTheSafeStops(t *testing.T) {
 	}
 	if answers[Yes] < 500 || answers[No] < 500 {
 		t.Errorf("too few cases of a kind: %v", answers)
+	}
+}
+
+func TestStopIsInDoubtIfAFollowerCannotFollowTheNextLeader(t *testing.T) {
+	w := newWorld(true)
+	w.add(allThree, allThree)
+	w.add([]int32{102, 103, 104}, []int32{102, 104})
+	for id, want := range map[int32]Answer{101: Unknown, 103: Yes} {
+		if s, _ := CanStop(w.img, w.Facts, seesAll, []int32{id}); s.Answer != want ||
+			want == Unknown && !strings.Contains(fmt.Sprint(s.Checks), "103 it is out of sync in a partition that broker 102 leads") {
+			t.Errorf("broker %d: %+v", id, s)
+		}
 	}
 }
 

@@ -241,6 +241,7 @@ func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
 	check("PARTITIONS_UNDER_REPLICATED", UnderReplicated, Warning, "")
 	check("REASSIGNMENT_RUNNING", Reassigning, Note, "")
 	next.check(all)
+	c.checkRacks(all)
 	if found.of(Reassigning).total+found.of(Stuck).total == 0 {
 		c.checkBalance(all)
 	}

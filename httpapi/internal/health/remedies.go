@@ -16,6 +16,7 @@ const (
 	CompareLogs      Action = "compare-logs"
 	AdmitAddress     Action = "admit-address"
 	ListAddresses    Action = "list-addresses"
+	SetRack          Action = "set-rack"
 	StopCopy         Action = "stop-copy"
 	RepairCalls      Action = "repair-calls"
 	RepairDNS        Action = "repair-dns"
@@ -100,6 +101,7 @@ var sentences = []struct {
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},
 	{SetMinISR, "Set min.insync.replicas for the cluster with " +
 		"`kafka-configs.sh --entity-type brokers --entity-default`."},
+	{SetRack, "Set broker.rack in the settings of NODES, and restart what you change."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
 	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat the goal's command with --undo."},
 	{PauseGoals, "Run `yakt goals --pause`, let the running moves end, and ask again."},

@@ -107,6 +107,7 @@ func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, An
 			"Only the brokers' own files have the min.insync.replicas of "+amount(h.uncertain.total, "partition")+".",
 			do(SetMinISR, ""))
 		c.checkDoubts(&all, brokers)
+		c.checkPairs(&all, brokers)
 		c.checkMoves(&all, brokers)
 	}
 	list, verdict := all.sorted()
@@ -224,6 +225,45 @@ func (c *cluster) checkDoubts(all *checks, stopping []int32) {
 		}
 	}
 	all.add("ISR_UNCERTAIN", Warning, f, "The ISRs may be out of date.", r)
+}
+
+// checkPairs finds the partitions whose followers may not be able to follow each other. The only sign is a
+// broker that serves, but is out of sync in a partition that the other one leads.
+func (c *cluster) checkPairs(all *checks, stopping []int32) {
+	if c.behind == nil {
+		c.behind = map[[2]int32]bool{}
+		c.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+			for i := 0; len(p.ISR) < len(p.Replicas) && i < len(p.Replicas); i++ {
+				if id := p.Replicas[i]; !p.InISR(id) && !slices.Contains(p.Adding, id) && !c.gone[id] {
+					c.behind[[2]int32{id, p.Leader}] = true
+				}
+			}
+			return true
+		})
+	}
+	var f finding
+	var r remedy
+	named := map[[2]int32]bool{}
+	for i := 0; len(c.behind) > 0 && i < len(stopping); i++ {
+		c.img.EachPartitionOfBroker(stopping[i], func(t *image.Topic, _ int32, p *image.Partition) bool {
+			if p.Leader != stopping[i] {
+				return true
+			}
+			m := c.marginOf(t, p)
+			left := slices.DeleteFunc(slices.Clone(m.Serving), func(id int32) bool { return slices.Contains(stopping, id) })
+			for _, leader := range left {
+				lost := slices.DeleteFunc(slices.Clone(left), func(id int32) bool { return !c.behind[[2]int32{id, leader}] })
+				if len(lost) > 0 && len(left) >= m.Needed && len(left)-len(lost) < m.Needed && !named[[2]int32{lost[0], leader}] {
+					named[[2]int32{lost[0], leader}] = true
+					f.addNode("broker", lost[0], fmt.Sprintf("it is out of sync in a partition that broker %d leads", leader))
+					r.add(Wait, "broker", lost[0])
+				}
+			}
+			return true
+		})
+	}
+	all.add("STOP_NEEDS_FOLLOWER", Warning, f, "A broker may be unable to follow the next leader of a partition, "+
+		"which would then lack in-sync replicas.", r.or("If it does not, check that it can connect to that broker."))
 }
 
 // inSync names the replicas of a partition that run and are in sync.

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"yakt/controller/events"
 	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // AllPartitions asks Explain for a whole topic.
@@ -169,15 +171,16 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 	if last := p.LastKnownELR; len(last) == 1 && !slices.Equal(last, waits) {
 		e.Reason += fmt.Sprintf(" Its last leader was broker %d.", last[0])
 	}
-	i := slices.IndexFunc(p.Replicas, runs)
-	if i < 0 {
+	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !runs(id) })
+	if len(running) == 0 {
 		e.UncleanElection = "It would not help, because no replica is running."
 		return
 	}
-	e.UncleanElection = fmt.Sprintf("Broker %d would lead, although it is out of sync. "+
-		"Acknowledged records that only %s would be lost for good. To accept that, run "+
-		"`yakt elect %s %d --unclean --yes`.",
-		p.Replicas[i], holders, p.topic.Name, p.id)
+	args := []string{p.topic.Name, fmt.Sprint(p.id)}
+	e.UncleanElection = fmt.Sprintf("Broker %s would lead, although it is out of sync. "+
+		"Acknowledged records that only %s would be lost for good. `%s` shows the logs; to accept the loss, run `%s`.",
+		strings.SplitN(named("broker", running, "or"), " ", 2)[1], holders,
+		query.Command("elect", args, "--unclean"), query.Command("elect", args, "--unclean", "--yes"))
 }
 
 // condition says what is wrong with a replica.

@@ -3,6 +3,7 @@
 package balance
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -42,11 +43,29 @@ func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 }
 
 // Rebalance evens out the brokers.
-type Rebalance struct{ Options }
+type Rebalance struct {
+	Options
+	Topics []string `placeholder:"TOPIC" help:"Move only these topics. In a name, * stands for any text."`
+	Except []string `placeholder:"TOPIC" help:"Leave these topics alone."`
+}
 
 // Run implements cli.Command.
 func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	return c.run(ctx, screen, "rebalance", query.Goal{Kind: query.GoalRebalance})
+	topics, err := scope("--topics", c.Topics)
+	except, other := scope("--except", c.Except)
+	if err := cmp.Or(err, other); err != nil {
+		return nil, err
+	}
+	return c.run(ctx, screen, query.Goal{Kind: query.GoalRebalance, Topics: topics, Except: except})
+}
+
+// scope joins names. An empty variable of a script must not stand for all topics, or for none.
+func scope(flag string, names []string) (string, error) {
+	list := strings.Join(strings.FieldsFunc(strings.Join(names, ","), func(r rune) bool { return r == ',' || r == ' ' }), ",")
+	if names != nil && list == "" {
+		return "", fmt.Errorf("%s names no topic", flag)
+	}
+	return list, nil
 }
 
 // Replicas changes the replication factor of a topic.
@@ -58,8 +77,7 @@ type Replicas struct {
 
 // Run implements cli.Command.
 func (c *Replicas) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	goal := query.Goal{Kind: query.GoalReplicas, Topic: c.Topic, Replicas: c.Factor}
-	return c.run(ctx, screen, goal.String(), goal)
+	return c.run(ctx, screen, query.Goal{Kind: query.GoalReplicas, Topic: c.Topic, Replicas: c.Factor})
 }
 
 // Options are the flags of each command that sets a goal.
@@ -69,14 +87,14 @@ type Options struct {
 	Yes  bool   `help:"Store the goal. Without this flag, the command only shows a preview."`
 	Wait bool   `help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
 	Undo bool   `help:"Remove the goal now, and cancel its running moves. Finished moves stay."`
-	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions, and change nothing."`
+	Plan string `placeholder:"FILE" help:"Write the moves for kafka-reassign-partitions (- is standard output), and change nothing."`
 	Limits
 }
 
 // Limits apply to all goals together, and end with the last one.
 type Limits struct {
 	Rate         Rate   `json:"rate,omitempty" placeholder:"100MiB" help:"What each broker may receive a second (default: 50MiB)."`
-	DiskLimit    *int32 `json:"diskLimit" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
+	DiskLimit    *int32 `json:"diskLimit" type:"percent" placeholder:"PERCENT" help:"How full a move may make a disk (default: 80)."`
 	AcceptStalls bool   `json:"acceptStalls" help:"Also move partitions that take no writes with acks=all while they move."`
 }
 
@@ -101,15 +119,15 @@ type change struct {
 const route = "/v1/goals"
 
 func (o *Options) forBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
-	command, goals := string(kind), []query.Goal(nil)
+	var goals []query.Goal
 	for _, id := range ids {
-		command, goals = fmt.Sprint(command, " ", id), append(goals, query.Goal{Kind: kind, Broker: &id})
+		goals = append(goals, query.Goal{Kind: kind, Broker: &id})
 	}
-	return o.run(ctx, screen, command, goals...)
+	return o.run(ctx, screen, goals...)
 }
 
-// run previews, stores or removes goals. command is what the user has typed for them.
-func (o *Options) run(ctx context.Context, screen io.Writer, command string, goals ...query.Goal) (cli.Result, error) {
+// run previews, stores or removes goals.
+func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal) (cli.Result, error) {
 	body := change{Add: goals, Limits: o.Limits, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
 	switch {
 	case o.Plan != "" && (body.Store || o.Wait):
@@ -123,13 +141,18 @@ func (o *Options) run(ctx context.Context, screen io.Writer, command string, goa
 	if err != nil {
 		return nil, err
 	}
-	p := &preview{options: o, command: command, lasting: goals[0].Broker != nil}
+	p := &preview{options: o, goals: goals}
 	if err := cluster.Change(ctx, "POST", route, body, &p.Preview); err != nil {
 		return nil, err
 	}
-	if o.Plan != "" {
-		if err := writePlan(o.Plan, p.Assignments); err != nil {
-			return nil, err
+	if moves := (planFile{1, append([]query.PartitionOrder{}, p.Assignments...)}); o.Plan == "-" {
+		p.Text(screen)
+		return moves, nil
+	} else if o.Plan != "" {
+		var text bytes.Buffer
+		moves.Text(&text)
+		if err := os.WriteFile(o.Plan, text.Bytes(), 0o666); err != nil {
+			return nil, fmt.Errorf("--plan: %w", err)
 		}
 	}
 	if !o.Wait {
@@ -152,17 +175,13 @@ func (o *outcome) Text(w io.Writer) {
 	}
 }
 
-// writePlan writes the file that kafka-reassign-partitions reads.
-func writePlan(file string, moves []query.PartitionOrder) error {
-	text, _ := json.Marshal(struct { // plain data
-		Version    int                    `json:"version"`
-		Partitions []query.PartitionOrder `json:"partitions"`
-	}{1, append([]query.PartitionOrder{}, moves...)})
-	if err := os.WriteFile(file, append(text, '\n'), 0o666); err != nil {
-		return fmt.Errorf("--plan: %w", err)
-	}
-	return nil
+// planFile is what kafka-reassign-partitions reads.
+type planFile struct {
+	Version    int                    `json:"version"`
+	Partitions []query.PartitionOrder `json:"partitions"`
 }
+
+func (f planFile) Text(w io.Writer) { _ = json.NewEncoder(w).Encode(f) } // the caller notices a failed write
 
 // Goals shows the stored goals, and changes what they have in common.
 type Goals struct {
@@ -232,5 +251,5 @@ func (r Rate) flag() string {
 	if again := Rate(0); again.UnmarshalText([]byte(text)) != nil || again != r {
 		text = fmt.Sprint(int64(r))
 	}
-	return " --rate " + text
+	return "--rate=" + text
 }

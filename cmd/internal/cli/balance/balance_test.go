@@ -291,7 +291,7 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 
 	var out strings.Builder
 	var result outcome
-	command := &Rebalance{c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
+	command := &Rebalance{Options: c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
 	if err := cli.Execute(t.Context(), command, &out, io.Discard); err != nil ||
 		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != query.GoalsReached {
 		t.Errorf("%v: %s", err, &out)
@@ -312,7 +312,7 @@ func TestWaitEndsWhenTheGoalsStayBlocked(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.send("PUT", "/broker_registration_change", `{"brokerId":103,"fenced":true}`)
-	c.start(&Rebalance{c.options(yes)}).ends(true, "yakt goals --wait")
+	c.start(&Rebalance{Options: c.options(yes)}).ends(true, "yakt goals --wait")
 	c.serves("/v1/health", "GOALS_BLOCKED", "waits for broker 103")
 	harness.Eventually(t, patience, "--wait gives up", func() error { // a stall may use up so short a timeout
 		r := c.start(&Goals{Flags: client.Flags{Server: c.flags.Server, Timeout: time.Second}, Wait: true})
@@ -353,8 +353,8 @@ func TestRatesNeedAUnitOrAPlausibleSize(t *testing.T) {
 		if err := got.UnmarshalText([]byte(text)); got != want || (err == nil) != (want != 0) {
 			t.Errorf("%q is %d: %v", text, got, err)
 		}
-		if _ = again.UnmarshalText([]byte(strings.TrimPrefix(got.flag(), " --rate "))); again != got {
-			t.Errorf("%q becomes%s", text, got.flag())
+		if _ = again.UnmarshalText([]byte(strings.TrimPrefix(got.flag(), "--rate="))); again != got {
+			t.Errorf("%q becomes %s", text, got.flag())
 		}
 	}
 }

@@ -3,7 +3,6 @@ package balance
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -18,8 +17,17 @@ import (
 type preview struct {
 	query.Preview
 	options *Options
-	command string
-	lasting bool // the goal still counts once it is reached
+	goals   []query.Goal // of one kind
+}
+
+// command returns the command for the goals.
+func (p *preview) command(flags ...string) string {
+	var args, own []string
+	for _, g := range p.goals {
+		more, scope := g.Words()
+		args, own = append(args, more...), scope
+	}
+	return query.Command(string(p.goals[0].Kind), args, append(own, flags...)...)
 }
 
 func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Blocked.Count > 0 }
@@ -27,7 +35,8 @@ func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Bl
 func (p *preview) Text(w io.Writer) {
 	o := p.options
 	if o.Undo {
-		line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.", p.command)
+		line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.",
+			strings.TrimPrefix(p.command(), "yakt "))
 		return
 	}
 	if hasWork(p.Preview) {
@@ -56,41 +65,40 @@ func (p *preview) Text(w io.Writer) {
 	switch {
 	case o.Wait:
 	case p.Stored:
-		line(w, "\nThe goal is stored. To follow it:\n\n    yakt goals --wait%s", o.connection())
+		line(w, "\nThe goal is stored. To follow it:\n\n    %s",
+			query.Command("goals", nil, append([]string{"--wait"}, o.connection()...)...))
+	case o.Plan == "-":
 	case o.Plan != "" && len(p.Assignments) == 0:
 		line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
 	case o.Plan != "":
 		line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, partitions(len(p.Assignments)))
-	case !hasWork(p.Preview) && !p.lasting:
+	case !hasWork(p.Preview) && p.goals[0].Broker == nil: // only those of brokers count once they are reached
 	default:
 		flags := o.connection()
 		if o.Rate != 0 {
-			flags += o.Rate.flag()
+			flags = append(flags, o.Rate.flag())
 		}
 		if o.DiskLimit != nil {
-			flags += fmt.Sprint(" --disk-limit ", *o.DiskLimit)
+			flags = append(flags, fmt.Sprint("--disk-limit=", *o.DiskLimit))
 		}
 		if p.Stalling.Count > 0 {
-			flags += " --accept-stalls"
+			flags = append(flags, "--accept-stalls")
 		}
 		aim := "start"
 		if !hasWork(p.Preview) {
 			aim = "keep it that way"
 		}
-		line(w, "\nNothing has changed. To %s:\n\n    yakt %s%s --yes --wait", aim, p.command, flags)
+		line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(append(flags, "--yes", "--wait")...))
 	}
 }
 
-var plainWord = regexp.MustCompile(`^[\w.,:/@=+-]+$`)
-
 // connection returns the flags with which a further command reaches the same cluster.
-func (o *Options) connection() (flags string) {
-	for _, flag := range [][2]string{{"--server", o.Server}, {"--command-config", o.CommandConfig}} {
-		if value := flag[1]; plainWord.MatchString(value) {
-			flags += " " + flag[0] + " " + value
-		} else if value != "" {
-			flags += " " + flag[0] + " '" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-		}
+func (o *Options) connection() (flags []string) {
+	if o.Server != "" {
+		flags = append(flags, "--server="+o.Server)
+	}
+	if o.CommandConfig != "" {
+		flags = append(flags, "--command-config="+o.CommandConfig)
 	}
 	return flags
 }
@@ -111,7 +119,8 @@ type progress struct {
 	Controllers []string           `json:"controllers"`
 	Offset      int64              `json:"offset"`
 
-	waited bool // for goals, which may have ended with their work
+	uneven string // what a rebalance that has ended could not change
+	waited bool   // for goals, which may have ended with their work
 }
 
 func (p *progress) Text(w io.Writer) {
@@ -120,6 +129,8 @@ func (p *progress) Text(w io.Writer) {
 		goals = append(goals, g.String())
 	}
 	switch {
+	case p.State == query.GoalsReached && p.uneven != "":
+		line(w, "The balancer has done what it can, and no throttle remains. %s", p.uneven)
 	case p.State == query.GoalsReached && p.waited:
 		line(w, "All goals are reached, and no throttle remains.")
 	case p.State == query.GoalsReached && goals == nil:
@@ -133,6 +144,7 @@ func (p *progress) Text(w io.Writer) {
 	}
 	printBrokers(w, p.Brokers, slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 }))
 	printPartitions(w, "Cannot move now", p.Blocked)
+	printPartitions(w, "Slow or waiting", p.Slow())
 	if p.State == query.GoalsReached && goals != nil {
 		line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
 	}
@@ -151,7 +163,7 @@ func (p *progress) summary() string {
 		text += " " + p.Reason
 	}
 	if p.RateNeeded > 0 {
-		text += " A move cannot catch up; run `yakt goals" + Rate((p.RateNeeded>>20+1)<<20).flag() + "`."
+		text += " A move cannot catch up; run `" + query.Command("goals", nil, Rate((p.RateNeeded>>20+1)<<20).flag()) + "`."
 	}
 	return text
 }

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +85,7 @@ func wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals [
 		case err != nil:
 			return nil, fmt.Errorf("%w\nthe progress is unknown; stored goals stay, and `yakt goals` shows them", err)
 		case p.State == query.GoalsReached:
-			err := checkVanished(ctx, cluster, goals, p.Goals)
+			err := p.checkVanished(ctx, cluster, goals)
 			p.waited = err == nil && len(goals) > 0
 			return p, err
 		case p.State == query.GoalsPaused:
@@ -101,9 +102,9 @@ func wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals [
 }
 
 // checkVanished returns an error if a goal is no longer stored, but would still mean work.
-func checkVanished(ctx context.Context, cluster *client.Client, goals, stored []query.Goal) error {
+func (p *progress) checkVanished(ctx context.Context, cluster *client.Client, goals []query.Goal) error {
 	for _, g := range goals {
-		if slices.ContainsFunc(stored, func(s query.Goal) bool { return s.String() == g.String() }) {
+		if slices.ContainsFunc(p.Goals, func(s query.Goal) bool { return s.String() == g.String() }) {
 			continue
 		}
 		var rest query.Preview
@@ -116,6 +117,7 @@ func checkVanished(ctx context.Context, cluster *client.Client, goals, stored []
 			return fmt.Errorf("the goal `%v` is gone but not reached: somebody has undone it, or the cluster has "+
 				"changed since; see `yakt events --type goal`", g)
 		}
+		p.uneven = cmp.Or(p.uneven, rest.Uneven)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/progress"
+	"yakt/controller/query"
 	"yakt/raftlog/offline"
 )
 
@@ -113,7 +114,7 @@ func (r *recovery) Text(w io.Writer) {
 		fmt.Fprintf(w, "  %s\n", batch)
 	}
 	if r.moreBatches > 0 {
-		fmt.Fprintf(w, "  and %d more batches; to see them, run: yakt dump %s\n", r.moreBatches, r.dir)
+		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n", r.moreBatches, query.Command("dump", []string{r.dir}))
 	}
 	fmt.Fprintf(w, `
 The other controllers may have committed more records, from offset %d on. These are lost.
@@ -121,8 +122,8 @@ A broker that knows any of them waits and keeps serving clients. Once this node 
 such broker, with the step that it needs.
 `, r.End)
 	if !r.Done {
-		fmt.Fprintf(w, "\nNothing has changed. If the other controllers are lost for good, run:\n"+
-			"  yakt quorum recover %s --yes\n", r.dir)
+		fmt.Fprintf(w, "\nNothing has changed. If the other controllers are lost for good, run:\n  %s\n",
+			query.Command("quorum recover", []string{r.dir}, "--yes"))
 		return
 	}
 	fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+

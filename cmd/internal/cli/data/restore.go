@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
+	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 )
 
@@ -139,7 +140,7 @@ On each other controller, with an empty directory:
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
 Never start an old controller again. This command names each broker that must be restarted:
   yakt quorum status --server %[3]s
-`, r.DataDir, r.NodeID, r.Addr)
+`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr))
 }
 
 func (r restored) explain(w io.Writer) {
@@ -160,5 +161,5 @@ start them again. Do not delete more. Their partitions are unavailable meanwhile
 Brokers in the backup: %s. Later ones may exist too.
 
 Nothing has changed. To write %[1]s, add --yes.
-`, r.DataDir, r.NodeID, r.Addr, r.End, datadir.MetadataDir, cli.List(r.brokers))
+`, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr), r.End, datadir.MetadataDir, cli.List(r.brokers))
 }

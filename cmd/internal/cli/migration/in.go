@@ -10,6 +10,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/byhand"
+	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 )
 
@@ -126,11 +127,11 @@ FILE is the properties file of the old controller. Start the node now:
 On each of the other controllers:
   yakt migrate seal OLD-DIR
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[1]d/%[2]s --config FILE
-`, c.NodeID, c.Addr, c.DataDir)
+`, c.NodeID, query.ShellWord(c.Addr), query.ShellWord(c.DataDir))
 	for _, old := range c.logs {
 		if old.Follows() {
-			fmt.Fprintf(w, "Once the node runs, let the broker start again:\n  yakt migrate seal %s --undo\n",
-				old.Dir())
+			fmt.Fprintf(w, "Once the node runs, let the broker start again:\n  %s\n",
+				query.Command("migrate seal", []string{old.Dir()}, "--undo"))
 		}
 	}
 	if c.Lossy {

@@ -10,12 +10,17 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/escape"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 )
+
+// maxTries limits the requests for preferred leaders that lack records.
+const maxTries = 5
 
 // Elect elects the leaders of partitions.
 type Elect struct {
@@ -23,18 +28,19 @@ type Elect struct {
 	cli.Format
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all partitions)."`
-	Unclean   bool    `help:"Give each offline partition any running replica as its leader. This loses records."`
+	Unclean   bool    `help:"Let the running replica with most records lead each offline partition. This loses the others."`
+	Broker    *int32  `placeholder:"ID" help:"With --unclean: let this broker lead instead."`
 	Yes       bool    `help:"Accept that loss. Without this flag, --unclean only shows what is at risk."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Elect) Help() string {
-	return "The preferred leader of a partition is its first replica. " +
+	return "The preferred leader of a partition is its first replica. It takes over once it has the leader's records. " +
 		"The exit code is 0 only if each partition has such a leader afterwards, or any leader with --unclean."
 }
 
 // Run implements cli.Command.
-func (c *Elect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if c.Topic != nil { // an empty variable of a script must not stand for all topics
 		if err := image.CheckTopicName(*c.Topic); err != nil {
 			return nil, fmt.Errorf("the name of the topic is invalid: %w", err)
@@ -45,10 +51,25 @@ func (c *Elect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		Partition  *int32  `json:"partition"`
 		Unclean    bool    `json:"unclean"`
 		AcceptLoss bool    `json:"acceptLoss"`
-	}{c.Topic, c.Partition, c.Unclean, c.Yes}
-	result := &elections{unclean: c.Unclean}
-	if err := change(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
-		return nil, err
+		Broker     *int32  `json:"broker,omitempty"`
+	}{c.Topic, c.Partition, c.Unclean, c.Yes, c.Broker}
+	result := new(elections)
+	for tries := 1; ; tries++ {
+		earlier := result
+		result = &elections{unclean: c.Unclean}
+		if err := change(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
+			return nil, c.hint(err)
+		}
+		result.add(earlier)
+		if result.Waiting == 0 || tries == maxTries {
+			break
+		}
+		wait := time.Duration(result.WaitMillis) * time.Millisecond
+		if wait > time.Second {
+			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, since the brokers do not tell their offsets.\n",
+				wait.Round(time.Second), partitions(result.Waiting))
+		}
+		peers.Pause(ctx, wait)
 	}
 	switch {
 	case result.DryRun && result.Elected > 0:
@@ -57,6 +78,16 @@ func (c *Elect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		return result, cli.Exit{Code: 1}
 	}
 	return result, nil
+}
+
+func (c *Elect) hint(err error) error {
+	switch {
+	case c.Topic == nil || c.Partition != nil:
+		return err
+	case c.Unclean:
+		return client.HintAtPartition(err, "elect", *c.Topic, "--unclean")
+	}
+	return client.HintAtPartition(err, "elect", *c.Topic)
 }
 
 func change(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
@@ -79,9 +110,24 @@ type elections struct {
 		Leader    int32  `json:"leader"`
 		Detail    string `json:"detail"`
 	} `json:"partitions"`
-	Offset int64 `json:"offset"`
+	Waiting    int   `json:"waiting"`
+	WaitMillis int64 `json:"waitMillis"`
+	Offset     int64 `json:"offset"`
 
 	unclean bool
+}
+
+// add adds the elections that an earlier request has held.
+func (e *elections) add(earlier *elections) {
+	if earlier.DryRun {
+		return
+	}
+	e.Elected += earlier.Elected
+	for _, p := range earlier.Partitions {
+		if p.Elected {
+			e.Partitions = append(e.Partitions, p)
+		}
+	}
 }
 
 func (e *elections) Text(w io.Writer) {

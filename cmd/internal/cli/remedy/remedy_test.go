@@ -133,7 +133,7 @@ func TestUncleanElectionDoesWhatItHasShown(t *testing.T) {
 	preview := &Elect{Flags: c.flags, Unclean: true}
 	c.expect(preview, false, "All replicas are offline", "2 partitions would stay offline")
 	c.fence(101, false)
-	c.expect(preview, false, "Broker 101 would lead", "loses acknowledged records that only broker 102 has", "orders-0, orders-1", "add --yes")
+	c.expect(preview, false, "Broker 101 would lead", "only broker 102 is known to have all acknowledged records", "orders-0, orders-1", "add --yes")
 	c.expect(&Elect{Flags: c.flags, Yes: true}, false, "2 partitions could not")
 	for want, wrong := range map[string]*Elect{
 		"empty":              {Topic: new("")},

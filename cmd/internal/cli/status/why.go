@@ -2,12 +2,9 @@ package status
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -44,22 +41,12 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	}
 	why, err := ask(ctx, a, path, func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset })
 	if err != nil {
-		return nil, noAnswer(c.hint(err))
+		if c.Partition == nil {
+			err = client.HintAtPartition(err, "why", c.Topic)
+		}
+		return nil, noAnswer(err)
 	}
 	return explanation{why}, exit(why.Verdict)
-}
-
-// partitionName matches a partition as Kafka and this command print it.
-var partitionName = regexp.MustCompile(`^(.+)-([0-9]+)$`)
-
-// hint helps a user who has pasted the name of a partition.
-func (c *Why) hint(err error) error {
-	p, refused := errors.AsType[*client.Problem](err)
-	parts := partitionName.FindStringSubmatch(c.Topic)
-	if !refused || p.Status != http.StatusNotFound || parts == nil || c.Partition != nil {
-		return err
-	}
-	return fmt.Errorf("%w\nif you mean a partition, run `yakt why %s %s`", err, parts[1], parts[2])
 }
 
 // explanation is the result of Why.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/security"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // checkOldKeys reports stored keys that Kafka 4 has removed, or that YAKt does not know. They block
@@ -41,7 +41,7 @@ func (r *Report) checkOldKeys() {
 			r.note("Kafka 4 has no config %q, which %d of the %s have. YAKt keeps it, and cannot set it. To delete "+
 				"it: kafka-configs.sh --bootstrap-server BROKER --alter --entity-type %[3]s --entity-name %s "+
 				"--delete-config %s",
-				key, len(owners[key]), kind.entities, datadir.ShellWord(owners[key][0]), datadir.ShellWord(key))
+				key, len(owners[key]), kind.entities, query.ShellWord(owners[key][0]), query.ShellWord(key))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/progress"
+	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
 )
@@ -54,8 +55,8 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 			return false, err
 		case !isNew && n.Phase == agreement.Open && hasLog(s.ApacheDir):
 			return false, fmt.Errorf("both %s and %s have a log, and Apache's is not sealed. If %[1]s continues "+
-				"Apache's log, run `yakt migrate seal %[3]s`. Only if it is left from a trial, empty it",
-				s.DataDir, s.ApacheDir, datadir.ShellWord(s.ApacheDir))
+				"Apache's log, run `%[3]s`. Only if it is left from a trial, empty it",
+				s.DataDir, s.ApacheDir, query.Command("migrate seal", []string{s.ApacheDir}))
 		case !isNew:
 			return true, t.leave()
 		}

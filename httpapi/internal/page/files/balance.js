@@ -37,9 +37,9 @@ function bytes(n) {
   return `${number(Math.round(n * 10) / 10)}\u00a0${units[0]}`;
 }
 
-function goal({ kind, broker, topic, replicas }) {
+function goal({ kind, broker, topic, replicas, topics, except }) {
   if (broker !== undefined) return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`)];
-  if (kind !== 'replicas') return capitalized(kind);
+  if (kind !== 'replicas') return [capitalized(kind), topics && ` ${topics}`, except && ` except ${except}`];
   return [`${count(replicas, 'replica')} for `, topic ? topicLink(topic, topic) : 'a topic that you may not describe'];
 }
 

@@ -1,0 +1,199 @@
+package balance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+)
+
+// The brokers of a world replicate as Apache's do. A follower joins the ISR at the high watermark, which
+// stands still while the ISR is below min.insync.replicas, and leaves it once it has lagged for too long.
+// integration/apache/handover_test.go has two of these situations with real brokers.
+
+const (
+	lagTime     = 30 * time.Second
+	recordBytes = 1 << 10
+	// wireSpeed is what a follower in the ISR fetches a second. No throttle applies to it.
+	wireSpeed = 20 * mib
+)
+
+// follower is a replica that lacks records.
+type follower struct {
+	start, end int64     // bytes
+	caughtUp   time.Time // when it last counted as that
+}
+
+func perTick(bytesPerSecond int64) int64 { return bytesPerSecond * int64(tick) / int64(time.Second) }
+
+// end returns the end of a log in bytes.
+func (w *world) end(at goals.Partition, p *image.Partition, broker int32) int64 {
+	t, _ := w.img.Topic(at.Topic)
+	if f := w.copied[replica{at, broker}]; f != nil {
+		return f.end
+	} else if !p.InISR(broker) {
+		return 0
+	}
+	return w.size[t.Name]
+}
+
+// mayLose returns what producers write in the last moments before an election.
+func (w *world) mayLose(t *image.Topic) int64 { return w.inflow[t.Name] * int64(fresh/time.Second) }
+
+func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.asked[b.ID]++; slices.Contains(w.mute, b.ID) {
+		return nil, errors.New("it has no PLAINTEXT listener")
+	}
+	resp := &kmsg.DescribeLogDirsResponse{}
+	for _, total := range w.disks[b.ID] {
+		resp.Dirs = append(resp.Dirs, kmsg.DescribeLogDirsResponseDir{TotalBytes: total, UsableBytes: total})
+	}
+	resp.Dirs[len(resp.Dirs)-1].UsableBytes -= w.otherFiles[b.ID]
+	dir := &resp.Dirs[0]
+	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at, start := goals.Partition{Topic: t.ID, ID: id}, w.deleted[t.Name]
+		if f := w.copied[replica{at, b.ID}]; f != nil {
+			start = f.start
+		}
+		if size := max(w.end(at, p, b.ID)-start, 0) + w.extra[b.ID]; p.HasReplica(b.ID) && !offline(p, b.ID) {
+			dir.UsableBytes -= size
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
+			})
+		}
+		return true
+	})
+	return resp, nil
+}
+
+func (w *world) offsets(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if slices.Contains(w.mute, b.ID) {
+		return nil, errors.New("it has no PLAINTEXT listener")
+	}
+	resp := new(kmsg.ListOffsetsResponse)
+	for _, topic := range req.Topics {
+		t, _ := w.img.TopicByName(topic.Topic)
+		out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
+		for _, asked := range topic.Partitions {
+			p, _ := t.Partition(asked.Partition)
+			one := kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition}
+			switch {
+			case slices.Contains(w.shy, b.ID):
+				one.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			case !p.HasReplica(b.ID) || offline(&p, b.ID):
+				one.ErrorCode = kerr.NotLeaderForPartition.Code
+			case asked.Timestamp == logStart:
+				one.Offset = w.deleted[t.Name] / recordBytes
+			default:
+				one.Offset = w.end(goals.Partition{Topic: t.ID, ID: asked.Partition}, &p, b.ID) / recordBytes
+			}
+			out.Partitions = append(out.Partitions, one)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp, nil
+}
+
+// limit returns the rate of a throttle if it applies to a replica, or else 0.
+func (w *world) limit(t *image.Topic, id, broker int32, side string) int64 {
+	list := goals.Listed(w.img, t.Name, side+".replication.throttled.replicas")
+	if !slices.Contains(list, fmt.Sprint(id, ":", broker)) && !slices.Contains(list, "*") {
+		return 0
+	}
+	own, _ := w.img.Config(image.ConfigBroker, fmt.Sprint(broker), side+".replication.throttled.rate")
+	shared, _ := w.img.Config(image.ConfigBroker, "", side+".replication.throttled.rate")
+	bytes, _ := strconv.ParseInt(cmp.Or(own, shared), 10, 64)
+	return bytes
+}
+
+// copy lets producers write and each broker fetch. Its throttled replicas share the rate, and the others
+// are done at once.
+func (w *world) copy() {
+	c, earlier, marks := w.cluster(), w.copied, w.marks
+	w.copied, w.marks = map[replica]*follower{}, map[goals.Partition]int64{}
+	var fetching []replica
+	shares := map[int32]int64{}
+	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at := goals.Partition{Topic: t.ID, ID: id}
+		if mark, stands := marks[at]; len(p.ISR) < min(c.minISR(t, p.Leader), len(p.Replicas)) {
+			if w.marks[at] = mark; !stands {
+				w.marks[at] = w.size[t.Name]
+			}
+		}
+		for _, broker := range without(p.Replicas, p.Leader) {
+			r, f := replica{at, broker}, earlier[replica{at, broker}]
+			switch {
+			case f != nil:
+			case !p.InISR(broker):
+				f = &follower{start: w.deleted[t.Name], end: w.deleted[t.Name]}
+			case w.slow[broker] != 0:
+				f = &follower{start: w.deleted[t.Name], end: w.size[t.Name], caughtUp: w.now}
+			default:
+				continue
+			}
+			w.copied[r] = f
+			if p.HasLeader() && w.conditions[broker] == "" && w.conditions[p.Leader] == "" && !offline(p, broker) {
+				if fetching = append(fetching, r); !p.InISR(broker) && w.limit(t, id, broker, "follower") > 0 {
+					shares[broker]++
+				}
+			}
+		}
+		return true
+	})
+	for topic, bytes := range w.inflow {
+		w.size[topic] += perTick(bytes)
+	}
+	for _, r := range fetching {
+		w.fetch(r, shares[r.broker])
+	}
+}
+
+// fetch lets a follower copy for a tick, and its leader change the ISR.
+func (w *world) fetch(r replica, shares int64) {
+	t, _ := w.img.Topic(r.Topic)
+	p, f, size := w.partition(t.Name, r.ID), w.copied[r], w.size[t.Name]
+	speed := int64(wireSpeed)
+	if !p.InISR(r.broker) {
+		speed = min(cmp.Or(w.limit(t, r.ID, r.broker, "follower")/max(shares, 1), math.MaxInt64>>31),
+			cmp.Or(w.limit(t, r.ID, p.Leader, "leader"), math.MaxInt64>>31))
+	}
+	if slow := w.slow[r.broker]; slow != 0 {
+		speed = min(speed, max(slow, 0))
+	}
+	f.end = min(max(f.end, w.deleted[t.Name])+speed/int64(time.Second/tick), size)
+	mark, stands := w.marks[r.Partition]
+	isr := p.ISR
+	switch {
+	case !p.InISR(r.broker) && (f.end == size || stands && f.end >= mark):
+		isr, f.caughtUp = append(slices.Clone(isr), r.broker), w.now
+		if slices.Contains(p.Adding, r.broker) {
+			w.arrivals[r.Partition]++
+		}
+	case f.end == size:
+	case p.InISR(r.broker) && w.now.Sub(f.caughtUp) > lagTime:
+		isr = without(isr, r.broker)
+	}
+	if f.end == size {
+		delete(w.copied, r)
+	}
+	if len(isr) != len(p.ISR) {
+		req := &kmsg.AlterPartitionRequest{Version: 2, BrokerID: p.Leader, BrokerEpoch: 1}
+		req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{{
+			Partition: r.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, NewISR: isr,
+		}}}}
+		w.do(func(v *plan.View) plan.Result { return plan.AlterPartition(v, req) })
+	}
+}

@@ -1,0 +1,308 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// eachAccess runs a test with brokers that tell their offsets, and with some that do not. The world
+// fails it if an election loses records.
+func eachAccess(t *testing.T, brokerCount int, test func(*world)) {
+	for name, set := range map[string]func(*world){
+		"told":                  func(*world) {},
+		"refused":               func(w *world) { w.shy = []int32{1, 2, 3} },
+		"refused by the leader": func(w *world) { w.shy = []int32{1} },
+		"unreachable":           func(w *world) { w.mute = []int32{1, 2, 3} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, brokers(brokerCount)...)
+			w.settings.MinISR, w.autoReturn = 2, true
+			set(w)
+			test(w)
+		})
+	}
+}
+
+// produce writes with acks=1.
+func (w *world) produce(topic string, bytes int64) {
+	w.copy()
+	w.size[topic] += bytes
+}
+
+func (w *world) wantPartition(topic string, leader int32, replicas ...int32) {
+	w.Helper()
+	if p := w.partition(topic, 0); p.Leader != leader || !slices.Equal(p.Replicas, replicas) {
+		w.Errorf("the partition is %+v, expected %v with the leader %d", p, replicas, leader)
+	}
+}
+
+func TestRepairElectsNoReplicaThatIsBehind(t *testing.T) {
+	eachAccess(t, 3, func(w *world) {
+		w.topic("orders", mib, []int32{2, 1})
+		w.topic("other", mib, []int32{1}) // so that the new replica is to lead
+		w.kill(2)
+		w.produce("orders", 300*mib)
+		w.store(add(drain(2)))
+		w.finish()
+		w.wantPartition("orders", 3, 3, 1)
+	})
+}
+
+func TestLeaderStaysThroughAnOutageDuringItsDrain(t *testing.T) {
+	eachAccess(t, 3, func(w *world) {
+		w.topic("orders", 100*mib, []int32{1, 2})
+		w.store(add(drain(1)))
+		w.untilMoving(1)
+		w.kill(2)
+		w.produce("orders", 300*mib)
+		w.wantBlocked("orders", "yakt drain 2")
+		w.wantPartition("orders", 1, 1, 2, 3)
+		w.revive(2)
+		w.finish()
+		w.wantReplicas(0, 1, 1)
+	})
+}
+
+func TestAcceptedStallLosesNoRecord(t *testing.T) {
+	for _, failOver := range []bool{false, true} {
+		eachAccess(t, 2, func(w *world) {
+			w.topic("orders", 100*mib, []int32{1})
+			w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+			w.untilMoving(1)
+			w.produce("orders", 1000*mib) // the new replica leaves the ISR again before it has all that
+			if w.until("it has joined the ISR", func() bool { return w.moves() > 0 }); failOver {
+				w.failOver(nil)
+			}
+			w.finish()
+			w.wantPartition("orders", 2, 2)
+		})
+	}
+}
+
+func TestLeadershipThatComesToTheOldReplicaIsNotTakenAway(t *testing.T) {
+	eachAccess(t, 3, func(w *world) {
+		w.topic("orders", 100*mib, []int32{1, 2})
+		w.store(add(drain(2)))
+		w.untilMoving(1)
+		w.kill(1)
+		w.produce("orders", 300*mib)
+		w.wantBlocked("orders", "yakt drain 1")
+		w.wantPartition("orders", 2, 1, 2, 3)
+	})
+}
+
+func TestDemotionAndItsUndoWaitForAFollowerThatLags(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1, 2})
+	for _, change := range []query.GoalChange{add(demote(1)), undo(demote(1))} {
+		heir := 3 - w.partition("orders", 0).Leader
+		w.slow[heir] = 10 * mib
+		w.lag("orders", heir, 100*mib)
+		w.store(change)
+		if w.pass(5 * time.Second); w.progress().State != query.GoalsMoving || w.partition("orders", 0).Leader == heir {
+			t.Errorf("the progress is %+v", w.progress())
+		}
+		w.finish()
+		w.wantPartition("orders", heir, 1, 2)
+	}
+	if goals.Stored(w.img) {
+		t.Errorf("%+v is left", goals.Read(w.img))
+	}
+}
+
+func TestFollowerOfABusyPartitionMayBeAMomentBehind(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.slow[2], w.inflow["orders"] = 10*mib, 10*mib
+	w.lag("orders", 2, 10*mib)
+	w.store(add(demote(1)))
+	w.step()
+	w.wantPartition("orders", 1, 1, 2)
+	w.pass(5 * time.Second)
+	w.wantPartition("orders", 2, 1, 2)
+}
+
+func TestEvidenceExpires(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.store(add(demote(1)))
+	step := w.balancer.Round(w.cluster, w.collector)
+	w.now = w.now.Add(fresh + time.Millisecond)
+	if w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) }); len(step.Changes) != 1 {
+		t.Errorf("the step is %+v", step)
+	}
+	w.wantPartition("orders", 1, 1, 2)
+}
+
+func TestHealthyDrainDoesNotWaitWithoutOffsets(t *testing.T) {
+	var took []time.Duration
+	for _, mute := range [][]int32{nil, {1, 2, 3}} {
+		w := newWorld(t, brokers(3)...)
+		w.settings.MinISR, w.shy = 2, mute
+		w.topic("orders", 20*mib, striped(6, 2, 3)...)
+		began, notes := w.now, strings.Join(w.store(add(drain(1))).Notes, " ")
+		if warns := strings.Contains(notes, "acks=1 may still be lost") && strings.Contains(notes, "Describe"); warns != (mute != nil) {
+			t.Errorf("the notes are: %s", notes)
+		}
+		w.finish()
+		took = append(took, w.now.Sub(began)) // simulated
+	}
+	if took[0] != took[1] {
+		t.Errorf("the drains took %v", took)
+	}
+}
+
+func TestUndoTakesBackOrFinishesAMoveThatWaits(t *testing.T) {
+	for _, oldIsDead := range []bool{false, true} {
+		w := newWorld(t, brokers(3)...)
+		w.topic("orders", 20*mib, []int32{1, 2})
+		if oldIsDead {
+			w.kill(1)
+		}
+		w.store(add(drain(1)))
+		w.until("it has joined the ISR", func() bool { return w.moves() > 0 })
+		w.store(undo(drain(1)))
+		w.finish()
+		if p := w.partition("orders", 0); len(p.Replicas) != 2 || len(p.ISR) != 2 || p.HasReplica(3) != oldIsDead {
+			t.Errorf("the partition is %+v", p)
+		}
+	}
+}
+
+func TestMovesWaitForVotersThatWouldMisreadThem(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.outdated = []int32{7}
+	notes := strings.Join(w.store(add(drain(1))).Notes, " ")
+	if w.untilState(query.GoalsBlocked); !strings.Contains(notes, "controller 7") ||
+		!strings.Contains(w.progress().Reason, "controller 7") || query.Throttling(w.img) {
+		t.Errorf("the notes are %q, and the progress is %+v", notes, w.progress())
+	}
+	w.outdated = nil
+	w.finish()
+}
+
+func TestMoveInOneStepStillFinishes(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", 100*mib, []int32{1, 2})
+	w.store(add(drain(2)))
+	topic, _ := w.img.TopicByName("orders")
+	w.setConfig(image.ConfigBroker, goals.Resource, "yakt.balance.move."+topic.ID.String()+".0", new("3 2 false"))
+	w.reassign("orders", 0, 3, 1)
+	w.untilMoving(1)
+	w.finish()
+	w.wantPartition("orders", 3, 3, 1)
+}
+
+func TestNewPartitionsGetTheFactorWhileTheFirstMoves(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.topic("orders", 20*mib, []int32{1, 2, 3})
+	w.store(add(drain(1)))
+	for count := int32(2); w.progress().State != query.GoalsReached; count++ {
+		req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: count}}}
+		w.do(func(v *plan.View) plan.Result { return plan.CreatePartitions(v, req) })
+		if p := w.partition("orders", count-1); len(p.Replicas) != 3 {
+			t.Fatalf("beside %+v, the new partition is %+v", w.partition("orders", 0), p)
+		}
+		w.step()
+	}
+}
+
+// elect does what `yakt elect orders 0` does, and returns its message.
+func (w *world) elect(unclean bool, broker *int32) string {
+	req := &kmsg.ElectLeadersRequest{Version: 2, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	if unclean {
+		req.ElectionType = 1
+	}
+	choices := w.balancer.Choose(w.Context(), w.cluster, w.collector, req, broker)
+	resp := w.do(func(v *plan.View) plan.Result { return plan.ElectChosen(v, req, choices.Leaders) }).Response
+	text := choices.Findings[image.Place{Topic: "orders"}].Text
+	if message := resp.(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0].ErrorMessage; message != nil {
+		text += *message
+	}
+	return text
+}
+
+func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
+	eachAccess(t, 2, func(w *world) {
+		w.topic("orders", mib, []int32{1, 2})
+		w.kill(1)
+		w.produce("orders", 10000*mib)
+		w.revive(1)
+		w.slow[1] = 10 * mib
+		w.until("it has joined the ISR", func() bool { return len(w.partition("orders", 0).ISR) == 2 })
+		if text := w.elect(false, nil); !strings.Contains(text, "lacks") && !strings.Contains(text, "steady for 45s") {
+			w.Errorf("the answer is %q", text)
+		}
+		w.wantPartition("orders", 2, 1, 2)
+		delete(w.slow, 1)
+		w.pass(2 * time.Minute)
+		w.elect(false, nil)
+		w.wantPartition("orders", 1, 1, 2)
+	})
+}
+
+// TestUncleanElectionKeepsTheMostRecords has three running replicas. Broker 2 has led last, in epoch 8.
+func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
+	type log struct{ end, newest, epoch int64 } // an end of -1: the broker cannot be asked
+	silent, empty := log{end: -1}, log{0, -1, -1}
+	for name, test := range map[string]struct {
+		logs     [3]log
+		replaced bool // the directory of broker 2
+		named    *int32
+		want     int32
+		says     string
+	}{
+		"the longest":                       {logs: [3]log{{10, 9, 0}, {900, 890, 8}, {1000, 990, 8}}, want: 3, says: "offset 1000 in epoch 8"},
+		"a later epoch beats length":        {logs: [3]log{{5000, 4999, 0}, {10, 9, 0}, {20, 19, 4}}, want: 3, says: "offset 5000 in epoch 0"},
+		"a timestamp from the future":       {logs: [3]log{{5000, 5, 0}, {1000, 5, 0}, {10, 5, 0}}, want: 2, says: "cannot be told"},
+		"that, and an empty leader":         {logs: [3]log{{10, 5, 0}, empty, {1000, 5, 0}}, want: 3, says: "longest"},
+		"the last leader's rest is unknown": {logs: [3]log{{5000, 4999, 4}, {1000, 500, 2}, empty}, want: 2, says: "cannot be told"},
+		"nobody answers":                    {logs: [3]log{silent, silent, silent}, want: 2, says: "last known leader"},
+		"only a stale one answers":          {logs: [3]log{{10, 9, 0}, silent, silent}, want: 2, says: "Not all logs"},
+		"a new directory":                   {logs: [3]log{silent, silent, silent}, replaced: true, want: 1, says: "order"},
+		"the operator's choice":             {logs: [3]log{{10, 9, 0}, {1000, 999, 8}, empty}, named: new(int32(1)), want: 1, says: "broker 2 would"},
+		"a broker without a replica":        {logs: [3]log{{10, 9, 0}, {1000, 999, 8}, empty}, named: new(int32(5)), want: -1, says: "no replica"},
+	} {
+		w := newWorld(t, brokers(5)...)
+		w.write(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
+		w.kill(4)
+		dirs := make([]records.UUID, 4)
+		if test.replaced {
+			dirs[1] = records.DirectoryLost
+		}
+		w.write(&records.Topic{Name: "orders", TopicID: records.UUID{9}}, &records.Partition{
+			TopicID: records.UUID{9}, Replicas: []int32{1, 2, 3, 4}, Leader: -1, LeaderEpoch: 9, Directories: dirs,
+			EligibleLeaderReplicas: []int32{4}, LastKnownELR: []int32{2},
+		})
+		assigned := records.NewPartitionChange(records.UUID{9}, 0)
+		assigned.Directories = make([]records.UUID, 4)
+		w.write(assigned)
+		w.collector.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+			l := test.logs[b.ID-1]
+			p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.end, LeaderEpoch: 9}
+			if l == silent {
+				return nil, errors.New("it has no PLAINTEXT listener")
+			} else if req.Topics[0].Partitions[0].Timestamp == newestRecord {
+				p.Offset, p.LeaderEpoch = l.newest, int32(l.epoch)
+			}
+			topic := kmsg.ListOffsetsResponseTopic{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}
+			return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
+		}
+		if text := w.elect(true, test.named); w.partition("orders", 0).Leader != test.want || !strings.Contains(text, test.says) {
+			t.Errorf("%s: the leader is %d, expected %d: %s", name, w.partition("orders", 0).Leader, test.want, text)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package balance
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+func TestRetentionMakesNoMoveLookSlow(t *testing.T) {
+	for _, shy := range [][]int32{nil, {1, 2}} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", 2000*mib, []int32{1}, []int32{1})
+		w.shy = shy
+		w.store(add(drain(1)))
+		w.pass(210 * time.Second)
+		w.deleted["orders"] = 1000 * mib
+		w.pass(10 * time.Second)
+		if left := w.progress().BytesLeft; shy == nil && (left < 1700*mib || left > 1900*mib) {
+			t.Errorf("%s are left, expected about 1800 MiB", query.BytesText(left))
+		}
+		w.until("both have moved", func() bool {
+			if p := w.progress(); w.moves()+w.reassigning() != 2 || p.Blocked.Count+p.Slow().Count > 0 {
+				t.Fatalf("%d moves run: %+v", w.reassigning(), p)
+			}
+			return w.moves() == 2
+		})
+	}
+}
+
+func TestTargetThatGainsNothingIsNotBlamedOnTheRate(t *testing.T) {
+	for _, shy := range [][]int32{nil, {1, 2}} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", mib, []int32{1})
+		w.slow[2], w.shy = -1, shy
+		w.store(add(drain(1)))
+		w.wantBlocked("orders", "broker 2 gains nothing from broker 1")
+		if w.pass(5 * time.Minute); w.progress().RateNeeded > 0 || w.progress().State != query.GoalsBlocked {
+			t.Errorf("the progress is %+v", w.progress())
+		}
+	}
+}
+
+func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
+	for _, inflow := range []int64{0, mib} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", 20*mib, []int32{1})
+		w.inflow["orders"] = inflow
+		w.setConfig(image.ConfigTopic, "orders", leaderList, new("0:1"))
+		w.setConfig(image.ConfigBroker, "1", leaderRate, new("51200"))
+		if notes := strings.Join(w.store(add(drain(1))).Notes, " "); !strings.Contains(notes, leaderList) {
+			t.Errorf("the notes are: %s", notes)
+		}
+		w.pass(3 * time.Minute)
+		if p := w.progress(); !strings.Contains(p.Running[0].Problem, leaderRate+" of 51200 on broker 1") ||
+			!strings.Contains(p.Running[0].Problem, "gains only 50") || p.RateNeeded > 0 || (p.State == query.GoalsBlocked) != (inflow > 0) {
+			t.Errorf("the progress is %+v", p)
+		}
+		w.setConfig(image.ConfigTopic, "orders", leaderList, nil)
+		w.finish()
+	}
+}
+
+func TestBlockedMovesDoNotCountAsCopied(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", 100*mib, slices.Repeat([][]int32{{1}}, 8)...)
+	w.store(add(drain(1)))
+	w.untilMoving(2)
+	w.kill(1)
+	if w.pass(time.Minute); w.progress().MovesLeft != 8 || w.progress().BytesLeft < 750*mib {
+		t.Errorf("the progress is %+v", w.progress())
+	}
+}
+
+func TestBrokerHoldsWhatItReportsAndACopyCostsWhatTheLeaderHolds(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.extra[2], w.disks[3] = 89*mib, []int64{100 * mib}
+	if p := w.store(add(drain(2))); p.Bytes != mib || p.Brokers[0].Now.Bytes != mib || p.Brokers[1].Now.Bytes != 90*mib {
+		t.Errorf("the preview is %+v", p)
+	}
+	w.finish()
+}
+
+func TestMoveIsCancelledBeforeItsDiskIsFull(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", 500*mib, []int32{1})
+	w.disks[2] = []int64{1000 * mib}
+	w.store(add(drain(1)))
+	w.untilMoving(1)
+	w.otherFiles[2] = 450 * mib
+	if w.pass(2 * time.Minute); w.moves() > 0 {
+		t.Error("the move has left the disk 95 % full")
+	}
+}
+
+func TestCordonedBrokerGetsNoReplica(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1}, []int32{1}, []int32{2})
+	dirs := []records.UUID{{7, 7}}
+	w.write(&records.BrokerRegistrationChange{BrokerID: 3, BrokerEpoch: 1, LogDirs: dirs, CordonedLogDirs: dirs})
+	w.store(add(drain(1)))
+	w.finish()
+	w.wantReplicas(0, 3, 0)
+}
+
+func TestNothingMovesWhileALeaderRecovers(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1})
+	topic, _ := w.img.TopicByName("orders")
+	r := records.NewPartitionChange(topic.ID, 0)
+	r.LeaderRecoveryState = image.Recovering
+	w.write(r)
+	w.store(add(drain(1)))
+	w.pass(time.Minute)
+	w.wantPartition("orders", 1, 1)
+}

@@ -1,0 +1,152 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+// These tests have a second fault while a handover waits.
+
+// lacks returns the bytes that the leader of a partition lacks.
+func (w *world) lacks(topic string, id int32) int64 {
+	t, _ := w.img.TopicByName(topic)
+	p := w.partition(topic, id)
+	return w.size[topic] - w.end(goals.Partition{Topic: t.ID, ID: id}, &p, p.Leader)
+}
+
+// lag puts the replicas of a broker behind their leaders. They stay in the ISR for now.
+func (w *world) lag(topic string, broker int32, bytes int64) {
+	t, _ := w.img.TopicByName(topic)
+	for id := range t.Partitions() {
+		w.copied[replica{goals.Partition{Topic: t.ID, ID: id}, broker}] = &follower{end: w.size[topic], caughtUp: w.now}
+	}
+	w.size[topic] += bytes
+}
+
+func TestReplicaOutsideTheISRDoesNotBecomePreferred(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.settings.MinISR = 2
+	w.topic("orders", mib, []int32{1, 2}, []int32{1, 2})
+	w.slow[2] = -1
+	w.lag("orders", 2, 10*mib)
+	w.store(add(rebalance))
+	w.pass(40 * time.Second)
+	w.produce("orders", 300*mib)
+	w.slow[2] = 10 * mib
+	for range 20 {
+		w.copy()
+		w.do(plan.BalanceLeaders)
+		for id := range int32(2) {
+			if lost := w.lacks("orders", id); lost > 0 {
+				t.Fatalf("the automatic return has lost %d MiB: %+v", lost/mib, w.partition("orders", id))
+			}
+		}
+	}
+}
+
+func TestDropLeavesNoAbsentReplicaFirst(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.settings.MinISR = 3
+	w.topic("orders", 50*mib, []int32{1, 2, 3})
+	w.topic("other", mib, []int32{3}, []int32{3}, []int32{4}, []int32{4})
+	w.kill(1)
+	w.store(add(drain(1)))
+	w.untilMoving(1)
+	w.kill(2)
+	w.pass(time.Minute)
+	w.produce("orders", 300*mib)
+	w.revive(2)
+	w.slow[2] = 20 * mib
+	for range 20 {
+		w.copy()
+		if w.do(plan.BalanceLeaders); w.lacks("orders", 0) > 0 {
+			t.Fatalf("the automatic return has lost %d MiB: %+v", w.lacks("orders", 0)/mib, w.partition("orders", 0))
+		}
+	}
+}
+
+func TestFailedQuestionErasesNoObjection(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.slow[2] = 10 * mib
+	w.lag("orders", 2, 200*mib)
+	w.store(add(demote(1)))
+	w.pass(2 * time.Second)
+	w.wantPartition("orders", 1, 1, 2)
+	var once sync.Once
+	w.collector.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (_ *kmsg.ListOffsetsResponse, err error) {
+		if once.Do(func() { err = errors.New("connection reset by peer") }); err != nil {
+			return nil, err
+		}
+		return w.offsets(ctx, b, req)
+	}
+	w.finish()
+}
+
+func TestUncleanElectionPassesOverANewReplicaThatHasLeftTheISR(t *testing.T) {
+	for _, joined := range []bool{false, true} {
+		w := newWorld(t, brokers(2)...)
+		w.settings.MinISR, w.settings.UncleanElection = 2, true
+		w.topic("orders", 100*mib, []int32{1})
+		w.store(query.GoalChange{Add: []query.Goal{drain(1)}, Rate: 10 * mib, AcceptStalls: true})
+		w.untilMoving(1)
+		if w.produce("orders", 2000*mib); joined {
+			w.until("it has joined the ISR", func() bool { return w.moves() > 0 })
+			w.until("it has left the ISR", func() bool { return len(w.partition("orders", 0).ISR) == 1 })
+		}
+		if w.kill(1); w.partition("orders", 0).Leader == 2 {
+			t.Errorf("joined %t: a restart of the source has lost %d MiB", joined, w.lacks("orders", 0)/mib)
+		}
+	}
+}
+
+func TestManyBusyPartitionsTakeTurns(t *testing.T) {
+	for _, n := range []int{200, 600} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", mib, slices.Repeat([][]int32{{1, 2}}, n)...)
+		w.slow[2], w.inflow["orders"] = 10*mib, 10*mib
+		w.lag("orders", 2, 5*mib) // it keeps pace, half a second behind
+		w.store(add(demote(1)))
+		for range 60 {
+			w.step()
+			for _, f := range w.copied {
+				f.caughtUp = w.now
+			}
+		}
+		if p := w.progress(); w.img.NumLed(1) > 0 {
+			t.Errorf("%d partitions: broker 1 leads %d; %s, reason %q, %d blocked", n, w.img.NumLed(1), p.State, p.Reason, p.Blocked.Count)
+		}
+	}
+}
+
+func TestDrainOfTheMissingReplicaKeepsTheMinimum(t *testing.T) {
+	w := newWorld(t, brokers(4)...)
+	w.settings.MinISR = 2
+	w.topic("orders", 200*mib, []int32{1, 2})
+	w.store(add(drain(1)))
+	w.untilMoving(1)
+	w.kill(2)
+	w.wantBlocked("orders", "yakt drain 2")
+	w.store(add(drain(2)))
+	var below time.Duration
+	w.until("reached", func() bool {
+		if len(w.partition("orders", 0).ISR) < 2 {
+			below += tick
+		}
+		return w.progress().State == query.GoalsReached
+	})
+	if below > 0 {
+		t.Errorf("the ISR was below min.insync.replicas for %v", below)
+	}
+}
