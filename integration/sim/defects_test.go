@@ -156,6 +156,24 @@ var defects = []struct {
 		Old:  "if was.Listed && ",
 		New:  "if false && ",
 	}, "no-throttle-remains"},
+	{harness.Defect{
+		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
+		File: "controller/internal/balance/handover.go",
+		Old:  "lowest.offset < end.offset:",
+		New:  "false:",
+	}, "goals-lose-no-records"},
+	{harness.Defect{
+		Name: "drop-in-one-step", // the record that adds the new replica to the ISR also drops the leader
+		File: "controller/internal/balance/tasks.go",
+		Old:  "r.change(at, p, goals.Start, append(slices.Clone(p.Replicas), m.Add))",
+		New:  "m.Then = nil; r.step.After.Moves[at] = m; r.change(at, p, goals.Start, append(without(p.Replicas, m.Remove), m.Add))",
+	}, "goals-lose-no-records"},
+	{harness.Defect{
+		Name: "progress-by-sizes", // retention at the leader makes a move look slow
+		File: "controller/internal/balance/pace.go",
+		Old:  "written / seconds, gained > written,",
+		New:  "written / seconds, max(now.leaderSize-now.size, 0) < max(w.first.leaderSize-w.first.size, 0),",
+	}, "sufficient-rates-are-not-blamed"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -164,6 +182,7 @@ var testOf = map[string]string{
 	"ok-means-it-works": tests[Judgements], "yes-means-no-harm": tests[Judgements],
 	"remedies-end-their-checks": tests[Judgements],
 	"no-throttle-remains":       "TestGoals",
+	"goals-lose-no-records":     tests[Moves], "sufficient-rates-are-not-blamed": tests[Moves],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

@@ -57,6 +57,8 @@ func (n *node) boot() {
 		MaxBatch:     w.maxBatch,
 		OlderCluster: n.olderCluster,
 		ProbeBroker:  n.prober(),
+		AskLogDirs:   w.logDirs(),
+		AskOffsets:   w.offsets(),
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",
 		n.id, n.incarnation, len(n.log), len(n.snapshots))

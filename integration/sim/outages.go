@@ -111,8 +111,12 @@ func (b *broker) shutDown(down time.Duration) {
 // drawOutage draws a fault and its victim.
 func (w *world) drawOutage() (outageKind, outage) {
 	var lots []outageKind
+	scenario := w.scenario
+	if scenario == Moves {
+		scenario = Outages
+	}
 	for _, k := range outageKinds {
-		lots = append(lots, slices.Repeat([]outageKind{k}, k.weights[w.scenario])...)
+		lots = append(lots, slices.Repeat([]outageKind{k}, k.weights[scenario])...)
 	}
 	return lots[w.plot.IntN(len(lots))], outage{
 		broker: w.brokers[w.plot.IntN(len(w.brokers))],

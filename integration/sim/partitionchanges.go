@@ -95,6 +95,9 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 	if o.w.operator != nil {
 		c.checkBalancer(now)
 	}
+	if o.w.moves != nil {
+		c.checkHandover()
+	}
 }
 
 // checkLeader checks a new leader. It must have every acknowledged record, or the partition must be

@@ -13,7 +13,8 @@ import (
 
 // Brokers store and replicate records as Kafka's do with acks=all. Each acts only on its own copy of
 // the metadata. Time passes in rounds: in each, followers fetch, leaders acknowledge what their whole
-// ISR has, and a producer sends one more record to every leader.
+// ISR has, and a producer sends one more record to every leader. In the scenario Moves, a second
+// producer uses acks=1, and fetches are limited.
 
 const (
 	round     = 250 * time.Millisecond
@@ -32,6 +33,7 @@ type replica struct {
 	key     partitionKey
 	log     []record
 	flushed int // the records from here on are only in the page cache
+	start   int // retention has deleted those before
 
 	// Of the process.
 	state  image.Partition // the latest that the broker knows; without replicas at first
@@ -46,6 +48,7 @@ type replica struct {
 type progress struct {
 	end         int
 	at          time.Duration
+	caughtUp    time.Duration // when it last had the leader's whole log
 	brokerEpoch int64
 }
 
@@ -82,7 +85,7 @@ func (s *storage) dropPageCache() {
 func (s *storage) reopen() {
 	s.applied = nil
 	for _, r := range s.replicas {
-		*r = replica{key: r.key, log: r.log, flushed: r.flushed}
+		*r = replica{key: r.key, log: r.log, flushed: r.flushed, start: r.start}
 	}
 }
 
@@ -126,10 +129,11 @@ func (b *broker) applyMetadata() {
 	}
 	s.applied = img
 	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		key := partitionKey{t.ID, id}
 		if !p.HasReplica(b.id) {
+			s.replicas = slices.DeleteFunc(s.replicas, func(r *replica) bool { return r.key == key })
 			return true
 		}
-		key := partitionKey{t.ID, id}
 		r := s.replica(key)
 		if r == nil {
 			r = &replica{key: key}
@@ -143,7 +147,7 @@ func (b *broker) applyMetadata() {
 		if p.Leader == b.id && (!known || p.LeaderEpoch != r.state.LeaderEpoch) {
 			r.highWatermark, r.followers = len(r.log), map[int32]progress{}
 			for _, follower := range p.ISR {
-				r.followers[follower] = progress{at: b.w.now, brokerEpoch: -1}
+				r.followers[follower] = progress{at: b.w.now, caughtUp: b.w.now, brokerEpoch: -1}
 			}
 		}
 		r.state, r.proposed = *p, nil
@@ -169,8 +173,16 @@ func (b *broker) follow(r *replica) {
 	if shared < len(r.log) {
 		b.w.count("replicas truncated")
 	}
-	r.log, r.flushed = append(r.log[:shared], from.log[shared:]...), min(r.flushed, shared)
-	from.followers[b.id] = progress{end: len(r.log), at: b.w.now, brokerEpoch: b.epoch}
+	if shared < from.start {
+		r.start = from.start
+	}
+	end := min(len(from.log), max(shared, from.start)+b.fetchLimit(r))
+	r.log, r.flushed = append(r.log[:shared], from.log[shared:end]...), min(r.flushed, shared)
+	f := progress{end: end, at: b.w.now, caughtUp: from.followers[b.id].caughtUp, brokerEpoch: b.epoch}
+	if end == len(from.log) {
+		f.caughtUp = b.w.now
+	}
+	from.followers[b.id] = f
 }
 
 // lead acknowledges records, takes the next one, and keeps the ISR up to date.
@@ -185,6 +197,8 @@ func (b *broker) lead(r *replica, number int) {
 		for ; r.highWatermark < end; r.highWatermark++ {
 			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
 		}
+		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
+	} else if b.w.moves != nil && r.state.RecoveryState == image.Recovered {
 		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
 	}
 	if r.proposed != nil || b.w.now < b.cutUntil {
@@ -203,8 +217,13 @@ func (b *broker) inSync(r *replica) (isr []int32) {
 	for _, id := range r.state.Replicas {
 		f, fetched := r.followers[id]
 		registered, ok := b.follower.image.Broker(id)
-		stays := r.state.InISR(id) && b.w.now-f.at <= lagTime
-		joins := fetched && f.at == b.w.now && ok && registered.Active() && registered.Epoch == f.brokerEpoch
+		stays := r.state.InISR(id) && b.w.now-f.caughtUp <= lagTime
+		joins := !r.state.InISR(id) && fetched && f.at == b.w.now && f.end >= r.highWatermark &&
+			ok && registered.Active() && registered.Epoch == f.brokerEpoch
+		if joins { // it then counts as caught up
+			f.caughtUp = b.w.now
+			r.followers[id] = f
+		}
 		if id == b.id || stays || joins {
 			isr = append(isr, id)
 		}
@@ -230,6 +249,9 @@ func (b *broker) proposeISR(r *replica, isr []int32) {
 		}
 		switch p := answer.Topics[0].Partitions[0]; p.ErrorCode {
 		case 0:
+			if p.LeaderEpoch != r.state.LeaderEpoch { // the end of a reassignment has raised it
+				return
+			}
 			r.state.ISR, r.state.PartitionEpoch, r.state.RecoveryState = p.ISR, p.PartitionEpoch, p.LeaderRecoveryState
 			r.proposed = nil
 		case kerr.IneligibleReplica.Code:

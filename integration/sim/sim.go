@@ -27,7 +27,7 @@
 //	reserve.go       disks that are nearly full
 //	mistakes.go      empty and older directories, migrations and recoveries
 //
-// All of that is the scenario Chaos. In the other two, brokers store records, and decisions are
+// All of that is the scenario Chaos. In the others, brokers store records, and decisions are
 // tested by what happens to those:
 //
 //	replicas.go    logs of partitions, page caches, and the acknowledged records
@@ -35,6 +35,7 @@
 //	outages.go     the scenario Outages, and the faults of both
 //	losses.go      lost records and their events
 //	judgements.go  the scenario Judgements: status and can-stop
+//	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles and retention
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -94,6 +95,7 @@ const (
 	Chaos      Scenario = iota // all kinds of faults, all the time
 	Outages                    // see outages.go
 	Judgements                 // see judgements.go
+	Moves                      // goals of the balancer, two faults, and the records that elections lose
 )
 
 // Report is the result of a run.
@@ -159,6 +161,7 @@ type world struct {
 	oracle      *oracle
 	brokers     []*broker
 	admins      []*admin
+	moves       *moves    // nil outside the scenario Moves
 	operator    *operator // nil without goals
 	calls       []*call   // without a response so far
 	histories   *histories
@@ -215,6 +218,8 @@ func run(o Options) (report Report) {
 		w.runOutages()
 	case Judgements:
 		w.runJudgements()
+	case Moves:
+		w.runMoves()
 	}
 	w.histories.finish()
 	return
@@ -287,6 +292,9 @@ func newWorld(o Options) *world {
 		DefaultReplicationFactor: 1,
 		MinISR:                   int32(1 + w.rand.IntN(2)),
 		MetadataVersion:          records.DefaultMetadataVersion,
+	}
+	if o.Scenario == Chaos { // its brokers tell no offsets, and have no lag
+		w.settings.ReplicaLagTime = w.pace.session
 	}
 	w.settings.UncleanElection = w.chance(0.15)
 	if w.chance(0.5) {

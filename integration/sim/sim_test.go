@@ -48,8 +48,13 @@ func TestOutages(t *testing.T) { runSeeds(t, Outages) }
 // TestJudgements acts on the answers of status, why and can-stop.
 func TestJudgements(t *testing.T) { runSeeds(t, Judgements) }
 
+// TestMoves reaches a goal of the balancer where brokers store records.
+func TestMoves(t *testing.T) { runSeeds(t, Moves) }
+
 // tests has the name of the test that runs each scenario.
-var tests = map[Scenario]string{Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements"}
+var tests = map[Scenario]string{
+	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
+}
 
 // seeds returns the seeds that the flags select.
 func seeds() (first uint64, count int) {
@@ -181,6 +186,7 @@ var mustHappen = map[Scenario][]string{
 		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",
 		"running brokers fenced early", "registrations within the session of a crashed broker",
 	},
+	Moves:      {"goals reached", "leaders handed over", "logs shortened", "moves ended"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

@@ -1,0 +1,271 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+// In the scenario Moves, the balancer works on a goal while two or three faults hit. A producer with acks=1 goes on
+// while high watermarks stand still, so replicas join their ISRs far behind. No election of the balancer may
+// lose more than the last moments, and the rate, which is always enough, must never be blamed.
+
+const (
+	recordBytes = 1 << 10
+	// wireRecords is what a follower fetches in a round without a throttle.
+	wireRecords = 12
+	// moveRate gives each of two moves three times what producers write.
+	moveRate = 6 * recordBytes * int64(time.Second/round)
+	// lastMoments is what an election may lose: the age of its evidence, and the time to commit it.
+	lastMoments = 3 * time.Second
+)
+
+// moves is the state of the scenario.
+type moves struct {
+	shy     bool                    // brokers refuse ListOffsets
+	absent  map[int32]time.Duration // when each broker last did not serve
+	stalled time.Duration           // until when a fault of the controllers may delay a commit
+}
+
+// runMoves runs the scenario.
+func (w *world) runMoves() {
+	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
+	w.settings.MaxIdleInterval = noOpInterval
+	w.settings.LeaderImbalanceInterval = 0 // it goes by the ISR alone, as in Apache Kafka
+	w.startWithRecords()
+	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
+	w.watchMoves()
+	old := w.plot.IntN([]int{100, 500, 8000}[w.plot.IntN(3)])
+	w.addOldRecords(old)
+
+	victim := w.brokers[w.plot.IntN(len(w.brokers))]
+	goal := query.Goal{Kind: query.GoalDrain, Broker: &victim.id}
+	switch w.plot.IntN(5) {
+	case 0:
+		goal.Kind = query.GoalDemote
+	case 1, 2:
+		w.tell("broker %d dies for good", victim.id)
+		victim.kill(forever)
+		w.runFor(w.upToOneOf(time.Minute))
+	}
+	w.setGoal(goal)
+	if other := w.brokers[w.plot.IntN(len(w.brokers))]; other != victim && victim.serves() && w.plot.IntN(2) == 0 {
+		w.runFor(time.Second)
+		w.tell("broker %d stays away for minutes", other.id)
+		other.shutDown(5 * time.Minute)
+	}
+	for range 2 {
+		w.runFor(w.upToOneOf(time.Second, 20*time.Second, time.Duration(old)*round/4+1))
+		w.disturbMoves(victim)
+	}
+	if missing := w.within(time.Hour, w.missingMoves); missing != "" {
+		violate("recovers-within-bound", "after an hour, %s", missing)
+	}
+}
+
+// addOldRecords puts records at the start of each log.
+func (w *world) addOldRecords(n int) {
+	for _, b := range w.brokers {
+		for _, r := range b.storage.replicas {
+			r.log = append(make([]record, n), r.log...)
+			r.flushed, r.highWatermark = r.flushed+n, r.highWatermark+n
+		}
+	}
+}
+
+// setGoal stores a goal. With three brokers, it first lowers each factor to two.
+func (w *world) setGoal(goal query.Goal) {
+	change := query.GoalChange{Add: []query.Goal{goal}, Rate: moveRate, AcceptStalls: true}
+	for t := range w.oracle.head.Topics() {
+		if p, _ := t.Partition(0); len(p.Replicas) == len(w.brokers) && goal.Kind == query.GoalDrain {
+			change.Add = append(change.Add, query.Goal{Kind: query.GoalReplicas, Topic: t.Name, Replicas: 2})
+		}
+	}
+	state := "no node is active"
+	w.await("the goal is stored", func() string {
+		if n := w.leader(); n != nil && n.ctl.Active() && state != "" && state != "no answer" {
+			state = "no answer"
+			w.operator.send(n, change, func(refusal *plan.Refusal) {
+				if state = ""; refusal != nil {
+					state = refusal.Message
+				}
+			})
+		}
+		return state
+	})
+	w.tell("the goals %s are stored", goalsText(change.Add))
+}
+
+// disturbMoves causes a fault.
+func (w *world) disturbMoves(victim *broker) {
+	kind, o := w.drawOutage()
+	if o.broker == victim && victim.state == brokerDown {
+		return
+	}
+	if strings.Contains(kind.name, "controller") {
+		w.moves.stalled = w.now + 3*o.delay + w.pace.session
+	}
+	o.length *= 3
+	w.beginOutage(kind, o)
+}
+
+// retain deletes the older half of a leader's log just after a new replica has copied it. Each broker
+// checks retention on its own clock, so that replica keeps those records.
+func (w *world) retain(r *replica) {
+	for _, id := range r.state.Adding {
+		if half := r.highWatermark / 2; r.start == 0 && half > 0 && r.followers[id].end > half {
+			r.start = half
+			w.count("logs shortened")
+		}
+	}
+}
+
+// watchMoves looks at the brokers and the progress in each round.
+func (w *world) watchMoves() {
+	for _, b := range w.brokers {
+		if !b.serves() {
+			w.moves.absent[b.id] = w.now
+		}
+		for _, r := range b.storage.replicas {
+			if w.seed%3 > 0 && r.state.Leader == b.id {
+				w.retain(r)
+			}
+		}
+	}
+	if n := w.leader(); n != nil {
+		if p := n.ctl.GoalProgress(); p != nil && p.RateNeeded > 0 {
+			violate("sufficient-rates-are-not-blamed", "the progress is %+v", *p)
+		}
+	}
+	w.after(round, w.watchMoves)
+}
+
+func (w *world) missingMoves() string {
+	n := w.leader()
+	if n == nil || !n.ctl.Active() {
+		return "no node is active"
+	}
+	p := n.ctl.GoalProgress()
+	if p.State == query.GoalsReached {
+		w.count("goals reached")
+		return ""
+	}
+	// The only good copy may have been on the broker that is gone.
+	if p.State == query.GoalsBlocked && n.ctl.Image().NumLeaderless() > 0 && w.now > w.hiddenUntil+3*time.Minute {
+		return ""
+	}
+	return fmt.Sprintf("the progress is %+v", *p)
+}
+
+// fetchLimit returns the records that a follower may fetch in a round. Its throttled replicas share the rate.
+func (b *broker) fetchLimit(r *replica) int {
+	if b.w.moves == nil {
+		return math.MaxInt32
+	}
+	img := b.follower.image
+	throttled := func(r *replica) bool {
+		t, _ := img.Topic(r.key.topic)
+		list, _ := img.Config(image.ConfigTopic, t.Name, throttledReplicas)
+		return !r.state.InISR(b.id) && slices.Contains(strings.Split(list, ","), fmt.Sprint(r.key.id, ":", b.id))
+	}
+	if r.state.InISR(b.id) || !throttled(r) {
+		return wireRecords
+	}
+	sharers := len(slices.DeleteFunc(slices.Clone(b.storage.replicas), func(r *replica) bool { return !throttled(r) }))
+	text, _ := img.Config(image.ConfigBroker, "", throttledRate)
+	rate, _ := strconv.Atoi(text)
+	return rate / recordBytes / int(time.Second/round) / sharers
+}
+
+var errNoBroker = errors.New("connection refused")
+
+// logDirs returns controller.Config.AskLogDirs. Several goroutines call it while the simulation waits.
+func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	if w.scenario != Moves {
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+		b := w.broker(asked.ID)
+		if !b.serves() {
+			return nil, errNoBroker
+		}
+		dir := kmsg.DescribeLogDirsResponseDir{TotalBytes: 1 << 40, UsableBytes: 1 << 40}
+		for _, r := range b.storage.replicas {
+			t, _ := w.oracle.head.Topic(r.key.topic)
+			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(len(r.log)-r.start) * recordBytes}
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
+			})
+		}
+		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}, nil
+	}
+}
+
+// offsets returns controller.Config.AskOffsets in the same way.
+func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if w.scenario != Moves {
+		return nil
+	}
+	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		b, resp := w.broker(asked.ID), new(kmsg.ListOffsetsResponse)
+		if !b.serves() {
+			return nil, errNoBroker
+		}
+		for _, topic := range req.Topics {
+			t, _ := w.oracle.head.TopicByName(topic.Topic)
+			out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic}
+			for _, p := range topic.Partitions {
+				one := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
+				switch r := b.storage.replica(partitionKey{t.ID, p.Partition}); {
+				case w.moves.shy:
+					one.ErrorCode = kerr.TopicAuthorizationFailed.Code
+				case r == nil || r.state.LeaderEpoch != p.CurrentLeaderEpoch:
+					one.ErrorCode = kerr.UnknownLeaderEpoch.Code
+				case p.Timestamp == -2:
+					one.Offset = int64(r.start)
+				default:
+					one.Offset = int64(len(r.log))
+				}
+				out.Partitions = append(out.Partitions, one)
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp, nil
+	}
+}
+
+// checkHandover checks that the successor of a working leader has its records. Without offsets, the
+// balancer only knows that a follower has caught up within the time that its leader allows.
+func (c *changeCheck) checkHandover() {
+	w, key := c.o.w, partitionKey{c.topic.ID, c.record.PartitionID}
+	if c.api != "Balancer" && c.api != "AlterPartition" || c.record.Leader < 0 || !c.before.HasLeader() ||
+		c.record.Leader == c.before.Leader {
+		return
+	}
+	recent := func(at time.Duration) bool { return at > 0 && w.now-at < w.pace.session }
+	failed := func(id int32) bool { return !w.broker(id).serves() || recent(w.moves.absent[id]) }
+	if failed(c.before.Leader) || failed(c.record.Leader) || recent(w.moves.stalled) {
+		return
+	}
+	w.count("leaders handed over")
+	limit := lastMoments
+	if w.moves.shy {
+		limit += lagTime * 3 / 2
+	}
+	old, heir := w.broker(c.before.Leader).storage.replica(key), w.broker(c.record.Leader).storage.replica(key)
+	if len(heir.log) < len(old.log) && w.now-time.Duration(old.log[len(heir.log)].round)*round > limit {
+		c.fail("goals-lose-no-records", fmt.Sprintf("the leader's %d records on its successor, which has %d", len(old.log), len(heir.log)))
+	}
+}
