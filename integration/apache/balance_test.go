@@ -3,6 +3,7 @@ package apache
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -103,6 +104,23 @@ func drainSecured(t *testing.T) {
 	if created, err := c.admin.CreateACLs(t.Context(), acl); err != nil || created[0].Err != nil {
 		t.Fatal(created, err)
 	}
+	harness.Eventually(t, time.Minute, "the preview asks for the second permission", func() error {
+		if page := c.yakt(t, "drain", "103"); !strings.Contains(page, "allow Describe on all topics") {
+			return errors.New(page)
+		}
+		return nil
+	})
+	acl = kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("*").Operations(kadm.OpDescribe).
+		ResourcePatternType(kadm.ACLPatternLiteral)
+	if created, err := c.admin.CreateACLs(t.Context(), acl); err != nil || created[0].Err != nil {
+		t.Fatal(created, err)
+	}
+	harness.Eventually(t, time.Minute, "the brokers tell their offsets", func() error {
+		if page := c.yakt(t, "drain", "103"); strings.Contains(page, "acks=1") {
+			return errors.New(page)
+		}
+		return nil
+	})
 	c.reach(t, "drain", "103")
 	c.wantReplicas(t, 2, map[int32]int{101: 6, 102: 6})
 	c.brokers[2].Stop(t)
