@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -97,7 +98,10 @@ func (n local) others() (others []quorum.Member) {
 
 // Member reports whether this node is a member by the newest entry in its log. It is false if a
 // leader has said that the node was removed, because the node may have missed that entry.
-func (l *Log) Member() bool { return l.quorum.IsMember(l.self) && !l.quorum.Removed() }
+func (l *Log) Member() bool {
+	self := serverID(l.self)
+	return slices.ContainsFunc(local{l}.Servers(), func(s raft.Server) bool { return s.ID == self }) && !l.quorum.Removed()
+}
 
 // Progress calls f for each member, this node included, while this node leads.
 //

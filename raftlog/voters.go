@@ -106,7 +106,8 @@ func (l *Log) StartsWithOldVoters() bool {
 // one was copied or restored from. That ends when it has caught up with a leader that knows its address.
 func (l *Log) MayNameOtherVoters() bool {
 	if l.Replayed() {
-		return l.contacts.Moving()
+		recorded := l.recordedAt.Load() // usually spares each Metadata request the list of members
+		return (recorded == nil || *recorded != l.config.Advertise) && l.contacts.Moving()
 	}
 	leader, _ := l.Leader()
 	return leader >= 0 || l.quorum.OnlyVoter() || l.contacts.Moving()
