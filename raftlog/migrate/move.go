@@ -199,8 +199,8 @@ func (m move) undo(checkUnused func() error) error {
 		}
 	case s.hasPart:
 	case len(s.sealed) > 0:
-		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run: yakt migrate seal %s --undo",
-			m.new, strings.Join(s.sealed, " "))
+		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run `yakt migrate seal DIR --undo` for %s",
+			m.new, strings.Join(s.sealed, ", "))
 	case s.hasNew || !tried:
 		err = fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
 	}
@@ -219,7 +219,7 @@ type MovedError struct {
 func (e *MovedError) Error() string {
 	if e.To == "" {
 		return fmt.Sprintf("%s is sealed, because the directory of another controller continues its log; "+
-			"if none does, run: yakt migrate seal %s --undo", e.Dir, e.Dir)
+			"if none does, run `yakt migrate seal DIR --undo` for it", e.Dir)
 	}
 	return fmt.Sprintf("%s was migrated to %s; a second copy would start another history of the cluster. "+
 		"If %s was never used, repeat that command with --undo", e.Dir, e.To, e.To)

@@ -39,8 +39,8 @@ func (d *Directory) Recover(r records.Restoration) error {
 			"Use the directory of a member", d.dir)
 	}
 	if d.handBack != nil {
-		return fmt.Errorf("raftlog: the log in %[1]s ends with a hand-back to Apache's controllers. If none of them "+
-			"is left, write new directories for them with `yakt migrate out %[1]s --to OUT`", d.dir)
+		return fmt.Errorf("raftlog: the log in %s ends with a hand-back to Apache's controllers. If none of them "+
+			"is left, write new directories for them with `yakt migrate out DIR --to OUT`", d.dir)
 	}
 	term, err := d.termAfterRecovery(r)
 	if err != nil {
