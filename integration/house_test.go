@@ -243,7 +243,7 @@ var mayImport = map[string][]string{
 	".ci":                 {},
 	"integration":         {},
 	"integration/harness": {"records", "controller/image"},
-	"integration/apache":  {"records", "integration/harness"},
+	"integration/apache":  {"records", "controller/events", "integration/harness"},
 	"integration/install": {"integration/apache", "integration/harness"},
 	"integration/browser": {"integration/apache", "integration/harness"},
 	"integration/clients": {"integration/harness"},
@@ -260,6 +260,8 @@ var mayImport = map[string][]string{
 	"integration/linear/model": {},
 	"integration/linear/hunt":  {"integration/apache", "integration/harness"},
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
+
+	"integration/harness/replication": {},
 }
 
 func TestImportsFollowTheHouse(t *testing.T) {
@@ -271,9 +273,8 @@ func TestImportsFollowTheHouse(t *testing.T) {
 		}
 		for p := range s.imports() {
 			own, ok := strings.CutPrefix(p, module+"/")
-			// Tests may import their own package and its subpackages. They may also run the built
-			// program.
-			if s.test && (own == s.dir || strings.HasPrefix(own, s.dir+"/") || own == "integration/harness") {
+			// Tests may import their own package, its subpackages, and the harness.
+			if s.test && (own == s.dir || strings.HasPrefix(own, s.dir+"/") || strings.HasPrefix(own, "integration/harness")) {
 				continue
 			}
 			if strings.HasPrefix(s.dir, "cmd/") {

@@ -49,6 +49,12 @@ func (w *world) runMoves() {
 	w.watchMoves()
 	old := w.plot.IntN([]int{100, 500, 8000}[w.plot.IntN(3)])
 	w.addOldRecords(old)
+	for t := range w.oracle.head.Topics() {
+		if w.seed%7 < 2 { // another tool has left it behind
+			w.throttle("leader", t.Name, "*", moveRate)
+			w.count("leaders throttled")
+		}
+	}
 
 	victim := w.brokers[w.plot.IntN(len(w.brokers))]
 	goal := query.Goal{Kind: query.GoalDrain, Broker: &victim.id}
@@ -75,12 +81,16 @@ func (w *world) runMoves() {
 	}
 }
 
-// addOldRecords puts records at the start of each log.
+// addOldRecords puts records at the start of each log. With some seeds, half of the brokers have compacted them.
 func (w *world) addOldRecords(n int) {
 	for _, b := range w.brokers {
 		for _, r := range b.storage.replicas {
 			r.log = append(make([]record, n), r.log...)
 			r.flushed, r.highWatermark = r.flushed+n, r.highWatermark+n
+			if w.seed%5 < 2 && b.id%2 == 0 {
+				r.cleaned = n
+				w.count("logs compacted")
+			}
 		}
 	}
 }
@@ -169,24 +179,56 @@ func (w *world) missingMoves() string {
 	return fmt.Sprintf("the progress is %+v", *p)
 }
 
-// fetchLimit returns the records that a follower may fetch in a round. Its throttled replicas share the rate.
-func (b *broker) fetchLimit(r *replica) int {
+// fetchLimit returns the records that a follower may fetch from its leader in a round. The throttles of
+// both apply while it is not in the ISR, and all throttled replicas of a broker share its rate.
+func (b *broker) fetchLimit(r, from *replica) int {
 	if b.w.moves == nil {
 		return math.MaxInt32
 	}
-	img := b.follower.image
-	throttled := func(r *replica) bool {
-		t, _ := img.Topic(r.key.topic)
-		list, _ := img.Config(image.ConfigTopic, t.Name, throttledReplicas)
-		return !r.state.InISR(b.id) && slices.Contains(strings.Split(list, ","), fmt.Sprint(r.key.id, ":", b.id))
-	}
-	if r.state.InISR(b.id) || !throttled(r) {
+	if r.state.InISR(b.id) {
 		return wireRecords
 	}
-	sharers := len(slices.DeleteFunc(slices.Clone(b.storage.replicas), func(r *replica) bool { return !throttled(r) }))
-	text, _ := img.Config(image.ConfigBroker, "", throttledRate)
-	rate, _ := strconv.Atoi(text)
+	receives := func(r *replica) bool { return !r.state.InISR(b.id) }
+	leader := b.w.broker(r.state.Leader)
+	sends := func(r *replica) bool { return r.state.Leader == leader.id && len(r.state.ISR) < len(r.state.Replicas) }
+	return min(wireRecords, b.share("follower", r, receives), leader.share("leader", from, sends))
+}
+
+// share returns the records of a round that the throttle of one side leaves to a replica.
+func (b *broker) share(side string, r *replica, copies func(*replica) bool) int {
+	img := b.follower.image
+	listed := func(r *replica) bool {
+		t, _ := img.Topic(r.key.topic)
+		list, _ := img.Config(image.ConfigTopic, t.Name, side+".replication.throttled.replicas")
+		return list == "*" || slices.Contains(strings.Split(list, ","), fmt.Sprint(r.key.id, ":", b.id))
+	}
+	text, _ := img.Config(image.ConfigBroker, "", side+".replication.throttled.rate")
+	rate, err := strconv.Atoi(text)
+	if err != nil || !listed(r) {
+		return wireRecords
+	}
+	sharers := 1
+	for _, other := range b.storage.replicas {
+		if other != r && copies(other) && listed(other) {
+			sharers++
+		}
+	}
 	return rate / recordBytes / int(time.Second/round) / sharers
+}
+
+// throttle sets the rate of one side for all brokers, and the list of a topic, as Kafka's tools do.
+func (w *world) throttle(side, topic, list string, rate int64) {
+	w.setConfig(image.ConfigBroker, "", side+".replication.throttled.rate", fmt.Sprint(rate))
+	w.setConfig(image.ConfigTopic, topic, side+".replication.throttled.replicas", list)
+}
+
+func (w *world) setConfig(kind int8, resource, name, value string) {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Version, req.Resources = 1, []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceType(kind), ResourceName: resource,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+	}}
+	w.carryOut(req, func() bool { set, _ := w.oracle.head.Config(kind, resource, name); return set == value })
 }
 
 var errNoBroker = errors.New("connection refused")
@@ -204,7 +246,7 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 		dir := kmsg.DescribeLogDirsResponseDir{TotalBytes: 1 << 40, UsableBytes: 1 << 40}
 		for _, r := range b.storage.replicas {
 			t, _ := w.oracle.head.Topic(r.key.topic)
-			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(len(r.log)-r.start) * recordBytes}
+			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
 			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{log},
 			})

@@ -153,28 +153,36 @@ func (w *world) tell(format string, args ...any) {
 // wrong by chance.
 func (w *world) startWithRecords() {
 	w.plot = rand.New(rand.NewPCG(w.seed, 0x706c6f74))
-	w.ledger, w.pasts, w.odds = ledger{}, map[partitionKey]*partitionPast{}, odds{}
 	w.settings.UncleanElection = w.plot.IntN(8) == 0
 	w.settings.MinISR = int32(min(1+w.plot.IntN(3), 2))
 	w.settings.LeaderImbalanceInterval *= 20
-	w.startNodes(3 + w.plot.IntN(2))
+	w.startSteadily(3 + w.plot.IntN(2))
+	for replicas := 2; replicas <= 3; replicas++ {
+		w.createTopic(newTopic(topicName(replicas, len(w.brokers), replicas)))
+	}
+	w.runFor(2*w.pace.session + w.upToOneOf(w.pace.heartbeat) - w.now)
+}
+
+// startSteadily starts controllers and brokers that store records.
+func (w *world) startSteadily(brokers int) {
+	w.ledger, w.pasts, w.odds = ledger{}, map[partitionKey]*partitionPast{}, odds{}
+	w.startNodes(brokers)
 	w.steady = true
 	w.after(round, w.replicateRecords)
 	w.recovery = recovery{node: 1, conn: newConn(w, "operator")}
 	w.await("brokers are unfenced", w.missingBroker)
-	for replicas := 2; replicas <= 3; replicas++ {
-		name := topicName(replicas, len(w.brokers), replicas)
-		create := func() kmsg.Request {
-			req := createLastTopic().(*kmsg.CreateTopicsRequest)
-			req.Topics[0] = newTopic(name)
-			return req
-		}
-		w.recovery.sent = false
-		w.await("a topic is created", func() string {
-			return w.requestUntil(create, func() bool { _, ok := w.oracle.head.TopicByName(name); return ok })
-		})
-	}
-	w.runFor(2*w.pace.session + w.upToOneOf(w.pace.heartbeat) - w.now)
+}
+
+func (w *world) createTopic(t kmsg.CreateTopicsRequestTopic) {
+	req := createLastTopic().(*kmsg.CreateTopicsRequest)
+	req.Topics[0] = t
+	w.carryOut(req, func() bool { _, ok := w.oracle.head.TopicByName(t.Topic); return ok })
+}
+
+// carryOut repeats a request until its effect is committed.
+func (w *world) carryOut(req kmsg.Request, done func() bool) {
+	w.recovery.sent = false
+	w.await("a request takes effect", func() string { return w.requestUntil(func() kmsg.Request { return req }, done) })
 }
 
 // runOutages runs the scenario.

@@ -14,7 +14,7 @@ import (
 // Brokers store and replicate records as Kafka's do with acks=all. Each acts only on its own copy of
 // the metadata. Time passes in rounds: in each, followers fetch, leaders acknowledge what their whole
 // ISR has, and a producer sends one more record to every leader. In the scenario Moves, a second
-// producer uses acks=1, and fetches are limited.
+// producer uses acks=1, and fetches are limited. replication_test.go compares all this with Apache's brokers.
 
 const (
 	round     = 250 * time.Millisecond
@@ -34,6 +34,7 @@ type replica struct {
 	log     []record
 	flushed int // the records from here on are only in the page cache
 	start   int // retention has deleted those before
+	cleaned int // compaction has kept each tenth of those before
 
 	// Of the process.
 	state  image.Partition // the latest that the broker knows; without replicas at first
@@ -42,6 +43,23 @@ type replica struct {
 	highWatermark int // begins at the end of the log, since nobody waits for an earlier leader's records
 	followers     map[int32]progress
 	proposed      []int32 // an ISR that the controller may already have committed
+}
+
+// held returns the number of records that retention and compaction have left.
+func (r *replica) held() int {
+	cleaned := min(max(r.cleaned, r.start), len(r.log))
+	return cleaned/10 - r.start/10 + len(r.log) - cleaned
+}
+
+// after returns the offset that a fetch of some records reaches.
+func (r *replica) after(offset, records int) int {
+	if offset >= r.cleaned || records == 0 {
+		return offset + records
+	}
+	if sparse := r.cleaned/10 - offset/10; records >= sparse {
+		return r.cleaned + records - sparse
+	}
+	return (offset/10 + records) * 10
 }
 
 // progress is the latest fetch of a follower.
@@ -85,7 +103,7 @@ func (s *storage) dropPageCache() {
 func (s *storage) reopen() {
 	s.applied = nil
 	for _, r := range s.replicas {
-		*r = replica{key: r.key, log: r.log, flushed: r.flushed, start: r.start}
+		*r = replica{key: r.key, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned}
 	}
 }
 
@@ -176,7 +194,10 @@ func (b *broker) follow(r *replica) {
 	if shared < from.start {
 		r.start = from.start
 	}
-	end := min(len(from.log), max(shared, from.start)+b.fetchLimit(r))
+	end := min(len(from.log), from.after(max(shared, from.start), b.fetchLimit(r, from)))
+	if shared < from.cleaned {
+		r.cleaned = min(end, from.cleaned)
+	}
 	r.log, r.flushed = append(r.log[:shared], from.log[shared:end]...), min(r.flushed, shared)
 	f := progress{end: end, at: b.w.now, caughtUp: from.followers[b.id].caughtUp, brokerEpoch: b.epoch}
 	if end == len(from.log) {
@@ -197,8 +218,8 @@ func (b *broker) lead(r *replica, number int) {
 		for ; r.highWatermark < end; r.highWatermark++ {
 			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
 		}
-		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
-	} else if b.w.moves != nil && r.state.RecoveryState == image.Recovered {
+	}
+	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && r.state.RecoveryState == image.Recovered && !b.w.scripted {
 		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
 	}
 	if r.proposed != nil || b.w.now < b.cutUntil {

@@ -35,7 +35,7 @@
 //	outages.go     the scenario Outages, and the faults of both
 //	losses.go      lost records and their events
 //	judgements.go  the scenario Judgements: status and can-stop
-//	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles and retention
+//	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles, retention and compaction
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -176,10 +176,11 @@ type world struct {
 	hiddenUntil time.Duration // nothing may show the latest faults before
 	// steady turns off jitter and chance, so that two runs of a seed differ only by what the controller
 	// decides.
-	steady  bool
-	story   []string
-	pasts   map[partitionKey]*partitionPast
-	records map[string]Records
+	steady   bool
+	scripted bool // a test writes the records, and no producer runs
+	story    []string
+	pasts    map[partitionKey]*partitionPast
+	records  map[string]Records
 }
 
 // violation is the value of the panic that ends a run with a broken invariant.

@@ -186,7 +186,7 @@ var mustHappen = map[Scenario][]string{
 		"records acknowledged", "records lost", "replicas truncated", "unclean events", "brokers fenced early",
 		"running brokers fenced early", "registrations within the session of a crashed broker",
 	},
-	Moves:      {"goals reached", "leaders handed over", "logs shortened", "moves ended"},
+	Moves:      {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

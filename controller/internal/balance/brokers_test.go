@@ -20,7 +20,7 @@ import (
 
 // The brokers of a world replicate as Apache's do. A follower joins the ISR at the high watermark, which
 // stands still while the ISR is below min.insync.replicas, and leaves it once it has lagged for too long.
-// integration/apache/handover_test.go has two of these situations with real brokers.
+// replication_test.go compares them with Apache's brokers.
 
 const (
 	lagTime     = 30 * time.Second
@@ -33,6 +33,24 @@ const (
 type follower struct {
 	start, end int64     // bytes
 	caughtUp   time.Time // when it last counted as that
+}
+
+// mark is the offset, in bytes, from which a follower may join the ISR in one leader epoch.
+type mark struct {
+	offset      int64
+	leaderEpoch int32
+}
+
+// held returns the bytes that compaction has left between two offsets.
+func (w *world) held(topic string, from, to int64) int64 {
+	cleaned := min(max(w.cleaned[topic], from), to)
+	return max((cleaned-from)/10+to-cleaned, 0)
+}
+
+// after returns the offset that a fetch of some bytes reaches.
+func (w *world) after(topic string, offset, bytes int64) int64 {
+	sparse := min(max(w.cleaned[topic]-offset, 0), 10*bytes)
+	return offset + sparse + bytes - sparse/10
 }
 
 func perTick(bytesPerSecond int64) int64 { return bytesPerSecond * int64(tick) / int64(time.Second) }
@@ -68,7 +86,7 @@ func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDi
 		if f := w.copied[replica{at, b.ID}]; f != nil {
 			start = f.start
 		}
-		if size := max(w.end(at, p, b.ID)-start, 0) + w.extra[b.ID]; p.HasReplica(b.ID) && !offline(p, b.ID) {
+		if size := w.held(t.Name, start, w.end(at, p, b.ID)) + w.extra[b.ID]; p.HasReplica(b.ID) && !offline(p, b.ID) {
 			dir.UsableBytes -= size
 			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
@@ -123,15 +141,18 @@ func (w *world) limit(t *image.Topic, id, broker int32, side string) int64 {
 // are done at once.
 func (w *world) copy() {
 	c, earlier, marks := w.cluster(), w.copied, w.marks
-	w.copied, w.marks = map[replica]*follower{}, map[goals.Partition]int64{}
+	w.copied, w.marks = map[replica]*follower{}, map[goals.Partition]mark{}
 	var fetching []replica
 	shares := map[int32]int64{}
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := goals.Partition{Topic: t.ID, ID: id}
-		if mark, stands := marks[at]; len(p.ISR) < min(c.minISR(t, p.Leader), len(p.Replicas)) {
-			if w.marks[at] = mark; !stands {
-				w.marks[at] = w.size[t.Name]
+		if old, stands := marks[at]; len(p.ISR) < min(c.minISR(t, p.Leader), len(p.Replicas)) {
+			if w.marks[at] = old; !stands || old.leaderEpoch != p.LeaderEpoch {
+				w.marks[at] = mark{w.size[t.Name], p.LeaderEpoch}
 			}
+		}
+		if f := earlier[replica{at, p.Leader}]; f != nil {
+			w.truncated[at] += w.size[t.Name] - f.end
 		}
 		for _, broker := range without(p.Replicas, p.Leader) {
 			r, f := replica{at, broker}, earlier[replica{at, broker}]
@@ -173,11 +194,11 @@ func (w *world) fetch(r replica, shares int64) {
 	if slow := w.slow[r.broker]; slow != 0 {
 		speed = min(speed, max(slow, 0))
 	}
-	f.end = min(max(f.end, w.deleted[t.Name])+speed/int64(time.Second/tick), size)
+	f.end = min(w.after(t.Name, max(f.end, w.deleted[t.Name]), speed/int64(time.Second/tick)), size)
 	mark, stands := w.marks[r.Partition]
 	isr := p.ISR
 	switch {
-	case !p.InISR(r.broker) && (f.end == size || stands && f.end >= mark):
+	case !p.InISR(r.broker) && (f.end == size || stands && f.end >= mark.offset):
 		isr, f.caughtUp = append(slices.Clone(isr), r.broker), w.now
 		if slices.Contains(p.Adding, r.broker) {
 			w.arrivals[r.Partition]++

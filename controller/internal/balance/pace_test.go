@@ -119,3 +119,21 @@ func TestNothingMovesWhileALeaderRecovers(t *testing.T) {
 	w.pass(time.Minute)
 	w.wantPartition("orders", 1, 1)
 }
+
+func TestCompactionMakesNoMoveLookSlow(t *testing.T) {
+	for _, shy := range [][]int32{nil, {1, 2}} {
+		w := newWorld(t, brokers(2)...)
+		w.topic("orders", 10_000*mib, []int32{1})
+		w.cleaned["orders"], w.inflow["orders"], w.shy = 9000*mib, 2*mib, shy
+		if p := w.store(add(drain(1))); p.Bytes != 1900*mib {
+			t.Errorf("the preview has %s", query.BytesText(p.Bytes))
+		}
+		w.until("it has moved", func() bool {
+			if p := w.progress(); p.Blocked.Count+p.Slow().Count > 0 {
+				t.Fatalf("the progress is %+v", p)
+			}
+			return w.moves() == 1
+		})
+		w.finish()
+	}
+}

@@ -40,8 +40,10 @@ type world struct {
 	size       map[string]int64          // bytes ever written to each partition of a topic
 	inflow     map[string]int64          // the same, a second, with acks=1
 	deleted    map[string]int64          // the same, by retention at the leader
+	cleaned    map[string]int64          // the same, of which compaction has kept a tenth
 	copied     map[replica]*follower     // the replicas that lack records
-	marks      map[goals.Partition]int64 // high watermarks that stand still
+	marks      map[goals.Partition]mark  // high watermarks that stand still
+	truncated  map[goals.Partition]int64 // bytes that a new leader has lacked
 	slow       map[int32]int64           // bytes a second that a broker can fetch, if it is slow
 	extra      map[int32]int64           // bytes in each replica of a broker that the others have cleaned
 	shy        []int32                   // brokers that refuse ListOffsets
@@ -60,8 +62,9 @@ func newWorld(t *testing.T, racks ...string) *world {
 		T: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
 		conditions: map[int32]query.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
 		size: map[string]int64{}, inflow: map[string]int64{}, deleted: map[string]int64{},
-		copied: map[replica]*follower{}, marks: map[goals.Partition]int64{}, slow: map[int32]int64{}, extra: map[int32]int64{},
+		copied: map[replica]*follower{}, marks: map[goals.Partition]mark{}, slow: map[int32]int64{}, extra: map[int32]int64{},
 		arrivals: map[goals.Partition]int{}, asked: map[int32]int{},
+		cleaned: map[string]int64{}, truncated: map[goals.Partition]int64{},
 	}
 	w.write(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(records.DefaultMetadataVersion)})
 	for i, rack := range racks {
@@ -162,6 +165,12 @@ func (w *world) list(topic string) string {
 
 func (w *world) kill(broker int32) {
 	w.conditions[broker] = query.Fenced
+	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if r := (replica{goals.Partition{Topic: t.ID, ID: id}, broker}); p.InISR(broker) && w.copied[r] == nil {
+			w.copied[r] = &follower{start: w.deleted[t.Name], end: w.size[t.Name]}
+		}
+		return true
+	})
 	w.do(func(v *plan.View) plan.Result { return plan.FenceBroker(v, broker) })
 }
 
