@@ -38,6 +38,38 @@ func BenchmarkBalance(b *testing.B) {
 	})
 }
 
+// BenchmarkHealthyDrain empties one of four brokers while nothing fails, with this program and with a release
+// that went by the ISR alone. Use -benchtime 1x.
+func BenchmarkHealthyDrain(b *testing.B) {
+	for _, access := range []struct{ name, listener string }{{"asked", "PLAINTEXT"}, {"unasked", "MISSING"}} {
+		for _, program := range []string{harness.BinaryOf(b, "6b80c1f"), harness.Binary(b)} {
+			b.Run(access.name+"/"+filepath.Base(program), func(b *testing.B) {
+				for b.Loop() {
+					b.StopTimer()
+					q := harness.ListedQuorum(b)
+					for _, y := range q.Nodes {
+						y.Program = program
+						y.Configure(b, "yakt.sizes.listener.name="+access.listener)
+					}
+					q.StartAll(b)
+					c := startBalanced(b, q, 4)
+					c.fill(b, balancedTopic, benchPartitions, 2, benchSize)
+					startGoProducer(b, []string{c.brokers[0].Addr}, balancedTopic, benchPartitions).awaitMore(b, 1200)
+					b.StartTimer()
+					args := c.command("drain", "104", "--yes", "--wait", "--rate", fmt.Sprint(benchRate), "--disk-limit", "98")
+					drain := harness.StartProcess(b, "yakt", exec.Command(program, args...))
+					if err := drain.Wait(10 * time.Minute); err != nil {
+						b.Fatal(err)
+					}
+					if unchecked := strings.Contains(drain.Output().String(), "unchecked"); unchecked != (access.name == "unasked") {
+						b.Fatal(drain.Output())
+					}
+				}
+			})
+		}
+	}
+}
+
 // growAndDrain measures move, which reaches a goal, or spreads the topic over a list of brokers.
 func growAndDrain(b *testing.B, move func(c *balanced, goal []string, brokers string)) {
 	for b.Loop() {

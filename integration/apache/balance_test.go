@@ -133,6 +133,7 @@ type balanced struct {
 	properties []string // of brokers
 	flags      []string // of commands
 	brokers    []*Broker
+	client     *kgo.Client
 	admin      *kadm.Client
 	producer   *acknowledgements
 	rate       string // the brokers' default before any goal
@@ -141,7 +142,8 @@ type balanced struct {
 func startBalanced(t testing.TB, q *harness.Quorum, brokers int, properties ...string) *balanced {
 	c := &balanced{q: q, properties: properties}
 	c.addBrokers(t, brokers)
-	c.admin = kadm.NewClient(c.brokers[0].Client(t))
+	c.client = c.brokers[0].Client(t)
+	c.admin = kadm.NewClient(c.client)
 	return c
 }
 

@@ -18,7 +18,7 @@ import (
 // replica joins the ISR long before it has those records.
 func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 	c := startBalanced(t, harness.StartQuorum(t), 3)
-	c.assign(t, 102, 101)
+	c.assign(t, balancedTopic, 102, 101)
 	c.write(t, kgo.AllISRAcks(), 10)
 	c.brokers[1].Kill()
 	c.awaitPartition(t, 101, 101)
@@ -31,7 +31,7 @@ func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	c := startBalanced(t, harness.StartQuorum(t), 3)
 	last, stale, gone := c.brokers[0], c.brokers[1], c.brokers[2]
-	c.assign(t, 102, 101, 103)
+	c.assign(t, balancedTopic, 102, 101, 103)
 	c.write(t, kgo.AllISRAcks(), 10)
 	stale.Stop(t)
 	c.awaitPartition(t, 101, 101, 103)
@@ -56,11 +56,11 @@ func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	c.awaitRecords(t, 100)
 }
 
-// assign creates the topic with one partition and min.insync.replicas=2.
-func (c *balanced) assign(t *testing.T, replicas ...int32) {
+// assign creates a topic with one partition and min.insync.replicas=2.
+func (c *balanced) assign(t *testing.T, topic string, replicas ...int32) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{
-		Topic: balancedTopic, NumPartitions: -1, ReplicationFactor: -1,
+		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
 		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
 	}}
