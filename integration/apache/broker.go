@@ -2,6 +2,7 @@ package apache
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/integration/harness"
+	"yakt/records"
 )
 
 // runningTimeout limits the time from a broker's start to its first record. An idle machine needs
@@ -66,10 +68,35 @@ func StartBroker(t testing.TB, version string, id int32, y *harness.Yakt, quorum
 	return b
 }
 
-// Format assigns the broker's empty directory to YAKt's cluster, under a new directory id.
+// Format assigns the broker's empty directories to YAKt's cluster, under new directory ids.
 func (b *Broker) Format(t testing.TB) {
 	t.Helper()
-	Tool(t, b.version, storageTool, "format", "-t", b.yakt.ClusterID, "-c", b.file)
+	b.formatFor(t, b.yakt.ClusterID)
+}
+
+// formatFor writes the one file that a broker needs of kafka-storage, which saves the start of a JVM. The
+// README's test and those of older brokers run the tool.
+func (b *Broker) formatFor(t testing.TB, clusterID string) {
+	t.Helper()
+	if t.Name() == quickTest || b.version != Current {
+		Tool(t, b.version, storageTool, "format", "-t", clusterID, "-c", b.file)
+		return
+	}
+	content, err := os.ReadFile(b.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings := map[string]string{}
+	for line := range strings.Lines(string(content)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		settings[name] = value
+	}
+	for dir := range strings.FieldsFuncSeq(settings["log.dirs"]+","+settings["metadata.log.dir"], func(r rune) bool { return r == ',' }) {
+		meta := fmt.Appendf(nil, "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%v\n", clusterID, b.ID, records.RandomUUID(rand.Reader))
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "meta.properties"), meta, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // newBroker writes a broker's properties. The caller must format the directory before Start.
@@ -252,12 +279,7 @@ func (b *Broker) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 // Stop sends SIGTERM, as an operator does. The test fails if the broker does not end by itself.
 func (b *Broker) Stop(t testing.TB) {
 	t.Helper()
-	// A JVM that ends on SIGTERM exits with 143.
-	err := b.process.Stop(60 * time.Second)
-	if exit := (interface{ ExitCode() int })(nil); errors.As(err, &exit) && exit.ExitCode() == 143 {
-		return
-	}
-	if err != nil {
+	if err := stopJVM(b.process, time.Minute); err != nil {
 		t.Fatalf("broker %d after SIGTERM: %v", b.ID, err)
 	}
 }

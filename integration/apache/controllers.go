@@ -184,7 +184,7 @@ func (c *Controllers) StartBroker(t testing.TB, id int32, properties ...string) 
 	t.Helper()
 	broker := newBroker(t, c.version, id, c.quorum, properties...)
 	broker.jvm, broker.login = c.jvm, c.Login
-	Tool(t, c.version, storageTool, "format", "-t", c.ClusterID, "-c", broker.file)
+	broker.formatFor(t, c.ClusterID)
 	broker.Start(t)
 	return broker
 }

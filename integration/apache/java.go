@@ -3,6 +3,7 @@ package apache
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,6 +52,12 @@ const logConfig = `<Configuration status="ERROR"><Appenders><Console name="C" ta
 // before the class.
 func java(t testing.TB, version, heap, level, stream string, args ...string) *exec.Cmd {
 	t.Helper()
+	return plainJava(t, version, heap, level, stream, append(archiveOptions(t, version), args...)...)
+}
+
+// plainJava is java without a class data archive.
+func plainJava(t testing.TB, version, heap, level, stream string, args ...string) *exec.Cmd {
+	t.Helper()
 	path := classpath(t, version)
 	config := filepath.Join(harness.TempDir(t), "log4j2.xml")
 	content := fmt.Sprintf(logConfig, stream, level)
@@ -59,6 +66,15 @@ func java(t testing.TB, version, heap, level, stream string, args ...string) *ex
 	}
 	options := []string{heap, "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + config, "-cp", path}
 	return exec.Command("java", append(options, args...)...)
+}
+
+// stopJVM sends SIGTERM and waits for the end.
+func stopJVM(p *harness.Process, within time.Duration) error {
+	err := p.Stop(within)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 143 { // a JVM's code for that signal
+		return nil
+	}
+	return err
 }
 
 // ServerCommand returns the command of a broker or controller of the version Current, for a test that

@@ -2,6 +2,7 @@
 //
 //	kafka.go       downloads Kafka's jars through Maven, once per version
 //	java.go        starts a JVM for one tool or one server
+//	archive.go     lets JVMs start faster
 //	toolbox.go     runs many tools in one JVM
 //	broker.go      formats, starts, watches and stops a broker
 //	controller.go  starts Apache's own controller, for comparisons
