@@ -7,6 +7,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -35,6 +36,7 @@ type report struct {
 	maySkip  []string
 	output   map[test]string // of running tests
 	problems []string
+	ended    []event // of the wanted tests
 }
 
 func main() {
@@ -86,7 +88,21 @@ func run(events io.Reader, out io.Writer, list, maySkip string) error {
 		return errors.New("there were failures\n" + strings.Join(all, "\n"))
 	}
 	fmt.Fprintf(out, "all %d listed tests have run\n", len(r.wanted))
+	r.printSlowest()
 	return nil
+}
+
+// printSlowest shows where to begin with making the checks faster.
+func (r *report) printSlowest() {
+	const shown = 15
+	if len(r.ended) <= shown {
+		return
+	}
+	slices.SortFunc(r.ended, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
+	fmt.Fprintln(r.out, "the slowest:")
+	for _, e := range r.ended[:shown] {
+		fmt.Fprintf(r.out, "%9.0f s  %s of %s\n", e.Elapsed, e.Test, e.Package)
+	}
 }
 
 func (r *report) add(e event) {
@@ -122,7 +138,7 @@ func (r *report) add(e event) {
 	}
 	delete(r.output, id)
 	if wanted && !isSubtest {
-		r.wanted[id] = true
+		r.wanted[id], r.ended = true, append(r.ended, e)
 		fmt.Fprintf(r.out, "%s %4.0f s  %s\n", e.Action, e.Elapsed, e.Test)
 	}
 }
