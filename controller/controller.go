@@ -38,7 +38,7 @@
 //	producerids.go  InitProducerId
 //	envelope.go     requests that a broker forwards
 //	manual.go       changes over HTTP that Kafka has no request for
-//	changes.go      the committed changes since a time, with timeline.go
+//	changes.go      the committed changes since a time, with internal/changes
 //	tokens.go       the search for delegation tokens
 //	encoded.go      topics as bytes, which responses share
 //	large.go        builds large responses, a few at a time
@@ -61,6 +61,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/changes"
 	"yakt/controller/internal/fair"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/shared"
@@ -119,7 +120,7 @@ type Controller struct {
 	clock        func() time.Time
 	log          Log
 	reader       shared.Reader // of the log
-	timeline     timeline
+	timeline     changes.Timeline
 	building     fair.Gate // for large responses
 	committed    *committed
 	encoded      atomic.Pointer[encodedTopics]
@@ -227,6 +228,7 @@ func New(cfg Config) *Controller {
 func (c *Controller) Attach(log Log) {
 	c.log, c.writer.log = log, log
 	c.clusterID, c.writer.settings.ClusterID = log.ClusterID(), log.ClusterID()
+	c.timeline.Log, c.timeline.Reader = log, &c.reader
 	c.observers.Attach(log)
 	c.watchBrokers(context.Background(), nil)
 	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }

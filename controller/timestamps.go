@@ -14,7 +14,7 @@ const maxAhead = 10 * time.Second
 // stamps is what the writer knows about the timestamps of its term.
 //
 // A timestamp is later than that of the previous batch, because timestamps name positions
-// (changes.go). It is also later than that of any lost batch. Otherwise the parts of two attempts
+// (package changes). It is also later than that of any lost batch. Otherwise the parts of two attempts
 // could look like one transaction (records.Sequence). So timestamps go back only when the latest
 // proposed batch is committed: no part of an earlier attempt can count after that.
 type stamps struct {

@@ -162,6 +162,7 @@ var mayImport = map[string][]string{
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/crash", "controller/events", "controller/internal/balance", "controller/internal/goals",
+		"controller/internal/changes",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
@@ -174,6 +175,7 @@ var mayImport = map[string][]string{
 	"controller/internal/goals":     {"records", "controller/image"},
 	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
+	"controller/internal/changes":   {"records", "controller/image", "controller/internal/shared"},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
 	},
