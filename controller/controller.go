@@ -40,8 +40,6 @@
 //	manual.go       changes over HTTP that Kafka has no request for
 //	changes.go      the committed changes since a time, with internal/changes
 //	tokens.go       the search for delegation tokens
-//	encoded.go      topics as bytes, which responses share
-//	large.go        builds large responses, a few at a time
 //	metrics.go      values for metrics
 //
 // Readers load the published image without a lock. A response leaves when everything that it
@@ -68,6 +66,7 @@ import (
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
+	"yakt/wire/shares"
 )
 
 // Config has the settings of a Controller.
@@ -123,7 +122,7 @@ type Controller struct {
 	timeline     changes.Timeline
 	building     fair.Gate // for large responses
 	committed    *committed
-	encoded      atomic.Pointer[encodedTopics]
+	encoded      shared.Topics
 	tokens       atomic.Pointer[image.TokenIndex]
 	indexing     sync.Mutex // held during an update of tokens
 	writer       *writer
@@ -471,8 +470,8 @@ func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Re
 	if err == errAskAnotherNode {
 		err = nil
 	}
-	if large, ok := resp.(*largeResponse); ok {
-		resp = large.build()
+	if large, ok := resp.(*shared.LargeResponse); ok {
+		resp = large.Build()
 	}
 	return resp, err
 }
@@ -486,7 +485,7 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		Caller:           from,
 		Authorizer:       c.writer.settings.Authorizer,
 		Image:            img,
-		Encoded:          c.encodedFor(img),
+		Encoded:          c.encoded.For(img),
 		ClusterID:        c.clusterID,
 		NodeID:           c.nodeID,
 		LeaderID:         leader,
@@ -524,4 +523,31 @@ func (c *Controller) voters() []records.Voter {
 		return v.Voters
 	}
 	return c.raftVoters(img)
+}
+
+// smallResponse is the size up to which the response to a query is built at once.
+const smallResponse = 256 << 10
+
+// ask answers a query. It does not build a large response yet, because that can take 500 MiB and
+// thousands of clients may ask at the same time. The response does so when it is encoded, and waits
+// for its turn first.
+func (c *Controller) ask(
+	ctx context.Context, from access.Caller, respond func(*query.Context) kmsg.Response,
+) kmsg.Response {
+	q := c.context(from)
+	q.MaxResponseBytes, q.OnlyComplete = smallResponse, true
+	resp := respond(q)
+	logDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
+	if !q.Exceeded() {
+		return resp
+	}
+	empty := kmsg.ResponseForKey(resp.Key())
+	empty.SetVersion(resp.GetVersion())
+	return &shared.LargeResponse{
+		Response: empty,
+		Ctx:      ctx,
+		Host:     shares.HostOf(from.Host),
+		Gate:     &c.building,
+		Build:    func() kmsg.Response { return respond(c.context(from)) }, // keeps no old image meanwhile
+	}
 }

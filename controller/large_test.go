@@ -4,17 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/fair"
+	"yakt/controller/internal/shared"
 	"yakt/records"
-	"yakt/wire/shares"
 )
 
 func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
@@ -40,12 +37,12 @@ func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	large, ok := resp.(*largeResponse)
+	large, ok := resp.(*shared.LargeResponse)
 	if !ok || resp.Key() != req.Key() {
 		t.Fatalf("the response is a %T", resp)
 	}
-	if large.host != "2001:db8::/64" {
-		t.Errorf("the response takes the turns of %s, not of the client's network", large.host)
+	if large.Host != "2001:db8::/64" {
+		t.Errorf("the response takes the turns of %s, not of the client's network", large.Host)
 	}
 	if got := resp.AppendTo(nil); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes instead of %d", len(got), len(want))
@@ -58,31 +55,4 @@ func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	if got := resp.AppendTo(nil); got != nil {
 		t.Errorf("%d bytes for a closed connection", len(got))
 	}
-}
-
-func TestLargeResponseWaitsForOtherKindsOfWork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		limit := shares.Processors().Limit()
-		for range limit {
-			if err := shares.TakeProcessor(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		var built atomic.Bool
-		empty := kmsg.NewPtrMetadataResponse()
-		large := &largeResponse{Response: empty, ctx: t.Context(), gate: new(fair.Gate), build: func() kmsg.Response {
-			built.Store(true)
-			return empty
-		}}
-		go large.AppendTo(nil)
-		synctest.Wait()
-		early := built.Load()
-		for range limit {
-			shares.ReturnProcessor()
-		}
-		synctest.Wait()
-		if early || !built.Load() {
-			t.Errorf("built without a free processor: %v, with one: %v", early, built.Load())
-		}
-	})
 }

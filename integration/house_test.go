@@ -173,9 +173,11 @@ var mayImport = map[string][]string{
 	"controller/internal/planner":   {},
 	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image"},
-	"controller/internal/shared":    {"records"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"controller/internal/changes":   {"records", "controller/image", "controller/internal/shared"},
+	"controller/internal/shared": {
+		"records", "controller/image", "controller/query", "controller/internal/fair", "wire/shares",
+	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
 	},

@@ -1,4 +1,4 @@
-package controller
+package shared
 
 import (
 	"bytes"
@@ -47,7 +47,7 @@ func changeAtRandom(t *rapid.T, img *image.Image) *image.Image {
 // while the brokers and the topics change. Some requests still read an earlier image.
 func TestSharedTopicsAreNeverStale(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := new(Controller)
+		c := new(Topics)
 		images := []*image.Image{new(image.Image)}
 		for range rapid.IntRange(1, 30).Draw(t, "changes") {
 			images = append(images, changeAtRandom(t, images[len(images)-1]))
@@ -58,7 +58,7 @@ func TestSharedTopicsAreNeverStale(t *testing.T) {
 				resp := query.Metadata(q, &kmsg.MetadataRequest{Version: version}).AppendTo(nil)
 				return query.DescribeTopicPartitions(q, page).AppendTo(resp)
 			}
-			got := answer(&query.Context{Image: img, LeaderID: -1, Encoded: c.encodedFor(img)})
+			got := answer(&query.Context{Image: img, LeaderID: -1, Encoded: c.For(img)})
 			if want := answer(&query.Context{Image: img, LeaderID: -1}); !bytes.Equal(got, want) {
 				t.Fatalf("v%d at offset %d: got  %x\nwant %x", version, img.EndOffset(), got, want)
 			}
@@ -67,7 +67,7 @@ func TestSharedTopicsAreNeverStale(t *testing.T) {
 }
 
 func TestSharedTopicsHaveALimit(t *testing.T) {
-	e := new(Controller).encodedFor(new(image.Image))
+	e := new(Topics).For(new(image.Image)).(*encodedTopics)
 	shared := make([]byte, maxEncodedBytes/20)
 	for i := range 100 {
 		topic := &image.Topic{ID: records.UUID{byte(i)}}

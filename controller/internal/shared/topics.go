@@ -1,10 +1,12 @@
-package controller
+package shared
 
 import (
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 
 	"yakt/controller/image"
+	"yakt/controller/query"
 )
 
 // maxEncodedBytes limits the memory of encodedTopics. About 300,000 partitions with three replicas
@@ -75,13 +77,17 @@ func (e *encodedTopics) Put(t *image.Topic, layout int16, encoded []byte) {
 	}
 }
 
-// encodedFor returns the encoded topics that belong to the brokers of an image.
-func (c *Controller) encodedFor(img *image.Image) *encodedTopics {
+// Topics keeps the encoded topics for the latest state of the brokers. The zero value is ready, and
+// any goroutine may use it.
+type Topics struct{ latest atomic.Pointer[encodedTopics] }
+
+// For returns the encoded topics that belong to the brokers of an image.
+func (t *Topics) For(img *image.Image) query.Encoded {
 	state := img.BrokerState()
-	e := c.encoded.Load()
+	e := t.latest.Load()
 	if e == nil || e.brokers != state {
 		e = &encodedTopics{brokers: state, topics: map[uint64]encodedTopic{}}
-		c.encoded.Store(e)
+		t.latest.Store(e)
 	}
 	return e
 }
