@@ -32,7 +32,6 @@
 //	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
 //	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
-//	referrals.go    gets requests for topics that only brokers create to a broker
 //	listeners.go    the endpoints of the controllers on each listener
 //	voters.go       changes of the quorum
 //	producerids.go  InitProducerId
@@ -62,6 +61,7 @@ import (
 	"yakt/controller/internal/changes"
 	"yakt/controller/internal/fair"
 	"yakt/controller/internal/observers"
+	"yakt/controller/internal/referrals"
 	"yakt/controller/internal/shared"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -129,7 +129,7 @@ type Controller struct {
 	sessions     *sessions
 	observers    *observers.Server
 	producerIDs  producerIDs
-	referrals    referrals
+	referrals    *referrals.Referrals
 	refused      refusedBrokers
 	heardBroker  atomic.Bool  // see HasBrokers
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
@@ -215,8 +215,10 @@ func New(cfg Config) *Controller {
 	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
 	c.writer.planned, c.balancing.preview = c.noteChanges, make(chan struct{}, 1)
 	c.sessions.fetchedEnd, c.writer.hurry = c.observers.FetchedEnd, c.observers.Hurry
-	c.referrals.askBroker = cfg.AskBroker
-	c.referrals.since, c.referrals.away = map[<-chan struct{}]time.Time{}, map[sentAway]chan struct{}{}
+	c.referrals = referrals.New(referrals.Config{
+		Authorizer: cfg.Settings.Authorizer, Clock: cfg.Clock, Logger: cfg.Logger, AskBroker: cfg.AskBroker,
+		Plaintext: func(from access.Caller) bool { return c.listenerOf(from).protocol == 0 },
+	})
 	if cfg.Settings.ControllerIDs == nil {
 		c.writer.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
 	}
@@ -439,10 +441,17 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	case row.begin != nil:
 		return row.begin(c, ctx, from, req), row.ready
 	case row.query != nil:
-		return c.referrals.delayed(ctx, from, req, func() (answer, error) {
+		delay := c.referrals.Delay(from, req)
+		return func() (answer, error) {
+			if delay != nil {
+				select {
+				case <-delay:
+				case <-ctx.Done():
+				}
+			}
 			respond := func(q *query.Context) kmsg.Response { return row.query(q, req) }
 			return answer{response: c.ask(ctx, from, respond)}, nil
-		})
+		}, delay == nil
 	}
 	answers, deposed := make(chan answer, 1), *c.lease.ended.Load()
 	c.submit(ctx, row, from, req, func(a answer) { answers <- a })

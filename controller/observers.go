@@ -18,20 +18,13 @@ func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.Fet
 	ctx, answered := c.watchFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
 		defer answered()
-		return observerAnswer(c.observers.Fetch(ctx, from, req))
+		return redirectIf(c.observers.Fetch(ctx, from, req))
 	}
 }
 
 // fetchSnapshot serves FetchSnapshot v0–1.
 func fetchSnapshot(c *Controller, _ context.Context, from access.Caller, req *kmsg.FetchSnapshotRequest) finish {
-	return func() (answer, error) { return observerAnswer(c.observers.FetchSnapshot(from, req)) }
-}
-
-func observerAnswer(resp kmsg.Response, disconnect bool) (answer, error) {
-	if disconnect {
-		return answer{response: resp}, errAskAnotherNode
-	}
-	return answer{response: resp}, nil
+	return func() (answer, error) { return redirectIf(c.observers.FetchSnapshot(from, req)) }
 }
 
 // WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this

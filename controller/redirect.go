@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -32,6 +31,14 @@ const maxLeaderWait = 3 * time.Second
 // errAskAnotherNode ends a connection after its response, so that the client asks another node.
 var errAskAnotherNode = errors.New("controller: ask another node")
 
+// redirectIf returns an answer, after which the connection may have to end.
+func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {
+	if disconnect {
+		return answer{response: resp}, errAskAnotherNode
+	}
+	return answer{response: resp}, nil
+}
+
 // describeCluster serves DescribeCluster v0–2.
 func describeCluster(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.DescribeClusterRequest,
@@ -42,29 +49,36 @@ func describeCluster(
 			c.awaitLeader(ctx)
 		}
 		respond := func(q *query.Context) kmsg.Response { return query.DescribeCluster(q, req) }
-		return answer{response: c.ask(ctx, from, respond)}, c.redirect(controllers)
+		return redirectIf(c.ask(ctx, from, respond), c.redirects(controllers))
 	}
 }
 
 // metadata serves Metadata v0–13.
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) finish {
 	return func() (answer, error) {
-		referred := c.referCreation(ctx, from, req)
+		referred := c.referrals.Creation(ctx, c.Image(), from, req)
 		respond := func(q *query.Context) kmsg.Response {
-			q.HideController = q.HideController || referred.byClient
+			q.HideController = q.HideController || referred.ByClient
 			return query.Metadata(q, req)
 		}
-		return answer{response: c.ask(ctx, from, respond)}, cmp.Or(c.redirect(false), referred.err)
+		return redirectIf(c.ask(ctx, from, respond), c.redirects(false) || referred.Disconnect)
 	}
 }
 
-// redirect returns errAskAnotherNode if the client should look elsewhere. Controllers tells whether
-// it looks for controllers, not for brokers.
-func (c *Controller) redirect(controllers bool) error {
-	if !c.knowsLeader() && (controllers || !c.isVoter()) {
-		return errAskAnotherNode
+// findCoordinator serves FindCoordinator v0–6.
+func findCoordinator(
+	c *Controller, ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
+) finish {
+	return func() (answer, error) {
+		respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
+		return redirectIf(c.ask(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
 	}
-	return nil
+}
+
+// redirects reports whether the client should look elsewhere. Controllers tells whether it looks
+// for controllers, not for brokers.
+func (c *Controller) redirects(controllers bool) bool {
+	return !c.knowsLeader() && (controllers || !c.isVoter())
 }
 
 func (c *Controller) knowsLeader() bool {

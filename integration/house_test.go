@@ -162,7 +162,7 @@ var mayImport = map[string][]string{
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/crash", "controller/events", "controller/internal/balance", "controller/internal/goals",
-		"controller/internal/changes",
+		"controller/internal/changes", "controller/internal/referrals",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
@@ -178,6 +178,7 @@ var mayImport = map[string][]string{
 	"controller/internal/shared": {
 		"records", "controller/image", "controller/query", "controller/internal/fair", "wire/shares",
 	},
+	"controller/internal/referrals": {"records", "controller/access", "controller/image"},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
 	},

@@ -1,7 +1,20 @@
-package controller
+// Package referrals helps clients that need a topic which only a broker creates.
+//
+// A broker creates a missing topic when a client asks for its metadata, and the topic of a
+// coordinator when a client looks for one. Its own properties decide whether and how, and no
+// controller knows them. Many clients repeat such a request at the same node forever, so this node
+// gets it to a broker in two ways:
+//
+//   - It repeats the request at a broker if it can do so under the client's own principal. That is
+//     the case without TLS and SASL.
+//   - Otherwise the client has to ask a broker with its own credentials. So Metadata lists brokers
+//     only, and a client that keeps asking loses its connection. That never happens at the first
+//     request: librdkafka reports all brokers as down if it has not read their addresses yet.
+package referrals
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -13,26 +26,14 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/records"
 )
-
-// A broker creates a missing topic when a client asks for its metadata, and the topic of a
-// coordinator when a client looks for one. Its own properties decide whether and how, and no
-// controller knows them. Many clients repeat such a request at the same node forever, so this node
-// gets it to a broker in two ways:
-//
-//   - It repeats the request at a broker if it can do so under the client's own principal. That is
-//     the case without TLS and SASL.
-//   - Otherwise the client has to ask a broker with its own credentials. So Metadata lists brokers
-//     only, and a client that keeps asking loses its connection. That never happens at the first
-//     request: librdkafka reports all brokers as down if it has not read their addresses yet.
 
 const (
 	// referralGrace is the time for which a client may keep asking.
 	referralGrace = 500 * time.Millisecond
-	// relayGrace is the same if a broker has the request too, and may be creating the topic.
-	relayGrace = 3 * time.Second
+	// RelayGrace is the same if a broker has the request too, and may be creating the topic.
+	RelayGrace = 3 * time.Second
 	// relayMemory is the time after which such a request is probably about another topic.
 	relayMemory = 30 * time.Second
 	// returnDelay is the time for which a client that lost its connection cannot use a new one.
@@ -44,9 +45,21 @@ const (
 	maxRelayedTopics = 1000 // of one request
 )
 
-// referrals knows the connections that have asked for a topic that only a broker creates.
-type referrals struct {
-	askBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
+// Config has what Referrals need from their controller.
+type Config struct {
+	Authorizer *access.Authorizer
+	Clock      func() time.Time
+	Logger     *slog.Logger
+	// Plaintext reports whether a caller uses a listener without TLS and SASL.
+	Plaintext func(access.Caller) bool
+	// AskBroker sends a request to a broker. With nil, clients have to turn to a broker themselves.
+	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
+}
+
+// Referrals knows the connections that have asked for a topic that only a broker creates. Any
+// goroutine may use it.
+type Referrals struct {
+	cfg Config
 
 	mu     sync.Mutex
 	since  map[<-chan struct{}]time.Time // of the first such request, by the end of its connection
@@ -54,65 +67,60 @@ type referrals struct {
 	away   map[sentAway]chan struct{} // closed after returnDelay
 }
 
+// New returns Referrals that know no connection.
+func New(cfg Config) *Referrals {
+	return &Referrals{cfg: cfg, since: map[<-chan struct{}]time.Time{}, away: map[sentAway]chan struct{}{}}
+}
+
 // sentAway identifies a client across connections, also before it has authenticated.
 type sentAway struct{ host, clientID string }
 
-// referral is the way in which one request gets to a broker.
-type referral struct {
-	byClient bool  // this node cannot repeat the request there
-	err      error // ends the connection after the response
+// Referral is the way in which one request gets to a broker.
+type Referral struct {
+	ByClient   bool // this node cannot repeat the request there
+	Disconnect bool // the connection must end after the response
 }
 
-// findCoordinator serves FindCoordinator v0–6.
-func findCoordinator(
-	c *Controller, ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
-) finish {
-	return func() (answer, error) {
-		respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
-		return answer{response: c.ask(ctx, from, respond)}, c.referCoordinator(ctx, from, req).err
-	}
-}
-
-// referCoordinator gets a request to a broker if the topic of its coordinator is missing. Only
+// Coordinator gets a request to a broker if the topic of its coordinator is missing. Only
 // brokers ask for the coordinators of share partitions.
-func (c *Controller) referCoordinator(
-	ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
-) referral {
+func (r *Referrals) Coordinator(
+	ctx context.Context, img *image.Image, from access.Caller, req *kmsg.FindCoordinatorRequest,
+) Referral {
 	topic, kind := "__consumer_offsets", access.GroupType
 	switch req.CoordinatorType {
 	case 0:
 	case 1:
 		topic, kind = "__transaction_state", access.TransactionalIDType
 	default:
-		return referral{}
+		return Referral{}
 	}
-	img := c.Image()
 	if _, exists := img.TopicByName(topic); exists {
-		return referral{}
+		return Referral{}
 	}
 	keys := req.CoordinatorKeys
 	if req.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
 	for _, key := range keys {
-		if c.writer.settings.Authorizer.Allowed(img, from, access.Describe, access.Resource{Type: kind, Name: key}) {
+		if r.cfg.Authorizer.Allowed(img, from, access.Describe, access.Resource{Type: kind, Name: key}) {
 			relayed := &kmsg.FindCoordinatorRequest{
 				Version: 3, CoordinatorType: req.CoordinatorType, CoordinatorKey: key,
 			}
-			return c.refer(ctx, img, from, relayed)
+			return r.refer(ctx, img, from, relayed)
 		}
 	}
-	return referral{}
+	return Referral{}
 }
 
-// referCreation gets a request to a broker if it allows the creation of a topic that is missing.
-func (c *Controller) referCreation(ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) referral {
+// Creation gets a request to a broker if it allows the creation of a topic that is missing.
+func (r *Referrals) Creation(
+	ctx context.Context, img *image.Image, from access.Caller, req *kmsg.MetadataRequest,
+) Referral {
 	if req.Version >= 4 && !req.AllowAutoTopicCreation {
-		return referral{}
+		return Referral{}
 	}
-	img := c.Image()
 	may := func(op access.Operation, on access.Resource) bool {
-		return c.writer.settings.Authorizer.Allowed(img, from, op, on)
+		return r.cfg.Authorizer.Allowed(img, from, op, on)
 	}
 	var missing bool
 	var creatable []kmsg.MetadataRequestTopic
@@ -133,15 +141,15 @@ func (c *Controller) referCreation(ctx context.Context, from access.Caller, req 
 	switch {
 	case creatable != nil:
 		relayed := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: creatable}
-		return c.refer(ctx, img, from, relayed)
+		return r.refer(ctx, img, from, relayed)
 	case missing: // the broker's answer tells the client what it lacks
-		return c.refer(ctx, img, from, nil)
+		return r.refer(ctx, img, from, nil)
 	}
-	return referral{}
+	return Referral{}
 }
 
 // refer sends relayed to a broker if it can. While no broker runs, the client may stay.
-func (c *Controller) refer(ctx context.Context, img *image.Image, from access.Caller, relayed kmsg.Request) referral {
+func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Caller, relayed kmsg.Request) Referral {
 	var running bool
 	var plain []records.Endpoint
 	for b := range img.Brokers() {
@@ -155,26 +163,25 @@ func (c *Controller) refer(ctx context.Context, img *image.Image, from access.Ca
 		}
 	}
 	if !running {
-		return referral{}
+		return Referral{}
 	}
-	unsecured := from.Principal == access.Anonymous && c.listenerOf(from).protocol == 0
-	relays := relayed != nil && unsecured && plain != nil && c.referrals.askBroker != nil
+	unsecured := from.Principal == access.Anonymous && r.cfg.Plaintext(from)
+	relays := relayed != nil && unsecured && plain != nil && r.cfg.AskBroker != nil
 	if relays {
-		c.relay(plain[rand.IntN(len(plain))], from.ClientID, relayed)
+		r.relay(plain[rand.IntN(len(plain))], from.ClientID, relayed)
 	}
-	if !c.referrals.overdue(ctx, c.clock(), relays) {
-		return referral{byClient: !relays}
+	if !r.overdue(ctx, r.cfg.Clock(), relays) {
+		return Referral{ByClient: !relays}
 	}
-	c.logger.Warn("a client keeps asking for a topic that only a broker creates; closing its connection",
+	r.cfg.Logger.Warn("a client keeps asking for a topic that only a broker creates; closing its connection",
 		"client", from.Host, "client.id", from.ClientID,
 		"advice", "if this repeats, create the topic or give the client a broker's address")
-	c.referrals.sendAway(from)
-	return referral{byClient: true, err: errAskAnotherNode}
+	r.sendAway(from)
+	return Referral{ByClient: true, Disconnect: true}
 }
 
 // relay sends a request to a broker, without waiting. The client sees the result in the metadata.
-func (c *Controller) relay(to records.Endpoint, clientID string, req kmsg.Request) {
-	r := &c.referrals
+func (r *Referrals) relay(to records.Endpoint, clientID string, req kmsg.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.relays == maxRelays {
@@ -185,8 +192,8 @@ func (c *Controller) relay(to records.Endpoint, clientID string, req kmsg.Reques
 		ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
 		defer cancel()
 		addr := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
-		if err := r.askBroker(ctx, addr, clientID, req); err != nil {
-			c.logger.Warn("cannot ask a broker to create a topic for a client", "broker", addr, "err", err)
+		if err := r.cfg.AskBroker(ctx, addr, clientID, req); err != nil {
+			r.cfg.Logger.Warn("cannot ask a broker to create a topic for a client", "broker", addr, "err", err)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -196,7 +203,7 @@ func (c *Controller) relay(to records.Endpoint, clientID string, req kmsg.Reques
 
 // overdue notes a request, and reports whether its connection has been asking for too long. ctx
 // ends with the connection.
-func (r *referrals) overdue(ctx context.Context, now time.Time, relayed bool) bool {
+func (r *Referrals) overdue(ctx context.Context, now time.Time, relayed bool) bool {
 	conn := ctx.Done()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -211,14 +218,14 @@ func (r *referrals) overdue(ctx context.Context, now time.Time, relayed bool) bo
 	case !relayed:
 		return waited >= referralGrace
 	case waited < relayMemory:
-		return waited >= relayGrace
+		return waited >= RelayGrace
 	}
 	r.since[conn] = now
 	return false
 }
 
 // sendAway delays the next connections of a client.
-func (r *referrals) sendAway(from access.Caller) {
+func (r *Referrals) sendAway(from access.Caller) {
 	client, over := sentAway{from.Host, from.ClientID}, make(chan struct{})
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -234,25 +241,13 @@ func (r *referrals) sendAway(from access.Caller) {
 	})
 }
 
-// delayed returns a finish that waits, if the request opens a new connection of a client that has
-// just been sent away. ready reports that it does not.
-func (r *referrals) delayed(
-	ctx context.Context, from access.Caller, req kmsg.Request, f finish,
-) (_ finish, ready bool) {
+// Delay returns nil, unless a request opens a new connection of a client that has just been sent
+// away. Then the response must wait for the channel.
+func (r *Referrals) Delay(from access.Caller, req kmsg.Request) <-chan struct{} {
 	if req.Key() != kmsg.ApiVersions.Int16() {
-		return f, true
+		return nil
 	}
 	r.mu.Lock()
-	over := r.away[sentAway{from.Host, from.ClientID}]
-	r.mu.Unlock()
-	if over == nil {
-		return f, true
-	}
-	return func() (answer, error) {
-		select {
-		case <-over:
-		case <-ctx.Done():
-		}
-		return f()
-	}, false
+	defer r.mu.Unlock()
+	return r.away[sentAway{from.Host, from.ClientID}]
 }
