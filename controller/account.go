@@ -223,3 +223,13 @@ func (s *sessions) failedDirs(b *image.Broker) int {
 	}
 	return 0
 }
+
+// SilentBrokers returns true for the brokers that the image takes for active, although they do not
+// serve or are unknown. BrokerAccounts has the reasons.
+func (c *Controller) SilentBrokers() map[int32]bool {
+	silent, now := map[int32]bool{}, c.clock()
+	for b := range c.Image().Brokers() {
+		silent[b.ID] = b.Active() && !c.condition(b, now).Serves()
+	}
+	return silent
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/observers"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
@@ -106,7 +107,8 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		versions = append(versions, query.APIVersion{Key: row.key, Min: row.min, Max: row.max})
 	}
 	slices.SortFunc(versions, func(a, b query.APIVersion) int { return cmp.Compare(a.Key, b.Key) })
-	versionsWithoutVote = withoutVote(versions)
+	isVote := func(v query.APIVersion) bool { return v.Key == kmsg.Vote.Int16() }
+	versionsWithoutVote = slices.DeleteFunc(slices.Clone(versions), isVote)
 }
 
 // changing returns the row of an API that changes metadata.
@@ -159,7 +161,16 @@ func (row *api) withoutWaiting() *api {
 }
 
 // versions lists the APIs in the order of their keys.
-var versions []query.APIVersion
+var versions, versionsWithoutVote []query.APIVersion
 
 // Versions returns the supported APIs with their versions, in the order of their keys.
 func Versions() []query.APIVersion { return slices.Clone(versions) }
+
+// versionsFor returns the APIs that are advertised to a caller. Only Apache's nodes see Vote, because
+// tools and other controllers recognize an Apache controller by that API.
+func versionsFor(from access.Caller) []query.APIVersion {
+	if observers.IsKafkaNode(from) {
+		return versions
+	}
+	return versionsWithoutVote
+}

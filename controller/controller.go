@@ -28,8 +28,6 @@
 //	heartbeats.go   heartbeats that change nothing
 //	observers.go    Fetch, FetchSnapshot and DescribeQuorum, which internal/observers answers
 //	refusedbrokers.go the brokers that cannot join
-//	unused.go       notices that a new cluster has taken the place of an older one
-//	oldcontrollers.go keeps forgotten Apache controllers in their epoch
 //	signpost.go     redirects brokers at the address of a controller that has moved
 //	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
 //	listeners.go    the endpoints of the controllers on each listener
@@ -86,7 +84,7 @@ type Config struct {
 	MaxBatch int
 	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
 	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
-	OlderCluster func(witness string)
+	OlderCluster func(node string)
 	// StoreWaiting gets the ends of the brokers' logs that are of another history, whenever they
 	// change. Waiting is its last argument from before the start. Both are optional.
 	StoreWaiting func(map[int32]records.SnapshotID)
@@ -113,6 +111,7 @@ type Controller struct {
 	nodeID       int32
 	listenerName string
 	ownEndpoints []records.VoterEndpoint
+	ownVoter     atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
 	hidden       bool
 	clusterID    string
 	logger       *slog.Logger
@@ -137,7 +136,6 @@ type Controller struct {
 	movement     movement
 	changing     sync.Mutex // held during a change of the quorum
 	counters     counters
-	olderCluster func(witness string)
 	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
 	early        earlyFencing
 	balancing    balancing
@@ -178,7 +176,6 @@ func New(cfg Config) *Controller {
 		clock:        cfg.Clock,
 		sessions:     newSessions(cfg.Settings.SessionTimeout),
 		fencing:      map[int32]bool{},
-		olderCluster: cfg.OlderCluster,
 		probeBroker:  cfg.ProbeBroker,
 	}
 	c.lease.limit = cfg.Lease
@@ -208,7 +205,14 @@ func New(cfg Config) *Controller {
 	c.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey).WithOtherKey(cfg.Settings.OtherTokenKey))
 	c.committed.counters, c.committed.start = &c.counters, c.clock()
 	c.writer.head = c.committed.last()
-	c.observers = newObservers(c, cfg)
+	c.observers = observers.New(observers.Config{
+		NodeID: cfg.NodeID, Reader: &c.reader, Clock: cfg.Clock, Logger: cfg.Logger,
+		Node: observers.Node{
+			Image: c.Image, Active: c.Active, Leads: c.leads, Voters: c.voters, VoterEndpoint: c.voterEndpoint,
+		},
+		SessionTimeout: cfg.Settings.SessionTimeout, ConfirmedWithin: cfg.Settings.SessionTimeout / confirmations,
+		StoreWaiting: cfg.StoreWaiting, Waiting: cfg.Waiting, OlderCluster: cfg.OlderCluster,
+	})
 	if self := cfg.Settings.Self; self != nil {
 		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
 	}

@@ -64,3 +64,25 @@ func withFurther(known []records.VoterEndpoint, registered *records.RegisterCont
 	}
 	return all
 }
+
+// voterEndpoint returns the endpoint of a voter on the listener that a caller uses.
+func (c *Controller) voterEndpoint(id int32, from access.Caller) (records.VoterEndpoint, bool) {
+	at := c.listenerOf(from)
+	if self := c.ownVoter.Load(); self != nil && id == c.nodeID {
+		return self.Endpoint(at.name, at.further)
+	}
+	for i, voters := range [][]records.Voter{c.raftVoters(c.Image()), c.voters()} {
+		for _, v := range voters {
+			if v.ID != id {
+				continue
+			}
+			if id == c.nodeID && i == 0 { // a record may have an old address
+				c.ownVoter.Store(&v)
+			}
+			if e, ok := v.Endpoint(at.name, at.further); ok {
+				return e, true
+			}
+		}
+	}
+	return records.VoterEndpoint{}, false
+}

@@ -2,13 +2,13 @@ package controller
 
 import (
 	"context"
-	"sync/atomic"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/internal/observers"
-	"yakt/records"
+	"yakt/controller/query"
 )
 
 // fetch serves Fetch v4–18.
@@ -27,47 +27,32 @@ func fetchSnapshot(c *Controller, _ context.Context, from access.Caller, req *km
 	return func() (answer, error) { return redirectIf(c.observers.FetchSnapshot(from, req)) }
 }
 
+// describeQuorum serves DescribeQuorum v0–2, with the field query.StopRisksTag if the request has it.
+// A client could not count these risks itself: ACLs may hide topics from it without an error.
+func describeQuorum(c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest) finish {
+	asked := false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == query.StopRisksTag })
+	return func() (answer, error) {
+		resp, notLeader := c.observers.DescribeQuorum(req)
+		a := answer{response: resp, notController: notLeader}
+		if !asked || notLeader || !c.Active() {
+			return a, nil
+		}
+		risks, err := json.Marshal(query.StopRisks(c.Image(), c.SilentBrokers()))
+		resp.UnknownTags.Set(query.StopRisksTag, risks)
+		return a, err
+	}
+}
+
+// vote serves Vote v0–2.
+func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) finish {
+	return func() (answer, error) { return answer{response: c.observers.Vote(from, req)}, nil }
+}
+
+// Unused reports whether this node leads, alone, a cluster that it has started and that holds nothing
+// yet: no topic, no ACL and no broker in service.
+func (c *Controller) Unused() bool { return c.observers.Unused() }
+
 // WaitingBrokers returns the ids of the registered brokers that cannot follow the log of this
 // active controller, because they have records that it lacks.
 func (c *Controller) WaitingBrokers() (ids []int32) { return c.observers.WaitingBrokers() }
-
-func newObservers(c *Controller, cfg Config) *observers.Server {
-	return observers.New(observers.Config{
-		NodeID: cfg.NodeID, Node: &observedNode{Controller: c}, Reader: &c.reader, Clock: cfg.Clock, Logger: cfg.Logger,
-		SessionTimeout: cfg.Settings.SessionTimeout, ConfirmedWithin: cfg.Settings.SessionTimeout / confirmations,
-		StoreWaiting: cfg.StoreWaiting, Waiting: cfg.Waiting,
-	})
-}
-
-// observedNode implements observers.Node without adding exported methods to Controller.
-type observedNode struct {
-	*Controller
-	self atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
-}
-
-func (n *observedNode) Leads(epoch int32) bool { return n.leads(epoch) }
-
-func (n *observedNode) Voters() []records.Voter { return n.voters() }
-
-func (n *observedNode) ReportOlderCluster(witness string) bool { return n.reportOlderCluster(witness) }
-
-func (n *observedNode) VoterEndpoint(id int32, from access.Caller) (records.VoterEndpoint, bool) {
-	at := n.listenerOf(from)
-	if self := n.self.Load(); self != nil && id == n.nodeID {
-		return self.Endpoint(at.name, at.further)
-	}
-	for i, voters := range [][]records.Voter{n.raftVoters(n.Image()), n.voters()} {
-		for _, v := range voters {
-			if v.ID != id {
-				continue
-			}
-			if id == n.nodeID && i == 0 { // a record may have an old address
-				n.self.Store(&v)
-			}
-			if e, ok := v.Endpoint(at.name, at.further); ok {
-				return e, true
-			}
-		}
-	}
-	return records.VoterEndpoint{}, false
-}

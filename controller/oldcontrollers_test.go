@@ -1,7 +1,11 @@
 package controller
 
 import (
+	"io"
+	"log/slog"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,11 +88,29 @@ func TestNodeThatCatchesUpTellsNoEpoch(t *testing.T) {
 }
 
 func TestControllersAfterAHandBackAreNotCalledOld(t *testing.T) {
-	c, l := start(t)
+	var warned atomic.Bool
+	notice := func(_ []string, a slog.Attr) slog.Attr {
+		if strings.Contains(a.Value.String(), "an old Apache controller") {
+			warned.Store(true)
+		}
+		return a
+	}
+	c, l := startWith(t, func(cfg *Config) {
+		cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: notice}))
+	})
+	calledOld := func(epoch int32) bool {
+		warned.Store(false)
+		asked := []kmsg.VoteRequestTopicPartition{{CandidateID: 2, CandidateEpoch: epoch}}
+		req := &kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{Partitions: asked}}}
+		if _, err := c.Handle(t.Context(), kafkaNode, req); err != nil {
+			t.Fatal(err)
+		}
+		return warned.Load()
+	}
 	continueLog(t, c, l, oldEpoch)
 	_, own := c.Leader()
 	handedBack := records.Restoration{Time: time.Now()}.Epoch(own)
-	if c.wasSucceededBy(oldEpoch) || c.wasSucceededBy(own+1) || !c.wasSucceededBy(handedBack) {
+	if !calledOld(oldEpoch) || !calledOld(own+1) || calledOld(handedBack) {
 		t.Errorf("in epoch %d, only %d follows a hand-back", own, handedBack)
 	}
 }

@@ -90,7 +90,7 @@ func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, 
 		req.ClusterID, req.NodeID = nil, -1 // the broker may expect any node here
 		return row.query(&query.Context{Image: new(image.Image), Versions: versionsFor(from)}, req), nil
 	case *kmsg.VoteRequest:
-		return denyVote(req), nil
+		return observers.DenyVote(req), nil
 	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
 		return row.query(nil, req), nil
 	case *kmsg.EnvelopeRequest:

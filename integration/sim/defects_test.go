@@ -86,8 +86,8 @@ var defects = []struct {
 	}, "only-lost-records-make-wait"},
 	{harness.Defect{
 		Name: "believe-strangers", // a broker of another cluster stops a quorum that is still empty
-		File: "controller/unused.go",
-		Old:  "len(c.log.Voters()) > 1",
+		File: "controller/internal/observers/unused.go",
+		Old:  "len(s.log.Voters()) > 1",
 		New:  "false",
 	}, "only-second-clusters-stop"},
 	{harness.Defect{

@@ -10,6 +10,8 @@
 //	pace.go       under load, answers many brokers in rounds
 //	restored.go   recognizes a broker whose log has committed records that this log lacks
 //	waiting.go    remembers such brokers, which get empty responses so that they do not halt
+//	unused.go     notices that a new cluster has taken the place of an older one
+//	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch
 //
 // The tests need a running controller, so they are in package controller.
 package observers
@@ -46,28 +48,24 @@ type Log interface {
 		Size() int64
 	}, error)
 	Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time))
+	Voters() []records.Voter
 }
 
 // Node is what a Server needs to know about the controller that it belongs to.
-type Node interface {
+type Node struct {
 	// Image returns the published metadata image.
-	Image() *image.Image
+	Image func() *image.Image
 	// Active reports whether the node is the active controller.
-	Active() bool
+	Active func() bool
 	// Leads reports whether the node leads an epoch, and still has its majority.
-	Leads(epoch int32) bool
+	Leads func(epoch int32) bool
 	// Voters returns the voters of the quorum.
-	Voters() []records.Voter
+	Voters func() []records.Voter
 	// VoterEndpoint returns the endpoint of a voter on the listener that a caller uses.
-	VoterEndpoint(id int32, from access.Caller) (records.VoterEndpoint, bool)
-	// Unused reports whether the node has started a new cluster that holds nothing yet.
-	Unused() bool
-	// ReportOlderCluster is told of a broker that belongs to an older cluster. It reports whether
-	// the node believes that, which it does only while it is unused.
-	ReportOlderCluster(witness string) bool
+	VoterEndpoint func(id int32, from access.Caller) (records.VoterEndpoint, bool)
 }
 
-// Config has the settings of a Server. Only Waiting and StoreWaiting are optional.
+// Config has the settings of a Server. The last three are optional.
 type Config struct {
 	NodeID int32
 	Node   Node
@@ -82,6 +80,8 @@ type Config struct {
 	// argument from before the start.
 	StoreWaiting func(map[int32]records.SnapshotID)
 	Waiting      map[int32]records.SnapshotID
+	// OlderCluster gets the description of a node of an older cluster, while this one is unused.
+	OlderCluster func(node string)
 }
 
 // Server answers the requests of observers and keeps their positions. Any goroutine may call its
@@ -95,6 +95,7 @@ type Server struct {
 	clock           func() time.Time
 	logger          *slog.Logger
 	confirmedWithin time.Duration
+	olderCluster    func(node string)
 	checkpoints     shared.Cache[checkpointPart]
 	waiting         *waiting
 	catchUp         *catchUp
@@ -108,7 +109,7 @@ func New(cfg Config) *Server {
 	return &Server{
 		nodeID: cfg.NodeID, node: cfg.Node, reader: cfg.Reader, clock: cfg.Clock, logger: cfg.Logger,
 		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), by: map[records.ReplicaKey]*observer{},
-		catchUp: newCatchUp(),
+		catchUp: newCatchUp(), olderCluster: cfg.OlderCluster,
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *Server) MayHaveLostPermission(from access.Caller, req kmsg.Request) boo
 	if asked == nil {
 		return false
 	}
-	replaced := s.node.Unused() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
+	replaced := s.Unused() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
 	return replaced && s.judge(ReplicaID(fetch), from, asked) == waits
 }
 
@@ -112,14 +112,14 @@ func (s *Server) mayKnowAnotherLeader(asked *kmsg.FetchRequestTopicPartition, ep
 // is unused.
 func (s *Server) showsOlderCluster(from access.Caller, req *kmsg.FetchRequest) bool {
 	asked, replica := OnlyPartition(req), ReplicaID(req)
-	if !IsKafkaNode(from) || asked == nil || !s.node.Unused() {
+	if !IsKafkaNode(from) || asked == nil || !s.Unused() {
 		return false
 	}
 	otherID := req.ClusterID != nil && *req.ClusterID != s.clusterID
 	if asked.FetchOffset <= 0 || !otherID && s.judge(replica, from, asked) == follows {
 		return false
 	}
-	return s.node.ReportOlderCluster(fmt.Sprintf("broker %d at %s", replica, from.Host))
+	return s.reportOlderCluster(fmt.Sprintf("broker %d at %s", replica, from.Host))
 }
 
 // isOldController reports whether a Fetch comes from a controller that has not heard of the

@@ -1,4 +1,4 @@
-package controller
+package observers
 
 // A node with an empty directory and no peers starts a new cluster. It does so too if it has lost
 // its disk, or was given the wrong directory. Then the nodes of the real cluster soon turn up. They
@@ -7,9 +7,9 @@ package controller
 
 // Unused reports whether this node leads, alone, a cluster that it has started and that holds nothing
 // yet: no topic, no ACL and no broker in service.
-func (c *Controller) Unused() bool {
-	img := c.Image()
-	if !c.Active() || img.NumTopics() > 0 || img.ContinuationAfter(0) != nil || len(c.log.Voters()) > 1 {
+func (s *Server) Unused() bool {
+	img := s.node.Image()
+	if !s.node.Active() || img.NumTopics() > 0 || img.ContinuationAfter(0) != nil || len(s.log.Voters()) > 1 {
 		return false
 	}
 	for range img.ACLs() {
@@ -25,10 +25,10 @@ func (c *Controller) Unused() bool {
 
 // reportOlderCluster tells Config.OlderCluster of a node that belongs to an older cluster, and
 // reports whether this one is unused.
-func (c *Controller) reportOlderCluster(witness string) bool {
-	unused := c.Unused()
-	if unused && c.olderCluster != nil {
-		c.olderCluster(witness)
+func (s *Server) reportOlderCluster(node string) bool {
+	unused := s.Unused()
+	if unused && s.olderCluster != nil {
+		s.olderCluster(node)
 	}
 	return unused
 }
