@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -27,6 +28,8 @@ type api struct {
 
 	// plan decides on a change.
 	plan func(*plan.View, kmsg.Request) plan.Result
+	// admit does what a change needs before the writer, and then submits or ends it.
+	admit func(*Controller, operation)
 	// query answers from the published image.
 	query func(*query.Context, kmsg.Request) kmsg.Response
 	// begin serves everything else, such as a request that waits. See Controller.Begin.
@@ -44,6 +47,14 @@ type answer struct {
 	notController bool
 	// end is the end offset of the metadata that the response to a change depends on, or 0.
 	end int64
+}
+
+// answer returns the answer to a request whose operation has ended.
+func (row *api) answer(req kmsg.Request, o outcome) answer {
+	if r := o.Refusal(); r != nil {
+		return answer{response: row.refuse(req, r), notController: r.Err == kerr.NotController}
+	}
+	return answer{response: o.Response, end: o.End}
 }
 
 // apis is the table of APIs by key. The node advertises nothing else.
@@ -70,8 +81,8 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		changing(0, 3, plan.CreatePartitions, refuseCreatePartitions).forwarded(),
 		changing(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded(),
 		changing(1, 3, plan.CreateDelegationToken, refuseRequest).forwarded(),
-		changing(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded(),
-		changing(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded(),
+		changing(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().through(admitToken),
+		changing(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().through(admitToken),
 		asking(1, 3, query.DescribeDelegationToken),
 		changing(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter),
 		changing(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
@@ -84,19 +95,19 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		changing(0, 0, plan.AlterUserScramCredentials, plan.AlterUserScramCredentialsRefusal).
 			forwarded().needs(access.Alter),
 		serving(0, 2, vote).needs(access.ClusterAction).withoutWaiting(),
-		changing(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction),
+		changing(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction).through(admitBroker),
 		changing(0, 2, plan.UpdateFeatures, refuseRequest).forwarded().needs(access.Alter),
 		serving(0, 0, envelope).needs(access.ClusterAction),
 		serving(0, 1, fetchSnapshot).needs(access.ClusterAction),
 		serving(0, 2, describeCluster),
-		changing(0, 4, plan.RegisterBroker, refuseBrokerRegistration).needs(access.ClusterAction),
-		changing(0, 2, plan.Heartbeat, refuseBrokerHeartbeat).needs(access.ClusterAction),
+		changing(0, 4, plan.RegisterBroker, refuseBrokerRegistration).needs(access.ClusterAction).through(admitRegistration),
+		changing(0, 2, plan.Heartbeat, refuseBrokerHeartbeat).needs(access.ClusterAction).through(admitHeartbeat),
 		changing(0, 0, plan.UnregisterBroker, refuseRequest).forwarded().needs(access.Alter),
 		asking(0, 2, query.ListTransactions),
-		changing(0, 0, plan.AllocateProducerIDs, refuseRequest).needs(access.ClusterAction),
+		changing(0, 0, plan.AllocateProducerIDs, refuseRequest).needs(access.ClusterAction).through(admitBroker),
 		asking(0, 1, query.ConsumerGroupHeartbeat),
-		changing(0, 0, plan.RegisterController, refuseRequest).needs(access.ClusterAction),
-		changing(0, 0, plan.AssignReplicasToDirs, refuseRequest).needs(access.ClusterAction),
+		changing(0, 0, plan.RegisterController, refuseRequest).needs(access.ClusterAction).through(admitRegistration),
+		changing(0, 0, plan.AssignReplicasToDirs, refuseRequest).needs(access.ClusterAction).through(admitBroker),
 		asking(0, 1, query.ListConfigResources).needs(access.DescribeConfigs),
 		asking(0, 0, query.DescribeTopicPartitions),
 		serving(0, 1, addVoter).forwarded().needs(access.Alter),
@@ -117,6 +128,7 @@ func changing[Q kmsg.Request, R kmsg.Response](
 ) *api {
 	row := newAPI[Q](min, max)
 	row.plan = func(v *plan.View, req kmsg.Request) plan.Result { return decide(v, req.(Q)) }
+	row.admit = admitClient
 	row.refuse = func(req kmsg.Request, r *plan.Refusal) kmsg.Response { return refuse(req.(Q), r) }
 	return row
 }
@@ -147,6 +159,11 @@ func newAPI[Q kmsg.Request](min, max int16) *api {
 // needs sets the operation on the cluster that a caller needs for any such request.
 func (row *api) needs(right access.Operation) *api {
 	row.right = right
+	return row
+}
+
+func (row *api) through(admit func(*Controller, operation)) *api {
+	row.admit = admit
 	return row
 }
 

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,7 +14,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
-	"yakt/controller/internal/fair"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -47,7 +47,7 @@ func (c *Controller) cluster() balance.Cluster {
 // noteChanges shows the balancer what the writer has planned.
 func (c *Controller) noteChanges(op *operation, recs []records.Record, before *image.Image) {
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
-		_, reported := op.request.(*kmsg.AlterPartitionRequest)
+		_, reported := op.Request.(*kmsg.AlterPartitionRequest)
 		balancer.Note(balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.writer.settings.MinISR)}, recs, reported)
 	}
 }
@@ -79,7 +79,7 @@ func (c *Controller) balance() {
 				return
 			}
 			decide := func(v *plan.View) plan.Result { return plan.Balance(v, *step) }
-			c.schedule(balancerName, decide, func(error) { b.busy = false })
+			c.schedule(balancerName, decide, func(outcome) { b.busy = false })
 		})
 	})
 }
@@ -113,25 +113,18 @@ func (c *Controller) SubmitGoals(
 		respond(proposal.Preview, refusal)
 		return
 	}
-	op := &operation{
-		ctx: ctx, caller: from, name: "ChangeGoals", arrived: c.clock(),
-		source: fair.Source{Share: shareClients, Client: c.clientOf(from), Port: from.Port},
-	}
-	op.plan = func(v *plan.View) plan.Result {
+	op := operation{Ctx: ctx, Caller: from, Name: "ChangeGoals", Arrived: c.clock()}
+	op.Plan = func(v *plan.View) plan.Result {
 		result := plan.StoreGoals(v, proposal.Before, proposal.After)
 		refusal = result.Refusal
 		return result
 	}
-	op.settled = func(err error) {
-		if err != nil {
-			refusal = refusalFor(err)
-		}
-		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, op.end
+	op.Done = func(o outcome) {
+		refusal = cmp.Or(o.Refusal(), refusal)
+		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, o.End
 		respond(proposal.Preview, refusal)
 	}
-	if !c.writer.mail.submit(op) {
-		respond(query.Preview{}, errOverloaded)
-	}
+	c.submit(op, shareClients)
 }
 
 // propose checks a change of the goals, and plans the work that it means.

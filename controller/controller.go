@@ -23,6 +23,7 @@
 // The log's apply goroutine publishes images (commit.go, checkpoint.go). Requests arrive on any
 // goroutine:
 //
+//	requests.go     from a request to its answer
 //	apis.go         the table of APIs, with refusals.go
 //	rights.go       the rights that whole requests need
 //	heartbeats.go   heartbeats that change nothing
@@ -45,7 +46,6 @@ package controller
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -62,9 +62,7 @@ import (
 	"yakt/controller/internal/referrals"
 	"yakt/controller/internal/shared"
 	"yakt/controller/plan"
-	"yakt/controller/query"
 	"yakt/records"
-	"yakt/wire/shares"
 )
 
 // Config has the settings of a Controller.
@@ -332,189 +330,6 @@ func (c *Controller) Tick() {
 	c.maintain()
 }
 
-// Submit queues a request that changes metadata. It calls respond exactly once, on this goroutine
-// or on the one that runs Step.
-func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(kmsg.Response)) error {
-	row, ok := apis[req.Key()]
-	if !ok || row.plan == nil {
-		return fmt.Errorf("controller: %s does not change metadata", kmsg.NameForKey(req.Key()))
-	}
-	if refusal := c.missingRight(row, from); refusal != nil {
-		respond(row.refuse(req, refusal))
-		return nil
-	}
-	c.submit(context.Background(), row, from, req, func(a answer) { respond(a.response) })
-	return nil
-}
-
-// submit is Submit for a known API. The writer skips the request if ctx ends first.
-func (c *Controller) submit(
-	ctx context.Context, row *api, from access.Caller, req kmsg.Request, respond func(answer),
-) {
-	now := c.clock()
-	respond = c.watchRequest(ctx, req, respond)
-	h, heartbeat := req.(*kmsg.BrokerHeartbeatRequest)
-	if heartbeat {
-		c.noteHeartbeat(ctx, h, now)
-		if resp := c.steadyHeartbeat(h, from.Host, now); resp != nil {
-			respond(answer{response: resp})
-			return
-		}
-	}
-	op := &operation{
-		ctx: ctx, caller: from, request: req, row: row, respond: respond, arrived: now,
-		source: fair.Source{Share: c.shareOf(req), Client: c.clientOf(from), Port: from.Port},
-	}
-	if !c.Active() || c.observers.FromWaitingBroker(req, now) {
-		respond(op.refused(errNotController))
-		return
-	}
-	c.indexToken(from, req)
-	if heartbeat {
-		c.sessions.hold(h.BrokerID)
-		op.respond = func(a answer) {
-			c.sessions.release(h.BrokerID)
-			if c.probeBroker != nil {
-				c.examineSoon(h.BrokerID) // it may be unfenced now
-			}
-			respond(a)
-		}
-	}
-	if !c.writer.mail.submit(op) {
-		c.counters.overloaded.Add(1)
-		op.respond(op.refused(errOverloaded))
-	}
-}
-
-// Begin accepts a request and returns a function that waits for the response. Changes take effect
-// in the order of the Begin calls. After an error the caller should close the connection. If there
-// is a response beside the error, the caller should send it first. ready reports that finish will
-// not wait.
-func (c *Controller) Begin(
-	ctx context.Context, from access.Caller, req kmsg.Request,
-) (finish func() (kmsg.Response, error), ready bool) {
-	answered, ready := c.begin(ctx, from, req)
-	awaits := c.awaitsBrokers(from, req)
-	return func() (kmsg.Response, error) {
-		a, err := answered()
-		if awaits {
-			if c.directWaits.Add(1) <= maxDirectWaits {
-				c.observers.AwaitBrokers(ctx, a.end, -1)
-			}
-			c.directWaits.Add(-1)
-		}
-		return a.response, err
-	}, ready && !(awaits && c.Active())
-}
-
-// maxDirectWaits limits the responses to direct requests that wait for the brokers at one time. More
-// concurrent changes are a bulk load, which brokers apply far too slowly for the wait to help.
-const maxDirectWaits = 8
-
-// awaitsBrokers reports whether a request is a client's change, whose response waits until the
-// brokers have fetched it. A broker sends CreateTopics for its internal topics, too.
-func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
-	row, ok := apis[req.Key()]
-	if !ok || row.plan == nil || !row.forwardable {
-		return false
-	}
-	id := brokerIDOf(from)
-	if id < 0 {
-		return true
-	}
-	_, isBroker := c.Image().Broker(id)
-	return !isBroker
-}
-
-// begin is Begin with the whole answer, which an envelope needs.
-func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Request) (_ finish, ready bool) {
-	row, ok := apis[req.Key()]
-	if !ok || req.GetVersion() < row.min || req.GetVersion() > row.max {
-		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
-		return func() (answer, error) { return answer{}, err }, true
-	}
-	if refusal := c.missingRight(row, from); refusal != nil {
-		if c.observers.MayHaveLostPermission(from, req) {
-			refusal = errNotAvailable
-		}
-		c.noteRefusal(from, req, refusal)
-		refused := answer{response: row.refuse(req, refusal), notController: refusal == errNotController}
-		return func() (answer, error) { return refused, nil }, true
-	}
-	switch {
-	case row.begin != nil:
-		return row.begin(c, ctx, from, req), row.ready
-	case row.query != nil:
-		delay := c.referrals.Delay(from, req)
-		return func() (answer, error) {
-			if delay != nil {
-				select {
-				case <-delay:
-				case <-ctx.Done():
-				}
-			}
-			respond := func(q *query.Context) kmsg.Response { return row.query(q, req) }
-			return answer{response: c.ask(ctx, from, respond)}, nil
-		}, delay == nil
-	}
-	answers, deposed := make(chan answer, 1), *c.lease.ended.Load()
-	c.submit(ctx, row, from, req, func(a answer) { answers <- a })
-	return func() (answer, error) {
-		select {
-		case a := <-answers:
-			return a, nil
-		case <-deposed:
-			if len(answers) == 1 {
-				return <-answers, nil
-			}
-			return answer{response: row.refuse(req, errNotController), notController: true}, nil
-		case <-ctx.Done():
-			return answer{}, fmt.Errorf("controller: %s: %w", kmsg.NameForKey(req.Key()), ctx.Err())
-		}
-	}, len(answers) == 1
-}
-
-// Handle answers one request. It is for callers that have no connection to close. Unless the
-// request is an envelope, the response does not wait for brokers.
-func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
-	finish, _ := c.begin(ctx, from, req)
-	a, err := finish()
-	resp := a.response
-	if err == errAskAnotherNode {
-		err = nil
-	}
-	if large, ok := resp.(*shared.LargeResponse); ok {
-		resp = large.Build()
-	}
-	return resp, err
-}
-
-// context returns the input of a query.
-func (c *Controller) context(from access.Caller) *query.Context {
-	leader, _ := c.Leader()
-	img := c.Image()
-	listener := c.listenerOf(from)
-	return &query.Context{
-		Caller:           from,
-		Authorizer:       c.writer.settings.Authorizer,
-		Image:            img,
-		Encoded:          c.encoded.For(img),
-		ClusterID:        c.clusterID,
-		NodeID:           c.nodeID,
-		LeaderID:         leader,
-		Listener:         listener.name,
-		OnlyListener:     listener.further,
-		SecurityProtocol: listener.protocol,
-		Voters:           func() []records.Voter { return c.raftVoters(img) },
-		OwnEndpoints:     c.ownEndpoints,
-		HideController:   c.hidden,
-		Properties:       c.writer.settings.Properties,
-		SecretProperties: c.writer.settings.SecretProperties,
-		TokenKey:         c.writer.settings.TokenKey,
-		Versions:         versionsFor(from),
-	}
-}
-
 // isController reports whether a voter has this id.
 func (c *Controller) isController(id int32) bool {
 	if id == c.nodeID {
@@ -536,31 +351,4 @@ func (c *Controller) voters() []records.Voter {
 		return v.Voters
 	}
 	return c.raftVoters(img)
-}
-
-// smallResponse is the size up to which the response to a query is built at once.
-const smallResponse = 256 << 10
-
-// ask answers a query. It does not build a large response yet, because that can take 500 MiB and
-// thousands of clients may ask at the same time. The response does so when it is encoded, and waits
-// for its turn first.
-func (c *Controller) ask(
-	ctx context.Context, from access.Caller, respond func(*query.Context) kmsg.Response,
-) kmsg.Response {
-	q := c.context(from)
-	q.MaxResponseBytes, q.OnlyComplete = smallResponse, true
-	resp := respond(q)
-	logDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
-	if !q.Exceeded() {
-		return resp
-	}
-	empty := kmsg.ResponseForKey(resp.Key())
-	empty.SetVersion(resp.GetVersion())
-	return &shared.LargeResponse{
-		Response: empty,
-		Ctx:      ctx,
-		Host:     shares.HostOf(from.Host),
-		Gate:     &c.building,
-		Build:    func() kmsg.Response { return respond(c.context(from)) }, // keeps no old image meanwhile
-	}
 }

@@ -72,24 +72,21 @@ func (c *Controller) watched(id int32) (*image.Broker, bool) {
 }
 
 // watchRequest tells the detector of an authorized request, if it comes from a broker. The result
-// replaces respond, and tells it of the response.
-func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, respond func(answer)) func(answer) {
-	id, epoch, named := brokerEpochOf(req)
-	if !named {
-		return respond
-	}
+// replaces done, and tells it of the response.
+func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, done func(outcome)) func(outcome) {
+	id, epoch := brokerEpochOf(req)
 	b, ok := c.watched(id)
 	if !ok || b.Epoch != epoch {
-		return respond
+		return done
 	}
 	answered, mistaken := c.early.detector.Heard(ctx, b, req.Key() == kmsg.BrokerHeartbeat.Int16())
 	if mistaken {
 		c.logger.Warn("broker that seemed to have crashed is alive; check the network between it and this node",
 			"broker", id, "epoch", epoch)
 	}
-	return func(a answer) {
+	return func(o outcome) {
 		answered()
-		respond(a)
+		done(o)
 	}
 }
 

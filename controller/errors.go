@@ -45,13 +45,16 @@ var (
 	}
 )
 
-// refusalFor returns the refusal for an operation that failed with err.
-func refusalFor(err error) *plan.Refusal {
+// Refusal returns what the client of a failed operation is told, and nil after a success.
+func (o outcome) Refusal() *plan.Refusal {
+	if o.Err == nil {
+		return nil
+	}
 	var refused *plan.Refusal
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(o.Err, &refused):
 		return refused
-	case errors.Is(err, syscall.ENOSPC):
+	case errors.Is(o.Err, syscall.ENOSPC):
 		return errDiskFull
 	}
 	return errNotController

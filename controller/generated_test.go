@@ -118,8 +118,8 @@ func newGenerated(t testing.TB, seed uint64) *generated {
 			g.rows = append(g.rows, row)
 		}
 	}
-	g.do(&operation{name: "Activation", plan: plan.Activation})
-	g.do(&operation{name: "ACLs", plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
+	g.do(&operation{Name: "Activation", Plan: plan.Activation})
+	g.do(&operation{Name: "ACLs", Plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
 	for g.random.broker = 1; g.random.broker <= 3; g.random.broker++ {
 		g.random.image = g.round.edit.View()
 		registration := kmsg.NewPtrBrokerRegistrationRequest()
@@ -173,7 +173,7 @@ func (g *generated) send(from access.Caller, req kmsg.Request) {
 		return
 	}
 	g.writer.tokens.Store(image.NewTokenIndex(tokenKey).Update(img))
-	op := &operation{caller: from, request: req, row: row}
+	op := &operation{Caller: from, Request: req, Decide: row.plan}
 	g.do(op)
 	op.response.AppendTo(nil)
 }
@@ -184,18 +184,18 @@ func (g *generated) do(op *operation) {
 		g.round.batch = nil
 		before := g.round.edit.View()
 		result := g.writer.decide(g.round, op)
-		if op.request != nil {
+		if op.Request != nil {
 			for _, r := range result.Records {
 				g.checkRight(before, op, r)
 			}
 			if len(result.Records) > 0 && g.wrote != nil {
-				g.wrote.Store(op.row.key, true)
+				g.wrote.Store(op.Request.Key(), true)
 			}
 		}
 		if g.writer.take(g.round, op, result) != nil || result.Rest == nil {
 			return
 		}
-		op.plan = result.Rest
+		op.Plan = result.Rest
 	}
 }
 
@@ -208,15 +208,15 @@ func (g *generated) checkRight(i *image.Image, op *operation, r records.Record) 
 		}
 	}
 	for _, right := range rightsFor(i, r) {
-		if g.writer.settings.Authorizer.Allowed(i, op.caller, right.Operation, right.Resource) {
+		if g.writer.settings.Authorizer.Allowed(i, op.Caller, right.Operation, right.Resource) {
 			return
 		}
 	}
 	if token := tokenOf(i, r); token != nil &&
-		(token.Owner == op.caller.Principal || slices.Contains(token.Renewers, op.caller.Principal)) {
+		(token.Owner == op.Caller.Principal || slices.Contains(token.Renewers, op.Caller.Principal)) {
 		return
 	}
-	g.Errorf("seed %d: %s by %s wrote %T %+v without a right", g.seed, op.api(), op.caller.Principal, r, r)
+	g.Errorf("seed %d: %s by %s wrote %T %+v without a right", g.seed, op.api(), op.Caller.Principal, r, r)
 }
 
 // tokenOf returns the delegation token that a record creates or changes, and nil for other records.

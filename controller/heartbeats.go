@@ -13,6 +13,30 @@ import (
 // steady heartbeat. So a deposed leader responds for at most a tenth of a session.
 const confirmations = 10
 
+// admitHeartbeat answers a heartbeat that changes nothing, and passes any other one to the writer.
+func admitHeartbeat(c *Controller, op operation) {
+	req := op.Request.(*kmsg.BrokerHeartbeatRequest)
+	op.Done = c.watchRequest(op.Ctx, req, op.Done)
+	c.noteHeartbeat(op.Ctx, req, op.Arrived)
+	if resp := c.steadyHeartbeat(req, op.Caller.Host, op.Arrived); resp != nil {
+		op.Done(outcome{Response: resp})
+		return
+	}
+	if c.refuseUnlessActive(op) {
+		return
+	}
+	c.sessions.hold(req.BrokerID)
+	done := op.Done
+	op.Done = func(o outcome) {
+		c.sessions.release(req.BrokerID)
+		if c.probeBroker != nil {
+			c.examineSoon(req.BrokerID) // it may be unfenced now
+		}
+		done(o)
+	}
+	c.submit(op, c.shareOf(req))
+}
+
 // steadyHeartbeat notes a heartbeat. If it changes nothing, the response is returned at once.
 // Otherwise the result is nil, and the writer must decide.
 //

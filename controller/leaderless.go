@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -29,7 +28,7 @@ const searchName = "ElectLeaderless"
 // note takes a step of an operation into account. before is the number of partitions that had no
 // leader before the step, and after is the image that includes it.
 func (s *leaderSearch) note(op *operation, step plan.Result, before int, after *image.Image) {
-	if op.name == searchName {
+	if op.Name == searchName {
 		return
 	}
 	switch open := step.Rest != nil && op.unwritable == nil; {
@@ -72,10 +71,10 @@ func (w *writer) searchLeaders() {
 	}
 	s.running = true
 	w.mail.schedule(&operation{
-		source: fair.Source{Share: shareSteps}, name: searchName, plan: plan.ElectLeaderless,
-		settled: func(err error) {
-			s.running, s.failed = false, err != nil && w.active
-			s.wanted = s.wanted || err != nil
+		Name: searchName, Plan: plan.ElectLeaderless,
+		Done: func(o outcome) {
+			s.running, s.failed = false, o.Err != nil && w.active
+			s.wanted = s.wanted || o.Err != nil
 		},
 	})
 }

@@ -69,9 +69,9 @@ func (c *Controller) activate(term int32) {
 	now := w.clock()
 	b := w.controlBatch(now, c.opening())
 	f := &flight{batch: true}
-	f.operations = []*operation{{name: "LeaderChange", settled: func(err error) {
-		if err != nil {
-			c.takeoverFailed(term, err)
+	f.operations = []*operation{{Name: "LeaderChange", Done: func(o outcome) {
+		if o.Err != nil {
+			c.takeoverFailed(term, o.Err)
 		}
 	}}}
 	w.flights = append(w.flights, f)
@@ -83,12 +83,12 @@ func (c *Controller) activate(term int32) {
 	})
 	last := f.operations[0]
 	if len(result.Records) > 0 {
-		last = &operation{name: "Activation"}
+		last = &operation{Name: "Activation"}
 		w.write(last, result.Records)
 	}
-	last.settled = func(err error) {
-		if err != nil {
-			c.takeoverFailed(term, err)
+	last.Done = func(o outcome) {
+		if o.Err != nil {
+			c.takeoverFailed(term, o.Err)
 			return
 		}
 		if w.term == term {
@@ -203,8 +203,8 @@ func (c *Controller) reportVoters() {
 	}
 	c.reportingVoters = true
 	w.mail.schedule(&operation{
-		name:    "KRaftVoters",
-		control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
-		settled: func(error) { c.reportingVoters = false },
+		Name:    "KRaftVoters",
+		Control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
+		Done:    func(outcome) { c.reportingVoters = false },
 	})
 }

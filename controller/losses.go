@@ -86,7 +86,7 @@ func (w *writer) warnOfShutdown(broker int32, before *image.Image) {
 // afterUncleanShutdown returns the broker that a step registers, if the new process may lack
 // records that the previous one had.
 func (op *operation) afterUncleanShutdown(step plan.Result, before *image.Image) (broker int32, unclean bool) {
-	req, ok := op.request.(*kmsg.BrokerRegistrationRequest)
+	req, ok := op.Request.(*kmsg.BrokerRegistrationRequest)
 	if !ok || step.Rest != nil || len(step.Records) == 0 {
 		return 0, false
 	}

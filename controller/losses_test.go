@@ -95,7 +95,7 @@ func TestAuthorOfARegistrationNamesAnUncleanShutdown(t *testing.T) {
 		{"an old release after a crash", 2, 1, 2, -1, true},
 		{"an old release after a controlled shutdown", 2, 2, 2, -1, false},
 	} {
-		op := operation{request: &kmsg.BrokerRegistrationRequest{
+		op := operation{Request: &kmsg.BrokerRegistrationRequest{
 			Version: c.version, BrokerID: c.broker, IncarnationID: [16]byte{c.process}, PreviousBrokerEpoch: c.previous,
 		}}
 		step := plan.Result{Records: []records.Record{new(records.RegisterBroker)}}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -94,8 +93,8 @@ func (c *Controller) balanceLeaders(v *plan.View) plan.Result {
 }
 
 // schedule queues an operation of the controller itself.
-func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, settled func(error)) {
-	c.writer.mail.schedule(&operation{source: fair.Source{Share: shareSteps}, name: name, plan: plan, settled: settled})
+func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, done func(outcome)) {
+	c.writer.mail.schedule(&operation{Name: name, Plan: plan, Done: done})
 }
 
 // fenceSilent fences each broker whose session has ended, with one operation for each. A broker
@@ -136,7 +135,7 @@ func (c *Controller) fence(name string, f fencing, settled func()) {
 	c.sessions.hold(f.id)
 	c.observers.ForgetBroker(f.id)
 	first := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
-	c.schedule(name, f.whileGone(first, false), func(error) {
+	c.schedule(name, f.whileGone(first, false), func(outcome) {
 		delete(c.fencing, f.id)
 		c.sessions.release(f.id)
 		settled()

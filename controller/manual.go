@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
-	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -105,10 +104,7 @@ type manualPlan func(*plan.View) (plan.ManualResponse, plan.Result)
 func (c *Controller) manual(
 	ctx context.Context, from access.Caller, name string, first manualPlan,
 ) (plan.ManualResponse, error) {
-	if !c.Active() {
-		return plan.ManualResponse{Refusal: errNotController}, nil
-	}
-	var resp plan.ManualResponse // of the latest step; only the run loop uses it
+	var resp plan.ManualResponse // of the latest step; only the run loop uses it until the outcome
 	var step func(manualPlan) func(*plan.View) plan.Result
 	step = func(decide manualPlan) func(*plan.View) plan.Result {
 		return func(v *plan.View) plan.Result {
@@ -120,28 +116,20 @@ func (c *Controller) manual(
 			return result
 		}
 	}
-	responses := make(chan plan.ManualResponse, 1)
-	op := &operation{
-		ctx: ctx, caller: from, name: name, plan: step(first), arrived: c.clock(),
-		source: fair.Source{Share: shareClients, Client: c.clientOf(from), Port: from.Port},
-	}
-	op.settled = func(err error) {
-		if err == errGone {
-			return // the end of ctx is the result
-		}
-		resp.Offset = op.end
-		if err != nil {
-			resp = plan.ManualResponse{Refusal: refusalFor(err)}
-		}
-		responses <- resp
-	}
-	if !c.writer.mail.submit(op) {
-		return plan.ManualResponse{Refusal: errOverloaded}, nil
-	}
+	outcomes := make(chan outcome, 1)
+	done := func(o outcome) { outcomes <- o }
+	op := operation{Ctx: ctx, Caller: from, Name: name, Plan: step(first), Done: done, Arrived: c.clock()}
+	c.submit(op, shareClients)
 	select {
-	case r := <-responses:
-		return r, nil
+	case o := <-outcomes:
+		if o.Err == nil {
+			resp.Offset = o.End
+			return resp, nil
+		}
+		if o.Err != errGone {
+			return plan.ManualResponse{Refusal: o.Refusal()}, nil
+		}
 	case <-ctx.Done():
-		return plan.ManualResponse{}, fmt.Errorf("controller: %s: %w", name, ctx.Err())
 	}
+	return plan.ManualResponse{}, fmt.Errorf("controller: %s: %w", name, ctx.Err())
 }

@@ -177,7 +177,7 @@ func TestManualChangeEndsWithItsContext(t *testing.T) {
 }
 
 func TestOperationsNameTheirAuthor(t *testing.T) {
-	op := operation{caller: script, name: "RegisterManually"}
+	op := operation{Caller: script, Name: "RegisterManually"}
 	want := author{Records: 2, API: "RegisterManually", Principal: "User:script", Host: "192.0.2.1"}
 	if a := op.author(2); a != want {
 		t.Errorf("%+v", a)
@@ -185,7 +185,7 @@ func TestOperationsNameTheirAuthor(t *testing.T) {
 	if text := op.LogValue().String(); text != "RegisterManually by User:script" {
 		t.Error(text)
 	}
-	if text := (&operation{name: "LeaderChange"}).LogValue().String(); text != "LeaderChange" {
+	if text := (&operation{Name: "LeaderChange"}).LogValue().String(); text != "LeaderChange" {
 		t.Error(text)
 	}
 }

@@ -37,9 +37,9 @@ type counters struct {
 // planned notes that a flight has the plans of its operations.
 func (c *counters) planned(f *flight) {
 	for _, op := range f.operations {
-		if !op.arrived.IsZero() {
-			c.queued.ObserveTime(max(0, f.planned.Sub(op.arrived))) // it may arrive during the round
-			op.arrived = time.Time{}                                // later steps do not count
+		if !op.Arrived.IsZero() {
+			c.queued.ObserveTime(max(0, f.planned.Sub(op.Arrived))) // it may arrive during the round
+			op.Arrived = time.Time{}                                // later steps do not count
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestOnlyNewUncleanElectionsCount(t *testing.T) {
 // with the first one.
 func TestLaterStepsAreNotQueuedChanges(t *testing.T) {
 	arrived := time.UnixMilli(1000)
-	op := &operation{arrived: arrived}
+	op := &operation{Arrived: arrived}
 	var c counters
 	for _, ms := range []time.Duration{3, 5000} {
 		c.planned(&flight{operations: []*operation{op}, planned: arrived.Add(ms * time.Millisecond)})

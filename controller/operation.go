@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -19,21 +18,19 @@ import (
 // takes several steps, and each step is planned on its own. Only the run loop changes an
 // operation.
 type operation struct {
-	ctx     context.Context // ends with the client's connection; nil for the controller's own work
-	caller  access.Caller
-	request kmsg.Request // nil without a request of Kafka's protocol
-	row     *api         // of the request
-	name    string       // without a request: for logs and authors
+	Ctx     context.Context // ends with the client's connection; nil for the controller's own work
+	Caller  access.Caller
+	Source  fair.Source // whose turns it takes in the queue
+	Arrived time.Time   // zero: its wait does not count in the metrics
 
-	// plan decides on an operation without a request, and on the later steps of any operation.
-	plan    func(*plan.View) plan.Result
-	control []records.ControlRecord // to write instead of planning anything
+	// An operation has either a Request of Kafka's protocol with Decide, or a Name with Plan or Control.
+	Request kmsg.Request
+	Decide  func(*plan.View, kmsg.Request) plan.Result
+	Name    string                       // for logs and authors
+	Plan    func(*plan.View) plan.Result // also of the later steps of a request
+	Control []records.ControlRecord      // to write instead of planning anything
 
-	respond func(answer)    // with a request: called exactly once
-	settled func(err error) // without a request: called exactly once; may be nil
-	arrived time.Time       // with a request
-
-	source fair.Source // whose turns it takes in the queue
+	Done func(outcome) // called exactly once; may be nil
 
 	response   kmsg.Response
 	begun      bool          // the first step is planned
@@ -46,19 +43,26 @@ type operation struct {
 	slow bool // the latest plan for its client or connection was slow, see mustWait
 }
 
+// outcome is how an operation has ended.
+type outcome struct {
+	Response kmsg.Response // of its last plan
+	End      int64         // end offset of the first image that has its records
+	Err      error         // nil: everything that the response depends on is committed
+}
+
 // decide plans the next step.
 func (op *operation) decide(v *plan.View) plan.Result {
-	if op.plan != nil {
-		return op.plan(v)
+	if op.Plan != nil {
+		return op.Plan(v)
 	}
-	return op.row.plan(v, op.request)
+	return op.Decide(v, op.Request)
 }
 
 // gone reports whether the client left before the writer began with its request. Later steps go on
 // without the client, because a part of the work may be harmful.
-func (op *operation) gone() bool { return !op.begun && op.ctx != nil && op.ctx.Err() != nil }
+func (op *operation) gone() bool { return !op.begun && op.Ctx != nil && op.Ctx.Err() != nil }
 
-// finish ends one step. The call for the last step sends the response and reports the first
+// finish ends one step. The call for the last step calls Done, and reports the first
 // failure of any step. After a loss of leadership, the call for a waiting step can come before the
 // calls for steps in flight.
 func (op *operation) finish(err error) {
@@ -73,37 +77,25 @@ func (op *operation) finish(err error) {
 	if err == nil && op.unwritable != nil {
 		err = op.unwritable
 	}
-	if op.settled != nil {
-		op.settled(err)
+	if op.Done != nil {
+		op.Done(outcome{Response: op.response, End: op.end, Err: err})
 	}
-	switch {
-	case op.respond == nil:
-	case err != nil:
-		op.respond(op.refused(refusalFor(err)))
-	default:
-		op.respond(answer{response: op.response, end: op.end})
-	}
-}
-
-// refused returns the answer that refuses the whole request.
-func (op *operation) refused(r *plan.Refusal) answer {
-	return answer{response: op.row.refuse(op.request, r), notController: r.Err == kerr.NotController}
 }
 
 // api returns the name of the request, or of the operation if there is no request.
 func (op *operation) api() string {
-	if op.request == nil {
-		return op.name
+	if op.Request == nil {
+		return op.Name
 	}
-	return kmsg.NameForKey(op.request.Key())
+	return kmsg.NameForKey(op.Request.Key())
 }
 
 // LogValue implements slog.LogValuer. The value names the operation and the principal.
 func (op *operation) LogValue() slog.Value {
-	if op.caller.Principal == "" {
+	if op.Caller.Principal == "" {
 		return slog.StringValue(op.api())
 	}
-	return slog.StringValue(op.api() + " by " + op.caller.Principal)
+	return slog.StringValue(op.api() + " by " + op.Caller.Principal)
 }
 
 // author names the sender of the request that wrote some records. A batch has a list of authors in
@@ -124,7 +116,7 @@ type author struct {
 
 // author returns the author of n records that the operation wrote.
 func (op *operation) author(n int) author {
-	from := op.caller
+	from := op.Caller
 	a := author{Records: n, API: op.api(), Principal: from.Principal, ClientID: from.ClientID, Host: from.Host}
 	anonymous := from.Principal == access.Anonymous && from.ForwarderPrincipal == access.Anonymous
 	if from.ForwarderPrincipal != "" && !anonymous {

@@ -97,25 +97,22 @@ func initProducerID(
 // fillProducerIDs allocates the next block. On a node that is not the active controller, the wait
 // ends without ids.
 func (c *Controller) fillProducerIDs(from access.Caller) {
-	var block *kmsg.AllocateProducerIDsResponse
-	op := &operation{
-		caller: from,
-		source: fair.Source{Share: shareBrokers}, // as a broker, this node asks for all its clients
-		name:   "InitProducerId",
-		plan: func(v *plan.View) plan.Result {
-			r := plan.OwnProducerIDs(v, c.nodeID)
-			block = r.Response.(*kmsg.AllocateProducerIDsResponse)
-			return r
-		},
-		settled: func(err error) {
-			if err != nil || block == nil || block.ErrorCode != 0 {
+	if c.activeTerm.Load() == 0 {
+		c.producerIDs.fill(0, 0)
+		return
+	}
+	c.writer.Submit(&operation{
+		Caller: from,
+		Source: fair.Source{Share: shareBrokers}, // as a broker, this node asks for all its clients
+		Name:   "InitProducerId",
+		Plan:   func(v *plan.View) plan.Result { return plan.OwnProducerIDs(v, c.nodeID) },
+		Done: func(o outcome) {
+			block, _ := o.Response.(*kmsg.AllocateProducerIDsResponse)
+			if o.Err != nil || block.ErrorCode != 0 {
 				c.producerIDs.fill(0, 0)
 				return
 			}
 			c.producerIDs.fill(block.ProducerIDStart, block.ProducerIDLen)
 		},
-	}
-	if c.activeTerm.Load() == 0 || !c.writer.mail.submit(op) {
-		op.settled(errNotActive)
-	}
+	})
 }

@@ -22,5 +22,5 @@ func (op *operation) usesReserve() bool {
 	case "NoOp", "BalanceLeaders", balancerName, "DelegationTokenExpiry": // they can wait, and would use it up
 		return false
 	}
-	return op.ctx == nil // the controller's own work, such as fencing
+	return op.Ctx == nil // the controller's own work, such as fencing
 }

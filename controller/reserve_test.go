@@ -71,7 +71,7 @@ func TestRequestsThatUseTheReserve(t *testing.T) {
 		kmsg.AllocateProducerIDs, kmsg.ControllerRegistration, kmsg.AssignReplicasToDirs,
 	}
 	for key := range apis {
-		op := &operation{ctx: t.Context(), request: kmsg.RequestForKey(key)}
+		op := &operation{Ctx: t.Context(), Request: kmsg.RequestForKey(key)}
 		if op.usesReserve() != slices.Contains(want, kmsg.Key(key)) {
 			t.Errorf("%s uses the reserve: %t", op.api(), op.usesReserve())
 		}

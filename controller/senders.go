@@ -1,13 +1,9 @@
 package controller
 
 import (
-	"strconv"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/controller/access"
 	"yakt/controller/internal/fair"
-	"yakt/wire/shares"
 )
 
 // This file decides which turns a request takes. Listeners without authentication cannot tell a
@@ -22,27 +18,19 @@ const (
 	numShares    = iota
 )
 
-// clientOf returns the client that a request counts for: a principal at an address.
-//
-// A forwarded request counts for the client inside the envelope. An attacker could invent such
-// clients, so this holds only if a registered broker has sent heartbeats from the same address.
-func (c *Controller) clientOf(from access.Caller) fair.Client {
-	if from.Forwarder != "" && !c.sessions.hasHost(from.Forwarder, c.clock()) {
-		return fair.Client{Host: shares.HostOf(from.Forwarder)}
+// admitBroker admits a request that names the epoch of its broker.
+func admitBroker(c *Controller, op operation) {
+	op.Done = c.watchRequest(op.Ctx, op.Request, op.Done)
+	if c.observers.FromWaitingBroker(op.Request, op.Arrived) {
+		op.Done(outcome{Err: errNotController})
+		return
 	}
-	return fair.Client{Principal: from.Principal, Host: shares.HostOf(from.Host)}
+	c.submit(op, c.shareOf(op.Request))
 }
 
-// shareOf returns the share that a request belongs to.
+// shareOf returns the share of a request that names the epoch of its broker.
 func (c *Controller) shareOf(req kmsg.Request) fair.Share {
-	switch req.(type) {
-	case *kmsg.BrokerRegistrationRequest, *kmsg.ControllerRegistrationRequest:
-		return shareJoining
-	}
-	id, epoch, named := brokerEpochOf(req)
-	if !named {
-		return shareClients
-	}
+	id, epoch := brokerEpochOf(req)
 	if b, ok := c.Image().Broker(id); !ok || b.Epoch != epoch {
 		return shareJoining
 	}
@@ -50,28 +38,16 @@ func (c *Controller) shareOf(req kmsg.Request) fair.Share {
 }
 
 // brokerEpochOf returns the broker and the epoch that a request names as its sender.
-func brokerEpochOf(req kmsg.Request) (id int32, epoch int64, named bool) {
+func brokerEpochOf(req kmsg.Request) (id int32, epoch int64) {
 	switch r := req.(type) {
 	case *kmsg.BrokerHeartbeatRequest:
-		return r.BrokerID, r.BrokerEpoch, true
+		return r.BrokerID, r.BrokerEpoch
 	case *kmsg.AlterPartitionRequest:
-		return r.BrokerID, r.BrokerEpoch, true
+		return r.BrokerID, r.BrokerEpoch
 	case *kmsg.AllocateProducerIDsRequest:
-		return r.BrokerID, r.BrokerEpoch, true
+		return r.BrokerID, r.BrokerEpoch
 	case *kmsg.AssignReplicasToDirsRequest:
-		return r.BrokerID, r.BrokerEpoch, true
+		return r.BrokerID, r.BrokerEpoch
 	}
-	return 0, 0, false
-}
-
-// brokerIDOf returns the client id as a number, or -1. Brokers send their id there.
-func brokerIDOf(from access.Caller) int32 {
-	if from.ClientID == "" || from.ClientID[0] > '9' { // most clients, for which an error would be garbage
-		return -1
-	}
-	id, err := strconv.ParseInt(from.ClientID, 10, 32)
-	if err != nil {
-		return -1
-	}
-	return int32(id)
+	panic("controller: " + kmsg.NameForKey(req.Key()) + " names no broker epoch")
 }

@@ -170,8 +170,8 @@ func TestOperationThatFillsABatchIsNoTransaction(t *testing.T) {
 			rs[i] = &records.Config{ResourceType: 4, Name: fmt.Sprint(i), Value: &value}
 		}
 		return &operation{
-			name: "test", settled: func(err error) { outcomes <- err },
-			plan: func(*plan.View) plan.Result { return plan.Result{Records: rs} },
+			Name: "test", Done: func(o outcome) { outcomes <- o.Err },
+			Plan: func(*plan.View) plan.Result { return plan.Result{Records: rs} },
 		}
 	}
 	onLoop(c, func() {

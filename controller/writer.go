@@ -55,7 +55,7 @@ func (f *flight) note(op *operation, result plan.Result) {
 	for _, r := range result.Records {
 		switch r := r.(type) {
 		case *records.PartitionChange:
-			if _, byLeader := op.request.(*kmsg.AlterPartitionRequest); byLeader && r.Leader == records.LeaderUnchanged {
+			if _, byLeader := op.Request.(*kmsg.AlterPartitionRequest); byLeader && r.Leader == records.LeaderUnchanged {
 				continue
 			}
 		case *records.RegisterBroker, *records.BrokerRegistrationChange, *records.UnregisterBroker:
@@ -133,22 +133,28 @@ func (m *mailbox) post(event func()) {
 	m.signal()
 }
 
-// submit queues an operation. It returns false if too many are waiting.
-func (m *mailbox) submit(op *operation) bool {
+// Submit queues an operation, which then waits for its turn. It fails if too many are waiting.
+func (w *writer) Submit(op *operation) {
+	m := &w.mail
 	m.gate.Lock()
 	m.mu.Lock()
-	ok := m.queue.Push(op, op.source)
+	ok := m.queue.Push(op, op.Source)
 	m.mu.Unlock()
 	m.gate.Unlock()
 	if ok {
 		m.signal()
+		return
 	}
-	return ok
+	if op.Request != nil {
+		w.counters.overloaded.Add(1)
+	}
+	op.finish(errOverloaded)
 }
 
 // schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
 // take turns.
 func (m *mailbox) schedule(op *operation) {
+	op.Source = fair.Source{Share: shareSteps}
 	m.mu.Lock()
 	m.queue.PushUrgent(op)
 	m.mu.Unlock()
@@ -159,7 +165,7 @@ func (m *mailbox) schedule(op *operation) {
 func (m *mailbox) queueStep(op *operation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.queue.PushStep(op, op.source)
+	m.queue.PushStep(op, op.Source)
 }
 
 func (m *mailbox) signal() {
@@ -191,7 +197,7 @@ func (m *mailbox) next(spent time.Duration) *operation {
 	defer m.mu.Unlock()
 	op, lastTurn := m.queue.Next(spent)
 	if op != nil {
-		op.slow = op.source.Share == shareClients && lastTurn >= slowPlan
+		op.slow = op.Source.Share == shareClients && lastTurn >= slowPlan
 	}
 	return op
 }
@@ -311,12 +317,12 @@ func (w *writer) view(now time.Time) plan.View {
 // either, it becomes a metadata transaction.
 func (w *writer) plan(r *round, op *operation) bool {
 	f := r.flight
-	if op.control != nil { // control records have a batch of their own
+	if op.Control != nil { // control records have a batch of their own
 		if r.batch != nil {
 			w.postponed = op
 			return false
 		}
-		r.batch = w.controlBatch(r.now, op.control)
+		r.batch = w.controlBatch(r.now, op.Control)
 		f.operations = append(f.operations, op)
 		return false
 	}
@@ -374,14 +380,14 @@ func (w *writer) seal(r *round) {
 // decide plans an operation on top of the round.
 func (w *writer) decide(r *round, op *operation) plan.Result {
 	head := r.edit.View()
-	r.view.Caller, r.view.Image, r.view.NextOffset = op.caller, head, head.EndOffset()
+	r.view.Caller, r.view.Image, r.view.NextOffset = op.Caller, head, head.EndOffset()
 	r.view.Tokens, r.view.Denied = w.tokens.Load(), access.Denial{}
 	result := op.decide(&r.view)
-	logDenial(w.logger, op.caller, op.api(), r.view.Denied)
+	logDenial(w.logger, op.Caller, op.api(), r.view.Denied)
 	op.response = result.Response
 	if result.Refusal != nil {
 		w.logger.Info("request refused", "operation", op, "err", result.Refusal)
-		w.refused(op.caller, op.request, result.Refusal)
+		w.refused(op.Caller, op.Request, result.Refusal)
 	}
 	return result
 }
@@ -423,7 +429,7 @@ func (w *writer) keep(result plan.Result, end int64) {
 // this one is lost, the next one finds its work undone and does it.
 func (w *writer) queueRest(op *operation, step plan.Result) {
 	if step.Rest != nil && op.unwritable == nil {
-		op.plan, op.begun, op.ahead = step.Rest, true, op.ahead+1
+		op.Plan, op.begun, op.ahead = step.Rest, true, op.ahead+1
 		w.mail.queueStep(op)
 	}
 }

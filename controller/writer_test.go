@@ -3,8 +3,9 @@ package controller
 import (
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/plan"
 )
 
 // termLog is a log that leads the given term.
@@ -20,28 +21,26 @@ func (l *termLog) Leading() (int32, bool) { return l.term, true }
 func TestOnlyTheSameTermConfirmsLeadership(t *testing.T) {
 	for _, test := range []struct {
 		term int32 // at the confirmation
-		want int16
-	}{{7, 0}, {9, kerr.NotController.Code}} {
+		want *plan.Refusal
+	}{{7, nil}, {9, errNotController}} {
 		log := &termLog{term: 7}
 		c := New(Config{})
 		w := c.writer
 		w.log, w.term = log, 7
 
-		var resp *kmsg.BrokerHeartbeatResponse
+		var ended *outcome
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
 		f := &flight{operations: []*operation{{
-			request:  req,
-			response: req.ResponseKind(),
-			row:      apis[req.Key()],
-			respond:  func(a answer) { resp = a.response.(*kmsg.BrokerHeartbeatResponse) },
+			Request: req,
+			Done:    func(o outcome) { ended = &o },
 		}}}
 		w.flights = append(w.flights, f)
 		done := w.verified(f)
 		log.term = test.term
 		done(nil)
 		w.step()
-		if resp == nil || resp.ErrorCode != test.want {
-			t.Errorf("planned in term 7, confirmed in term %d: %+v, want error %d", test.term, resp, test.want)
+		if ended == nil || ended.Refusal() != test.want {
+			t.Errorf("planned in term 7, confirmed in term %d: %+v, want refusal %v", test.term, ended, test.want)
 		}
 	}
 }
