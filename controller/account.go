@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/plan"
 	"yakt/controller/query"
 )
 
@@ -185,9 +186,30 @@ func (c *Controller) condition(b *image.Broker, now time.Time) query.Condition {
 	return seen
 }
 
+// brokerView returns what plans know about the brokers. It judges each broker once, since a plan may
+// hold thousands of elections.
+func (c *Controller) brokerView(head *image.Image, now time.Time) plan.View {
+	judged := map[int32]bool{}
+	v := plan.View{
+		Sessions: c.sessions, DirectoryFailed: c.sessions.directoryFailed, Awaited: c.sessions.isAwaited,
+		Impaired: func(broker int32) bool {
+			impaired, ok := judged[broker]
+			if !ok {
+				impaired = c.impaired(head, broker, now)
+				judged[broker] = impaired
+			}
+			return impaired
+		},
+	}
+	if d := c.early.detector; d != nil {
+		v.Crashed, v.Survivors = d.Crashed, d.Survivors
+	}
+	return v
+}
+
 // impaired is plan.View.Impaired. A broker that this node has merely not heard yet is not.
-func (c *Controller) impaired(id int32, now time.Time) bool {
-	b, ok := c.writer.head.Broker(id)
+func (c *Controller) impaired(head *image.Image, id int32, now time.Time) bool {
+	b, ok := head.Broker(id)
 	if !ok {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/observers"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
@@ -29,7 +30,7 @@ type api struct {
 	// plan decides on a change.
 	plan func(*plan.View, kmsg.Request) plan.Result
 	// admit does what a change needs before the writer, and then submits or ends it.
-	admit func(*Controller, operation)
+	admit func(*Controller, writer.Operation)
 	// query answers from the published image.
 	query func(*query.Context, kmsg.Request) kmsg.Response
 	// begin serves everything else, such as a request that waits. See Controller.Begin.
@@ -50,7 +51,7 @@ type answer struct {
 }
 
 // answer returns the answer to a request whose operation has ended.
-func (row *api) answer(req kmsg.Request, o outcome) answer {
+func (row *api) answer(req kmsg.Request, o writer.Outcome) answer {
 	if r := o.Refusal(); r != nil {
 		return answer{response: row.refuse(req, r), notController: r.Err == kerr.NotController}
 	}
@@ -162,7 +163,7 @@ func (row *api) needs(right access.Operation) *api {
 	return row
 }
 
-func (row *api) through(admit func(*Controller, operation)) *api {
+func (row *api) through(admit func(*Controller, writer.Operation)) *api {
 	row.admit = admit
 	return row
 }

@@ -15,6 +15,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/balance"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -39,16 +40,16 @@ type balancing struct {
 func (c *Controller) cluster() balance.Cluster {
 	accounts, img := c.BrokerAccounts(), c.Image()
 	return balance.Cluster{
-		Accounts: accounts, Image: img, Now: c.clock(), MinISR: int(c.writer.settings.MinISR),
+		Accounts: accounts, Image: img, Now: c.clock(), MinISR: int(c.settings.MinISR),
 		Outdated: c.votersBelow(img, goals.Level),
 	}
 }
 
 // noteChanges shows the balancer what the writer has planned.
-func (c *Controller) noteChanges(op *operation, recs []records.Record, before *image.Image) {
+func (c *Controller) noteChanges(req kmsg.Request, recs []records.Record, before *image.Image) {
 	if balancer := c.balancing.balancer.Load(); balancer != nil {
-		_, reported := op.Request.(*kmsg.AlterPartitionRequest)
-		balancer.Note(balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.writer.settings.MinISR)}, recs, reported)
+		_, reported := req.(*kmsg.AlterPartitionRequest)
+		balancer.Note(balance.Cluster{Image: before, Now: c.clock(), MinISR: int(c.settings.MinISR)}, recs, reported)
 	}
 }
 
@@ -73,13 +74,13 @@ func (c *Controller) balance() {
 	b.busy = true
 	b.beside(func() {
 		step := balancer.Round(c.cluster, &b.sizes)
-		c.writer.mail.post(func() {
+		c.writer.Post(func() {
 			if step == nil || b.balancer.Load() != balancer {
 				b.busy = false
 				return
 			}
 			decide := func(v *plan.View) plan.Result { return plan.Balance(v, *step) }
-			c.schedule(balancerName, decide, func(outcome) { b.busy = false })
+			c.schedule(balancerName, decide, func(writer.Outcome) { b.busy = false })
 		})
 	})
 }
@@ -113,18 +114,18 @@ func (c *Controller) SubmitGoals(
 		respond(proposal.Preview, refusal)
 		return
 	}
-	op := operation{Ctx: ctx, Caller: from, Name: "ChangeGoals", Arrived: c.clock()}
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: "ChangeGoals", Arrived: c.clock()}
 	op.Plan = func(v *plan.View) plan.Result {
 		result := plan.StoreGoals(v, proposal.Before, proposal.After)
 		refusal = result.Refusal
 		return result
 	}
-	op.Done = func(o outcome) {
+	op.Done = func(o writer.Outcome) {
 		refusal = cmp.Or(o.Refusal(), refusal)
 		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, o.End
 		respond(proposal.Preview, refusal)
 	}
-	c.submit(op, shareClients)
+	c.submit(op, writer.ShareClients)
 }
 
 // propose checks a change of the goals, and plans the work that it means.
@@ -136,11 +137,11 @@ func (c *Controller) propose(
 		return p, errNotController
 	}
 	needs := func(op access.Operation, on access.Resource) *plan.Refusal {
-		if c.writer.settings.Authorizer.Allowed(cluster.Image, from, op, on) {
+		if c.settings.Authorizer.Allowed(cluster.Image, from, op, on) {
 			return nil
 		}
 		denial := access.Denial{Operation: op, Resource: on}
-		logDenial(c.logger, from, "ChangeGoals", denial)
+		writer.LogDenial(c.logger, from, "ChangeGoals", denial)
 		return plan.Denied(denial)
 	}
 	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {

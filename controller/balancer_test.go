@@ -104,7 +104,7 @@ func TestNoBrokerSharesItsIDWithGoals(t *testing.T) {
 	registerManually(t, c, 11, 11)
 	changeGoals(t, c, script, draining(11))
 	manual, _ := c.RegisterManually(t.Context(), script, manualBroker(goals.BrokerID, 1))
-	process := plan.RegisterBroker(&plan.View{Image: c.Image(), Settings: c.writer.settings},
+	process := plan.RegisterBroker(&plan.View{Image: c.Image(), Settings: c.settings},
 		&kmsg.BrokerRegistrationRequest{BrokerID: goals.BrokerID, ClusterID: c.ClusterID()})
 	if manual.Refusal == nil || process.Refusal == nil || process.Refusal.Message != manual.Refusal.Message {
 		t.Errorf("a broker would load the goals as its configs: %v, %v", manual.Refusal, process.Refusal)

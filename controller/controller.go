@@ -1,26 +1,18 @@
 // Package controller answers every request and plans all changes of the metadata. One node is the
 // active controller; the others stand by. The replicated log behind it is an interface, Log.
 //
-// One goroutine, the run loop, changes metadata:
+// One goroutine, the run loop, changes metadata with internal/writer:
 //
-//	writer.go       plans one operation after another and appends batches
-//	gather.go       delays small batches under load
 //	senders.go      lets clients take turns, with internal/fair
-//	operation.go    one operation, from the queue to its response
-//	steps.go        counts what the steps of a large operation change, for the history
-//	transactions.go splits an operation that is too large for one batch
-//	timestamps.go   gives each batch its timestamp
 //	leadership.go   takes over after an election, and stands down
 //	lease.go        acts as the leader only while a majority confirms it; notices a stuck writer
 //	sessions.go     knows which brokers are alive, with heartbeats.go
 //	account.go      says from all evidence whether a broker serves
 //	crashes.go      fences a broker as soon as its process has ended
-//	mutations.go    knows which quotas on metadata changes are used up
-//	leaderless.go   elects leaders as soon as partitions can have one
 //	balancer.go     moves replicas towards the operator's goals, with internal/balance
 //	maintenance.go  does periodic work, such as fencing silent brokers
 //
-// The log's apply goroutine publishes images (commit.go, checkpoint.go). Requests arrive on any
+// The log's apply goroutine publishes images (checkpoint.go). Requests arrive on any
 // goroutine:
 //
 //	requests.go     from a request to its answer
@@ -37,7 +29,6 @@
 //	envelope.go     requests that a broker forwards
 //	manual.go       changes over HTTP that Kafka has no request for
 //	changes.go      the committed changes since a time, with internal/changes
-//	tokens.go       the search for delegation tokens
 //	metrics.go      values for metrics
 //
 // Readers load the published image without a lock. A response leaves when everything that it
@@ -61,6 +52,7 @@ import (
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/referrals"
 	"yakt/controller/internal/shared"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -118,11 +110,9 @@ type Controller struct {
 	reader       shared.Reader // of the log
 	timeline     changes.Timeline
 	building     fair.Gate // for large responses
-	committed    *committed
 	encoded      shared.Topics
-	tokens       atomic.Pointer[image.TokenIndex]
-	indexing     sync.Mutex // held during an update of tokens
-	writer       *writer
+	settings     *plan.Settings
+	writer       *writer.Writer
 	sessions     *sessions
 	observers    *observers.Server
 	producerIDs  producerIDs
@@ -131,7 +121,6 @@ type Controller struct {
 	heardBroker  atomic.Bool  // see HasBrokers
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	lease        lease
-	movement     movement
 	changing     sync.Mutex // held during a change of the quorum
 	counters     counters
 	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
@@ -145,7 +134,7 @@ type Controller struct {
 	lastNoOp        time.Time
 	lastTokenCheck  time.Time
 	reportingVoters bool
-	failed          failedTakeover
+	failed          failedActivation
 	fencing         map[int32]bool
 
 	stop    context.CancelFunc
@@ -172,37 +161,13 @@ func New(cfg Config) *Controller {
 		hidden:       cfg.HideController,
 		logger:       cfg.Logger,
 		clock:        cfg.Clock,
+		settings:     &cfg.Settings,
 		sessions:     newSessions(cfg.Settings.SessionTimeout),
 		fencing:      map[int32]bool{},
 		probeBroker:  cfg.ProbeBroker,
 	}
 	c.lease.limit = cfg.Lease
 	c.lease.end()
-	c.writer = &writer{
-		logger:    cfg.Logger,
-		clock:     cfg.Clock,
-		rand:      cfg.Rand,
-		settings:  &cfg.Settings,
-		sessions:  c.sessions,
-		impaired:  c.impaired,
-		refused:   c.noteRefusal,
-		mutations: newMutationBuckets(),
-		maxBatch:  cfg.MaxBatch,
-		search:    leaderSearch{vacating: map[*operation]bool{}},
-		mail:      mailbox{queue: fair.NewQueue[operation](numShares), wake: make(chan struct{}, 1)},
-	}
-	c.committed = newCommitted(func() {
-		c.writer.mail.post(func() {
-			if !c.writer.abandoning {
-				c.writer.abandon()
-			}
-		})
-	})
-	c.writer.commit, c.writer.counters = c.committed, &c.counters
-	c.writer.tokens = &c.tokens
-	c.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey).WithOtherKey(cfg.Settings.OtherTokenKey))
-	c.committed.counters, c.committed.start = &c.counters, c.clock()
-	c.writer.head = c.committed.last()
 	c.observers = observers.New(observers.Config{
 		NodeID: cfg.NodeID, Reader: &c.reader, Clock: cfg.Clock, Logger: cfg.Logger,
 		Node: observers.Node{
@@ -215,28 +180,34 @@ func New(cfg Config) *Controller {
 		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
 	}
 	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
-	c.writer.planned, c.balancing.preview = c.noteChanges, make(chan struct{}, 1)
-	c.sessions.fetchedEnd, c.writer.hurry = c.observers.FetchedEnd, c.observers.Hurry
+	c.balancing.preview = make(chan struct{}, 1)
+	c.sessions.fetchedEnd = c.observers.FetchedEnd
+	c.writer = writer.New(writer.Config{
+		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,
+		Sessions: c.brokerView, ChangeSession: c.sessions.change,
+		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry,
+	})
 	c.referrals = referrals.New(referrals.Config{
 		Authorizer: cfg.Settings.Authorizer, Clock: cfg.Clock, Logger: cfg.Logger, AskBroker: cfg.AskBroker,
 		Plaintext: func(from access.Caller) bool { return c.listenerOf(from).protocol == 0 },
 	})
 	if cfg.Settings.ControllerIDs == nil {
-		c.writer.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
+		c.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
 	}
 	return c
 }
 
 // Attach connects the log and starts no run loop. The simulator uses it, and calls Step and Tick.
 func (c *Controller) Attach(log Log) {
-	c.log, c.writer.log = log, log
-	c.clusterID, c.writer.settings.ClusterID = log.ClusterID(), log.ClusterID()
+	c.log = log
+	c.writer.Attach(log)
+	c.clusterID, c.settings.ClusterID = log.ClusterID(), log.ClusterID()
 	c.timeline.Log, c.timeline.Reader = log, &c.reader
 	c.observers.Attach(log)
 	c.watchBrokers(context.Background(), nil)
 	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
 	c.balancing.sizes.Beside = c.balancing.beside
-	log.Notify(func() { c.writer.mail.post(c.leadershipChanged) })
+	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
 }
 
 // Start connects the log and starts the run loop. Close ends it.
@@ -259,7 +230,7 @@ func (c *Controller) run(ctx context.Context) {
 	always := make(chan struct{})
 	close(always)
 	for {
-		next := c.writer.mail.wake
+		next := c.writer.Woken()
 		woken := time.Now()
 		if c.Step() {
 			next = always // no work of the writer keeps the other cases from running
@@ -287,7 +258,7 @@ func (c *Controller) Close() {
 
 // Image returns the published metadata image. It holds committed records only, and no part of an
 // unfinished metadata transaction.
-func (c *Controller) Image() *image.Image { return c.committed.image() }
+func (c *Controller) Image() *image.Image { return c.writer.Image() }
 
 // WaitFor waits until this node has applied everything below the offset end. It fails if ctx ends
 // or the log closes.
@@ -322,7 +293,7 @@ func (c *Controller) Leader() (id int32, epoch int32) {
 
 // Step does the next part of the writer's work. It returns false if there was none. Calls must not
 // overlap.
-func (c *Controller) Step() bool { return c.writer.step() }
+func (c *Controller) Step() bool { return c.writer.Step() }
 
 // Tick does the periodic work. It must not overlap with Step.
 func (c *Controller) Tick() {

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/crash"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
@@ -59,11 +60,10 @@ func (c *Controller) watchBrokers(ctx context.Context, wake func(broker int32)) 
 				"broker", broker, "listeners", listeners)
 		},
 	})
-	c.writer.crashes = c.early.detector
 }
 
 // examineSoon lets the run loop examine a broker.
-func (c *Controller) examineSoon(id int32) { c.writer.mail.post(func() { c.examineID(id) }) }
+func (c *Controller) examineSoon(id int32) { c.writer.Post(func() { c.examineID(id) }) }
 
 // watched returns the registration of a broker whose requests matter to the detector.
 func (c *Controller) watched(id int32) (*image.Broker, bool) {
@@ -73,7 +73,7 @@ func (c *Controller) watched(id int32) (*image.Broker, bool) {
 
 // watchRequest tells the detector of an authorized request, if it comes from a broker. The result
 // replaces done, and tells it of the response.
-func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, done func(outcome)) func(outcome) {
+func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, done func(writer.Outcome)) func(writer.Outcome) {
 	id, epoch := brokerEpochOf(req)
 	b, ok := c.watched(id)
 	if !ok || b.Epoch != epoch {
@@ -84,7 +84,7 @@ func (c *Controller) watchRequest(ctx context.Context, req kmsg.Request, done fu
 		c.logger.Warn("broker that seemed to have crashed is alive; check the network between it and this node",
 			"broker", id, "epoch", epoch)
 	}
-	return func(o outcome) {
+	return func(o writer.Outcome) {
 		answered()
 		done(o)
 	}
@@ -107,7 +107,7 @@ func (c *Controller) resumeEarlyFencing(now time.Time) {
 	}
 	e.detector.Reset()
 	e.calm = time.Time{}
-	for b := range c.writer.head.Brokers() {
+	for b := range c.writer.Head().Brokers() {
 		if !b.Fenced || b.InControlledShutdown || b.Manual() {
 			continue
 		}
@@ -127,16 +127,16 @@ func (c *Controller) examineAll(now time.Time) {
 		return
 	}
 	if c.sessions.endAwaited(now) {
-		c.writer.search.wanted = true
+		c.writer.WantLeaders()
 	}
-	c.early.detector.Keep(c.writer.head)
-	for b := range c.writer.head.Brokers() {
+	c.early.detector.Keep(c.writer.Head())
+	for b := range c.writer.Head().Brokers() {
 		c.examine(b, now)
 	}
 }
 
 func (c *Controller) examineID(id int32) {
-	if b, ok := c.writer.head.Broker(id); ok && c.writer.active && c.early.detector != nil {
+	if b, ok := c.writer.Head().Broker(id); ok && c.writer.Active() && c.early.detector != nil {
 		c.examine(b, c.clock())
 	}
 }
@@ -159,7 +159,7 @@ func (c *Controller) examine(b *image.Broker, now time.Time) {
 	}
 	reason := e.limit(b, now)
 	if reason == "" {
-		head := c.writer.view(now)
+		head := c.writer.View(now)
 		if awaited := plan.AwaitedSuccessors(&head, b.ID); awaited != nil {
 			reason = fmt.Sprint("its successors ", awaited, " have not yet shown that they are alive")
 		}
@@ -192,7 +192,7 @@ func (c *Controller) fenceCrashed(b *image.Broker, evidence *crash.Evidence) {
 	c.counters.crashed.Add(1)
 	// Other operations may change the partitions before the first step. After that step, a missing
 	// proof must not leave the broker fenced in part.
-	examined, begun := c.writer.head.EndOffset(), false
+	examined, begun := c.writer.Head().EndOffset(), false
 	gone := func(v *plan.View) bool {
 		begun = begun || v.NextOffset == examined || plan.AwaitedSuccessors(v, id) == nil
 		return begun && e.detector.Holds(id, epoch, evidence)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -175,14 +176,20 @@ func TestWrongGuessHappensOnceInAnEpoch(t *testing.T) {
 	})
 }
 
+// stopPlanning lets as many batches wait for the log as may be in flight, so the writer plans nothing.
+func (s *site) stopPlanning() (release func()) {
+	_, release = begin(s.t, s.c, s.l, inSteps(writer.MaxInFlight))
+	return release
+}
+
 func TestBrokerThatReturnsBeforeThePlanIsNotFenced(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a := s.startBroker(11, "")
-		onLoop(s.c, func() { s.c.writer.abandoning = true }) // the writer plans nothing
+		release := s.stopPlanning()
 		a.crash()
 		a.fetches = s.t.Context()
 		a.fetch(s.l.EndOffset())
-		onLoop(s.c, func() { s.c.writer.abandoning = false })
+		release()
 		s.pass(time.Second)
 		a.wantFenced(false)
 	})
@@ -193,8 +200,8 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 		a := s.startBroker(11, "")
 		s.startBroker(12, "") // it gives no further sign
 		both := []int32{11, 12}
+		release := s.stopPlanning()
 		onLoop(s.c, func() {
-			s.c.writer.abandoning = true // the writer plans nothing
 			s.c.schedule("CreateTopics", func(*plan.View) plan.Result {
 				return plan.Result{Records: []records.Record{
 					&records.Topic{Name: "orders", TopicID: records.UUID{7}},
@@ -203,7 +210,7 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 			}, nil)
 		})
 		a.crash()
-		onLoop(s.c, func() { s.c.writer.abandoning = false })
+		release()
 		s.pass(time.Second)
 		s.wantLeader(11)
 		a.wantFenced(false)

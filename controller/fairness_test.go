@@ -12,6 +12,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
@@ -72,7 +73,7 @@ func TestClosedConnectionsLeaveNoWork(t *testing.T) {
 		if n := planned.Load() - before; n > 1 {
 			t.Errorf("the writer plans %d requests of closed connections", n)
 		}
-		if n := c.writer.mail.waiting(); n != 0 {
+		if n := c.writer.Waiting(); n != 0 {
 			t.Errorf("%d requests wait", n)
 		}
 	})
@@ -131,7 +132,7 @@ func TestOnlyRegisteredBrokersHaveTheirShare(t *testing.T) {
 		broker int32
 		epoch  int64
 		want   fair.Share
-	}{{101, epoch, shareBrokers}, {101, epoch - 1, shareJoining}, {102, epoch, shareJoining}} {
+	}{{101, epoch, writer.ShareBrokers}, {101, epoch - 1, writer.ShareJoining}, {102, epoch, writer.ShareJoining}} {
 		req := kmsg.NewPtrAlterPartitionRequest()
 		req.BrokerID, req.BrokerEpoch = test.broker, test.epoch
 		if got := c.shareOf(req); got != test.want {

@@ -118,7 +118,9 @@ func (l *fakeLog) apply(batches []records.Batch) {
 	}
 	replayed := l.machine.Image()
 	for _, b := range batches {
-		replayed = replay(replayed, b)
+		edit := replayed.Edit()
+		edit.ReplayBatch(b)
+		replayed = edit.Image()
 	}
 	l.machine.Apply(batches)
 	if diff := harness.DiffImages(l.machine.Image(), replayed); diff != "" {

@@ -15,6 +15,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -59,12 +60,25 @@ func TestGeneratedRequests(t *testing.T) {
 type generated struct {
 	testing.TB
 	seed   uint64
-	writer *writer
-	round  *round
+	c      *Controller
 	random generator
 	rows   []*api
 	wrote  *sync.Map
 }
+
+// instantLog commits each batch at the next step of its writer.
+type instantLog struct{ w *writer.Writer }
+
+func (l instantLog) Append(b records.Batch, _ []byte, done func(error)) {
+	l.w.Post(func() {
+		l.w.Apply([]records.Batch{b})
+		done(nil)
+	})
+}
+
+func (l instantLog) Barrier(done func(error)) { l.w.Post(func() { done(nil) }) }
+func (l instantLog) Verify(done func(error))  { l.Barrier(done) }
+func (l instantLog) Leading() (int32, bool)   { return 1, true }
 
 // callers have the rights of generatedACLs.
 var callers = []access.Caller{
@@ -106,22 +120,22 @@ func newGenerated(t testing.TB, seed uint64) *generated {
 	cfg.Settings.MetadataVersion = records.LatestMetadataVersion // it has the most APIs
 	cfg.Settings.ControllerIDs = func(id int32) bool { return id == generatedController }
 	cfg.Settings.TokenKey, cfg.Settings.TokenMaxLifetime, cfg.Settings.TokenExpiry = tokenKey, time.Hour, time.Minute
+	cfg.Clock = func() time.Time { return time.UnixMilli(1_700_000_000_000) }
 	c := New(cfg)
-	g := &generated{TB: t, seed: seed, writer: c.writer, random: generator{Rand: random}}
-	now := time.UnixMilli(1_700_000_000_000)
-	g.round = &round{
-		now: now, edit: new(image.Image).Edit(),
-		view: plan.View{Now: now, Sessions: c.sessions, Rand: random, Settings: c.writer.settings},
+	g := &generated{TB: t, seed: seed, c: c, random: generator{Rand: random}}
+	c.writer.Attach(instantLog{c.writer})
+	opening := func() []records.ControlRecord { return []records.ControlRecord{&records.LeaderChange{LeaderID: 1}} }
+	c.writer.Activate(1, opening, func(error) {})
+	for c.Step() {
 	}
 	for _, row := range apis {
 		if row.plan != nil || row.query != nil {
 			g.rows = append(g.rows, row)
 		}
 	}
-	g.do(&operation{Name: "Activation", Plan: plan.Activation})
-	g.do(&operation{Name: "ACLs", Plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
+	g.do(&writer.Operation{Name: "ACLs", Plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
 	for g.random.broker = 1; g.random.broker <= 3; g.random.broker++ {
-		g.random.image = g.round.edit.View()
+		g.random.image = g.c.Image()
 		registration := kmsg.NewPtrBrokerRegistrationRequest()
 		g.random.register(registration)
 		g.send(callers[0], registration)
@@ -148,7 +162,7 @@ func (g *generated) run() {
 		}
 	}()
 	for range requestsPerCluster {
-		g.random.image = g.round.edit.View()
+		g.random.image = g.c.Image()
 		row := g.rows[g.random.IntN(len(g.rows))]
 		version, body := g.random.request(row)
 		req := kmsg.RequestForKey(row.key)
@@ -160,9 +174,9 @@ func (g *generated) run() {
 	}
 }
 
-// send handles a request as Controller.begin and the writer do, but without a log.
+// send handles a request as Controller.begin and the writer do, but on one goroutine.
 func (g *generated) send(from access.Caller, req kmsg.Request) {
-	row, img, authorizer := apis[req.Key()], g.round.edit.View(), g.writer.settings.Authorizer
+	row, img, authorizer := apis[req.Key()], g.c.Image(), g.c.settings.Authorizer
 	if row.right != 0 && !authorizer.Allowed(img, from, row.right, access.Cluster) {
 		row.refuse(req, errNotController).AppendTo(nil)
 		return
@@ -172,43 +186,48 @@ func (g *generated) send(from access.Caller, req kmsg.Request) {
 		row.query(q, req).AppendTo(nil)
 		return
 	}
-	g.writer.tokens.Store(image.NewTokenIndex(tokenKey).Update(img))
-	op := &operation{Caller: from, Request: req, Decide: row.plan}
-	g.do(op)
-	op.response.AppendTo(nil)
+	g.c.writer.IndexToken(from, req)
+	op := &writer.Operation{Caller: from, Request: req}
+	op.Plan = g.checked(op, func(v *plan.View) plan.Result { return row.plan(v, req) })
+	g.do(op).Response.AppendTo(nil)
 }
 
 // do runs all steps of an operation.
-func (g *generated) do(op *operation) {
-	for {
-		g.round.batch = nil
-		before := g.round.edit.View()
-		result := g.writer.decide(g.round, op)
-		if op.Request != nil {
-			for _, r := range result.Records {
-				g.checkRight(before, op, r)
-			}
-			if len(result.Records) > 0 && g.wrote != nil {
-				g.wrote.Store(op.Request.Key(), true)
-			}
+func (g *generated) do(op *writer.Operation) (ended writer.Outcome) {
+	op.Done = func(o writer.Outcome) { ended = o }
+	g.c.writer.Submit(op)
+	for g.c.Step() {
+	}
+	return ended
+}
+
+// checked returns a plan that also checks the records of each step.
+func (g *generated) checked(op *writer.Operation, step func(*plan.View) plan.Result) func(*plan.View) plan.Result {
+	return func(v *plan.View) plan.Result {
+		result := step(v)
+		for _, r := range result.Records {
+			g.checkRight(v.Image, op, r)
 		}
-		if g.writer.take(g.round, op, result) != nil || result.Rest == nil {
-			return
+		if len(result.Records) > 0 && g.wrote != nil {
+			g.wrote.Store(op.Request.Key(), true)
 		}
-		op.Plan = result.Rest
+		if result.Rest != nil {
+			result.Rest = g.checked(op, result.Rest)
+		}
+		return result
 	}
 }
 
 // checkRight fails the test if the caller had none of the rights that allow a record. It knows only
 // the record, and not the checks of the plan.
-func (g *generated) checkRight(i *image.Image, op *operation, r records.Record) {
+func (g *generated) checkRight(i *image.Image, op *writer.Operation, r records.Record) {
 	if p, ok := r.(*records.Partition); ok {
 		if _, exists := i.Topic(p.TopicID); !exists {
 			return // the Topic record before it needs the same right
 		}
 	}
 	for _, right := range rightsFor(i, r) {
-		if g.writer.settings.Authorizer.Allowed(i, op.Caller, right.Operation, right.Resource) {
+		if g.c.settings.Authorizer.Allowed(i, op.Caller, right.Operation, right.Resource) {
 			return
 		}
 	}
@@ -216,7 +235,7 @@ func (g *generated) checkRight(i *image.Image, op *operation, r records.Record) 
 		(token.Owner == op.Caller.Principal || slices.Contains(token.Renewers, op.Caller.Principal)) {
 		return
 	}
-	g.Errorf("seed %d: %s by %s wrote %T %+v without a right", g.seed, op.api(), op.Caller.Principal, r, r)
+	g.Errorf("seed %d: %s by %s wrote %T %+v without a right", g.seed, kmsg.NameForKey(op.Request.Key()), op.Caller.Principal, r, r)
 }
 
 // tokenOf returns the delegation token that a record creates or changes, and nil for other records.

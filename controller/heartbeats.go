@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
@@ -14,12 +15,12 @@ import (
 const confirmations = 10
 
 // admitHeartbeat answers a heartbeat that changes nothing, and passes any other one to the writer.
-func admitHeartbeat(c *Controller, op operation) {
+func admitHeartbeat(c *Controller, op writer.Operation) {
 	req := op.Request.(*kmsg.BrokerHeartbeatRequest)
 	op.Done = c.watchRequest(op.Ctx, req, op.Done)
 	c.noteHeartbeat(op.Ctx, req, op.Arrived)
 	if resp := c.steadyHeartbeat(req, op.Caller.Host, op.Arrived); resp != nil {
-		op.Done(outcome{Response: resp})
+		op.Done(writer.Outcome{Response: resp})
 		return
 	}
 	if c.refuseUnlessActive(op) {
@@ -27,7 +28,7 @@ func admitHeartbeat(c *Controller, op operation) {
 	}
 	c.sessions.hold(req.BrokerID)
 	done := op.Done
-	op.Done = func(o outcome) {
+	op.Done = func(o writer.Outcome) {
 		c.sessions.release(req.BrokerID)
 		if c.probeBroker != nil {
 			c.examineSoon(req.BrokerID) // it may be unfenced now

@@ -47,7 +47,7 @@ func TestLargeResponseIsBuiltWhenEncoded(t *testing.T) {
 	if got := resp.AppendTo(nil); !bytes.Equal(got, want) {
 		t.Errorf("%d bytes instead of %d", len(got), len(want))
 	}
-	c.committed.restore(new(image.Image))
+	c.writer.Restore(new(image.Image))
 	if got := resp.AppendTo(nil); len(got) > len(want)/100 {
 		t.Errorf("%d bytes from an old image, which a waiting response must not keep in memory", len(got))
 	}

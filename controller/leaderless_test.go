@@ -53,10 +53,7 @@ func setFenced(t *testing.T, c *Controller, id int32, fenced bool) {
 func wantLeaderless(t *testing.T, c *Controller, want int) {
 	t.Helper()
 	for busy := true; busy; {
-		onLoop(c, func() {
-			w := c.writer
-			busy = !w.active || w.search.wanted || w.search.running || len(w.flights) > 0 || w.mail.waiting() > 0
-		})
+		onLoop(c, func() { busy = !c.writer.Idle() })
 	}
 	if got := c.Image().NumLeaderless(); got != want {
 		t.Fatalf("%d partitions have no leader, want %d", got, want)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"yakt/controller/internal/balance"
-	"yakt/controller/plan"
+	"yakt/controller/internal/writer"
 	"yakt/records"
 )
 
@@ -19,88 +19,36 @@ func (c *Controller) leadershipChanged() {
 	w := c.writer
 	term, leading := c.log.Leading()
 	switch {
-	case leading && term != w.term:
+	case leading && term != w.Term():
 		since := c.clock().Sub(c.failed.at)
 		if term == c.failed.term && since >= 0 && since < c.failed.pause {
 			return
 		}
 		c.standDown()
-		c.takeOver(term)
-	case !leading && w.term != 0:
+		c.activate(term)
+	case !leading && w.Term() != 0:
 		c.standDown()
-	case leading && w.active:
+	case leading && w.Active():
 		c.reportVoters()
 	}
 }
 
-// takeOver makes this node the active controller, in three steps:
-//
-//  1. The log applies everything that earlier leaders have committed.
-//  2. A LeaderChange record opens the epoch.
-//  3. In a new cluster, the first records follow.
-//
-// The node accepts changes once all that is committed.
-func (c *Controller) takeOver(term int32) {
-	w := c.writer
-	w.term = term
-	c.logger.Info("elected; taking over", "epoch", term)
-	c.log.Barrier(func(err error) {
-		w.mail.post(func() {
-			if w.term != term {
-				return
-			}
-			if err != nil {
-				c.takeoverFailed(term, err)
-				return
-			}
-			c.activate(term)
-		})
-	})
-}
-
-// activate appends the first batches of the epoch.
+// activate makes this node the active controller of the term for which it is elected.
 func (c *Controller) activate(term int32) {
-	w := c.writer
-	if len(w.flights) > 0 {
-		c.takeoverFailed(term, errUnsettled)
-		return
-	}
-	w.abandon()
-	now := w.clock()
-	b := w.controlBatch(now, c.opening())
-	f := &flight{batch: true}
-	f.operations = []*operation{{Name: "LeaderChange", Done: func(o outcome) {
-		if o.Err != nil {
-			c.takeoverFailed(term, o.Err)
-		}
-	}}}
-	w.flights = append(w.flights, f)
-	w.append(b.Batch(), w.head, nil, w.settler(f))
-
-	result := plan.Activation(&plan.View{
-		Image: w.head, Now: now, NextOffset: w.head.EndOffset(),
-		Sessions: w.sessions, Rand: w.rand, Settings: w.settings,
-	})
-	last := f.operations[0]
-	if len(result.Records) > 0 {
-		last = &operation{Name: "Activation"}
-		w.write(last, result.Records)
-	}
-	last.Done = func(o outcome) {
-		if o.Err != nil {
-			c.takeoverFailed(term, o.Err)
-			return
-		}
-		if w.term == term {
+	c.logger.Info("elected; taking over", "epoch", term)
+	c.writer.Activate(term, c.opening, func(err error) {
+		if err != nil {
+			c.activationFailed(term, err)
+		} else {
 			c.activated()
 		}
-	}
+	})
 }
 
 // opening returns the control records that open an epoch. Beside LeaderChange they are KRaftVersion
 // and KRaftVoters, if the log lacks them or has other values.
 func (c *Controller) opening() []records.ControlRecord {
-	head := c.writer.head
+	head := c.writer.Head()
 	voters := c.raftVoters(head)
 	ids := make([]int32, 0, len(voters))
 	for _, v := range voters {
@@ -134,49 +82,44 @@ func sortedVoters(v []records.Voter) []records.Voter {
 	return slices.SortedFunc(slices.Values(v), func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
 }
 
-// maxTakeoverPause limits the pause between two attempts to take over. Each attempt may leave a
+// maxActivationPause limits the pause between two attempts to activate. Each attempt may leave a
 // LeaderChange in the log.
-const maxTakeoverPause = 10 * time.Second
+const maxActivationPause = 10 * time.Second
 
-// failedTakeover is the latest attempt that failed.
-type failedTakeover struct {
+// failedActivation is the latest attempt that failed.
+type failedActivation struct {
 	term  int32
 	at    time.Time
 	pause time.Duration // before the next attempt
 }
 
-// takeoverFailed lets a later tick try again, as long as this node is elected. The pause doubles
+// activationFailed lets a later tick try again, as long as this node is elected. The pause doubles
 // each time.
-func (c *Controller) takeoverFailed(term int32, err error) {
-	if c.writer.term != term {
-		return
-	}
+func (c *Controller) activationFailed(term int32, err error) {
 	if c.failed.term != term {
-		c.failed = failedTakeover{term: term, pause: tickInterval / 2}
+		c.failed = failedActivation{term: term, pause: tickInterval / 2}
 	}
-	c.failed.at, c.failed.pause = c.clock(), min(2*c.failed.pause, maxTakeoverPause)
+	c.failed.at, c.failed.pause = c.clock(), min(2*c.failed.pause, maxActivationPause)
 	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", c.failed.pause, "err", err)
-	c.writer.term = 0
 }
 
-// activated lets the writer plan requests. Each unfenced broker gets a full session.
+// activated lets requests reach the writer. Each unfenced broker gets a full session.
 func (c *Controller) activated() {
 	w := c.writer
-	now := w.clock()
+	now := c.clock()
 	unfenced := map[int32]int64{}
-	for b := range w.head.Brokers() {
+	for b := range w.Head().Brokers() {
 		if !b.Fenced {
 			unfenced[b.ID] = b.Epoch
 		}
 	}
-	w.sessions.restart(unfenced, now)
+	c.sessions.restart(unfenced, now)
 	c.resumeEarlyFencing(now)
-	c.balancing.balancer.Store(balance.New(w.head, now, cmp.Or(w.settings.ReplicaLagTime, defaultLagTime)))
+	c.balancing.balancer.Store(balance.New(w.Head(), now, cmp.Or(c.settings.ReplicaLagTime, defaultLagTime)))
 	c.lastTick, c.lastBalance = now, now
 	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
-	w.active = true
-	c.activeTerm.Store(w.term)
-	c.logger.Info("now the active controller", "epoch", w.term, "offset", w.head.EndOffset(), "brokers", len(unfenced))
+	c.activeTerm.Store(w.Term())
+	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", len(unfenced))
 	c.reportVoters()
 }
 
@@ -184,27 +127,25 @@ func (c *Controller) activated() {
 // requests in flight get their response when their batch settles.
 func (c *Controller) standDown() {
 	w := c.writer
-	if w.active {
-		c.logger.Info("no longer the active controller", "epoch", w.term)
+	if w.Active() {
+		c.logger.Info("no longer the active controller", "epoch", w.Term())
 	}
-	w.active, w.term = false, 0
 	c.activeTerm.Store(0)
 	c.balancing.balancer.Store(nil)
-	w.refuseWaiting()
-	w.abandon()
+	w.StandDown()
 }
 
 // reportVoters writes a KRaftVoters record if the log has other voters or endpoints.
 func (c *Controller) reportVoters() {
 	w := c.writer
-	voters := c.raftVoters(w.head)
-	if !w.active || c.reportingVoters || sameVoters(w.head.Voters(), voters) {
+	voters := c.raftVoters(w.Head())
+	if !w.Active() || c.reportingVoters || sameVoters(w.Head().Voters(), voters) {
 		return
 	}
 	c.reportingVoters = true
-	w.mail.schedule(&operation{
+	w.Schedule(&writer.Operation{
 		Name:    "KRaftVoters",
 		Control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
-		Done:    func(outcome) { c.reportingVoters = false },
+		Done:    func(writer.Outcome) { c.reportingVoters = false },
 	})
 }

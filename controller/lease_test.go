@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/internal/writer"
 )
 
 // hang blocks the log as a disk does. The log still says that it leads, but no majority confirms that.
@@ -87,7 +89,7 @@ func TestWriterIsStuckOnlyWhileItsWorkStandsStill(t *testing.T) {
 		c, l := start(t)
 		stuckAfterAWhile := func(want bool, when string) {
 			t.Helper()
-			time.Sleep(2 * stuckAfter) // virtual
+			time.Sleep(2 * writer.StuckAfter) // virtual
 			if c.Stuck() != want {
 				t.Errorf("%s, stuck is %v", when, !want)
 			}
@@ -101,7 +103,7 @@ func TestWriterIsStuckOnlyWhileItsWorkStandsStill(t *testing.T) {
 		finish()
 		stuckAfterAWhile(false, "after its commit")
 		block := make(chan struct{})
-		c.writer.mail.post(func() { <-block })
+		c.writer.Post(func() { <-block })
 		stuckAfterAWhile(true, "while the run loop is blocked")
 		close(block)
 		stuckAfterAWhile(false, "after that")

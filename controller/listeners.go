@@ -25,7 +25,7 @@ type listener struct {
 // node itself and over HTTP.
 func (c *Controller) listenerOf(from access.Caller) listener {
 	first := listener{name: c.listenerName}
-	self := c.writer.settings.Self
+	self := c.settings.Self
 	if self == nil {
 		return first
 	}
@@ -44,7 +44,7 @@ func (c *Controller) raftVoters(img *image.Image) []records.Voter {
 	for i := range voters {
 		v := &voters[i]
 		registered, _ := img.Controller(v.ID)
-		if self := c.writer.settings.Self; self != nil && v.ID == c.nodeID {
+		if self := c.settings.Self; self != nil && v.ID == c.nodeID {
 			registered = plan.ControllerRecord(self) // also without a registration yet
 		}
 		if registered != nil && len(registered.EndPoints) > 1 {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -15,33 +16,32 @@ const stall = 20 * tickInterval
 // maintain does the periodic work of the active controller.
 func (c *Controller) maintain() {
 	now := c.clock()
-	c.movement.note(c.writer, now)
+	c.writer.Tick(now)
 	// Without a majority this node sends the brokers away, so their silence means nothing either.
-	unconfirmed := c.writer.active && !c.confirmed()
+	unconfirmed := c.writer.Active() && !c.confirmed()
 	if gap := now.Sub(c.lastTick); gap > stall || unconfirmed {
 		c.sessions.extend(gap, now)
 		c.early.calm = now.Add(stall)
 	}
 	c.lastTick = now
-	c.writer.search.failed = false
 	if unconfirmed {
 		c.lease.end()
 	}
-	if !c.writer.active || unconfirmed {
+	if !c.writer.Active() || unconfirmed {
 		return
 	}
 	c.examineAll(now)
 	c.fenceSilent(now)
 	c.balance()
-	if every := c.writer.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
+	if every := c.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
 		c.lastBalance = now
 		c.schedule("BalanceLeaders", c.balanceLeaders, nil)
 	}
-	if every := c.writer.settings.MaxIdleInterval; due(c.lastNoOp, every, now) && c.idleFor(every, now) {
+	if every := c.settings.MaxIdleInterval; due(c.lastNoOp, every, now) && c.idleFor(every, now) {
 		c.lastNoOp = now
 		c.schedule("NoOp", noOp, nil)
 	}
-	if every := c.writer.settings.TokenCheckInterval; due(c.lastTokenCheck, every, now) {
+	if every := c.settings.TokenCheckInterval; due(c.lastTokenCheck, every, now) {
 		c.lastTokenCheck = now
 		if c.hasExpiredToken(now) {
 			c.schedule("DelegationTokenExpiry", plan.RemoveExpiredTokens, nil)
@@ -63,10 +63,10 @@ func noOp(*plan.View) plan.Result {
 
 // idleFor reports whether the log has got no record for a time and a broker follows it.
 func (c *Controller) idleFor(interval time.Duration, now time.Time) bool {
-	if !due(c.writer.proposed, interval, now) {
+	if !due(c.writer.Proposed(), interval, now) {
 		return false
 	}
-	for b := range c.writer.head.Brokers() {
+	for b := range c.writer.Head().Brokers() {
 		if !b.Fenced && !b.Manual() {
 			return true
 		}
@@ -75,7 +75,7 @@ func (c *Controller) idleFor(interval time.Duration, now time.Time) bool {
 }
 
 func (c *Controller) hasExpiredToken(now time.Time) bool {
-	for t := range c.writer.head.DelegationTokens() {
+	for t := range c.writer.Head().DelegationTokens() {
 		if image.TokenExpired(t, now) {
 			return true
 		}
@@ -93,14 +93,14 @@ func (c *Controller) balanceLeaders(v *plan.View) plan.Result {
 }
 
 // schedule queues an operation of the controller itself.
-func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, done func(outcome)) {
-	c.writer.mail.schedule(&operation{Name: name, Plan: plan, Done: done})
+func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, done func(writer.Outcome)) {
+	c.writer.Schedule(&writer.Operation{Name: name, Plan: plan, Done: done})
 }
 
 // fenceSilent fences each broker whose session has ended, with one operation for each. A broker
 // that was fenced for its shutdown is fenced again when its session ends, as in Apache Kafka.
 func (c *Controller) fenceSilent(now time.Time) {
-	for b := range c.writer.head.Brokers() {
+	for b := range c.writer.Head().Brokers() {
 		if b.Manual() || c.fencing[b.ID] {
 			continue
 		}
@@ -135,7 +135,7 @@ func (c *Controller) fence(name string, f fencing, settled func()) {
 	c.sessions.hold(f.id)
 	c.observers.ForgetBroker(f.id)
 	first := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
-	c.schedule(name, f.whileGone(first, false), func(outcome) {
+	c.schedule(name, f.whileGone(first, false), func(writer.Outcome) {
 		delete(c.fencing, f.id)
 		c.sessions.release(f.id)
 		settled()

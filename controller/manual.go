@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -116,17 +117,17 @@ func (c *Controller) manual(
 			return result
 		}
 	}
-	outcomes := make(chan outcome, 1)
-	done := func(o outcome) { outcomes <- o }
-	op := operation{Ctx: ctx, Caller: from, Name: name, Plan: step(first), Done: done, Arrived: c.clock()}
-	c.submit(op, shareClients)
+	outcomes := make(chan writer.Outcome, 1)
+	done := func(o writer.Outcome) { outcomes <- o }
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Plan: step(first), Done: done, Arrived: c.clock()}
+	c.submit(op, writer.ShareClients)
 	select {
 	case o := <-outcomes:
 		if o.Err == nil {
 			resp.Offset = o.End
 			return resp, nil
 		}
-		if o.Err != errGone {
+		if o.Err != writer.ErrGone {
 			return plan.ManualResponse{Refusal: o.Refusal()}, nil
 		}
 	case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -33,7 +34,7 @@ func registerManually(t *testing.T, c *Controller, id int32, port uint16) plan.M
 // onLoop runs f on the run loop and waits for it.
 func onLoop(c *Controller, f func()) {
 	done := make(chan struct{})
-	c.writer.mail.post(func() {
+	c.writer.Post(func() {
 		f()
 		close(done)
 	})
@@ -147,7 +148,7 @@ func TestUnwritableRecordsAreRefused(t *testing.T) {
 	}
 	text := strings.Repeat("x", 32000)
 	var tooMany []records.Record
-	for range maxTransactionBytes / len(text) {
+	for range writer.MaxTransactionBytes / len(text) {
 		tooMany = append(tooMany, config(text, text))
 	}
 	for want, recs := range map[*kerr.Error][]records.Record{
@@ -173,19 +174,5 @@ func TestManualChangeEndsWithItsContext(t *testing.T) {
 	cancel()
 	if resp, err := c.RegisterManually(ctx, script, manualBroker(11, 1)); !errors.Is(err, context.Canceled) {
 		t.Errorf("%+v, %v", resp, err)
-	}
-}
-
-func TestOperationsNameTheirAuthor(t *testing.T) {
-	op := operation{Caller: script, Name: "RegisterManually"}
-	want := author{Records: 2, API: "RegisterManually", Principal: "User:script", Host: "192.0.2.1"}
-	if a := op.author(2); a != want {
-		t.Errorf("%+v", a)
-	}
-	if text := op.LogValue().String(); text != "RegisterManually by User:script" {
-		t.Error(text)
-	}
-	if text := (&operation{Name: "LeaderChange"}).LogValue().String(); text != "LeaderChange" {
-		t.Error(text)
 	}
 }

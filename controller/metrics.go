@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"yakt/controller/image"
-	"yakt/records"
 	"yakt/records/histogram"
 )
 
@@ -26,57 +25,20 @@ type Metrics struct {
 	Elections  image.Elections         // since the start, on any node
 }
 
-// counters holds the values behind Metrics.
+// counters holds the values behind Metrics that the writer does not count.
 type counters struct {
-	queued, processed             histogram.Histogram
-	busy                          atomic.Int64 // in nanoseconds
-	overloaded, expired, restored atomic.Uint64
-	unclean, fromELR, crashed     atomic.Uint64
-}
-
-// planned notes that a flight has the plans of its operations.
-func (c *counters) planned(f *flight) {
-	for _, op := range f.operations {
-		if !op.Arrived.IsZero() {
-			c.queued.ObserveTime(max(0, f.planned.Sub(op.Arrived))) // it may arrive during the round
-			op.Arrived = time.Time{}                                // later steps do not count
-		}
-	}
-}
-
-// settled notes that the operations of a flight get their responses.
-func (c *counters) settled(f *flight, now time.Time) {
-	if f.planned.IsZero() { // the controller's own records
-		return
-	}
-	for range f.operations {
-		c.processed.ObserveTime(now.Sub(f.planned))
-	}
-}
-
-// elected counts the elections between two images. It ignores batches from before the start, which
-// a restarted node reads again.
-func (c *counters) elected(then, now image.Elections, batches []records.Batch, start time.Time) {
-	if then == now || len(batches) == 0 {
-		return
-	}
-	present := time.Now()
-	start = present.Add(-present.Sub(start)) // by the present clock, which may have jumped since
-	if batches[len(batches)-1].Timestamp() < start.UnixMilli() {
-		return
-	}
-	c.unclean.Add(now.Unclean - then.Unclean)
-	c.fromELR.Add(now.FromELR - then.FromELR)
+	busy             atomic.Int64 // in nanoseconds
+	expired, crashed atomic.Uint64
 }
 
 // Metrics returns the present values.
 func (c *Controller) Metrics() Metrics {
-	n := &c.counters
+	n, w := &c.counters, &c.writer.Counters
 	m := Metrics{
-		Active: c.Active(), Waiting: c.writer.mail.waiting(), Overloaded: n.overloaded.Load(),
-		Queued: n.queued.Values(), Processed: n.processed.Values(), Busy: time.Duration(n.busy.Load()),
-		Expired: n.expired.Load(), Observers: c.observers.Count(), Restored: n.restored.Load(),
-		Elections: image.Elections{Unclean: n.unclean.Load(), FromELR: n.fromELR.Load()}, Crashed: n.crashed.Load(),
+		Active: c.Active(), Waiting: c.writer.Waiting(), Overloaded: w.Overloaded.Load(),
+		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(n.busy.Load()),
+		Expired: n.expired.Load(), Observers: c.observers.Count(), Restored: w.Restored.Load(),
+		Elections: image.Elections{Unclean: w.Unclean.Load(), FromELR: w.FromELR.Load()}, Crashed: n.crashed.Load(),
 	}
 	if m.Active {
 		m.Heartbeats = c.sessions.silences(c.clock())

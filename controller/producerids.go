@@ -10,6 +10,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
@@ -101,12 +102,12 @@ func (c *Controller) fillProducerIDs(from access.Caller) {
 		c.producerIDs.fill(0, 0)
 		return
 	}
-	c.writer.Submit(&operation{
+	c.writer.Submit(&writer.Operation{
 		Caller: from,
-		Source: fair.Source{Share: shareBrokers}, // as a broker, this node asks for all its clients
+		Source: fair.Source{Share: writer.ShareBrokers}, // as a broker, this node asks for all its clients
 		Name:   "InitProducerId",
 		Plan:   func(v *plan.View) plan.Result { return plan.OwnProducerIDs(v, c.nodeID) },
-		Done: func(o outcome) {
+		Done: func(o writer.Outcome) {
 			block, _ := o.Response.(*kmsg.AllocateProducerIDsResponse)
 			if o.Err != nil || block.ErrorCode != 0 {
 				c.producerIDs.fill(0, 0)

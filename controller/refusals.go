@@ -3,9 +3,17 @@ package controller
 import (
 	"reflect"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
+)
+
+// Refusals that send a client to another node.
+var (
+	errNotController = writer.ErrNotController
+	errNotAvailable  = &plan.Refusal{Err: kerr.BrokerNotAvailable} // Apache's brokers ask again or elsewhere
 )
 
 // Each function answers a whole request with one refusal, in every place where the response has

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/internal/writer"
 )
 
 // TestEveryChangeCanBeRefused looks for the error in the refusal of each API, in each version.
@@ -54,8 +56,8 @@ func TestEveryChangeCanBeRefused(t *testing.T) {
 			if fill := filled[key]; fill != nil {
 				fill(req)
 			}
-			resp := row.refuse(req, errDiskFull)
-			refused := hasError(reflect.ValueOf(resp), errDiskFull.Err.Code)
+			resp := row.refuse(req, writer.ErrDiskFull)
+			refused := hasError(reflect.ValueOf(resp), writer.ErrDiskFull.Err.Code)
 			if resp.Key() != key || resp.GetVersion() != version || !refused {
 				t.Errorf("%s v%d: %+v", kmsg.NameForKey(key), version, resp)
 			}

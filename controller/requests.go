@@ -10,6 +10,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/internal/fair"
 	"yakt/controller/internal/shared"
+	"yakt/controller/internal/writer"
 	"yakt/controller/query"
 	"yakt/records"
 	"yakt/wire/shares"
@@ -67,7 +68,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 			refusal = errNotAvailable
 		}
 		c.noteRefusal(from, req, refusal)
-		refused := row.answer(req, outcome{Err: refusal})
+		refused := row.answer(req, writer.Outcome{Err: refusal})
 		return func() (answer, error) { return refused, nil }, true
 	}
 	switch {
@@ -86,8 +87,8 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 			return answer{response: c.ask(ctx, from, respond)}, nil
 		}, delay == nil
 	}
-	outcomes, deposed := make(chan outcome, 1), *c.lease.ended.Load()
-	c.admit(ctx, row, from, req, func(o outcome) { outcomes <- o })
+	outcomes, deposed := make(chan writer.Outcome, 1), *c.lease.ended.Load()
+	c.admit(ctx, row, from, req, func(o writer.Outcome) { outcomes <- o })
 	return func() (answer, error) {
 		select {
 		case o := <-outcomes:
@@ -96,7 +97,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 			if len(outcomes) == 1 {
 				return row.answer(req, <-outcomes), nil
 			}
-			return row.answer(req, outcome{Err: errNotController}), nil
+			return row.answer(req, writer.Outcome{Err: errNotController}), nil
 		case <-ctx.Done():
 			return answer{}, fmt.Errorf("controller: %s: %w", kmsg.NameForKey(req.Key()), ctx.Err())
 		}
@@ -129,18 +130,18 @@ func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(k
 		respond(row.refuse(req, refusal))
 		return nil
 	}
-	c.admit(context.Background(), row, from, req, func(o outcome) { respond(row.answer(req, o).response) })
+	c.admit(context.Background(), row, from, req, func(o writer.Outcome) { respond(row.answer(req, o).response) })
 	return nil
 }
 
 // admit passes a request that changes metadata to the row of its API. The writer skips the request
 // if ctx ends first.
-func (c *Controller) admit(ctx context.Context, row *api, from access.Caller, req kmsg.Request, done func(outcome)) {
-	row.admit(c, operation{Ctx: ctx, Caller: from, Request: req, Decide: row.plan, Done: done, Arrived: c.clock()})
+func (c *Controller) admit(ctx context.Context, row *api, from access.Caller, req kmsg.Request, done func(writer.Outcome)) {
+	row.admit(c, writer.Operation{Ctx: ctx, Caller: from, Request: req, Decide: row.plan, Done: done, Arrived: c.clock()})
 }
 
 // submit queues the operation of a caller in a share of the writer's time.
-func (c *Controller) submit(op operation, share fair.Share) {
+func (c *Controller) submit(op writer.Operation, share fair.Share) {
 	if c.refuseUnlessActive(op) {
 		return
 	}
@@ -149,25 +150,25 @@ func (c *Controller) submit(op operation, share fair.Share) {
 }
 
 // refuseUnlessActive ends an operation, and returns true, unless this node is the active controller.
-func (c *Controller) refuseUnlessActive(op operation) bool {
+func (c *Controller) refuseUnlessActive(op writer.Operation) bool {
 	if c.Active() {
 		return false
 	}
-	op.Done(outcome{Err: errNotController})
+	op.Done(writer.Outcome{Err: errNotController})
 	return true
 }
 
-func admitClient(c *Controller, op operation) { c.submit(op, shareClients) }
+func admitClient(c *Controller, op writer.Operation) { c.submit(op, writer.ShareClients) }
 
-func admitRegistration(c *Controller, op operation) { c.submit(op, shareJoining) }
+func admitRegistration(c *Controller, op writer.Operation) { c.submit(op, writer.ShareJoining) }
 
 // admitToken lets the writer find the delegation token that a request names by its secret.
-func admitToken(c *Controller, op operation) {
+func admitToken(c *Controller, op writer.Operation) {
 	if c.refuseUnlessActive(op) {
 		return
 	}
-	c.indexToken(op.Caller, op.Request)
-	c.submit(op, shareClients)
+	c.writer.IndexToken(op.Caller, op.Request)
+	c.submit(op, writer.ShareClients)
 }
 
 // clientOf returns the client that a request counts for: a principal at an address.
@@ -205,7 +206,7 @@ func (c *Controller) ask(
 	q := c.context(from)
 	q.MaxResponseBytes, q.OnlyComplete = smallResponse, true
 	resp := respond(q)
-	logDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
+	writer.LogDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
 	if !q.Exceeded() {
 		return resp
 	}
@@ -227,7 +228,7 @@ func (c *Controller) context(from access.Caller) *query.Context {
 	listener := c.listenerOf(from)
 	return &query.Context{
 		Caller:           from,
-		Authorizer:       c.writer.settings.Authorizer,
+		Authorizer:       c.settings.Authorizer,
 		Image:            img,
 		Encoded:          c.encoded.For(img),
 		ClusterID:        c.clusterID,
@@ -239,9 +240,9 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
 		OwnEndpoints:     c.ownEndpoints,
 		HideController:   c.hidden,
-		Properties:       c.writer.settings.Properties,
-		SecretProperties: c.writer.settings.SecretProperties,
-		TokenKey:         c.writer.settings.TokenKey,
+		Properties:       c.settings.Properties,
+		SecretProperties: c.settings.SecretProperties,
+		TokenKey:         c.settings.TokenKey,
 		Versions:         versionsFor(from),
 	}
 }

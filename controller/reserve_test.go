@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -62,18 +61,4 @@ func TestReserveServesBrokersButNotUsers(t *testing.T) {
 			t.Errorf("a topic cannot be deleted: %+v", resp)
 		}
 	})
-}
-
-// TestRequestsThatUseTheReserve keeps the names in usesReserve in step with the table of APIs.
-func TestRequestsThatUseTheReserve(t *testing.T) {
-	want := []kmsg.Key{
-		kmsg.DeleteTopics, kmsg.ElectLeaders, kmsg.AlterPartition, kmsg.BrokerRegistration, kmsg.BrokerHeartbeat,
-		kmsg.AllocateProducerIDs, kmsg.ControllerRegistration, kmsg.AssignReplicasToDirs,
-	}
-	for key := range apis {
-		op := &operation{Ctx: t.Context(), Request: kmsg.RequestForKey(key)}
-		if op.usesReserve() != slices.Contains(want, kmsg.Key(key)) {
-			t.Errorf("%s uses the reserve: %t", op.api(), op.usesReserve())
-		}
-	}
 }

@@ -1,19 +1,18 @@
 package controller
 
 import (
-	"log/slog"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 )
 
 // missingRight refuses a request if its API needs a permission on the cluster that the caller
 // lacks.
 func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
-	authorizer := c.writer.settings.Authorizer
+	authorizer := c.settings.Authorizer
 	if row.right == 0 || authorizer.Trusts(from) {
 		return nil
 	}
@@ -28,7 +27,7 @@ func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
 		return askTheLeader(row)
 	}
 	denial := access.Denial{Operation: row.right, Resource: access.Cluster}
-	logDenial(c.logger, from, kmsg.NameForKey(row.key), denial)
+	writer.LogDenial(c.logger, from, kmsg.NameForKey(row.key), denial)
 	return plan.Denied(denial)
 }
 
@@ -41,23 +40,15 @@ func askTheLeader(row *api) *plan.Refusal {
 	return errNotController
 }
 
-// logDenial logs the first permission that the sender of a request lacked, if there is one.
-func logDenial(logger *slog.Logger, from access.Caller, api string, d access.Denial) {
-	if d != (access.Denial{}) {
-		logger.Warn("request denied", "principal", from.Principal, "host", from.Host, "api", api,
-			"operation", d.Operation, "resource", d.Resource)
-	}
-}
-
 // mayProduce returns an error unless the caller may use an idempotent producer. Permission to write
 // to any topic is enough (KIP-679).
 func (c *Controller) mayProduce(from access.Caller) *kerr.Error {
-	authorizer, image := c.writer.settings.Authorizer, c.Image()
+	authorizer, image := c.settings.Authorizer, c.Image()
 	denial := access.Denial{Operation: access.IdempotentWrite, Resource: access.Cluster}
 	if authorizer.Allowed(image, from, denial.Operation, denial.Resource) ||
 		authorizer.AllowedOnAny(image, from, access.Write, access.TopicType) {
 		return nil
 	}
-	logDenial(c.logger, from, "InitProducerId", denial)
+	writer.LogDenial(c.logger, from, "InitProducerId", denial)
 	return denial.Err()
 }

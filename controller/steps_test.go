@@ -11,6 +11,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -51,7 +52,7 @@ func begin(
 		}
 		responses <- resp
 	}()
-	for len(l.work) < maxInFlight {
+	for len(l.work) < writer.MaxInFlight {
 		onLoop(c, func() {})
 	}
 	release = sync.OnceFunc(func() { close(block) })
@@ -62,13 +63,13 @@ func begin(
 func TestStepsDoNotWaitForEachOther(t *testing.T) {
 	c, l := startTimeless(t)
 	before := c.Image().EndOffset()
-	responses, release := begin(t, c, l, inSteps(maxInFlight+2))
+	responses, release := begin(t, c, l, inSteps(writer.MaxInFlight+2))
 	if end := c.Image().EndOffset(); end != before {
 		t.Errorf("the image ends at %d without a commit, want %d", end, before)
 	}
 	release()
 	resp := <-responses
-	if resp.Refusal != nil || resp.PartitionID != 1 || resp.Offset != before+maxInFlight+2 {
+	if resp.Refusal != nil || resp.PartitionID != 1 || resp.Offset != before+writer.MaxInFlight+2 {
 		t.Errorf("%+v, at first %d", resp, before)
 	}
 	if end := c.Image().EndOffset(); end < resp.Offset {
@@ -79,15 +80,15 @@ func TestStepsDoNotWaitForEachOther(t *testing.T) {
 func TestOtherOperationsRunBetweenSteps(t *testing.T) {
 	c, l := startTimeless(t)
 	before := c.Image().EndOffset()
-	responses, release := begin(t, c, l, inSteps(3*maxInFlight))
+	responses, release := begin(t, c, l, inSteps(3*writer.MaxInFlight))
 	other := make(chan plan.ManualResponse, 1)
 	go func() { other <- registerManually(t, c, 11, 9092) }()
 	for waiting := false; !waiting; {
-		onLoop(c, func() { waiting = c.writer.mail.waiting() == 2 })
+		onLoop(c, func() { waiting = c.writer.Waiting() == 2 })
 	}
 	release()
 	short, long := <-other, <-responses
-	if long.Refusal != nil || short.Offset >= long.Offset || long.Offset != before+3*maxInFlight+1 {
+	if long.Refusal != nil || short.Offset >= long.Offset || long.Offset != before+3*writer.MaxInFlight+1 {
 		t.Errorf("%+v, the other operation %+v, at first %d", long, short, before)
 	}
 }
@@ -108,7 +109,7 @@ func TestLostStepsHaveOneResponse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, l := startTimeless(t)
-			responses, release := begin(t, c, l, inSteps(maxInFlight+2))
+			responses, release := begin(t, c, l, inSteps(writer.MaxInFlight+2))
 			lose(c, l)
 			release()
 			if resp := <-responses; resp.Refusal == nil || resp.Refusal.Err != kerr.NotController {
@@ -172,7 +173,7 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 func TestBusyClientLeavesPlacesForOthers(t *testing.T) {
 	c, l := startTimeless(t)
 	broker := register(t, c, 101)
-	_, release := begin(t, c, l, inSteps(maxInFlight+1))
+	_, release := begin(t, c, l, inSteps(writer.MaxInFlight+1))
 	answered := make(chan kmsg.Response, fair.Capacity+2)
 	ask := func(from access.Caller, req kmsg.Request) {
 		if err := c.Submit(from, req, func(r kmsg.Response) { answered <- r }); err != nil {

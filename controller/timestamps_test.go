@@ -54,21 +54,6 @@ func TestTimestampsReturnToTheClock(t *testing.T) {
 	}
 }
 
-// TestManyBatchesAreNotAWrongClock has timestamps that outrun the clock, one millisecond a batch.
-func TestManyBatchesAreNotAWrongClock(t *testing.T) {
-	w := New(Config{}).writer
-	w.term = 1
-	now := time.UnixMilli(1_700_000_000_000)
-	for i := range 2 * maxAhead.Milliseconds() {
-		b := w.controlBatch(now, []records.ControlRecord{&records.KRaftVersion{Version: 1}}).Batch()
-		if b.Timestamp() != now.UnixMilli()+i {
-			t.Fatalf("batch %d has timestamp %d", i, b.Timestamp())
-		}
-		w.stamped(b.Timestamp())
-		w.head = replay(w.head, b)
-	}
-}
-
 // TestTimestampsGoBackOnlyAfterACommit loses a batch. Until another one is committed, the log may
 // hold back a part of a transaction, whose next timestamp must not be used again.
 func TestTimestampsGoBackOnlyAfterACommit(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -164,19 +165,19 @@ func TestOperationThatFillsABatchIsNoTransaction(t *testing.T) {
 	from := l.EndOffset()
 	outcomes := make(chan error, 2)
 	value := strings.Repeat("x", 32000)
-	writes := func(n int) *operation {
+	writes := func(n int) *writer.Operation {
 		rs := make([]records.Record, n)
 		for i := range rs {
 			rs[i] = &records.Config{ResourceType: 4, Name: fmt.Sprint(i), Value: &value}
 		}
-		return &operation{
-			Name: "test", Done: func(o outcome) { outcomes <- o.Err },
+		return &writer.Operation{
+			Name: "test", Done: func(o writer.Outcome) { outcomes <- o.Err },
 			Plan: func(*plan.View) plan.Result { return plan.Result{Records: rs} },
 		}
 	}
 	onLoop(c, func() {
-		c.writer.mail.schedule(writes(1))
-		c.writer.mail.schedule(writes(records.MaxBatchBytes / (32000 + 100)))
+		c.writer.Schedule(writes(1))
+		c.writer.Schedule(writes(records.MaxBatchBytes / (32000 + 100)))
 	})
 	for range 2 {
 		if err := <-outcomes; err != nil {

@@ -161,8 +161,8 @@ var mayImport = map[string][]string{
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
-		"controller/internal/crash", "controller/events", "controller/internal/balance", "controller/internal/goals",
-		"controller/internal/changes", "controller/internal/referrals",
+		"controller/internal/crash", "controller/internal/balance", "controller/internal/goals",
+		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
@@ -179,6 +179,10 @@ var mayImport = map[string][]string{
 		"records", "controller/image", "controller/query", "controller/internal/fair", "wire/shares",
 	},
 	"controller/internal/referrals": {"records", "controller/access", "controller/image"},
+	"controller/internal/writer": {
+		"records", "records/histogram", "controller/access", "controller/events", "controller/image",
+		"controller/plan", "controller/internal/fair",
+	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
 	},

@@ -20,7 +20,7 @@ type Defect struct {
 // PublishBeforeCommit makes the active controller publish each image when it proposes the batch.
 var PublishBeforeCommit = Defect{
 	Name: "publish-before-commit",
-	File: "controller/commit.go",
+	File: "controller/internal/writer/commit.go",
 	Old:  "c.proposals = append(c.proposals, p)\n",
 	New:  "c.proposals = append(c.proposals, p)\nc.published.Store(p.result)\n",
 }

@@ -32,14 +32,14 @@ var defects = []struct {
 	}, "transactions-are-whole"},
 	{harness.Defect{
 		Name: "adopt-without-identity", // a leader takes any batch for the one that it proposed
-		File: "controller/commit.go",
+		File: "controller/internal/writer/commit.go",
 		Old:  "if !ours {",
 		New:  "if false && !ours {",
 	}, "adopt-equals-replay"},
 	{harness.Defect{
 		Name: "keep-sessions", // a new leader uses the broker sessions of its earlier term
 		File: "controller/leadership.go",
-		Old:  "w.sessions.restart(unfenced, now)\n",
+		Old:  "c.sessions.restart(unfenced, now)\n",
 		New:  "\n",
 	}, "fenced-only-when-silent"},
 	{harness.Defect{
@@ -92,13 +92,13 @@ var defects = []struct {
 	}, "only-second-clusters-stop"},
 	{harness.Defect{
 		Name: "skip-search", // no record starts a search for partitions without a leader
-		File: "controller/leaderless.go",
+		File: "controller/internal/writer/leaderless.go",
 		Old:  "if !s.wanted && ",
 		New:  "if false && ",
 	}, "elections-need-no-timer"},
 	{harness.Defect{
 		Name: "spare-fencing", // a nearly full disk takes no fencing
-		File: "controller/reserve.go",
+		File: "controller/internal/writer/refusals.go",
 		Old:  `case "NoOp", `,
 		New:  `case "NoOp", "BrokerSessionExpiry", `,
 	}, "reserve-is-for-brokers"},
@@ -116,7 +116,7 @@ var defects = []struct {
 	}, "crashed-brokers-keep-their-id"},
 	{harness.Defect{
 		Name: "stay-ahead", // the time of a clock that was ahead stays in the log
-		File: "controller/timestamps.go",
+		File: "controller/internal/writer/timestamps.go",
 		Old:  "const maxAhead = 10 * time.Second",
 		New:  "const maxAhead = 10_000 * time.Hour",
 	}, "timestamps-return-to-the-clock"},

@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import "testing"
 
@@ -17,9 +17,9 @@ func TestBatchesGatherWhileOthersAreInFlight(t *testing.T) {
 		{"steps of large operations are pipelined", []int{1, 1, 1}, 1, true},
 		{"the limit holds", []int{1, 1, 1, 1}, 1000, false},
 	} {
-		w := &writer{}
+		w := &Writer{}
 		for _, n := range c.inFlight {
-			w.flights = append(w.flights, &flight{operations: make([]*operation, n)})
+			w.flights = append(w.flights, &flight{operations: make([]*Operation, n)})
 		}
 		if got := w.gathered(c.waiting); got != c.starts {
 			t.Errorf("%s: with %v in flight and %d waiting, it starts: %v", c.name, c.inFlight, c.waiting, got)

@@ -1,12 +1,18 @@
-package controller
+package writer
 
 import (
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/plan"
 )
+
+func newWriter() *Writer {
+	return New(Config{Logger: slog.New(slog.DiscardHandler), Clock: time.Now, Settings: new(plan.Settings)})
+}
 
 // termLog is a log that leads the given term.
 type termLog struct {
@@ -22,23 +28,22 @@ func TestOnlyTheSameTermConfirmsLeadership(t *testing.T) {
 	for _, test := range []struct {
 		term int32 // at the confirmation
 		want *plan.Refusal
-	}{{7, nil}, {9, errNotController}} {
+	}{{7, nil}, {9, ErrNotController}} {
 		log := &termLog{term: 7}
-		c := New(Config{})
-		w := c.writer
+		w := newWriter()
 		w.log, w.term = log, 7
 
-		var ended *outcome
+		var ended *Outcome
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
-		f := &flight{operations: []*operation{{
+		f := &flight{operations: []*Operation{{
 			Request: req,
-			Done:    func(o outcome) { ended = &o },
+			Done:    func(o Outcome) { ended = &o },
 		}}}
 		w.flights = append(w.flights, f)
 		done := w.verified(f)
 		log.term = test.term
 		done(nil)
-		w.step()
+		w.Step()
 		if ended == nil || ended.Refusal() != test.want {
 			t.Errorf("planned in term 7, confirmed in term %d: %+v, want refusal %v", test.term, ended, test.want)
 		}

@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"testing"
@@ -18,15 +18,15 @@ func TestOnlyNewUncleanElectionsCount(t *testing.T) {
 	unclean := &records.PartitionChange{TopicID: topic, ISR: []int32{2}, Leader: 2, LeaderRecoveryState: image.Recovering}
 	edit.Replay(unclean, 2)
 	start := time.UnixMilli(1000)
-	var c counters
+	var c Counters
 	for _, timestamp := range []int64{999, 1000} {
 		b := records.NewBatchBuilder(2, 1, timestamp)
 		if err := b.Add(unclean, 0); err != nil {
 			t.Fatal(err)
 		}
 		c.elected(before.Elections(), edit.Image().Elections(), []records.Batch{b.Batch()}, start)
-		if want := uint64(timestamp - 999); c.unclean.Load() != want {
-			t.Errorf("%d unclean elections after a batch at %d, want %d", c.unclean.Load(), timestamp, want)
+		if want := uint64(timestamp - 999); c.Unclean.Load() != want {
+			t.Errorf("%d unclean elections after a batch at %d, want %d", c.Unclean.Load(), timestamp, want)
 		}
 	}
 }
@@ -35,12 +35,12 @@ func TestOnlyNewUncleanElectionsCount(t *testing.T) {
 // with the first one.
 func TestLaterStepsAreNotQueuedChanges(t *testing.T) {
 	arrived := time.UnixMilli(1000)
-	op := &operation{Arrived: arrived}
-	var c counters
+	op := &Operation{Arrived: arrived}
+	var c Counters
 	for _, ms := range []time.Duration{3, 5000} {
-		c.planned(&flight{operations: []*operation{op}, planned: arrived.Add(ms * time.Millisecond)})
+		c.planned(&flight{operations: []*Operation{op}, planned: arrived.Add(ms * time.Millisecond)})
 	}
-	if v := c.queued.Values(); v.Count != 1 || v.Sum != 3000 {
+	if v := c.Queued.Values(); v.Count != 1 || v.Sum != 3000 {
 		t.Errorf("%d changes waited for %d µs, want one for 3000 µs", v.Count, v.Sum)
 	}
 }

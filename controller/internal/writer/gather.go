@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"slices"
@@ -17,8 +17,8 @@ const slowPlan = 5 * time.Millisecond
 //
 // A single client never waits. Neither do the steps of a large operation, because a flight with
 // one operation does not count.
-func (w *writer) gathered(waiting int) bool {
-	if len(w.flights) >= maxInFlight {
+func (w *Writer) gathered(waiting int) bool {
+	if len(w.flights) >= MaxInFlight {
 		return false
 	}
 	inFlight := 0
@@ -34,7 +34,7 @@ func (w *writer) gathered(waiting int) bool {
 // The writer neither appends nor settles while it plans. Without this rule, a quick change would
 // wait for three slow plans: before its own, before its append, and before its response. No other
 // operation passes the waiting one, so it waits for one commit.
-func (w *writer) mustWait(op *operation, open *flight) bool {
+func (w *Writer) mustWait(op *Operation, open *flight) bool {
 	quick := func(f *flight) bool { return f != nil && f.quick }
 	return op.slow && (quick(open) || slices.ContainsFunc(w.flights, quick))
 }

@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 )
 
 // leaderSearch decides when the writer searches for partitions that have no leader but could have
-// one. No timer is involved. A search follows a takeover, a lost batch, and every operation that
+// one. No timer is involved. A search follows an activation, a lost batch, and every operation that
 // may have made an election possible.
 //
 // An operation that takes a broker out of its partitions in steps changes the broker last. Until
@@ -19,7 +19,7 @@ type leaderSearch struct {
 	wanted   bool
 	running  bool
 	failed   bool                // the log refused the last search; the next one waits for a tick
-	vacating map[*operation]bool // open operations whose steps have left partitions without a leader
+	vacating map[*Operation]bool // open operations whose steps have left partitions without a leader
 }
 
 // searchName names the operation in logs and authors.
@@ -27,7 +27,7 @@ const searchName = "ElectLeaderless"
 
 // note takes a step of an operation into account. before is the number of partitions that had no
 // leader before the step, and after is the image that includes it.
-func (s *leaderSearch) note(op *operation, step plan.Result, before int, after *image.Image) {
+func (s *leaderSearch) note(op *Operation, step plan.Result, before int, after *image.Image) {
 	if op.Name == searchName {
 		return
 	}
@@ -59,8 +59,11 @@ func mayAllowElection(img *image.Image, r records.Record) bool {
 	return false
 }
 
+// WantLeaders asks for a search, because something outside the metadata may allow an election.
+func (w *Writer) WantLeaders() { w.search.wanted = true }
+
 // searchLeaders queues a search if one is wanted and may begin.
-func (w *writer) searchLeaders() {
+func (w *Writer) searchLeaders() {
 	s := &w.search
 	if !s.wanted || s.running || s.failed || len(s.vacating) > 0 {
 		return
@@ -70,9 +73,9 @@ func (w *writer) searchLeaders() {
 		return
 	}
 	s.running = true
-	w.mail.schedule(&operation{
+	w.Schedule(&Operation{
 		Name: searchName, Plan: plan.ElectLeaderless,
-		Done: func(o outcome) {
+		Done: func(o Outcome) {
 			s.running, s.failed = false, o.Err != nil && w.active
 			s.wanted = s.wanted || o.Err != nil
 		},

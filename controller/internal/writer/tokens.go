@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -7,12 +7,12 @@ import (
 	"yakt/controller/image"
 )
 
-// indexToken lets the writer find the delegation token that a request names by its secret. The
+// IndexToken lets the writer find the delegation token that a request names by its secret. The
 // client learned the secret after the token was committed, so the published image has the token.
 //
 // The first such request computes the secrets of all tokens, which can take a second for 100,000 of
 // them. Therefore it runs on the client's goroutine, and not in the writer.
-func (c *Controller) indexToken(from access.Caller, req kmsg.Request) {
+func (w *Writer) IndexToken(from access.Caller, req kmsg.Request) {
 	var secret image.Secret
 	switch r := req.(type) {
 	case *kmsg.RenewDelegationTokenRequest:
@@ -22,10 +22,10 @@ func (c *Controller) indexToken(from access.Caller, req kmsg.Request) {
 	default:
 		return
 	}
-	if _, known := c.tokens.Load().ID(secret); known || !from.MayUseTokens() {
+	if _, known := w.tokens.Load().ID(secret); known || !from.MayUseTokens() {
 		return
 	}
-	c.indexing.Lock()
-	defer c.indexing.Unlock()
-	c.tokens.Store(c.tokens.Load().Update(c.Image()))
+	w.indexing.Lock()
+	defer w.indexing.Unlock()
+	w.tokens.Store(w.tokens.Load().Update(w.Image()))
 }

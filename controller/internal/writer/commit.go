@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"sync"
@@ -38,10 +38,10 @@ const largeBytes = 64 << 10
 // garbage. A reader may have to wait while a small batch is replayed. During the replay of a large
 // one it gets the image before the batch.
 //
-// The log's apply goroutine calls apply and restore. The writer calls propose and abandon.
+// The log's apply goroutine calls Apply and Restore. The writer calls propose and abandon.
 type committed struct {
 	published atomic.Pointer[image.Image] // nil: no reader has asked since the last replay
-	counters  *counters
+	counters  *Counters
 	start     time.Time // of the process
 
 	mu        sync.Mutex
@@ -51,22 +51,22 @@ type committed struct {
 	foreign   func() // called after the loss of open proposals
 }
 
-func newCommitted(foreign func()) *committed {
-	c := &committed{applied: new(image.Image), foreign: foreign}
+func newCommitted(counters *Counters, start time.Time, foreign func()) *committed {
+	c := &committed{applied: new(image.Image), counters: counters, start: start, foreign: foreign}
 	c.published.Store(c.applied)
 	return c
 }
 
-// image returns the image of everything that is applied. Any goroutine may call it.
-func (c *committed) image() *image.Image {
+// Image returns the image of everything that is applied. Any goroutine may call it.
+func (c *committed) Image() *image.Image {
 	if img := c.published.Load(); img != nil {
 		return img
 	}
-	return c.last()
+	return c.Applied()
 }
 
-// last is image for callers that must not miss batches in the middle of apply.
-func (c *committed) last() *image.Image {
+// Applied is Image for callers that must not miss batches in the middle of Apply.
+func (c *committed) Applied() *image.Image {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.publish()
@@ -101,8 +101,8 @@ func (c *committed) abandon() {
 	c.proposals = nil
 }
 
-// apply adds batches to the image.
-func (c *committed) apply(batches []records.Batch) {
+// Apply adds batches to the image.
+func (c *committed) Apply(batches []records.Batch) {
 	size := 0
 	for _, b := range batches {
 		size += len(b)
@@ -148,11 +148,12 @@ func (c *committed) advance(b records.Batch) {
 	}
 }
 
-// restore publishes the image of a checkpoint.
-func (c *committed) restore(img *image.Image) {
+// Restore publishes the image of a checkpoint.
+func (c *committed) Restore(img *image.Image) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.applied, c.edit = img, nil
+	c.counters.Restored.Add(1)
 	c.publish()
 	if len(c.proposals) > 0 {
 		c.proposals = nil
@@ -182,7 +183,3 @@ func replay(on *image.Image, b records.Batch) *image.Image {
 	edit.ReplayBatch(b)
 	return edit.Image()
 }
-
-// Apply implements the state machine of the log. It receives the committed batches that count, in
-// order.
-func (c *Controller) Apply(batches []records.Batch) { c.committed.apply(batches) }

@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"fmt"
@@ -29,7 +29,7 @@ func (a *atRisk) add(t *image.Topic, id int32) {
 }
 
 // warnOfLosses logs the changes of a step that may lose records, with one line for each cause.
-func (w *writer) warnOfLosses(op *operation, step plan.Result, before *image.Image) {
+func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Image) {
 	var all []atRisk
 	for _, r := range step.Records {
 		// Any other change keeps two replicas in sync, or the same one. That spares most changes
@@ -54,7 +54,7 @@ func (w *writer) warnOfLosses(op *operation, step plan.Result, before *image.Ima
 		all[i].add(t, c.PartitionID)
 	}
 	for _, a := range all {
-		w.logger.Warn("unclean election; acknowledged records may be lost",
+		w.cfg.Logger.Warn("unclean election; acknowledged records may be lost",
 			"cause", a.cause, "count", a.count, "partitions", a.names, "operation", op)
 	}
 	if id, ok := op.afterUncleanShutdown(step, before); ok {
@@ -65,7 +65,7 @@ func (w *writer) warnOfLosses(op *operation, step plan.Result, before *image.Ima
 // warnOfShutdown logs that a broker is back from an unclean shutdown. Without ELR it stays the last
 // member of its ISRs. Its election will then look clean, perhaps to another active controller, so
 // the warning about those partitions comes now.
-func (w *writer) warnOfShutdown(broker int32, before *image.Image) {
+func (w *Writer) warnOfShutdown(broker int32, before *image.Image) {
 	var alone atRisk
 	if !before.ELREnabled() {
 		before.EachPartitionOfBroker(broker, func(t *image.Topic, id int32, p *image.Partition) bool {
@@ -76,16 +76,16 @@ func (w *writer) warnOfShutdown(broker int32, before *image.Image) {
 		})
 	}
 	if alone.count == 0 {
-		w.logger.Warn("broker is back from an unclean shutdown", "broker", broker)
+		w.cfg.Logger.Warn("broker is back from an unclean shutdown", "broker", broker)
 		return
 	}
-	w.logger.Warn("last in-sync replica is back from an unclean shutdown; acknowledged records may be lost",
+	w.cfg.Logger.Warn("last in-sync replica is back from an unclean shutdown; acknowledged records may be lost",
 		"broker", broker, "count", alone.count, "partitions", alone.names)
 }
 
 // afterUncleanShutdown returns the broker that a step registers, if the new process may lack
 // records that the previous one had.
-func (op *operation) afterUncleanShutdown(step plan.Result, before *image.Image) (broker int32, unclean bool) {
+func (op *Operation) afterUncleanShutdown(step plan.Result, before *image.Image) (broker int32, unclean bool) {
 	req, ok := op.Request.(*kmsg.BrokerRegistrationRequest)
 	if !ok || step.Rest != nil || len(step.Records) == 0 {
 		return 0, false

@@ -1,8 +1,21 @@
-package controller
+// Package writer makes all changes of the metadata. It plans one operation after another on the
+// head, the image that includes all proposed records. The records of one round become one batch.
+// The writer continues without waiting for its commit.
+//
+//	Submit ─► queue ─► round: plan, plan, plan … ─► seal ─► Log.Append
+//	                     │ head moves with each              │
+//	                     └──────────── flights ◄─────────────┘ settle in order: responses leave
+//
+// An operation that is too large for one batch becomes a metadata transaction (transactions.go).
+// The writer plans nothing else until it has appended the last batch of the transaction.
+//
+// A flight fails if the log rejects or drops its batch, or if leadership is lost. Everything
+// planned after it is then based on a state that will never exist. So the writer abandons the head
+// and waits for all flights to settle. Then it continues from the applied image.
+package writer
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -13,7 +26,6 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/internal/crash"
 	"yakt/controller/internal/fair"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -23,9 +35,9 @@ const (
 	// sealBytes closes a batch: it takes no further operation once it is as large as this. The
 	// batches of a metadata transaction have the same limit.
 	sealBytes = 512 << 10
-	// maxInFlight limits the batches that wait for their commit. Operations gather meanwhile and
+	// MaxInFlight limits the batches that wait for their commit. Operations gather meanwhile and
 	// share the next batch.
-	maxInFlight = 4
+	MaxInFlight = 4
 	// maxRound ends a round. Then the run loop does its other work, such as fencing silent brokers.
 	// A response can wait for the end of two rounds, so this time also limits the delay by slow
 	// requests.
@@ -40,7 +52,7 @@ const (
 // flight is a group of operations whose responses wait for one event. The event is the commit of
 // their batch or, without records, a confirmation of the leadership.
 type flight struct {
-	operations []*operation
+	operations []*Operation
 	batch      bool
 	quick      bool  // it has a batch, and an operation that took less than slowPlan
 	urgent     int64 // the end of its last operation that brokers must learn of at once; 0: none
@@ -51,7 +63,7 @@ type flight struct {
 
 // note makes a flight urgent if an operation changes a broker or a partition, because clients wait
 // for that. They do not wait when a leader changes its own ISR.
-func (f *flight) note(op *operation, result plan.Result) {
+func (f *flight) note(op *Operation, result plan.Result) {
 	for _, r := range result.Records {
 		switch r := r.(type) {
 		case *records.PartitionChange:
@@ -67,47 +79,54 @@ func (f *flight) note(op *operation, result plan.Result) {
 	}
 }
 
-// writer is the single writer of the metadata. It plans one operation after another on the head,
-// the image that includes all proposed records. The records of one round become one batch. The
-// writer continues without waiting for its commit.
-//
-//	submit ─► queue ─► round: plan, plan, plan … ─► seal ─► Log.Append
-//	                     │ head moves with each              │
-//	                     └──────────── flights ◄─────────────┘ settle in order: responses leave
-//
-// An operation that is too large for one batch becomes a metadata transaction (transactions.go).
-// The writer plans nothing else until it has appended the last batch of the transaction.
-//
-// A flight fails if the log rejects or drops its batch, or if leadership is lost. Everything
-// planned after it is then based on a state that will never exist. So the writer abandons the head
-// and waits for all flights to settle. Then it continues from the applied image.
-//
-// The writer has no goroutine and no clock of its own. All work runs in step, on the goroutine that
-// calls it. Other goroutines may only use the mailbox.
-type writer struct {
+// Log is the part of controller.Log that a Writer uses. The methods are described there.
+type Log interface {
+	Append(b records.Batch, authors []byte, done func(error))
+	Barrier(done func(error))
+	Verify(done func(error))
+	Leading() (term int32, ok bool)
+}
+
+// Config has the settings of a Writer, and the functions by which it reaches state that others own.
+type Config struct {
+	Logger   *slog.Logger
+	Clock    func() time.Time
+	Rand     *rand.Rand
+	Settings *plan.Settings
+	MaxBatch int // bytes of one operation in a batch
+
+	// Sessions returns a view that has only what is known about the brokers beside the head.
+	Sessions func(head *image.Image, now time.Time) plan.View
+	// ChangeSession applies the decision of a plan. end is the end offset of its records.
+	ChangeSession func(change *plan.SessionChange, end int64)
+	// Refused is told of a plan that refuses its whole request.
+	Refused func(access.Caller, kmsg.Request, *plan.Refusal)
+	// Planned is told of the records of a plan that join a batch. req may be nil.
+	Planned func(req kmsg.Request, recs []records.Record, before *image.Image)
+	// Hurry sends the committed records below end to all brokers.
+	Hurry func(end int64)
+}
+
+// Writer is the single writer of the metadata. It has no goroutine of its own. All work runs in Step,
+// on the run loop that calls it. Other goroutines may only pass work to it, use the committed images,
+// and call IndexToken and Stuck.
+type Writer struct {
+	mailbox
+	*committed
+	Counters Counters
+
+	cfg       Config
 	log       Log
-	logger    *slog.Logger
-	clock     func() time.Time
-	rand      *rand.Rand
-	settings  *plan.Settings
-	sessions  *sessions
 	mutations mutationBuckets
-	commit    *committed
-	mail      mailbox
-	counters  *counters
-	tokens    *atomic.Pointer[image.TokenIndex]
-	crashes   *crash.Detector // nil without early fencing
-	impaired  func(broker int32, now time.Time) bool
-	refused   func(access.Caller, kmsg.Request, *plan.Refusal)
-	planned   func(op *operation, recs []records.Record, before *image.Image)
-	hurry     func(end int64) // sends the committed records below end to all brokers
-	maxBatch  int             // bytes of one operation in a batch
+	tokens    atomic.Pointer[image.TokenIndex]
+	indexing  sync.Mutex // held during an update of tokens
+	progress  progress
 
 	active     bool  // this node is the active controller, so operations are planned
-	term       int32 // of the present leadership or takeover; 0 on a standby
+	term       int32 // of the present leadership or activation; 0 on a standby
 	head       *image.Image
 	abandoning bool          // the head was abandoned, and flights have not settled
-	postponed  *operation    // did not fit or had to wait, and is the first of the next round
+	postponed  *Operation    // did not fit or had to wait, and is the first of the next round
 	spent      time.Duration // on the latest operation
 	pieces     []piece       // of a metadata transaction, still to append
 	stamps     stamps
@@ -116,96 +135,37 @@ type writer struct {
 	search     leaderSearch
 }
 
-// mailbox passes work from other goroutines to the writer.
-type mailbox struct {
-	gate   sync.Mutex // of submit: the writer never waits for more than one client at mu
-	mu     sync.Mutex
-	events []func()
-	queue  *fair.Queue[operation]
-	wake   chan struct{} // holds one token while there is mail
-}
-
-// post lets the writer call event.
-func (m *mailbox) post(event func()) {
-	m.mu.Lock()
-	m.events = append(m.events, event)
-	m.mu.Unlock()
-	m.signal()
-}
-
-// Submit queues an operation, which then waits for its turn. It fails if too many are waiting.
-func (w *writer) Submit(op *operation) {
-	m := &w.mail
-	m.gate.Lock()
-	m.mu.Lock()
-	ok := m.queue.Push(op, op.Source)
-	m.mu.Unlock()
-	m.gate.Unlock()
-	if ok {
-		m.signal()
-		return
+// New returns a writer on a standby. Call Attach next.
+func New(cfg Config) *Writer {
+	w := &Writer{
+		cfg: cfg, mutations: newMutationBuckets(), search: leaderSearch{vacating: map[*Operation]bool{}},
+		mailbox: mailbox{queue: fair.NewQueue[Operation](numShares), wake: make(chan struct{}, 1)},
 	}
-	if op.Request != nil {
-		w.counters.overloaded.Add(1)
-	}
-	op.finish(errOverloaded)
+	w.committed = newCommitted(&w.Counters, cfg.Clock(), func() {
+		w.Post(func() {
+			if !w.abandoning {
+				w.abandon()
+			}
+		})
+	})
+	w.head = w.Applied()
+	w.tokens.Store(image.NewTokenIndex(cfg.Settings.TokenKey).WithOtherKey(cfg.Settings.OtherTokenKey))
+	return w
 }
 
-// schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
-// take turns.
-func (m *mailbox) schedule(op *operation) {
-	op.Source = fair.Source{Share: shareSteps}
-	m.mu.Lock()
-	m.queue.PushUrgent(op)
-	m.mu.Unlock()
-	m.signal()
-}
+// Attach connects the log.
+func (w *Writer) Attach(log Log) { w.log = log }
 
-// queueStep queues the next step of the operation that next has returned last.
-func (m *mailbox) queueStep(op *operation) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.queue.PushStep(op, op.Source)
-}
+// Head returns the image with all proposed records. On a standby it is empty.
+func (w *Writer) Head() *image.Image { return w.head }
 
-func (m *mailbox) signal() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+// Proposed returns the time of the latest batch.
+func (w *Writer) Proposed() time.Time { return w.proposed }
 
-// takeEvents empties the list of events.
-func (m *mailbox) takeEvents() []func() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	events := m.events
-	m.events = nil
-	return events
-}
-
-// waiting returns the number of operations that have no plan yet.
-func (m *mailbox) waiting() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.queue.Len()
-}
-
-// next removes the next operation of the queue, or nil.
-func (m *mailbox) next(spent time.Duration) *operation {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	op, lastTurn := m.queue.Next(spent)
-	if op != nil {
-		op.slow = op.Source.Share == shareClients && lastTurn >= slowPlan
-	}
-	return op
-}
-
-// step handles all events and appends at most one batch. It returns false if there was nothing to
+// Step handles all events and appends at most one batch. It returns false if there was nothing to
 // do.
-func (w *writer) step() bool {
-	events := w.mail.takeEvents()
+func (w *Writer) Step() bool {
+	events := w.mailbox.takeEvents()
 	for _, event := range events {
 		event()
 	}
@@ -216,12 +176,12 @@ func (w *writer) step() bool {
 	if !w.abandoning {
 		w.searchLeaders()
 	}
-	ready := !w.abandoning && w.gathered(w.mail.waiting())
+	ready := !w.abandoning && w.gathered(w.Waiting())
 	return ready && w.proceed() || len(events) > 0
 }
 
 // proceed appends the next batch. It returns false if there is nothing to append.
-func (w *writer) proceed() bool {
+func (w *Writer) proceed() bool {
 	if len(w.pieces) > 0 {
 		w.appendPiece()
 		return true
@@ -231,18 +191,18 @@ func (w *writer) proceed() bool {
 
 // next returns the operation whose turn it is, or nil. It skips requests whose connection is
 // closed.
-func (w *writer) next() *operation {
+func (w *Writer) next() *Operation {
 	if op := w.postponed; op != nil {
 		w.postponed = nil
 		return op
 	}
 	for {
-		op := w.mail.next(w.spent)
+		op := w.mailbox.next(w.spent)
 		w.spent = 0
 		if op == nil || !op.gone() {
 			return op
 		}
-		op.finish(errGone)
+		op.finish(ErrGone)
 	}
 }
 
@@ -258,24 +218,24 @@ type round struct {
 
 // round plans waiting operations until a batch is full or the time is over, and appends the batch.
 // It returns false if it can plan no operation now.
-func (w *writer) round() bool {
+func (w *Writer) round() bool {
 	op := w.next()
 	if op == nil {
 		return false
 	}
-	now := w.clock()
+	now := w.cfg.Clock()
 	if w.mustWait(op, nil) || len(w.flights) > 0 && w.clockIsBehind(now) {
 		w.postponed = op
 		return false
 	}
-	r := &round{now: now, edit: w.head.Edit(), flight: &flight{planned: now}, view: w.view(now)}
+	r := &round{now: now, edit: w.head.Edit(), flight: &flight{planned: now}, view: w.View(now)}
 	for latest := now; op != nil; op = w.next() {
 		if w.mustWait(op, r.flight) {
 			w.postponed = op
 			break
 		}
 		more := w.plan(r, op)
-		end := w.clock()
+		end := w.cfg.Clock()
 		if r.batch != nil && end.Sub(latest) < slowPlan {
 			r.flight.quick = true
 		}
@@ -290,32 +250,18 @@ func (w *writer) round() bool {
 	return true
 }
 
-// view returns the view of the head. It judges each broker once, since a plan may hold thousands of
-// elections.
-func (w *writer) view(now time.Time) plan.View {
-	judged := map[int32]bool{}
-	v := plan.View{
-		Image: w.head, Now: now, Sessions: w.sessions, Mutations: w.mutations.byKey, Rand: w.rand, Settings: w.settings,
-		DirectoryFailed: w.sessions.directoryFailed, Awaited: w.sessions.isAwaited,
-		Impaired: func(broker int32) bool {
-			impaired, ok := judged[broker]
-			if !ok {
-				impaired = w.impaired(broker, now)
-				judged[broker] = impaired
-			}
-			return impaired
-		},
-	}
-	if w.crashes != nil {
-		v.Crashed, v.Survivors = w.crashes.Crashed, w.crashes.Survivors
-	}
+// View returns the view of the head, without a caller.
+func (w *Writer) View(now time.Time) plan.View {
+	v := w.cfg.Sessions(w.head, now)
+	v.Image, v.NextOffset, v.Now = w.head, w.head.EndOffset(), now
+	v.Mutations, v.Rand, v.Settings = w.mutations.byKey, w.cfg.Rand, w.cfg.Settings
 	return v
 }
 
 // plan plans an operation in the round. It returns false if the round takes no further one. If the
 // operation does not fit, the next round plans it again. If it does not fit into an empty batch
 // either, it becomes a metadata transaction.
-func (w *writer) plan(r *round, op *operation) bool {
+func (w *Writer) plan(r *round, op *Operation) bool {
 	f := r.flight
 	if op.Control != nil { // control records have a batch of their own
 		if r.batch != nil {
@@ -329,7 +275,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 	leaderless := r.edit.View().NumLeaderless()
 	result := w.decide(r, op)
 	if w.mustSpare(op, result) {
-		op.unwritable, result = errDiskFull, plan.Result{}
+		op.unwritable, result = ErrDiskFull, plan.Result{}
 	}
 	err := w.take(r, op, result)
 	if errors.Is(err, records.ErrBatchFull) {
@@ -346,7 +292,7 @@ func (w *writer) plan(r *round, op *operation) bool {
 		}
 	}
 	if err != nil {
-		w.logger.Error("records cannot be written; operation refused",
+		w.cfg.Logger.Error("records cannot be written; operation refused",
 			"operation", op, "records", len(result.Records), "err", err)
 		op.unwritable = unwritable(err)
 	}
@@ -363,9 +309,9 @@ func (w *writer) plan(r *round, op *operation) bool {
 
 // seal appends the batch of the round. Without records, the responses wait for a confirmation of
 // the leadership.
-func (w *writer) seal(r *round) {
+func (w *Writer) seal(r *round) {
 	f := r.flight
-	w.counters.planned(f)
+	w.Counters.planned(f)
 	w.flights = append(w.flights, f)
 	if r.batch == nil || r.batch.Len() == 0 {
 		w.log.Verify(w.verified(f))
@@ -378,34 +324,34 @@ func (w *writer) seal(r *round) {
 }
 
 // decide plans an operation on top of the round.
-func (w *writer) decide(r *round, op *operation) plan.Result {
+func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	head := r.edit.View()
 	r.view.Caller, r.view.Image, r.view.NextOffset = op.Caller, head, head.EndOffset()
 	r.view.Tokens, r.view.Denied = w.tokens.Load(), access.Denial{}
 	result := op.decide(&r.view)
-	logDenial(w.logger, op.Caller, op.api(), r.view.Denied)
+	LogDenial(w.cfg.Logger, op.Caller, op.api(), r.view.Denied)
 	op.response = result.Response
 	if result.Refusal != nil {
-		w.logger.Info("request refused", "operation", op, "err", result.Refusal)
-		w.refused(op.Caller, op.Request, result.Refusal)
+		w.cfg.Logger.Info("request refused", "operation", op, "err", result.Refusal)
+		w.cfg.Refused(op.Caller, op.Request, result.Refusal)
 	}
 	return result
 }
 
 // take adds the result of a plan to the round. After an error nothing has changed.
-func (w *writer) take(r *round, op *operation, result plan.Result) error {
+func (w *Writer) take(r *round, op *Operation, result plan.Result) error {
 	head := r.edit.View()
 	next, n := head.EndOffset(), len(result.Records)
 	if n > 0 {
 		if r.batch == nil {
 			r.batch = w.newBatch(r.now)
 		}
-		if err := w.add(r.batch, head.MetadataVersion(), result.Records, w.maxBatch); err != nil {
+		if err := w.add(r.batch, head.MetadataVersion(), result.Records, w.cfg.MaxBatch); err != nil {
 			return err
 		}
 		r.authors = append(r.authors, op.authorOf(result, head))
 		w.warnOfLosses(op, result, head)
-		w.planned(op, result.Records, head)
+		w.cfg.Planned(op.Request, result.Records, head)
 		for i, record := range result.Records {
 			r.edit.Replay(record, next+int64(i))
 		}
@@ -416,9 +362,9 @@ func (w *writer) take(r *round, op *operation, result plan.Result) error {
 
 // keep applies the changes of soft state that belong to a plan. end is the end offset of its
 // records.
-func (w *writer) keep(result plan.Result, end int64) {
+func (w *Writer) keep(result plan.Result, end int64) {
 	if result.Session != nil {
-		w.sessions.change(result.Session, end)
+		w.cfg.ChangeSession(result.Session, end)
 	}
 	if result.Bucket != nil {
 		w.mutations.put(*result.Bucket)
@@ -427,17 +373,17 @@ func (w *writer) keep(result plan.Result, end int64) {
 
 // queueRest queues the next step of an operation. It does not wait for the commit of this one. If
 // this one is lost, the next one finds its work undone and does it.
-func (w *writer) queueRest(op *operation, step plan.Result) {
+func (w *Writer) queueRest(op *Operation, step plan.Result) {
 	if step.Rest != nil && op.unwritable == nil {
 		op.Plan, op.begun, op.ahead = step.Rest, true, op.ahead+1
-		w.mail.queueStep(op)
+		w.mailbox.queueStep(op)
 	}
 }
 
 // add puts all records of an operation into the batch, or none. It returns ErrBatchFull if they do
 // not fit or have more than limit bytes. Another error means a mistake in a plan. The operation is
 // refused then, because strange input must not stop the process and nothing has changed yet.
-func (w *writer) add(b *records.BatchBuilder, level records.MetadataVersion, rs []records.Record, limit int) error {
+func (w *Writer) add(b *records.BatchBuilder, level records.MetadataVersion, rs []records.Record, limit int) error {
 	mark, before := b.Mark(), b.Size()
 	if len(rs) >= manyRecords {
 		b.Reserve(len(rs) * recordBytes)
@@ -465,25 +411,8 @@ func levelFor(r records.Record, level records.MetadataVersion) records.MetadataV
 	return level
 }
 
-// write appends records of the controller's own as one batch.
-func (w *writer) write(op *operation, rs []records.Record) {
-	parent := w.head
-	b := w.newBatch(w.clock())
-	if err := w.add(b, parent.MetadataVersion(), rs, records.MaxBatchBytes); err != nil {
-		panic(fmt.Sprintf("controller: records of %s: %v", op.api(), err))
-	}
-	edit := parent.Edit()
-	for i, r := range rs {
-		edit.Replay(r, parent.EndOffset()+int64(i))
-	}
-	w.head = edit.Image()
-	f := &flight{batch: true, operations: []*operation{op}}
-	w.flights = append(w.flights, f)
-	w.append(b.Batch(), parent, encodeAuthors([]author{op.author(len(rs))}), w.settler(f))
-}
-
 // controlBatch returns the next batch with some control records.
-func (w *writer) controlBatch(now time.Time, rs []records.ControlRecord) *records.BatchBuilder {
+func (w *Writer) controlBatch(now time.Time, rs []records.ControlRecord) *records.BatchBuilder {
 	b := w.newBatch(now)
 	for _, r := range rs {
 		if err := b.AddControl(r); err != nil {
@@ -495,7 +424,7 @@ func (w *writer) controlBatch(now time.Time, rs []records.ControlRecord) *record
 
 // append proposes a batch that was planned on parent. The head already has its records, unless they
 // are control records.
-func (w *writer) append(b records.Batch, parent *image.Image, authors []byte, done func(error)) {
+func (w *Writer) append(b records.Batch, parent *image.Image, authors []byte, done func(error)) {
 	if b.Control() {
 		w.head = replay(parent, b)
 	} else {
@@ -507,29 +436,29 @@ func (w *writer) append(b records.Batch, parent *image.Image, authors []byte, do
 }
 
 // propose passes a batch to the log.
-func (w *writer) propose(b records.Batch, parent, result *image.Image, authors []byte, done func(error)) {
+func (w *Writer) propose(b records.Batch, parent, result *image.Image, authors []byte, done func(error)) {
 	w.stamped(b.Timestamp())
-	w.proposed = w.clock()
-	w.commit.propose(proposal{
+	w.proposed = w.cfg.Clock()
+	w.committed.propose(proposal{
 		base: b.BaseOffset(), epoch: b.LeaderEpoch(), length: len(b), crc: b.CRC(), parent: parent, result: result,
 	})
 	w.log.Append(b, authors, done)
 }
 
 // settler returns the callback for the outcome of a flight.
-func (w *writer) settler(f *flight) func(error) {
+func (w *Writer) settler(f *flight) func(error) {
 	return func(err error) {
 		if err == nil && f.urgent > 0 {
-			w.hurry(f.urgent) // here, because the writer may be planning the next step
+			w.cfg.Hurry(f.urgent) // here, because the writer may be planning the next step
 		}
-		w.mail.post(func() { w.settle(f, err) })
+		w.Post(func() { w.settle(f, err) })
 	}
 }
 
 // verified returns the callback for a confirmation of leadership. The confirmation counts only in
 // the term in which the responses were planned. This node may have lost the leadership and won it
 // again before the writer noticed. Another leader may have written in between.
-func (w *writer) verified(f *flight) func(error) {
+func (w *Writer) verified(f *flight) func(error) {
 	settle, planned := w.settler(f), w.term
 	return func(err error) {
 		if term, leading := w.log.Leading(); err == nil && (!leading || term != planned) {
@@ -540,12 +469,12 @@ func (w *writer) verified(f *flight) func(error) {
 }
 
 // settle notes the outcome of a flight and releases all responses that no longer wait for anything.
-func (w *writer) settle(f *flight, err error) {
+func (w *Writer) settle(f *flight, err error) {
 	f.settled, f.err = true, err
 	if err != nil && !w.abandoning {
 		w.abandon()
-		w.logger.Info("batch lost; uncommitted work abandoned",
-			"epoch", w.term, "offset", w.commit.last().EndOffset(), "flights", len(w.flights), "err", err)
+		w.cfg.Logger.Info("batch lost; uncommitted work abandoned",
+			"epoch", w.term, "offset", w.Applied().EndOffset(), "flights", len(w.flights), "err", err)
 	}
 	for len(w.flights) > 0 && w.flights[0].settled {
 		first := w.flights[0]
@@ -554,7 +483,7 @@ func (w *writer) settle(f *flight, err error) {
 		if first.err == nil && w.abandoning && !first.batch {
 			first.err = errAbandoned
 		}
-		w.counters.settled(first, w.clock())
+		w.Counters.settled(first, w.cfg.Clock())
 		for _, op := range first.operations {
 			op.finish(first.err)
 		}
@@ -566,37 +495,37 @@ func (w *writer) settle(f *flight, err error) {
 }
 
 // abandon discards all planned work that is not committed.
-func (w *writer) abandon() {
+func (w *Writer) abandon() {
 	w.dropPieces()
 	w.abandoning = len(w.flights) > 0
-	w.commit.abandon()
+	w.committed.abandon()
 	w.resetHead()
 	w.search.wanted = true // elections may be among the lost records, or those of the previous leader
 }
 
 // resetHead lets the head continue from the applied image. On a standby the head is empty, because
 // an old image would keep old metadata in memory.
-func (w *writer) resetHead() {
+func (w *Writer) resetHead() {
 	w.head = new(image.Image)
 	if w.term != 0 {
-		w.head = w.commit.last()
+		w.head = w.Applied()
 	}
 }
 
 // refuseWaiting refuses all waiting operations.
-func (w *writer) refuseWaiting() {
+func (w *Writer) refuseWaiting() {
 	clear(w.search.vacating)
 	if w.postponed != nil {
 		w.postponed.finish(errNotActive)
 		w.postponed = nil
 	}
-	for op := w.mail.next(0); op != nil; op = w.mail.next(0) {
+	for op := w.mailbox.next(0); op != nil; op = w.mailbox.next(0) {
 		op.finish(errNotActive)
 	}
 }
 
 // refuse ends operations that this node cannot plan.
-func (w *writer) refuse(operations []*operation) {
+func (w *Writer) refuse(operations []*Operation) {
 	for _, op := range operations {
 		op.finish(errNotActive)
 	}

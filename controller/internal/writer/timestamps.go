@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"time"
@@ -24,7 +24,7 @@ type stamps struct {
 }
 
 // clockIsBehind reports whether the timestamps must go back to the clock.
-func (w *writer) clockIsBehind(now time.Time) bool {
+func (w *Writer) clockIsBehind(now time.Time) bool {
 	last := w.head.Timestamp()
 	if w.stamps.term != w.term { // batches of different terms never form a transaction
 		w.stamps = stamps{term: w.term, latest: last, clock: last}
@@ -36,7 +36,7 @@ func (w *writer) clockIsBehind(now time.Time) bool {
 }
 
 // newBatch returns the builder of the next batch.
-func (w *writer) newBatch(now time.Time) *records.BatchBuilder {
+func (w *Writer) newBatch(now time.Time) *records.BatchBuilder {
 	timestamp := now.UnixMilli()
 	if !w.clockIsBehind(now) || len(w.flights) > 0 || w.stamps.latest != w.head.Timestamp() {
 		w.stamps.clock = max(w.stamps.clock, timestamp)
@@ -46,10 +46,10 @@ func (w *writer) newBatch(now time.Time) *records.BatchBuilder {
 }
 
 // stamped notes the timestamp of a proposed batch.
-func (w *writer) stamped(timestamp int64) {
+func (w *Writer) stamped(timestamp int64) {
 	if by := w.stamps.latest - timestamp; by > 0 {
 		w.stamps.clock = timestamp
-		w.logger.Warn("the log's timestamps were ahead of this node's clock and go back; "+
+		w.cfg.Logger.Warn("the log's timestamps were ahead of this node's clock and go back; "+
 			"check that the clocks of all controllers are synchronized", "by", time.Duration(by)*time.Millisecond)
 	}
 	w.stamps.latest = timestamp

@@ -1,4 +1,4 @@
-package controller
+package writer
 
 import (
 	"errors"
@@ -27,9 +27,9 @@ import (
 // abandons the head as usual, and the next batch makes the log forget the others. So there is no
 // AbortTransaction record (docs/decisions/0014-transactions-count-at-their-end.md).
 
-// maxTransactionBytes limits one metadata transaction: its memory, and the time that other
+// MaxTransactionBytes limits one metadata transaction: its memory, and the time that other
 // operations wait for it.
-const maxTransactionBytes = 64 << 20
+const MaxTransactionBytes = 64 << 20
 
 // piece is one batch of a metadata transaction, with the images before and after it.
 type piece struct {
@@ -41,7 +41,7 @@ type piece struct {
 
 // transact turns an operation that was planned on the head into a metadata transaction. After an
 // error nothing has changed.
-func (w *writer) transact(op *operation, result plan.Result, now time.Time) error {
+func (w *Writer) transact(op *Operation, result plan.Result, now time.Time) error {
 	level := w.head.MetadataVersion()
 	if !level.HasTransactions() {
 		return records.ErrBatchFull
@@ -71,19 +71,19 @@ func (w *writer) transact(op *operation, result plan.Result, now time.Time) erro
 		all = all[b.Count():]
 	}
 	last := w.pieces[len(w.pieces)-1].flight
-	last.operations, last.planned = []*operation{op}, now
-	w.counters.planned(last)
+	last.operations, last.planned = []*Operation{op}, now
+	w.Counters.planned(last)
 	w.head = edit.Image()
 	op.end = w.head.EndOffset()
 	w.keep(result, op.end)
-	w.logger.Info("metadata transaction",
+	w.cfg.Logger.Info("metadata transaction",
 		"operation", op, "offset", batches[0].BaseOffset(), "end", op.end, "batches", len(batches))
 	return nil
 }
 
 // split distributes records over batches. The first one is the next batch of the log.
-func (w *writer) split(rs []records.Record, level records.MetadataVersion, now time.Time) ([]records.Batch, error) {
-	limit := min(w.maxBatch, sealBytes)
+func (w *Writer) split(rs []records.Record, level records.MetadataVersion, now time.Time) ([]records.Batch, error) {
+	limit := min(w.cfg.MaxBatch, sealBytes)
 	b := w.newBatch(now)
 	var batches []records.Batch
 	bytes := 0
@@ -96,9 +96,9 @@ func (w *writer) split(rs []records.Record, level records.MetadataVersion, now t
 			done := b.Batch()
 			batches = append(batches, done)
 			bytes += len(done)
-			if bytes > maxTransactionBytes {
+			if bytes > MaxTransactionBytes {
 				return nil, fmt.Errorf("%w: a metadata transaction has at most %d bytes",
-					records.ErrBatchFull, maxTransactionBytes)
+					records.ErrBatchFull, MaxTransactionBytes)
 			}
 			b = records.NewBatchBuilder(done.EndOffset(), done.LeaderEpoch(), done.Timestamp()+1)
 			err = b.Add(r, records.VersionOf(r, level))
@@ -111,7 +111,7 @@ func (w *writer) split(rs []records.Record, level records.MetadataVersion, now t
 }
 
 // appendPiece appends the next batch of the transaction.
-func (w *writer) appendPiece() {
+func (w *Writer) appendPiece() {
 	p := w.pieces[0]
 	w.pieces[0] = piece{} // it may be large
 	w.pieces = w.pieces[1:]
@@ -120,7 +120,7 @@ func (w *writer) appendPiece() {
 }
 
 // dropPieces discards the rest of a transaction and refuses its operation.
-func (w *writer) dropPieces() {
+func (w *Writer) dropPieces() {
 	if len(w.pieces) == 0 {
 		return
 	}

@@ -1,0 +1,64 @@
+package writer
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// TestReadersKeepTheirImage reads the image of a standby between the batches that it replays. An
+// edit changes its nodes in place, but never those that a reader has.
+func TestReadersKeepTheirImage(t *testing.T) {
+	c := newCommitted(new(Counters), time.Time{}, func() { t.Error("lost a proposal, though there was none") })
+	checkpoint := func(i *image.Image) string {
+		var b bytes.Buffer
+		if err := i.WriteCheckpoint(&b, 0); err != nil {
+			t.Fatal(err)
+		}
+		return b.String()
+	}
+	level := int16(records.DefaultMetadataVersion)
+	c.Apply([]records.Batch{batchOf(t, 0, &records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: level})})
+	seen := map[*image.Image]string{}
+	for i := range 200 {
+		name, value := fmt.Sprintf("topic-%d", i), fmt.Sprint(i)
+		id, earlier := records.UUID{15: byte(i + 1)}, records.UUID{15: byte(i/2 + 1)}
+		next := records.NewPartitionChange(earlier, 0)
+		next.Leader = int32(1 + i%3)
+		config := &records.Config{ResourceType: image.ConfigTopic, ResourceName: "topic-0", Name: "a", Value: &value}
+		c.Apply([]records.Batch{batchOf(t, int64(1+4*i),
+			&records.Topic{Name: name, TopicID: id},
+			&records.Partition{TopicID: id, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1,
+				Directories: make([]records.UUID, 3)},
+			next, config,
+		)})
+		if i%7 == 0 {
+			img := c.Image()
+			seen[img] = checkpoint(img)
+		}
+	}
+	if n := c.Applied().NumTopics(); n != 200 {
+		t.Errorf("the last image has %d topics", n)
+	}
+	for img, before := range seen {
+		if checkpoint(img) != before {
+			t.Errorf("the image up to offset %d has changed", img.EndOffset())
+		}
+	}
+}
+
+// batchOf returns a batch of another leader.
+func batchOf(t *testing.T, base int64, rs ...records.Record) records.Batch {
+	t.Helper()
+	b := records.NewBatchBuilder(base, 1, base)
+	for _, r := range rs {
+		if err := b.Add(r, records.VersionOf(r, records.DefaultMetadataVersion)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return b.Batch()
+}

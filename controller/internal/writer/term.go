@@ -1,0 +1,101 @@
+package writer
+
+import (
+	"fmt"
+
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// Activate begins the term for which this node is elected, in three steps:
+//
+//  1. The log applies everything that earlier leaders have committed.
+//  2. The control records of opening open the epoch.
+//  3. In a new cluster, the first records follow.
+//
+// The writer plans operations once all that is committed. It calls done then, or after a failure,
+// unless the term has ended before.
+func (w *Writer) Activate(term int32, opening func() []records.ControlRecord, done func(error)) {
+	w.term = term
+	end := func(o Outcome) {
+		if w.term != term {
+			return
+		}
+		if o.Err == nil {
+			w.active = true
+		} else {
+			w.term = 0
+		}
+		done(o.Err)
+	}
+	w.log.Barrier(func(err error) {
+		w.Post(func() {
+			if err == nil && len(w.flights) > 0 {
+				err = errUnsettled
+			}
+			if err != nil {
+				end(Outcome{Err: err})
+			} else if w.term == term {
+				w.openEpoch(opening, end)
+			}
+		})
+	})
+}
+
+// openEpoch appends the first batches of the epoch. It calls end for each failure, and for the commit
+// of the last one.
+func (w *Writer) openEpoch(opening func() []records.ControlRecord, end func(Outcome)) {
+	w.abandon()
+	now := w.cfg.Clock()
+	leaderChange := &Operation{Name: "LeaderChange", Done: end}
+	f := &flight{batch: true, operations: []*Operation{leaderChange}}
+	b := w.controlBatch(now, opening())
+	w.flights = append(w.flights, f)
+	w.append(b.Batch(), w.head, nil, w.settler(f))
+
+	view := w.View(now)
+	if first := plan.Activation(&view).Records; len(first) > 0 {
+		leaderChange.Done = func(o Outcome) {
+			if o.Err != nil {
+				end(o)
+			}
+		}
+		w.write(&Operation{Name: "Activation", Done: end}, first)
+	}
+}
+
+// write appends records of the controller's own as one batch.
+func (w *Writer) write(op *Operation, rs []records.Record) {
+	parent := w.head
+	b := w.newBatch(w.cfg.Clock())
+	if err := w.add(b, parent.MetadataVersion(), rs, records.MaxBatchBytes); err != nil {
+		panic(fmt.Sprintf("controller: records of %s: %v", op.api(), err))
+	}
+	edit := parent.Edit()
+	for i, r := range rs {
+		edit.Replay(r, parent.EndOffset()+int64(i))
+	}
+	w.head = edit.Image()
+	f := &flight{batch: true, operations: []*Operation{op}}
+	w.flights = append(w.flights, f)
+	w.append(b.Batch(), parent, encodeAuthors([]author{op.author(len(rs))}), w.settler(f))
+}
+
+// StandDown ends the term. Waiting operations fail now, and those in flight end when their batch
+// settles.
+func (w *Writer) StandDown() {
+	w.active, w.term = false, 0
+	w.refuseWaiting()
+	w.abandon()
+}
+
+// Term returns the term from the call of Activate on, and 0 on a standby.
+func (w *Writer) Term() int32 { return w.term }
+
+// Active reports whether the writer plans operations.
+func (w *Writer) Active() bool { return w.active }
+
+// Idle reports whether the writer is active and has nothing left to do.
+func (w *Writer) Idle() bool {
+	return w.active && !w.search.wanted && !w.search.running && len(w.flights) == 0 && w.Waiting() == 0
+}
