@@ -3,12 +3,8 @@
 //
 // One goroutine, the run loop, changes metadata with internal/writer:
 //
-//	senders.go      lets clients take turns, with internal/fair
 //	leadership.go   takes over after an election, and stands down
 //	lease.go        acts as the leader only while a majority confirms it; notices a stuck writer
-//	sessions.go     knows which brokers are alive, with heartbeats.go
-//	account.go      says from all evidence whether a broker serves
-//	crashes.go      fences a broker as soon as its process has ended
 //	balancer.go     moves replicas towards the operator's goals, with internal/balance
 //	maintenance.go  does periodic work, such as fencing silent brokers
 //
@@ -18,9 +14,8 @@
 //	requests.go     from a request to its answer
 //	apis.go         the table of APIs, with refusals.go
 //	rights.go       the rights that whole requests need
-//	heartbeats.go   heartbeats that change nothing
+//	brokers.go      the requests of brokers, which internal/liveness notes
 //	observers.go    Fetch, FetchSnapshot and DescribeQuorum, which internal/observers answers
-//	refusedbrokers.go the brokers that cannot join
 //	signpost.go     redirects brokers at the address of a controller that has moved
 //	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
 //	listeners.go    the endpoints of the controllers on each listener
@@ -49,6 +44,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/changes"
 	"yakt/controller/internal/fair"
+	"yakt/controller/internal/liveness"
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/referrals"
 	"yakt/controller/internal/shared"
@@ -113,29 +109,23 @@ type Controller struct {
 	encoded      shared.Topics
 	settings     *plan.Settings
 	writer       *writer.Writer
-	sessions     *sessions
+	brokers      *liveness.Tracker
 	observers    *observers.Server
 	producerIDs  producerIDs
 	referrals    *referrals.Referrals
-	refused      refusedBrokers
-	heardBroker  atomic.Bool  // see HasBrokers
 	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
 	lease        lease
-	changing     sync.Mutex // held during a change of the quorum
-	counters     counters
-	probeBroker  func(ctx context.Context, addr string, done func(reached string, err error))
-	early        earlyFencing
+	changing     sync.Mutex   // held during a change of the quorum
+	busy         atomic.Int64 // nanoseconds in which the run loop has worked
 	balancing    balancing
 	directWaits  atomic.Int32 // see maxDirectWaits
 
 	// The run loop alone uses these.
-	lastTick        time.Time
 	lastBalance     time.Time
 	lastNoOp        time.Time
 	lastTokenCheck  time.Time
 	reportingVoters bool
 	failed          failedActivation
-	fencing         map[int32]bool
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -162,9 +152,6 @@ func New(cfg Config) *Controller {
 		logger:       cfg.Logger,
 		clock:        cfg.Clock,
 		settings:     &cfg.Settings,
-		sessions:     newSessions(cfg.Settings.SessionTimeout),
-		fencing:      map[int32]bool{},
-		probeBroker:  cfg.ProbeBroker,
 	}
 	c.lease.limit = cfg.Lease
 	c.lease.end()
@@ -181,12 +168,16 @@ func New(cfg Config) *Controller {
 	}
 	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
 	c.balancing.preview = make(chan struct{}, 1)
-	c.sessions.fetchedEnd = c.observers.FetchedEnd
+	c.brokers = liveness.New(liveness.Config{
+		SessionTimeout: cfg.Settings.SessionTimeout, Clock: cfg.Clock, Logger: cfg.Logger,
+		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker,
+	})
 	c.writer = writer.New(writer.Config{
 		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,
-		Sessions: c.brokerView, ChangeSession: c.sessions.change,
+		Sessions: c.brokers.View, ChangeSession: c.brokers.ChangeSession,
 		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry,
 	})
+	c.brokers.Attach(c.writer)
 	c.referrals = referrals.New(referrals.Config{
 		Authorizer: cfg.Settings.Authorizer, Clock: cfg.Clock, Logger: cfg.Logger, AskBroker: cfg.AskBroker,
 		Plaintext: func(from access.Caller) bool { return c.listenerOf(from).protocol == 0 },
@@ -204,7 +195,6 @@ func (c *Controller) Attach(log Log) {
 	c.clusterID, c.settings.ClusterID = log.ClusterID(), log.ClusterID()
 	c.timeline.Log, c.timeline.Reader = log, &c.reader
 	c.observers.Attach(log)
-	c.watchBrokers(context.Background(), nil)
 	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
 	c.balancing.sizes.Beside = c.balancing.beside
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
@@ -215,7 +205,7 @@ func (c *Controller) Start(log Log) {
 	c.Attach(log)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
-	c.watchBrokers(ctx, c.examineSoon)
+	c.brokers.UseTimers(ctx)
 	c.balancing.sizes.Life, c.balancing.beside = ctx, c.running.Go
 	c.balancing.sizes.Beside = func(collect func()) { go collect() } // a request may cause it during Close
 	c.running.Go(func() { c.run(ctx) })
@@ -235,7 +225,7 @@ func (c *Controller) run(ctx context.Context) {
 		if c.Step() {
 			next = always // no work of the writer keeps the other cases from running
 		}
-		c.counters.busy.Add(int64(time.Since(woken)))
+		c.busy.Add(int64(time.Since(woken)))
 		select {
 		case <-ctx.Done():
 			c.standDown()

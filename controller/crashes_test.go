@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/liveness"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -121,7 +122,7 @@ func TestConnectionsLostInAStallAreNoSign(t *testing.T) {
 		a := s.startBroker(11, "")
 		a.listen(syscall.ECONNREFUSED)
 		onLoop(s.c, func() {
-			time.Sleep(stall + time.Second)
+			time.Sleep(liveness.Stall + time.Second)
 			a.endBeats()
 			a.endFetches()
 		})
@@ -240,8 +241,9 @@ func TestOneRackIsFencedEarlyInASession(t *testing.T) {
 func TestLimitOfRacksSurvivesAFailover(t *testing.T) {
 	inSite(t, nil, func(s *site) {
 		a, b := s.startBroker(11, "a"), s.startBroker(12, "b")
+		// Like any other node, this one has not fenced the broker early, and sees only that it is fenced.
+		a.beat(func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 		a.crash()
-		onLoop(s.c, func() { s.c.early.until = time.Time{} }) // as on another node
 		s.l.lead(2)
 		synctest.Wait()
 		b.connect()

@@ -90,7 +90,7 @@ func TestBusyWriterFencesSilentBrokersInTime(t *testing.T) {
 		}
 		_, leave := slowClient(t, c)
 		defer leave()
-		time.Sleep(c.sessions.timeout + 200*time.Millisecond)
+		time.Sleep(c.settings.SessionTimeout + 200*time.Millisecond)
 		if b, _ := c.Image().Broker(101); !b.Fenced {
 			t.Error("the silent broker is not fenced")
 		}

@@ -88,7 +88,7 @@ func TestHeartbeatDuringFencingUnfences(t *testing.T) {
 		unfence()
 		block := make(chan struct{})
 		l.work <- func() { <-block }
-		time.Sleep(c.sessions.timeout + 2*tickInterval) // virtual; the fencing waits for the log
+		time.Sleep(c.settings.SessionTimeout + 2*tickInterval) // virtual; the fencing waits for the log
 		finish, ready := beat(t, c, b, nil)
 		if ready {
 			t.Error("the heartbeat does not wait for the fencing")

@@ -107,19 +107,12 @@ func (c *Controller) activationFailed(term int32, err error) {
 func (c *Controller) activated() {
 	w := c.writer
 	now := c.clock()
-	unfenced := map[int32]int64{}
-	for b := range w.Head().Brokers() {
-		if !b.Fenced {
-			unfenced[b.ID] = b.Epoch
-		}
-	}
-	c.sessions.restart(unfenced, now)
-	c.resumeEarlyFencing(now)
+	unfenced := c.brokers.Activate(now)
 	c.balancing.balancer.Store(balance.New(w.Head(), now, cmp.Or(c.settings.ReplicaLagTime, defaultLagTime)))
-	c.lastTick, c.lastBalance = now, now
+	c.lastBalance = now
 	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
 	c.activeTerm.Store(w.Term())
-	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", len(unfenced))
+	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", unfenced)
 	c.reportVoters()
 }
 

@@ -71,13 +71,13 @@ func TestStallOfTheQuorumFencesOnlyDeadBrokers(t *testing.T) {
 			return b.Fenced
 		}
 		resume := l.hang()
-		time.Sleep(3 * c.sessions.timeout) // virtual
+		time.Sleep(3 * c.settings.SessionTimeout) // virtual
 		resume()
-		time.Sleep(c.sessions.timeout / 2) // virtual
+		time.Sleep(c.settings.SessionTimeout / 2) // virtual
 		if fenced() {
 			t.Fatal("the broker is fenced before it had time to return")
 		}
-		time.Sleep(c.sessions.timeout) // virtual
+		time.Sleep(c.settings.SessionTimeout) // virtual
 		if !fenced() {
 			t.Error("a broker that stays away is not fenced")
 		}

@@ -9,29 +9,20 @@ import (
 	"yakt/records"
 )
 
-// stall is the longest gap between two ticks that is normal. After a longer one this process was
-// not running, so it may have missed heartbeats.
-const stall = 20 * tickInterval
-
 // maintain does the periodic work of the active controller.
 func (c *Controller) maintain() {
 	now := c.clock()
 	c.writer.Tick(now)
 	// Without a majority this node sends the brokers away, so their silence means nothing either.
 	unconfirmed := c.writer.Active() && !c.confirmed()
-	if gap := now.Sub(c.lastTick); gap > stall || unconfirmed {
-		c.sessions.extend(gap, now)
-		c.early.calm = now.Add(stall)
-	}
-	c.lastTick = now
+	c.brokers.Tick(now, unconfirmed)
 	if unconfirmed {
 		c.lease.end()
 	}
 	if !c.writer.Active() || unconfirmed {
 		return
 	}
-	c.examineAll(now)
-	c.fenceSilent(now)
+	c.brokers.FenceDue(now)
 	c.balance()
 	if every := c.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
 		c.lastBalance = now
@@ -95,70 +86,4 @@ func (c *Controller) balanceLeaders(v *plan.View) plan.Result {
 // schedule queues an operation of the controller itself.
 func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, done func(writer.Outcome)) {
 	c.writer.Schedule(&writer.Operation{Name: name, Plan: plan, Done: done})
-}
-
-// fenceSilent fences each broker whose session has ended, with one operation for each. A broker
-// that was fenced for its shutdown is fenced again when its session ends, as in Apache Kafka.
-func (c *Controller) fenceSilent(now time.Time) {
-	for b := range c.writer.Head().Brokers() {
-		if b.Manual() || c.fencing[b.ID] {
-			continue
-		}
-		if b.Fenced && !c.sessions.lapsed(b.ID, b.Epoch, now) || !b.Fenced && !c.sessions.expired(b.ID, b.Epoch, now) {
-			continue
-		}
-		id, epoch := b.ID, b.Epoch
-		if !b.Fenced {
-			c.counters.expired.Add(1)
-			c.logger.Warn("broker session expired; fencing the broker", "broker", id, "timeout", c.sessions.timeout)
-		}
-		c.fence("BrokerSessionExpiry", whileSilent(id, epoch), func() {})
-	}
-}
-
-// fencing is an operation that fences a broker without its request.
-type fencing struct {
-	id    int32
-	epoch int64
-	gone  func(*plan.View) bool // the reason still holds
-}
-
-// whileSilent returns the fencing of a broker whose session has ended.
-func whileSilent(id int32, epoch int64) fencing {
-	silent := func(v *plan.View) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
-	return fencing{id: id, epoch: epoch, gone: silent}
-}
-
-// fence queues a fencing. The heartbeats of the broker wait for the writer until it has settled.
-func (c *Controller) fence(name string, f fencing, settled func()) {
-	c.fencing[f.id] = true
-	c.sessions.hold(f.id)
-	c.observers.ForgetBroker(f.id)
-	first := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
-	c.schedule(name, f.whileGone(first, false), func(writer.Outcome) {
-		delete(c.fencing, f.id)
-		c.sessions.release(f.id)
-		settled()
-	})
-}
-
-// whileGone returns a plan that runs decide, and its later steps, only while the broker stays
-// away. A heartbeat or a new registration may arrive while the operation is in the queue. If it
-// arrives after the first step (begun), partitions may lack a leader, so the plan elects them.
-func (f fencing) whileGone(decide func(*plan.View) plan.Result, begun bool) func(*plan.View) plan.Result {
-	return func(v *plan.View) plan.Result {
-		b, ok := v.Image.Broker(f.id)
-		heard := !ok || b.Epoch != f.epoch || !f.gone(v)
-		switch {
-		case heard && begun:
-			return plan.ElectLeaderless(v)
-		case heard:
-			return plan.Result{}
-		}
-		result := decide(v)
-		if result.Rest != nil {
-			result.Rest = f.whileGone(result.Rest, true)
-		}
-		return result
-	}
 }

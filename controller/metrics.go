@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
@@ -25,38 +24,19 @@ type Metrics struct {
 	Elections  image.Elections         // since the start, on any node
 }
 
-// counters holds the values behind Metrics that the writer does not count.
-type counters struct {
-	busy             atomic.Int64 // in nanoseconds
-	expired, crashed atomic.Uint64
-}
-
 // Metrics returns the present values.
 func (c *Controller) Metrics() Metrics {
-	n, w := &c.counters, &c.writer.Counters
+	w := &c.writer.Counters
 	m := Metrics{
 		Active: c.Active(), Waiting: c.writer.Waiting(), Overloaded: w.Overloaded.Load(),
-		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(n.busy.Load()),
-		Expired: n.expired.Load(), Observers: c.observers.Count(), Restored: w.Restored.Load(),
-		Elections: image.Elections{Unclean: w.Unclean.Load(), FromELR: w.FromELR.Load()}, Crashed: n.crashed.Load(),
+		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(c.busy.Load()),
+		Expired: c.brokers.Expired.Load(), Observers: c.observers.Count(), Restored: w.Restored.Load(),
+		Elections: image.Elections{Unclean: w.Unclean.Load(), FromELR: w.FromELR.Load()}, Crashed: c.brokers.FencedEarly.Load(),
 	}
 	if m.Active {
-		m.Heartbeats = c.sessions.silences(c.clock())
+		m.Heartbeats = c.brokers.Silences(c.clock())
 	}
 	return m
-}
-
-// silences returns the time since the last heartbeat of each broker.
-func (s *sessions) silences(now time.Time) map[int32]time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make(map[int32]time.Duration, len(s.by))
-	for id, e := range s.by {
-		if !e.contact.IsZero() {
-			all[id] = now.Sub(e.contact)
-		}
-	}
-	return all
 }
 
 // ReadsImage reports whether an API answers from the image alone, without waiting for the log.

@@ -13,9 +13,8 @@ import (
 
 // fetch serves Fetch v4–18.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
-	c.sessions.noteFetch(ctx, observers.ReplicaID(req), c.clock())
 	c.noteOtherCluster(from, req)
-	ctx, answered := c.watchFetch(ctx, observers.ReplicaID(req))
+	ctx, answered := c.brokers.Fetched(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
 		defer answered()
 		return redirectIf(c.observers.Fetch(ctx, from, req))

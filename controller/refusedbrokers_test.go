@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/liveness"
 )
 
 func TestRefusedBrokersAreListedUntilTheyRegisterOrStop(t *testing.T) {
@@ -42,13 +43,13 @@ func TestRefusedBrokersAreListedUntilTheyRegisterOrStop(t *testing.T) {
 		if got := c.RefusedBrokers(); len(got) != 1 || got[0].ID != 102 {
 			t.Errorf("after the registration of broker 101: %+v", got)
 		}
-		for id := range int32(3 * maxRefusedBrokers) {
+		for id := range int32(3 * liveness.MaxRefused) {
 			registers(1000 + id)
 		}
-		if got := c.RefusedBrokers(); len(got) != maxRefusedBrokers || got[len(got)-1].ID != 999+3*maxRefusedBrokers {
+		if got := c.RefusedBrokers(); len(got) != liveness.MaxRefused || got[len(got)-1].ID != 999+3*liveness.MaxRefused {
 			t.Errorf("a flood leaves %d", len(got))
 		}
-		time.Sleep(2 * refusalShown) // virtual
+		time.Sleep(2 * liveness.RefusalShown) // virtual
 		if got := c.RefusedBrokers(); got != nil {
 			t.Errorf("brokers that have stopped are listed: %+v", got)
 		}

@@ -176,7 +176,7 @@ func admitToken(c *Controller, op writer.Operation) {
 // A forwarded request counts for the client inside the envelope. An attacker could invent such
 // clients, so this holds only if a registered broker has sent heartbeats from the same address.
 func (c *Controller) clientOf(from access.Caller) fair.Client {
-	if from.Forwarder != "" && !c.sessions.hasHost(from.Forwarder, c.clock()) {
+	if from.Forwarder != "" && !c.brokers.HasHost(from.Forwarder, c.clock()) {
 		return fair.Client{Host: shares.HostOf(from.Forwarder)}
 	}
 	return fair.Client{Principal: from.Principal, Host: shares.HostOf(from.Host)}

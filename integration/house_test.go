@@ -161,14 +161,14 @@ var mayImport = map[string][]string{
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
-		"controller/internal/crash", "controller/internal/balance", "controller/internal/goals",
+		"controller/internal/balance", "controller/internal/goals",
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
+		"controller/internal/liveness",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
 		"controller/internal/planner", "controller/configs",
 	},
-	"controller/internal/crash":     {"controller/image"},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
 	"controller/internal/shell":     {},
@@ -182,6 +182,10 @@ var mayImport = map[string][]string{
 	"controller/internal/writer": {
 		"records", "records/histogram", "controller/access", "controller/events", "controller/image",
 		"controller/plan", "controller/internal/fair",
+	},
+	"controller/internal/liveness": {
+		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/observers",
+		"controller/internal/writer",
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests

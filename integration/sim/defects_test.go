@@ -38,13 +38,13 @@ var defects = []struct {
 	}, "adopt-equals-replay"},
 	{harness.Defect{
 		Name: "keep-sessions", // a new leader uses the broker sessions of its earlier term
-		File: "controller/leadership.go",
-		Old:  "c.sessions.restart(unfenced, now)\n",
+		File: "controller/internal/liveness/liveness.go",
+		Old:  "unfenced = t.restartSessions(now)\n",
 		New:  "\n",
 	}, "fenced-only-when-silent"},
 	{harness.Defect{
 		Name: "answer-unconfirmed", // a leader answers heartbeats however long ago a majority confirmed it
-		File: "controller/heartbeats.go",
+		File: "controller/brokers.go",
 		Old:  "!c.log.Confirmed(",
 		New:  "false && !c.log.Confirmed(",
 	}, "deposed-leaders-fall-silent"},
@@ -110,9 +110,9 @@ var defects = []struct {
 	}, "unclean-elections-await-the-session"},
 	{harness.Defect{
 		Name: "end-session-early", // any process may take the id of a broker that was fenced early
-		File: "controller/sessions.go",
-		Old:  "_, awaited := s.awaited[c.BrokerID]",
-		New:  "awaited := false",
+		File: "controller/internal/liveness/sessions.go",
+		Old:  " && r.awaitedUntil.IsZero() {",
+		New:  " {",
 	}, "crashed-brokers-keep-their-id"},
 	{harness.Defect{
 		Name: "stay-ahead", // the time of a clock that was ahead stays in the log
@@ -134,15 +134,15 @@ var defects = []struct {
 	}, "lost-records-have-an-event"},
 	{harness.Defect{
 		Name: "ignore-lag", // a broker serves although it gets no metadata
-		File: "controller/account.go",
+		File: "controller/internal/liveness/condition.go",
 		Old:  "return query.Lagging",
 		New:  "return query.Serving",
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "ignore-crash", // a broker that has crashed serves until it is fenced
-		File: "controller/account.go",
-		Old:  "seen = query.Crashed",
-		New:  "seen = query.Serving",
+		File: "controller/internal/liveness/condition.go",
+		Old:  "return query.Crashed",
+		New:  "return query.Serving",
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed

@@ -1,4 +1,4 @@
-package crash
+package liveness
 
 import (
 	"errors"
@@ -58,7 +58,7 @@ func (p *process) reconnected() {
 
 // searchListeners finds out which listeners of a running broker this node can reach. The caller
 // holds mu.
-func (d *Detector) searchListeners(p *process, now time.Time) {
+func (t *Tracker) searchListeners(p *process, now time.Time) {
 	if p.searching.IsZero() {
 		p.searching = now
 	}
@@ -69,35 +69,36 @@ func (d *Detector) searchListeners(p *process, now time.Time) {
 		}
 		missing = append(missing, l.addr)
 		if l.due(now) {
-			d.search(p, l)
+			t.search(p, l)
 		}
 	}
 	was := p.unreachable
 	p.unreachable = len(missing) == len(p.listeners) && (was || now.Sub(p.searching) >= searchTime)
 	if p.unreachable && !was {
-		d.cfg.Unreachable(p.id, missing)
+		t.cfg.Logger.Warn("cannot reach any listener of the broker, so early fencing is off for it",
+			"broker", p.id, "listeners", missing)
 	}
 }
 
-func (d *Detector) search(p *process, l *listener) {
+func (t *Tracker) search(p *process, l *listener) {
 	l.probing = true
-	d.cfg.Probe(l.addr, func(reached string, err error) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
+	t.cfg.Probe(t.life, l.addr, func(reached string, err error) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		l.probing = false
 		if err != nil {
-			d.retry(p, l, firstSearchPause, maxSearchPause)
+			t.retry(p, l, firstSearchPause, maxSearchPause)
 			return
 		}
-		l.reached, l.accepted = reached, d.cfg.Clock()
-		d.wake(p.id, 0)
+		l.reached, l.accepted = reached, t.cfg.Clock()
+		t.wake(p.id, 0)
 	})
 }
 
 // checkListeners probes the listeners of a broker without connections, and returns the evidence of
 // its crash or nil. A port-forward can end before its broker, and a load balancer accepts for a dead
 // one. So if the listeners disagree, the broker gets time to reconnect. The caller holds mu.
-func (d *Detector) checkListeners(p *process, now time.Time) *Evidence {
+func (t *Tracker) checkListeners(p *process, now time.Time) *evidence {
 	first := p.disconnected.IsZero()
 	if first {
 		p.disconnected = now
@@ -116,45 +117,36 @@ func (d *Detector) checkListeners(p *process, now time.Time) *Evidence {
 		}
 		unanimous = false
 		if l.due(now) {
-			d.check(p, l)
+			t.check(p, l)
 		}
 	}
 	if refusing == nil || !unanimous && now.Sub(p.disconnected) < reconnectTime {
 		return nil
 	}
-	return &Evidence{Listener: refusing.addr, Accepted: refusing.accepted, Disconnected: p.disconnected}
+	return &evidence{listener: refusing.addr, accepted: refusing.accepted, disconnected: p.disconnected}
 }
 
 // check finds out whether a listener refuses. Any other failure, such as a timeout, says nothing
 // about the process.
-func (d *Detector) check(p *process, l *listener) {
+func (t *Tracker) check(p *process, l *listener) {
 	l.probing = true
 	requests := p.requests
-	d.cfg.Probe(l.reached, func(_ string, err error) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
+	t.cfg.Probe(t.life, l.reached, func(_ string, err error) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		l.probing = false
 		if p.requests != requests || !errors.Is(err, syscall.ECONNREFUSED) {
-			d.retry(p, l, firstCheckPause, maxCheckPause)
+			t.retry(p, l, firstCheckPause, maxCheckPause)
 			return
 		}
 		l.refuses = true
-		d.wake(p.id, 0)
+		t.wake(p.id, 0)
 	})
 }
 
 // retry allows the next probe of a listener after twice the previous pause.
-func (d *Detector) retry(p *process, l *listener, first, most time.Duration) {
+func (t *Tracker) retry(p *process, l *listener, first, most time.Duration) {
 	l.pause = min(max(2*l.pause, first), most)
-	l.next = d.cfg.Clock().Add(l.pause)
-	d.wake(p.id, l.pause)
-}
-
-// Unreachable reports whether no listener of a running broker has accepted a connection from this
-// node. A crash of that broker is noticed only at the end of its session.
-func (d *Detector) Unreachable(broker int32, epoch int64) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	p := d.get(broker, epoch)
-	return p != nil && p.unreachable
+	l.next = t.cfg.Clock().Add(l.pause)
+	t.wake(p.id, l.pause)
 }
