@@ -21,9 +21,6 @@ import (
 	"yakt/records"
 )
 
-// balancerName names the balancer's own operations in logs and authors.
-const balancerName = "Balancer"
-
 const defaultLagTime = 30 * time.Second
 
 // balancing connects the balancer to the writer. A round of the balancer reads the published image
@@ -80,7 +77,7 @@ func (c *Controller) balance() {
 				return
 			}
 			decide := func(v *plan.View) plan.Result { return plan.Balance(v, *step) }
-			c.schedule(balancerName, decide, func(writer.Outcome) { b.busy = false })
+			c.writer.Schedule(&writer.Operation{Name: "Balancer", Plan: decide, Done: func(writer.Outcome) { b.busy = false }})
 		})
 	})
 }

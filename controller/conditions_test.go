@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/controller/internal/writer"
 	"yakt/controller/query"
 )
 
@@ -30,7 +31,7 @@ func (b *brokerProcess) behave(h habit, d time.Duration) (seen []query.Condition
 	var ends []int64
 	for at := step; at <= d; at += step {
 		ends = append(ends, b.l.EndOffset())
-		onLoop(b.c, func() { b.c.schedule("NoOp", noOp, nil) })
+		onLoop(b.c, func() { b.c.writer.Schedule(&writer.Operation{Name: "NoOp", Plan: noOp}) })
 		b.pass(step)
 		if now := b.condition(); len(seen) == 0 || now != seen[len(seen)-1] {
 			seen = append(seen, now)

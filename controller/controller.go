@@ -121,9 +121,7 @@ type Controller struct {
 	directWaits  atomic.Int32 // see maxDirectWaits
 
 	// The run loop alone uses these.
-	lastBalance     time.Time
-	lastNoOp        time.Time
-	lastTokenCheck  time.Time
+	tasks           []*periodicTask // of the present term
 	reportingVoters bool
 	failed          failedActivation
 

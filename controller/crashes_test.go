@@ -203,12 +203,12 @@ func TestChangeBeforeThePlanNeedsItsOwnProofOfLife(t *testing.T) {
 		both := []int32{11, 12}
 		release := s.stopPlanning()
 		onLoop(s.c, func() {
-			s.c.schedule("CreateTopics", func(*plan.View) plan.Result {
+			s.c.writer.Schedule(&writer.Operation{Name: "CreateTopics", Plan: func(*plan.View) plan.Result {
 				return plan.Result{Records: []records.Record{
 					&records.Topic{Name: "orders", TopicID: records.UUID{7}},
 					&records.Partition{TopicID: records.UUID{7}, Replicas: both, ISR: both, Leader: 11},
 				}}
-			}, nil)
+			}})
 		})
 		a.crash()
 		release()

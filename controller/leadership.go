@@ -109,8 +109,7 @@ func (c *Controller) activated() {
 	now := c.clock()
 	unfenced := c.brokers.Activate(now)
 	c.balancing.balancer.Store(balance.New(w.Head(), now, cmp.Or(c.settings.ReplicaLagTime, defaultLagTime)))
-	c.lastBalance = now
-	c.lastTokenCheck = now // a node that leads briefly with its clock ahead must not remove valid tokens
+	c.tasks = c.periodicTasks(now)
 	c.activeTerm.Store(w.Term())
 	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", unfenced)
 	c.reportVoters()

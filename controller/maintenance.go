@@ -24,19 +24,45 @@ func (c *Controller) maintain() {
 	}
 	c.brokers.FenceDue(now)
 	c.balance()
-	if every := c.settings.LeaderImbalanceInterval; due(c.lastBalance, every, now) {
-		c.lastBalance = now
-		c.schedule("BalanceLeaders", c.balanceLeaders, nil)
-	}
-	if every := c.settings.MaxIdleInterval; due(c.lastNoOp, every, now) && c.idleFor(every, now) {
-		c.lastNoOp = now
-		c.schedule("NoOp", noOp, nil)
-	}
-	if every := c.settings.TokenCheckInterval; due(c.lastTokenCheck, every, now) {
-		c.lastTokenCheck = now
-		if c.hasExpiredToken(now) {
-			c.schedule("DelegationTokenExpiry", plan.RemoveExpiredTokens, nil)
+	for _, task := range c.tasks {
+		if !due(task.last, task.interval, now) || task.ready != nil && !task.ready(now) {
+			continue
 		}
+		task.last = now
+		if task.needed == nil || task.needed(now) {
+			c.writer.Schedule(&writer.Operation{Name: task.name, Plan: task.plan})
+		}
+	}
+}
+
+// periodicTask is an operation that the active controller runs at intervals.
+type periodicTask struct {
+	name     string
+	interval time.Duration
+	last     time.Time
+	plan     func(*plan.View) plan.Result
+	ready    func(now time.Time) bool // optional; false: the next tick asks again
+	needed   func(now time.Time) bool // optional; false: this interval has no operation
+}
+
+// periodicTasks returns the tasks of a term that begins now.
+func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
+	leaders := &periodicTask{name: "BalanceLeaders", interval: c.settings.LeaderImbalanceInterval, last: now}
+	leaders.plan = func(v *plan.View) plan.Result {
+		r := plan.BalanceLeaders(v)
+		if len(r.Records) == plan.MaxBalanced { // there may be more to move at the next tick
+			leaders.last = time.Time{}
+		}
+		return r
+	}
+	return []*periodicTask{
+		leaders,
+		{name: "NoOp", interval: c.settings.MaxIdleInterval, plan: noOp, ready: c.isIdle},
+		{
+			name: "DelegationTokenExpiry", interval: c.settings.TokenCheckInterval,
+			last: now, // a node that leads briefly with its clock ahead must not remove valid tokens
+			plan: plan.RemoveExpiredTokens, needed: c.hasExpiredToken,
+		},
 	}
 }
 
@@ -52,9 +78,9 @@ func noOp(*plan.View) plan.Result {
 	return plan.Result{Records: []records.Record{new(records.NoOp)}}
 }
 
-// idleFor reports whether the log has got no record for a time and a broker follows it.
-func (c *Controller) idleFor(interval time.Duration, now time.Time) bool {
-	if !due(c.writer.Proposed(), interval, now) {
+// isIdle reports whether the log has got no record for its interval and a broker follows it.
+func (c *Controller) isIdle(now time.Time) bool {
+	if !due(c.writer.Proposed(), c.settings.MaxIdleInterval, now) {
 		return false
 	}
 	for b := range c.writer.Head().Brokers() {
@@ -72,18 +98,4 @@ func (c *Controller) hasExpiredToken(now time.Time) bool {
 		}
 	}
 	return false
-}
-
-// balanceLeaders moves leaders. If there may be more to move, it runs again at the next tick.
-func (c *Controller) balanceLeaders(v *plan.View) plan.Result {
-	r := plan.BalanceLeaders(v)
-	if len(r.Records) == plan.MaxBalanced {
-		c.lastBalance = time.Time{}
-	}
-	return r
-}
-
-// schedule queues an operation of the controller itself.
-func (c *Controller) schedule(name string, plan func(*plan.View) plan.Result, done func(writer.Outcome)) {
-	c.writer.Schedule(&writer.Operation{Name: name, Plan: plan, Done: done})
 }
