@@ -21,9 +21,9 @@ type api struct {
 	forwardable   bool // brokers may send it in an envelope, for their clients
 	ready         bool // the finish of begin never waits
 
-	// right is the operation on the cluster that a caller needs for any such request. If it is 0,
-	// the function below checks the rights, or the response reveals and changes nothing.
-	right access.Operation
+	// permission is the operation on the cluster that a caller needs for any such request. If it is 0,
+	// the function below checks the permissions, or the response reveals and changes nothing.
+	permission access.Operation
 	// refuse answers the whole request with one error.
 	refuse func(kmsg.Request, *plan.Refusal) kmsg.Response
 
@@ -158,8 +158,8 @@ func newAPI[Q kmsg.Request](min, max int16) *api {
 }
 
 // needs sets the operation on the cluster that a caller needs for any such request.
-func (row *api) needs(right access.Operation) *api {
-	row.right = right
+func (row *api) needs(permission access.Operation) *api {
+	row.permission = permission
 	return row
 }
 
@@ -191,4 +191,10 @@ func versionsFor(from access.Caller) []query.APIVersion {
 		return versions
 	}
 	return versionsWithoutVote
+}
+
+// ReadsImage reports whether an API answers from the image alone, without waiting for the log.
+func ReadsImage(key int16) bool {
+	row, ok := apis[key]
+	return ok && row.query != nil
 }

@@ -1,30 +1,13 @@
 // Package controller answers every request and plans all changes of the metadata. One node is the
 // active controller; the others stand by. The replicated log behind it is an interface, Log.
 //
-// One goroutine, the run loop, changes metadata with internal/writer:
+// A request arrives on any goroutine. requests.go finds its row in the table of apis.go, and checks
+// permissions.go. A query is answered from the published image, and a change goes to the writer. One
+// goroutine, the run loop, drives the writer, leadership.go and maintenance.go.
 //
-//	leadership.go   takes over after an election, and stands down
-//	lease.go        acts as the leader only while a majority confirms it; notices a stuck writer
-//	balancer.go     moves replicas towards the operator's goals, with internal/balance
-//	maintenance.go  does periodic work, such as fencing silent brokers
-//
-// The log's apply goroutine publishes images (checkpoint.go). Requests arrive on any
-// goroutine:
-//
-//	requests.go     from a request to its answer
-//	apis.go         the table of APIs, with refusals.go
-//	rights.go       the rights that whole requests need
-//	brokers.go      the requests of brokers, which internal/liveness notes
-//	observers.go    Fetch, FetchSnapshot and DescribeQuorum, which internal/observers answers
-//	signpost.go     redirects brokers at the address of a controller that has moved
-//	redirect.go     Metadata and DescribeCluster, which lead clients to the active controller
-//	listeners.go    the endpoints of the controllers on each listener
-//	voters.go       changes of the quorum
-//	producerids.go  InitProducerId
-//	envelope.go     requests that a broker forwards
-//	manual.go       changes over HTTP that Kafka has no request for
-//	changes.go      the committed changes since a time, with internal/changes
-//	metrics.go      values for metrics
+// This package connects the parts below internal, each of which owns its state: writer has the queue
+// and the images, liveness the evidence that each broker lives, and observers the positions of those
+// that fetch the log. docs/architecture.md follows requests through them.
 //
 // Readers load the published image without a lock. A response leaves when everything that it
 // depends on is committed.
@@ -287,27 +270,4 @@ func (c *Controller) Step() bool { return c.writer.Step() }
 func (c *Controller) Tick() {
 	c.leadershipChanged()
 	c.maintain()
-}
-
-// isController reports whether a voter has this id.
-func (c *Controller) isController(id int32) bool {
-	if id == c.nodeID {
-		return true
-	}
-	for _, v := range c.voters() {
-		if v.ID == id {
-			return true
-		}
-	}
-	return false
-}
-
-// voters returns the voters from the KRaftVoters record, or from raft before there is such a
-// record.
-func (c *Controller) voters() []records.Voter {
-	img := c.Image()
-	if v := img.Voters(); v != nil {
-		return v.Voters
-	}
-	return c.raftVoters(img)
 }

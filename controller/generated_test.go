@@ -177,7 +177,7 @@ func (g *generated) run() {
 // send handles a request as Controller.begin and the writer do, but on one goroutine.
 func (g *generated) send(from access.Caller, req kmsg.Request) {
 	row, img, authorizer := apis[req.Key()], g.c.Image(), g.c.settings.Authorizer
-	if row.right != 0 && !authorizer.Allowed(img, from, row.right, access.Cluster) {
+	if row.permission != 0 && !authorizer.Allowed(img, from, row.permission, access.Cluster) {
 		row.refuse(req, errNotController).AppendTo(nil)
 		return
 	}

@@ -3,10 +3,10 @@ package controller
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"yakt/controller/internal/balance"
-	"yakt/controller/internal/writer"
 	"yakt/records"
 )
 
@@ -67,21 +67,6 @@ func (c *Controller) opening() []records.ControlRecord {
 	return out
 }
 
-// sameVoters reports whether the log's record has the present voters, in any order.
-func sameVoters(known *records.KRaftVoters, now []records.Voter) bool {
-	if known == nil {
-		return false
-	}
-	return slices.EqualFunc(sortedVoters(known.Voters), sortedVoters(now), func(a, b records.Voter) bool {
-		return a.ID == b.ID && a.DirectoryID == b.DirectoryID && a.MinKRaft == b.MinKRaft &&
-			a.MaxKRaft == b.MaxKRaft && slices.Equal(a.Endpoints, b.Endpoints)
-	})
-}
-
-func sortedVoters(v []records.Voter) []records.Voter {
-	return slices.SortedFunc(slices.Values(v), func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
-}
-
 // maxActivationPause limits the pause between two attempts to activate. Each attempt may leave a
 // LeaderChange in the log.
 const maxActivationPause = 10 * time.Second
@@ -127,17 +112,28 @@ func (c *Controller) standDown() {
 	w.StandDown()
 }
 
-// reportVoters writes a KRaftVoters record if the log has other voters or endpoints.
-func (c *Controller) reportVoters() {
-	w := c.writer
-	voters := c.raftVoters(w.Head())
-	if !w.Active() || c.reportingVoters || sameVoters(w.Head().Voters(), voters) {
-		return
-	}
-	c.reportingVoters = true
-	w.Schedule(&writer.Operation{
-		Name:    "KRaftVoters",
-		Control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
-		Done:    func(writer.Outcome) { c.reportingVoters = false },
-	})
+// lease lets an elected node act as the leader only while a majority has recently confirmed it. The
+// log's own state is no evidence: while a disk hangs, the log cannot learn that it was deposed.
+type lease struct {
+	limit time.Duration                 // 0: the log's state is enough
+	ended atomic.Pointer[chan struct{}] // closed and replaced when the confirmation is overdue
 }
+
+// end releases the requests that wait for the writer, so that their clients ask another node.
+func (l *lease) end() {
+	if old := l.ended.Swap(new(make(chan struct{}))); old != nil {
+		close(*old)
+	}
+}
+
+// confirmed reports whether this node, if it is elected, may act as the leader.
+func (c *Controller) confirmed() bool { return c.lease.limit == 0 || c.log.Confirmed(c.lease.limit) }
+
+// leads reports whether this node still leads the epoch.
+func (c *Controller) leads(epoch int32) bool {
+	term, leading := c.log.Leading()
+	return leading && term == epoch && c.confirmed()
+}
+
+// Stuck reports whether the writer has not got on with its work for several seconds.
+func (c *Controller) Stuck() bool { return c.writer.Stuck() }

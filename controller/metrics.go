@@ -38,9 +38,3 @@ func (c *Controller) Metrics() Metrics {
 	}
 	return m
 }
-
-// ReadsImage reports whether an API answers from the image alone, without waiting for the log.
-func ReadsImage(key int16) bool {
-	row, ok := apis[key]
-	return ok && row.query != nil
-}

@@ -63,7 +63,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
 		return func() (answer, error) { return answer{}, err }, true
 	}
-	if refusal := c.missingRight(row, from); refusal != nil {
+	if refusal := c.missingPermission(row, from); refusal != nil {
 		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
@@ -126,7 +126,7 @@ func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(k
 	if !ok || row.plan == nil {
 		return fmt.Errorf("controller: %s does not change metadata", kmsg.NameForKey(req.Key()))
 	}
-	if refusal := c.missingRight(row, from); refusal != nil {
+	if refusal := c.missingPermission(row, from); refusal != nil {
 		respond(row.refuse(req, refusal))
 		return nil
 	}

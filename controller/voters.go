@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
 )
@@ -223,4 +224,57 @@ func (c *Controller) endpointIn(listeners []kmsg.AddRaftVoterRequestListener) (a
 		}
 	}
 	return "", false
+}
+
+// isController reports whether a voter has this id.
+func (c *Controller) isController(id int32) bool {
+	if id == c.nodeID {
+		return true
+	}
+	for _, v := range c.voters() {
+		if v.ID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// voters returns the voters from the KRaftVoters record, or from raft before there is such a
+// record.
+func (c *Controller) voters() []records.Voter {
+	img := c.Image()
+	if v := img.Voters(); v != nil {
+		return v.Voters
+	}
+	return c.raftVoters(img)
+}
+
+// sameVoters reports whether the log's record has the present voters, in any order.
+func sameVoters(known *records.KRaftVoters, now []records.Voter) bool {
+	if known == nil {
+		return false
+	}
+	return slices.EqualFunc(sortedVoters(known.Voters), sortedVoters(now), func(a, b records.Voter) bool {
+		return a.ID == b.ID && a.DirectoryID == b.DirectoryID && a.MinKRaft == b.MinKRaft &&
+			a.MaxKRaft == b.MaxKRaft && slices.Equal(a.Endpoints, b.Endpoints)
+	})
+}
+
+func sortedVoters(v []records.Voter) []records.Voter {
+	return slices.SortedFunc(slices.Values(v), func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
+}
+
+// reportVoters writes a KRaftVoters record if the log has other voters or endpoints.
+func (c *Controller) reportVoters() {
+	w := c.writer
+	voters := c.raftVoters(w.Head())
+	if !w.Active() || c.reportingVoters || sameVoters(w.Head().Voters(), voters) {
+		return
+	}
+	c.reportingVoters = true
+	w.Schedule(&writer.Operation{
+		Name:    "KRaftVoters",
+		Control: []records.ControlRecord{&records.KRaftVoters{Voters: voters}},
+		Done:    func(writer.Outcome) { c.reportingVoters = false },
+	})
 }

@@ -9,24 +9,24 @@ import (
 	"yakt/controller/plan"
 )
 
-// missingRight refuses a request if its API needs a permission on the cluster that the caller
+// missingPermission refuses a request if its API needs a permission on the cluster that the caller
 // lacks.
-func (c *Controller) missingRight(row *api, from access.Caller) *plan.Refusal {
+func (c *Controller) missingPermission(row *api, from access.Caller) *plan.Refusal {
 	authorizer := c.settings.Authorizer
-	if row.right == 0 || authorizer.Trusts(from) {
+	if row.permission == 0 || authorizer.Trusts(from) {
 		return nil
 	}
 	// The ACLs of a snapshot may allow too much. DescribeQuorum has to work without a leader.
 	if !c.log.Replayed() && kmsg.Key(row.key) != kmsg.DescribeQuorum {
 		return askTheLeader(row)
 	}
-	if authorizer.Allowed(c.Image(), from, row.right, access.Cluster) {
+	if authorizer.Allowed(c.Image(), from, row.permission, access.Cluster) {
 		return nil
 	}
 	if leader, _ := c.Leader(); leader != c.nodeID && row.query == nil {
 		return askTheLeader(row)
 	}
-	denial := access.Denial{Operation: row.right, Resource: access.Cluster}
+	denial := access.Denial{Operation: row.permission, Resource: access.Cluster}
 	writer.LogDenial(c.logger, from, kmsg.NameForKey(row.key), denial)
 	return plan.Denied(denial)
 }
