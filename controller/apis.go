@@ -63,7 +63,7 @@ var apis = map[int16]*api{}
 
 func init() { // a variable's initial value could not refer to envelope, which reads the table
 	for _, row := range []*api{
-		serving(4, 18, fetch).needs(access.ClusterAction),
+		beginning(4, 18, fetch).needs(access.ClusterAction),
 		serving(0, 13, metadata).withoutWaiting(),
 		serving(0, 6, findCoordinator).withoutWaiting(),
 		asking(0, 5, query.ListGroups),
@@ -71,7 +71,7 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		asking(0, 5, query.APIVersions),
 		changing(2, 7, plan.CreateTopics, refuseCreateTopics).forwarded(),
 		changing(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwarded(),
-		serving(0, 5, initProducerID),
+		beginning(0, 5, initProducerID),
 		asking(1, 3, query.DescribeACLs).needs(access.Describe),
 		changing(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwarded().needs(access.Alter),
 		changing(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwarded().needs(access.Alter),
@@ -98,11 +98,11 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		serving(0, 2, vote).needs(access.ClusterAction).withoutWaiting(),
 		changing(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction).through(admitBroker),
 		changing(0, 2, plan.UpdateFeatures, refuseRequest).forwarded().needs(access.Alter),
-		serving(0, 0, envelope).needs(access.ClusterAction),
+		beginning(0, 0, envelope).needs(access.ClusterAction),
 		serving(0, 1, fetchSnapshot).needs(access.ClusterAction),
 		serving(0, 2, describeCluster),
-		changing(0, 4, plan.RegisterBroker, refuseBrokerRegistration).needs(access.ClusterAction).through(admitRegistration),
-		changing(0, 2, plan.Heartbeat, refuseBrokerHeartbeat).needs(access.ClusterAction).through(admitHeartbeat),
+		changing(0, 4, plan.RegisterBroker, refuseRequest).needs(access.ClusterAction).through(admitRegistration),
+		changing(0, 2, plan.Heartbeat, refuseRequest).needs(access.ClusterAction).through(admitHeartbeat),
 		changing(0, 0, plan.UnregisterBroker, refuseRequest).forwarded().needs(access.Alter),
 		asking(0, 2, query.ListTransactions),
 		changing(0, 0, plan.AllocateProducerIDs, refuseRequest).needs(access.ClusterAction).through(admitBroker),
@@ -141,8 +141,18 @@ func asking[Q kmsg.Request](min, max int16, respond func(*query.Context, Q) kmsg
 	return row
 }
 
-// serving returns the row of an API that is neither a plan nor a query alone.
+// serving returns the row of an API that is neither a plan nor a query alone, and does all its work
+// when it finishes.
 func serving[Q kmsg.Request](
+	min, max int16, serve func(*Controller, context.Context, access.Caller, Q) (answer, error),
+) *api {
+	return beginning(min, max, func(c *Controller, ctx context.Context, from access.Caller, req Q) finish {
+		return func() (answer, error) { return serve(c, ctx, from, req) }
+	})
+}
+
+// beginning is serving for an API that does a part of its work in the order of arrival.
+func beginning[Q kmsg.Request](
 	min, max int16, begin func(*Controller, context.Context, access.Caller, Q) finish,
 ) *api {
 	row := newAPI[Q](min, max)

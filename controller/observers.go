@@ -22,30 +22,32 @@ func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.Fet
 }
 
 // fetchSnapshot serves FetchSnapshot v0–1.
-func fetchSnapshot(c *Controller, _ context.Context, from access.Caller, req *kmsg.FetchSnapshotRequest) finish {
-	return func() (answer, error) { return redirectIf(c.observers.FetchSnapshot(from, req)) }
+func fetchSnapshot(
+	c *Controller, _ context.Context, from access.Caller, req *kmsg.FetchSnapshotRequest,
+) (answer, error) {
+	return redirectIf(c.observers.FetchSnapshot(from, req))
 }
 
 // describeQuorum serves DescribeQuorum v0–2, with the field query.StopRisksTag if the request has it.
 // A client could not count these risks itself: ACLs may hide topics from it without an error.
-func describeQuorum(c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest) finish {
+func describeQuorum(
+	c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest,
+) (answer, error) {
 	asked := false
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == query.StopRisksTag })
-	return func() (answer, error) {
-		resp, notLeader := c.observers.DescribeQuorum(req)
-		a := answer{response: resp, notController: notLeader}
-		if !asked || notLeader || !c.Active() {
-			return a, nil
-		}
-		risks, err := json.Marshal(query.StopRisks(c.Image(), c.SilentBrokers()))
-		resp.UnknownTags.Set(query.StopRisksTag, risks)
-		return a, err
+	resp, notLeader := c.observers.DescribeQuorum(req)
+	a := answer{response: resp, notController: notLeader}
+	if !asked || notLeader || !c.Active() {
+		return a, nil
 	}
+	risks, err := json.Marshal(query.StopRisks(c.Image(), c.SilentBrokers()))
+	resp.UnknownTags.Set(query.StopRisksTag, risks)
+	return a, err
 }
 
 // vote serves Vote v0–2.
-func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) finish {
-	return func() (answer, error) { return answer{response: c.observers.Vote(from, req)}, nil }
+func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) (answer, error) {
+	return answer{response: c.observers.Vote(from, req)}, nil
 }
 
 // Unused reports whether this node leads, alone, a cluster that it has started and that holds nothing

@@ -42,37 +42,31 @@ func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {
 // describeCluster serves DescribeCluster v0–2.
 func describeCluster(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.DescribeClusterRequest,
-) finish {
-	return func() (answer, error) {
-		controllers := query.AsksForControllers(req)
-		if controllers && c.isVoter() {
-			c.awaitLeader(ctx)
-		}
-		respond := func(q *query.Context) kmsg.Response { return query.DescribeCluster(q, req) }
-		return redirectIf(c.ask(ctx, from, respond), c.redirects(controllers))
+) (answer, error) {
+	controllers := query.AsksForControllers(req)
+	if controllers && c.isVoter() {
+		c.awaitLeader(ctx)
 	}
+	respond := func(q *query.Context) kmsg.Response { return query.DescribeCluster(q, req) }
+	return redirectIf(c.ask(ctx, from, respond), c.redirects(controllers))
 }
 
 // metadata serves Metadata v0–13.
-func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) finish {
-	return func() (answer, error) {
-		referred := c.referrals.Creation(ctx, c.Image(), from, req)
-		respond := func(q *query.Context) kmsg.Response {
-			q.HideController = q.HideController || referred.ByClient
-			return query.Metadata(q, req)
-		}
-		return redirectIf(c.ask(ctx, from, respond), c.redirects(false) || referred.Disconnect)
+func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (answer, error) {
+	referred := c.referrals.Creation(ctx, c.Image(), from, req)
+	respond := func(q *query.Context) kmsg.Response {
+		q.HideController = q.HideController || referred.ByClient
+		return query.Metadata(q, req)
 	}
+	return redirectIf(c.ask(ctx, from, respond), c.redirects(false) || referred.Disconnect)
 }
 
 // findCoordinator serves FindCoordinator v0–6.
 func findCoordinator(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
-) finish {
-	return func() (answer, error) {
-		respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
-		return redirectIf(c.ask(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
-	}
+) (answer, error) {
+	respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
+	return redirectIf(c.ask(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
 }
 
 // redirects reports whether the client should look elsewhere. Controllers tells whether it looks

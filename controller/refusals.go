@@ -78,22 +78,8 @@ func refuseIncrementalAlterConfigs(
 	return resp
 }
 
-func refuseBrokerRegistration(
-	req *kmsg.BrokerRegistrationRequest, r *plan.Refusal,
-) *kmsg.BrokerRegistrationResponse {
-	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
-	resp.ErrorCode, resp.BrokerEpoch = r.Err.Code, -1
-	return resp
-}
-
-func refuseBrokerHeartbeat(req *kmsg.BrokerHeartbeatRequest, r *plan.Refusal) *kmsg.BrokerHeartbeatResponse {
-	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.ErrorCode, resp.IsFenced = r.Err.Code, true
-	return resp
-}
-
 // refuseRequest answers a request whose response has one error code. Some such responses also have
-// a message.
+// a message. Other fields keep their defaults: a broker has no epoch, and is fenced.
 func refuseRequest[Q kmsg.Request](req Q, r *plan.Refusal) kmsg.Response {
 	resp := req.ResponseKind()
 	fields := reflect.ValueOf(resp).Elem()

@@ -36,51 +36,43 @@ func voterWith(key records.ReplicaKey) func(records.Voter) bool {
 }
 
 // addVoter serves AddRaftVoter v0–1.
-func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.AddRaftVoterRequest) finish {
-	return func() (answer, error) {
-		key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
-		ctx, cancel := context.WithTimeout(ctx, min(time.Duration(req.TimeoutMillis)*time.Millisecond, maxVoterWait))
-		defer cancel()
-		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal {
-			address, ok := c.endpointIn(req.Listeners)
-			if !ok {
-				return refuseVoter(kerr.InvalidRequest,
-					"The request has no endpoint named %s; add the endpoint of the controller listener.", c.listenerName)
-			}
-			return c.add(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
-		})
-		c.logVoterChange("AddRaftVoter", from, key, refused)
-		return voterAnswer(req, refused), nil
-	}
+func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.AddRaftVoterRequest) (answer, error) {
+	key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
+	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(req.TimeoutMillis)*time.Millisecond, maxVoterWait))
+	defer cancel()
+	refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal {
+		address, ok := c.endpointIn(req.Listeners)
+		if !ok {
+			return refuseVoter(kerr.InvalidRequest,
+				"The request has no endpoint named %s; add the endpoint of the controller listener.", c.listenerName)
+		}
+		return c.add(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
+	})
+	return c.voterAnswer(from, req, key, refused), nil
 }
 
 // removeVoter serves RemoveRaftVoter v0.
-func removeVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.RemoveRaftVoterRequest) finish {
-	return func() (answer, error) {
-		key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
-		ctx, cancel := context.WithTimeout(ctx, removeVoterWait)
-		defer cancel()
-		refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.remove(ctx, key) })
-		c.logVoterChange("RemoveRaftVoter", from, key, refused)
-		return voterAnswer(req, refused), nil
-	}
+func removeVoter(
+	c *Controller, ctx context.Context, from access.Caller, req *kmsg.RemoveRaftVoterRequest,
+) (answer, error) {
+	key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
+	ctx, cancel := context.WithTimeout(ctx, removeVoterWait)
+	defer cancel()
+	refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.remove(ctx, key) })
+	return c.voterAnswer(from, req, key, refused), nil
 }
 
-// voterAnswer answers a request to change the quorum. refused is nil after a success.
-func voterAnswer(req kmsg.Request, refused *plan.Refusal) answer {
+// voterAnswer logs and answers a request to change the quorum. refused is nil after a success.
+func (c *Controller) voterAnswer(
+	from access.Caller, req kmsg.Request, key records.ReplicaKey, refused *plan.Refusal,
+) answer {
+	log := c.logger.With("operation", kmsg.NameForKey(req.Key())+" by "+from.Principal, "voter", key.String())
 	if refused == nil {
+		log.Info("quorum changed")
 		return answer{response: req.ResponseKind()}
 	}
+	log.Info("request refused", "err", refused)
 	return answer{response: refuseRequest(req, refused), notController: refused.Err == kerr.NotLeaderForPartition}
-}
-
-func (c *Controller) logVoterChange(api string, from access.Caller, key records.ReplicaKey, refused *plan.Refusal) {
-	log := c.logger.With("operation", api+" by "+from.Principal, "voter", key.String())
-	if refused != nil {
-		log.Info("request refused", "err", refused)
-	} else {
-		log.Info("quorum changed")
-	}
 }
 
 func refuseVoter(err *kerr.Error, format string, args ...any) *plan.Refusal {

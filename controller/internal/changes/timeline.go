@@ -15,23 +15,11 @@ import (
 	"yakt/records"
 )
 
-// Log is the part of controller.Log that a Timeline reads.
-type Log interface {
-	shared.Log
-	StartOffset() int64
-	OldestSnapshot() (id records.SnapshotID, ok bool)
-	OpenSnapshot(records.SnapshotID) (interface {
-		io.ReaderAt
-		io.Closer
-		Size() int64
-	}, error)
-}
-
 // Timeline finds the position of a time in a log. It knows where the timestamps go back, as they do
 // after a clock was wrong. For that it reads each batch once, when a client asks for changes. Any
 // goroutine may use it.
 type Timeline struct {
-	Log    Log
+	Log    shared.StoredLog
 	Reader *shared.Reader
 
 	mu    sync.Mutex

@@ -18,7 +18,6 @@ package observers
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -33,20 +32,13 @@ import (
 
 // Log is the part of controller.Log that a Server reads. The methods are described there.
 type Log interface {
-	shared.Log
+	shared.StoredLog
 	ClusterID() string
 	Confirmed(within time.Duration) bool
 	Leader() (id int32, epoch int32)
-	StartOffset() int64
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
 	EpochEnd(epoch int32) (found int32, end int64, ok bool)
 	LatestSnapshot() (id records.SnapshotID, ok bool)
-	OldestSnapshot() (id records.SnapshotID, ok bool)
-	OpenSnapshot(records.SnapshotID) (interface {
-		io.ReaderAt
-		io.Closer
-		Size() int64
-	}, error)
 	Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time))
 	Voters() []records.Voter
 }

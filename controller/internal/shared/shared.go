@@ -14,6 +14,7 @@ package shared
 
 import (
 	"bytes"
+	"io"
 	"sync"
 	"unsafe"
 	"weak"
@@ -80,6 +81,18 @@ func (s *Cache[K]) keep(key K, b []byte) {
 type Log interface {
 	EndOffset() int64
 	Read(offset int64, maxBytes int) ([]byte, error)
+}
+
+// StoredLog is a Log with its start and its checkpoints. controller.Log describes the methods.
+type StoredLog interface {
+	Log
+	StartOffset() int64
+	OldestSnapshot() (id records.SnapshotID, ok bool)
+	OpenSnapshot(records.SnapshotID) (interface {
+		io.ReaderAt
+		io.Closer
+		Size() int64
+	}, error)
 }
 
 // Reader reads one log for many responses. The zero value is ready, and any goroutine may use it.

@@ -9,7 +9,6 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
-	"yakt/records"
 )
 
 // Reasons why an operation failed. Its client gets ErrNotController.
@@ -59,14 +58,6 @@ func (o Outcome) Refusal() *plan.Refusal {
 		return ErrDiskFull
 	}
 	return ErrNotController
-}
-
-// unwritable returns the refusal for an operation whose records do not fit or cannot be encoded.
-func unwritable(err error) *plan.Refusal {
-	if errors.Is(err, records.ErrBatchFull) {
-		return errTooLarge
-	}
-	return errUnwritable
 }
 
 // mustSpare reports whether the writer refuses a planned operation, because the disk has only its

@@ -126,5 +126,7 @@ func (w *Writer) dropPieces() {
 	}
 	operations := w.pieces[len(w.pieces)-1].flight.operations
 	w.pieces = nil
-	w.refuse(operations)
+	for _, op := range operations {
+		op.finish(errNotActive)
+	}
 }

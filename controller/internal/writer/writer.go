@@ -294,7 +294,10 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 	if err != nil {
 		w.cfg.Logger.Error("records cannot be written; operation refused",
 			"operation", op, "records", len(result.Records), "err", err)
-		op.unwritable = unwritable(err)
+		op.unwritable = errUnwritable
+		if errors.Is(err, records.ErrBatchFull) {
+			op.unwritable = errTooLarge
+		}
 	}
 	w.search.note(op, result, leaderless, r.edit.View())
 	w.queueRest(op, result)
@@ -520,13 +523,6 @@ func (w *Writer) refuseWaiting() {
 		w.postponed = nil
 	}
 	for op := w.mailbox.next(0); op != nil; op = w.mailbox.next(0) {
-		op.finish(errNotActive)
-	}
-}
-
-// refuse ends operations that this node cannot plan.
-func (w *Writer) refuse(operations []*Operation) {
-	for _, op := range operations {
 		op.finish(errNotActive)
 	}
 }
