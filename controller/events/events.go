@@ -2,8 +2,7 @@
 //
 //	events.go   Event and its types
 //	text.go     the sentence of an event
-//	query.go    History, with its queries and pages
-//	parse.go    the filters that users write
+//	query.go    History, with its queries and pages, and the filters that users write
 //	lookups.go  the last change of a partition or a broker
 //	goals.go    the events of the balancer
 //	risk.go     which changes may lose records

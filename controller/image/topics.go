@@ -1,6 +1,7 @@
 package image
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -406,4 +407,41 @@ func (t *Topic) writableChunk(o *owner, id int32) *chunk {
 		t.chunks[n] = &chunk{owner: o, present: c.present, parts: slices.Clone(c.parts)}
 	}
 	return t.chunks[n]
+}
+
+// MetadataTopic is the name of the metadata log. An image never has a topic with this name.
+const MetadataTopic = "__cluster_metadata"
+
+// InternalTopic reports whether Kafka uses the topic itself. Clients see this as a flag.
+func InternalTopic(name string) bool {
+	switch name {
+	case "__consumer_offsets", "__transaction_state", "__share_group_state":
+		return true
+	}
+	return false
+}
+
+// maxTopicName is the longest name in bytes. The name of a partition's directory is longer by
+// "-<partition>".
+const maxTopicName = 249
+
+// CheckTopicName returns an error if the name is not allowed. The error does not contain a name
+// that is too long.
+func CheckTopicName(name string) error {
+	switch {
+	case name == "":
+		return fmt.Errorf("it is empty")
+	case name == "." || name == "..":
+		return fmt.Errorf("%q would name a directory", name)
+	case len(name) > maxTopicName:
+		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(name), maxTopicName)
+	}
+	if strings.ContainsFunc(name, func(r rune) bool { return !topicRune(r) }) {
+		return fmt.Errorf("%q has characters other than ASCII letters, digits, '.', '_' and '-'", name)
+	}
+	return nil
+}
+
+func topicRune(r rune) bool {
+	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 }

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/shell"
 	"yakt/records"
 )
 
@@ -446,4 +449,131 @@ func (c *RegistrationChange) changeDirectories(v *View, b *image.Broker) (recs [
 func (v *View) electLeaderless(recs []records.Record) []records.Record {
 	recs, _ = v.after(recs).electSome(recs, noTransition, image.Place{})
 	return recs
+}
+
+// RetireBroker is [UnregisterManually] for a broker that the cluster can do without. Its process
+// must have ended, and each of its partitions needs another replica that is in sync and serves.
+// Without one, even a replica that is out of sync may be the best copy that is left.
+func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
+	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
+		return refuseManual(denied)
+	}
+	b, err := v.registered(broker)
+	switch {
+	case err != nil && v.isController(broker):
+		err = refuse(err.Err, "Node %d is a controller; remove it with `yakt quorum remove %[1]d`.", broker)
+	case err != nil:
+	case !b.Manual() && (!b.Fenced || v.Sessions.Alive(b.ID, b.Epoch, v.Now)):
+		stop := "stop it"
+		if replicas, _ := v.Image.NumReplicas(b.ID); replicas > 0 {
+			stop = fmt.Sprintf("empty it with `yakt drain %d`, stop it", b.ID)
+		}
+		err = refuse(kerr.PolicyViolation, "Broker %d is running, or its session has not ended yet; "+
+			"%s, and repeat this once it has been silent for %v.", b.ID, stop, v.Settings.SessionTimeout)
+	default:
+		err = v.checkOtherCopies(b.ID)
+	}
+	if err != nil {
+		return refuseManual(err)
+	}
+	return UnregisterManually(v, broker)
+}
+
+// checkOtherCopies refuses if a partition of the broker has no other in-sync replica that serves.
+func (v *View) checkOtherCopies(broker int32) *Refusal {
+	serves := map[int32]bool{}
+	for b := range v.Image.Brokers() {
+		serves[b.ID] = b.ID != broker && b.Active() && v.doubts(b.ID) == 0
+	}
+	count, example, topic := 0, "", "TOPIC"
+	v.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if !slices.Contains(p.Replicas, broker) || slices.ContainsFunc(p.ISR, func(id int32) bool { return serves[id] }) {
+			return true
+		}
+		count++
+		if example == "" && v.allowed(access.Describe, access.Topic(t.Name)) {
+			example, topic = fmt.Sprintf(", such as %s-%d", t.Name, id), t.Name
+		}
+		return true
+	})
+	if count == 0 {
+		return nil
+	}
+	return refuse(kerr.PolicyViolation, "Broker %d may have the only good copy of %s%s: no other replica is in sync "+
+		"and serves. Start the brokers that `%s` names, then move the partitions with "+
+		"`yakt drain %[1]d`. If the data is lost for good, run `%[5]s`, or delete the topic.",
+		broker, amount(count, "partition"), example,
+		shell.Command("why", []string{topic}), shell.Command("elect", []string{topic}, "--unclean"))
+}
+
+// TopicChange is the request of [ChangeTopic].
+type TopicChange struct {
+	Name          string
+	Configs       map[string]*string // to set; nil deletes a config
+	NumPartitions *int32             // afterwards; nil: as many as before
+}
+
+// ChangeTopic changes configs like [IncrementalAlterConfigs] and adds partitions like
+// [CreatePartitions], with the permissions of both. Unlike two requests, it does all or nothing. It
+// accepts the present number of partitions, so a caller may repeat it.
+func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
+	topic, refused := v.topicToChange(c)
+	if refused != nil {
+		return refuseManual(refused)
+	}
+	recs, refused := v.changeTopicConfigs(c)
+	if refused != nil {
+		return refuseManual(refused)
+	}
+	var quota *mutations
+	if c.NumPartitions != nil && int(*c.NumPartitions) != topic.NumPartitions() {
+		if excess := checkNewPartitions(int64(*c.NumPartitions) - int64(topic.NumPartitions())); excess != nil {
+			return refuseManual(excess)
+		}
+		quota = v.mutations(true)
+		added, refused := v.growTopic(&kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions}, quota)
+		if refused != nil {
+			return refuseManual(refused)
+		}
+		recs = append(recs, added...)
+	}
+	if excess := checkRecordCount(recs); excess != nil {
+		return refuseManual(excess)
+	}
+	return ManualResponse{TopicID: topic.ID}, Result{Records: recs, Bucket: quota.result()}
+}
+
+// topicToChange checks the permissions first, so that a refusal does not tell whether the topic
+// exists. A change without partitions counts as one of configs, even if it has none.
+func (v *View) topicToChange(c TopicChange) (*image.Topic, *Refusal) {
+	var denied *Refusal
+	if c.NumPartitions != nil {
+		denied = v.needs(access.Alter, access.Topic(c.Name))
+	}
+	if denied == nil && (len(c.Configs) > 0 || c.NumPartitions == nil) {
+		denied = v.needs(access.AlterConfigs, access.Topic(c.Name))
+	}
+	if denied != nil {
+		return nil, denied
+	}
+	return v.findTopic(c.Name, records.ZeroUUID)
+}
+
+// changeTopicConfigs returns the records for the configs of a change.
+func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
+	if len(c.Configs) == 0 {
+		return nil, nil
+	}
+	var changes []configChange
+	for _, key := range slices.Sorted(maps.Keys(c.Configs)) {
+		// Kafka's request deletes a misspelled config without a word, and the intended one stays.
+		_, known := configs.TopicWith(v.Settings.Properties, key)
+		if _, set := v.Image.Config(image.ConfigTopic, c.Name, key); !known && !set {
+			return nil, unknownTopicConfig(key)
+		}
+		changes = append(changes, configChange{key, c.Configs[key]})
+	}
+	answers, recs := v.alterConfigs([]configResource{{image.ConfigTopic, c.Name}},
+		func(int) ([]configChange, *Refusal) { return changes, nil })
+	return recs, answers[0].refusal
 }

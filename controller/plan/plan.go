@@ -4,7 +4,7 @@
 // write, and the response to send once they are committed.
 //
 // Each domain has a file, such as topics.go or brokers.go. All of them share placement.go,
-// elections.go and rights.go. Changes of topics also share mutations.go, which counts them against
+// elections.go and refusals.go. Changes of topics also share mutations.go, which counts them against
 // a quota.
 //
 // Every plan keeps these rules:

@@ -1,8 +1,8 @@
 // Package query serves requests that only read metadata. Each one is a pure function from a Context
 // to a response.
 //
-// There is one file for each domain. This file has the nodes of the cluster and their endpoints.
-// permissions.go checks the permissions of the caller. size.go limits the size of a response, and
+// There is one file for each domain. This file has the nodes of the cluster and their endpoints,
+// and checks the permissions of the caller. size.go limits the size of a response, and
 // encoded.go joins topics that are already encoded. secrets.go removes secrets from all output.
 //
 // A response may share lists with the image, so callers encode it and never change it. A list that
@@ -13,6 +13,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -203,4 +205,41 @@ func (q *Context) controller(id int32) (node, bool) {
 		return node{}, false
 	}
 	return all[i], true
+}
+
+// allowed reports whether the caller has a permission. Use it for items that a response leaves out.
+func (q *Context) allowed(op access.Operation, on access.Resource) bool {
+	return q.Authorizer.Allowed(q.Image, q.Caller, op, on)
+}
+
+// needs returns Kafka's error if the caller lacks a permission, and nil otherwise. The controller
+// logs the first denial of each response.
+func (q *Context) needs(op access.Operation, on access.Resource) *kerr.Error {
+	if q.allowed(op, on) {
+		return nil
+	}
+	denial := access.Denial{Operation: op, Resource: on}
+	if q.Denied == (access.Denial{}) {
+		q.Denied = denial
+	}
+	return denial.Err()
+}
+
+// operations returns the operations that the caller may do (KIP-430), one bit for each number. If
+// the client did not ask for them, it returns noOperations. If the caller may not even describe the
+// resource, it returns 0.
+func (q *Context) operations(asked bool, on access.Resource) int32 {
+	if !asked {
+		return noOperations
+	}
+	if !q.allowed(access.Describe, on) {
+		return 0
+	}
+	var bits int32
+	for _, op := range on.Type.Operations() {
+		if q.allowed(op, on) {
+			bits |= 1 << op
+		}
+	}
+	return bits
 }
