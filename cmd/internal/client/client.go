@@ -41,6 +41,14 @@ func (f Flags) OrLocal() Flags {
 	return f
 }
 
+// HTTPClient is OrLocal().Client() for a command that asks the HTTP API, and waits for --timeout.
+func (f Flags) HTTPClient() (*Client, error) {
+	if f.Timeout <= 0 {
+		return nil, errors.New("--timeout must be positive, such as 30s")
+	}
+	return f.OrLocal().Client()
+}
+
 // Client talks to the controllers of one cluster.
 type Client struct {
 	Servers []string
@@ -74,34 +82,6 @@ func (f Flags) Client() (*Client, error) {
 		}
 	}
 	return c, nil
-}
-
-var errNoServer = errors.New("--server is empty; set it to the address of a running controller")
-
-// Ask calls a function with each server in turn, until one succeeds. Each gets its share of the
-// time that remains, so that a machine that is down does not use it all.
-func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr string) error) error {
-	var failures []error
-	runs := false // a server has answered, so the address is not at fault
-	for i, addr := range c.Servers {
-		share, cancel := ctx, func() {}
-		if deadline, ok := ctx.Deadline(); ok {
-			share, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(c.Servers)-i))
-		}
-		err := ask(share, addr)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		failed := new(net.OpError)
-		dials := errors.As(err, &failed) && failed.Op == "dial"
-		failures, runs = append(failures, err), runs || !dials || errors.Is(err, errNoLeader)
-	}
-	err := cmp.Or(errors.Join(failures...), errNoServer)
-	if failures != nil && !runs {
-		return fmt.Errorf("%w; set --server to a running controller", err)
-	}
-	return err
 }
 
 // hint adds the remedy to the error of a plain connection that the controller has closed.
@@ -160,10 +140,4 @@ func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, err
 		}
 		return conn, nil
 	})
-}
-
-// Pause waits before the next attempt. It fails when ctx ends.
-func Pause(ctx context.Context) error {
-	peers.Pause(ctx, 100*time.Millisecond)
-	return ctx.Err()
 }

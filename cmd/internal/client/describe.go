@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,8 +31,8 @@ const (
 
 // Describe returns the state of the quorum from its leader. It waits while there is no leader.
 // The request has the given tagged fields, without values.
-func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) {
-	var last atomic.Pointer[error] // of the last attempt that the deadline has not cut short
+func (c *Client) Describe(ctx context.Context, tags ...uint32) (q *Quorum, err error) {
+	var last atomic.Pointer[error] // of the last attempt
 	if c.Waiting != nil {
 		said := make(chan struct{})
 		timer := time.AfterFunc(quietWait, func() {
@@ -50,29 +49,21 @@ func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) 
 			}
 		}()
 	}
-	for {
-		q, err := c.DescribeOnce(ctx, tags...)
-		deadline, limited := ctx.Deadline()
-		late := limited && !time.Now().Before(deadline) && len(c.Servers) > 0 // a dial may notice it before ctx does
-		switch {
-		case err == nil:
-			return q, nil
-		case late && last.Load() != nil:
-			return nil, *last.Load()
-		case late && !errors.Is(err, errNoLeader):
-			if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
-				return nil, fmt.Errorf("%w; %s", errNoLeader, why)
-			}
-			return nil, fmt.Errorf("%w; %s; %s named none in time: %w",
-				errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), err)
-		case !errors.Is(err, errNoLeader):
-			return q, err
+	err = Retry(ctx, func() (again bool, err error) {
+		if q, err = c.DescribeOnce(ctx, tags...); errors.Is(err, errNoLeader) {
+			last.Store(&err)
 		}
-		last.Store(&err)
-		if Pause(ctx) != nil {
-			return nil, err
-		}
+		return errors.Is(err, errNoLeader) || Ended(ctx), err
+	})
+	late := Ended(ctx) && ctx.Err() != context.Canceled && len(c.Servers) > 0
+	if err == nil || errors.Is(err, errNoLeader) || !late {
+		return q, err
 	}
+	if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
+		return nil, fmt.Errorf("%w; %s", errNoLeader, why)
+	}
+	return nil, fmt.Errorf("%w; %s; %s named none in time: %w",
+		errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), err)
 }
 
 // DescribeOnce is Describe without the wait for a leader.
@@ -139,24 +130,18 @@ func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) 
 	if len(addrs) == 0 { // a restarted node lists no controllers until it has heard a leader
 		return nil, fmt.Errorf("%w; %s; /readyz of a YAKt node lists the other voters", errNoLeader, majorityAdvice)
 	}
-	var asking sync.WaitGroup
-	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	type answer struct {
 		addr string
 		q    *Quorum // nil: none
 	}
-	answers := make(chan answer, len(addrs))
-	for _, addr := range addrs {
-		asking.Go(func() {
-			q, _, _ := c.findLeader(ctx, addr)
-			answers <- answer{addr, q}
-		})
-	}
 	var silent []string
-	for range addrs {
-		if a := <-answers; a.q == nil {
+	for a := range peers.Staggered(ctx, &addrs, 0, func(ctx context.Context, addr string) answer {
+		q, _, _ := c.findLeader(ctx, addr)
+		return answer{addr, q}
+	}) {
+		if a.q == nil {
 			silent = append(silent, a.addr)
 		} else if a.q.LeaderAddr != "" {
 			return a.q, nil

@@ -33,7 +33,7 @@ func (c *Client) CopyLog(ctx context.Context, dir string, screen io.Writer) erro
 // Follow passes the log of the quorum to log. See wire.Observer.
 func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
 	if len(c.Servers) == 0 {
-		return errNoServer
+		return ErrNoServer
 	}
 	return c.hint((&wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}).Follow(ctx, log))
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -14,9 +13,8 @@ var partitionName = regexp.MustCompile(`^(.+)-([0-9]+)$`)
 
 // HintAtPartition adds a hint to the error of a command whose unknown topic is the name of a partition.
 func HintAtPartition(err error, command, topic string, flags ...string) error {
-	p, refused := errors.AsType[*Problem](err)
 	parts := partitionName.FindStringSubmatch(topic)
-	if !refused || p.Status != http.StatusNotFound || parts == nil {
+	if Status(err) != http.StatusNotFound || parts == nil {
 		return err
 	}
 	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, query.Command(command, parts[1:], flags...))

@@ -36,9 +36,24 @@ type Problem struct {
 
 func (p *Problem) Error() string { return p.Addr + ": " + escape.Text(p.Detail) }
 
+// Status returns the HTTP status of the first Problem in an error, or 0.
+func Status(err error) int {
+	if p, ok := errors.AsType[*Problem](err); ok {
+		return p.Status
+	}
+	return 0
+}
+
+// Refused reports whether a node has refused a request for a reason that holds on all nodes.
+func Refused(err error) bool { return Status(err) != 0 && Status(err) != http.StatusServiceUnavailable }
+
 // GetJSON is Get for a response with one JSON value.
 func (c *Client) GetJSON(ctx context.Context, addr, path string, into any) error {
-	body, err := c.Get(ctx, addr, path, nil)
+	return c.doJSON(ctx, addr, http.MethodGet, path, nil, into)
+}
+
+func (c *Client) doJSON(ctx context.Context, addr, method, path string, content []byte, into any) error {
+	body, err := c.do(ctx, addr, method, path, nil, content)
 	if err != nil {
 		return err
 	}
@@ -75,7 +90,7 @@ func (c *Client) do(ctx context.Context, addr, method, path string, header map[s
 	var body io.ReadCloser
 	_, _ = c.Login.Dial(func(login sasl.Login) (net.Conn, error) { // only tries the readings
 		body, err = c.send(ctx, addr, req, &login)
-		if p := new(Problem); errors.As(err, &p) && p.Status == http.StatusUnauthorized {
+		if Status(err) == http.StatusUnauthorized {
 			return nil, err
 		}
 		return nil, nil

@@ -164,15 +164,8 @@ func (l *LogDirs) connect(ctx context.Context, b *image.Broker) connection {
 	usable = usable[:min(len(usable), maxListeners)]
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tried := make(chan connection)
-	for i, e := range usable {
-		go func() {
-			peers.Pause(ctx, time.Duration(i)*headStart)
-			tried <- l.open(ctx, e)
-		}()
-	}
-	for range usable {
-		switch c := <-tried; {
+	for c := range peers.Staggered(ctx, &usable, headStart, l.open) { // to its end, since each result may have a connection
+		switch {
 		case best.err != nil:
 			best = c
 		case c.err == nil:

@@ -22,8 +22,8 @@ func (c *Client) WhyNotReady(ctx context.Context, addr string) string {
 	body, err := (&Client{TLS: c.TLS}).Get(ctx, addr, "/readyz", nil) // it needs no credentials
 	if err == nil {
 		body.Close()
-	} else if p, ok := errors.AsType[*Problem](err); ok && p.Status == http.StatusServiceUnavailable {
-		return p.Error()
+	} else if Status(err) == http.StatusServiceUnavailable {
+		return err.Error()
 	}
 	return ""
 }

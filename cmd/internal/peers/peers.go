@@ -4,6 +4,7 @@ package peers
 
 import (
 	"context"
+	"iter"
 	"net"
 	"strconv"
 	"sync"
@@ -39,6 +40,36 @@ func All[P, R any](of []P, ask func(P) R) []R {
 	}
 	asking.Wait()
 	return results
+}
+
+// Staggered asks one peer after the other, and yields the results as they arrive. The next peer is
+// asked after a result, or once the last one has had its head start. The loop may append to the peers.
+// If it ends early, the open calls are cancelled, and their results are dropped.
+func Staggered[P, R any](ctx context.Context, of *[]P, headStart time.Duration, ask func(context.Context, P) R) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		results, open := make(chan R), 0
+		defer func() {
+			for cancel(); open > 0; open-- {
+				<-results
+			}
+		}()
+		for asked := 0; asked < len(*of) || open > 0; {
+			var next <-chan time.Time
+			if asked < len(*of) {
+				peer := (*of)[asked]
+				go func() { results <- ask(ctx, peer) }()
+				asked, open, next = asked+1, open+1, time.After(headStart)
+			}
+			select {
+			case <-next:
+			case result := <-results:
+				if open--; !yield(result) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Pause waits before the next attempt. It returns false if ctx ends first.

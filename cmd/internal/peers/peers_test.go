@@ -6,7 +6,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"yakt/raftlog"
 	"yakt/raftlog/link"
@@ -66,4 +69,27 @@ func TestCallerTellsAnUnknownQuestionFromItsOwnTimeout(t *testing.T) {
 	if _, err := slow.Ask(ctx, plain, addr, 0); err != context.Canceled {
 		t.Errorf("a question that the caller has given up: %v", err)
 	}
+}
+
+func TestStaggeredPassesASilentPeerAndEndsItsCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, ended := time.Now(), false
+		names := []string{"silent", "guide"}
+		var got []string
+		for name := range Staggered(t.Context(), &names, time.Second, func(ctx context.Context, name string) string {
+			if name == "silent" {
+				<-ctx.Done()
+				ended = true
+			}
+			return name
+		}) {
+			if got = append(got, name); name == "leader" {
+				break
+			}
+			names = append(names, "leader", "spare")
+		}
+		if !slices.Equal(got, []string{"guide", "leader"}) || !ended || time.Since(began) != time.Second {
+			t.Errorf("got %q after %v; the first call has ended: %v", got, time.Since(began), ended)
+		}
+	})
 }

@@ -137,7 +137,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 	case o.Undo:
 		body.Add, body.Undo = nil, goals
 	}
-	cluster, err := o.OrLocal().Client()
+	cluster, err := o.HTTPClient()
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +198,7 @@ func (*Goals) Help() string { return waitHelp }
 
 // Run implements cli.Command.
 func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	cluster, err := c.OrLocal().Client()
+	cluster, err := c.HTTPClient()
 	if err != nil {
 		return nil, err
 	}

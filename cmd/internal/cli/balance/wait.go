@@ -28,44 +28,30 @@ const (
 
 // ask returns the progress. It tries for the timeout while there is no active controller, and adds
 // all controllers to the client's servers, so that later calls survive the loss of one.
-func ask(ctx context.Context, cluster *client.Client, path string) (*progress, error) {
-	if cluster.Timeout <= 0 {
-		return nil, errors.New("--timeout must be positive, such as 30s")
-	}
+func ask(ctx context.Context, cluster *client.Client, path string) (p *progress, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	for {
-		var p *progress
-		var refused error
-		var answered string
-		mayHelp := len(cluster.Servers) > 1
-		err := cluster.Ask(ctx, func(ctx context.Context, addr string) error {
-			p, answered = new(progress), addr
-			err := cluster.GetJSON(ctx, addr, path, p)
-			problem, isProblem := errors.AsType[*client.Problem](err)
-			if mayHelp = mayHelp || isProblem; isProblem && problem.Status < 500 {
-				refused = err // the others would say the same
-				return nil
-			}
+	askOne := func(ctx context.Context, addr string) error {
+		answer := new(progress)
+		switch err := cluster.GetJSON(ctx, addr, path, answer); {
+		case isRefusal(err):
+			return client.Final{Err: err}
+		case err != nil:
 			return err
-		})
-		switch {
-		case refused != nil:
-			return nil, refused
-		case err == nil:
-			servers := []string{answered}
-			for _, addr := range slices.Concat(p.Controllers, cluster.Servers) {
-				if !slices.Contains(servers, addr) {
-					servers = append(servers, addr)
-				}
-			}
-			cluster.Servers = servers
-			return p, nil
-		case !mayHelp || !peers.Pause(ctx, pace):
-			return nil, err
 		}
+		p = answer
+		cluster.Prefer(append([]string{addr}, p.Controllers...)...)
+		return nil
 	}
+	err := client.Retry(ctx, func() (again bool, _ error) {
+		err := cluster.Ask(ctx, askOne)
+		return !isRefusal(err) && (client.Status(err) != 0 || len(cluster.Servers) > 1), err
+	})
+	return p, err
 }
+
+// isRefusal reports whether the request is at fault. Unlike a change, it is repeated after any failure of a node.
+func isRefusal(err error) bool { return client.Status(err) != 0 && client.Status(err) < 500 }
 
 // wait shows the progress until the goals are reached, or will not be without the operator. It
 // follows the given goals, or else those that are stored at first.

@@ -192,26 +192,23 @@ func (r *reader) fromStart(ctx context.Context) (page events.Page, err error) {
 
 // follow prints new events until no server has answered for the timeout, or all refuse the caller.
 func (r *reader) follow(ctx context.Context) error {
-	answered, refusals := time.Now(), 0
-	for i := 0; ; i++ {
-		began, err := r.stream(ctx, r.client.Servers[i%len(r.client.Servers)])
-		if began {
+	servers := r.client.Servers
+	answered, refusals, attempts := time.Now(), 0, 0
+	err := client.Retry(ctx, func() (again bool, _ error) {
+		began, err := r.stream(ctx, servers[attempts%len(servers)])
+		if attempts++; began {
 			answered, refusals = time.Now(), 0
 		}
-		if err := cmp.Or(r.out.Flush(), ctx.Err()); err != nil {
-			return err
+		if err := r.out.Flush(); err != nil {
+			return false, err
 		}
-		var p *client.Problem
-		if errors.As(err, &p) && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden) {
+		if status := client.Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 			refusals++
 		}
-		if refusals >= len(r.client.Servers) || time.Since(answered) >= r.Timeout {
-			return fmt.Errorf("%w\nto continue without missing an event, add --after %s", err, r.after)
-		}
-		if err := client.Pause(ctx); err != nil {
-			return err
-		}
-	}
+		return refusals < len(servers) && time.Since(answered) < r.Timeout,
+			fmt.Errorf("%w\nto continue without missing an event, add --after %s", err, r.after)
+	})
+	return cmp.Or(ctx.Err(), err)
 }
 
 // stream prints the server-sent events of one node until that fails.

@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/records"
 )
@@ -26,7 +27,7 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 		return nil, err
 	}
 	if len(cluster.Servers) == 0 {
-		return nil, errors.New("--server is empty; set it to the address of a running controller")
+		return nil, client.ErrNoServer
 	}
 	a, err := handback.Start(ctx, cluster, c.Yes)
 	switch {

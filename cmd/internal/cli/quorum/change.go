@@ -19,53 +19,43 @@ func change(
 	newRequest func(*client.Quorum) kmsg.Request,
 ) error {
 	var lost error
-	for {
+	return client.Retry(ctx, func() (again bool, _ error) {
 		q, err := cluster.Describe(ctx)
 		if err != nil {
-			return errors.Join(lost, err)
+			return false, errors.Join(lost, err)
 		}
 		if done(q) {
-			return nil
+			return false, nil
 		}
-		refused, message, err := requestChange(ctx, cluster, q.LeaderAddr, newRequest(q))
-		switch {
-		case err != nil:
+		resp, err := cluster.Request(ctx, q.LeaderAddr, newRequest(q))
+		if err != nil {
 			lost = err
-		case refused == nil:
-			return nil
-		case refused != kerr.NotLeaderForPartition:
+			return true, err
+		}
+		refused, message := refusalIn(resp)
+		if refused == nil {
+			return false, nil
+		}
+		if again = refused == kerr.NotLeaderForPartition; !again {
 			if q, err := cluster.Describe(ctx); err == nil && done(q) {
-				return nil
+				return false, nil
 			}
-			return fmt.Errorf("node %d, the leader, refused: %s: %s", q.Leader, refused.Message, message)
 		}
-		if err := client.Pause(ctx); err != nil {
-			return errors.Join(lost, err)
-		}
-	}
+		return again, fmt.Errorf("node %d, the leader, refused: %s: %s", q.Leader, refused.Message, message)
+	})
 }
 
-// requestChange sends AddRaftVoter or RemoveRaftVoter. It returns the refusal apart from a failed
-// connection, after which the outcome is unknown.
-func requestChange(
-	ctx context.Context, cluster *client.Client, addr string, req kmsg.Request,
-) (refused *kerr.Error, message string, err error) {
-	resp, err := cluster.Request(ctx, addr, req)
-	if err != nil {
-		return nil, "", err
-	}
-	var code int16
+// refusalIn returns the error in a response to AddRaftVoter or RemoveRaftVoter, or nil.
+func refusalIn(resp kmsg.Response) (refused *kerr.Error, message string) {
 	var text *string
 	switch resp := resp.(type) {
 	case *kmsg.AddRaftVoterResponse:
-		code = resp.ErrorCode
-		text = resp.ErrorMessage
+		refused, text = kerr.TypedErrorForCode(resp.ErrorCode), resp.ErrorMessage
 	case *kmsg.RemoveRaftVoterResponse:
-		code = resp.ErrorCode
-		text = resp.ErrorMessage
+		refused, text = kerr.TypedErrorForCode(resp.ErrorCode), resp.ErrorMessage
 	}
 	if text != nil {
 		message = *text
 	}
-	return kerr.TypedErrorForCode(code), message, nil
+	return refused, message
 }

@@ -9,6 +9,7 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
 )
 
@@ -36,8 +37,10 @@ func (c *Transfer) run(ctx context.Context, cluster *client.Client) (cli.Result,
 	for err == nil && !answer.Done { // only the leader can transfer leadership
 		if answer.Leader < 0 {
 			err = errors.New(answer.Why)
-		} else if err = client.Pause(ctx); err == nil {
+		} else if peers.Pause(ctx, client.RetryPause) {
 			err = request(ctx, answer.Address)
+		} else {
+			err = ctx.Err()
 		}
 	}
 	if err != nil {

@@ -91,7 +91,7 @@ func (c *Elect) hint(err error) error {
 }
 
 func change(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
-	cluster, err := flags.OrLocal().Client()
+	cluster, err := flags.HTTPClient()
 	if err != nil {
 		return err
 	}

@@ -6,13 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/peers"
 	"yakt/httpapi"
 )
 
@@ -36,24 +36,6 @@ func exit[Verdict ~string](v Verdict) error {
 
 func noAnswer(err error) error { return cli.Exit{Code: exitNoAnswer, Err: err} }
 
-// An asker sends questions to the controllers. It remembers the addresses that they name, and
-// begins with the one that has answered last.
-type asker struct {
-	cluster *client.Client
-	addrs   []string
-}
-
-func newAsker(flags client.Flags) (*asker, error) {
-	if flags.Timeout <= 0 {
-		return nil, errors.New("--timeout must be positive, such as 30s")
-	}
-	cluster, err := flags.OrLocal().Client()
-	if err != nil {
-		return nil, err
-	}
-	return &asker{cluster, slices.Clone(cluster.Servers)}, nil
-}
-
 const (
 	// headStart is how long a node is asked alone. One that is frozen must not use up the time.
 	headStart = 500 * time.Millisecond
@@ -71,46 +53,28 @@ type attempt[Answer any] struct {
 }
 
 // ask returns the first answer that is up to date, or else the newest. about tells whether an
-// answer is stale, and its offset.
+// answer is stale, and its offset. The client keeps the addresses that the nodes name, and next
+// begins with the one that has answered.
 func ask[Answer any](
-	ctx context.Context, a *asker, path string, about func(*Answer) (stale bool, offset int64),
+	ctx context.Context, cluster *client.Client, path string, about func(*Answer) (stale bool, offset int64),
 ) (best *Answer, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, a.cluster.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	done := make(chan attempt[Answer])
 	var failures []error
-	newest, runs := int64(-1), false
-	for asked, open := 0, 0; asked < len(a.addrs) || open > 0; {
-		var next <-chan time.Time
-		if asked < len(a.addrs) {
-			addr := a.addrs[asked]
-			go func() { done <- askAt(ctx, a.cluster, addr, path, about) }()
-			asked, open, next = asked+1, open+1, time.After(headStart)
-		}
-		var got attempt[Answer]
-		select {
-		case <-next:
-			continue
-		case got = <-done:
-			open--
-		}
-		a.learn(got.health)
-		p, refused := errors.AsType[*client.Problem](got.err)
-		stale, offset := about(got.answer)
-		if got.err == nil && !stale || refused && p.Status != http.StatusServiceUnavailable { // the others would say the same
-			for cancel(); open > 0; open-- {
-				<-done
-			}
-			if refused {
-				return nil, got.err
-			}
-			i := slices.Index(a.addrs, got.addr)
-			a.addrs[0], a.addrs[i] = got.addr, a.addrs[0]
+	newest := int64(-1)
+	for got := range peers.Staggered(ctx, &cluster.Servers, headStart, func(ctx context.Context, addr string) attempt[Answer] {
+		return askAt(ctx, cluster, addr, path, about)
+	}) {
+		cluster.AddServers(otherControllers(got.health)...)
+		switch stale, offset := about(got.answer); {
+		case client.Refused(got.err):
+			return nil, got.err
+		case got.err != nil:
+			failures = append(failures, got.err)
+		case !stale:
+			cluster.Prefer(got.addr)
 			return got.answer, nil
-		}
-		if got.err != nil {
-			failures, runs = append(failures, got.err), runs || refused
-		} else if offset > newest {
+		case offset > newest:
 			if best == nil {
 				defer time.AfterFunc(afterStale, cancel).Stop()
 			}
@@ -121,7 +85,7 @@ func ask[Answer any](
 		return best, nil
 	}
 	err := errors.Join(failures...)
-	if failed := new(net.OpError); errors.As(err, &failed) && failed.Op == "dial" && !runs {
+	if client.DialFailed(err) && client.Status(err) == 0 {
 		err = fmt.Errorf("%w\nno controller answers; start one, or check --server", err)
 	}
 	return nil, err
@@ -133,23 +97,23 @@ func askAt[Answer any](
 ) attempt[Answer] {
 	got := attempt[Answer]{addr: addr, answer: new(Answer), health: new(httpapi.Health)}
 	got.err = cluster.GetJSON(ctx, addr, path, got.answer)
-	p, refused := errors.AsType[*client.Problem](got.err)
 	if health, ok := any(got.answer).(*httpapi.Health); ok {
 		got.health = health
-	} else if stale, _ := about(got.answer); stale || refused && p.Status == http.StatusServiceUnavailable {
+	} else if stale, _ := about(got.answer); stale || client.Status(got.err) == http.StatusServiceUnavailable {
 		_ = cluster.GetJSON(ctx, addr, healthPath, got.health) // it only adds addresses
 	}
 	return got
 }
 
-// learn adds the addresses of the other controllers. Those that a copy knows belong to its original.
-func (a *asker) learn(health *httpapi.Health) {
+// otherControllers returns the addresses that a node names. Those that a copy knows belong to its original.
+func otherControllers(health *httpapi.Health) (addrs []string) {
 	if slices.ContainsFunc(health.Checks, func(c httpapi.HealthCheck) bool { return c.Code == "CONTROLLER_NOT_ADMITTED" }) {
-		return
+		return nil
 	}
 	for _, c := range health.Controllers {
-		if c.ID != health.NodeID && c.Address != "" && !slices.Contains(a.addrs, c.Address) {
-			a.addrs = append(a.addrs, c.Address)
+		if c.ID != health.NodeID && c.Address != "" {
+			addrs = append(addrs, c.Address)
 		}
 	}
+	return addrs
 }

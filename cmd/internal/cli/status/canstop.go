@@ -33,11 +33,11 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 			return nil, noAnswer(fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", id))
 		}
 	}
-	a, err := newAsker(c.Flags)
+	cluster, err := c.HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	stop, err := ask(ctx, a, "/v1/can-stop?ids="+strings.Join(ids, ","),
+	stop, err := ask(ctx, cluster, "/v1/can-stop?ids="+strings.Join(ids, ","),
 		func(s *httpapi.CanStop) (bool, int64) { return s.Stale, s.Offset })
 	if err != nil {
 		return nil, noAnswer(err)

@@ -36,16 +36,16 @@ func (*Status) Help() string {
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	a, err := newAsker(c.Flags)
+	cluster, err := c.HTTPClient()
 	switch {
 	case err != nil:
 		return nil, noAnswer(err)
 	case c.Watch:
-		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, a, w) }), nil
+		return cli.Stream(func(w io.Writer) error { return c.watch(ctx, cluster, w) }), nil
 	}
-	r := askHealth(ctx, a)
+	r := askHealth(ctx, cluster)
 	if c.Wait {
-		r = c.wait(ctx, a, r, screen)
+		r = c.wait(ctx, cluster, r, screen)
 	}
 	if r.err != nil {
 		return r.failed(c.JSON), noAnswer(r.err)
@@ -59,8 +59,8 @@ type report struct {
 	err error
 }
 
-func askHealth(ctx context.Context, a *asker) report {
-	health, err := ask(ctx, a, healthPath, func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset })
+func askHealth(ctx context.Context, cluster *client.Client) report {
+	health, err := ask(ctx, cluster, healthPath, func(h *httpapi.Health) (bool, int64) { return h.Stale, h.Offset })
 	return report{health, err}
 }
 
@@ -97,7 +97,7 @@ func (r report) gist() string {
 
 // wait asks again until all is well, and returns the last answer. It ends early if waiting cannot
 // help.
-func (c *Status) wait(ctx context.Context, a *asker, r report, screen io.Writer) report {
+func (c *Status) wait(ctx context.Context, cluster *client.Client, r report, screen io.Writer) report {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	for said := ""; r.err == nil && r.Verdict != "ok" || r.err != nil && !hopeless(r.err); {
@@ -114,34 +114,25 @@ func (c *Status) wait(ctx context.Context, a *asker, r report, screen io.Writer)
 		if !peers.Pause(ctx, pace) {
 			break
 		}
-		if next := askHealth(ctx, a); next.err == nil || !over(ctx) {
+		if next := askHealth(ctx, cluster); next.err == nil || !client.Ended(ctx) {
 			r = next
 		}
 	}
 	return r
 }
 
-// over reports whether ctx has ended. A dial may notice a deadline before ctx does.
-func over(ctx context.Context) bool {
-	deadline, limited := ctx.Deadline()
-	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
-}
-
 // hopeless reports whether an error is that of wrong credentials.
-func hopeless(err error) bool {
-	p := new(client.Problem)
-	return errors.As(err, &p) && p.Status == http.StatusUnauthorized
-}
+func hopeless(err error) bool { return client.Status(err) == http.StatusUnauthorized }
 
 // watch prints each new status, until ctx ends.
-func (c *Status) watch(ctx context.Context, a *asker, w io.Writer) (err error) {
+func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer) (err error) {
 	for last := ""; err == nil; {
-		r := askHealth(ctx, a)
+		r := askHealth(ctx, cluster)
 		var result cli.Result = r
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case r.err != nil && hopeless(r.err):
+		case hopeless(r.err):
 			return noAnswer(r.err)
 		case r.err != nil:
 			result = r.failed(true)

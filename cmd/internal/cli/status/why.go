@@ -31,7 +31,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err := image.CheckTopicName(c.Topic); err != nil {
 		return nil, noAnswer(fmt.Errorf("the name of the topic is invalid: %w", err))
 	}
-	a, err := newAsker(c.Flags)
+	cluster, err := c.HTTPClient()
 	if err != nil {
 		return nil, noAnswer(err)
 	}
@@ -39,7 +39,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if c.Partition != nil {
 		path += fmt.Sprintf("?partition=%d", *c.Partition)
 	}
-	why, err := ask(ctx, a, path, func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset })
+	why, err := ask(ctx, cluster, path, func(w *httpapi.Why) (bool, int64) { return w.Stale, w.Offset })
 	if err != nil {
 		if c.Partition == nil {
 			err = client.HintAtPartition(err, "why", c.Topic)

@@ -39,8 +39,8 @@ func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, er
 	}
 	if err == nil && a.Entry == nil && a.Plan.Ready() && commit {
 		for _, n := range a.Plan.Nodes { // any of them may know the outcome if the leader fails
-			if n.State != Down && !slices.Contains(cluster.Servers, n.Address()) {
-				cluster.Servers = append(cluster.Servers, n.Address())
+			if n.State != Down {
+				cluster.AddServers(n.Address())
 			}
 		}
 		plan := a.Plan
@@ -86,29 +86,26 @@ var errApache = errors.New("this is one of Apache's controllers; name a node of 
 
 // askLeader returns an answer with a plan or the last entry. It waits while there is no leader, and
 // after a lost answer to Commit.
-func askLeader(ctx context.Context, cluster *client.Client, q Question) (Answer, error) {
+func askLeader(ctx context.Context, cluster *client.Client, q Question) (answer Answer, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 	var waitsFor error // the last failure that may pass
-	for {
+	err := client.Retry(ctx, func() (again bool, _ error) {
 		var failures []error
-		for _, addr := range cluster.Servers {
+		for _, addr := range cluster.Servers { // a share of the time, as in cluster.Ask, could cut a rehearsal short
 			a, passes, err := askOne(ctx, cluster, addr, q)
 			if err == nil {
-				return a, nil
+				answer = a
+				return false, nil
 			}
 			if passes && (waitsFor == nil || ctx.Err() == nil) {
 				waitsFor = err
 			}
 			failures = append(failures, err)
 		}
-		if waitsFor == nil {
-			return Answer{}, errors.Join(failures...)
-		}
-		if client.Pause(ctx) != nil {
-			return Answer{}, waitsFor
-		}
-	}
+		return waitsFor != nil, cmp.Or(waitsFor, errors.Join(failures...))
+	})
+	return answer, err
 }
 
 // askOne asks a node, and then the leader that it names. passes tells whether a retry may succeed.
@@ -185,7 +182,7 @@ func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, pat
 		}
 		n.ID, n.Endpoint = v.ID, Endpoint(v)
 		if n.State == HandedBack || n.State == Apache || len(n.Problems) > 0 ||
-			n.State == Down && time.Since(start) >= patience || client.Pause(ctx) != nil {
+			n.State == Down && time.Since(start) >= patience || !peers.Pause(ctx, client.RetryPause) {
 			return n
 		}
 	}

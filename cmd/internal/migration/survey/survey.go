@@ -52,14 +52,16 @@ type Controller struct {
 // Take asks the servers of a client, and all controllers that they name. It waits for a server that
 // is starting, and says so once on screen.
 func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Report, error) {
-	for began, said := time.Now(), false; ; {
-		s := &survey{cluster: cluster, found: map[string]*Controller{}}
+	var s *survey
+	began, said := time.Now(), false
+	err := client.Retry(ctx, func() (again bool, _ error) {
+		s = &survey{cluster: cluster, found: map[string]*Controller{}}
 		for _, addr := range cluster.Servers {
 			s.add(-1, addr)
 		}
 		s.askAll(ctx)
 		if len(s.addresses(agreement.Silent)) < len(s.found) {
-			return s.report(ctx), nil
+			return false, nil
 		}
 		first := s.found[cluster.Servers[0]]
 		limit := min(patience, cluster.Timeout) // a new process opens its port within moments
@@ -67,14 +69,17 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
 			limit, err = cluster.Timeout, errors.New(why)
 		}
-		if time.Since(began) >= limit || client.Pause(ctx) != nil {
-			return nil, err
-		}
-		if !said && time.Since(began) >= patience {
+		waited := time.Since(began)
+		if !said && waited >= patience && waited < limit {
 			fmt.Fprintf(screen, "waiting for up to %v: %v\n", limit, err)
 			said = true
 		}
+		return waited < limit, err
+	})
+	if err != nil {
+		return nil, err
 	}
+	return s.report(ctx), nil
 }
 
 func (s *survey) report(ctx context.Context) *Report {

@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/rehearsal"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/query"
 	"yakt/raftlog/migrate"
@@ -106,8 +107,8 @@ func (t *Takeover) lock(ctx context.Context) (err error) {
 		if first {
 			t.logger.Warn("waiting until Apache's controller has stopped", "dir", t.settings.ApacheDir)
 		}
-		if err := client.Pause(ctx); err != nil {
-			return err
+		if !peers.Pause(ctx, client.RetryPause) {
+			return ctx.Err()
 		}
 	}
 }
