@@ -14,8 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/peers"
-	"yakt/controller/image"
-	"yakt/records"
 )
 
 var errNoLeader = errors.New("no leader is known")
@@ -92,37 +90,12 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 			return nil, err
 		}
 	}
-	req := NewDescribeQuorum()
-	for _, tag := range tags {
-		req.UnknownTags.Set(tag, nil)
-	}
-	resp, err := c.Request(ctx, q.LeaderAddr, req)
+	resp, err := c.Request(ctx, q.LeaderAddr, NewDescribeQuorum(tags...))
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s; the last leader, node %d, does not answer: %w",
 			errNoLeader, majorityAdvice, q.Leader, err)
 	}
 	return q, q.Fill(resp.(*kmsg.DescribeQuorumResponse))
-}
-
-// NewDescribeQuorum returns the request whose response Fill takes.
-func NewDescribeQuorum() *kmsg.DescribeQuorumRequest {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Version = 2
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = image.MetadataTopic
-	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{topic}
-	return req
-}
-
-// Tag returns the value of a tagged field, or nil.
-func Tag(tags *kmsg.Tags, wanted uint32) (found []byte) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == wanted {
-			found = value
-		}
-	})
-	return found
 }
 
 // askPeers asks controllers for the leader, all at once. Its error names those that do not answer.
@@ -186,87 +159,4 @@ func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, contro
 func (c *Client) Controllers(ctx context.Context, addr string) (map[int32]string, error) {
 	_, controllers, err := c.findLeader(ctx, addr)
 	return controllers, err
-}
-
-// Fill takes the leader's response.
-func (q *Quorum) Fill(resp *kmsg.DescribeQuorumResponse) error {
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the response to DescribeQuorum does not describe the metadata log")
-	}
-	p := resp.Topics[0].Partitions[0]
-	err := kerr.ErrorForCode(p.ErrorCode)
-	if err == kerr.NotLeaderForPartition {
-		return fmt.Errorf("%w; %s has just lost leadership", errNoLeader, q.LeaderAddr)
-	}
-	if err != nil {
-		return err
-	}
-	q.Leader = p.LeaderID
-	q.Epoch = p.LeaderEpoch
-	q.End = p.HighWatermark
-	endpoints := q.endpoints(resp.Nodes)
-	var now int64 // on the leader's clock
-	for _, v := range p.CurrentVoters {
-		if v.ReplicaID == q.Leader {
-			now = v.LastFetchTimestamp
-		}
-	}
-	for _, replica := range p.CurrentVoters {
-		m := q.newMember(replica, now)
-		m.Votes = true
-		m.Leads = m.ID == q.Leader
-		m.Endpoints = endpoints[m.ID]
-		q.Members = append(q.Members, m)
-	}
-	for _, replica := range p.Observers {
-		m := q.newMember(replica, now)
-		m.Lost = m.End < 0 && !m.silent() // it fetches, but has no position in this log
-		q.Members = append(q.Members, m)
-	}
-	if err := q.readRisks(resp); err != nil {
-		return fmt.Errorf("the response to DescribeQuorum has an invalid list of brokers: %w", err)
-	}
-	q.Assess()
-	return nil
-}
-
-// endpoints returns the listeners of each controller, and remembers their name.
-func (q *Quorum) endpoints(nodes []kmsg.DescribeQuorumResponseNode) map[int32][]string {
-	all := map[int32][]string{}
-	for _, node := range nodes {
-		for _, l := range node.Listeners {
-			addr := peers.Addr(l.Host, l.Port)
-			all[node.NodeID] = append(all[node.NodeID], l.Name+"://"+addr)
-			q.Listener = l.Name
-		}
-	}
-	return all
-}
-
-func (q *Quorum) newMember(replica kmsg.DescribeQuorumResponseTopicPartitionReplicaState, now int64) Member {
-	directory := records.UUID(replica.ReplicaDirectoryID)
-	m := Member{
-		ID:          replica.ReplicaID,
-		Directory:   directory.String(),
-		DirectoryID: directory,
-		End:         replica.LogEndOffset,
-		Lag:         -1,
-		HeardAgo:    since(replica.LastFetchTimestamp, now),
-		CaughtAgo:   since(replica.LastCaughtUpTimestamp, now),
-	}
-	if m.End >= 0 && !m.silent() {
-		m.Lag = max(q.End-m.End, 0)
-	}
-	return m
-}
-
-// since returns the milliseconds from a timestamp until now, or -1 for an unknown timestamp.
-func since(timestamp, now int64) int64 {
-	if timestamp < 0 {
-		return -1
-	}
-	return max(now-timestamp, 0)
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -9,7 +10,6 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/controller"
 	"yakt/controller/query"
-	"yakt/httpapi"
 	"yakt/records"
 )
 
@@ -26,7 +26,7 @@ type Quorum struct {
 
 	Brokers []query.StopRisk `json:"-"` // nil: the leader has not reported them
 
-	stops map[int32]httpapi.NodeStop // nil: no controller has sent them
+	stops nodeStops // nil: no controller has sent them
 }
 
 // Member is a voter or an observer. Observers are brokers and controllers that do not vote yet.
@@ -109,22 +109,28 @@ func (m Member) Address() string {
 	return addr
 }
 
-// LeaderAt returns the leader with its endpoint on a listener, or its only one.
-func (q *Quorum) LeaderAt(listener string) (l controller.LeaderAt, ok bool) {
-	var endpoints []string
-	for _, m := range q.Members {
-		if m.Leads {
-			endpoints = m.Endpoints
+// Voter returns the id, the directory and the valid endpoints of a member.
+func (m Member) Voter() records.Voter {
+	v := records.Voter{ID: m.ID, DirectoryID: m.DirectoryID, MaxKRaft: 1}
+	for _, e := range m.Endpoints {
+		name, addr, _ := strings.Cut(e, "://")
+		if host, port, err := config.SplitAddr(addr); err == nil {
+			v.Endpoints = append(v.Endpoints, records.VoterEndpoint{Name: name, Host: host, Port: port})
 		}
 	}
-	i := slices.IndexFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, listener+"://") })
-	if i < 0 && len(endpoints) != 1 {
-		return l, false
+	return v
+}
+
+// LeaderAt returns the leader with its endpoint on a listener, or its only one.
+func (q *Quorum) LeaderAt(listener string) (l controller.LeaderAt, ok bool) {
+	l = controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch}
+	for _, m := range q.Members {
+		if m.Leads {
+			leader := m.Voter()
+			l.Endpoint, ok = leader.Endpoint(listener, len(m.Endpoints) > 1)
+		}
 	}
-	name, addr, _ := strings.Cut(endpoints[max(i, 0)], "://")
-	host, port, err := config.SplitAddr(addr)
-	endpoint := records.VoterEndpoint{Name: name, Host: host, Port: port}
-	return controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch, Endpoint: endpoint}, err == nil
+	return l, ok
 }
 
 // Assess completes Members with Brokers, and sets their states.
@@ -134,4 +140,30 @@ func (q *Quorum) Assess() {
 	for i := range q.Members {
 		q.Members[i].State = q.Members[i].state()
 	}
+}
+
+// firstToolID is the lowest id under which backups and migrations read the log. They count down
+// from the highest one, and a leader lists each of them for five minutes. See wire.Observer.
+const firstToolID = math.MaxInt32 - 10_000
+
+// addBrokers marks the observers that are brokers, and adds the brokers that do not fetch. It drops
+// the observers that are only tools.
+func (q *Quorum) addBrokers() {
+	for _, b := range q.Brokers {
+		listed := false
+		for i := range q.Members {
+			if m := &q.Members[i]; m.ID == b.Broker {
+				m.Broker, listed = &b, true
+			}
+		}
+		if !listed && !b.Manual {
+			q.Members = append(q.Members, Member{
+				ID: b.Broker, Directory: records.ZeroUUID.String(), End: -1, Lag: -1, HeardAgo: -1, CaughtAgo: -1,
+				Broker: &b,
+			})
+		}
+	}
+	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool {
+		return !m.Votes && m.Broker == nil && m.ID >= firstToolID
+	})
 }

@@ -3,13 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
@@ -20,6 +17,9 @@ import (
 // StopsTag is YAKt's own tagged field of DescribeQuorum. If a request has it, any controller adds to
 // its response what `yakt can-stop` would say about each node, as JSON.
 const StopsTag = 0x59414d
+
+// nodeStops is the value of StopsTag, by node id.
+type nodeStops = map[int32]httpapi.NodeStop
 
 // stopsTimeout lets a controller wait for another one that is down.
 const stopsTimeout = 10 * time.Second
@@ -53,24 +53,16 @@ func (c *Client) askVoters(ctx context.Context, q *Quorum, answered map[int32]bo
 	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
 	defer cancel()
 	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || m.silent() })
-	for i, resp := range peers.All(followers, func(m Member) kmsg.Response {
-		req := NewDescribeQuorum()
-		req.UnknownTags.Set(StopsTag, nil)
-		if resp, err := c.Request(ctx, m.Address(), req); err == nil {
-			return resp
+	for i, view := range peers.All(followers, func(m Member) *View {
+		if view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag))); err == nil {
+			return &view
 		}
 		return nil
 	}) {
-		answered[followers[i].ID] = resp != nil
-		if resp != nil && q.stops == nil {
-			q.readStops(resp.(*kmsg.DescribeQuorumResponse))
+		answered[followers[i].ID] = view != nil
+		if view != nil && q.stops == nil {
+			q.stops = Field[nodeStops](*view, StopsTag)
 		}
-	}
-}
-
-func (q *Quorum) readStops(resp *kmsg.DescribeQuorumResponse) {
-	if json.Unmarshal(Tag(&resp.UnknownTags, StopsTag), &q.stops) != nil {
-		q.stops = nil
 	}
 }
 

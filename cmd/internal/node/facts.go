@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
@@ -250,47 +249,36 @@ func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[i
 
 // ask fills a reply, and returns the reason if it lacks the facts of the node.
 func (n *Node) ask(ctx context.Context, r *reply) error {
-	resp, facts, err := n.askFacts(ctx, r.ID, r.Address)
+	said, err := n.askFacts(ctx, r.ID, r.Address)
 	if err != nil {
 		return err
 	}
-	if facts != nil && (facts.ID != r.ID || facts.ClusterID != n.log.ClusterID()) {
-		r.OtherCluster = facts.ClusterID != n.log.ClusterID()
-		return fmt.Errorf("node %d of cluster %.40s answers instead", facts.ID, facts.ClusterID)
+	if f := said.facts; f != nil && (f.ID != r.ID || f.ClusterID != n.log.ClusterID()) {
+		r.OtherCluster = f.ClusterID != n.log.ClusterID()
+		return fmt.Errorf("node %d of cluster %.40s answers instead", f.ID, f.ClusterID)
 	}
-	r.Reachable, r.Node, r.leader = true, facts, leaderIn(resp)
-	if q := new(client.Quorum); q.Fill(resp) == nil && q.Leader == r.ID {
-		r.quorum = q
+	r.Reachable, r.Node, r.leader = true, said.facts, said.Leader
+	if said.Leader == r.ID {
+		r.quorum = said.Quorum
 	}
-	if facts == nil {
-		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("it runs an older YAKt"))
+	if said.facts == nil {
+		return cmp.Or(said.Refusal, errors.New("it runs an older YAKt"))
 	}
 	return nil
 }
 
-// askFacts sends DescribeQuorum to a controller. The facts are nil if it refuses, or is too old.
-func (n *Node) askFacts(
-	ctx context.Context, id int32, addr string,
-) (resp *kmsg.DescribeQuorumResponse, facts *httpapi.NodeFacts, _ error) {
-	req := client.NewDescribeQuorum()
-	req.UnknownTags.Set(factsTag, []byte{1})
-	answer, err := n.request(ctx, id, addr, req)
-	if err != nil {
-		return nil, nil, err
-	}
-	resp = answer.(*kmsg.DescribeQuorumResponse)
-	if json.Unmarshal(client.Tag(&resp.UnknownTags, factsTag), &facts) != nil {
-		facts = nil
-	}
-	return resp, facts, nil
+// viewWithFacts is a controller's response to askFacts.
+type viewWithFacts struct {
+	client.View
+	facts *httpapi.NodeFacts // nil: it refuses, or is too old
 }
 
-// leaderIn returns the leader that a response names, or -1.
-func leaderIn(resp *kmsg.DescribeQuorumResponse) int32 {
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return -1
-	}
-	return resp.Topics[0].Partitions[0].LeaderID
+// askFacts sends DescribeQuorum to a controller.
+func (n *Node) askFacts(ctx context.Context, id int32, addr string) (viewWithFacts, error) {
+	req := client.NewDescribeQuorum()
+	req.UnknownTags.Set(factsTag, []byte{1})
+	view, err := client.ViewOf(n.request(ctx, id, addr, req))
+	return viewWithFacts{view, client.Field[*httpapi.NodeFacts](view, factsTag)}, err
 }
 
 // request sends a request to a controller, which may be this one.

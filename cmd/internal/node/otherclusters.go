@@ -6,10 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"yakt/cmd/internal/peers"
-	"yakt/httpapi"
 	"yakt/raftlog"
 	"yakt/records"
 )
@@ -49,13 +46,9 @@ func (n *Node) otherClusters(ctx context.Context) (found map[string]string, asid
 	others := slices.DeleteFunc(slices.Concat(n.settings.Voters, n.settings.Peers), func(p raftlog.Peer) bool {
 		return slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == p.NodeID })
 	})
-	type answer struct {
-		resp  *kmsg.DescribeQuorumResponse
-		facts *httpapi.NodeFacts
-	}
 	found, aside = map[string]string{}, map[int32]string{}
-	for i, a := range peers.All(others, func(p raftlog.Peer) (a answer) {
-		a.resp, a.facts, _ = n.askFacts(ctx, raftlog.AnyNode, p.Addr)
+	for i, a := range peers.All(others, func(p raftlog.Peer) viewWithFacts {
+		a, _ := n.askFacts(ctx, raftlog.AnyNode, p.Addr)
 		return a
 	}) {
 		switch addr := others[i].Addr; {
@@ -65,7 +58,7 @@ func (n *Node) otherClusters(ctx context.Context) (found map[string]string, asid
 		case slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == a.facts.ID }):
 		case a.facts.SetAside != "":
 			aside[a.facts.ID] = a.facts.SetAside
-		case leaderIn(a.resp) == a.facts.ID:
+		case a.Leader == a.facts.ID:
 			found[addr] = fmt.Sprintf("node %d leads a quorum of its own there, with the same cluster id", a.facts.ID)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
@@ -105,9 +103,7 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 		return pending
 	case agreement.LeadersVoters:
 		for _, member := range q.Voters() {
-			voters = append(voters, records.Voter{
-				ID: member.ID, DirectoryID: member.DirectoryID, MaxKRaft: 1, Endpoints: endpoints(member),
-			})
+			voters = append(voters, member.Voter())
 		}
 	case agreement.OwnVoters:
 		for _, v := range log.LatestVoters() {
@@ -153,16 +149,6 @@ func (m *Member) runsOnHandedBackDirectory(ctx context.Context, addr string, epo
 	})
 }
 
-func endpoints(m client.Member) (all []records.VoterEndpoint) {
-	for _, e := range m.Endpoints {
-		name, addr, _ := strings.Cut(e, "://")
-		if host, port, err := config.SplitAddr(addr); err == nil {
-			all = append(all, records.VoterEndpoint{Name: name, Host: host, Port: port})
-		}
-	}
-	return all
-}
-
 // describeApache returns the epoch of Apache's controller, and its quorum if it leads.
 func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int32, *client.Quorum, error) {
 	conn, err := m.security.DialVoter(ctx, addr)
@@ -189,12 +175,6 @@ func (m *Member) describeApache(ctx context.Context, addr, cluster string) (int3
 	if len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
 		return 0, nil, errors.New("the response to Fetch does not have the metadata log")
 	}
-	epoch := fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch
-	if resp, err = wire.Ask(ctx, conn, peers.ClientID, client.NewDescribeQuorum()); err != nil {
-		return 0, nil, err
-	}
-	if q := new(client.Quorum); q.Fill(resp.(*kmsg.DescribeQuorumResponse)) == nil {
-		return epoch, q, nil
-	}
-	return epoch, nil, nil
+	view, err := client.ViewOf(wire.Ask(ctx, conn, peers.ClientID, client.NewDescribeQuorum()))
+	return fetched.Topics[0].Partitions[0].CurrentLeader.LeaderEpoch, view.Quorum, err
 }
