@@ -215,16 +215,16 @@ var mayImport = map[string][]string{
 		"client", "config", "datadir", "history", "metrics", "security",
 		"migration/agreement", "migration/handback", "migration/oldcontrollers", "migration/takeover",
 	},
-	"cmd/internal/client":     {"config", "config/source", "progress", "security"},
+	"cmd/internal/client":     {"config", "config/source", "security"},
 	"cmd/internal/cli":        {},
 	"cmd/internal/cli/events": {"cli", "client"},
 	"cmd/internal/cli/remedy": {"cli", "client"},
-	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress"},
+	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress", "migration/logcopy"},
 	"cmd/internal/cli/status": {"cli", "client", "config"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
 		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/handback",
-		"migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
+		"migration/logcopy", "migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "client", "config", "datadir", "security"},
 	"cmd/internal/cmdtest":        {"cli", "config", "datadir", "node", "security"},
@@ -238,14 +238,16 @@ var mayImport = map[string][]string{
 	},
 
 	"cmd/internal/migration/agreement": {},
+	"cmd/internal/migration/logcopy":   {"client", "progress"},
 	"cmd/internal/migration/handback": {
 		"client", "config", "datadir", "progress", "security", "migration/agreement", "migration/oldcontrollers",
 	},
-	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security"},
+	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
 	"cmd/internal/migration/survey":    {"client", "config", "migration/agreement", "migration/handback", "migration/takeover"},
 	"cmd/internal/migration/byhand": {
-		"client", "config", "datadir", "progress", "security", "migration/oldcontrollers", "migration/takeover",
+		"client", "config", "datadir", "progress", "security",
+		"migration/logcopy", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/migration/takeover": {
 		"client", "config", "datadir", "progress", "security",

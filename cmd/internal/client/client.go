@@ -1,6 +1,6 @@
 // Package client connects commands to running controllers, which may be Apache's or YAKt's. All
-// such commands have the same Flags. A Client sends single requests, describes the quorum, and
-// copies the metadata log as a broker does.
+// such commands have the same Flags. A Client sends single requests and describes the quorum.
+// ask.go has how it tries each server, and how it waits for a leader.
 package client
 
 import (
@@ -140,4 +140,12 @@ func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, err
 		}
 		return conn, nil
 	})
+}
+
+// Follow passes the log of the quorum to log. See wire.Observer.
+func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
+	if len(c.Servers) == 0 {
+		return ErrNoServer
+	}
+	return c.hint((&wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}).Follow(ctx, log))
 }

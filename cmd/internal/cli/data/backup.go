@@ -14,6 +14,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
@@ -107,7 +108,7 @@ func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (
 	if err != nil {
 		return saved{}, err
 	}
-	if err := cluster.CopyLog(ctx, dir, screen); err != nil {
+	if err := logcopy.Fetch(ctx, cluster, dir, screen); err != nil {
 		return saved{}, err
 	}
 	b, img, err := pack(dir, file, screen)

@@ -13,6 +13,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/integration/harness"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -82,8 +83,8 @@ func TestLossWithoutABackup(t *testing.T) {
 		Dir: filepath.Join(work, "broker"), DataDir: filepath.Join(work, "new"),
 		Advertise: "node.example:5010", Yes: true,
 	}
-	running := client.Client{Servers: []string{addr}, Timeout: time.Minute}
-	if err := running.CopyLog(t.Context(), in.Dir, io.Discard); err != nil {
+	running := &client.Client{Servers: []string{addr}, Timeout: time.Minute}
+	if err := logcopy.Fetch(t.Context(), running, in.Dir, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
@@ -130,7 +131,7 @@ func TestBackupAndRestoreLeaveOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmdtest.MakeChanges(t, n.Controller(), 1, 0)
-	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(),
+	if err := logcopy.Fetch(t.Context(), &client.Client{Servers: []string{addr}, Timeout: time.Minute},
 		migrate.CopyBeside(backup.File), io.Discard); err != nil {
 		t.Fatal(err)
 	}

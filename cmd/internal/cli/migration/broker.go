@@ -10,6 +10,7 @@ import (
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/raftlog/migrate"
 )
 
@@ -32,7 +33,7 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if err := migrate.Seal(c.Dir); err != nil {
 		return nil, datadir.StopFirst(err)
 	}
-	if err = cluster.CopyLog(ctx, migrate.BrokerCopy(c.Dir), screen); err == nil {
+	if err = logcopy.Fetch(ctx, cluster, migrate.BrokerCopy(c.Dir), screen); err == nil {
 		err = migrate.ToBroker(c.Dir)
 	}
 	if err != nil {

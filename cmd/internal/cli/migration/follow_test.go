@@ -15,6 +15,7 @@ import (
 	"yakt/cmd/internal/cli/data"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
 	"yakt/raftlog/migrate"
@@ -94,8 +95,8 @@ func (q *followedQuorum) save(t *testing.T, id int) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	running := client.Client{Servers: []string{q.cmd.Server}, Timeout: time.Minute}
-	if err := running.CopyLog(t.Context(), dir, io.Discard); err != nil {
+	running := &client.Client{Servers: []string{q.cmd.Server}, Timeout: time.Minute}
+	if err := logcopy.Fetch(t.Context(), running, dir, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	log := q.nodes[id-1].Log()

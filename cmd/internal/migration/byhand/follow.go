@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
@@ -39,7 +39,7 @@ type followed struct {
 //
 // It implements wire.MetadataLog. A second goroutine runs watch, see watch.go.
 type preparation struct {
-	*client.RunningCopy
+	*logcopy.RunningCopy
 	cmd     *In
 	cluster string  // of the old directories; empty: none can be read
 	named   []int32 // the nodes of those directories

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
@@ -61,7 +62,7 @@ func (c *In) follows() bool { return len(c.Cluster.Servers) > 0 }
 
 // followAndMove reports mistakes while the old controllers still run. Then it waits for their stop.
 func (c *In) followAndMove(ctx context.Context) (done Outcome, err error) {
-	p := &preparation{RunningCopy: client.NewCopy(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
+	p := &preparation{RunningCopy: logcopy.New(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
 	var readable []string
 	for _, dir := range c.Dirs {
 		id, _, err := migrate.ReadIdentity(dir)

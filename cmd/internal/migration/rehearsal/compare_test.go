@@ -8,6 +8,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/raftlog/migrate"
 )
@@ -18,7 +19,7 @@ func TestComparisonFindsDifferences(t *testing.T) {
 	cmdtest.MakeChanges(t, n.Controller(), 0, 0)
 	cmdtest.Snapshot(t, n)
 	dir := filepath.Join(t.TempDir(), "copy")
-	if err := (&client.Client{Servers: []string{addr}, Timeout: time.Minute}).CopyLog(t.Context(), dir,
+	if err := logcopy.Fetch(t.Context(), &client.Client{Servers: []string{addr}, Timeout: time.Minute}, dir,
 		io.Discard); err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/progress"
 	"yakt/cmd/internal/security"
 	"yakt/controller/image"
@@ -61,7 +62,7 @@ func (r *Report) note(format string, args ...any) {
 // nil. An error means that it could not read their log.
 func Run(ctx context.Context, from *client.Client, settings *Settings, dir string, screen io.Writer) (*Report, error) {
 	copied := filepath.Join(dir, "copy")
-	if err := from.CopyLog(ctx, copied, screen); err != nil {
+	if err := logcopy.Fetch(ctx, from, copied, screen); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, from.Timeout)

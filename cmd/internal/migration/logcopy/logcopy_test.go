@@ -1,4 +1,4 @@
-package client_test
+package logcopy_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"yakt/cmd/internal/cli/quorum"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/cmdtest"
+	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/node"
 	"yakt/integration/harness"
 	"yakt/raftlog/migrate"
@@ -31,7 +32,7 @@ func TestCopyContinuesAfterCompaction(t *testing.T) {
 			}
 		}
 		end := n.Log().EndOffset()
-		if err := clientOf(addr).CopyLog(t.Context(), dir, io.Discard); err != nil {
+		if err := logcopy.Fetch(t.Context(), clientOf(addr), dir, io.Discard); err != nil {
 			t.Fatal(err)
 		}
 		cmdtest.CheckCopy(t, dir, n, end)
@@ -48,12 +49,12 @@ func TestCopyContinuesAfterCompaction(t *testing.T) {
 		t.Errorf("checkpoints at %d; only the last copy needs a new one", checkpoints)
 	}
 	_, addr = cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
-	cmdtest.CheckRefused(t, clientOf(addr).CopyLog(t.Context(), dir, io.Discard), "choose another directory")
+	cmdtest.CheckRefused(t, logcopy.Fetch(t.Context(), clientOf(addr), dir, io.Discard), "choose another directory")
 }
 
 // endlessCopy follows a quorum until its test ends, and reports how far it is.
 type endlessCopy struct {
-	*client.RunningCopy
+	*logcopy.RunningCopy
 	ends chan int64
 }
 
@@ -78,7 +79,7 @@ func TestCopyFollowsTheLeader(t *testing.T) {
 		}
 	}()
 	ctx, stop := context.WithCancel(t.Context())
-	c := &endlessCopy{client.NewCopy(t.TempDir(), io.Discard), make(chan int64, 1)}
+	c := &endlessCopy{logcopy.New(t.TempDir(), io.Discard), make(chan int64, 1)}
 	ended := make(chan error, 1)
 	go func() { ended <- clientOf(addr).Follow(ctx, c) }()
 	var last int64

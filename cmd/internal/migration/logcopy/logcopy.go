@@ -1,4 +1,5 @@
-package client
+// Package logcopy copies the metadata log of a running quorum as a broker does, for migrations and backups.
+package logcopy
 
 import (
 	"context"
@@ -6,40 +7,33 @@ import (
 	"io"
 	"math"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/progress"
 	"yakt/raftlog/migrate"
 	"yakt/wire"
 )
 
-// CopyLog copies the log of a running quorum to dir. It returns once the copy has every record
+// Fetch copies the log of a running quorum to dir. It returns once the copy has every record
 // that was committed when it began. The copy ends at the high watermark, so the quorum cannot lose
 // any of its records.
 //
 // Afterwards, migrate.OpenApache reads dir: it has the cluster's id, the newest checkpoint and the
-// batches behind it. dir must be new, or have an earlier copy of the same cluster. CopyLog
+// batches behind it. dir must be new, or have an earlier copy of the same cluster. Fetch
 // continues that one, also after an error, or if the process was killed.
 //
-// After a second, CopyLog reports its progress on screen, line by line. It changes nothing in
+// After a second, Fetch reports its progress on screen, line by line. It changes nothing in
 // the cluster.
-func (c *Client) CopyLog(ctx context.Context, dir string, screen io.Writer) error {
-	log := NewCopy(dir, screen)
-	err := c.Follow(ctx, log)
+func Fetch(ctx context.Context, from *client.Client, dir string, screen io.Writer) error {
+	log := New(dir, screen)
+	err := from.Follow(ctx, log)
 	if log.Copy != nil {
 		err = errors.Join(err, log.Close())
 	}
 	return err
 }
 
-// Follow passes the log of the quorum to log. See wire.Observer.
-func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
-	if len(c.Servers) == 0 {
-		return ErrNoServer
-	}
-	return c.hint((&wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}).Follow(ctx, log))
-}
-
-// NewCopy returns a copy in a directory, which reports its progress on screen.
-func NewCopy(dir string, screen io.Writer) *RunningCopy {
+// New returns a copy in a directory, which reports its progress on screen.
+func New(dir string, screen io.Writer) *RunningCopy {
 	return &RunningCopy{Dir: dir, goal: -1, Progress: progress.New(screen)}
 }
 
