@@ -220,7 +220,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/events": {"cli", "client"},
 	"cmd/internal/cli/remedy": {"cli", "client"},
 	"cmd/internal/cli/data":   {"cli", "client", "datadir", "progress", "migration/logcopy"},
-	"cmd/internal/cli/status": {"cli", "client", "config"},
+	"cmd/internal/cli/status": {"cli", "client"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
 		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/handback",

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"yakt/cmd/internal/cli"
 )
 
 // numberMappers make each number on the command line decimal. kong would read 020 as 16.
@@ -35,7 +36,7 @@ func (n numbers) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 		return n.set(target, token.String())
 	}
 	for _, token := range ctx.Scan.PopWhile(kong.Token.IsValue) {
-		for _, text := range strings.FieldsFunc(token.String(), func(r rune) bool { return r == ',' || r == ' ' }) {
+		for _, text := range cli.Entries(token.String()) {
 			target.Set(reflect.Append(target, reflect.Zero(target.Type().Elem())))
 			if err := n.set(target.Index(target.Len()-1), text); err != nil {
 				return err
@@ -53,7 +54,7 @@ func (n numbers) set(target reflect.Value, text string) error {
 		target.Set(reflect.New(target.Type().Elem()))
 		target = target.Elem()
 	}
-	value, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(text, n.unit)), 10, 64)
+	value, err := cli.Decimal(strings.TrimSuffix(text, n.unit), 64)
 	switch {
 	case err == nil && target.CanInt() && !target.OverflowInt(value):
 		target.SetInt(value)

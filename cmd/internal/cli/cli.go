@@ -8,7 +8,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
 	"strings"
+	"unicode"
 )
 
 // A Command is a struct with the flags and arguments of a subcommand, in the tags of kong.
@@ -77,3 +79,13 @@ func Execute(ctx context.Context, c Command, stdout, stderr io.Writer) error {
 
 // List joins names for a sentence.
 func List(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
+
+// Entries returns the entries of a list on the command line, which commas or spaces separate.
+func Entries(args ...string) []string {
+	return strings.FieldsFunc(strings.Join(args, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// Decimal reads a number on the command line that fits into so many bits. A leading zero never means octal.
+func Decimal(text string, bits int) (int64, error) {
+	return strconv.ParseInt(strings.TrimSpace(text), 10, bits)
+}

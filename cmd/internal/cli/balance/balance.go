@@ -61,7 +61,7 @@ func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, erro
 
 // scope joins names. An empty variable of a script must not stand for all topics, or for none.
 func scope(flag string, names []string) (string, error) {
-	list := strings.Join(strings.FieldsFunc(strings.Join(names, ","), func(r rune) bool { return r == ',' || r == ' ' }), ",")
+	list := strings.Join(cli.Entries(names...), ",")
 	if names != nil && list == "" {
 		return "", fmt.Errorf("%s names no topic", flag)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
-	"yakt/cmd/internal/config"
 	"yakt/httpapi"
 )
 
@@ -27,11 +26,13 @@ func (*CanStop) Help() string {
 
 // Run implements cli.Command.
 func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	ids := config.List(strings.Join(c.IDs, ","))
-	for _, id := range ids {
-		if _, err := strconv.ParseUint(id, 10, 31); err != nil {
-			return nil, noAnswer(fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", id))
+	ids := cli.Entries(c.IDs...) // if kong read them, a wrong one would have another exit code
+	for i, text := range ids {
+		id, err := cli.Decimal(text, 32)
+		if err != nil || id < 0 {
+			return nil, noAnswer(fmt.Errorf("%q is not a node id; `yakt quorum status` lists them", text))
 		}
+		ids[i] = strconv.FormatInt(id, 10)
 	}
 	cluster, err := c.HTTPClient()
 	if err != nil {

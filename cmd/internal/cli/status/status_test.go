@@ -71,6 +71,8 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 	flags := at(harness.FreeAddr(t), addr)
 	expect(t, &Status{Flags: flags}, 0, "OK: The cluster is healthy")
 	expect(t, &CanStop{Flags: flags, IDs: []string{"1,101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"01 +101"}}, 2, "STOP_LOSES_MAJORITY", "partition t-0")
+	expect(t, &CanStop{Flags: flags, IDs: []string{"1", "0x10"}}, 3, `"0x10" is not a node id`)
 	expect(t, &CanStop{Flags: flags, IDs: []string{"7"}}, 3, "Node 7 is neither")
 	expect(t, &Why{Flags: flags, Topic: "t", Partition: new(uint32(1))}, 3, "has no partition 1")
 	expect(t, &Why{Flags: flags, Topic: "t-0"}, 3, "does not exist", "yakt why t 0")
