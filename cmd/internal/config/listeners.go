@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"yakt/cmd/internal/config/source"
 	"yakt/controller/plan"
 )
 
@@ -192,23 +193,19 @@ func (s *Settings) OfListener(name string) map[string]string {
 // protocol returns the security protocol of a listener. Without a map, a name such as SSL is the
 // protocol itself, and any other name means PLAINTEXT. A map must have the listener, as in Kafka.
 func (s *Settings) protocol(listener string) (string, error) {
-	protocol := "PLAINTEXT"
-	if name := strings.ToUpper(listener); slices.Contains(plan.SecurityProtocols[:], name) {
-		protocol = name
-	}
-	entries := List(s.Properties["listener.security.protocol.map"])
-	mapped := len(entries) == 0
+	protocolMap := s.Properties["listener.security.protocol.map"]
+	entries := List(protocolMap)
 	for _, entry := range entries {
-		name, value, found := strings.Cut(entry, ":")
-		if !found {
+		if !strings.Contains(entry, ":") {
 			return "", fmt.Errorf("%q is not LISTENER:PROTOCOL; write it like CONTROLLER:SSL", entry)
 		}
-		// Apache's default files also map names that have no listener, such as SSL:SSL.
-		if strings.EqualFold(strings.TrimSpace(name), listener) {
-			protocol, mapped = strings.ToUpper(strings.TrimSpace(value)), true
-		}
 	}
-	switch {
+	protocol, mapped := source.ProtocolOf(listener, protocolMap)
+	switch name := strings.ToUpper(listener); {
+	case len(entries) == 0 && slices.Contains(plan.SecurityProtocols[:], name):
+		return name, nil
+	case len(entries) == 0:
+		return Plaintext, nil
 	case !mapped:
 		return "", fmt.Errorf("the listener %s is missing; add %[1]s:SSL or %[1]s:PLAINTEXT", listener)
 	case !slices.Contains(plan.SecurityProtocols[:], protocol):

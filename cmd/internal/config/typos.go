@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"yakt/cmd/internal/config/source"
 	"yakt/wire/sasl"
 )
 
@@ -47,10 +48,8 @@ func (s *Settings) typingError(key string, guarded []string) error {
 // isBrokerListener reports whether the protocol map has a listener that this node lacks.
 func (s *Settings) isBrokerListener(name string) bool {
 	isOwn := slices.ContainsFunc(s.All(), func(l *Listener) bool { return strings.EqualFold(l.ListenerName, name) })
-	return !isOwn && slices.ContainsFunc(List(s.Properties["listener.security.protocol.map"]), func(entry string) bool {
-		mapped, _, _ := strings.Cut(entry, ":")
-		return strings.EqualFold(strings.TrimSpace(mapped), name)
-	})
+	_, mapped := source.ProtocolOf(name, s.Properties["listener.security.protocol.map"])
+	return mapped && !isOwn
 }
 
 // Misspelt reports whether an unknown key of a client looks like a typing error in one for security.

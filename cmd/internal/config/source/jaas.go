@@ -54,15 +54,23 @@ func (l *List) protocols(in Input) (listeners, protocols []string) {
 		listeners[0] = strings.ToLower(in.Listener)
 	}
 	for _, listener := range listeners {
-		protocol := listener
-		for _, entry := range split(l.text("listener.security.protocol.map")) {
-			if name, mapped, _ := strings.Cut(entry, ":"); strings.EqualFold(trim(name), listener) {
-				protocol = trim(mapped)
-			}
+		protocol, mapped := ProtocolOf(listener, l.text("listener.security.protocol.map"))
+		if !mapped {
+			protocol = strings.ToUpper(listener)
 		}
-		protocols = append(protocols, strings.ToUpper(protocol))
+		protocols = append(protocols, protocol)
 	}
 	return listeners, protocols
+}
+
+// ProtocolOf looks a listener up in a listener.security.protocol.map. Its last entry counts.
+func ProtocolOf(listener, protocolMap string) (protocol string, mapped bool) {
+	for _, entry := range split(protocolMap) {
+		if name, value, _ := strings.Cut(entry, ":"); strings.EqualFold(trim(name), listener) {
+			protocol, mapped = strings.ToUpper(trim(value)), true
+		}
+	}
+	return protocol, mapped
 }
 
 func (l *List) usesTLS(in Input) bool {
