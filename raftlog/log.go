@@ -84,6 +84,9 @@ var ErrUndecided = link.ErrUndecided
 // AnyNode is the NodeID of a peer of which only the address is known.
 const AnyNode = quorum.AnyNode
 
+// DefaultMinFreeBytes is the reserve of the disk. Other files on the same disk should leave it free.
+const DefaultMinFreeBytes = 64 << 20
+
 // Config has the settings of a log. NodeID, Dir, Advertise and Machine are required.
 type Config struct {
 	NodeID    int32
@@ -136,7 +139,7 @@ type Config struct {
 
 	SnapshotBytes    int64         // default 20 MiB
 	SnapshotInterval time.Duration // default 1 h
-	MinFreeBytes     int64         // the reserve, see Full; default 64 MiB, negative: none
+	MinFreeBytes     int64         // the reserve, see Full; default DefaultMinFreeBytes, negative: none
 	DiskInterval     time.Duration // between checks of the disk; default 10 s
 
 	silence time.Duration // after which a leader is replaced
@@ -192,7 +195,7 @@ func (c *Config) setDefaults() error {
 		c.SnapshotInterval = time.Hour
 	}
 	if c.MinFreeBytes == 0 {
-		c.MinFreeBytes = 64 << 20
+		c.MinFreeBytes = DefaultMinFreeBytes
 	}
 	if c.DiskInterval <= 0 {
 		c.DiskInterval = 10 * time.Second

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/raftlog"
 	"yakt/records"
 )
 
@@ -52,7 +53,7 @@ const (
 	closeTimeout = 3 * time.Second
 
 	// reserve is the space that the log keeps for brokers.
-	reserve = 64 << 20
+	reserve = raftlog.DefaultMinFreeBytes
 	// leastBytes is what the history keeps when something else fills the disk.
 	leastBytes = 16 << 20
 )
