@@ -155,7 +155,7 @@ func TestRunningBrokerReplacesALostController(t *testing.T) {
 		t.Fatal(out)
 	}
 
-	// The steps of docs/operations.md.
+	// The steps of docs/recovery.md.
 	data, copied := filepath.Join(filepath.Dir(b.file), "data"), filepath.Join(work, "copy")
 	const log = "__cluster_metadata-0"
 	identity, err := os.ReadFile(filepath.Join(data, "meta.properties"))

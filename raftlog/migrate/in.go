@@ -102,7 +102,7 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	if !d.Unused() {
 		return fmt.Errorf("a node has started on %s since the migration; go back with `yakt migrate out`. "+
 			"If it continues the wrong log, see \"After a migration from the wrong directory\" in "+
-			"docs/migration-by-hand.md", dir)
+			"docs/recovery.md", dir)
 	}
 	return nil
 }

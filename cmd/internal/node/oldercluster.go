@@ -27,7 +27,7 @@ if the real data directory exists, mount it, or name it with -d
 if other YAKt controllers run, empty %[1]s and start this node with -e ID/HOST:PORT of one of them
 if the controllers are Apache's, use "yakt migrate"
 if all controllers are lost, empty %[1]s, leave the brokers running, and see
-  "Start again without controllers" in docs/operations.md
+  "Start again without controllers" in docs/recovery.md
 if you do want a new cluster, stop that node or format it again, and delete %[3]s`,
 		dir, o.Node, filepath.Join(dir, olderClusterFile))
 }

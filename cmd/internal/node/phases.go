@@ -121,7 +121,7 @@ func (n serving) ready() error {
 	}
 	if ids := n.controller.WaitingBrokers(); len(ids) > 0 {
 		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
-			"see \"Brokers that know lost records\" in docs/operations.md", ids)
+			"see \"Brokers that know lost metadata\" in docs/recovery.md", ids)
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 	s.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
 		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
-			"or a copy of this broker's __cluster_metadata-0 (docs/operations.md, \"Brokers that know lost records\")",
+			"or a copy of this broker's __cluster_metadata-0 (docs/recovery.md, \"Brokers that know lost metadata\")",
 		"otherwise", "give up those records: stop all such brokers together, "+
 			"on each delete only its __cluster_metadata-0 directory, and start them again")
 }

@@ -58,7 +58,7 @@ var sentences = []struct {
 	action Action
 	text   string
 }{
-	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost records" in docs/operations.md.`},
+	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost metadata" in docs/recovery.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
 		"directories aside, and start them with empty directories and -e."},
 	{SetAside, "Stop NODES, set the data directory aside, and start the node with an empty one and -e. " +

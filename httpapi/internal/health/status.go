@@ -98,7 +98,7 @@ func (c *cluster) checkMajority(all *checks) {
 	if c.Offset == 0 {
 		known = "This node reads its metadata from its data directory once there is a leader."
 	} else {
-		r.hint = `Only if their data directories are lost, see "Restore a quorum" in docs/operations.md.`
+		r.hint = `Only if their data directories are lost, see "Restore a quorum" in docs/recovery.md.`
 	}
 	if f.total == 0 {
 		f.addNode("controller", c.NodeID, "it knows no leader")

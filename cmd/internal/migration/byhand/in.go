@@ -158,7 +158,7 @@ const unprovenIn = `
 Warning: this log is not proven complete, because %v.
 Compare epoch and end there before you start the node. If theirs is newer, repeat this command with --undo.
 After the start, brokers that know more keep serving clients, and "yakt quorum status" names them. Then see
-"After a migration from the wrong directory" in docs/migration-by-hand.md.
+"After a migration from the wrong directory" in docs/recovery.md.
 `
 
 // complete takes the id and the address of the old controller, unless the flags have others.

@@ -57,7 +57,7 @@ controllers. If theirs is newer, repeat this command with --undo.
 	continuedOut = `
 Warning: this log is not proven complete, because it continues an older one at offset %d. Apache's controllers
 halt each broker that knows more of that one. If "yakt quorum status" has named such a broker, repeat this
-command with --undo, and see "Brokers that know lost records" in docs/operations.md.
+command with --undo, and see "Brokers that know lost metadata" in docs/recovery.md.
 `
 )
 

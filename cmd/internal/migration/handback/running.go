@@ -223,7 +223,7 @@ func checkShared(p *Plan) {
 // checkBrokers looks for brokers that know records which the log lacks. YAKt lets them wait, but
 // Apache's controllers would halt them.
 func (m *Member) checkBrokers(p *Plan, img *image.Image) {
-	const advice = `see "Brokers that know lost records" in docs/operations.md`
+	const advice = `see "Brokers that know lost metadata" in docs/recovery.md`
 	if ids := m.controller.WaitingBrokers(); len(ids) > 0 {
 		p.Problems = append(p.Problems, fmt.Sprintf(
 			"the brokers %v know records that are lost, and Apache's controllers would halt them; %s", ids, advice))

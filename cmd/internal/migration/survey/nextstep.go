@@ -32,12 +32,12 @@ var steps = map[agreement.Action]string{
 		"controller. " + lastResort,
 	agreement.Heed: "Node {node} waits; see its line above. " + lastResort,
 	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has " +
-		"lost its data, see \"Restore a quorum\" in docs/operations.md.",
+		"lost its data, see \"Restore a quorum\" in docs/recovery.md.",
 	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +
 		"waits to join after a minute, restart it.",
 }
 
-const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/migration-by-hand.md.`
+const lastResort = `If that does not help, see "When a take-over cannot finish" in docs/recovery.md.`
 
 // NextStep returns the next step, and whether the migration to YAKt is complete.
 func (r *Report) NextStep() (step string, complete bool) {
@@ -53,7 +53,7 @@ func (r *Report) NextStep() (step string, complete bool) {
 		return names.Replace(steps[action]), false
 	case len(r.Lost) > 0:
 		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
-			"migration from the wrong directory\" in docs/migration-by-hand.md.", idList(r.Lost)), false
+			"migration from the wrong directory\" in docs/recovery.md.", idList(r.Lost)), false
 	case len(r.Missing) > 0:
 		return fmt.Sprintf("Start the brokers %s, or check that their files list a controller's address.",
 			idList(r.Missing)), false

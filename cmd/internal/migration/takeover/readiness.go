@@ -59,7 +59,7 @@ func (t *Takeover) whyNot(f facts) error {
 			"if not, stop the quorum%s", quorum, s.ApacheDir, f.others())
 	case why == agreement.LacksRecords:
 		return fmt.Errorf("%s, but the quorum at %s continues a log that ends before that. See \"When a "+
-			"take-over cannot finish\" in docs/migration-by-hand.md, or join it with --accept-loss%s",
+			"take-over cannot finish\" in docs/recovery.md, or join it with --accept-loss%s",
 			f.evidence(), quorum, f.others())
 	case why == agreement.NotAlone:
 		return fmt.Errorf("the log in %s has a single voter, but there seem to be other controllers. If it was "+
@@ -68,7 +68,7 @@ func (t *Takeover) whyNot(f facts) error {
 	case why == agreement.Superseded:
 		return fmt.Errorf("%s has shown that another migration has continued the log in %s, so this node only joins "+
 			"that quorum once it runs YAKt. If that quorum is lost for good, see \"When a take-over cannot finish\" "+
-			"in docs/migration-by-hand.md%s", f.committed.Source, s.ApacheDir, f.others())
+			"in docs/recovery.md%s", f.committed.Source, s.ApacheDir, f.others())
 	case why == agreement.Vetoed:
 		return fmt.Errorf("%s, and the logs of the nodes that wait end before that, so a volume may be an old copy. "+
 			"Mount the right one, or replace the controller that has the whole log. If those records are lost "+
