@@ -20,7 +20,7 @@ import (
 	"yakt/integration/harness"
 )
 
-// cluster is a Kubernetes cluster in which a test follows docs/install.md.
+// cluster is a Kubernetes cluster in which a test follows docs/kubernetes.md.
 type cluster struct {
 	*kubelet
 	work   string // the operator's directory
@@ -83,7 +83,7 @@ func (c *cluster) refused(script string, words ...string) {
 // of a placeholder and its value.
 func manual(t *testing.T, heading string, block int, places ...string) string {
 	t.Helper()
-	_, section, _ := strings.Cut(read(t, "../../docs/install.md"), "# "+heading+"\n")
+	_, section, _ := strings.Cut(read(t, "../../docs/kubernetes.md"), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 	if block >= len(blocks) {

@@ -1,4 +1,4 @@
-# docs/install.md describes the chart, with upgrades, backups and rescues.
+# docs/kubernetes.md describes the chart, with upgrades, backups and rescues.
 
 image:
   # Build the image, push it to your registry, and name it here. The bare name only works on nodes
