@@ -207,6 +207,7 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	if r != nil && r.Leader == records.NoLeader && p.HasLeader() {
 		r = nil // Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
 	}
+	_, registered := e.view.Image.Broker(p.Preferred())
 	switch measured := e.choices != nil && r != nil && (p.HasLeader() || e.unclean); {
 	case measured && choice.Objection != "":
 		return refuse(kerr.PolicyViolation, "%s", choice.Objection)
@@ -218,6 +219,9 @@ func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 		return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, c.awaitedReplica())
 	case r == nil && e.unclean:
 		return errNotEligible
+	case r == nil && !registered:
+		return refuse(kerr.PreferredLeaderNotAvailable,
+			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", p.Preferred())
 	case r == nil && e.view.isDemoted(p.Preferred()):
 		return refuse(kerr.PreferredLeaderNotAvailable,
 			"The preferred leader, broker %d, is demoted; run `yakt demote %[1]d --undo`.", p.Preferred())
