@@ -45,7 +45,7 @@ func TestWrongOrdersLoseNothing(t *testing.T) {
 		leader := c.WaitInSync(t)
 		c.measure(t, order.name, func() {
 			order.move(c, t, leader, (leader+1)%3, (leader+2)%3)
-			c.waitStatus(t, 0, "The migration to YAKt is complete.")
+			c.waitStatus(t, 0, "Nothing. YAKt runs the cluster")
 		})
 	}
 	c.finish(t)
@@ -124,7 +124,7 @@ func (c *movingCluster) allAtOnce(t *testing.T, leader, _, _ int) {
 	for i := range c.Addrs {
 		c.takeOver(t, i)
 	}
-	c.waitStatus(t, 0, "The migration to YAKt is complete.")
+	c.waitStatus(t, 0, "Nothing. YAKt runs the cluster")
 	c.nodes[leader].Stop(t)
 	if err := os.RemoveAll(c.Dirs[leader]); err != nil {
 		t.Fatal(err)

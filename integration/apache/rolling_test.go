@@ -146,7 +146,7 @@ func (c *movingCluster) rollIn(t *testing.T, leaderAt int) {
 		c.waitStatus(t, i, "Brokers that follow "+active+": 101")
 		c.topics.waitFor(t, 3)
 	}
-	c.waitStatus(t, 0, "The migration to YAKt is complete.")
+	c.waitStatus(t, 0, "Nothing. YAKt runs the cluster")
 }
 
 // waitStatus waits until `yakt migrate status` at controller i+1 prints a text.

@@ -33,6 +33,17 @@ func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
 	})
 }
 
+func TestStatusSpeaksOfNoMigrationWhereThereWasNone(t *testing.T) {
+	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
+	var page strings.Builder
+	if err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &page); err != nil {
+		t.Fatal(err)
+	}
+	if text := page.String(); !strings.Contains(text, "Next: Nothing.") || strings.Contains(text, "migration") {
+		t.Error(text)
+	}
+}
+
 // TestStatusWaitsForANodeThatIsStarting lets the node find its peer only after the command has said
 // that it waits.
 func TestStatusWaitsForANodeThatIsStarting(t *testing.T) {

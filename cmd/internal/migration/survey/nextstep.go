@@ -58,7 +58,7 @@ func (r *Report) NextStep() (step string, complete bool) {
 		return fmt.Sprintf("Start the brokers %s, or check that their files list a controller's address.",
 			idList(r.Missing)), false
 	}
-	return "Nothing. The migration to YAKt is complete.", true
+	return "Nothing. YAKt runs the cluster, and no Apache controller is left to replace.", true
 }
 
 func idList(ids []int32) string {
