@@ -148,9 +148,12 @@ func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 	} else if voters-stopping < majority(voters) {
 		r.add(AddControllers, "")
 	}
-	all.add("STOP_LOSES_MAJORITY", Failure, f,
-		fmt.Sprintf("%d of %s would remain and have caught up; a majority is %d.",
-			left, amount(voters, "voter"), majority(voters)), r)
+	summary := fmt.Sprintf("%d of %d voters would remain and have caught up; a majority is %d.",
+		left, voters, majority(voters))
+	if voters == 1 {
+		summary = "No working voter would remain, because the quorum has only one."
+	}
+	all.add("STOP_LOSES_MAJORITY", Failure, f, summary, r)
 }
 
 // harmed has the partitions that would suffer from a stop, and what would spare them.
