@@ -171,6 +171,15 @@ func contentOf(b migrate.Backup, img *image.Image) content {
 }
 
 func (c content) String() string {
-	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%d topics, %d partitions, %d brokers",
-		c.Cluster, c.End, c.Epoch, c.Time.Format(time.RFC3339), c.Topics, c.Partitions, c.Brokers)
+	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%s, %s, %s",
+		c.Cluster, c.End, c.Epoch, c.Time.Format(time.RFC3339),
+		amount(c.Topics, "topic"), amount(c.Partitions, "partition"), amount(c.Brokers, "broker"))
+}
+
+// amount returns "1 broker" or "2 brokers".
+func amount(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -199,3 +199,10 @@ func checkRestored(t *testing.T, dir, lost string) {
 	}
 	cmdtest.MakeChanges(t, n.Controller(), 2, 0)
 }
+
+func TestBackupCountsOneThingInTheSingular(t *testing.T) {
+	text := content{Topics: 0, Partitions: 2, Brokers: 1}.String()
+	if !strings.HasSuffix(text, "\n0 topics, 2 partitions, 1 broker") {
+		t.Error(text)
+	}
+}
