@@ -49,7 +49,7 @@ type commandLine struct {
 	Rebalance balance.Rebalance `cmd:"" help:"Fill new brokers, repair racks, and even out replicas, leaders and bytes."`
 	Replicas  balance.Replicas  `cmd:"" help:"Change the replication factor of a topic."`
 	Demote    balance.Demote    `cmd:"" help:"Take the leaders off brokers, and move no data."`
-	Goals     balance.Goals     `cmd:"" help:"Show, pause or resume the work of these four commands."`
+	Goals     balance.Goals     `cmd:"" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
 
 	Elect      remedy.Elect      `cmd:"" help:"Elect preferred leaders, or any leader for offline partitions."`
 	Unregister remedy.Unregister `cmd:"" help:"Remove a stopped broker that will not return."`

@@ -32,6 +32,7 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 	page.WriteString(strings.ReplaceAll(commandsIntro, "'", "`"))
 	leaves := newParser().Model.Leaves(true)
 	shared := map[string]bool{}
+	ofDrain := map[string]bool{} // the page lists these only once
 	status := leaves[slices.IndexFunc(leaves, func(c *kong.Node) bool { return c.Path() == "quorum status" })]
 	for _, f := range status.Flags {
 		harness.WriteRow(&page, "`"+f.String()+"`", f.Help)
@@ -39,8 +40,13 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 	}
 	for _, c := range leaves {
 		fmt.Fprintf(&page, "\n## yakt %s\n\n%s", c.Path(), c.Help)
-		if c.Name == "server" || c.Name == "config" {
+		if c.Name == "server" {
 			page.WriteString(" [Settings](settings.md) lists its flags.\n")
+			continue
+		}
+		if c.Name == "config" {
+			page.WriteString(" It takes a properties file, as in `yakt config controller.properties`,\n" +
+				"and the server's [flags](settings.md).\n")
 			continue
 		}
 		if c.Name == "probe" {
@@ -50,13 +56,21 @@ func TestReferencePageIsTheHelp(t *testing.T) {
 		if i := strings.Index(c.Detail, "The exit code"); i >= 0 {
 			page.WriteString(" " + c.Detail[i:])
 		}
+		likeDrain := slices.Contains([]string{"rebalance", "replicas", "demote"}, c.Name)
+		if likeDrain {
+			page.WriteString(" It also takes the flags of [`yakt drain`](#yakt-drain).")
+		}
 		var rows strings.Builder
 		for _, arg := range c.Positional {
 			harness.WriteRow(&rows, "`"+arg.Summary()+"`", arg.Help)
 		}
 		for _, f := range c.Flags {
-			if !shared[f.Name+f.Help] {
-				harness.WriteRow(&rows, "`"+f.String()+"`", f.Help)
+			if shared[f.Name+f.Help] || likeDrain && ofDrain[f.Name+f.Help] {
+				continue
+			}
+			harness.WriteRow(&rows, "`"+f.String()+"`", f.Help)
+			if c.Name == "drain" {
+				ofDrain[f.Name+f.Help] = true
 			}
 		}
 		if page.WriteString("\n"); rows.Len() > 0 {
