@@ -49,8 +49,9 @@ func (w *world) runMoves() {
 	w.watchMoves()
 	old := w.plot.IntN([]int{100, 500, 8000}[w.plot.IntN(3)])
 	w.addOldRecords(old)
+	throttled := w.seed%7 < 2 // another tool has left its throttle behind
 	for t := range w.oracle.head.Topics() {
-		if w.seed%7 < 2 { // another tool has left it behind
+		if throttled {
 			w.throttle("leader", t.Name, "*", moveRate)
 			w.count("leaders throttled")
 		}
@@ -75,6 +76,13 @@ func (w *world) runMoves() {
 	for range 2 {
 		w.runFor(w.upToOneOf(time.Second, 20*time.Second, time.Duration(old)*round/4+1))
 		w.disturbMoves(victim)
+	}
+	if throttled && w.within(10*time.Minute, w.missingMoves) != "" { // it can starve a move, or a broker that returns
+		w.tell("the operator lifts the throttle")
+		for t := range w.oracle.head.Topics() {
+			w.setConfig(image.ConfigTopic, t.Name, "leader.replication.throttled.replicas", "")
+		}
+		w.count("throttles lifted")
 	}
 	if missing := w.within(time.Hour, w.missingMoves); missing != "" {
 		violate("recovers-within-bound", "after an hour, %s", missing)

@@ -21,10 +21,11 @@ type watch struct {
 	served time.Time // when its target last did, with the replica's directory online
 	alone  bool      // it has fallen behind at the rate, so its target gets no other move
 
-	began    time.Time // the present window
-	first    sample    // of that window
-	rate     int64     // in that window
-	wasAlone bool      // since before that window
+	began     time.Time // the present window
+	first     sample    // of that window
+	rate      int64     // in that window
+	throttles string    // of others, in that window
+	wasAlone  bool      // since before that window
 
 	last *pace // of the window before; nil: none
 }
@@ -48,11 +49,13 @@ func (r *round) observe(w *watch, at goals.Partition, p *image.Partition, m goal
 	}
 	now, measured := r.sizes.sample(at, m.Add)
 	rate, passed := r.state.BytesPerSecond(), r.sizes.at.Sub(w.began)
+	t, _ := r.Image.Topic(at.Topic)
+	throttles := r.throttles(t, at.ID, p.Leader, m.Add)
 	switch {
 	case !measured || !serves || !r.live(p.Leader):
 		w.began, w.last = time.Time{}, nil
 		return w
-	case w.began.IsZero() || rate != w.rate || passed < 0 || !now.follows(w.first):
+	case w.began.IsZero() || rate != w.rate || throttles != w.throttles || passed < 0 || !now.follows(w.first):
 		w.last = nil
 	case passed < window:
 		return w
@@ -62,7 +65,8 @@ func (r *round) observe(w *watch, at goals.Partition, p *image.Partition, m goal
 		w.last = &pace{(gained + seconds - 1) / seconds, written / seconds, gained > written, w.wasAlone}
 		w.alone = w.alone && 2*written >= gained // otherwise it can share the rate again
 	}
-	w.began, w.first, w.rate, w.wasAlone = r.sizes.at, now, rate, w.alone
+	w.began, w.first, w.wasAlone = r.sizes.at, now, w.alone
+	w.rate, w.throttles = rate, throttles
 	return w
 }
 
@@ -85,14 +89,17 @@ func (r *round) diagnose(t *image.Topic, at goals.Partition, p *image.Partition,
 	if w.last == nil {
 		return ""
 	}
-	rate, throttles := r.state.BytesPerSecond(), r.throttles(t, at.ID, p.Leader, m.Add)
+	rate, throttles := r.state.BytesPerSecond(), w.throttles
 	_, ownRate := r.Image.Config(image.ConfigBroker, strconv.Itoa(int(m.Add)), goals.RateConfig)
-	switch intake, known := r.intake(m.Add); {
+	intake, known := r.intake(m.Add)
+	// A leader shares its throttle among all that copy from it, so only a move that runs alone shows what is left.
+	leaderLimits := w.last.alone && intake < rate*3/4 && r.leaderThrottle(t, at.ID, p.Leader) != ""
+	switch {
 	case w.last.gained == 0:
 		return fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that the first can "+
 			"connect to the second, and read its log.%s", m.Add, p.Leader, throttles)
 	case !known:
-	case intake < rate/4 || ownRate && !w.last.closing:
+	case intake < rate/4 || (ownRate || leaderLimits) && !w.last.closing:
 		return fmt.Sprintf("Its new replica on broker %d gains only %s/s from broker %d; check their disks and "+
 			"their network.%s", m.Add, query.BytesText(w.last.gained), p.Leader, throttles)
 	case !w.last.closing && !w.last.alone:
@@ -100,8 +107,8 @@ func (r *round) diagnose(t *image.Topic, at goals.Partition, p *image.Partition,
 	case !w.last.closing:
 		needs := max(w.last.written, rate) * 3 / 2 // a move reaches only four fifths of its rate
 		r.progress.RateNeeded = max(r.progress.RateNeeded, needs)
-		return fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.",
-			m.Add, needs>>20+1)
+		return fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.%s",
+			m.Add, needs>>20+1, throttles)
 	}
 	return ""
 }

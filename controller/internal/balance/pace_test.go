@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -63,6 +64,23 @@ func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 		w.setConfig(image.ConfigTopic, "orders", leaderList, nil)
 		w.finish()
 	}
+}
+
+func TestRateIsNotBlamedBeforeOrAfterAThrottleIsLifted(t *testing.T) {
+	w := newWorld(t, brokers(2)...)
+	w.topic("orders", 2000*mib, []int32{1})
+	w.inflow["orders"] = 25 * mib // of a rate of 50
+	w.setConfig(image.ConfigTopic, "orders", leaderList, new("*"))
+	w.setConfig(image.ConfigBroker, "1", leaderRate, new(fmt.Sprint(20*mib)))
+	w.store(add(drain(1)))
+	w.wantBlocked("orders", leaderList)
+	w.setConfig(image.ConfigTopic, "orders", leaderList, nil)
+	w.until("it has moved", func() bool {
+		if p := w.progress(); p.RateNeeded > 0 {
+			t.Fatalf("the progress is %+v", p)
+		}
+		return w.moves() == 1 && w.reassigning() == 0
+	})
 }
 
 func TestBlockedMovesDoNotCountAsCopied(t *testing.T) {
