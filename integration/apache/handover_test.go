@@ -54,6 +54,23 @@ func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	t.Log(c.yakt(t, "elect", balancedTopic, "--unclean", "--yes"))
 	c.awaitPartition(t, 101, 101, 102)
 	c.awaitRecords(t, 100)
+
+	// A leader without a follower does not report that it has recovered. Its partition must move all the same.
+	stale.Stop(t)
+	c.awaitPartition(t, 101, 101)
+	last.Kill()
+	c.awaitPartition(t, -1)
+	stale.Start(t)
+	stale.WaitUnfenced(t)
+	harness.Eventually(t, 2*time.Minute, "the other broker leads", func() error {
+		_, err := harness.RunYakt(t, c.command("elect", balancedTopic, "--unclean", "--yes")...)
+		return err
+	})
+	c.awaitPartition(t, 102, 102)
+	c.addBrokers(t, 1)
+	c.yakt(t, "drain", "101", "--yes")
+	c.awaitPartition(t, 102, 102, 104)
+	c.awaitRecords(t, 100)
 }
 
 // assign creates a topic with one partition and min.insync.replicas=2.

@@ -208,7 +208,7 @@ func (b *broker) follow(r *replica) {
 
 // lead acknowledges records, takes the next one, and keeps the ISR up to date.
 func (b *broker) lead(r *replica, number int) {
-	if len(r.state.ISR) >= r.minISR && r.state.RecoveryState == image.Recovered {
+	if len(r.state.ISR) >= r.minISR {
 		end := len(r.log)
 		for _, id := range r.state.Replicas {
 			if id != b.id && (r.state.InISR(id) || slices.Contains(r.proposed, id)) {
@@ -219,16 +219,14 @@ func (b *broker) lead(r *replica, number int) {
 			b.w.ledger.acknowledge(r.key, r.highWatermark, r.log[r.highWatermark])
 		}
 	}
-	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && r.state.RecoveryState == image.Recovered && !b.w.scripted {
+	if takes := len(r.state.ISR) >= r.minISR || b.w.moves != nil; takes && !b.w.scripted {
 		r.log = append(r.log, record{number, b.id, r.state.LeaderEpoch})
 	}
 	if r.proposed != nil || b.w.now < b.cutUntil {
 		return
 	}
-	isr := b.inSync(r)
-	if r.state.RecoveryState != image.Recovered {
-		b.proposeISR(r, r.state.ISR)
-	} else if len(isr) != len(r.state.ISR) || len(without(isr, r.state.ISR)) > 0 {
+	// Only such a change tells the controller that the leader has recovered from an unclean election.
+	if isr := b.inSync(r); len(isr) != len(r.state.ISR) || len(without(isr, r.state.ISR)) > 0 {
 		b.proposeISR(r, isr)
 	}
 }

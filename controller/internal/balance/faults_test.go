@@ -382,3 +382,20 @@ func TestRefusalForRoomNamesTheDirectoryAndItsCordon(t *testing.T) {
 	w.disks[2], w.otherFiles[2] = []int64{300 * mib, 100 * mib}, 84*mib
 	w.wantRefusal(add(drain(1)), "broker 2 is 84 % full. A broker may choose any of its directories, so put that one into")
 }
+
+func TestDeadBrokerIsDrainedAfterAnUncleanElection(t *testing.T) {
+	w := newWorld(t, brokers(3)...)
+	w.topic("orders", mib, []int32{1, 2})
+	w.kill(2)
+	w.kill(1)
+	w.revive(2)
+	w.store(add(drain(1)))
+	w.wantBlocked("orders", "nothing can be copied")
+	req := &kmsg.ElectLeadersRequest{ElectionType: 1, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	w.do(func(v *plan.View) plan.Result { return plan.ElectLeaders(v, req) })
+	if p := w.partition("orders", 0); p.RecoveryState != image.Recovering {
+		t.Fatalf("the partition is %+v", p)
+	}
+	w.finish()
+	w.wantReplicas(0, 1, 1)
+}

@@ -105,7 +105,7 @@ func (r *round) finish(t *image.Topic, at goals.Partition, p *image.Partition, m
 		return outcome{status: done}
 	case r.unheardOf(p.ISR...):
 		return outcome{status: unheard}
-	case !r.serves(p.Leader) || p.RecoveryState != image.Recovered:
+	case !r.serves(p.Leader):
 		reason = leaderless
 	case unwanted && p.Leader != m.Add && r.missing(p, m.Add, m.Remove) == goals.None:
 		return r.set(at, p, p.Leader, old)

@@ -68,10 +68,10 @@ func TestThrottleOfTheLeaderIsNamed(t *testing.T) {
 
 func TestRateIsNotBlamedBeforeOrAfterAThrottleIsLifted(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
-	w.topic("orders", 2000*mib, []int32{1})
-	w.inflow["orders"] = 25 * mib // of a rate of 50
+	w.topic("orders", 500*mib, []int32{1})
+	w.inflow["orders"] = 5 * mib // of a rate of 10
 	w.setConfig(image.ConfigTopic, "orders", leaderList, new("*"))
-	w.setConfig(image.ConfigBroker, "1", leaderRate, new(fmt.Sprint(20*mib)))
+	w.setConfig(image.ConfigBroker, "1", leaderRate, new(fmt.Sprint(4*mib)))
 	w.store(add(drain(1)))
 	w.wantBlocked("orders", leaderList)
 	w.setConfig(image.ConfigTopic, "orders", leaderList, nil)

@@ -37,10 +37,10 @@ type impossible struct {
 }
 
 var reasons = map[planner.Reason]string{
-	planner.NoBroker: "Too few brokers can take a replica; add or start one, or lower the replication factor.",
+	planner.NoBroker: "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor.",
 	planner.NoRack:   "It would be in fewer racks; add or start a broker in the rack that it leaves.",
 	planner.NoRoom:   "No broker that could take it has room; add one, free some space, or raise --disk-limit.",
-	planner.NoSource: "No replica that is in sync serves, so nothing can be copied; start its broker.",
+	planner.NoSource: "All its in-sync replicas are on brokers that do not serve, so nothing can be copied; `yakt status` says why.",
 }
 
 func (w workPlan) explain(reason planner.Reason) string {

@@ -64,7 +64,7 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 	if len(c.Outdated) > 0 && p.Moves > 0 {
 		p.Notes = append(p.Notes, outdatedNote(c.Outdated[0]))
 	}
-	note(s.Paused(c.Image), "The goals are paused, so nothing starts before `yakt goals --resume`.")
+	note(s.Paused(c.Image), "The goals are paused, so nothing starts and new ones are refused before `yakt goals --resume`.")
 	note(w.waits != "", "%s", w.waits)
 	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
 	p.Notes = append(p.Notes, w.warnings...)

@@ -54,6 +54,10 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 	if !agrees && !change.AcceptStalls && change.DiskLimit == 0 { // these let further partitions move
 		p.Throttled = nil
 	}
+	if before.Even && s.Even && before.Scope != s.Scope {
+		p.Preview.Notes = append(p.Preview.Notes, fmt.Sprintf("This replaces the stored `%s`, with its limits.",
+			query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}))
+	}
 	if refusal := c.checkPossible(s, change.Add, w); refusal != nil {
 		return Proposal{}, refusal
 	}
@@ -165,6 +169,8 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 		} else if goals.Put(brokers, *g.Broker, true); !c.knows(*g.Broker, g.Kind) {
 			return refuse(kerr.BrokerIDNotRegistered, "Broker %d is not registered; check the id.", *g.Broker)
 		}
+	case !ofTopic && !on && had && g.Topics+g.Except != "" && s.Scope != goals.Scope{Topics: g.Topics, Except: g.Except}:
+		return refuse(kerr.InvalidRequest, "The stored rebalance has other limits; to undo it, leave out --topics and --except.")
 	case !ofTopic && !on:
 		s.Even, s.Scope = false, goals.Scope{}
 	case !ofTopic:

@@ -134,7 +134,8 @@ func repairsNote(v *survey) string {
 func (r *round) danger(
 	t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, replicas []int32, announced *goals.Move,
 ) string {
-	if !r.serves(p.Leader) || p.RecoveryState != image.Recovered {
+	// After an unclean election a leader serves at once, but reports its recovery only when its ISR next changes.
+	if !r.serves(p.Leader) {
 		return "It has no leader that serves; start the brokers that `" + query.Command("why", []string{t.Name}) + "` names."
 	}
 	if m.Add == goals.None {
