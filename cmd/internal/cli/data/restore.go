@@ -138,7 +138,7 @@ func (r restored) Text(w io.Writer) {
   yakt server -i %d -a %s -d %[1]s --config FILE
 On each other controller, with an empty directory:
   yakt server -i ID -a HOST:PORT -d EMPTY-DIR -e %[2]d/%[3]s --config FILE
-Never start an old controller again. This command names each broker that must be restarted:
+Never start an old controller again. This command names each broker that knows newer records:
   yakt quorum status --server %[3]s
 `, query.ShellWord(r.DataDir), r.NodeID, query.ShellWord(r.Addr))
 }
@@ -153,6 +153,7 @@ If it prints an end above %d, add --yes there, and do not use this backup.
 The backup lacks all changes since its time:
 - Brokers do not serve topics and partitions that are newer. They keep the data in folders named *-stray.
 - A partition can lose its newest messages if its in-sync replicas were others then.
+- A partition that has been moved since can lose ALL its messages, because its old, empty broker leads again.
 - Deleted users and permissions are valid again.
 
 Afterwards, "yakt quorum status" names each broker that knows newer records. That broker waits and keeps
