@@ -61,7 +61,7 @@ func (n numbers) set(target reflect.Value, text string) error {
 	case err == nil && target.CanUint() && value >= 0 && !target.OverflowUint(uint64(value)):
 		target.SetUint(uint64(value))
 	default:
-		return fmt.Errorf("%.40q is not a decimal number in the range of this value", text)
+		return fmt.Errorf("%.40q is not a whole number in the range of this value", text)
 	}
 	return nil
 }

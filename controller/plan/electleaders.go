@@ -185,7 +185,7 @@ var (
 	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
 		"What the brokers have said about its logs is out of date; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
-		"All replicas are offline; start one of their brokers.")
+		"All replicas are offline; start one of their brokers, with an empty disk if their data is lost.")
 )
 
 // elect elects a leader for one partition of the current topic.

@@ -45,7 +45,7 @@ func CheckBackupName(path string) error {
 	if err != nil {
 		return err
 	}
-	taken := fmt.Errorf("%s exists and is not a backup file; choose another name", path)
+	taken := fmt.Errorf("%s exists and is not a backup file; choose another name, or add --keep for a directory", path)
 	if !info.Mode().IsRegular() {
 		return taken
 	}

@@ -45,7 +45,7 @@ func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 // Rebalance evens out the brokers.
 type Rebalance struct {
 	Options
-	Topics []string `placeholder:"TOPIC" help:"Move only these topics. In a name, * stands for any text."`
+	Topics []string `placeholder:"TOPIC" help:"Move only these topics. In a name, * stands for any text and ? for one character."`
 	Except []string `placeholder:"TOPIC" help:"Leave these topics alone."`
 }
 
