@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -33,21 +34,46 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	builtIn = dir
-	path := filepath.Join(dir, "yakt")
-	args := []string{"build", "-o", path}
+	path, name, args := filepath.Join(dir, "yakt"), "yakt", []string{"build"}
 	if os.Getenv("YAKT_TEST_RACE") == "1" {
-		args = append(args, "-race")
+		name, args = "yakt-race", append(args, "-race")
 	}
 	if overlay := os.Getenv("YAKT_TEST_OVERLAY"); overlay != "" {
-		args = append(args, "-overlay", overlay)
+		name, args = "yakt-changed", append(args, "-overlay", overlay)
 	}
-	cmd := exec.Command("go", append(args, "./cmd/yakt")...)
+	return path, buildShared(root, name, args, path)
+})
+
+// buildShared builds the program in the user's cache, and copies it to a path. Go links nothing while the file
+// there is up to date, so all packages share one link.
+func buildShared(root, name string, args []string, path string) error {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	shared := filepath.Join(cache, "yakt", "bin", name)
+	if err := os.MkdirAll(filepath.Dir(shared), 0o755); err != nil {
+		return err
+	}
+	lock, err := LockFile(shared + ".lock")
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	cmd := exec.Command("go", append(args, "-o", shared, "./cmd/yakt")...)
 	cmd.Dir = root
 	if output, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/yakt: %w\n%s", err, output)
+		return fmt.Errorf("go build ./cmd/yakt: %w\n%s", err, output)
 	}
-	return path, nil
-})
+	program, err := os.ReadFile(shared)
+	if err != nil {
+		return err
+	}
+	// A process that another test forks now would keep the file open for writing, and it could not be run.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, program, 0o755)
+}
 
 // builtIn is the temporary directory of the binary, if there is one.
 var builtIn string
@@ -73,8 +99,8 @@ func BinaryOf(t testing.TB, commit string) string {
 		return program
 	}
 	// With the options of Binary, the dependencies come from Go's build cache.
-	if out, err := runIn(t, KeptSourceOf(t, commit), "go", "build", "-o", program, "./cmd/yakt"); err != nil {
-		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
+	if err := buildShared(KeptSourceOf(t, commit), "yakt-"+commit, []string{"build"}, program); err != nil {
+		t.Fatalf("build commit %s: %v", commit, err)
 	}
 	return program
 }
