@@ -8,6 +8,7 @@ import (
 
 // TestACLsAreCreatedDescribedAndDeleted also restarts the controller, because ACLs must survive.
 func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS")
 	client, ctx := admin(t, y)

@@ -32,6 +32,7 @@ func admin(t *testing.T, y *harness.Yakt) (*kadm.Client, context.Context) {
 }
 
 func TestMetadataNamesControllerAndBrokers(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
@@ -49,6 +50,7 @@ func TestMetadataNamesControllerAndBrokers(t *testing.T) {
 }
 
 func TestFlagHidesTheControllerFromClients(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t, "--list-controller=false")
 	client, ctx := admin(t, y)
 	m, err := client.Metadata(ctx)
@@ -70,6 +72,7 @@ func TestFlagHidesTheControllerFromClients(t *testing.T) {
 }
 
 func TestTopicIsCreatedAndDeleted(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	for _, id := range []int32{101, 102, 103} {
 		harness.StartFakeBroker(t, y, id)
@@ -122,6 +125,7 @@ func TestTopicIsCreatedAndDeleted(t *testing.T) {
 }
 
 func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	client, ctx := admin(t, y)
 	m, err := client.Metadata(ctx)
@@ -146,6 +150,7 @@ func TestNewClusterAnswersWithoutBrokers(t *testing.T) {
 // TestTopicsOutliveTheirBrokers describes and deletes topics after all brokers have died and YAKt
 // has restarted.
 func TestTopicsOutliveTheirBrokers(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	broker := harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
@@ -187,6 +192,7 @@ func TestTopicsOutliveTheirBrokers(t *testing.T) {
 }
 
 func TestObserverFollowsTheLogThroughARestart(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	observer := harness.StartObserver(t, y, 900)
 	harness.StartFakeBroker(t, y, 101)

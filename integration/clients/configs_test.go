@@ -26,6 +26,7 @@ func configsOf(t *testing.T, described kadm.ResourceConfigs, err error, name str
 }
 
 func TestConfigsAreChangedAndDescribed(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)

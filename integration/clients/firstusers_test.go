@@ -14,6 +14,7 @@ import (
 // TestNewClusterHasTheFirstUsers starts three controllers at once. All have the same users, and the
 // first leader writes them.
 func TestNewClusterHasTheFirstUsers(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users")
 	const first = "SCRAM-SHA-512=[name=admin,password=secret,iterations=8192]\n"
 	if err := os.WriteFile(file, []byte(first), 0o600); err != nil {

@@ -44,6 +44,7 @@ func expectExit(t *testing.T, status int, fragments []string, args ...string) {
 }
 
 func TestSecondProcessOnADirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	expectExit(t, 2, []string{"another process", y.Dir}, "-a", harness.FreeAddr(t), "-d", y.Dir)
 	if err := y.Ready(); err != nil {
@@ -52,11 +53,13 @@ func TestSecondProcessOnADirectoryIsRefused(t *testing.T) {
 }
 
 func TestPortInUseIsRefused(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	expectRefusal(t, []string{y.Addr, "in use", "-a"}, "-a", y.Addr, "-d", t.TempDir())
 }
 
 func TestClusterIDIsKept(t *testing.T) {
+	t.Parallel()
 	const id = "MkU3OEVBNTcwNTJENDM2Qk"
 	y := harness.StartYakt(t, "--cluster-id", id)
 	if y.ClusterID != id {
@@ -73,6 +76,7 @@ func TestClusterIDIsKept(t *testing.T) {
 }
 
 func TestGeneratedClusterIDIsKept(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	if len(y.ClusterID) != 22 {
 		t.Errorf("cluster id %q", y.ClusterID)
@@ -82,6 +86,7 @@ func TestGeneratedClusterIDIsKept(t *testing.T) {
 }
 
 func TestSIGTERMStopsCleanly(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	y.Stop(t) // checks the exit status
 	if out := y.Process().Output().String(); !strings.Contains(out, "stopped") || strings.Contains(out, "level=ERROR") {
@@ -91,6 +96,7 @@ func TestSIGTERMStopsCleanly(t *testing.T) {
 }
 
 func TestSIGINTStopsCleanly(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	if err := y.Process().Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -101,6 +107,7 @@ func TestSIGINTStopsCleanly(t *testing.T) {
 }
 
 func TestApacheDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"meta.properties": "version=1\ncluster.id=MkU3OEVBNTcwNTJENDM2Qk\nnode.id=1\n" +
@@ -115,6 +122,7 @@ func TestApacheDirectoryIsRefused(t *testing.T) {
 }
 
 func TestPortZeroPrintsTheChosenPort(t *testing.T) {
+	t.Parallel()
 	p := harness.StartServer(t, "-a", "127.0.0.1:0", "-d", t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 	defer cancel()
@@ -134,6 +142,7 @@ func TestPortZeroPrintsTheChosenPort(t *testing.T) {
 }
 
 func TestMetadataHasTheAdvertisedAddress(t *testing.T) {
+	t.Parallel()
 	addr := harness.FreeAddr(t)
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -151,6 +160,7 @@ func TestMetadataHasTheAdvertisedAddress(t *testing.T) {
 }
 
 func TestHTTPAndKafkaShareThePort(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	for _, path := range []string{"/livez", "/readyz", "/get_metadata"} {
 		if _, err := y.Get(path); err != nil {

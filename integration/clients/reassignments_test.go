@@ -14,6 +14,7 @@ import (
 // TestAdminReassignsAndElectsLeaders uses fake brokers, which fetch nothing. A reassignment
 // therefore lasts until it is cancelled.
 func TestAdminReassignsAndElectsLeaders(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	for _, id := range []int32{101, 102, 103} {
 		harness.StartFakeBroker(t, y, id)

@@ -23,6 +23,7 @@ func withProperties(t *testing.T, lines ...string) *harness.Yakt {
 }
 
 func TestNumPartitionsAndReplicationFactorAreDefaults(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "num.partitions=5", "default.replication.factor=2")
 	harness.StartFakeBroker(t, y, 101)
 	harness.StartFakeBroker(t, y, 102)
@@ -39,6 +40,7 @@ func TestNumPartitionsAndReplicationFactorAreDefaults(t *testing.T) {
 // TestSilentBrokerIsFencedAfterItsSession has two clusters. The broker with the longer session falls
 // silent first, so it would also be fenced first if the property had no effect.
 func TestSilentBrokerIsFencedAfterItsSession(t *testing.T) {
+	t.Parallel()
 	patient := withProperties(t, "broker.session.timeout.ms=3600000")
 	harness.StartFakeBroker(t, patient, 101).Stop()
 	y := withProperties(t, "broker.session.timeout.ms=700")
@@ -58,6 +60,7 @@ func TestSilentBrokerIsFencedAfterItsSession(t *testing.T) {
 // TestPropertiesAreTopicDefaults reads the controller's own properties from the configs of a new
 // topic.
 func TestPropertiesAreTopicDefaults(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "min.insync.replicas=2", "unclean.leader.election.enable=true", "log.retention.ms=86400000")
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
@@ -76,6 +79,7 @@ func TestPropertiesAreTopicDefaults(t *testing.T) {
 }
 
 func TestSnapshotObeysTheByteLimit(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "metadata.log.max.record.bytes.between.snapshots=500")
 	harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
@@ -94,6 +98,7 @@ func TestSnapshotObeysTheByteLimit(t *testing.T) {
 }
 
 func TestSnapshotObeysTheInterval(t *testing.T) {
+	t.Parallel()
 	waitForSnapshot(t, withProperties(t, "metadata.log.max.snapshot.interval.ms=500"))
 }
 
@@ -138,6 +143,7 @@ func dial(t *testing.T, y *harness.Yakt) *harness.Conn {
 }
 
 func TestOversizedRequestClosesTheConnection(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "socket.request.max.bytes=1024")
 	conn := dial(t, y)
 	if _, err := conn.Request(apiVersions()); err != nil {
@@ -150,6 +156,7 @@ func TestOversizedRequestClosesTheConnection(t *testing.T) {
 }
 
 func TestConnectionAboveTheLimitReplacesAnIdleOne(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "max.connections=1")
 	first := dial(t, y)
 	if _, err := first.Request(apiVersions()); err != nil {
@@ -163,6 +170,7 @@ func TestConnectionAboveTheLimitReplacesAnIdleOne(t *testing.T) {
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
+	t.Parallel()
 	y := withProperties(t, "connections.max.idle.ms=200")
 	var conn *harness.Conn
 	harness.Eventually(t, clientTimeout, "a request before the connection is idle", func() error {
@@ -175,6 +183,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 
 // TestPropertiesFileDefinesTheNode starts a server without any other flag.
 func TestPropertiesFileDefinesTheNode(t *testing.T) {
+	t.Parallel()
 	addr, dir := harness.FreeAddr(t), filepath.Join(t.TempDir(), "data")
 	p := harness.StartServer(t, "--config", propertiesFile(t,
 		"process.roles=controller", "node.id=7",
@@ -197,6 +206,7 @@ func TestPropertiesFileDefinesTheNode(t *testing.T) {
 }
 
 func TestMetadataVersionSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t, "--metadata-version", "4.0-IV3")
 	level := func() int16 {
 		client, ctx := admin(t, y)

@@ -30,6 +30,7 @@ func logLines(t *testing.T, output string) map[string]map[string]json.RawMessage
 }
 
 func TestServerWithJSONLogsPrintsNothingElse(t *testing.T) {
+	t.Parallel()
 	addr := harness.FreeAddr(t)
 	args := []string{"-a", addr, "-d", harness.TempDir(t), "--log-format", "json", "--log-level", "debug"}
 	p := harness.StartServer(t, args...)
@@ -52,6 +53,7 @@ func TestServerWithJSONLogsPrintsNothingElse(t *testing.T) {
 }
 
 func TestSignpostWithJSONLogsPrintsNothingElse(t *testing.T) {
+	t.Parallel()
 	args := []string{"signpost", "-a", harness.FreeAddr(t), "--to", harness.StartYakt(t).Addr, "--log-format", "json"}
 	p := harness.StartProcess(t, "signpost", exec.Command(harness.Binary(t), args...))
 	harness.Eventually(t, supervisorTimeout, "the signpost has started", func() error {
@@ -70,6 +72,7 @@ func TestSignpostWithJSONLogsPrintsNothingElse(t *testing.T) {
 }
 
 func TestProbeFindsTheNodeByItsSettings(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	tls := "listener.security.protocol.map=CONTROLLER:SSL\n" + strings.Join(ca.Stores(t, "node"), "\n")
 	for name, properties := range map[string]string{

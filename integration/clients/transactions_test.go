@@ -12,6 +12,7 @@ import (
 // TestLargeTopicAppearsAtOnce creates a topic whose records need about thirty batches in a metadata
 // transaction. No reader may see a part of the topic.
 func TestLargeTopicAppearsAtOnce(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)
 	observer := harness.StartObserver(t, y, 300)
@@ -38,6 +39,7 @@ func TestLargeTopicAppearsAtOnce(t *testing.T) {
 // TestKilledLargeTopicIsWholeOrAbsent kills the controller during such creations. Observers may
 // never read a part of a transaction that did not end.
 func TestKilledLargeTopicIsWholeOrAbsent(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	y := harness.StartYakt(t)
 	harness.RegisterForLarge(t, y)

@@ -20,6 +20,7 @@ const documented = "127.0.0.1:5010"
 
 // TestDocumentedCommandsAnswerAsDocumented runs all commands of docs/http.md on a new cluster.
 func TestDocumentedCommandsAnswerAsDocumented(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)
@@ -86,6 +87,7 @@ func route(url string) string {
 
 // TestReadmeCommandsSucceed runs the commands in the section "Use HTTP" of the README.
 func TestReadmeCommandsSucceed(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)

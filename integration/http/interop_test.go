@@ -58,6 +58,7 @@ type topicAnswer struct {
 }
 
 func TestKafkaShowsChangesOverHTTP(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	client, ctx := admin(t, y)
 	registerBrokers(t, y, 101, 102)
@@ -105,6 +106,7 @@ func TestKafkaShowsChangesOverHTTP(t *testing.T) {
 }
 
 func TestHTTPShowsChangesOverKafka(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	broker := harness.StartFakeBroker(t, y, 101)
 	client, ctx := admin(t, y)
@@ -160,6 +162,7 @@ const noIncarnation = "AAAAAAAAAAAAAAAAAAAAAA"
 
 // TestBrokerReplacesAnHTTPRegistration starts a broker with an id that was registered over HTTP.
 func TestBrokerReplacesAnHTTPRegistration(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	registerBrokers(t, y, 101)
 	must[any](t, y, "POST", "/create_topic", `{"name":"orders"}`)
@@ -179,6 +182,7 @@ func TestBrokerReplacesAnHTTPRegistration(t *testing.T) {
 // TestHTTPBrokersHaveNoSession restarts the controller and waits until the session of a
 // silent broker has expired. A broker registered over HTTP has no session and stays unfenced.
 func TestHTTPBrokersHaveNoSession(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t, "--config", propertiesFile(t, "broker.session.timeout.ms=500"))
 	registerBrokers(t, y, 101)
 	silent := harness.StartFakeBroker(t, y, 102)
@@ -200,6 +204,7 @@ func TestHTTPBrokersHaveNoSession(t *testing.T) {
 // TestKafkaAndHTTPShowEachOthersTopics creates topics by HTTP and by Kafka. Each side must see the
 // topic of the other side right after the response.
 func TestKafkaAndHTTPShowEachOthersTopics(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	registerBrokers(t, y, 101, 102, 103)
 	client, ctx := admin(t, y)

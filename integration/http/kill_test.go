@@ -33,6 +33,7 @@ type createdTopic struct {
 // TestAcknowledgedHTTPChangesSurviveAKill kills the server several times while clients make
 // changes. After each restart it checks that all acknowledged changes exist.
 func TestAcknowledgedHTTPChangesSurviveAKill(t *testing.T) {
+	t.Parallel()
 	const kills, clients = 5, 8
 	rnd := rand.New(rand.NewPCG(*seed, 1))
 	y := harness.StartYakt(t, "--config", propertiesFile(t, "metadata.log.max.record.bytes.between.snapshots=20000"))

@@ -24,6 +24,7 @@ func propertiesFile(t testing.TB, lines ...string) string {
 // TestWrongRequestsChangeNothing sends well-formed requests that the cluster must refuse or that
 // change nothing. The tests of httpapi cover malformed requests.
 func TestWrongRequestsChangeNothing(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	registerBrokers(t, y, 101, 102)
 	must[any](t, y, "POST", "/create_topic", `{"name":"t","replicationFactor":2}`)
@@ -108,6 +109,7 @@ func TestWrongRequestsChangeNothing(t *testing.T) {
 }
 
 func TestHTTPReadModeRefusesChanges(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t, "--http", "read")
 	for path, status := range map[string]int{"/get_all_brokers": 200, "/broker_mgmt/0": 200, "/get_topic/t": 404} {
 		if a, err := ask(t.Context(), nil, "GET", "http://"+y.Addr+path, ""); err != nil || a.Status != status {
@@ -122,6 +124,7 @@ func TestHTTPReadModeRefusesChanges(t *testing.T) {
 }
 
 func TestNodeWithoutHTTPServesKafka(t *testing.T) {
+	t.Parallel()
 	addr := harness.FreeAddr(t)
 	p := harness.StartServer(t, "-a", addr, "-d", t.TempDir(), "--http", "off")
 	client, ctx := admin(t, &harness.Yakt{Addr: addr})
@@ -141,6 +144,7 @@ func TestNodeWithoutHTTPServesKafka(t *testing.T) {
 }
 
 func TestBrowsersMayUseTheNamesOfTheSetting(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t, "--override", "yakt.http.host.names=one.example, two.example")
 	for host, want := range map[string]int{"two.example": 200, "three.example": 403} {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+y.Addr+"/v1/topics", nil)

@@ -13,6 +13,7 @@ import (
 // TestStandbyChangesTopicsAsItsCaller gives alice one permission after the other. Each of her
 // requests goes to a standby, which must show her own change at once.
 func TestStandbyChangesTopicsAsItsCaller(t *testing.T) {
+	t.Parallel()
 	files := harness.NewSecured(t, "mtls")
 	q := files.StartQuorum(t)
 	standby := q.Nodes[(q.Leader(t)+1)%len(q.Nodes)]

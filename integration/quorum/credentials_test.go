@@ -39,6 +39,7 @@ func ownCredentials(t *testing.T, ca *harness.CA) map[string]func(name string) [
 }
 
 func TestControllersWithOwnCredentialsFormAQuorum(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for _, way := range []string{"certificate", "certificate beside SASL", "PLAIN user"} {
 		t.Run(way, func(t *testing.T) {

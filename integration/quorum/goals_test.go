@@ -183,6 +183,7 @@ func TestHandBackWaitsForTheBalancer(t *testing.T) {
 }
 
 func TestGoalsWaitAfterAHandBackAndATakeOver(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 1, 2)
 	h.waitServing(0, 1, 2)

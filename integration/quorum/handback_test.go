@@ -57,6 +57,7 @@ func sameLog(t *testing.T, dirs ...string) (log []byte) {
 // TestHandBackKeepsEachAcknowledgedChange hands back under load, from a quorum in which each node has
 // another layout. One node is down, and another one is restarted afterwards.
 func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
+	t.Parallel()
 	q := harness.ListedQuorum(t)
 	dirs := []string{q.Nodes[0].Dir, filepath.Join(harness.TempDir(t), "new"), filepath.Dir(q.Nodes[2].Dir)}
 	for i, y := range q.Nodes {
@@ -136,6 +137,7 @@ func TestHandBackKeepsEachAcknowledgedChange(t *testing.T) {
 }
 
 func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	q.WaitVoters(t, 3)
 	handBack(t, q.Nodes[0], true, yes, "handed back")
@@ -147,6 +149,7 @@ func TestNodeOfAnEarlierHandBackDoesNotSpeakForALaterQuorum(t *testing.T) {
 // TestHandBackSurvivesTheDeathOfAllNodes kills the leader, and then the others, when it proposes the
 // last entry. Whether or not that is committed, the repeated command gives one log, without HTTP.
 func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for _, moment := range []string{"no further change is accepted", "the last entry is committed"} {
 		q := harness.StartQuorum(t)
@@ -189,6 +192,7 @@ func TestHandBackSurvivesTheDeathOfAllNodes(t *testing.T) {
 // TestHandBackNeedsPermission runs with certificates and with passwords. The command must reach the
 // nodes afterwards too.
 func TestHandBackNeedsPermission(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
@@ -207,6 +211,7 @@ func TestHandBackNeedsPermission(t *testing.T) {
 // TestHandBackNeedsItsReleaseOnAllNodes has a node of the last release without it: as a follower, as
 // the leader, and down.
 func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	q := harness.ListedQuorum(t)
 	old := q.Nodes[2]
@@ -228,6 +233,7 @@ func TestHandBackNeedsItsReleaseOnAllNodes(t *testing.T) {
 
 // TestOlderReleaseStopsAtTheLastEntry covers a node that was downgraded while it was down.
 func TestOlderReleaseStopsAtTheLastEntry(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	y := harness.StartYakt(t)
 	handBack(t, y, true, yes, "handed back")

@@ -38,6 +38,7 @@ func askAs(config *tls.Config, user, method, url, body string) (string, error) {
 // TestHTTPTakesTheUsersOfTheCluster changes the cluster through each node. All but the leader
 // forward the request, with the user's principal.
 func TestHTTPTakesTheUsersOfTheCluster(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSASLQuorum(t, ca, plainUsers...)
 	anyone := ca.Client(t, "") // no certificate
@@ -69,6 +70,7 @@ func TestHTTPTakesTheUsersOfTheCluster(t *testing.T) {
 
 // TestProbesNeedNoCertificate uses the separate address of a node that demands certificates.
 func TestProbesNeedNoCertificate(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	y := ca.Yakt(t, "controller", withAuthorizer...)
 	health := harness.FreeAddr(t)

@@ -14,6 +14,7 @@ import (
 // TestListedNodesBootstrap starts three nodes of one list together. Later the node that
 // bootstrapped the quorum loses its disk.
 func TestListedNodesBootstrap(t *testing.T) {
+	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
 	register(t, q, q.Leader(t), 101)
@@ -37,6 +38,7 @@ func TestListedNodesBootstrap(t *testing.T) {
 // TestBootstrapWaitsForAllListedNodes starts two of three nodes. Neither may serve requests, or say
 // that it does.
 func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
+	t.Parallel()
 	q := harness.ListedQuorum(t)
 	for _, i := range []int{2, 0} {
 		q.Nodes[i].Launch()
@@ -58,6 +60,7 @@ func TestBootstrapWaitsForAllListedNodes(t *testing.T) {
 // TestBootstrapSurvivesKills kills all nodes at each step that one of them logs, and starts them
 // again.
 func TestBootstrapSurvivesKills(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for step, at := range map[string]int{
 		"all voters agree; starting the quorum":      0,
@@ -96,6 +99,7 @@ func waitForOutput(t *testing.T, y *harness.Yakt, text string) {
 // TestNodesMoveOneAtATime restarts each node at another port, under load, until none has the
 // address of the list.
 func TestNodesMoveOneAtATime(t *testing.T) {
+	t.Parallel()
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)
 	register(t, q, q.Leader(t), 101)

@@ -49,6 +49,7 @@ func quorumStatus(t *testing.T, at *harness.Yakt) (s status) {
 // It also removes the leader. A removed node stays out after a restart, until a command adds it
 // again.
 func TestMembersAreAddedAndRemoved(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	first := q.Nodes[0]

@@ -16,6 +16,7 @@ import (
 // TestMemberMovesWithoutAnElection moves each follower of three to another address under load. The
 // leader stays, and no request fails.
 func TestMemberMovesWithoutAnElection(t *testing.T) {
+	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
 	register(t, q, leader, 101)
@@ -45,6 +46,7 @@ func TestMemberMovesWithoutAnElection(t *testing.T) {
 
 // TestFollowersTradeAddresses has no majority while both addresses are free. The leader outlasts that.
 func TestFollowersTradeAddresses(t *testing.T) {
+	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
 	register(t, q, leader, 101)

@@ -45,6 +45,7 @@ func (h *apacheHosts) interrupt(i int, phase string) {
 
 // TestUpgradeAgreesWithAReleasedNodeThatWaits lets each program win once. The third log is the older one.
 func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for _, released := range []int{0, 2} {
 		t.Run(fmt.Sprint(released), func(t *testing.T) {
@@ -62,6 +63,7 @@ func TestUpgradeAgreesWithAReleasedNodeThatWaits(t *testing.T) {
 
 // TestUpgradeGivesBackOnlyWhatNoVoteBinds has the notes of a candidate and its voter.
 func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	h := takenOverByRelease(t)
 	h.interrupt(0, "sealed")
@@ -84,6 +86,7 @@ func TestUpgradeGivesBackOnlyWhatNoVoteBinds(t *testing.T) {
 
 // TestUpgradeHandsBackAReleasedTakeOver has upgraded only one of the two nodes.
 func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	h := takenOverByRelease(t)
 	h.nodes[2].Stop(t)
@@ -104,6 +107,7 @@ func TestUpgradeHandsBackAReleasedTakeOver(t *testing.T) {
 }
 
 func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	h := takenOverByRelease(t)
 	body := `{"brokerId":101,"brokerHost":"h","brokerPort":1}`
@@ -125,6 +129,7 @@ func TestUpgradeContinuesAFinishedTakeOver(t *testing.T) {
 // TestUpgradeContinuesAnInterruptedTakeOver has the notes of a winner and its voter, before either
 // has a data directory.
 func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	h := takenOverByRelease(t)
 	h.interrupt(0, "won")
@@ -138,6 +143,7 @@ func TestUpgradeContinuesAnInterruptedTakeOver(t *testing.T) {
 }
 
 func TestUpgradeKeepsANodeHandedBack(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	y := harness.StartYakt(t)
 	y.Stop(t)

@@ -13,6 +13,7 @@ import (
 // TestTLSIsTurnedOnAndOffUnderLoad restarts one node at a time, first with TLS beside plain text
 // and then with TLS alone. The same steps lead back.
 func TestTLSIsTurnedOnAndOffUnderLoad(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	q := harness.ListedQuorum(t)
 	q.StartAll(t)

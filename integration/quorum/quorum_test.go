@@ -39,6 +39,7 @@ func post(t testing.TB, q *harness.Quorum, i int, path, body string) {
 // TestQuorumSurvivesEachFailure kills two leaders, stops the third with SIGTERM, and at last kills
 // all nodes. Creates go on, and no acknowledged topic is lost.
 func TestQuorumSurvivesEachFailure(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	register(t, q, (q.Leader(t)+1)%3, 101) // a follower, which forwards the request
 	c := &creator{client: newClient(t, q)}
@@ -93,6 +94,7 @@ func TestQuorumSurvivesEachFailure(t *testing.T) {
 
 // TestFollowersAnswerReadsAndNameTheLeader sends reads, a change and a Fetch to a follower.
 func TestFollowersAnswerReadsAndNameTheLeader(t *testing.T) {
+	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	leader := q.Leader(t)
 	follower := (leader + 1) % 3
@@ -152,6 +154,7 @@ func TestFollowersAnswerReadsAndNameTheLeader(t *testing.T) {
 // TestFollowerHasTheChangesItAcknowledged reads each topic from the follower that forwarded its
 // creation.
 func TestFollowerHasTheChangesItAcknowledged(t *testing.T) {
+	t.Parallel()
 	q := harness.StartSteadyQuorum(t)
 	follower := (q.Leader(t) + 1) % 3
 	register(t, q, follower, 101)
@@ -167,6 +170,7 @@ func TestFollowerHasTheChangesItAcknowledged(t *testing.T) {
 // TestNodeWithEmptyDirectoryRejoins deletes the directory of a follower. The node gets the log from
 // the others and votes again.
 func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	register(t, q, 0, 101)
 	c := &creator{client: newClient(t, q)}
@@ -190,6 +194,7 @@ func TestNodeWithEmptyDirectoryRejoins(t *testing.T) {
 }
 
 func TestRefusedJoinSaysWhy(t *testing.T) {
+	t.Parallel()
 	first := harness.StartYakt(t, "-i", "1")
 	second := harness.StartYakt(t, "-i", "2", "-e", "1/"+first.Addr)
 	for name, test := range map[string]struct {

@@ -79,6 +79,7 @@ func registrations(t *testing.T, q *harness.Quorum, i int) map[int32][]string {
 // TestEachControllerRegistersOnce checks that each process registers once, also after the leader or
 // all nodes were killed.
 func TestEachControllerRegistersOnce(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	waitRegistered(t, q)
 	for id, r := range registrations(t, q, 0) {
@@ -117,6 +118,7 @@ func TestEachControllerRegistersOnce(t *testing.T) {
 
 // TestNonMemberCannotRegister matters because no request removes a registration.
 func TestNonMemberCannotRegister(t *testing.T) {
+	t.Parallel()
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	req := kmsg.NewPtrControllerRegistrationRequest()
 	req.ControllerID, req.IncarnationID = 7, [16]byte{7}

@@ -41,6 +41,7 @@ func client(t *testing.T, q *harness.Quorum, config *tls.Config, login sasl.Mech
 
 // TestUsersOfTheClusterLogIn creates a SCRAM user, and lets her log in at each node.
 func TestUsersOfTheClusterLogIn(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSASLQuorum(t, ca, plainUsers...)
 	anyone := ca.Client(t, "") // no certificate
@@ -64,6 +65,7 @@ func TestUsersOfTheClusterLogIn(t *testing.T) {
 // TestStrangersCannotFindUsers compares the first answers of all nodes. A user has the same salt on
 // each of them, so an unknown one needs that too.
 func TestStrangersCannotFindUsers(t *testing.T) {
+	t.Parallel()
 	q := harness.StartSASLQuorum(t, harness.NewCA(t), plainUsers...)
 	salts := map[string]bool{}
 	for _, y := range q.Nodes {
@@ -93,6 +95,7 @@ func TestStrangersCannotFindUsers(t *testing.T) {
 // TestControllersLogInWithAPassword adds a node whose certificate is not that of a controller. It
 // has the password. Commands log in too.
 func TestControllersLogInWithAPassword(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	properties := append([]string{
 		"listener.security.protocol.map=CONTROLLER:SASL_SSL", "sasl.mechanism.controller.protocol=PLAIN",

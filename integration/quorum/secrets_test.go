@@ -79,6 +79,7 @@ func plant(t *testing.T, admin *kadm.Client) secretValues {
 // TestSecretsStayInTheLog plants secrets in the properties file, in the metadata and in requests.
 // Then it searches all output of the program for them.
 func TestSecretsStayInTheLog(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	y := ca.Yakt(t, "controller", append([]string{
 		"listener.security.protocol.map=CONTROLLER:SASL_SSL",
@@ -158,6 +159,7 @@ func TestSecretsStayInTheLog(t *testing.T) {
 
 // TestErrorsOfAFileQuoteNoPasswords breaks single lines of a properties file.
 func TestErrorsOfAFileQuoteNoPasswords(t *testing.T) {
+	t.Parallel()
 	const secret = "planted-password"
 	for _, lines := range []string{
 		`listener.name.controller.plain.sasl.jaas.config=` + plainLogin + `user_admin="` + secret + `"`,

@@ -32,6 +32,7 @@ func startUnread(t *testing.T, args ...string) *harness.Process {
 }
 
 func TestServersOutliveTheirTerminal(t *testing.T) {
+	t.Parallel()
 	node, signpost := &harness.Yakt{Addr: harness.FreeAddr(t)}, harness.FreeAddr(t)
 	processes := []*harness.Process{
 		startUnread(t, "server", "-a", node.Addr, "-d", t.TempDir()),
@@ -62,6 +63,7 @@ func TestServersOutliveTheirTerminal(t *testing.T) {
 }
 
 func TestSignalsRemoveTemporaryCopies(t *testing.T) {
+	t.Parallel()
 	// The commands wait for a controller that does not answer, or for a backup that nobody writes.
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 // TestSignpostLeadsToTheMovedController moves a controller to another address. An observer with the
 // old address follows it, and no response would have ended a broker.
 func TestSignpostLeadsToTheMovedController(t *testing.T) {
+	t.Parallel()
 	y := harness.StartYakt(t)
 	old := *y // with the address in the brokers' files
 	observer := harness.StartObserver(t, &old, 101)
@@ -57,6 +58,7 @@ func checkOnlyRedirects(t *testing.T, addr string) {
 
 // TestBrokersLogInAtASignpost lets observers follow a secure controller that has moved.
 func TestBrokersLogInAtASignpost(t *testing.T) {
+	t.Parallel()
 	for _, method := range harness.SecureMethods {
 		t.Run(method, func(t *testing.T) {
 			s := harness.NewSecured(t, method)

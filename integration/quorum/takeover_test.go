@@ -102,6 +102,7 @@ func (h *apacheHosts) winners() (all []int) {
 }
 
 func TestTakeOverContinuesTheNewestLog(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(2) // it lags
 	h.waitUnready(2, h.addrs[0]+" does not answer")
@@ -141,6 +142,7 @@ func TestTakeOverContinuesTheNewestLog(t *testing.T) {
 }
 
 func TestWaitingNodeKeepsApachesDirectoryLocked(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0)
 	h.waitUnready(0, h.addrs[1]+" does not answer")
@@ -160,6 +162,7 @@ func TestWaitingNodeKeepsApachesDirectoryLocked(t *testing.T) {
 }
 
 func TestTakeOverTidiesAfterAKill(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	left := []string{filepath.Join(h.dirs[0], "yakt-rehearsal"), filepath.Join(h.dirs[0], "yakt.yakt-part")}
 	for _, dir := range left {
@@ -183,6 +186,7 @@ func TestTakeOverTidiesAfterAKill(t *testing.T) {
 }
 
 func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.must(os.RemoveAll(filepath.Join(h.dirs[0], "__cluster_metadata-0"))) // formatted again
 	h.must(os.Rename(h.dirs[1], h.dirs[1]+".volume"))
@@ -204,6 +208,7 @@ func TestEmptyDirectoriesOnlyJoin(t *testing.T) {
 }
 
 func TestTakeOverIgnoresANewClusterWithTheSameID(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	harness.LaunchYakt(t, h.addrs[0], harness.TempDir(t), "--cluster-id", "recordedAAAAAAAAAAAAAA").WaitReady(t)
 	h.start(1)
@@ -214,6 +219,7 @@ func TestTakeOverIgnoresANewClusterWithTheSameID(t *testing.T) {
 }
 
 func TestTakeOverRefusesAWrongFile(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	trial := harness.StartYakt(t)
 	trial.Stop(t)
@@ -235,6 +241,7 @@ func TestTakeOverRefusesAWrongFile(t *testing.T) {
 
 // TestWinnerIsFoundAfterARestart stops the winner while no other node has joined it.
 func TestWinnerIsFoundAfterARestart(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.start(0, 2)
 	h.waitServing(0, 2)
@@ -259,6 +266,7 @@ func TestWinnerIsFoundAfterARestart(t *testing.T) {
 
 // TestTakeOverSurvivesKills starts all nodes at once, and kills them at random moments.
 func TestTakeOverSurvivesKills(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
@@ -291,6 +299,7 @@ func (h *apacheHosts) showHighWatermark(i int) {
 }
 
 func TestOldCopiesDoNotWinAgainstABrokersHighWatermark(t *testing.T) {
+	t.Parallel()
 	const veto = "broker 101 has shown that the log is committed up to offset 5000"
 	h := newApacheHosts(t)
 	h.start(0)
@@ -336,6 +345,7 @@ func (h *apacheHosts) formatStandalone(i int) {
 }
 
 func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	h.formatStandalone(0)
 	h.start(0)
@@ -357,6 +367,7 @@ func TestStandaloneLogNeitherWinsNorCounts(t *testing.T) {
 
 // TestNodeWithAnUnfitLogStillJoins ends one log inside a metadata transaction.
 func TestNodeWithAnUnfitLogStillJoins(t *testing.T) {
+	t.Parallel()
 	h := newApacheHosts(t)
 	segment := filepath.Join(h.dirs[0], firstSegment)
 	log, err := os.ReadFile(segment)

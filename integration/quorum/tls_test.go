@@ -34,6 +34,7 @@ func toolConfig(t *testing.T, ca *harness.CA, name string) string {
 
 // TestOnlyControllersEnterASecureQuorum uses certificates of the same CA for other purposes.
 func TestOnlyControllersEnterASecureQuorum(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, withAuthorizer...)
 	first := q.Nodes[0]
@@ -77,6 +78,7 @@ func handshake(t *testing.T, ca *harness.CA, name string, with *harness.Yakt) st
 }
 
 func TestCommandsAndHTTPUseCertificates(t *testing.T) {
+	t.Parallel()
 	ca := harness.NewCA(t)
 	q := harness.StartSecureQuorum(t, ca, withAuthorizer...)
 	admin, alice := toolConfig(t, ca, "admin"), toolConfig(t, ca, "alice")
@@ -133,6 +135,7 @@ func TestCommandsAndHTTPUseCertificates(t *testing.T) {
 // TestCAIsReplacedUnderLoad replaces all certificates and their CA, in the three steps that an
 // operator needs. No node restarts for that, and the leader stays.
 func TestCAIsReplacedUnderLoad(t *testing.T) {
+	t.Parallel()
 	ca, next := harness.NewCA(t), harness.NewCA(t)
 	next.Dir = ca.Dir
 	q := harness.StartSecureQuorum(t, ca, harness.SteadyLeader)

@@ -86,6 +86,7 @@ func (u *upgrade) lead(node int) {
 // between, old and new nodes lead each other and move to other addresses, and one node returns to
 // the old build.
 func TestRollingUpgradeLosesNothing(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	for _, commit := range upgradeFrom {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.BinaryOf(t, commit), harness.Binary(t)) })

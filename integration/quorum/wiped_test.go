@@ -12,6 +12,7 @@ import (
 // TestWipedFirstNodeLeadsNoSecondCluster repeats the command of the README's first node on an empty
 // disk. The node stops once the real leader dials it, and does not start again until it may join.
 func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	first := q.Nodes[0]
 	usual := first.Args
@@ -43,6 +44,7 @@ func TestWipedFirstNodeLeadsNoSecondCluster(t *testing.T) {
 // TestClusterInUseIgnoresAnOlderOne lets the members of a quorum dial a node of another cluster,
 // which has a broker.
 func TestClusterInUseIgnoresAnOlderOne(t *testing.T) {
+	t.Parallel()
 	q := harness.StartQuorum(t)
 	other := harness.StartYakt(t)
 	register(t, &harness.Quorum{Nodes: []*harness.Yakt{other}}, 0, 101)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestMetadataErrorsCountLoggedErrors(t *testing.T) {
+	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	const name = "kafka_controller_kafkacontroller_metadataerrorcount"
 	before, logger := scrapeNode(t, addr).one(t, name), n.Logger()
@@ -20,6 +21,7 @@ func TestMetadataErrorsCountLoggedErrors(t *testing.T) {
 
 // The node leads alone, as after `yakt quorum recover`. Only its settings tell of the others.
 func TestSingleVoterKnowsHowManyWereMeant(t *testing.T) {
+	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	for _, want := range []float64{1, 3} {
 		n, addr := cmdtest.RunNode(t, s)

@@ -32,6 +32,7 @@ func (b askedBroker) Begin(
 }
 
 func TestNodeRepeatsTheFirstGroupsRequestAtABroker(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestIgnoredFirstUsersAreLogged(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		for _, test := range []struct{ password, ignored string }{
@@ -46,6 +47,7 @@ func TestIgnoredFirstUsersAreLogged(t *testing.T) {
 }
 
 func TestIgnoredMetadataVersionIsLogged(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		for _, test := range []struct {

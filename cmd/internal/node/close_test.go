@@ -21,6 +21,7 @@ import (
 // server must stop at the same time as the Kafka server. Otherwise it would accept requests that
 // the timeout interrupts.
 func TestHTTPStopsTogetherWithKafka(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		l := harness.NewPipeListener()

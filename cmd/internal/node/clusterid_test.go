@@ -8,6 +8,7 @@ import (
 )
 
 func TestAnyTextIsAClusterID(t *testing.T) {
+	t.Parallel()
 	const given, ofBrokers = ` shöp: a\b `, ` shÃ¶p: a\b `
 	s := cmdtest.Settings(t, "", "--cluster-id", given, "-d", t.TempDir())
 	first, _ := cmdtest.RunNode(t, s)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestConnectionsLeaveDescriptorsForTheStore(t *testing.T) {
+	t.Parallel()
 	const wanted = 4096
 	for _, files := range []uint64{400, 1024, 4096, 13_000, 14_000, 1 << 20, 1 << 63} {
 		limits := limitsFor(files, wanted)
@@ -33,6 +34,7 @@ func TestConnectionsLeaveDescriptorsForTheStore(t *testing.T) {
 }
 
 func TestLowFileLimitReducesConnections(t *testing.T) {
+	t.Parallel()
 	var log strings.Builder
 	logger := slog.New(slog.NewTextHandler(&log, nil))
 	s := config.Default()

@@ -16,6 +16,7 @@ import (
 )
 
 func TestNodeAppliesDynamicLimitsOfConnections(t *testing.T) {
+	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	const patience = time.Minute
 	set := func(resource, key string, value *string) {

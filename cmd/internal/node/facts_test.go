@@ -14,6 +14,7 @@ import (
 )
 
 func TestFactsOfANodeNeedThePermissionToDescribe(t *testing.T) {
+	t.Parallel()
 	const factsTag = 0x59414c // as released
 	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, cmdtest.WithAuthorizer, "-d", t.TempDir()))
 	tagsFor := func(from access.Caller) int {

@@ -15,6 +15,7 @@ import (
 )
 
 func TestOnlyANewClusterGetsTheChosenFeatures(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		for warnings, share := range []string{"share.version=2", "share.version=0"} {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
+	t.Parallel()
 	check := func(n *node.Node, text string, want bool) {
 		t.Helper()
 		if got := n.Banner(); strings.Contains(got, text) != want || !strings.Contains(got, "  cluster id  ") {
@@ -37,6 +38,7 @@ func TestBannerExplainsOnlyTheFirstBroker(t *testing.T) {
 }
 
 func TestBannerOfAJoinedNodeNamesBothControllers(t *testing.T) {
+	t.Parallel()
 	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID, s.Peers = 2, []raftlog.Peer{{NodeID: raftlog.AnyNode, Addr: addr}}

@@ -13,6 +13,7 @@ import (
 )
 
 func TestHealthAddressIsForNodesWithClientCertificates(t *testing.T) {
+	t.Parallel()
 	secure := cmdtest.SecureFile(t, harness.NewCA(t))
 	at := func(port int) net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: port} }
 	for _, test := range []struct {
@@ -43,6 +44,7 @@ func TestHealthAddressIsForNodesWithClientCertificates(t *testing.T) {
 
 // TestOnlyTheDefaultHealthAddressIsOptional has another process on the port.
 func TestOnlyTheDefaultHealthAddressIsOptional(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ listener.name.admin.sasl.enabled.mechanisms=SCRAM-SHA-512
 `
 
 func TestEachListenerHasItsOwnSecurity(t *testing.T) {
+	t.Parallel()
 	file := cmdtest.SecureFile(t, harness.NewCA(t)) + twoListeners
 	s, settings := cmdtest.Security(t, file), cmdtest.Settings(t, file)
 	if s.Addr != "10.0.0.1:9093" || s.TLS == nil || s.SASL != nil ||
@@ -49,6 +50,7 @@ func TestEachListenerHasItsOwnSecurity(t *testing.T) {
 }
 
 func TestIncompleteListenersAreRefused(t *testing.T) {
+	t.Parallel()
 	file := cmdtest.SecureFile(t, harness.NewCA(t)) + twoListeners
 	for line, want := range map[string]string{
 		"listeners=CONTROLLER://10.0.0.1:9093":             "add ADMIN://HOST:PORT",

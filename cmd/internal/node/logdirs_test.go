@@ -10,6 +10,7 @@ import (
 )
 
 func TestNodeDoesNotStartWithAWrongFileForSizes(t *testing.T) {
+	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.Addr, s.SizesListener, s.SizesConfig = "127.0.0.1:0", "INTERNAL", "/nowhere/sizes.properties"
 	_, err := node.Start(t.Context(), s, node.Options{})

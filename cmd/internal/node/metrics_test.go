@@ -121,6 +121,7 @@ func readSeries(t *testing.T, file string) (names []string, labels []map[string]
 // TestMetricsPageServesKafkasDashboards starts a quorum with a broker. It looks for every series
 // that dashboards, alert rules and Apache's own pages have.
 func TestMetricsPageServesKafkasDashboards(t *testing.T) {
+	t.Parallel()
 	first, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	addrs := []string{addr}
 	for id := int32(2); id <= 3; id++ {
@@ -304,6 +305,7 @@ func alertQueries(t *testing.T) (all []string) {
 }
 
 func TestMetricsHaveNoLabelsOfTheScraper(t *testing.T) {
+	t.Parallel()
 	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	page := scrapeNode(t, addr)
 	for name, all := range page.series {

@@ -21,6 +21,7 @@ import (
 // After its removal, a node no longer receives the metadata log. Its image still lists it as a
 // voter, but the active controller refuses its registration.
 func TestRemovedNodeDoesNotRegister(t *testing.T) {
+	t.Parallel()
 	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID = 2

@@ -11,6 +11,7 @@ import (
 )
 
 func TestProbeSendsNothingAndReportsARefusal(t *testing.T) {
+	t.Parallel()
 	addr := harness.FreeAddr(t)
 	probe := func() (reached string, err error) {
 		done := make(chan struct{})

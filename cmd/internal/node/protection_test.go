@@ -37,6 +37,7 @@ func startOnce(t *testing.T, dir, file string, args ...string) error {
 }
 
 func TestStartWithLessSecurityIsRefused(t *testing.T) {
+	t.Parallel()
 	dir, secure := t.TempDir(), cmdtest.SecureFile(t, harness.NewCA(t))
 	for i, step := range []struct {
 		file, flag string
@@ -67,6 +68,7 @@ func TestStartWithLessSecurityIsRefused(t *testing.T) {
 // TestLogShowsThatAClusterWasSecured has directories without a note: one that a node has used, and
 // one from a backup.
 func TestLogShowsThatAClusterWasSecured(t *testing.T) {
+	t.Parallel()
 	ca, work := harness.NewCA(t), t.TempDir()
 	secure, used := cmdtest.SecureFile(t, ca), filepath.Join(work, "used")
 	n, addr := cmdtest.RunNode(t, cmdtest.Settings(t, secure, "-d", used))
@@ -100,6 +102,7 @@ func TestLogShowsThatAClusterWasSecured(t *testing.T) {
 }
 
 func TestMigratedLogCallsForItsSecurity(t *testing.T) {
+	t.Parallel()
 	controller := func(id int32, protocol int16) records.Record {
 		endpoints := []records.Endpoint{{SecurityProtocol: protocol}}
 		return &records.RegisterController{ControllerID: id, EndPoints: endpoints}
@@ -131,6 +134,7 @@ func TestMigratedLogCallsForItsSecurity(t *testing.T) {
 // TestOpenControllerWithACLsStartsWithAWarning has a directory without a note. Its node may have
 // run without an authorizer on purpose.
 func TestOpenControllerWithACLsStartsWithAWarning(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n, _ := cmdtest.RunNode(t, cmdtest.Settings(t, cmdtest.WithAuthorizer, "-d", dir))
 	req := kmsg.NewPtrCreateACLsRequest()

@@ -125,6 +125,7 @@ func TestStandaloneWaitsForASlowPeer(t *testing.T) {
 }
 
 func TestStandaloneRefusesAListOfVoters(t *testing.T) {
+	t.Parallel()
 	s := cmdtest.Settings(t, "controller.quorum.voters=1@127.0.0.1:5010,2@127.0.0.1:5011", "--standalone")
 	cmdtest.CheckRefused(t, s.CheckFirstStart(), "--standalone", "controller.quorum.voters")
 }

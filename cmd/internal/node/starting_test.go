@@ -59,6 +59,7 @@ func beginNode(t *testing.T, s config.Settings) {
 }
 
 func TestNodeThatWaitsForItsQuorumAnswersHTTP(t *testing.T) {
+	t.Parallel()
 	voters := []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}, {NodeID: 2, Addr: harness.FreeAddr(t)},
 		{NodeID: 3, Addr: harness.FreeAddr(t)}}
 	voter := func(p raftlog.Peer) config.Settings {
@@ -100,6 +101,7 @@ func TestNodeThatWaitsForItsQuorumAnswersHTTP(t *testing.T) {
 }
 
 func TestJoiningNodeNamesItsPeers(t *testing.T) {
+	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.NodeID, s.Addr, s.Peers = 2, harness.FreeAddr(t), []raftlog.Peer{{NodeID: 1, Addr: harness.FreeAddr(t)}}
 	beginNode(t, s)

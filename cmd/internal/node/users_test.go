@@ -48,6 +48,7 @@ func logInAsStranger(t *testing.T, addr string) error {
 // TestLoginBeforeTheLogIsOpen has a node that waits to join a quorum. It knows no users yet, so it
 // closes the connection without a refusal.
 func TestLoginBeforeTheLogIsOpen(t *testing.T) {
+	t.Parallel()
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -74,6 +75,7 @@ func TestLoginBeforeTheLogIsOpen(t *testing.T) {
 }
 
 func TestRunningNodeRefusesStrangers(t *testing.T) {
+	t.Parallel()
 	_, addr := cmdtest.RunNode(t, scramSettings(t))
 	if err := logInAsStranger(t, addr); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("got %v, want a refusal", err)

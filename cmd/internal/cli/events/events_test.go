@@ -29,6 +29,7 @@ func register(t *testing.T, n *node.Node, id int32) {
 }
 
 func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
+	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	for id := range int32(3) {
 		register(t, n, 101+id)
@@ -62,6 +63,7 @@ func TestFlagsSelectEventsAndTextStaysText(t *testing.T) {
 }
 
 func TestFollowMovesToAnotherNode(t *testing.T) {
+	t.Parallel()
 	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	var first *node.Node
 	var servers []string

@@ -15,6 +15,7 @@ import (
 // TestOldControllerBecomesABroker moves the log of a node with topic data in the same directory.
 // The directory then has the new quorum's log, in which the node does not vote.
 func TestOldControllerBecomesABroker(t *testing.T) {
+	t.Parallel()
 	left := cmdtest.StoppedWithSnapshots(t)
 	work := t.TempDir()
 	out := &Out{
@@ -64,6 +65,7 @@ func TestOldControllerBecomesABroker(t *testing.T) {
 
 // TestControllerStaysSealed refuses to prepare a node that leads the quorum itself.
 func TestControllerStaysSealed(t *testing.T) {
+	t.Parallel()
 	left := cmdtest.StoppedWithSnapshots(t)
 	work := t.TempDir()
 	out := &Out{

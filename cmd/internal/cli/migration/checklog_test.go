@@ -84,6 +84,7 @@ func (l *apacheLog) migrate() error {
 }
 
 func TestLogThatCannotContinueIsRefusedAndNotSealed(t *testing.T) {
+	t.Parallel()
 	const next = int16(records.LatestMetadataVersion) + 1
 	feature := func(name string, level int16) func(*apacheLog) {
 		return func(l *apacheLog) { l.add(&records.FeatureLevel{Name: name, Level: level}) }
@@ -111,6 +112,7 @@ func TestLogThatCannotContinueIsRefusedAndNotSealed(t *testing.T) {
 }
 
 func TestApachesTransactionsOfSeveralBatchesMigrate(t *testing.T) {
+	t.Parallel()
 	l := newApacheLog(t)
 	topic := func(id byte, name string) records.Record {
 		return &records.Topic{Name: name, TopicID: records.UUID{id}}
@@ -135,6 +137,7 @@ func TestApachesTransactionsOfSeveralBatchesMigrate(t *testing.T) {
 }
 
 func TestDirectoryThatWasFormattedAgainIsNotComparedWithTheOthers(t *testing.T) {
+	t.Parallel()
 	alone := newApacheLog(t)
 	alone.elect() // so its log would be the newest
 	alone.batch(func(b *records.BatchBuilder) error {

@@ -17,6 +17,7 @@ import (
 // TestMoveOutAndIn writes a log for Apache's controllers, continues that log in a new directory,
 // and starts a node on it. At each step, the old directory no longer starts.
 func TestMoveOutAndIn(t *testing.T) {
+	t.Parallel()
 	left := cmdtest.StoppedWithSnapshots(t)
 	work := t.TempDir()
 	out := &Out{
@@ -114,6 +115,7 @@ func TestMoveOutAndIn(t *testing.T) {
 
 // TestMovedLogLeads starts a node on a copied log, and gives the old side back only before that.
 func TestMovedLogLeads(t *testing.T) {
+	t.Parallel()
 	left := cmdtest.StoppedWithSnapshots(t)
 	work := t.TempDir()
 	out := &Out{

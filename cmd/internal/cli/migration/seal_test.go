@@ -13,6 +13,7 @@ import (
 
 // TestSealNamesTheDirectoryThatCounts seals one of several log.dirs. Kafka takes it for offline.
 func TestSealNamesTheDirectoryThatCounts(t *testing.T) {
+	t.Parallel()
 	for folder, want := range map[string]string{datadir.MetadataDir: "no controller starts",
 		"orders-0": "metadata.log.dir"} {
 		dir := t.TempDir()

@@ -15,6 +15,7 @@ import (
 )
 
 func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
+	t.Parallel()
 	addr := harness.FreeAddr(t)
 	s := cmdtest.Settings(t, "", "-i", "2", "-d", t.TempDir(), "-a", addr, "-e", "1/"+harness.FreeAddr(t), "--health", "off")
 	var starting sync.WaitGroup
@@ -34,6 +35,7 @@ func TestStatusSaysThatANodeWaitsToJoin(t *testing.T) {
 }
 
 func TestStatusSpeaksOfNoMigrationWhereThereWasNone(t *testing.T) {
+	t.Parallel()
 	_, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	var page strings.Builder
 	if err := cmdtest.Execute(t, &Status{Flags: client.Flags{Server: addr, Timeout: time.Minute}}, &page); err != nil {

@@ -36,6 +36,7 @@ func testQuorum(caughtUpAgo ...int64) *client.Quorum {
 }
 
 func TestSafeStopLeavesAMajorityCaughtUp(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		caughtUpAgo []int64
 		want        string // y or n for each voter
@@ -63,6 +64,7 @@ func TestSafeStopLeavesAMajorityCaughtUp(t *testing.T) {
 }
 
 func TestVoterThatHasJustStoppedCountsForNoMajority(t *testing.T) {
+	t.Parallel()
 	q := testQuorum(0, 10, 10)
 	q.JudgeStops(map[int32]bool{1: true, 2: true})
 	if q.Members[0].SafeToStop || q.Members[1].SafeToStop || !q.Members[2].SafeToStop {
@@ -71,6 +73,7 @@ func TestVoterThatHasJustStoppedCountsForNoMajority(t *testing.T) {
 }
 
 func TestStatusPrintsATable(t *testing.T) {
+	t.Parallel()
 	var out bytes.Buffer
 	state{Quorum: testQuorum(0, 10, -1)}.Text(&out)
 	for _, want := range []string{
@@ -87,6 +90,7 @@ func TestStatusPrintsATable(t *testing.T) {
 }
 
 func TestMembersAreFoundByName(t *testing.T) {
+	t.Parallel()
 	q := testQuorum(0, 10)
 	q.Members = append(q.Members, client.Member{ID: 2, Directory: "e"})
 	for name, want := range map[string]string{
@@ -109,6 +113,7 @@ func TestMembersAreFoundByName(t *testing.T) {
 }
 
 func TestUnreachableServerIsNamed(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -31,6 +31,7 @@ func matchesAll(text string, patterns ...string) error {
 }
 
 func TestStatusProtectsPartitions(t *testing.T) {
+	t.Parallel()
 	s := cmdtest.SettingsIn(t.TempDir())
 	s.SessionTimeout = 2 * time.Second
 	n, addr := cmdtest.RunNode(t, s)
@@ -63,6 +64,7 @@ func TestStatusProtectsPartitions(t *testing.T) {
 }
 
 func TestStatusNoticesAStoppedControllerAtOnce(t *testing.T) {
+	t.Parallel()
 	nodes, addr := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
 	status := func(patterns ...string) error {
 		var out strings.Builder
@@ -106,6 +108,7 @@ func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quor
 }
 
 func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
+	t.Parallel()
 	fetching, waiting := [3]int64{101, 100, 10}, [3]int64{102, -1, 10}
 	for reason, test := range map[string]struct {
 		brokers   string
@@ -125,6 +128,7 @@ func TestStatusNeverSaysYesWithoutKnowing(t *testing.T) {
 }
 
 func TestStatusNamesTheStateOfEachBroker(t *testing.T) {
+	t.Parallel()
 	_, out := statusOf(t, `[{"id":101,"offline":1,"belowMinIsr":7},{"id":102,"fenced":true},{"id":103},{"id":104}]`,
 		[3]int64{101, 100, 10}, [3]int64{102, 100, 60_000}, [3]int64{103, -1, 10}, [3]int64{104, -1, 60_000})
 	err := matchesAll(out, `^101 +observer +100 +0 .* no .* ok$`, `^102 +observer +100 +- .* fenced,silent$`,

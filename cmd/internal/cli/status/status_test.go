@@ -62,6 +62,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 }
 
 func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
+	t.Parallel()
 	n, addr := cmdtest.RunNode(t, cmdtest.SettingsIn(t.TempDir()))
 	broker := plan.ManualBroker{BrokerID: 101, Host: "h", Port: 1, Rack: new("a\x1b[2J")}
 	if r, err := n.Controller().RegisterManually(t.Context(), access.Caller{}, broker); err != nil || r.Refusal != nil {
@@ -108,6 +109,7 @@ func TestCommandsFollowTheFailureOfABroker(t *testing.T) {
 // TestEachNodeKnowsTheFaultsOfAll gives the controllers certificates for one day. The commands use
 // the controllers' own file.
 func TestEachNodeKnowsTheFaultsOfAll(t *testing.T) {
+	t.Parallel()
 	properties := cmdtest.SecureFile(t, harness.NewCA(t))
 	var nodes []*node.Node
 	defer func() {
@@ -166,6 +168,7 @@ func startAt(t *testing.T, dir, addr string, args ...string) (n *node.Node, stop
 }
 
 func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
+	t.Parallel()
 	for name, args := range map[string][]string{"two ids": nil, "one id": {"--cluster-id", cmdtest.SomeClusterID}} {
 		t.Run(name, func(t *testing.T) {
 			dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
@@ -185,6 +188,7 @@ func TestNodesThatHaveBegunTheirOwnClustersSaySo(t *testing.T) {
 }
 
 func TestFrozenNodeDoesNotDelayTheAnswer(t *testing.T) {
+	t.Parallel()
 	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
 	if err != nil {
 		t.Fatal(err)
@@ -198,6 +202,7 @@ func TestFrozenNodeDoesNotDelayTheAnswer(t *testing.T) {
 }
 
 func TestStatusOfACopyIsNotThatOfItsOriginal(t *testing.T) {
+	t.Parallel()
 	dir, copied, first, second := t.TempDir(), t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	startAt(t, t.TempDir(), first, "-i", "1")
 	_, stop := startAt(t, dir, second, "-i", "2", "-e", "1/"+first)
@@ -215,6 +220,7 @@ func TestStatusOfACopyIsNotThatOfItsOriginal(t *testing.T) {
 // TestDiagnosticsWorkWithoutAMajority has a node that restarts alone before its first snapshot. The
 // other voter has lost its directory, and waits to join.
 func TestDiagnosticsWorkWithoutAMajority(t *testing.T) {
+	t.Parallel()
 	dir, first, second := t.TempDir(), harness.FreeAddr(t), harness.FreeAddr(t)
 	_, stopFirst := startAt(t, dir, first, "-i", "1")
 	_, stopSecond := startAt(t, t.TempDir(), second, "-i", "2", "-e", "1/"+first)
