@@ -7,8 +7,7 @@
 //	log.go          Log: configuration, read, wait
 //	open.go         start and stop
 //	append.go       append a batch; proposals.go brings it through raft
-//	fsm.go          committed entries: which batches count, and their delivery
-//	replay.go       whether a node has caught up after its start
+//	fsm.go          committed entries: which batches count, their delivery, and the replay after a start
 //	offsets.go      maps offsets to raft entries and epochs to offsets
 //	leadership.go   which leader and epoch brokers may see
 //	members.go      the members for quorum, link and the controller

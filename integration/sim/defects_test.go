@@ -86,7 +86,7 @@ var defects = []struct {
 	}, "only-lost-records-make-wait"},
 	{harness.Defect{
 		Name: "believe-strangers", // a broker of another cluster stops a quorum that is still empty
-		File: "controller/internal/observers/unused.go",
+		File: "controller/internal/observers/oldcontrollers.go",
 		Old:  "len(s.log.Voters()) > 1",
 		New:  "false",
 	}, "only-second-clusters-stop"},

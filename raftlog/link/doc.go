@@ -1,9 +1,8 @@
 // Package link connects the controllers of a quorum.
 //
-//	connections.go  accepts connections; limit.go bounds the unidentified ones
-//	dial.go         opens connections, also to older releases
+//	connections.go  accepts connections, and bounds the unidentified ones
+//	dial.go         opens connections to where a server runs now, also to older releases
 //	handshake.go    proves on each connection which server is at the other end
-//	addresses.go    maps a server to the address where it runs now
 //	transport.go    raft's transport; pipeline.go has its stream of entries
 //	progress.go     knows how far each follower is
 //	transfer.go     which announced change of leader a voter believes
@@ -11,7 +10,7 @@
 //	candidacy.go    keeps two voters with slow disks from standing at once
 //	silence.go      starts one when a majority no longer hears the leader
 //	undelivered.go  lets a leader fall silent if its entries do not get through
-//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stalled.go and lastterm.go
+//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go and stalled.go
 //	logger.go       passes raft's log lines to slog
 //	metrics.go      counts connections, requests and bytes
 //

@@ -2,14 +2,13 @@
 //
 //	apache.go   reads the directory of a stopped Apache process
 //	in.go       writes a directory from which YAKt continues that log
-//	takeover.go the same in a rolling restart
 //	draft.go    that directory while its log grows
 //	out.go      writes directories from which Apache's controllers continue YAKt's log
 //	handback.go does that on each node of a running quorum; handbackcheck.go rehearses it
 //	export.go   writes the files of Apache's log
 //	move.go     replaces one side by the other, so that at most one of them can start
 //	place.go    gives the new directory its name, also in a mount point
-//	seal.go     prevents a process from starting on the old directory
+//	seal.go     prevents a process from starting on the old directory, also in a take-over
 //	lock.go     keeps other processes away from both directories meanwhile
 //	backup.go   writes such a directory into one file; unpack.go reads it
 //	broker.go   lets a node that was broker and controller start as a broker

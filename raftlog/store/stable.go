@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -180,4 +181,27 @@ func (s *Store) SetValue(key, value []byte) error {
 		err = s.commit(b, operation)
 	}()
 	return <-outcome
+}
+
+// termFloor is a term that a node always accepts. It leaves room for recoveries and wrong clocks.
+const termFloor = 1 << 24
+
+// firstElection is a time before the first leader of any KRaft quorum.
+var firstElection = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// MaxTerm returns the highest term that an honest quorum can have reached by now.
+//
+// Elections take longer than a second, so MaxTerm rises by one each second. All nodes must use the
+// same limit. Otherwise a voter could forever refuse a candidate with a forged term of its own.
+// Leader epochs have 31 bits, which this limit reaches in the year 2087.
+func MaxTerm(now time.Time) uint64 {
+	return uint64(termFloor + max(0, int64(now.Sub(firstElection)/time.Second)))
+}
+
+// CheckTerm returns an error if no quorum can have reached the term yet.
+func CheckTerm(term uint64, now time.Time) error {
+	if limit := MaxTerm(now); term > limit {
+		return fmt.Errorf("raftlog: term %d is forged: no quorum has reached term %d yet", term, limit)
+	}
+	return nil
 }

@@ -10,7 +10,6 @@
 // [Store] is raft's LogStore and StableStore:
 //
 //	store.go         opens and closes the database; makes synced writes
-//	format.go        the version of Pebble's files
 //	log.go           appends, truncates and compacts raft's log
 //	read.go          reads entries; entry.go has their bytes
 //	stable.go        the term, the vote and a few other values
@@ -26,7 +25,6 @@
 //	metaproperties.go  reads and writes the identity in Kafka's format
 //	dir.go             creates directories durably
 //	lock.go            keeps a second process out
-//	term.go            the highest term that is not forged
 //
 // # Failures
 //
@@ -275,3 +273,8 @@ func (s *Store) Blocked() time.Duration {
 	}
 	return time.Since(*since)
 }
+
+// pebbleFormat is the format of the database. Pebble raises a database to the format that it is
+// asked for and can never lower it again. So this is a fixed format and not pebble.FormatNewest:
+// otherwise an update of Pebble would lock every earlier release out of the directory.
+const pebbleFormat = pebble.FormatValueSeparation

@@ -3,8 +3,13 @@ package shares
 
 import (
 	"context"
+	"net/netip"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // Shares divides a number of units between hosts, such as bytes. A host that holds some gets no
@@ -148,3 +153,38 @@ func (s *Shares) withdraw(host string, c *claim) {
 	s.mu.Unlock()
 	s.Release(host, c.units) // granted in the last moment
 }
+
+// HostOf returns the host that an IP address counts for. An IPv6 host may use every address of its
+// /64 network, so it counts as that network. Anything else is returned unchanged.
+func HostOf(address string) string {
+	if !strings.Contains(address, ":") { // parsing would cost time for each request
+		return address
+	}
+	ip, err := netip.ParseAddr(address)
+	if err != nil || ip.Is4In6() {
+		return address
+	}
+	network, _ := ip.Prefix(64)
+	return network.String()
+}
+
+// budget is what TLS handshakes, password checks and large responses may use together. The other
+// half of the processors remains for the quorum and for brokers.
+var budget = semaphore.NewWeighted(halfOfProcessors())
+
+func halfOfProcessors() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
+
+// Processors returns half of the processors as units, but at least one. It is the queue for one
+// kind of work. Whoever has got a unit of it calls TakeProcessor next.
+func Processors() *Shares { return New(halfOfProcessors()) }
+
+// TakeProcessor waits for one of the processors that the whole process has for costly work. Callers
+// are served in order. Each kind of work has its own queue before this one, so a flood of one kind
+// delays the others by one turn.
+//
+// After nil, the caller must call ReturnProcessor, and must not wait for a queue or for a client
+// until then.
+func TakeProcessor(ctx context.Context) error { return budget.Acquire(ctx, 1) }
+
+// ReturnProcessor ends the turn that TakeProcessor has begun.
+func ReturnProcessor() { budget.Release(1) }

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"time"
 
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/security"
@@ -176,4 +177,25 @@ func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
 	}
 	return fmt.Errorf("%s runs with --http=off, or is a signpost; %w; restart it with --http=read, "+
 		"or use `yakt quorum status`", addr, ErrNoRoute)
+}
+
+// readinessTimeout is short, because the node has just failed to answer and may be frozen.
+const readinessTimeout = time.Second
+
+// WhyNotReady returns what the /readyz of a YAKt node complains of, or nothing. A node that starts,
+// or waits for its quorum, answers no Kafka request, and only this tells it from one that is down.
+// It may outlast the deadline of ctx.
+func (c *Client) WhyNotReady(ctx context.Context, addr string) string {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
+	defer cancel()
+	body, err := (&Client{TLS: c.TLS}).Get(ctx, addr, "/readyz", nil) // it needs no credentials
+	if err == nil {
+		body.Close()
+	} else if Status(err) == http.StatusServiceUnavailable {
+		return err.Error()
+	}
+	return ""
 }

@@ -10,8 +10,7 @@
 //	pace.go       under load, answers many brokers in rounds
 //	restored.go   recognizes a broker whose log has committed records that this log lacks
 //	waiting.go    remembers such brokers, which get empty responses so that they do not halt
-//	unused.go     notices that a new cluster has taken the place of an older one
-//	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch
+//	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
 // The tests need a running controller, so they are in package controller.
 package observers

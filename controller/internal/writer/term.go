@@ -2,6 +2,7 @@ package writer
 
 import (
 	"fmt"
+	"maps"
 
 	"yakt/controller/plan"
 	"yakt/records"
@@ -98,4 +99,25 @@ func (w *Writer) Active() bool { return w.active }
 // Idle reports whether the writer is active and has nothing left to do.
 func (w *Writer) Idle() bool {
 	return w.active && !w.search.wanted && !w.search.running && len(w.flights) == 0 && w.Waiting() == 0
+}
+
+// mutationBuckets holds the soft state of the quotas on metadata changes (KIP-599). Only the run
+// loop uses it. After a change of the leadership, the new leader starts with full buckets.
+type mutationBuckets struct {
+	byKey map[string]plan.MutationBucket
+	limit int // put removes full buckets when there are so many
+}
+
+func newMutationBuckets() mutationBuckets {
+	return mutationBuckets{byKey: map[string]plan.MutationBucket{}, limit: 1000}
+}
+
+// put replaces a bucket. Clients choose their ids, so put removes the buckets that are full again.
+func (b *mutationBuckets) put(bucket plan.MutationBucket) {
+	b.byKey[bucket.Key] = bucket
+	if len(b.byKey) < b.limit {
+		return
+	}
+	maps.DeleteFunc(b.byKey, func(_ string, old plan.MutationBucket) bool { return !old.Full.After(bucket.Time) })
+	b.limit = max(1000, 2*len(b.byKey))
 }

@@ -1,10 +1,14 @@
 package rehearsal
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
 	"yakt/records"
 )
 
@@ -53,5 +57,42 @@ func (r *Report) checkNodes() {
 		r.note("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
 			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
+	}
+}
+
+// checkVoters connects to each voter as YAKt's nodes will.
+func (r *Report) checkVoters(ctx context.Context) {
+	if r.settings == nil || r.settings.refused != nil {
+		return
+	}
+	node, err := security.Load(r.settings.applied)
+	if err != nil {
+		r.problem("%v", err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
+	defer cancel()
+	voters := r.quorum.Voters()
+	failures := peers.All(voters, func(m client.Member) error {
+		if len(m.Endpoints) == 0 {
+			return nil
+		}
+		return node.Rehearse(ctx, m.Address())
+	})
+	for i, m := range voters {
+		switch {
+		case len(m.Endpoints) == 0:
+			r.note("The quorum does not tell the address of node %d, so the connection to it is not checked.", m.ID)
+		case failures[i] != nil && len(voters) > 1:
+			r.Unreachable = append(r.Unreachable,
+				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", m.ID, m.Address(), failures[i]))
+		}
+	}
+	for _, l := range node.All() {
+		if l.TLS != nil {
+			for _, warning := range l.TLS.Warnings() {
+				r.note("%s", warning)
+			}
+		}
 	}
 }

@@ -1,11 +1,9 @@
 // Package rehearsal checks whether YAKt can take over a cluster. It reads the log as a broker does,
 // and writes it to a temporary directory in YAKt's layout. The cluster does not change.
 //
-//	nodes.go        the controllers and brokers, and their releases
+//	nodes.go        the controllers and brokers, their releases, and the connections to the voters
 //	compare.go      the comparison with Apache's own checkpoint
-//	settings.go     the settings that no log has
-//	voters.go       the connections to the other controllers
-//	dynamic.go      the dynamic configs of controllers
+//	settings.go     the settings that no log has, and the dynamic configs of controllers
 //	differences.go  what YAKt will do differently
 //	report.go       the page
 package rehearsal
