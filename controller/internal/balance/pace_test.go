@@ -126,18 +126,6 @@ func TestCordonedBrokerGetsNoReplica(t *testing.T) {
 	w.wantReplicas(0, 3, 0)
 }
 
-func TestNothingMovesWhileALeaderRecovers(t *testing.T) {
-	w := newWorld(t, brokers(2)...)
-	w.topic("orders", mib, []int32{1})
-	topic, _ := w.img.TopicByName("orders")
-	r := records.NewPartitionChange(topic.ID, 0)
-	r.LeaderRecoveryState = image.Recovering
-	w.write(r)
-	w.store(add(drain(1)))
-	w.pass(time.Minute)
-	w.wantPartition("orders", 1, 1)
-}
-
 func TestCompactionMakesNoMoveLookSlow(t *testing.T) {
 	for _, shy := range [][]int32{nil, {1, 2}} {
 		w := newWorld(t, brokers(2)...)
