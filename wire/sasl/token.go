@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	franz "github.com/twmb/franz-go/pkg/sasl/oauth"
 
@@ -99,46 +100,82 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 		return nil, err
 	}
 	client := issuerClient(secure)
-	return func(ctx context.Context) (string, error) {
+	return keepToken(func(ctx context.Context) (string, time.Duration, error) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		defer cancel()
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, source.String(), strings.NewReader(form))
 		if err != nil {
-			return "", err
+			return "", 0, err
 		}
 		request.SetBasicAuth(id, secret)
 		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		request.Header.Set("Accept", "application/json")
 		return requestToken(client, request)
-	}, nil
+	}), nil
+}
+
+// A token is kept for half of its life, but at most for longestKept, since the issuer may withdraw its key. A
+// failure, or a token whose life is unknown, only serves the connections that are opened together.
+const shortestKept, longestKept = time.Second, 5 * time.Minute
+
+// keepToken returns a function that asks the issuer only when the last answer is too old.
+func keepToken(fetch func(context.Context) (string, time.Duration, error)) func(context.Context) (string, error) {
+	type answer struct {
+		token string
+		err   error
+		until time.Time
+	}
+	latest := make(chan answer, 1) // empty while somebody asks
+	latest <- answer{}
+	return func(ctx context.Context) (string, error) {
+		var a answer
+		select {
+		case a = <-latest:
+			defer func() { latest <- a }()
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+		if !time.Now().Before(a.until) {
+			var life time.Duration
+			if a.token, life, a.err = fetch(ctx); a.err != nil {
+				life = 0
+			}
+			if ctx.Err() == nil {
+				a.until = time.Now().Add(min(max(life/2, shortestKept), longestKept))
+			}
+		}
+		return a.token, a.err
+	}
 }
 
 // requestToken returns the access token of the issuer's response, or else its ID token, as Kafka
 // does.
-func requestToken(client *http.Client, request *http.Request) (string, error) {
+func requestToken(client *http.Client, request *http.Request) (token string, life time.Duration, _ error) {
 	response, err := client.Do(request)
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	defer response.Body.Close()
 	var body struct {
-		Access      string `json:"access_token"`
-		ID          string `json:"id_token"`
-		Error       string `json:"error"`
-		Description string `json:"error_description"`
+		Access      string          `json:"access_token"`
+		ID          string          `json:"id_token"`
+		Error       string          `json:"error"`
+		Seconds     json.RawMessage `json:"expires_in"` // some issuers put it in quotes
+		Description string          `json:"error_description"`
 	}
 	err = json.NewDecoder(io.LimitReader(response.Body, maxResponseSize)).Decode(&body)
-	token := strings.TrimSpace(cmp.Or(body.Access, body.ID))
+	token = strings.TrimSpace(cmp.Or(body.Access, body.ID))
 	switch {
 	case response.StatusCode/100 != 2 || body.Error != "":
-		return "", fmt.Errorf("the issuer answers %s %q; check the client's id, secret and scope, and %s",
+		return "", 0, fmt.Errorf("the issuer answers %s %q; check the client's id, secret and scope, and %s",
 			response.Status, strings.TrimSpace(body.Error+" "+body.Description), urlEncode)
 	case err != nil:
-		return "", fmt.Errorf("read the issuer's response: %w", err)
+		return "", 0, fmt.Errorf("read the issuer's response: %w", err)
 	case token == "":
-		return "", errors.New("the issuer's response has no token; check the URL")
+		return "", 0, errors.New("the issuer's response has no token; check the URL")
 	}
-	return token, nil
+	life, _ = time.ParseDuration(strings.Trim(string(body.Seconds), `"`) + "s")
+	return token, life, nil
 }
 
 // allowedURL returns the URL of a key. Unless it has https, it must be in the list of allowed URLs.

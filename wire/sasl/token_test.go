@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"context"
 	"encoding/pem"
 	"fmt"
 	"io"
@@ -10,7 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestClientGetsItsToken gets a token from a file, and from an issuer by the client's secret.
@@ -83,4 +87,36 @@ func TestClientGetsItsToken(t *testing.T) {
 			t.Errorf("%s: the error has the secret: %v", test.name, err)
 		}
 	}
+}
+
+func TestConnectionsShareATokenForHalfOfItsLife(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var issued int
+		var failure error
+		token := keepToken(func(context.Context) (string, time.Duration, error) {
+			issued++
+			time.Sleep(time.Second)
+			return fmt.Sprint(issued), time.Minute, failure
+		})
+		want := func(text string, failure error) {
+			var connections sync.WaitGroup
+			for range 10 {
+				connections.Go(func() {
+					if got, err := token(t.Context()); got != text || err != failure {
+						t.Errorf("got %s, %v; want %s, %v", got, err, text, failure)
+					}
+				})
+			}
+			connections.Wait()
+		}
+		want("1", nil)
+		time.Sleep(29 * time.Second)
+		want("1", nil)
+		time.Sleep(time.Second)
+		failure = io.EOF
+		want("2", io.EOF)
+		time.Sleep(time.Second)
+		failure = nil
+		want("3", nil)
+	})
 }
