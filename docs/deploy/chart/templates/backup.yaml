@@ -20,6 +20,35 @@ spec:
   {{- end }}
   resources:
     requests: {storage: {{ $backup.size | default "10Gi" | quote }}}
+{{- /* Some storage classes bind a claim only at its first use, and helm --wait would wait for the first backup. */}}
+{{- if ne "Bound" (dig "status" "phase" "" (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $name)) }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-{{ list .Values .Chart.Version | toJson | sha256sum | trunc 8 }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  activeDeadlineSeconds: 3600
+  template:
+    metadata:
+      labels: {{- toYaml $labels | nindent 8 }}
+    spec:
+      {{- include "yakt.placement" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: bind
+          image: {{ include "yakt.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [--version]
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          {{- include "yakt.confinement" true | nindent 10 }}
+          volumeMounts:
+            - {name: backups, mountPath: /backups}
+      volumes:
+        - {name: backups, persistentVolumeClaim: {claimName: {{ $name }}}}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
