@@ -30,6 +30,7 @@ type balancing struct {
 	sizes    balance.Collector
 	balancer atomic.Pointer[balance.Balancer] // of the present term; nil on a standby
 	busy     bool                             // a round or its step is under way; only the run loop uses it
+	watched  time.Time                        // when the last watch began; only the run loop uses it
 	preview  chan struct{}                    // full while one is under way
 }
 
@@ -38,8 +39,27 @@ func (c *Controller) cluster() balance.Cluster {
 	accounts, img := c.BrokerAccounts(), c.Image()
 	return balance.Cluster{
 		Accounts: accounts, Image: img, Now: c.clock(), MinISR: int(c.settings.MinISR),
-		Outdated: c.votersBelow(img, goals.Level),
+		Outdated: c.votersBelow(img, goals.Level), AbsentVoters: c.absentVoters(),
 	}
+}
+
+// absentVoters counts the voters that have not had the whole log for some seconds.
+func (c *Controller) absentVoters() (n int) {
+	c.log.Progress(func(_ int32, _ records.UUID, voter bool, _ int64, _, caughtUp time.Time) {
+		if voter && time.Since(caughtUp) > 5*time.Second {
+			n++
+		}
+	})
+	return n
+}
+
+// viewOfBrokers returns what plans may know about the brokers.
+func (c *Controller) viewOfBrokers(head *image.Image, now time.Time) plan.View {
+	v := c.brokers.View(head, now)
+	if balancer := c.balancing.balancer.Load(); balancer != nil {
+		v.Filling = balancer.Filling()
+	}
+	return v
 }
 
 // noteChanges shows the balancer what the writer has planned.
@@ -61,16 +81,25 @@ func (c *Controller) votersBelow(img *image.Image, level int16) (ids []int32) {
 	return ids
 }
 
-// balance begins the next round of the balancer, once the step of the last one is committed.
-func (c *Controller) balance() {
+// balance begins the next round of the balancer or the next watch, once the last step is committed.
+func (c *Controller) balance(now time.Time) {
 	b := &c.balancing
-	balancer := b.balancer.Load()
-	if b.busy || !goals.Stored(c.Image()) {
+	balancer, img := b.balancer.Load(), c.Image()
+	watches := due(b.watched, balance.WatchInterval, now) && (b.sizes.AskDisks != nil || goals.Stored(img))
+	if b.busy || !watches && !goals.HasWork(img) {
 		return
 	}
-	b.busy = true
+	if b.busy = true; watches {
+		b.watched = now
+	}
 	b.beside(func() {
-		step := balancer.Round(c.cluster, &b.sizes)
+		var step *goals.Step
+		if watches {
+			step = balancer.Watch(c.cluster(), &b.sizes)
+		}
+		if step == nil && goals.HasWork(img) {
+			step = balancer.Round(c.cluster, &b.sizes)
+		}
 		c.writer.Post(func() {
 			if step == nil || b.balancer.Load() != balancer {
 				b.busy = false
@@ -111,18 +140,11 @@ func (c *Controller) SubmitGoals(
 		respond(proposal.Preview, refusal)
 		return
 	}
-	op := writer.Operation{Ctx: ctx, Caller: from, Name: "ChangeGoals", Arrived: c.clock()}
-	op.Plan = func(v *plan.View) plan.Result {
-		result := plan.StoreGoals(v, proposal.Before, proposal.After)
-		refusal = result.Refusal
-		return result
-	}
-	op.Done = func(o writer.Outcome) {
-		refusal = cmp.Or(o.Refusal(), refusal)
-		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, o.End
+	decide := func(v *plan.View) plan.Result { return plan.StoreGoals(v, proposal.Before, proposal.After) }
+	c.store(ctx, from, "ChangeGoals", decide, func(refusal *plan.Refusal, end int64) {
+		proposal.Preview.Stored, proposal.Preview.Offset = refusal == nil, end
 		respond(proposal.Preview, refusal)
-	}
-	c.submit(op, writer.ShareClients)
+	})
 }
 
 // propose checks a change of the goals, and plans the work that it means.
@@ -147,7 +169,7 @@ func (c *Controller) propose(
 		}
 	}
 	if resumes := change.Pause != nil && !*change.Pause; change.Store && (len(change.Add) > 0 || resumes) {
-		if refusal := c.checkVotersKnowGoals(cluster.Image); refusal != nil {
+		if refusal := c.checkVotersKnow(cluster.Image, "goals", 1); refusal != nil {
 			return p, refusal
 		}
 	}
@@ -171,25 +193,61 @@ func (c *Controller) propose(
 	return p, nil
 }
 
-// checkVotersKnowGoals refuses goals while a voter might become the active controller, ignore them,
-// and leave their throttles for ever.
-func (c *Controller) checkVotersKnowGoals(img *image.Image) *plan.Refusal {
+// checkVotersKnow refuses goals or policies while a voter might become the active controller and ignore
+// them. It would leave throttles for ever, or delete a protected topic.
+func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
 	refuse := func(format string, id int32) *plan.Refusal {
-		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id)}
+		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id, what)}
 	}
 	if _, taken := img.Broker(goals.BrokerID); taken || c.isController(goals.BrokerID) {
-		return refuse("Goals are stored under id %d, which a node has; give it another node.id.", goals.BrokerID)
+		return refuse("A node has the id %d, under which %s are stored; give it another node.id.", goals.BrokerID)
 	}
-	switch older := c.votersBelow(img, 1); {
+	switch older := c.votersBelow(img, level); {
 	case older == nil:
 		return nil
 	case !img.MetadataVersion().HasControllerRegistration():
-		return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows goals; "+
+		return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows %s; "+
 			"raise it with kafka-features.sh.", older[0])
 	default:
-		return refuse("Controller %d has not registered with a release that knows goals; "+
+		return refuse("Controller %d has not registered with a release that knows %s; "+
 			"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
 	}
+}
+
+// ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly
+// once: with nil when the change is committed.
+func (c *Controller) ChangePolicies(
+	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
+) {
+	unknown := c.checkVotersKnow(c.Image(), "policies", goals.Level)
+	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, unknown) }
+	c.store(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
+}
+
+// store runs an operator's change of the goals or the policies. respond gets the end offset of a success.
+func (c *Controller) store(
+	ctx context.Context, from access.Caller, name string, decide func(*plan.View) plan.Result,
+	respond func(_ *plan.Refusal, end int64),
+) {
+	var refusal *plan.Refusal
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Arrived: c.clock()}
+	op.Plan = func(v *plan.View) plan.Result {
+		result := decide(v)
+		refusal = result.Refusal
+		return result
+	}
+	op.Done = func(o writer.Outcome) { respond(cmp.Or(o.Refusal(), refusal), o.End) }
+	c.submit(op, writer.ShareClients)
+}
+
+// Watched returns what this node sees of the brokers' disks, and what the policies are about to do. It is
+// quick, and returns nil unless this node is the active controller.
+func (c *Controller) Watched() *query.Watch {
+	balancer, img := c.balancing.balancer.Load(), c.Image()
+	if balancer == nil {
+		return nil
+	}
+	return balancer.Watched(img, c.votersBelow(img, goals.Level))
 }
 
 // Elections is the result of HoldElections.

@@ -69,6 +69,8 @@ type Config struct {
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer works by counts.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskDisks does the same without any partition. With nil, the brokers' disks are not watched.
+	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskOffsets sends ListOffsets to a broker in the same way. With nil, the balancer trusts an ISR once
 	// it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
@@ -148,6 +150,7 @@ func New(cfg Config) *Controller {
 		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
 	}
 	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
+	c.balancing.sizes.AskDisks = cfg.AskDisks
 	c.balancing.preview = make(chan struct{}, 1)
 	c.brokers = liveness.New(liveness.Config{
 		SessionTimeout: cfg.Settings.SessionTimeout, Clock: cfg.Clock, Logger: cfg.Logger,
@@ -155,7 +158,7 @@ func New(cfg Config) *Controller {
 	})
 	c.writer = writer.New(writer.Config{
 		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,
-		Sessions: c.brokers.View, ChangeSession: c.brokers.ChangeSession,
+		Sessions: c.viewOfBrokers, ChangeSession: c.brokers.ChangeSession,
 		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry,
 	})
 	c.brokers.Attach(c.writer)

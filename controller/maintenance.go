@@ -23,7 +23,7 @@ func (c *Controller) maintain() {
 		return
 	}
 	c.brokers.FenceDue(now)
-	c.balance()
+	c.balance(now)
 	for _, task := range c.tasks {
 		if !due(task.last, task.interval, now) || task.ready != nil && !task.ready(now) {
 			continue

@@ -4,7 +4,8 @@
 //	text.go     the sentence of an event
 //	query.go    History, with its queries and pages, and the filters that users write
 //	lookups.go  the last change of a partition or a broker
-//	goals.go    the events of the balancer
+//	goals.go    the events of the balancer and of policies
+//	definition.go  what is left of a deleted topic
 //	risk.go     which changes may lose records
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.
@@ -118,6 +119,8 @@ const (
 	GoalPaused  Type = "goal.paused"
 	GoalResumed Type = "goal.resumed"
 	GoalLimited Type = "goal.limited"
+
+	PolicyChanged Type = "policy.changed" // also the protection of topics, as the value "protect"
 
 	ACLCreated        Type = "acl.created"
 	ACLDeleted        Type = "acl.deleted"

@@ -33,6 +33,9 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	default:
 		return goalEvent(GoalEnded, *goal), true
 	}
+	if v, ok := policyValue(before, r, request); ok {
+		return &Event{Type: PolicyChanged, Values: []Value{v}}, true
+	}
 	switch name, isLimit := limits[key]; {
 	case isLimit && r.Value != nil:
 		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}, true
@@ -46,6 +49,28 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	return nil, true
 }
 
+// policyValue returns the policy that a record changes, as people write it.
+func policyValue(before *image.Image, r *records.Config, request string) (v Value, ok bool) {
+	var text func(stored string) string
+	if p, ok := goals.PolicyOf(r.Name); ok {
+		v.Name, text = p.String(), func(stored string) string { return p.Text(p.Decode(stored)) }
+	} else if pattern, ok := goals.ProtectionOf(r.Name); ok {
+		v.Name, text = "protect", func(string) string { return pattern }
+	} else {
+		confirms := r.Name == goals.Feature+"."+goals.PolicyConfirmed && request == operatorRequest
+		paused := r.Value == nil
+		return Value{Name: "paused", After: new(strconv.FormatBool(paused))},
+			confirms && paused != goals.Read(before).PoliciesPaused(before)
+	}
+	if stored, had := before.Config(r.ResourceType, r.ResourceName, r.Name); had {
+		v.Before = new(text(stored))
+	}
+	if r.Value != nil {
+		v.After = new(text(*r.Value))
+	}
+	return v, true
+}
+
 // limits has the settings of all goals by their keys, under their names in requests.
 var limits = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
 
@@ -53,6 +78,9 @@ func goalEvent(kind Type, g query.Goal) *Event {
 	e := &Event{Type: kind, Name: string(g.Kind), Broker: g.Broker, Topic: g.Topic}
 	if g.Replicas > 0 {
 		e.Values = []Value{{Name: "replicas", After: new(strconv.Itoa(g.Replicas))}}
+	}
+	if g.Policy != "" {
+		e.Values = []Value{{Name: "policy", After: &g.Policy}}
 	}
 	return e
 }
@@ -118,4 +146,12 @@ func (e *Event) goal() string {
 		return "The goal of a replication factor of " + word(e.after("replicas")) + " for topic " + word(e.Topic)
 	}
 	return "The goal to " + word(e.Name) + " the cluster"
+}
+
+// byPolicy names the policy that has set a goal, after a space.
+func (e *Event) byPolicy() string {
+	if name := e.after("policy"); name != "" {
+		return " by the policy " + word(name)
+	}
+	return ""
 }

@@ -99,7 +99,7 @@ var allTypes = []Type{
 	BrokerChanged, BrokerConfigured, ControllerRegistered, ControllerUnregistered, ControllerElected, VotersChanged,
 	ClusterContinued, FeatureChanged, ACLCreated, ACLDeleted, UserChanged, TokenChanged, QuotaChanged,
 	GroupConfigured, MetricsConfigured, Gap,
-	GoalSet, GoalUndone, GoalReached, GoalEnded, GoalPaused, GoalResumed, GoalLimited,
+	GoalSet, GoalUndone, GoalReached, GoalEnded, GoalPaused, GoalResumed, GoalLimited, PolicyChanged,
 }
 
 // TypeNames returns all names that ParseTypes accepts, sorted.

@@ -70,7 +70,7 @@ func (e *Event) Sentence() string {
 		}
 		return "The configs of broker " + e.broker() + " changed" + e.values() + "."
 	case GoalSet, GoalUndone, GoalReached:
-		return e.goal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + "."
+		return e.goal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + e.byPolicy() + "."
 	case GoalEnded:
 		return e.goal() + " ended."
 	case ACLCreated:
@@ -97,6 +97,7 @@ var sentences = map[Type]string{
 	GoalPaused:             "The balancer's goals were paused",
 	GoalResumed:            "The balancer's goals were resumed",
 	GoalLimited:            "A limit of the balancer's goals was set",
+	PolicyChanged:          "A policy changed",
 	UserChanged:            "The credentials of user NAME changed",
 	TokenChanged:           "A delegation token of NAME changed",
 	QuotaChanged:           "The quotas of NAME changed",

@@ -414,11 +414,12 @@ const MetadataTopic = "__cluster_metadata"
 
 // InternalTopic reports whether Kafka uses the topic itself. Clients see this as a flag.
 func InternalTopic(name string) bool {
-	switch name {
-	case "__consumer_offsets", "__transaction_state", "__share_group_state":
-		return true
-	}
-	return false
+	return strings.HasPrefix(name, "__") && slices.Contains(InternalTopics(), name)
+}
+
+// InternalTopics returns the names of those topics.
+func InternalTopics() []string {
+	return []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
 }
 
 // maxTopicName is the longest name in bytes. The name of a partition's directory is longer by

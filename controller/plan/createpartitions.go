@@ -50,6 +50,7 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 		quota = v.mutations(req.Version >= 3)
 	}
 	excess := v.checkGrowth(req.Topics, times)
+	limits := v.limits()
 	var recs []records.Record
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -62,7 +63,7 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 			answer(t.Topic, repeated("topic"))
 			times[t.Topic] = 0
 		default:
-			created, refused := v.growTopic(t, quota)
+			created, refused := v.growTopic(t, quota, limits)
 			answer(t.Topic, refused)
 			recs = append(recs, created...)
 		}
@@ -96,7 +97,7 @@ func checkNewPartitions(total int64) *Refusal {
 }
 
 // growTopic returns the records that add partitions to one topic.
-func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations) ([]records.Record, *Refusal) {
+func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations, limits *limits) ([]records.Record, *Refusal) {
 	topic, ok := v.Image.TopicByName(t.Topic)
 	if !ok {
 		return nil, unknownTopic(t.Topic)
@@ -124,10 +125,18 @@ func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations)
 	if r != nil {
 		return nil, r
 	}
-	recs := make([]records.Record, additional)
-	for i := range recs {
-		recs[i] = v.newPartition(topic.ID, int32(have+i), replicas[i])
+	if limits = limits.on(topic.Name); t.Assignment == nil {
+		v.avoid(replicas, limits)
 	}
+	recs, partitions := make([]records.Record, additional), make([]*records.Partition, additional)
+	for i := range recs {
+		partitions[i] = v.newPartition(topic.ID, int32(have+i), replicas[i])
+		recs[i] = partitions[i]
+	}
+	if r := limits.check(topic.Name, have, partitions); r != nil {
+		return nil, r
+	}
+	limits.count(partitions)
 	return recs, nil
 }
 

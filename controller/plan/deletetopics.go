@@ -7,6 +7,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -29,6 +30,8 @@ func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 		ids:   map[records.UUID]int{},
 		all:   v.allowed(access.Delete, access.Cluster),
 		quota: v.mutations(req.Version >= 5),
+
+		protection: newProtection(goals.Protections(v.Image)),
 	}
 	refused := v.checkDeletionEnabled(req.Version)
 	if refused == nil {
@@ -53,7 +56,8 @@ type topicDeletion struct {
 	recs []records.Record
 	all  bool // the caller may delete every topic
 
-	quota *mutations
+	quota      *mutations
+	protection protection
 
 	// How often the request contains a name or an id, or answered after a repeated one.
 	names map[string]int
@@ -154,7 +158,10 @@ func (d *topicDeletion) denied(op access.Operation, name string) *Refusal {
 }
 
 func (d *topicDeletion) delete(t *image.Topic) {
-	refused := d.quota.take(t.NumPartitions())
+	refused := d.protection.check(t.Name)
+	if refused == nil {
+		refused = d.quota.take(t.NumPartitions())
+	}
 	if refused == nil {
 		d.recs = append(d.recs, &records.RemoveTopic{TopicID: t.ID})
 	}

@@ -332,7 +332,7 @@ func TestTopicCannotExceedTheMaximumOfPartitions(t *testing.T) {
 	req := kmsg.NewCreatePartitionsRequestTopic()
 	req.Topic = "large"
 	req.Count = image.MaxPartitions + 1
-	recs, r := s.view().growTopic(&req, nil)
+	recs, r := s.view().growTopic(&req, nil, nil)
 	if len(recs) > 0 || r == nil || r.Err != kerr.InvalidPartitions {
 		t.Errorf("the plan returns %d records and the refusal %v", len(recs), r)
 	}

@@ -137,7 +137,7 @@ func CreatePartition(v *View, p NewPartition) (ManualResponse, Result) {
 		t.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: p.Replicas}}
 	}
 	quota := v.mutations(true)
-	recs, err := v.growTopic(&t, quota)
+	recs, err := v.growTopic(&t, quota, v.limits())
 	if err != nil {
 		return refuseManual(err)
 	}
@@ -531,7 +531,8 @@ func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
 			return refuseManual(excess)
 		}
 		quota = v.mutations(true)
-		added, refused := v.growTopic(&kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions}, quota)
+		grown := kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions}
+		added, refused := v.growTopic(&grown, quota, v.limits())
 		if refused != nil {
 			return refuseManual(refused)
 		}

@@ -68,6 +68,55 @@ func (v *View) place(topic *image.Topic, partitions, replicas int) ([][]int32, *
 	return out, nil
 }
 
+// avoid passes the replicas that place has just put on a broker at its limit, or on one that is filling up, to
+// better brokers. Each partition stays as well spread over the racks, and a replica without a better place stays.
+func (v *View) avoid(placed [][]int32, limits *limits) {
+	near := func(id int32) bool { return v.Filling[id] || limits.exceeds(id, len(placed)) }
+	if len(v.Filling) == 0 && limits == nil ||
+		!slices.ContainsFunc(placed, func(replicas []int32) bool { return slices.ContainsFunc(replicas, near) }) {
+		return
+	}
+	all := v.pool.brokers
+	find := func(id int32) *placeable {
+		i, _ := slices.BinarySearchFunc(all, id, func(b placeable, id int32) int { return cmp.Compare(b.id, id) })
+		return &all[i]
+	}
+	got := map[int32]int{}
+	for _, id := range slices.Concat(placed...) {
+		got[id]++
+	}
+	// harm orders what it does to a broker to have some more replicas of this topic.
+	harm := func(id int32, more int) int {
+		return only(limits.exceeds(id, got[id]+more), 2) + only(v.Filling[id], 1)
+	}
+	for _, replicas := range placed {
+		for i, id := range replicas {
+			from, best, least := find(id), (*placeable)(nil), harm(id, 0)
+			if least == 0 {
+				continue
+			}
+			inRack := make([]int, len(v.pool.unfenced))
+			for _, other := range replicas {
+				inRack[find(other).rack]++
+			}
+			for j := range all {
+				b := &all[j]
+				if b.fenced || b.rack != from.rack && inRack[b.rack] >= inRack[from.rack] || slices.Contains(replicas, b.id) {
+					continue
+				}
+				if h := harm(b.id, 1); h < least ||
+					h == least && best != nil && cmp.Or(got[b.id]-got[best.id]+int(b.had-best.had), int(b.total-best.total)) < 0 {
+					best, least = b, h
+				}
+			}
+			if best != nil {
+				replicas[i], got[id], got[best.id] = best.id, got[id]-1, got[best.id]+1
+				from.total, best.total = from.total-1, best.total+1
+			}
+		}
+	}
+}
+
 // pool has the brokers that can take replicas. It lasts for a request, so that each of its topics
 // sees what the earlier ones have got.
 type pool struct {

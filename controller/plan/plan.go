@@ -77,6 +77,9 @@ type View struct {
 	// has not ended yet. Nil means that none was.
 	Awaited func(broker int32) bool
 
+	// Filling has the brokers whose disks are filling up.
+	Filling map[int32]bool
+
 	// Denied is the first right that the caller lacked. A plan sets it, for the log.
 	Denied access.Denial
 

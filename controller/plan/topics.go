@@ -41,7 +41,7 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 		quota = v.mutations(req.Version >= 6)
 	}
 	excess := v.checkPartitionCount(once)
-	all := v.allowed(access.Create, access.Cluster)
+	all, limits := v.allowed(access.Create, access.Cluster), v.limits()
 	for i := 0; excess == nil && i < len(once); i++ {
 		t := &once[i]
 		if !all {
@@ -50,7 +50,7 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 				continue
 			}
 		}
-		out, created, refused := v.createTopic(t, req.Version, &defaults, quota)
+		out, created, refused := v.createTopic(t, req.Version, &defaults, quota, limits.on(t.Topic))
 		if refused != nil {
 			out = RefusedTopic(t.Topic, refused)
 		}
@@ -122,7 +122,7 @@ func checkRecordCount(recs []records.Record) *Refusal {
 // own configs share the list defaults, which the first of them sets. A request can have thousands.
 func (v *View) createTopic(
 	t *kmsg.CreateTopicsRequestTopic, version int16, defaults *[]kmsg.CreateTopicsResponseTopicConfig,
-	quota *mutations,
+	quota *mutations, limits *limits,
 ) (kmsg.CreateTopicsResponseTopic, []records.Record, *Refusal) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	if r := v.checkNewTopicName(t.Topic); r != nil {
@@ -136,13 +136,17 @@ func (v *View) createTopic(
 		return out, nil, r
 	}
 	id := records.RandomUUID(randomReader{v.Rand})
-	partitions, r := v.newTopicPartitions(t, id)
+	partitions, r := v.newTopicPartitions(t, id, limits)
+	if r == nil {
+		r = limits.check(t.Topic, 0, partitions)
+	}
 	if r == nil {
 		r = quota.take(len(partitions))
 	}
 	if r != nil {
 		return out, nil, r
 	}
+	limits.count(partitions)
 	recs := make([]records.Record, 0, 2+len(set)+len(partitions))
 	recs = append(recs, &records.Topic{Name: t.Topic, TopicID: id})
 	recs = append(recs, v.topicConfigRecords(t.Topic, set)...)
@@ -216,7 +220,9 @@ func newTopicConfigs(asked []kmsg.CreateTopicsRequestTopicConfig) (map[string]st
 }
 
 // newTopicPartitions returns the partitions of a new topic, by id. There is at least one.
-func (v *View) newTopicPartitions(t *kmsg.CreateTopicsRequestTopic, id records.UUID) ([]*records.Partition, *Refusal) {
+func (v *View) newTopicPartitions(
+	t *kmsg.CreateTopicsRequestTopic, id records.UUID, limits *limits,
+) ([]*records.Partition, *Refusal) {
 	if len(t.ReplicaAssignment) > 0 {
 		return v.assignedPartitions(t, id)
 	}
@@ -240,6 +246,7 @@ func (v *View) newTopicPartitions(t *kmsg.CreateTopicsRequestTopic, id records.U
 	if r != nil {
 		return nil, r
 	}
+	v.avoid(placed, limits)
 	out := make([]*records.Partition, partitions)
 	for i, replicas := range placed {
 		out[i] = v.newPartition(id, int32(i), replicas)

@@ -19,16 +19,18 @@ const (
 	GoalDemote    GoalKind = "demote"    // stays until the broker is unregistered
 	GoalRebalance GoalKind = "rebalance" // ends when it is reached
 	GoalReplicas  GoalKind = "replicas"  // ends when it is reached
+	GoalRelieve   GoalKind = "relieve"   // only the policy relieve.above sets it; ends when it is reached
 )
 
 // Goal is a state of the cluster that an operator has asked for.
 type Goal struct {
-	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance or replicas."`
-	Broker   *int32   `json:"broker,omitempty" doc:"For drain and demote."`
+	Kind     GoalKind `json:"kind" doc:"drain, demote, rebalance, replicas or relieve."`
+	Broker   *int32   `json:"broker,omitempty" doc:"For drain, demote and relieve."`
 	Topic    string   `json:"topic,omitempty" doc:"For replicas."`
 	Replicas int      `json:"replicas,omitempty" doc:"For replicas: the new replication factor."`
 	Topics   string   `json:"topics,omitempty" doc:"For rebalance: only these; names or patterns, separated by commas."`
 	Except   string   `json:"except,omitempty" doc:"For rebalance: the topics to leave alone, in the same form."`
+	Policy   string   `json:"policy,omitempty" doc:"The policy that has set the goal. Missing: an operator has."`
 }
 
 // GoalChange is a change of the stored goals.
@@ -181,6 +183,12 @@ func goalOf(img *image.Image, key, value string) (Goal, bool) {
 		if t, ok := img.Topic(id); ok {
 			return Goal{Kind: GoalReplicas, Topic: t.Name, Replicas: factor}, true
 		}
+	}
+	for id := range s.Repair {
+		return Goal{Kind: GoalDrain, Broker: &id, Policy: goals.RepairAfter.String()}, true
+	}
+	for id := range s.Relieve {
+		return Goal{Kind: GoalRelieve, Broker: &id, Policy: goals.RelieveAbove.String()}, true
 	}
 	for id := range s.Drain {
 		return Goal{Kind: GoalDrain, Broker: &id}, true

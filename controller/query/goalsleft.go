@@ -21,6 +21,10 @@ func GoalsLeft(img *image.Image) (lines []string) {
 		lines = append(lines, fmt.Sprintf("Apache's controller ignores the stored goals (%s), so drained and demoted "+
 			"brokers get replicas and leaders again. After a take-over the goals are paused.", strings.Join(names, ", ")))
 	}
+	if goals.HasPolicies(img) {
+		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, "+
+			"no limit applies, and nothing is repaired or relieved. After a take-over they apply again.")
+	}
 	s := goals.Read(img)
 	ours := map[string][]string{} // the entries in the list of each topic
 	for at, m := range s.Moves {

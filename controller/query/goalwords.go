@@ -45,10 +45,14 @@ func (g Goal) Words() (args, flags []string) {
 	return args, flags
 }
 
-// String returns a goal as the command that sets it, without "yakt".
+// String returns a goal as the command that sets it, without "yakt". A policy adds its name.
 func (g Goal) String() string {
 	args, flags := g.Words()
-	return strings.TrimPrefix(Command(string(g.Kind), args, flags...), "yakt ")
+	text := strings.TrimPrefix(Command(string(g.Kind), args, flags...), "yakt ")
+	if g.Policy != "" {
+		text += " (by " + g.Policy + ")"
+	}
+	return text
 }
 
 // Done returns the part of the copying that is done, from 0 to 1, and says it in words.

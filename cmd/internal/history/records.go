@@ -24,7 +24,9 @@ func (op *operation) record(r records.Record) {
 		op.add(events.Event{Type: events.TopicCreated, Topic: r.Name})
 	case *records.RemoveTopic:
 		t, _ := op.before().Topic(r.TopicID)
-		op.add(events.Event{Type: events.TopicDeleted, Topic: t.Name, Count: t.NumPartitions()})
+		op.add(events.Event{
+			Type: events.TopicDeleted, Topic: t.Name, Count: t.NumPartitions(), Values: events.Definition(op.before(), t),
+		})
 	case *records.Partition:
 		op.partition(r)
 	case *records.Config:

@@ -18,7 +18,7 @@ import (
 )
 
 // Balancer works on the goals for one term of the active controller.
-// Calls of Round must not overlap; any goroutine may call the other methods.
+// Calls of Round and Watch must not overlap; any goroutine may call the other methods.
 //
 // It never assumes that a step was written. Each round reads from the image how far a task is.
 type Balancer struct {
@@ -40,11 +40,18 @@ type Balancer struct {
 
 	changes changes
 	report  atomic.Pointer[report]
+
+	disks   disks
+	vigil   vigil
+	intents atomic.Pointer[[]query.Intent]
 }
 
 // New returns the balancer for a term that begins with an image. lagTime is the brokers' replica.lag.time.max.ms.
 func New(img *image.Image, now time.Time, lagTime time.Duration) *Balancer {
-	return &Balancer{changes: changes{wait: min(lagTime, 24*time.Hour) * 3 / 2, began: now, turned: now, inherited: img}}
+	return &Balancer{
+		changes: changes{wait: min(lagTime, 24*time.Hour) * 3 / 2, began: now, turned: now, inherited: img},
+		vigil:   vigil{relieved: now},
+	}
 }
 
 // report is the result of the latest round.
@@ -133,6 +140,7 @@ func (r *round) endGoals() {
 	}
 	maps.DeleteFunc(s.Drain, gone)
 	maps.DeleteFunc(s.Demote, gone)
+	r.endReliefs()
 	open := maps.Clone(b.survey.unsolved)
 	for _, t := range b.plan.tasks {
 		open[t.Topic] = true

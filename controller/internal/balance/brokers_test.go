@@ -69,31 +69,77 @@ func (w *world) end(at goals.Partition, p *image.Partition, broker int32) int64 
 // mayLose returns what producers write in the last moments before an election.
 func (w *world) mayLose(t *image.Topic) int64 { return w.inflow[t.Name] * int64(fresh/time.Second) }
 
-func (w *world) logDirs(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.asked[b.ID]++; slices.Contains(w.mute, b.ID) {
-		return nil, errors.New("it has no PLAINTEXT listener")
-	}
-	resp := &kmsg.DescribeLogDirsResponse{}
-	for _, total := range w.disks[b.ID] {
-		resp.Dirs = append(resp.Dirs, kmsg.DescribeLogDirsResponseDir{TotalBytes: total, UsableBytes: total})
-	}
-	resp.Dirs[len(resp.Dirs)-1].UsableBytes -= w.otherFiles[b.ID]
-	dir := &resp.Dirs[0]
+// garbage is a replica that has moved away. Its broker no longer lists it, and deletes it a minute later.
+type garbage struct {
+	broker  int32
+	bytes   int64
+	deleted time.Time
+}
+
+func (w *world) collectGarbage(before *image.Image) {
+	before.EachPartition(func(t *image.Topic, id int32, was *image.Partition) bool {
+		for _, broker := range without(was.ISR, w.partition(t.Name, id).Replicas...) {
+			if w.watches {
+				w.garbage = append(w.garbage, garbage{broker, w.held(t.Name, w.deleted[t.Name], w.size[t.Name]), w.now.Add(time.Minute)})
+			}
+		}
+		return true
+	})
+}
+
+// replicasOf returns what a broker lists, and what it takes of its disk.
+func (w *world) replicasOf(broker int32) (listed []kmsg.DescribeLogDirsResponseDirTopic, bytes int64) {
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at, start := goals.Partition{Topic: t.ID, ID: id}, w.deleted[t.Name]
-		if f := w.copied[replica{at, b.ID}]; f != nil {
+		if f := w.copied[replica{at, broker}]; f != nil {
 			start = f.start
 		}
-		if size := w.held(t.Name, start, w.end(at, p, b.ID)) + w.extra[b.ID]; p.HasReplica(b.ID) && !offline(p, b.ID) {
-			dir.UsableBytes -= size
-			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{
+		if size := w.held(t.Name, start, w.end(at, p, broker)) + w.extra[broker]; p.HasReplica(broker) && !offline(p, broker) {
+			bytes += size
+			listed = append(listed, kmsg.DescribeLogDirsResponseDirTopic{
 				Topic: t.Name, Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Partition: id, Size: size}},
 			})
 		}
 		return true
 	})
+	for _, g := range w.garbage {
+		if g.broker == broker && w.now.Before(g.deleted) {
+			bytes += g.bytes
+		}
+	}
+	return listed, bytes
+}
+
+func (w *world) logDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	w.mu.Lock()
+	w.asked[b.ID]++
+	w.mu.Unlock()
+	resp, err := w.disksOnly(ctx, b)
+	if err == nil {
+		resp.Dirs[0].Topics, _ = w.replicasOf(b.ID)
+	}
+	return resp, err
+}
+
+// disksOnly answers without partitions. A file system that brokers share shows each only its own part as used, as ZFS does.
+func (w *world) disksOnly(_ context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.questions++; slices.Contains(w.mute, b.ID) {
+		return nil, errors.New("it has no PLAINTEXT listener")
+	}
+	resp := &kmsg.DescribeLogDirsResponse{}
+	for i, total := range w.disks[b.ID] {
+		resp.Dirs = append(resp.Dirs, kmsg.DescribeLogDirsResponseDir{Dir: fmt.Sprint("/disk ", i), TotalBytes: total, UsableBytes: total})
+	}
+	resp.Dirs[len(resp.Dirs)-1].UsableBytes -= w.otherFiles[b.ID]
+	_, own := w.replicasOf(b.ID)
+	resp.Dirs[0].UsableBytes -= own
+	if other, shares := w.sharing[b.ID]; shares {
+		_, theirs := w.replicasOf(other)
+		resp.Dirs[0].TotalBytes -= theirs
+		resp.Dirs[0].UsableBytes -= theirs
+	}
 	return resp, nil
 }
 

@@ -1,4 +1,4 @@
-// Package balance moves replicas and leaders until the goals of an operator are reached.
+// Package balance moves replicas and leaders until the goals of an operator or a policy are reached.
 //
 // Only the goals are stored, never a plan, so a new active controller plans again and continues.
 // Nothing here runs on the writer: each decision is made on a published image, and the writer drops
@@ -10,6 +10,8 @@
 //	plan.go       the tasks that the planner returns; racks.go warns of those that spread a partition worse
 //	propose.go    checks an operator's change of the goals; preview.go describes it
 //	balancer.go   when to plan, when a goal is reached, and the progress
+//	disks.go      how full the brokers' disks are, and how fast they fill
+//	policies.go   sets and removes goals without an operator; relief.go plans those for a full disk
 //	round.go      collects one step from the next two files
 //	tasks.go      which move may start
 //	moves.go      the stages of a move that has started; pace.go says why it is slow
@@ -39,6 +41,8 @@ type Cluster struct {
 	Accounts map[int32]query.Account // nil: this node is no longer the active controller
 	MinISR   int                     // of the controller's properties
 	Outdated []int32                 // the voters that have not registered with goals.Level
+	// AbsentVoters counts the voters that have not lately had the whole log.
+	AbsentVoters int
 }
 
 // serves reports whether there is evidence that a broker serves. Each move needs it.

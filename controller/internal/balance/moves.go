@@ -60,7 +60,8 @@ func hardLimit(s goals.State) int { return (s.DiskLimit() + 100) / 2 }
 
 // wanted reports whether a goal may still need a move.
 func wanted(s goals.State, t *image.Topic, m goals.Move) bool {
-	return !s.Drain[m.Add] && (s.Drain[m.Remove] || s.Evens(t.Name) && m.Remove != goals.None || s.Factors[t.ID] != 0)
+	return !s.Drain[m.Add] && (s.Drain[m.Remove] || s.IsAutomatic(m.Remove) ||
+		s.Evens(t.Name) && m.Remove != goals.None || s.Factors[t.ID] != 0)
 }
 
 // list adds a move to the running ones.

@@ -24,7 +24,7 @@ func (t task) onTheWay(replicas []int32) bool {
 type workPlan struct {
 	tasks    []task
 	blocked  []impossible
-	waits    string         // why evening out does; "": it does not
+	waits    string         // why evening out or a relief does; "": it does not
 	warnings []string       // about racks
 	noRoom   string         // which broker is too full
 	relieved map[int32]bool // brokers beyond the disk limit whose bytes fall
@@ -118,6 +118,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 		}
 	}
 	w.warnings = c.rackWarnings(s, w.tasks)
+	c.addRelief(s, v, &w)
 	for _, b := range result.Blocked {
 		w.blocked = append(w.blocked, impossible{goals.Partition{Topic: ids[b.Topic], ID: b.Partition}, b.Reason})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,8 +24,6 @@ type Proposal struct {
 	Preview       query.Preview
 	Throttled     []string // the topics whose configs the work changes
 }
-
-const minRate, maxRate = 1 << 10, 1 << 40
 
 func refuse(e *kerr.Error, format string, a ...any) *plan.Refusal {
 	return &plan.Refusal{Err: e, Message: fmt.Sprintf(format, a...)}
@@ -122,15 +119,22 @@ func (c *Cluster) apply(s *goals.State, change query.GoalChange) *plan.Refusal {
 			return refusal
 		}
 	}
-	if change.Pause != nil && *change.Pause {
-		s.Confirmed = 0
+	if change.Pause != nil {
+		if *change.Pause {
+			s.Confirmed = 0
+		}
+		s.PolicyConfirmed = s.Confirmed
 	}
 	switch rate, limit := change.Rate, change.DiskLimit; {
-	case rate != 0 && (rate < minRate || rate > maxRate):
+	case rate != 0 && (rate < goals.MinRate || rate > goals.MaxRate):
 		return refuse(kerr.InvalidRequest, "A rate of %d bytes a second is out of range; use 1 KiB to 1 TiB.", rate)
 	case limit < 0 || limit > 98:
 		return refuse(kerr.InvalidRequest, "A disk limit of %d %% is out of range; use 1 to 98.", limit)
-	case !s.HasGoal() && len(change.Undo) == 0 && change.Store:
+	case s.HasGoal() || len(change.Undo) > 0 || !change.Store:
+	case s.Policies.Automatic() && rate != 0:
+		return refuse(kerr.InvalidRequest, "There is no goal to change; for automatic moves, run `yakt policy set %s=%s`.",
+			goals.MoveRate, query.RateText(rate))
+	case !s.Policies.Automatic() || change.Pause == nil:
 		return refuse(kerr.InvalidRequest, "There is no goal to change; set one with `yakt drain` or `yakt rebalance`.")
 	}
 	if change.Rate != 0 {
@@ -153,13 +157,17 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	case !ofBroker && !ofTopic && g.Kind != query.GoalRebalance:
 		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
 	case ofBroker != (g.Broker != nil) || ofTopic != (g.Topic != "") || !ofTopic && g.Replicas != 0,
-		(ofBroker || ofTopic) && g.Topics+g.Except != "":
+		(ofBroker || ofTopic) && g.Topics+g.Except != "" || g.Policy != "":
 		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; drain and demote take a broker, "+
 			"replicas takes a topic and a number, and rebalance may take topics and except.", g.Kind)
+	case g.Kind == query.GoalDrain && !on && s.Repair[*g.Broker]:
+		return refuse(kerr.PolicyViolation, "The policy %s has set this goal, and would set it again. "+
+			"Start the broker, stop further moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
 	case ofBroker:
 		brokers := &s.Demote
 		if g.Kind == query.GoalDrain {
 			brokers = &s.Drain
+			delete(s.Repair, *g.Broker) // it is the operator's goal from now on
 		}
 		if had = (*brokers)[*g.Broker]; !on {
 			delete(*brokers, *g.Broker)
@@ -197,8 +205,6 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	return nil
 }
 
-var topicPattern = regexp.MustCompile(`^[\w.*?-]+$`)
-
 // maxScope limits the patterns of a scope, because each survey matches each topic against them.
 const maxScope = 100
 
@@ -216,13 +222,7 @@ func (c *Cluster) checkScope(scope goals.Scope) *plan.Refusal {
 			"to some topics; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", c.Outdated[0])
 	}
 	for _, pattern := range patterns {
-		found := false
-		for t := range c.Image.Topics() {
-			if found = topicPattern.MatchString(pattern) && goals.Matches(pattern, t.Name); found {
-				break
-			}
-		}
-		if !found {
+		if !goals.MatchesAny(c.Image, pattern) {
 			return refuse(kerr.UnknownTopicOrPartition,
 				"No topic matches %.300q; check the name. In a pattern, * stands for any text and ? for one character.", pattern)
 		}

@@ -52,12 +52,14 @@ type round struct {
 	handovers          []*handover
 	announced          map[goals.Partition]goals.Move // and not started
 	sending, receiving map[int32]int                  // slots in use
+	restraints         map[int32]string               // see automaticWait
 	moves, others      [blocked + 1]int               // by status: stored moves, and tasks and elections
 }
 
 func newRound(b *Balancer, c *Cluster, s goals.State) *round {
 	after := s
 	after.Drain, after.Demote, after.Factors = maps.Clone(s.Drain), maps.Clone(s.Demote), maps.Clone(s.Factors)
+	after.Relieve, after.Relieved = maps.Clone(s.Relieve), maps.Clone(s.Relieved)
 	after.Return, after.Moves = maps.Clone(s.Return), map[goals.Partition]goals.Move{}
 	named := query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
 	return &round{

@@ -27,6 +27,8 @@ const askTimeout = 10 * time.Second
 type Collector struct {
 	// Ask sends DescribeLogDirs to a broker. With nil there are never any sizes.
 	Ask func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskDisks sends DescribeLogDirs for no partition. With nil the disks are not watched.
+	AskDisks func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
 	// AskOffsets sends ListOffsets. With nil no broker tells any.
 	AskOffsets func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
 	// Beside runs a collection, usually on another goroutine.
@@ -47,7 +49,8 @@ type sizes struct {
 	asked    []int32
 	topics   map[records.UUID]*topicSizes
 	spans    map[goals.Partition]*span // of the moves that were copying
-	dirs     map[int32][]directory     // of each broker that has answered
+	disks    map[int32][]directory     // of each broker that has answered
+	dirs     map[int32][]directory     // those of them that can get replicas
 	failures map[int32]error
 }
 
@@ -61,6 +64,7 @@ type topicSizes struct {
 type logSize struct {
 	size   int64
 	broker int32
+	dir    uint8 // its place in disks
 	told   bool
 }
 
@@ -69,7 +73,7 @@ type replica struct {
 	broker int32
 }
 
-// directory is a log directory that can get replicas.
+// directory is a log directory.
 type directory struct {
 	path              string
 	total, free, held int64
@@ -120,7 +124,7 @@ func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, ea
 	defer cancel()
 	s := &sizes{
 		at: now, image: img, asked: brokers, topics: map[records.UUID]*topicSizes{},
-		dirs: map[int32][]directory{}, failures: map[int32]error{},
+		disks: map[int32][]directory{}, dirs: map[int32][]directory{}, failures: map[int32]error{},
 	}
 	var asking sync.WaitGroup
 	var adding sync.Mutex
@@ -173,20 +177,19 @@ func (s *sizes) add(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
 		return err
 	}
 	for _, dir := range resp.Dirs {
-		if dir.ErrorCode != 0 {
+		if dir.ErrorCode != 0 || len(s.disks[broker]) == maxDirs {
 			continue
 		}
-		d := directory{path: dir.Dir, total: min(dir.TotalBytes, maxBytes), free: min(dir.UsableBytes, maxBytes)}
 		for _, topic := range dir.Topics {
 			t, known := s.image.TopicByName(topic.Topic)
 			for _, log := range topic.Partitions {
-				size := min(max(log.Size, 0), maxBytes>>14)
-				if d.held += size; known && !log.IsFuture {
-					s.note(broker, t, log.Partition, size)
+				if known && !log.IsFuture {
+					s.note(t, log.Partition, logSize{min(max(log.Size, 0), maxLog), broker, uint8(len(s.disks[broker])), true})
 				}
 			}
 		}
-		if d.total > 0 && d.free >= 0 && !dir.IsCordoned {
+		d := directory{pathOf(&dir), min(dir.TotalBytes, maxBytes), min(dir.UsableBytes, maxBytes), heldIn(&dir)}
+		if s.disks[broker] = append(s.disks[broker], d); d.total > 0 && d.free >= 0 && !dir.IsCordoned {
 			s.dirs[broker] = append(s.dirs[broker], d)
 		}
 	}
@@ -196,10 +199,11 @@ func (s *sizes) add(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
 	return nil
 }
 
-// maxBytes limits what a broker claims, so that sums do not overflow.
-const maxBytes = 1 << 58
+// These limit what a broker claims, so that sums do not overflow.
+const maxBytes, maxLog = 1 << 58, 1 << 44
 
-func (s *sizes) note(broker int32, t *image.Topic, id int32, size int64) {
+func (s *sizes) note(t *image.Topic, id int32, log logSize) {
+	broker, size := log.broker, log.size
 	p, ok := t.Partition(id)
 	if !ok || !p.HasReplica(broker) {
 		return
@@ -212,23 +216,39 @@ func (s *sizes) note(broker int32, t *image.Topic, id int32, size int64) {
 		}
 		all.logs, s.topics[t.ID] = make([]logSize, len(all.cost)*all.width), all
 	}
-	all.logs[int(id)*all.width+slices.Index(p.Replicas, broker)] = logSize{size, broker, true}
+	all.logs[int(id)*all.width+slices.Index(p.Replicas, broker)] = log
 	all.cost[id] = max(all.cost[id], size)
 	if size, told := s.told(goals.Partition{Topic: t.ID, ID: id}, p.Leader); told {
 		all.cost[id] = size
 	}
 }
 
-// told returns the size that a broker has reported for its replica.
-func (s *sizes) told(at goals.Partition, broker int32) (size int64, ok bool) {
+// log returns what a broker has reported for its replica.
+func (s *sizes) log(at goals.Partition, broker int32) (_ logSize, ok bool) {
 	if all := s.topics[at.Topic]; all != nil && int(at.ID) < len(all.cost) {
 		for _, l := range all.logs[int(at.ID)*all.width:][:all.width] {
 			if l.told && l.broker == broker {
-				return l.size, true
+				return l, true
 			}
 		}
 	}
-	return 0, false
+	return logSize{}, false
+}
+
+// told returns the size in that report.
+func (s *sizes) told(at goals.Partition, broker int32) (size int64, ok bool) {
+	l, ok := s.log(at, broker)
+	return l.size, ok
+}
+
+// directory returns a log directory with its size.
+func (s *sizes) directory(broker int32, path string) (_ directory, ok bool) {
+	for _, d := range s.disks[broker] {
+		if d.path == path && d.total > 0 && d.free >= 0 {
+			return d, true
+		}
+	}
+	return directory{}, false
 }
 
 // remember keeps the earlier size of each partition of which no replica in sync has answered. One that
@@ -323,17 +343,17 @@ func (s *sizes) inSync(at goals.Partition) []int32 {
 // room returns the bytes that the fullest directory of a broker can take, because the broker chooses
 // the directory itself. Kafka may always hold a hundredth of what others leave free, since a disk
 // that is shared, such as that of a laptop, may be beyond the limit for other reasons.
-func (s *sizes) room(broker int32, percent int) (bytes int64, known bool) {
+func (s *sizes) room(broker int32, limit int) (bytes int64, known bool) {
 	bytes = math.MaxInt64
 	for _, d := range s.dirs[broker] {
-		bytes = min(bytes, max(d.free-d.total/100*int64(100-percent), (d.free+d.held)/100-d.held))
+		bytes = min(bytes, max(d.free-d.total/100*int64(100-limit), (d.free+d.held)/100-d.held))
 	}
 	return bytes, len(s.dirs[broker]) > 0
 }
 
 // fullest describes the fullest directory of a broker, after a space.
 func (s *sizes) fullest(broker int32) string {
-	fill := func(d directory) int64 { return 100 - int64(float64(d.free)/float64(d.total)*100) }
+	fill := func(d directory) int { return percent(d.total, d.free) }
 	d := slices.MaxFunc(s.dirs[broker], func(a, b directory) int { return cmp.Compare(fill(a), fill(b)) })
 	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", d.path, broker, fill(d))
 	if len(s.dirs[broker]) > 1 {

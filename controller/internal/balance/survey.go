@@ -19,6 +19,7 @@ type survey struct {
 	returning    map[int32]bool    // those leaders
 	lacking      int               // partitions that have a leader, but not all replicas in sync
 	absent       int32             // one of these replicas
+	strays       []int32           // brokers that have a replica, but are not registered
 	foreign      int               // reassignments of others
 	foreignLists int               // topics whose lists of throttled followers have entries of others
 	noOffsets    error             // why a broker does not tell its log ends; only for a preview
@@ -53,6 +54,13 @@ func (c *Cluster) survey(s goals.State, sz *sizes) *survey {
 		m, ours := begun(s, at, p)
 		if broker, ok := c.lacks(p, m.Add); ok && p.HasLeader() {
 			v.lacking, v.absent = v.lacking+1, broker
+		}
+		if len(p.ISR) < len(p.Replicas) && s.Policies.Automatic() {
+			for _, broker := range without(p.Replicas, v.strays...) {
+				if _, registered := c.Accounts[broker]; !registered {
+					v.strays = append(v.strays, broker)
+				}
+			}
 		}
 		if c.misled(s, p, evens(t)) {
 			v.misled, v.returning[p.Preferred()] = append(v.misled, at), true
@@ -106,7 +114,9 @@ func (c *Cluster) misled(s goals.State, p *image.Partition, evens bool) bool {
 
 // needsPlan reports whether a goal may need other replicas. A drain that is reached needs none, so
 // it causes no work while it waits for the broker to be unregistered.
-func (v *survey) needsPlan(s goals.State) bool { return s.Even || len(s.Factors)+len(v.holding) > 0 }
+func (v *survey) needsPlan(s goals.State) bool {
+	return s.Even || len(s.Factors)+len(v.holding)+len(s.Relieve) > 0
+}
 
 // goesBySizes reports whether a plan evens out bytes. Sizes that arrive after a preview by counts
 // would add moves that the operator has not seen.

@@ -114,6 +114,8 @@ func (r *round) holdsAll(p *image.Partition, m goals.Move) string {
 	switch {
 	case m.Then != nil && len(r.Outdated) > 0:
 		return outdatedNote(r.Outdated[0])
+	case r.automaticWait(m) != "":
+		return r.automaticWait(m)
 	case v.lacking > 0 && !repairs && m.Add != goals.None && p.HasLeader():
 		return repairsNote(v)
 	}
@@ -164,6 +166,8 @@ func (r *round) danger(
 	switch room, known := r.sizes.room(m.Add, limit); {
 	case !r.serves(m.Add):
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
+	case r.stalls(t, p) && r.state.IsAutomatic(m.Remove):
+		return fmt.Sprintf("%s No policy accepts that; to do so, run `yakt drain %d --accept-stalls`.", stallReason, m.Remove)
 	case r.stalls(t, p) && !r.state.Stalls:
 		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
 	case r.state.Planned.Sized && !(known && r.sizes.complete()):

@@ -27,7 +27,7 @@ const (
 
 // world is a cluster in simulated time. brokers_test.go has what its brokers do.
 type world struct {
-	*testing.T
+	testing.TB
 	img       *image.Image
 	now       time.Time
 	balancer  *Balancer
@@ -52,14 +52,21 @@ type world struct {
 	arrivals   map[goals.Partition]int   // replicas that have been copied whole
 	mute       []int32                   // brokers that do not tell their sizes
 
-	mu    sync.Mutex
-	asked map[int32]int
+	watches      bool // the disks are watched, and policies act
+	absentVoters int
+	sharing      map[int32]int32 // the broker whose replicas are on the same file system
+	garbage      []garbage
+
+	beside    sync.WaitGroup
+	mu        sync.Mutex
+	asked     map[int32]int // for their replicas
+	questions int           // about disks, with replicas or without
 }
 
 // newWorld returns brokers with the ids 1, 2, 3 … in some racks; "" is none.
-func newWorld(t *testing.T, racks ...string) *world {
+func newWorld(t testing.TB, racks ...string) *world {
 	w := &world{
-		T: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
+		TB: t, img: new(image.Image), now: time.Unix(1_700_000_000, 0), settings: plan.Settings{MinISR: 1},
 		conditions: map[int32]query.Condition{}, disks: map[int32][]int64{}, otherFiles: map[int32]int64{},
 		size: map[string]int64{}, inflow: map[string]int64{}, deleted: map[string]int64{},
 		copied: map[replica]*follower{}, marks: map[goals.Partition]mark{}, slow: map[int32]int64{}, extra: map[int32]int64{},
@@ -88,7 +95,7 @@ func (w *world) failOver(continues *records.Continuation) {
 	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
 	w.img = edit.Image()
 	w.balancer, w.collector = New(w.img, w.now, lagTime), &Collector{
-		Ask: w.logDirs, AskOffsets: w.offsets, Life: w.Context(), Beside: func(collect func()) { go collect() },
+		Ask: w.logDirs, AskDisks: w.disksOnly, AskOffsets: w.offsets, Life: w.Context(), Beside: w.beside.Go,
 	}
 }
 
@@ -207,6 +214,7 @@ func (w *world) reassign(topic string, id int32, replicas ...int32) {
 
 func (w *world) cluster() Cluster {
 	c := Cluster{Image: w.img, Now: w.now, Accounts: map[int32]query.Account{}, MinISR: int(w.settings.MinISR), Outdated: w.outdated}
+	c.AbsentVoters = w.absentVoters
 	for b := range w.img.Brokers() {
 		c.Accounts[b.ID] = query.Account{Condition: query.Serving}
 		if condition := w.conditions[b.ID]; condition != "" {
@@ -217,14 +225,7 @@ func (w *world) cluster() Cluster {
 }
 
 // settle waits for the answers to questions that nobody has waited for.
-func (w *world) settle() {
-	w.collector.mu.Lock()
-	running := w.collector.running
-	w.collector.mu.Unlock()
-	if running != nil {
-		<-running
-	}
-}
+func (w *world) settle() { w.beside.Wait() }
 
 func (w *world) ask(change query.GoalChange) (query.Preview, *plan.Refusal) {
 	p, refusal := Propose(w.cluster(), w.collector, change)
@@ -268,7 +269,13 @@ func undo(all ...query.Goal) query.GoalChange { return query.GoalChange{Undo: al
 // step lets the balancer make a round, and the brokers copy.
 func (w *world) step() {
 	w.now = w.now.Add(tick)
-	step := w.balancer.Round(w.cluster, w.collector)
+	var step *goals.Step
+	if w.now.UnixMilli()%WatchInterval.Milliseconds() == 0 && w.watches {
+		step = w.balancer.Watch(w.cluster(), w.collector)
+	}
+	if step == nil {
+		step = w.balancer.Round(w.cluster, w.collector)
+	}
 	w.settle()
 	if before := w.img; step != nil {
 		w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) })
@@ -276,6 +283,7 @@ func (w *world) step() {
 			w.do(plan.BalanceLeaders)
 		}
 		w.checkSafety(before)
+		w.collectGarbage(before)
 	}
 	w.copy()
 }

@@ -1,4 +1,4 @@
-// Package goals stores the state of the balancer in the metadata: what operators have asked for, and
+// Package goals stores the state of the balancer in the metadata: what operators have asked for, their policies, and
 // which moves and throttles are the balancer's own.
 //
 // The state is a set of configs of a broker that does not exist. Every broker and Apache's
@@ -26,11 +26,14 @@ const (
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
 	// Level is the version of Feature in this release. A release with level 1 would misread Move.Then, and knows no Scope.
-	Level = 2
+	// One below level 3 knows no policies.
+	Level = 3
 	// None stands for no broker.
 	None = -1
 
 	prefix = Feature + "."
+	// repairs is the value of a drain that a policy has set.
+	repairs = "repair"
 )
 
 // State is all that the balancer stores. The zero value is none.
@@ -40,6 +43,13 @@ type State struct {
 	Scope         Scope                // of Even
 	Factors       map[records.UUID]int // by topic
 	Return        map[int32]bool       // brokers whose demotion is undone, until they have their leaders back
+
+	Repair   map[int32]bool   // the drains that a policy has set
+	Relieve  map[int32]Relief // goals that only a policy sets
+	Relieved map[int32]Relief // those that have ended, until their disks are clearly below the threshold
+
+	Policies        Policies // Records leaves them as they are
+	PolicyConfirmed int32    // as Confirmed, for the policies that move replicas
 
 	Rate      int64 // bytes a second; 0: the default
 	Fill      int   // percent of a log directory that moves may fill; 0: the default
@@ -94,6 +104,16 @@ func Stored(img *image.Image) bool {
 	return false
 }
 
+// HasWork reports whether an image has a goal, a move or a throttle.
+func HasWork(img *image.Image) bool {
+	for key := range img.Configs(image.ConfigBroker, Resource) {
+		if IsKey(key) && !strings.HasPrefix(key, prefix+policyPrefix) && !strings.HasPrefix(key, prefix+"relieved.") {
+			return true
+		}
+	}
+	return false
+}
+
 // IsKey reports whether a config is one of the balancer.
 func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
 
@@ -125,17 +145,21 @@ func OfBrokers(img *image.Image) State {
 	return State{Drain: s.Drain, Demote: s.Demote}
 }
 
-// HasGoal reports whether an operator has asked for anything.
-func (s State) HasGoal() bool { return len(s.Drain)+len(s.Demote)+len(s.Factors) > 0 || s.Even }
+// HasGoal reports whether an operator or a policy has asked for anything.
+func (s State) HasGoal() bool {
+	return len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0 || s.Even
+}
 
 // Evens reports whether a rebalance covers a topic.
 func (s State) Evens(topic string) bool { return s.Even && s.Scope.Covers(topic) }
 
 // BytesPerSecond returns what each broker may receive.
-func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, defaultRate) }
+func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, s.Policies[MoveRate], defaultRate) }
 
-// DiskLimit returns the percentage of a log directory that moves may fill.
-func (s State) DiskLimit() int { return cmp.Or(s.Fill, defaultDiskLimit) }
+// DiskLimit returns the percentage of a log directory that moves may fill. By default, no move causes a relief.
+func (s State) DiskLimit() int {
+	return cmp.Or(s.Fill, min(int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit))
+}
 
 // Throttling reports whether moves or throttles remain.
 func (s State) Throttling() bool { return len(s.Moves) > 0 || s.Throttle != Throttle{} }
@@ -153,8 +177,13 @@ func (s State) Paused(img *image.Image) bool {
 
 // Decode adds one config to the state. It skips what it does not understand.
 func (s *State) Decode(key, value string) {
+	if p, ok := PolicyOf(key); ok {
+		s.Policies[p] = p.Decode(value)
+		return
+	}
+	_, protects := ProtectionOf(key)
 	key, ours := strings.CutPrefix(key, prefix)
-	if !ours {
+	if !ours || protects {
 		return
 	}
 	kind, rest, _ := strings.Cut(key, ".")
@@ -163,9 +192,18 @@ func (s *State) Decode(key, value string) {
 	var id int32
 	var factor int
 	var m Move
+	var relief Relief
 	switch {
 	case kind == "drain" && scan(name, "%d", &id):
-		Put(&s.Drain, id, true)
+		if Put(&s.Drain, id, true); value == repairs {
+			Put(&s.Repair, id, true)
+		}
+	case kind == "relieve" && scan(name, "%d", &id) && relief.decode(value):
+		Put(&s.Relieve, id, relief)
+	case kind == "relieved" && scan(name, "%d", &id) && relief.decode(value):
+		Put(&s.Relieved, id, relief)
+	case key == PolicyConfirmed:
+		scan(value, "%d", &s.PolicyConfirmed)
 	case kind == "demote" && scan(name, "%d", &id):
 		Put(&s.Demote, id, true)
 	case kind == "return" && scan(name, "%d", &id):
@@ -218,7 +256,15 @@ func (s State) encode() map[string]string {
 	}
 	for id := range s.Drain {
 		all[fmt.Sprint("drain.", id)] = "true"
+		set(s.Repair[id], fmt.Sprint("drain.", id), repairs)
 	}
+	for id, r := range s.Relieve {
+		all[fmt.Sprint("relieve.", id)] = r.encode()
+	}
+	for id, r := range s.Relieved {
+		all[fmt.Sprint("relieved.", id)] = r.encode()
+	}
+	set(s.Policies.Automatic() && s.PolicyConfirmed != 0, PolicyConfirmed, fmt.Sprint(s.PolicyConfirmed))
 	for id := range s.Demote {
 		all[fmt.Sprint("demote.", id)] = "true"
 	}
@@ -248,25 +294,20 @@ func (s State) encode() map[string]string {
 // SameGoals reports whether two states differ at most in their moves and throttles.
 func (s State) SameGoals(o State) bool {
 	s.Moves, s.Throttle, o.Moves, o.Throttle = nil, Throttle{}, nil, Throttle{}
-	return maps.Equal(s.encode(), o.encode())
+	return s.Policies == o.Policies && maps.Equal(s.encode(), o.encode())
 }
 
 // Records returns the records that replace the state of an image.
 func (s State) Records(img *image.Image) (recs []records.Record) {
 	before, after := Read(img).encode(), s.encode()
-	write := func(key string, value *string) {
-		recs = append(recs, &records.Config{
-			ResourceType: image.ConfigBroker, ResourceName: Resource, Name: prefix + key, Value: value,
-		})
-	}
 	for _, key := range slices.Sorted(maps.Keys(before)) {
 		if _, stays := after[key]; !stays {
-			write(key, nil)
+			recs = append(recs, record(prefix+key, "", false))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(after)) {
 		if value := after[key]; value != before[key] {
-			write(key, &value)
+			recs = append(recs, record(prefix+key, value, true))
 		}
 	}
 	return recs
