@@ -10,10 +10,12 @@ import (
 // YAKt's image stands in for apache/kafka, which has more than variables: a place for a file, and a
 // volume. These defaults would be wrong on any other machine, so the image says when they count.
 const (
-	imageFile    = "/mnt/shared/config/server.properties"
-	imageAddr    = ":9093"
-	imageVolume  = "/var/lib/kafka/data"
-	kafkaDataDir = "/tmp/kafka-logs" // Kafka's default of log.dirs
+	imageFile = "/mnt/shared/config/server.properties"
+	imageAddr = ":9093"
+	// bitnamiClusterID is the key of KAFKA_KRAFT_CLUSTER_ID, with which that image formats the brokers.
+	bitnamiClusterID = "kraft.cluster.id"
+	imageVolume      = "/var/lib/kafka/data"
+	kafkaDataDir     = "/tmp/kafka-logs" // Kafka's default of log.dirs
 )
 
 // InImage reports whether a process with these variables runs in YAKt's image.

@@ -36,3 +36,15 @@ func TestImageRefusesTheVariablesOfOtherPrograms(t *testing.T) {
 		})
 	}
 }
+
+func TestNewClusterTakesTheIDOfBitnamisVariable(t *testing.T) {
+	const theirs, ours = "WfDZB_iWTaO6aToo7TbeRg", "MkU3OEVBNTcwNTJENDM2Qg"
+	for variables, want := range map[string]string{"": theirs, "CLUSTER_ID=" + ours: ours} {
+		flags := config.NewFlags()
+		flags.Environment = true
+		flags.Environ = strings.Fields("KAFKA_LOG_DIRS=" + t.TempDir() + " KAFKA_KRAFT_CLUSTER_ID=" + theirs + " " + variables)
+		if s, err := config.Load(flags); err != nil || s.ClusterID != want || (len(s.Ignored) > 0) != (want == ours) {
+			t.Errorf("%s: the id is %s, and %v is ignored: %v", variables, s.ClusterID, s.Ignored, err)
+		}
+	}
+}

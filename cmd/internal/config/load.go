@@ -123,7 +123,7 @@ func read(f Flags) (s Settings, problems []error) {
 		return s, []error{err} // the other errors follow from this one
 	}
 	if bool(f.Environment) && s.ClusterID == "" {
-		problems = append(problems, s.useImageClusterID(list.Variable("CLUSTER_ID")))
+		problems = append(problems, s.useImageClusterID(cmp.Or(list.Variable("CLUSTER_ID"), s.Properties[bitnamiClusterID])))
 	}
 	if in.File != "" && unreadable == nil && len(s.Properties) == 0 {
 		problems = append(problems, s.checkEmptyFile(in.File))

@@ -27,7 +27,7 @@ import (
 var plugins = map[string]string{
 	"principal.builder.class":        "derive principals with ssl.principal.mapping.rules",
 	"security.providers":             "use stores in PEM, PKCS12 or JKS",
-	"create.topic.policy.class.name": "limit who creates topics with ACLs",
+	"create.topic.policy.class.name": "set limits for new topics with `yakt policy`, as docs/policies.md describes",
 	"alter.config.policy.class.name": "limit who changes configs with ACLs",
 	"client.quota.callback.class":    "set quotas with kafka-configs.sh",
 }
@@ -97,6 +97,8 @@ func (s *Settings) judge(key string, inTable bool) (applies, known bool, err err
 			"remove the key, and %s", alternative)
 	case key == superUsersKey, key == allowEveryoneKey:
 		return s.Properties[authorizerKey] != "", true, nil
+	case key == bitnamiClusterID:
+		return value == s.ClusterID, true, nil
 	case inTable, source.IsProviderKey(key):
 		return true, true, nil
 	case strings.HasPrefix(key, "yakt."):

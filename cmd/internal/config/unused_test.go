@@ -82,7 +82,7 @@ func TestWhatCannotBeHonouredIsRefusedWithAnAlternative(t *testing.T) {
 		"authorizer.class.name=x.Y":                            "StandardAuthorizer",
 		"principal.builder.class=x.Y":                          "ssl.principal.mapping.rules",
 		"listener.name.controller.principal.builder.class=x.Y": "ssl.principal.mapping.rules",
-		"create.topic.policy.class.name=x.Y":                   "with ACLs",
+		"create.topic.policy.class.name=x.Y":                   "`yakt policy`",
 		"client.quota.callback.class=x.Y":                      "kafka-configs.sh",
 		"listener.security.protocol.map=CONTROLLER:SSL3":       "map it to",
 		"delete.topic.enable=no":                               "true or false",
