@@ -229,10 +229,14 @@ func (v *eventViewer) show(e *events.Event) bool {
 	switch e.Type {
 	case events.TopicConfigured:
 		return v.may(access.Describe, access.Topic(e.Topic)) && v.may(access.DescribeConfigs, access.Topic(e.Topic))
-	case events.TopicCreated:
+	case events.TopicCreated, events.TopicDeleted:
 		if len(e.Values) > 0 && !v.may(access.DescribeConfigs, access.Topic(e.Topic)) {
 			e.Values = nil
 		}
+	case events.PolicyChanged:
+		return v.cluster && !slices.ContainsFunc(e.Values, func(value events.Value) bool {
+			return value.Name == "protect" && !v.may(access.Describe, access.Topic(*cmp.Or(value.After, value.Before, new(""))))
+		})
 	case events.GroupConfigured:
 		return v.may(access.DescribeConfigs, access.Group(e.Name))
 	case events.BrokerConfigured, events.MetricsConfigured, events.QuotaChanged:

@@ -18,6 +18,7 @@ func (s *Server) table() []route {
 		s.brokerRoutes(),
 		s.electionRoutes(),
 		s.goalRoutes(),
+		s.policyRoutes(),
 		s.classicRoutes(),
 		s.eventRoutes(),
 		s.statusRoutes(),

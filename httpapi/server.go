@@ -6,6 +6,7 @@
 //	openapi.go schema.go    /openapi.json, made from the same table and from Go types
 //	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	v1goals.go         /v1/goals: the balancer
+//	v1policies.go      /v1/policies
 //	status.go past.go  /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	v1states.go        the state of a topic, and the filters of their list
 //	pages.go           paging and search for their lists

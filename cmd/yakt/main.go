@@ -51,6 +51,9 @@ type commandLine struct {
 	Demote    balance.Demote    `cmd:"" help:"Take the leaders off brokers, and move no data."`
 	Goals     balance.Goals     `cmd:"" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
 
+	Policy  balance.Policy  `cmd:"" help:"Show or set the rules by which the cluster repairs itself and limits new topics."`
+	Protect balance.Protect `cmd:"" help:"Keep topics from being deleted."`
+
 	Elect      remedy.Elect      `cmd:"" help:"Elect preferred leaders, or any leader for offline partitions."`
 	Unregister remedy.Unregister `cmd:"" help:"Remove a stopped broker that will not return."`
 

@@ -94,6 +94,27 @@ groups:
         annotations:
           summary: The disk of controller {{ $labels.instance }} is nearly full
           description: The node refuses changes when less than 64 MiB are free.
+      - alert: YaktBrokerDiskFilling
+        expr: max by (job, broker, dir) (yakt_broker_disk_filling) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} is filling up
+          description: A broker stops when its last disk is full. yakt status says when that will be.
+      - alert: YaktBrokerDiskSoonFull
+        expr: max by (job, broker, dir) (yakt_broker_disk_full_in_seconds < 3600 and yakt_broker_disk_filling == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of {{ $labels.dir }} on broker {{ $labels.broker }} will be full within an hour
+          description: Enlarge it, shorten the retention of large topics, or move replicas away.
+      - alert: YaktPolicyHeldBack
+        expr: max by (job) (yakt_policy_held_back) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A policy should repair or relieve a broker, but holds back
+          description: yakt status has the reason.
       - alert: YaktCertificateExpires
         expr: yakt_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 5m

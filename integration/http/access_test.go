@@ -117,6 +117,9 @@ var routes = map[string]struct {
 	"GET /v1/goals":  {url: "/v1/goals"},
 	"POST /v1/goals": {url: "/v1/goals", body: `{"add":[{"kind":"rebalance"}]}`},
 
+	"GET /v1/policies":  {url: "/v1/policies"},
+	"POST /v1/policies": {url: "/v1/policies", body: `{"unprotect":["t"]}`},
+
 	"GET /v1/events":      {url: "/v1/events"},
 	"GET /v1/health":      {url: "/v1/health"},
 	"GET /v1/why/{topic}": {url: "/v1/why/t"},

@@ -95,7 +95,18 @@ func (l *LogDirs) load(s config.Settings) error {
 
 // Ask is controller.Config.AskLogDirs.
 func (l *LogDirs) Ask(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	resp, listener, err := l.ask(ctx, b, kmsg.NewPtrDescribeLogDirsRequest(), 0)
+	return l.describe(ctx, b, nil) // all of them
+}
+
+// AskDisks is controller.Config.AskDisks.
+func (l *LogDirs) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return l.describe(ctx, b, []kmsg.DescribeLogDirsRequestTopic{})
+}
+
+func (l *LogDirs) describe(
+	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
+) (*kmsg.DescribeLogDirsResponse, error) {
+	resp, listener, err := l.ask(ctx, b, &kmsg.DescribeLogDirsRequest{Topics: topics}, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package metrics
 import (
 	"cmp"
 	"runtime"
+	"slices"
 	"strconv"
 
 	"yakt/cmd/internal/version"
@@ -47,6 +48,7 @@ func (s *scrape) addYakt() {
 	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
 		float64(s.node.OldControllers))
 	s.addGoals()
+	s.addWatch()
 	s.addProcess()
 }
 
@@ -56,7 +58,9 @@ func (s *scrape) addGoals() {
 	if p == nil {
 		return
 	}
-	kinds := map[query.GoalKind]float64{query.GoalDrain: 0, query.GoalDemote: 0, query.GoalRebalance: 0, query.GoalReplicas: 0}
+	kinds := map[query.GoalKind]float64{
+		query.GoalRelieve: 0, query.GoalDrain: 0, query.GoalDemote: 0, query.GoalRebalance: 0, query.GoalReplicas: 0,
+	}
 	for _, g := range p.Goals {
 		kinds[g.Kind]++
 	}
@@ -75,6 +79,28 @@ func (s *scrape) addGoals() {
 	}
 	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(p.Running)))
 	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.", float64(p.Blocked.Count))
+}
+
+// addWatch adds the brokers' disks and what the policies hold back, which only the active controller knows.
+func (s *scrape) addWatch() {
+	w := s.node.Controller.Watched()
+	if w == nil {
+		return
+	}
+	for _, d := range w.Disks {
+		labels := []string{"broker", strconv.Itoa(int(d.Broker)), "dir", d.Path}
+		s.gauge("yakt_broker_disk_total_bytes", "Size of the file system of a broker's log directory.",
+			float64(d.TotalBytes), labels...)
+		s.gauge("yakt_broker_disk_free_bytes", "What the broker may still write there.", float64(d.FreeBytes), labels...)
+		s.flag("yakt_broker_disk_filling", "1 while the status warns of that disk.", d.Filling, labels...)
+		if d.FullInSeconds > 0 {
+			s.gauge("yakt_broker_disk_full_in_seconds", "When that disk is full at its recent growth, if it grows.",
+				float64(d.FullInSeconds), labels...)
+		}
+	}
+	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not tell how full their disks are.", float64(len(w.Unchecked)))
+	held := slices.DeleteFunc(slices.Clone(w.Intents), func(i query.Intent) bool { return !i.Held })
+	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.", float64(len(held)))
 }
 
 // unpreferred counts the partitions that their preferred leader should lead, and does not.

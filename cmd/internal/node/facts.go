@@ -78,6 +78,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	if f.Active = n.controller.Active(); f.Active {
 		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()
 		f.Brokers, f.Goals = n.controller.BrokerAccounts(), n.controller.GoalProgress()
+		f.Watch = n.controller.Watched()
 		maps.DeleteFunc(f.SilentBrokers, func(_ int32, silent bool) bool { return !silent })
 		n.log.Progress(func(id int32, _ records.UUID, voter bool, _ int64, _, _ time.Time) {
 			if !voter {

@@ -102,6 +102,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		Lease:          lease(s.LeaderTimeout),
 		AskBroker:      askBroker,
 		AskLogDirs:     n.logDirs.Ask,
+		AskDisks:       n.logDirs.AskDisks,
 		AskOffsets:     n.logDirs.AskOffsets,
 		OlderCluster:   olderCluster,
 		Settings:       s.Settings,

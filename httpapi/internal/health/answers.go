@@ -10,6 +10,7 @@
 //	brokers.go     the checks of brokers
 //	partitions.go  the checks of partitions
 //	goals.go       the checks of the balancer
+//	policies.go    the checks of the brokers' disks, and of what policies are about to do
 //	why.go         the explanation of one partition
 //	stop.go        whether nodes can stop
 //	remedies.go    what to do, as data and in words
@@ -55,6 +56,7 @@ type Report struct {
 	Checks      []Check      `json:"checks" doc:"Those that have found something, the worst first."`
 	Controllers []Controller `json:"controllers"`
 	Brokers     []Broker     `json:"brokers" doc:"All that are registered, by id."`
+	Disks       []query.Disk `json:"disks" doc:"The log directories of the brokers that tell them, by broker."`
 	Counts      Counts       `json:"counts"`
 	Partitions  []Partition  `json:"partitions" doc:"Those in trouble, the worst first."`
 }

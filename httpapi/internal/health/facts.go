@@ -70,6 +70,7 @@ type Node struct {
 
 	Brokers map[int32]query.Account `json:"brokers"` // nil: it runs an earlier version
 	Goals   *query.Progress         `json:"goals"`   // the same
+	Watch   *query.Watch            `json:"watch"`   // the same
 }
 
 // Stranger has the ids of a member, and is refused at its address.

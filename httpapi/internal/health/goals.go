@@ -73,6 +73,7 @@ var goalMeanings = map[query.GoalKind]string{
 	query.GoalDemote:    "the broker leads only where no other can",
 	query.GoalRebalance: "replicas, leaders and bytes become even",
 	query.GoalReplicas:  "the topic gets a new replication factor",
+	query.GoalRelieve:   "the broker gives up enough replicas to bring its disk below the threshold",
 }
 
 // balancerMoves reports whether the reassignment of a partition is a move of the balancer.

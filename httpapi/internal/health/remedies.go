@@ -51,6 +51,9 @@ const (
 	FollowGoals      Action = "follow-goals"
 	EndGoals         Action = "end-goals"
 	Rebalance        Action = "rebalance"
+	MakeRoom         Action = "make-room"
+	AllowSizes       Action = "allow-sizes"
+	HoldPolicies     Action = "hold-policies"
 )
 
 // sentences has the actions in the order in which to do them. NODES stands for the nodes of a step.
@@ -82,6 +85,10 @@ var sentences = []struct {
 	{AskReadiness, "Wait for NODES to start; /readyz says what is missing."},
 	{RepairDisk, "Repair or replace the failed disk of NODES, and restart the process."},
 	{FreeDisk, "Free some disk space on NODES, but never delete files in the data directory."},
+	{MakeRoom, "Make room on NODES: enlarge the disk, shorten the retention of large topics, or move replicas away, " +
+		"as `yakt rebalance` and the policy relieve.above do."},
+	{AllowSizes, `Let the controllers ask the brokers; see "Sizes for the balancer" in docs/security.md.`},
+	{HoldPolicies, "If the broker is only away for planned work, run `yakt policy hold 2h`."},
 	{RenewCertificate, "Replace the key store of NODES, which needs no restart."},
 	{FixAddress, "Give each node its own address: correct advertised.listeners of NODES, and restart what you change."},
 	{OpenListener, "Let the controllers reach one of the advertised.listeners of NODES."},

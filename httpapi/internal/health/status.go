@@ -41,6 +41,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	c.checkControllers(&all)
 	all = append(all, ofPartitions...)
 	c.checkRefused(&all)
+	r.Disks = c.checkWatch(&all)
 	c.checkGoals(&all)
 	c.checkDisks(&all)
 	c.checkCertificates(&all)

@@ -5,6 +5,7 @@
 //	main.js        the verdict, also in the title and the icon; tells the other parts to refresh
 //	cluster.js     checks, controllers and brokers
 //	balance.js     the balancer's goals, and what each broker holds
+//	policies.js    the policies that are in force
 //	partitions.js  partitions in trouble
 //	topics.js      the list of topics, and one topic in a dialog
 //	history.js     the live history

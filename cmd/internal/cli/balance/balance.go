@@ -1,5 +1,6 @@
 // Package balance has the commands that set the balancer's goals and follow them: drain, rebalance,
-// replicas, demote and goals. The active controller plans and moves; the commands only ask it.
+// replicas, demote and goals, and those for its policies: policy and protect.
+// The active controller plans and moves; the commands only ask it.
 package balance
 
 import (
@@ -11,8 +12,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"yakt/cmd/internal/cli"
@@ -188,7 +187,7 @@ type Goals struct {
 	client.Flags
 	cli.Format
 	Wait   bool `xor:"wait" help:"Show the progress until all goals are reached. Ctrl-C leaves them running."`
-	Pause  bool `xor:"wait,pause" help:"Start no further move. Running moves finish."`
+	Pause  bool `xor:"wait,pause" help:"Start no further move, not even for a policy. Running moves finish."`
 	Resume bool `xor:"pause" help:"Continue after --pause, a restore, a recovery or a migration."`
 	Limits
 }
@@ -226,30 +225,12 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 // Rate is in bytes a second.
 type Rate int64
 
-var (
-	ratePattern = regexp.MustCompile(`^(\d{1,13}(?:\.\d+)?) ?([KMG]i?B|kB|B|)(?:/s)?$`)
-	rateUnits   = map[string]float64{
-		"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9,
-	}
-)
-
-// UnmarshalText implements encoding.TextUnmarshaler. A tiny rate is a number whose unit is missing.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Rate) UnmarshalText(text []byte) error {
-	if parts := ratePattern.FindStringSubmatch(string(text)); parts != nil {
-		n, _ := strconv.ParseFloat(parts[1], 64) // the pattern has checked it
-		if n *= cmp.Or(rateUnits[parts[2]], 1); n >= 1<<10 && n <= 1<<40 {
-			*r = Rate(n)
-			return nil
-		}
-	}
-	return fmt.Errorf("%.40q is not a rate from 1KiB to 1024GiB a second; write it as 100MiB or 1.5GB", text)
+	bytes, err := query.ParseRate(string(text))
+	*r = Rate(bytes)
+	return err
 }
 
-// flag returns the rate as --rate reads it, without rounding.
-func (r Rate) flag() string {
-	text := strings.ReplaceAll(query.BytesText(int64(r)), " ", "")
-	if again := Rate(0); again.UnmarshalText([]byte(text)) != nil || again != r {
-		text = fmt.Sprint(int64(r))
-	}
-	return "--rate=" + text
-}
+// flag returns the rate as --rate reads it.
+func (r Rate) flag() string { return "--rate=" + query.RateText(int64(r)) }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/escape"
@@ -46,7 +45,7 @@ func (p *preview) Text(w io.Writer) {
 	}
 	if p.Sized && p.Moves > 0 {
 		line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-		line(w, "Expected time:     %v at %s/s for each broker", roughly(p.Seconds), query.BytesText(p.Rate))
+		line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), query.BytesText(p.Rate))
 	} else if p.Moves > 0 {
 		line(w, "Rate:              %s/s for each broker", query.BytesText(p.Rate))
 	}
@@ -103,15 +102,6 @@ func (o *Options) connection() (flags []string) {
 	return flags
 }
 
-// roughly rounds an estimate, so that it does not look exact.
-func roughly(seconds int64) string {
-	if seconds < 90 {
-		return fmt.Sprintf("about %d s", max(seconds, 1))
-	}
-	d := (time.Duration(seconds) * time.Second).Round(time.Minute)
-	return "about " + strings.TrimPrefix(fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute), "0 h ")
-}
-
 // progress is the response of GET /v1/goals.
 type progress struct {
 	query.Progress
@@ -147,6 +137,9 @@ func (p *progress) Text(w io.Writer) {
 	printPartitions(w, "Slow or waiting", p.Slow())
 	if p.State == query.GoalsReached && goals != nil {
 		line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
+	}
+	if slices.ContainsFunc(p.Goals, func(g query.Goal) bool { return g.Kind == query.GoalDrain && g.Policy != "" }) {
+		line(w, "The drain of a policy ends by itself if its broker returns.")
 	}
 }
 

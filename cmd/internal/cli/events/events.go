@@ -34,7 +34,8 @@ type Command struct {
 	Type      string `placeholder:"TYPE,…" help:"Only events of these types, such as topic.deleted or acl."`
 	Limit     *int   `short:"n" placeholder:"N" help:"Print the newest N (default: 100), or the first N from a start."`
 	Follow    bool   `short:"f" help:"Keep printing new events, from another of the servers if one fails."`
-	JSON      bool   `help:"Print each event as one line of JSON."`
+	JSON      bool   `xor:"form" help:"Print each event as one line of JSON."`
+	Recreate  bool   `xor:"form" help:"Print the command that creates each deleted topic again, without its records."`
 
 	notes io.Writer // nil: standard error
 }
@@ -67,6 +68,11 @@ func (c *Command) filters() (url.Values, error) {
 		if value != "" {
 			filters.Set(name, value)
 		}
+	}
+	if c.Recreate && c.Type != "" {
+		return nil, errors.New("--recreate shows only deleted topics; remove --type")
+	} else if c.Recreate {
+		filters.Set("type", string(events.TopicDeleted))
 	}
 	if c.Broker != nil {
 		filters.Set("broker", strconv.Itoa(int(*c.Broker)))
@@ -268,9 +274,15 @@ func (r *reader) message(id, name, data string) error {
 
 func (r *reader) print(all ...events.Event) (err error) {
 	for _, e := range all {
-		if r.printed++; r.JSON {
+		switch r.printed++; {
+		case r.JSON:
 			err = cli.WriteJSON(r.out, e, "")
-		} else {
+		case r.Recreate && e.Type == events.TopicDeleted:
+			const unknown = "# Its definition is unknown: an earlier release has written this event, or you may not describe its configs."
+			_, err = fmt.Fprintf(r.out, "# %s\n%s\n", line(e), escape.Text(cmp.Or(e.Recreation(), unknown)))
+		case r.Recreate:
+			_, err = fmt.Fprintln(r.out, "#", line(e))
+		default:
 			_, err = fmt.Fprintln(r.out, line(e))
 		}
 	}

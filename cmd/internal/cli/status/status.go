@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
+	"yakt/controller/query"
 	"yakt/httpapi"
 )
 
@@ -176,7 +178,22 @@ func (r report) Text(w io.Writer) {
 		line(w, "brokers:     %d of %d active%s", n.ActiveBrokers, n.Brokers, unknown)
 		line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
 	}
+	printDisks(w, r.Disks)
 	line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
+}
+
+// printDisks prints the fullest log directories.
+func printDisks(w io.Writer, disks []query.Disk) {
+	const most = 12
+	disks = slices.SortedStableFunc(slices.Values(disks), func(a, b query.Disk) int { return b.Percent - a.Percent })
+	title := "disks:"
+	for _, d := range disks[:min(len(disks), most)] {
+		line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
+		title = ""
+	}
+	if len(disks) > most {
+		line(w, "%-12s and %d that are less full; --json has all", title, len(disks)-most)
+	}
 }
 
 // maxShown limits the objects of a check on a terminal.

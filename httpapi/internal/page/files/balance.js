@@ -3,7 +3,7 @@
 import { link, topicLink } from './address.js';
 import { get, Poller } from './api.js';
 import { byId, h, show } from './dom.js';
-import { badge, button, capitalized, count, notice, number, onAction, plain, prose, table } from './parts.js';
+import { badge, button, bytes, capitalized, count, notice, number, onAction, plain, prose, table } from './parts.js';
 
 const tones = { reached: 'ok', planning: 'note', moving: 'note', blocked: 'warning', paused: 'warning' };
 const fewBrokers = 24;
@@ -31,14 +31,10 @@ function showBalance({ value: p, problem }) {
 
 const hasSizes = (brokers) => brokers.some((b) => b.now.bytes > 0);
 
-function bytes(n) {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  for (; n >= 1024 && units.length > 1; n /= 1024) units.shift();
-  return `${number(Math.round(n * 10) / 10)}\u00a0${units[0]}`;
-}
-
-function goal({ kind, broker, topic, replicas, topics, except }) {
-  if (broker !== undefined) return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`)];
+function goal({ kind, broker, topic, replicas, topics, except, policy }) {
+  if (broker !== undefined) {
+    return [`${capitalized(kind)} `, link({ node: broker }, `broker ${broker}`), policy && ` by the policy ${policy}`];
+  }
   if (kind !== 'replicas') return [capitalized(kind), topics && ` ${topics}`, except && ` except ${except}`];
   return [`${count(replicas, 'replica')} for `, topic ? topicLink(topic, topic) : 'a topic that you may not describe'];
 }

@@ -7,17 +7,19 @@ import { checkRows, nodeBadge } from './cluster.js';
 import { byId, h, show } from './dom.js';
 import { drawer } from './drawer.js';
 import {
-  badge, capitalized, empty, facts, notice, number, Pager, plain, section, table, visible,
+  badge, bytes, capitalized, empty, facts, notice, number, Pager, plain, section, table, visible,
 } from './parts.js';
 import { topicTable } from './topics.js';
 
 let report = null;
 let accounts = new Map();
+let disks = new Map();
 
 // showAccounts takes the latest report of the cluster's health, or null.
 export function showAccounts(latest) {
   report = latest;
   accounts = new Map(report?.brokers.map((b) => [b.id, b]));
+  disks = Map.groupBy(report?.disks ?? [], (d) => d.broker);
   showBrokers(brokers);
   showBroker(broker);
 }
@@ -53,14 +55,19 @@ function brokerTable({ brokers: all, totalReplicas, totalLeaders }) {
     h('meter', { value: part(part(n, total), most).toFixed(3), 'aria-hidden': 'true' }),
     h('span', null, number(n), h('span.faint', null, ` · ${Math.round(100 * part(n, total))}%`)));
   const racks = all.some((b) => b.rack);
-  return table(['Broker', 'State', `Address${racks ? ' and rack' : ''}.wide.text`, 'Replicas', 'Leaders'],
+  return table(['Broker', 'State', `Address${racks ? ' and rack' : ''}.wide.text`, 'Replicas', 'Leaders',
+    ...disks.size > 0 ? ['Disk'] : []],
     all.map((b) => [
       b.brokerId, link({ node: b.brokerId }, b.brokerId), nodeBadge(accountOf(b), 'Active'),
       [b.endpoints.slice(0, 1).map(address), b.rack && h('span.faint', null, ' · ', plain(b.rack))],
       share(b.numReplicas, totalReplicas),
       share(b.numLeaders, totalLeaders),
+      ...disks.size > 0 ? [(disks.get(b.brokerId) ?? []).map(fill)] : [],
     ]));
 }
+
+const fill = (d) => h(d.filling ? 'div.share.filling' : 'div.share', { key: d.path, title: visible(d.path) },
+  h('meter', { value: (d.percent / 100).toFixed(2), 'aria-hidden': 'true' }), h('span', null, `${d.percent}%`));
 
 const address = ({ host, port }) => plain(host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
 
@@ -103,6 +110,8 @@ function describe({ detail: b, stop, topics }) {
         h('span.faint', null, ` · ${e.securityProtocol}`)]))],
       ['Log directories', lines(b.logDirs.map((id) => [h('span.code', null, id),
         b.cordonedLogDirs?.includes(id) && h('span.faint', null, ' · cordoned')]))],
+      ['Disks', lines((disks.get(b.brokerId) ?? []).map((d) => [plain(d.path),
+        ` is ${d.percent}% full`, h('span.faint', null, ` · ${bytes(d.freeBytes)} of ${bytes(d.totalBytes)} free`)]))],
       ['Broker epoch', `${b.brokerEpoch}`],
     ]),
     checks.length > 0 && section('Checks', checkRows(checks)),

@@ -16,7 +16,7 @@ const kinds = {
   partitions: 'partitions.added,partitions.changed,partitions.unclean,reassignment.started,reassignment.ended',
   unclean: 'partitions.unclean',
   brokers: 'broker.registered,broker.unregistered,broker.fenced,broker.unfenced,broker.stopping,broker.changed',
-  goals: 'goal',
+  goals: 'goal,policy',
   quorum: 'controller.registered,controller.unregistered,controller.elected,voters.changed,cluster.continued,' +
     'feature.changed',
   configs: 'topic.configured,broker.configured,group.configured,metrics.configured,quota.changed',

@@ -8,6 +8,7 @@ import { byId, h, set, show } from './dom.js';
 import { nodeChanged } from './history.js';
 import { showTrouble } from './partitions.js';
 import { badge, button, number, onAction, time, visible } from './parts.js';
+import { policies } from './policies.js';
 import { topic, topics } from './topics.js';
 
 // icons has the color and the strokes of each tone.
@@ -45,7 +46,9 @@ const health = new Poller({
     const now = { content, status: problem?.status, outdated };
     const changed = now.status !== seen.status || now.outdated !== seen.outdated;
     if (changed) nodeChanged(outdated);
-    if (changed || now.content !== seen.content) [brokers, broker, balance, topics, topic].forEach((p) => p.soon());
+    if (changed || now.content !== seen.content) {
+      [brokers, broker, balance, policies, topics, topic].forEach((p) => p.soon());
+    }
     seen = now;
   },
 });

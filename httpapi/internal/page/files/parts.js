@@ -10,6 +10,12 @@ export const number = (n) => numbers.format(n);
 
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`;
 
+export function bytes(n) {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+  for (; n >= 1024 && units.length > 1; n /= 1024) units.shift();
+  return `${number(Math.round(n * 10) / 10)}\u00a0${units[0]}`;
+}
+
 export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const day = (when) => calendar.format(new Date(when));

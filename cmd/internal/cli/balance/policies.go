@@ -1,0 +1,157 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/controller/query"
+)
+
+// Policy groups the commands below `yakt policy`.
+type Policy struct {
+	Show ShowPolicies `cmd:"" default:"withargs" help:"Show what is in force. This is the default."`
+	Set  SetPolicies  `cmd:"" help:"Set policies, or turn them off."`
+	Hold HoldPolicies `cmd:"" help:"Start no automatic move for some time, as during planned work."`
+}
+
+// PolicyFlags are those of each command for policies.
+type PolicyFlags struct {
+	client.Flags
+	cli.Format
+}
+
+// ShowPolicies prints the policies.
+type ShowPolicies struct{ PolicyFlags }
+
+// Run implements cli.Command.
+func (c *ShowPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	return c.send(ctx, nil)
+}
+
+// SetPolicies changes some policies.
+type SetPolicies struct {
+	PolicyFlags
+	Values []string `arg:"" sep:"none" name:"NAME=VALUE" help:"Such as repair.after=30m, relieve.above=85% or max.partitions=off."`
+}
+
+// Help implements kong.HelpProvider.
+func (*SetPolicies) Help() string {
+	return "`yakt policy` lists the names, and docs/policies.md explains them."
+}
+
+// Run implements cli.Command.
+func (c *SetPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	set := map[string]string{}
+	for _, pair := range cli.Entries(c.Values...) {
+		name, value, ok := strings.Cut(pair, "=")
+		if _, repeated := set[name]; !ok || repeated {
+			return nil, fmt.Errorf("%.60q: give each policy once, as NAME=VALUE without spaces, such as repair.after=30m", pair)
+		}
+		set[name] = value
+	}
+	if len(set) == 0 {
+		return nil, errors.New("no policy is named; add one such as repair.after=30m")
+	}
+	return c.send(ctx, &policyChange{Set: set})
+}
+
+// HoldPolicies holds automatic moves off.
+type HoldPolicies struct {
+	PolicyFlags
+	Time string `arg:"" name:"TIME" help:"Such as 90m, 2h or 1d; off ends it. Running moves finish."`
+}
+
+// Run implements cli.Command.
+func (c *HoldPolicies) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	return c.send(ctx, &policyChange{Hold: &c.Time})
+}
+
+// Protect keeps topics from being deleted.
+type Protect struct {
+	PolicyFlags
+	Topics []string `arg:"" name:"TOPIC" help:"Names, in which * stands for any text and ? for one character."`
+	Undo   bool     `help:"Lift the protection of exactly these names and patterns."`
+}
+
+// Run implements cli.Command.
+func (c *Protect) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	change := &policyChange{Protect: cli.Entries(c.Topics...)}
+	if len(change.Protect) == 0 {
+		return nil, errors.New("no topic is named")
+	}
+	if c.Undo {
+		change.Protect, change.Unprotect = nil, change.Protect
+	}
+	return c.send(ctx, change)
+}
+
+// policyChange is the body of POST /v1/policies.
+type policyChange struct {
+	Set       map[string]string `json:"set,omitempty"`
+	Protect   []string          `json:"protect,omitempty"`
+	Unprotect []string          `json:"unprotect,omitempty"`
+	Hold      *string           `json:"hold,omitempty"`
+}
+
+// send makes a change, or only reads without one.
+func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Result, error) {
+	cluster, err := f.HTTPClient()
+	if err != nil {
+		return nil, err
+	}
+	p := new(policies)
+	if change == nil {
+		err = cluster.Change(ctx, "GET", "/v1/policies", nil, p)
+	} else {
+		err = cluster.Change(ctx, "POST", "/v1/policies", change, p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// policies is the response of that route.
+type policies struct {
+	query.Policies
+	Notes  []string `json:"notes"`
+	Offset int64    `json:"offset"`
+}
+
+var policyMeanings = map[string]string{
+	"max.partitions":            "most partitions in the cluster",
+	"max.partitions.per.broker": "most replicas on a broker",
+	"max.partitions.per.topic":  "most partitions in a topic",
+	"min.replication.factor":    "least replicas of a new partition",
+	"move.rate":                 "what a broker receives a second for moves (default: 50MiB)",
+	"relieve.above":             "move replicas off a disk that is this full",
+	"repair.after":              "drain a broker that has been dead for this long",
+	"warn.above":                "warn of a disk that is this full (default: 85%)",
+}
+
+func (p *policies) Text(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	for _, name := range slices.Sorted(maps.Keys(p.Values)) {
+		line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
+	}
+	table.Flush()
+	line(w, "\nProtected topics: %s", cli.List(p.Protected))
+	if !p.HeldUntil.IsZero() {
+		line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))
+	}
+	if p.Paused {
+		line(w, "No automatic move starts before `yakt goals --resume`.")
+	}
+	for _, note := range p.Notes {
+		line(w, "\nNote: %s", note)
+	}
+}

@@ -1,0 +1,58 @@
+package balance
+
+import (
+	"testing"
+
+	"yakt/cmd/internal/cli/events"
+	"yakt/cmd/internal/cli/status"
+	"yakt/cmd/internal/cmdtest"
+	"yakt/controller/query"
+	"yakt/integration/harness"
+)
+
+func TestPoliciesAreSetShownAndRecorded(t *testing.T) {
+	t.Parallel()
+	nodes, _ := cmdtest.RunQuorum(t, cmdtest.SettingsIn(t.TempDir()))
+	c := newCluster(t, nodes...)
+	flags := PolicyFlags{Flags: c.flags}
+	harness.Eventually(t, patience, "all voters have registered", func() error {
+		return <-c.start(&SetPolicies{flags, []string{"repair.after=90m", "relieve.above=85", "move.rate=1.5GB"}}).ended
+	})
+	c.start(&SetPolicies{flags, []string{"repair.after", "30m"}}).ends(false, "NAME=VALUE")
+	c.start(&SetPolicies{flags, []string{"min.replication.factor=4,move.rate=off"}}).ends(true, "until 4 brokers")
+	c.start(&Goals{Flags: c.flags, Limits: Limits{Rate: 1 << 20}}).ends(false, "yakt policy set move.rate=1MiB")
+	c.start(&Goals{Flags: c.flags, Pause: true}).ends(true)
+	c.start(&ShowPolicies{flags}).ends(true, "1h30m", "85%", "before `yakt goals --resume`")
+	c.start(&Goals{Flags: c.flags, Resume: true}).ends(true)
+	c.history("policy",
+		"A policy changed: repair.after = 1h30m.", "A policy changed: relieve.above = 85%.", "A policy changed: move.rate = 1500MB.",
+		"A policy changed: move.rate removed (was 1500MB).", "A policy changed: min.replication.factor = 4.",
+		"A policy changed: paused = true.", "A policy changed: paused = false.")
+	c.start(&HoldPolicies{flags, "2h"}).ends(true, "No automatic move starts before 2")
+	harness.Eventually(t, patience, "the status", func() error {
+		r := c.start(&status.Status{Flags: c.flags})
+		<-r.ended
+		return lacks(r.text(), []string{"POLICIES_PAUSED", "held off until"})
+	})
+	if err := lacks(query.GoalsLeft(c.image())[0], []string{"does not enforce"}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDeletedTopicCanBeCreatedAgainOnceItsProtectionIsLifted(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	flags := PolicyFlags{Flags: c.flags}
+	c.send("PATCH", "/v1/topics/orders", `{"configs":{"cleanup.policy":"compact,delete","leader.replication.throttled.replicas":"*"}}`)
+	c.start(&Protect{PolicyFlags: flags, Topics: []string{"ord*", "odrers"}}).ends(true, "odrers matches no topic")
+	cluster, _ := c.flags.HTTPClient()
+	if err := cluster.Change(t.Context(), "DELETE", "/v1/topics/orders", nil, new(struct{})); err == nil ||
+		lacks(err.Error(), []string{"`yakt protect 'ord*' --undo`"}) != nil {
+		t.Fatalf("the deletion: %v", err)
+	}
+	c.start(&Protect{flags, []string{"orders"}, true}).ends(true, "was not in the list")
+	c.start(&Protect{flags, []string{"ord*"}, true}).ends(true, "Protected topics: odrers\n")
+	c.send("DELETE", "/v1/topics/orders", "")
+	c.start(&events.Command{Flags: c.flags, Recreate: true}).ends(true, "\nkafka-topics.sh --bootstrap-server BROKER --create "+
+		"--topic=orders --partitions 6 --replication-factor 2 --config cleanup.policy=compact,delete\n")
+}
