@@ -142,9 +142,17 @@ type balanced struct {
 func startBalanced(t testing.TB, q *harness.Quorum, brokers int, properties ...string) *balanced {
 	c := &balanced{q: q, properties: properties}
 	c.addBrokers(t, brokers)
+	c.connect(t)
+	return c
+}
+
+// connect waits for the brokers, and makes the clients.
+func (c *balanced) connect(t testing.TB) {
+	for _, b := range c.brokers {
+		waitStarted(t, b.Process())
+	}
 	c.client = c.brokers[0].Client(t)
 	c.admin = kadm.NewClient(c.client)
-	return c
 }
 
 // addBrokers starts brokers, whose ids count from 101.

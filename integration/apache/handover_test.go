@@ -68,7 +68,7 @@ func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	})
 	c.awaitPartition(t, 102, 102)
 	c.addBrokers(t, 1)
-	c.yakt(t, "drain", "101", "--yes")
+	c.yakt(t, "drain", "101", "--yes", "--disk-limit", "98")
 	c.awaitPartition(t, 102, 102, 104)
 	c.awaitRecords(t, 100)
 }

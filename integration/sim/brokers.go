@@ -159,6 +159,9 @@ func (b *broker) registration() *kmsg.BrokerRegistrationRequest {
 	req.BrokerID, req.ClusterID, req.IncarnationID = b.id, clusterID, b.processID
 	req.LogDirs = dirIDs(b.dirs.registered)
 	req.PreviousBrokerEpoch = b.previousEpoch
+	if rack := b.w.rackOf(b.id); rack != "" {
+		req.Rack = &rack
+	}
 	req.Listeners = []kmsg.BrokerRegistrationRequestListener{
 		{Name: "PLAINTEXT", Host: fmt.Sprintf("broker%d", b.id), Port: 9092},
 	}

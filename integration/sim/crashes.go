@@ -182,6 +182,7 @@ func (n *node) checkEarlyFencing(key registration, inTransaction bool) {
 	case g.fenced[key]:
 		violate("early-fencing-is-limited", "node %d fences broker %d early again in epoch %d, expected once",
 			n.id, key.broker, key.epoch)
+	case w.rackOf(key.broker) != "" && w.rackOf(key.broker) == w.rackOf(g.lastBroker): // a rack fails as one
 	case g.lastAt > 0 && g.lastBroker != key.broker && w.now-g.lastAt < w.pace.session:
 		violate("early-fencing-is-limited", "node %d fences broker %d early, %v after broker %d; expected %v",
 			n.id, key.broker, w.now-g.lastAt, g.lastBroker, w.pace.session)

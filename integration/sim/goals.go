@@ -78,10 +78,9 @@ func (op *operator) randomGoal() query.Goal {
 	return query.Goal{Kind: query.GoalRebalance}
 }
 
-// send stores a change. It first registers the voters, as their processes would.
-func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refusal)) {
-	w := op.w
-	for _, voter := range w.nodes {
+// registerVoters does what their processes would.
+func (op *operator) registerVoters(n *node) {
+	for _, voter := range op.w.nodes {
 		if _, ok := n.ctl.Image().Controller(voter.id); ok {
 			continue
 		}
@@ -94,6 +93,12 @@ func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refus
 			panic(err)
 		}
 	}
+}
+
+// send stores a change.
+func (op *operator) send(n *node, change query.GoalChange, done func(*plan.Refusal)) {
+	w := op.w
+	op.registerVoters(n)
 	change.Store = true
 	n.ctl.SubmitGoals(context.Background(), operatorCaller, change, func(_ query.Preview, refusal *plan.Refusal) {
 		w.tracef("operator: add %s, undo %s: %v", goalsText(change.Add), goalsText(change.Undo), refusal)
@@ -138,6 +143,9 @@ func clientConfigs(img *image.Image, kind int8, name string) map[string]string {
 func (op *operator) checkRecord(now *image.Image, r records.Record, by author) {
 	if by.API == "ChangeGoals" {
 		op.asked = now.Epoch()
+	}
+	if op.w.policies != nil {
+		op.w.checkPolicies(now, r, by)
 	}
 	if p, ok := r.(*records.Partition); ok && len(without(p.Replicas, drained(now))) < len(p.Replicas) {
 		violate("drained-brokers-get-nothing", "%s puts a new partition on %v, expected none of %v",

@@ -31,7 +31,7 @@ func (w *world) runJudgements() {
 func (w *world) runEpisodes(count int) {
 	w.settings.MaxIdleInterval = noOpInterval
 	w.settings.LeaderImbalanceInterval = 0 // so that only faults and the operator move leaders
-	w.startWithRecords()
+	w.startWithRecords(0)
 	for episode := range count {
 		w.breakAndAsk()
 		if ids := w.askCanStop(); ids != nil {

@@ -58,6 +58,7 @@ func (n *node) boot() {
 		OlderCluster: n.olderCluster,
 		ProbeBroker:  n.prober(),
 		AskLogDirs:   w.logDirs(),
+		AskDisks:     w.logDirs(),
 		AskOffsets:   w.offsets(),
 	})
 	w.tracef("node %d: boots, incarnation %d, log %d, checkpoints %d",

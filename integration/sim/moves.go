@@ -44,7 +44,7 @@ func (w *world) runMoves() {
 	w.moves = &moves{shy: w.seed%4 == 0, absent: map[int32]time.Duration{}}
 	w.settings.MaxIdleInterval = noOpInterval
 	w.settings.LeaderImbalanceInterval = 0 // it goes by the ISR alone, as in Apache Kafka
-	w.startWithRecords()
+	w.startWithRecords(0)
 	w.operator = &operator{w: w, foreign: map[partitionKey]bool{}}
 	w.watchMoves()
 	old := w.plot.IntN([]int{100, 500, 8000}[w.plot.IntN(3)])
@@ -241,9 +241,9 @@ func (w *world) setConfig(kind int8, resource, name, value string) {
 
 var errNoBroker = errors.New("connection refused")
 
-// logDirs returns controller.Config.AskLogDirs. Several goroutines call it while the simulation waits.
+// logDirs returns controller.Config.AskLogDirs, and AskDisks. Several goroutines call it while the simulation waits.
 func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	if w.scenario != Moves {
+	if w.moves == nil {
 		return nil
 	}
 	return func(_ context.Context, asked *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
@@ -251,7 +251,8 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 		if !b.serves() {
 			return nil, errNoBroker
 		}
-		dir := kmsg.DescribeLogDirsResponseDir{TotalBytes: 1 << 40, UsableBytes: 1 << 40}
+		var dir kmsg.DescribeLogDirsResponseDir
+		dir.TotalBytes, dir.UsableBytes = b.space()
 		for _, r := range b.storage.replicas {
 			t, _ := w.oracle.head.Topic(r.key.topic)
 			log := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.key.id, Size: int64(r.held()) * recordBytes}
@@ -265,7 +266,7 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 
 // offsets returns controller.Config.AskOffsets in the same way.
 func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	if w.scenario != Moves {
+	if w.moves == nil {
 		return nil
 	}
 	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {

@@ -112,7 +112,7 @@ func (b *broker) shutDown(down time.Duration) {
 func (w *world) drawOutage() (outageKind, outage) {
 	var lots []outageKind
 	scenario := w.scenario
-	if scenario == Moves {
+	if w.moves != nil {
 		scenario = Outages
 	}
 	for _, k := range outageKinds {
@@ -150,13 +150,13 @@ func (w *world) tell(format string, args ...any) {
 }
 
 // startWithRecords starts a cluster in which every partition takes records. Nothing in it goes
-// wrong by chance.
-func (w *world) startWithRecords() {
+// wrong by chance. Without a number of brokers, it has three or four.
+func (w *world) startWithRecords(brokers int) {
 	w.plot = rand.New(rand.NewPCG(w.seed, 0x706c6f74))
 	w.settings.UncleanElection = w.plot.IntN(8) == 0
 	w.settings.MinISR = int32(min(1+w.plot.IntN(3), 2))
 	w.settings.LeaderImbalanceInterval *= 20
-	w.startSteadily(3 + w.plot.IntN(2))
+	w.startSteadily(cmp.Or(brokers, 3+w.plot.IntN(2)))
 	for replicas := 2; replicas <= 3; replicas++ {
 		w.createTopic(newTopic(topicName(replicas, len(w.brokers), replicas)))
 	}
@@ -187,7 +187,7 @@ func (w *world) carryOut(req kmsg.Request, done func() bool) {
 
 // runOutages runs the scenario.
 func (w *world) runOutages() {
-	w.startWithRecords()
+	w.startWithRecords(0)
 	for range 2 + w.plot.IntN(4) {
 		w.beginOutage(w.drawOutage())
 		w.pauseBetweenOutages()

@@ -149,6 +149,7 @@ func (b *broker) applyMetadata() {
 	img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		key := partitionKey{t.ID, id}
 		if !p.HasReplica(b.id) {
+			b.discard(s.replica(key))
 			s.replicas = slices.DeleteFunc(s.replicas, func(r *replica) bool { return r.key == key })
 			return true
 		}

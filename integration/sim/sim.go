@@ -36,6 +36,7 @@
 //	losses.go      lost records and their events
 //	judgements.go  the scenario Judgements: status and can-stop
 //	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles, retention and compaction
+//	policies.go    the scenario Policies: racks, small disks, and goals that no operator sets
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -96,6 +97,7 @@ const (
 	Outages                    // see outages.go
 	Judgements                 // see judgements.go
 	Moves                      // goals of the balancer, two faults, and the records that elections lose
+	Policies                   // see policies.go
 )
 
 // Report is the result of a run.
@@ -161,7 +163,8 @@ type world struct {
 	oracle      *oracle
 	brokers     []*broker
 	admins      []*admin
-	moves       *moves    // nil outside the scenario Moves
+	moves       *moves    // nil outside the scenarios Moves and Policies
+	policies    *policies // nil outside that scenario
 	operator    *operator // nil without goals
 	calls       []*call   // without a response so far
 	histories   *histories
@@ -221,6 +224,8 @@ func run(o Options) (report Report) {
 		w.runJudgements()
 	case Moves:
 		w.runMoves()
+	case Policies:
+		w.runPolicies()
 	}
 	w.histories.finish()
 	return

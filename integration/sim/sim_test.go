@@ -51,9 +51,13 @@ func TestJudgements(t *testing.T) { runSeeds(t, Judgements) }
 // TestMoves reaches a goal of the balancer where brokers store records.
 func TestMoves(t *testing.T) { runSeeds(t, Moves) }
 
+// TestPolicies lets the cluster repair and relieve its brokers by itself.
+func TestPolicies(t *testing.T) { runSeeds(t, Policies) }
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
+	Policies: "TestPolicies",
 }
 
 // seeds returns the seeds that the flags select.
@@ -187,6 +191,7 @@ var mustHappen = map[Scenario][]string{
 		"running brokers fenced early", "registrations within the session of a crashed broker",
 	},
 	Moves:      {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
+	Policies:   {"goals of repair.after", "goals of relieve.above", "policies held back", "moves ended", "leaders handed over"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 

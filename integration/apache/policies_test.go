@@ -1,0 +1,106 @@
+package apache
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"yakt/integration/harness"
+)
+
+// TestClusterLooksAfterItself lets a small disk fill up, and then kills a broker for good. Nobody runs a command,
+// and the active controller is killed during the relief and during the repair.
+func TestClusterLooksAfterItself(t *testing.T) {
+	needJava(t)
+	c := &balanced{q: harness.StartQuorum(t)}
+	for _, size := range []int{200, 200, 64, 200} {
+		c.properties = onSmallDisk(t, size)
+		c.brokers = append(c.brokers, StartBroker(t, Current, int32(101+len(c.brokers)), c.q.Nodes[0],
+			ByBootstrapServers(c.q.Nodes...), c.properties...))
+	}
+	c.connect(t)
+	c.load(t, 3)
+	c.yakt(t, "policy", "set", "repair.after=20s", "relieve.above=75%", "move.rate=512KiB")
+	c.fillUp(t, 103, 33)
+	c.outlast(t, "relieve 103 (by relieve.above)", "BROKER_DISK_FILLING", func() error {
+		if page := c.status(t); !strings.HasPrefix(page, "OK") || strings.Contains(page, "GOALS_") {
+			return fmt.Errorf("the status is: %s", page)
+		}
+		return nil
+	})
+
+	c.yakt(t, "policy", "set", "move.rate=768KiB")
+	c.brokers[3].Kill()
+	c.awaitStatus(t, "REPAIR_PENDING", "begin to move in")
+	c.awaitStatus(t, "POLICY_HELD_BACK", "of broker 103 is") // three replicas need the small disk
+	c.properties = onSmallDisk(t, 200)
+	c.addBrokers(t, 1)
+	c.outlast(t, "drain 104 (by repair.after)", "BROKER_FENCED", func() error {
+		if holders := c.metadata(t).holders(balancedTopic); slices.Contains(slices.Concat(holders...), 104) {
+			return fmt.Errorf("the replicas are %v", holders)
+		}
+		return nil
+	})
+	c.finish(t)
+}
+
+// onSmallDisk returns the properties of a broker whose log directory is a file system of some MiB.
+func onSmallDisk(t *testing.T, size int) []string {
+	dir := harness.TempDir(t)
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dm", size), "tmpfs", dir).CombinedOutput(); err != nil {
+		t.Skipf("small disks need root with mount namespaces: %v: %s", err, out)
+	}
+	t.Cleanup(func() { exec.Command("umount", "-l", dir).Run() })
+	return []string{"log.dirs=" + dir, "metadata.log.dir=" + harness.TempDir(t), "log.segment.delete.delay.ms=5000"}
+}
+
+// fillUp writes some MiB to partitions of one broker.
+func (c *balanced) fillUp(t *testing.T, broker int32, size int) {
+	client := c.brokers[0].Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for i := range 3 {
+		topic := fmt.Sprint("bulk", i)
+		c.assign(t, topic, broker, 101)
+		for range size * 16 / 3 {
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: make([]byte, 64<<10)}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func (c *balanced) status(t *testing.T) string {
+	page, _ := harness.RunYakt(t, c.command("status")...)
+	return page
+}
+
+func (c *balanced) awaitStatus(t *testing.T, fragments ...string) {
+	t.Helper()
+	harness.Eventually(t, 2*time.Minute, fmt.Sprint("the status has ", fragments), func() error {
+		page := c.status(t)
+		if slices.ContainsFunc(fragments, func(f string) bool { return !strings.Contains(page, f) }) {
+			return fmt.Errorf("it is: %s", page)
+		}
+		t.Log(page)
+		return nil
+	})
+}
+
+// outlast kills the active controller while a policy works on a goal, and waits for the end of that work.
+func (c *balanced) outlast(t *testing.T, goal, check string, done func() error) {
+	t.Helper()
+	c.awaitStatus(t, goal, check)
+	killed := c.q.Nodes[c.q.Leader(t)]
+	killed.Kill()
+	killed.Start(t)
+	harness.Eventually(t, 4*time.Minute, "the end of "+goal, func() error {
+		if throttles := c.metadata(t).throttles(); throttles != nil {
+			return fmt.Errorf("throttles remain: %v\n%s", throttles, c.status(t))
+		}
+		return done()
+	})
+}
