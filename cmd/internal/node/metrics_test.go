@@ -179,7 +179,7 @@ func TestMetricsPageServesKafkasDashboards(t *testing.T) {
 	_, health := runWithTLS(t, cmdtest.SecureFile(t, harness.NewCA(t)))
 	withTLS := append(slices.Clone(pages), scrapeNode(t, health))
 	for name, labels := range queriedSeries(t) {
-		if !has(withTLS, name, labels) {
+		if !has(withTLS, name, labels) && !strings.HasPrefix(name, "yakt_broker_disk_") { // integration/apache has those
 			t.Errorf("docs/monitoring asks for %s with the labels %v, and no node has it", name, labels)
 		}
 	}
