@@ -68,53 +68,71 @@ func (v *View) place(topic *image.Topic, partitions, replicas int) ([][]int32, *
 	return out, nil
 }
 
-// avoid passes the replicas that place has just put on a broker at its limit, or on one that is filling up, to
-// better brokers. Each partition stays as well spread over the racks, and a replica without a better place stays.
+// avoid passes the replicas that place has just put on a broker at its limit, and then those on one that is
+// filling up, to better brokers. A replica without a better place stays.
 func (v *View) avoid(placed [][]int32, limits *limits) {
 	near := func(id int32) bool { return v.Filling[id] || limits.exceeds(id, len(placed)) }
 	if len(v.Filling) == 0 && limits == nil ||
 		!slices.ContainsFunc(placed, func(replicas []int32) bool { return slices.ContainsFunc(replicas, near) }) {
 		return
 	}
-	all := v.pool.brokers
-	find := func(id int32) *placeable {
-		i, _ := slices.BinarySearchFunc(all, id, func(b placeable, id int32) int { return cmp.Compare(b.id, id) })
-		return &all[i]
+	all := v.pool
+	for i := range all.brokers {
+		b := &all.brokers[i]
+		b.room, b.filling = limits.room(b.id), v.Filling[b.id]
 	}
-	got := map[int32]int{}
 	for _, id := range slices.Concat(placed...) {
-		got[id]++
+		all.find(id).room--
+		all.find(id).had++
 	}
-	// harm orders what it does to a broker to have some more replicas of this topic.
-	harm := func(id int32, more int) int {
-		return only(limits.exceeds(id, got[id]+more), 2) + only(v.Filling[id], 1)
+	all.pass(placed, func(b *placeable) bool { return b.room < 0 }, func(a, b *placeable) int { return b.room - a.room })
+	all.pass(placed, func(b *placeable) bool { return b.filling }, emptier)
+}
+
+func (all *pool) find(id int32) *placeable {
+	i, _ := slices.BinarySearchFunc(all.brokers, id, func(b placeable, id int32) int { return cmp.Compare(b.id, id) })
+	return &all.brokers[i]
+}
+
+// pass takes replicas off bad brokers, and gives each to the first in an order that has room. Each partition
+// stays as well spread over the racks.
+func (all *pool) pass(placed [][]int32, bad func(*placeable) bool, order func(a, b *placeable) int) {
+	var takers []*placeable
+	for i := range all.brokers {
+		if b := &all.brokers[i]; !b.fenced && !bad(b) && b.room > 0 {
+			takers = append(takers, b)
+		}
 	}
+	inRack := make([]int, len(all.unfenced))
 	for _, replicas := range placed {
 		for i, id := range replicas {
-			from, best, least := find(id), (*placeable)(nil), harm(id, 0)
-			if least == 0 {
+			from, best := all.find(id), (*placeable)(nil)
+			if !bad(from) {
 				continue
 			}
-			inRack := make([]int, len(v.pool.unfenced))
+			clear(inRack)
 			for _, other := range replicas {
-				inRack[find(other).rack]++
+				inRack[all.find(other).rack]++
 			}
-			for j := range all {
-				b := &all[j]
-				if b.fenced || b.rack != from.rack && inRack[b.rack] >= inRack[from.rack] || slices.Contains(replicas, b.id) {
-					continue
-				}
-				if h := harm(b.id, 1); h < least ||
-					h == least && best != nil && cmp.Or(got[b.id]-got[best.id]+int(b.had-best.had), int(b.total-best.total)) < 0 {
-					best, least = b, h
+			for _, b := range takers {
+				if b.room > 0 && (b.rack == from.rack || inRack[b.rack] < inRack[from.rack]) &&
+					(best == nil || order(b, best) < 0) && !slices.Contains(replicas, b.id) {
+					best = b
 				}
 			}
 			if best != nil {
-				replicas[i], got[id], got[best.id] = best.id, got[id]-1, got[best.id]+1
-				from.total, best.total = from.total-1, best.total+1
+				replicas[i] = best.id
+				from.gain(-1)
+				best.gain(1)
 			}
 		}
 	}
+}
+
+func (b *placeable) gain(n int32) {
+	b.total += n
+	b.had += n
+	b.room -= int(n)
 }
 
 // pool has the brokers that can take replicas. It lasts for a request, so that each of its topics
@@ -133,6 +151,8 @@ type placeable struct {
 	had              int32 // replicas of the current topic before this request
 	replicas, leads  int32 // placed so far for the current topic
 	lot              uint32
+	room             int // under its limit; only avoid sets this and filling
+	filling          bool
 	fenced, chosen   bool // chosen: it has a replica of the current partition
 }
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -27,7 +28,7 @@ type PolicyChange struct {
 const maxProtections, maxPatterns = 2000, 100
 
 // ChangePolicies changes some policies, all or nothing. A caller may repeat it. unknown is the refusal
-// if some voter could not enforce a policy; removing one is always possible.
+// if some voter could not enforce a policy; removing one and a hold are always possible.
 func ChangePolicies(v *View, c PolicyChange, unknown *Refusal) Result {
 	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
 		if denied := v.needs(op, access.Cluster); denied != nil {
@@ -43,7 +44,11 @@ func ChangePolicies(v *View, c PolicyChange, unknown *Refusal) Result {
 		return Result{Refusal: refused}
 	}
 	recs = append(recs, protections...)
-	if unknown != nil && slices.ContainsFunc(recs, func(r records.Record) bool { return r.(*records.Config).Value != nil }) {
+	adds := func(r records.Record) bool {
+		p, _ := goals.PolicyOf(r.(*records.Config).Name)
+		return r.(*records.Config).Value != nil && p != goals.HoldUntil
+	}
+	if unknown != nil && slices.ContainsFunc(recs, adds) {
 		return Result{Refusal: unknown}
 	}
 	return Result{Records: recs}
@@ -202,8 +207,16 @@ func (l *limits) exceeds(broker int32, more int) bool {
 		return false
 	}
 	n, _ := l.image.NumReplicas(broker)
-	n += l.added.replicas[broker] + more
-	return n > l.perBroker && n-l.exempt().replicas[broker] > l.perBroker
+	return n+l.added.replicas[broker]+more > l.perBroker && more > l.room(broker) // the first test is cheaper
+}
+
+// room returns the replicas that a broker may still get.
+func (l *limits) room(broker int32) int {
+	if l == nil || l.perBroker == 0 {
+		return math.MaxInt32
+	}
+	n, _ := l.image.NumReplicas(broker)
+	return max(l.perBroker-n-l.added.replicas[broker]+l.exempt().replicas[broker], 0)
 }
 
 // check refuses the new partitions of a topic, which may have some already.

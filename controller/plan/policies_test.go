@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -218,6 +219,28 @@ func TestPoliciesCanBeRemovedWhileAVoterDoesNotKnowThem(t *testing.T) {
 	}
 	if r := ChangePolicies(g.view(), PolicyChange{Set: map[string]string{"repair.after": "off"}}, unknown); r.Records == nil {
 		t.Errorf("the result is %+v", r)
+	}
+}
+
+func TestHoldIsPossibleWhileAVoterDoesNotKnowPolicies(t *testing.T) {
+	g := newGoverned(t, 3, "repair.after=30m")
+	if r := ChangePolicies(g.view(), PolicyChange{Hold: "2h"}, errGoalsID); r.Refusal != nil {
+		t.Error("the hold is refused")
+	}
+}
+
+func TestRequestsForConfigsLiftNoProtection(t *testing.T) {
+	g := newGoverned(t, 3)
+	g.change(PolicyChange{Protect: []string{"orders"}})
+	for _, name := range []string{goals.Resource, "+" + goals.Resource} {
+		g.write(AlterConfigs(g.view(), &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: 4, ResourceName: name}}}).Records...)
+		g.write(IncrementalAlterConfigs(g.view(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: 4, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "yakt.balance.policy.protect.orders", Op: 1}},
+		}}}).Records...)
+	}
+	if goals.Protections(g.img) == nil {
+		t.Error("the protection is gone")
 	}
 }
 

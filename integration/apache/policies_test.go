@@ -3,6 +3,7 @@ package apache
 import (
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +28,11 @@ func TestClusterLooksAfterItself(t *testing.T) {
 	c.load(t, 3)
 	c.yakt(t, "policy", "set", "repair.after=20s", "relieve.above=75%", "move.rate=512KiB")
 	c.fillUp(t, 103, 33)
+	c.awaitStatus(t, "BROKER_DISK_FILLING")
+	page, err := c.q.Nodes[c.q.Leader(t)].Get("/metrics")
+	if !regexp.MustCompile(`yakt_broker_disk_filling\{broker="103",dir=".*"\} 1`).Match(page) {
+		t.Errorf("the metrics lack the disk: %v", err)
+	}
 	c.outlast(t, "relieve 103 (by relieve.above)", "BROKER_DISK_FILLING", func() error {
 		if page := c.status(t); !strings.HasPrefix(page, "OK") || strings.Contains(page, "GOALS_") {
 			return fmt.Errorf("the status is: %s", page)
@@ -85,7 +91,6 @@ func (c *balanced) awaitStatus(t *testing.T, fragments ...string) {
 		if slices.ContainsFunc(fragments, func(f string) bool { return !strings.Contains(page, f) }) {
 			return fmt.Errorf("it is: %s", page)
 		}
-		t.Log(page)
 		return nil
 	})
 }

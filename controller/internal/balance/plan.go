@@ -57,6 +57,12 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 		return w
 	}
 	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Even, Sized: w.sized}
+	limit := s.DiskLimit()
+	for id := range s.Repair {
+		if v.holding[id] { // until then, nothing but repairs can run
+			limit = s.PolicyLimit()
+		}
+	}
 	for i := range in.Brokers {
 		b := &in.Brokers[i]
 		if s.Even && !b.Live && !b.Drain { // its share would have to move a second time
@@ -66,7 +72,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 			b.Drain, b.Open = false, false
 		}
 		b.Room = planner.Unknown
-		if room, known := v.sizes.room(b.ID, s.DiskLimit()); known {
+		if room, known := v.sizes.room(b.ID, limit); known {
 			if room >= v.largest { // each move has to fit the fullest directory, but they will spread over all
 				room *= int64(len(v.sizes.dirs[b.ID]))
 			}

@@ -23,11 +23,19 @@ const WatchInterval = time.Second
 type vigil struct {
 	looked   time.Time
 	dead     death
-	relieved time.Time // when a relief has last run, or this term began
-	// A preview costs as much as a plan, so its objections are kept for a while.
-	previewed  time.Time
-	objections map[int32]query.Intent
-	policies   goals.Policies // of those previews
+	relieved time.Time           // when a relief has last run, or this term began
+	replicas map[int32]int       // of each broker
+	shrank   map[int32]time.Time // when that number has last fallen
+	// A preview costs as much as a plan, so its result is kept for a while.
+	previewed time.Time
+	previews  map[subject]query.Intent
+	policies  goals.Policies // of those previews
+}
+
+// subject is a dead broker, or a log directory.
+type subject struct {
+	broker int32
+	path   string
 }
 
 // death is the time for which one process of a broker was seen dead, while no other broker with replicas was.
@@ -53,7 +61,7 @@ func (b *Balancer) Watch(c Cluster, collector *Collector) *goals.Step {
 	w := watching{Cluster: &c, vigil: &b.vigil, collector: collector, state: goals.Read(c.Image)}
 	w.disks, _ = b.disks.report(before.Policies.Threshold())
 	if c.Now.Sub(w.previewed).Abs() >= 5*time.Second+sizesAge*interval(c.Image) || w.policies != before.Policies {
-		w.objections, w.previewed, w.policies = nil, c.Now, before.Policies
+		w.previews, w.previewed, w.policies = nil, c.Now, before.Policies
 	}
 	w.endAutomaticGoals()
 	w.considerRepair()
@@ -104,18 +112,20 @@ func (w *watching) endAutomaticGoals() {
 			delete(s.Repair, id)
 		}
 	}
-	for id := range s.Relieve {
-		if w.relieved = w.Now; s.Policies[goals.RelieveAbove] == 0 || s.Even || s.Drain[id] {
+	settled := func(id int32, r goals.Relief, margin int) bool {
+		_, registered := w.Image.Broker(id)
+		below := func(d query.Disk) bool {
+			return d.Broker == id && d.Path == r.Dir && d.Percent < int(s.Policies[goals.RelieveAbove])-margin
+		}
+		return !registered || s.Policies[goals.RelieveAbove] == 0 || slices.ContainsFunc(w.disks, below)
+	}
+	for id, r := range s.Relieve {
+		replicas, _ := w.Image.NumReplicas(id)
+		if w.relieved = w.Now; settled(id, r, goals.ReliefMargin) || replicas == 0 || s.Even || s.Drain[id] {
 			s.EndRelief(id)
 		}
 	}
-	maps.DeleteFunc(s.Relieved, func(id int32, r goals.Relief) bool {
-		_, registered := w.Image.Broker(id)
-		below := func(d query.Disk) bool {
-			return d.Broker == id && d.Path == r.Dir && d.Percent < int(s.Policies[goals.RelieveAbove])-goals.ReliefMargin/2
-		}
-		return !registered || s.Policies[goals.RelieveAbove] == 0 || slices.ContainsFunc(w.disks, below)
-	})
+	maps.DeleteFunc(s.Relieved, func(id int32, r goals.Relief) bool { return settled(id, r, goals.ReliefMargin/2) })
 }
 
 // restraint says why no automatic move may start now, or "". repairs is the broker that may be down, or None.
@@ -174,7 +184,7 @@ func (w *watching) considerRepair() {
 		case left > 0:
 			intent.Seconds = int64((left + time.Second - 1) / time.Second)
 		default:
-			if intent = w.try(intent, w.repair); intent.Reason == "" {
+			if intent = w.try(intent, "", w.repair); intent.Reason == "" {
 				continue
 			}
 		}
@@ -182,15 +192,13 @@ func (w *watching) considerRepair() {
 	}
 }
 
-// try lets a preview store its goal, unless it has lately objected. The result has the objection.
-func (w *watching) try(intent query.Intent, preview func(query.Intent) query.Intent) query.Intent {
-	if objection, known := w.objections[intent.Broker]; known && objection.Policy == intent.Policy {
-		return objection
+// try lets a preview store its goal, unless it has lately run. The result has its objection.
+func (w *watching) try(intent query.Intent, path string, preview func(query.Intent) query.Intent) query.Intent {
+	of := subject{intent.Broker, path}
+	if _, known := w.previews[of]; !known {
+		goals.Put(&w.previews, of, preview(intent))
 	}
-	if intent = preview(intent); intent.Reason != "" {
-		goals.Put(&w.objections, intent.Broker, intent)
-	}
-	return intent
+	return w.previews[of]
 }
 
 // surveyed returns a survey for a state, with the brokers' present sizes.
@@ -209,21 +217,25 @@ func (w *watching) repair(intent query.Intent) query.Intent {
 		return intent
 	}
 	plan := w.plan(s, v)
-	if intent.Reason = w.objection(plan, intent.Broker); intent.Reason == "" {
+	if intent.Reason = w.objection(s, plan, intent.Broker); intent.Reason == "" {
 		w.agree(s, v, plan)
 	}
 	return intent
 }
 
 // objection says why racks or disks do not allow the repair of a broker, or "".
-func (c *Cluster) objection(plan workPlan, broker int32) string {
+func (c *Cluster) objection(s goals.State, plan workPlan, broker int32) string {
 	for _, b := range plan.blocked {
 		if _, p := c.partition(b.Partition); p != nil && p.HasReplica(broker) && b.reason != planner.NoSource {
 			return "At least one of its partitions cannot move. " + plan.explain(b.reason)
 		}
 	}
-	if len(plan.warnings) > 0 {
-		return fmt.Sprintf("%s To accept that, run `yakt drain %d`.", plan.warnings[0], broker)
+	if plan.warnings == nil {
+		return ""
+	}
+	own := slices.DeleteFunc(slices.Clone(plan.tasks), func(t task) bool { return !slices.Contains(t.from, broker) })
+	if warnings := c.rackWarnings(s, own); warnings != nil {
+		return fmt.Sprintf("%s To accept that, run `yakt drain %d`.", warnings[0], broker)
 	}
 	return ""
 }
@@ -263,10 +275,13 @@ func (r *round) automaticWait(m goals.Move) string {
 	return r.restraints[m.Remove]
 }
 
-// repairObjection stops a repair whose broker shows a sign of life, or whose present plan spreads partitions worse.
+// repairObjection stops a repair whose broker shows a sign of life, or whose present plan may spread partitions worse.
 func (r *round) repairObjection(broker int32) string {
 	if !r.isDead(broker) {
 		return fmt.Sprintf("Broker %d is back.", broker)
 	}
-	return r.objection(workPlan{warnings: r.balancer.plan.warnings}, broker)
+	if _, registered := r.Image.Broker(broker); !registered && r.racks(slices.Collect(maps.Keys(r.Accounts))) > 0 {
+		return fmt.Sprintf("The rack of broker %d is unknown since it was unregistered; to go on, run `yakt drain %[1]d`.", broker)
+	}
+	return r.objection(r.state, workPlan{tasks: r.balancer.plan.tasks, warnings: r.balancer.plan.warnings}, broker)
 }

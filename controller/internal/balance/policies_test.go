@@ -302,7 +302,7 @@ func TestReliefKeepsEachPartitionInItsRacks(t *testing.T) {
 
 func TestReliefStopsWhereBrokersShareAFileSystem(t *testing.T) {
 	w := newWorld(t, brokers(2)...)
-	w.disks[1], w.disks[2], w.sharing = []int64{1000 * mib}, []int64{1000 * mib}, map[int32]int32{1: 2, 2: 1}
+	w.disks[1], w.disks[2], w.sharing = []int64{1000 * mib}, []int64{1000 * mib}, map[int32]int32{1: 2} // the second shows its quota
 	w.topic("orders", 10*mib, slices.Repeat([][]int32{{1}}, 90)...)
 	w.set("relieve.above=85%")
 	w.relieve()

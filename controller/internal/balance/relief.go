@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"yakt/controller/image"
@@ -14,48 +15,55 @@ import (
 // A broker deletes an old replica only a minute after a move, and until then its disk is as full as before. So a
 // relief is a goal in bytes of replicas, which is fixed at its start, and the disk only decides about the next one.
 
-// deletionTime is how long the old replicas of a relief may take to free their space.
-const deletionTime = 3 * time.Minute
+// Old replicas usually take deletionDelay to free their space. After deletionTime, those of a relief must have.
+const deletionDelay, deletionTime = 75 * time.Second, 3 * time.Minute
 
 // considerRelief relieves the fullest disk that can be relieved. One relief runs at a time.
 func (w *watching) considerRelief() {
 	above := int(w.state.Policies[goals.RelieveAbove])
+	for b := range w.Image.Brokers() {
+		if n, _ := w.Image.NumReplicas(b.ID); n != w.replicas[b.ID] {
+			if n < w.replicas[b.ID] {
+				goals.Put(&w.shrank, b.ID, w.Now)
+			}
+			goals.Put(&w.replicas, b.ID, n)
+		}
+	}
 	full := slices.DeleteFunc(slices.Clone(w.disks), func(d query.Disk) bool {
 		return above == 0 || d.Percent < above || w.state.Drain[d.Broker]
 	})
-	slices.SortStableFunc(full, func(a, b query.Disk) int { return b.Percent - a.Percent })
 	if len(full) == 0 {
 		return
 	}
-	restraint, seen := w.restraint(w.state, goals.None, nil), map[int32]bool{}
-	var v *survey
+	slices.SortStableFunc(full, func(a, b query.Disk) int { return b.Percent - a.Percent })
+	restraint := w.restraint(w.state, goals.None, nil)
+	surveyed := sync.OnceValue(func() *survey { return w.surveyed(w.state) })
+	most := len(w.previews) + 1 + 5_000_000/max(w.Image.NumPartitions(), 1) // each may pass over all partitions
 	for _, d := range full {
-		if _, runs := w.state.Relieve[d.Broker]; runs || seen[d.Broker] {
-			continue
-		}
-		seen[d.Broker] = true
 		intent := query.Intent{Policy: goals.RelieveAbove.String(), Broker: d.Broker}
+		_, runs := w.state.Relieve[d.Broker]
 		_, again := w.state.Relieved[d.Broker]
+		_, previewed := w.previews[subject{d.Broker, d.Path}]
 		switch {
+		case runs:
 		case restraint != "":
 			intent.Reason, intent.Held = restraint, true
 		case w.state.Even:
 			intent.Reason, intent.Held = "It waits for the end of the rebalance.", true
+		case w.Now.Sub(w.shrank[d.Broker]).Abs() < deletionDelay:
+			intent.Reason = waitsForDeletion
 		case len(w.state.Relieve) > 0 || len(w.state.Relieved) > 0 && !again && w.Now.Sub(w.relieved).Abs() < deletionTime:
 			intent.Reason = "It waits until the relief of another broker has freed its space." // they may share a disk
-		default:
-			intent = w.try(intent, func(intent query.Intent) query.Intent {
-				if v == nil {
-					v = w.surveyed(w.state)
-				}
-				return w.relieve(intent, d.Path, v)
-			})
+		case previewed || len(w.previews) < most:
+			intent = w.try(intent, d.Path, func(intent query.Intent) query.Intent { return w.relieve(intent, d.Path, surveyed()) })
 		}
 		if intent.Reason != "" {
 			w.intents = append(w.intents, intent)
 		}
 	}
 }
+
+const waitsForDeletion = "It waits until the broker has deleted the replicas that it no longer has."
 
 // relieve stores the goal that brings a disk below the threshold, or as near to that as others have room.
 func (w *watching) relieve(intent query.Intent, path string, v *survey) query.Intent {
@@ -70,7 +78,7 @@ func (w *watching) relieve(intent query.Intent, path string, v *survey) query.In
 		return intent
 	case !again || relieved.total == 0 || relieved.free+relieved.held >= last.Space:
 	case w.Now.Sub(w.relieved).Abs() < deletionTime:
-		intent.Reason, intent.Held = "It waits until the broker has deleted the replicas that have moved.", false
+		intent.Reason, intent.Held = waitsForDeletion, false
 		return intent
 	default:
 		intent.Reason = fmt.Sprintf("The last relief has freed no space. The broker may share its file system with others, "+
@@ -79,11 +87,15 @@ func (w *watching) relieve(intent query.Intent, path string, v *survey) query.In
 		return intent
 	}
 	excess := d.total/100*int64(100-above+goals.ReliefMargin) - d.free
-	replicas, held := w.replicasIn(s, v, broker, path)
-	tasks, freed := w.shed(s, v, broker, replicas, excess, nil)
+	var replicas []movable
+	takers, held := w.takers(s, v, d, nil), d.held
+	if takers != nil {
+		replicas, held = w.replicasIn(s, v, broker, path)
+	}
+	tasks, freed := w.shed(s, v, broker, replicas, takers, excess)
 	if freed <= d.total/100 {
-		intent.Reason = fmt.Sprintf("No other broker can take its replicas and stay below %d %% of its disk, as racks allow; "+
-			"add a broker, or free some space.", min(s.DiskLimit(), above-goals.ReliefMargin))
+		intent.Reason = fmt.Sprintf("No other broker can take its replicas and stay below %d %% of a disk of its own, as racks allow; "+
+			"add a broker, or free some space.", s.PolicyLimit())
 		if held <= d.total/100 {
 			intent.Reason = "Other files than its replicas fill the disk; free some space."
 		}
@@ -129,10 +141,11 @@ type taker struct {
 	room, total int64
 }
 
-// takers returns the brokers that stay clearly below the threshold, with the room that other tasks leave them.
-func (c *Cluster) takers(s goals.State, v *survey, others []task) (all []taker) {
-	limit := min(s.DiskLimit(), int(s.Policies[goals.RelieveAbove])-goals.ReliefMargin)
-	promised := map[int32]int64{}
+// takers returns the brokers that stay clearly below the threshold, with the room that other tasks leave them. One
+// with as many bytes free as the full disk may share its pool, and a copy would then take the last of that.
+func (c *Cluster) takers(s goals.State, v *survey, full directory, others []task) (all []taker) {
+	limit, promised := s.PolicyLimit(), map[int32]int64{}
+	shares := func(d directory) bool { return max(d.free-full.free, full.free-d.free) <= full.free/20 }
 	c.eachCopy(goals.State{}, v.sizes, others, func(_, to int32, bytes int64) { promised[to] += bytes })
 	for _, b := range c.brokers(s) {
 		var tightest taker // the broker chooses the directory
@@ -141,7 +154,7 @@ func (c *Cluster) takers(s goals.State, v *survey, others []task) (all []taker) 
 				tightest = taker{b.ID, room, d.total}
 			}
 		}
-		if tightest.room > 0 && b.Open && !b.Drain && !b.Spare {
+		if tightest.room > 0 && b.Open && !b.Drain && !b.Spare && !slices.ContainsFunc(v.sizes.dirs[b.ID], shares) {
 			all = append(all, tightest)
 		}
 	}
@@ -150,13 +163,10 @@ func (c *Cluster) takers(s goals.State, v *survey, others []task) (all []taker) 
 
 // shed returns the tasks that take some bytes off a broker, or as many as fit elsewhere. It passes over a replica
 // that is larger than necessary while smaller ones may do. Each goes to the broker that then has most of its disk left.
-func (c *Cluster) shed(s goals.State, v *survey, broker int32, replicas []movable, bytes int64, others []task) (
+func (c *Cluster) shed(s goals.State, v *survey, broker int32, replicas []movable, takers []taker, bytes int64) (
 	tasks []task, freed int64,
 ) {
-	takers, taken := c.takers(s, v, others), map[goals.Partition]bool{}
-	for _, t := range others {
-		taken[t.Partition] = true
-	}
+	taken := map[goals.Partition]bool{}
 	move := func(r movable) {
 		_, p := c.partition(r.Partition)
 		inRack := map[string]int{}
@@ -164,11 +174,13 @@ func (c *Cluster) shed(s goals.State, v *survey, broker int32, replicas []movabl
 			inRack[c.rack(id)]++
 		}
 		cost := v.sizes.space(r.Partition)
+		othersLead := slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != broker && !s.Demote[id] })
 		var best *taker
 		for i := range takers {
 			t := &takers[i]
 			if t.room >= cost && (best == nil || float64(t.room-cost)/float64(t.total) > float64(best.room-cost)/float64(best.total)) &&
-				!p.HasReplica(t.id) && (c.rack(t.id) == c.rack(broker) || inRack[c.rack(t.id)] < inRack[c.rack(broker)]) {
+				!p.HasReplica(t.id) && (othersLead || !s.Demote[t.id]) &&
+				(c.rack(t.id) == c.rack(broker) || inRack[c.rack(t.id)] < inRack[c.rack(broker)]) {
 				best = t
 			}
 		}
@@ -205,7 +217,12 @@ func (c *Cluster) addRelief(s goals.State, v *survey, w *workPlan) {
 			continue
 		}
 		if replicas, held := c.replicasIn(s, v, broker, relief.Dir); held-relief.Keep > d.total/100 {
-			tasks, _ := c.shed(s, v, broker, replicas, held-relief.Keep, w.tasks)
+			planned := map[goals.Partition]bool{}
+			for _, t := range w.tasks {
+				planned[t.Partition] = true
+			}
+			replicas = slices.DeleteFunc(replicas, func(r movable) bool { return planned[r.Partition] })
+			tasks, _ := c.shed(s, v, broker, replicas, c.takers(s, v, d, w.tasks), held-relief.Keep)
 			w.tasks = append(tasks, w.tasks...)
 		}
 	}

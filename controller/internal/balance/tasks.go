@@ -160,7 +160,9 @@ func (r *round) danger(
 	}
 	list, _ := r.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
 	limit := r.state.DiskLimit()
-	if r.balancer.plan.relieved[m.Add] {
+	if r.state.IsAutomatic(m.Remove) {
+		limit = r.state.PolicyLimit()
+	} else if r.balancer.plan.relieved[m.Add] {
 		limit = hardLimit(r.state)
 	}
 	switch room, known := r.sizes.room(m.Add, limit); {

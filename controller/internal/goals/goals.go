@@ -157,8 +157,11 @@ func (s State) Evens(topic string) bool { return s.Even && s.Scope.Covers(topic)
 func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, s.Policies[MoveRate], defaultRate) }
 
 // DiskLimit returns the percentage of a log directory that moves may fill. By default, no move causes a relief.
-func (s State) DiskLimit() int {
-	return cmp.Or(s.Fill, min(int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit))
+func (s State) DiskLimit() int { return cmp.Or(s.Fill, s.PolicyLimit()) }
+
+// PolicyLimit is DiskLimit for the moves of a policy. An operator's goal can lower it, but not raise it.
+func (s State) PolicyLimit() int {
+	return min(cmp.Or(s.Fill, 100), int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit)
 }
 
 // Throttling reports whether moves or throttles remain.
