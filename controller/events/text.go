@@ -71,6 +71,12 @@ func (e *Event) Sentence() string {
 		return "The configs of broker " + e.broker() + " changed" + e.values() + "."
 	case GoalSet, GoalUndone, GoalReached:
 		return e.goal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + e.byPolicy() + "."
+	case PolicyChanged:
+		if pattern := e.after("protect"); pattern != "" {
+			return word(pattern) + " was protected against deletion."
+		} else if pattern := e.before("protect"); pattern != "" {
+			return "The protection of " + word(pattern) + " was lifted."
+		}
 	case GoalEnded:
 		return e.goal() + " ended."
 	case ACLCreated:

@@ -68,7 +68,7 @@ func (v *View) setPolicies(c PolicyChange) (recs []records.Record, _ *Refusal) {
 	}
 	switch d, err := goals.ParseDuration(c.Hold); {
 	case c.Hold == "":
-	case c.Hold == "off" || err == nil && d == 0:
+	case strings.EqualFold(c.Hold, "off") || err == nil && d == 0:
 		s.Policies[goals.HoldUntil] = 0
 	case err != nil || d < 0 || d > goals.LongestWait:
 		return nil, refuse(kerr.InvalidRequest, "%.40q is not a time of up to 30 days; write it as 90m, 2h or 1d, or use off.", c.Hold)

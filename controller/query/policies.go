@@ -47,6 +47,12 @@ func PolicyNotes(img *image.Image, set, protected []string) []string {
 	if sets(goals.MinFactor) && all[goals.MinFactor] > int64(img.NumBrokers()) {
 		notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered.", all[goals.MinFactor]))
 	}
+	if sets(goals.MinFactor) {
+		notes = append(notes, "Topics that are created automatically need a default.replication.factor of at least that.")
+	}
+	if sets(goals.MaxPartitions) && all[goals.MaxPartitions] <= int64(img.NumPartitions()) {
+		notes = append(notes, fmt.Sprintf("The cluster has %d partitions already, with those of Kafka's own topics.", img.NumPartitions()))
+	}
 	for _, pattern := range protected {
 		if !goals.MatchesAny(img, pattern) {
 			notes = append(notes, fmt.Sprintf("%s matches no topic yet; check the name.", ShellWord(pattern)))

@@ -77,7 +77,7 @@ func (d *disk) note(now time.Time, dir *kmsg.DescribeLogDirsResponseDir) {
 	if percent(max(total, d.TotalBytes), min(total, d.TotalBytes)) > 0 || now.Sub(d.peaked).Abs() > peakLife {
 		d.peak, d.past = 0, nil
 	}
-	if total-free >= d.peak {
+	if total-free > d.peak {
 		d.peak, d.peaked = total-free, now
 	}
 	d.past = slices.DeleteFunc(d.past, func(f fill) bool { return now.Sub(f.at) > growthWindow || !f.at.Before(now) })
@@ -85,7 +85,10 @@ func (d *disk) note(now time.Time, dir *kmsg.DescribeLogDirsResponseDir) {
 	d.TotalBytes, d.FreeBytes, d.Percent, d.Cordoned, d.FullInSeconds = total, free, percent(total, free), dir.IsCordoned, 0
 	tooth := slices.MaxFunc(d.past, func(a, b fill) int { return cmp.Compare(a.peak-a.used, b.peak-b.used) })
 	if growth := d.peak - d.past[0].peak - 2*(tooth.peak-tooth.used); growth > 0 && len(d.past) > 2 {
-		d.FullInSeconds = int64(min(float64(free)/float64(growth)*now.Sub(d.past[0].at).Seconds(), 1e9)) + 1
+		// A forecast that the time since the last rise has outrun is of a burst that has ended.
+		if left := float64(free) / float64(growth) * now.Sub(d.past[0].at).Seconds(); left >= 4*now.Sub(d.peaked).Seconds() {
+			d.FullInSeconds = int64(min(left, 1e9)) + 1
+		}
 	}
 }
 

@@ -34,6 +34,17 @@ func TestDiskIsFullWhenItsForecastSays(t *testing.T) {
 	}
 }
 
+func TestForecastEndsWithItsBurst(t *testing.T) {
+	w := oneDisk(t)
+	w.inflow["orders"] = 2 * mib
+	w.pass(40 * time.Second)
+	during := w.watched().Disks[0].FullInSeconds
+	w.inflow["orders"] = 0
+	if w.pass(40 * time.Second); during == 0 || w.watched().Disks[0].FullInSeconds > 0 {
+		t.Errorf("the forecast was %d s, and the disk is %+v", during, w.watched().Disks[0])
+	}
+}
+
 func TestRetentionIsNoGrowth(t *testing.T) {
 	for _, period := range []time.Duration{37 * time.Second, 5 * time.Minute, 3 * time.Hour} {
 		w := oneDisk(t)

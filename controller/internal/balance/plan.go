@@ -1,6 +1,8 @@
 package balance
 
 import (
+	"strings"
+
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
 	"yakt/controller/query"
@@ -26,7 +28,7 @@ type workPlan struct {
 	blocked  []impossible
 	waits    string         // why evening out or a relief does; "": it does not
 	warnings []string       // about racks
-	noRoom   string         // which broker is too full
+	noRoom   []string       // which brokers are too full
 	relieved map[int32]bool // brokers beyond the disk limit whose bytes fall
 	sized    bool
 }
@@ -45,7 +47,7 @@ var reasons = map[planner.Reason]string{
 
 func (w workPlan) explain(reason planner.Reason) string {
 	if reason == planner.NoRoom {
-		return reasons[reason] + w.noRoom
+		return reasons[reason] + strings.Join(w.noRoom, "")
 	}
 	return reasons[reason]
 }
@@ -77,8 +79,8 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 				room *= int64(len(v.sizes.dirs[b.ID]))
 			}
 			b.Room = max(room-v.incoming[b.ID], 0)
-			if room < v.largest && b.Open && !b.Drain && w.noRoom == "" {
-				w.noRoom = v.sizes.fullest(b.ID)
+			if room < v.largest && b.Open && !b.Drain && len(w.noRoom) < 3 {
+				w.noRoom = append(w.noRoom, v.sizes.fullest(b.ID))
 			}
 		}
 	}

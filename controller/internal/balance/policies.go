@@ -121,7 +121,11 @@ func (w *watching) endAutomaticGoals() {
 	}
 	for id, r := range s.Relieve {
 		replicas, _ := w.Image.NumReplicas(id)
-		if w.relieved = w.Now; settled(id, r, goals.ReliefMargin) || replicas == 0 || s.Even || s.Drain[id] {
+		margin := goals.ReliefMargin
+		if len(s.Moves) > 0 { // a dip of retention must not take a move back
+			margin *= 4
+		}
+		if w.relieved = w.Now; settled(id, r, margin) || replicas == 0 || s.Even || s.Drain[id] {
 			s.EndRelief(id)
 		}
 	}
@@ -147,7 +151,8 @@ func (c *Cluster) restraint(s goals.State, repairs int32, v *survey) string {
 	}
 	for b := range c.Image.Brokers() {
 		if replicas, _ := c.Image.NumReplicas(b.ID); replicas > 0 && b.ID != repairs && !c.serves(b.ID) {
-			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and does not serve.", b.ID)
+			return fmt.Sprintf("Automatic moves wait while broker %d has replicas and does not serve; "+
+				"start it, or move or delete its partitions.", b.ID)
 		}
 	}
 	if v != nil && !v.sizes.complete() {
@@ -253,7 +258,7 @@ func (w *watching) withGoal() goals.State {
 
 // agree stores the goals of a preview.
 func (w *watching) agree(s goals.State, v *survey, plan workPlan) {
-	s.Planned = goals.Work{Sized: s.Planned.Sized, Offset: w.Image.EndOffset()}
+	s.Planned = goals.Work{Moves: len(plan.blocked), Sized: s.Planned.Sized, Offset: w.Image.EndOffset()}
 	w.eachCopy(s, v.sizes, plan.tasks, func(_, _ int32, bytes int64) {
 		s.Planned.Moves, s.Planned.Bytes = s.Planned.Moves+1, s.Planned.Bytes+bytes
 	})

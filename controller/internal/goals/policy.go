@@ -85,7 +85,7 @@ func ParsePolicy(name, text string) (Policy, int64, error) {
 			strings.ReplaceAll(strings.Trim(fmt.Sprint(all), "[]"), " ", ", "))
 	}
 	p, d := all[i], definitions[all[i]]
-	if text = strings.TrimSpace(text); text == "off" {
+	if text = strings.TrimSpace(text); strings.EqualFold(text, "off") {
 		return p, 0, nil
 	}
 	value, err := d.unit.parse(text)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,10 +48,12 @@ func describeDisk(d query.Disk) string {
 // checkIntents says what the policies are about to do, and why they hold back.
 func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
 	var counting, waiting, held finding
+	var reason string
 	for _, i := range intents {
 		switch {
 		case i.Held:
 			held.addNode("broker", i.Broker, i.Policy+": "+i.Reason)
+			reason = cmp.Or(reason, i.Reason)
 		case i.Reason != "":
 			waiting.addNode("broker", i.Broker, i.Reason)
 		default:
@@ -60,9 +63,10 @@ func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
 	all.add("REPAIR_PENDING", Note, counting,
 		"The policy repair.after will drain "+named("broker", counting.ids, "and")+" unless it returns.", do(HoldPolicies, ""))
 	all.add("RELIEF_PENDING", Note, waiting,
-		"The policy relieve.above waits before it moves replicas off "+named("broker", waiting.ids, "and")+".", remedy{})
+		"The policy relieve.above waits for space that is about to be freed, before it looks at "+
+			named("broker", waiting.ids, "and")+" again.", remedy{})
 	all.add("POLICY_HELD_BACK", Warning, held,
-		"A policy would move replicas off "+named("broker", held.ids, "and")+", but holds back.", remedy{})
+		"A policy would move replicas off "+named("broker", held.ids, "and")+", but holds back.", remedy{hint: reason})
 
 	var off finding
 	if p := query.PoliciesOf(c.img, c.Time, c.sight.Topic); p.Paused {

@@ -210,6 +210,9 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 			return nil, err
 		}
 	}
+	if c.Pause {
+		line(screen, "No further move starts, not even for a policy, until `yakt goals --resume`.")
+	}
 	var p *progress
 	if c.Wait {
 		p, err = wait(ctx, cluster, screen, nil)

@@ -108,7 +108,7 @@ func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Resul
 	if err != nil {
 		return nil, err
 	}
-	p := new(policies)
+	p := &policies{protects: change != nil && len(change.Protect)+len(change.Unprotect) > 0}
 	if change == nil {
 		err = cluster.Change(ctx, "GET", "/v1/policies", nil, p)
 	} else {
@@ -125,6 +125,8 @@ type policies struct {
 	query.Policies
 	Notes  []string `json:"notes"`
 	Offset int64    `json:"offset"`
+
+	protects bool // the command concerns only topics
 }
 
 var policyMeanings = map[string]string{
@@ -139,12 +141,15 @@ var policyMeanings = map[string]string{
 }
 
 func (p *policies) Text(w io.Writer) {
-	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	for _, name := range slices.Sorted(maps.Keys(p.Values)) {
-		line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
+	if !p.protects {
+		table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+		for _, name := range slices.Sorted(maps.Keys(p.Values)) {
+			line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
+		}
+		line(table, "")
+		table.Flush()
 	}
-	table.Flush()
-	line(w, "\nProtected topics: %s", cli.List(p.Protected))
+	line(w, "Protected topics: %s", cli.List(p.Protected))
 	if !p.HeldUntil.IsZero() {
 		line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))
 	}
