@@ -30,6 +30,18 @@ func toBroker(fs vfs.FS, dir, copied string) error {
 	if err := checkNewQuorum(fs, copied, id); err != nil {
 		return errors.Join(err, removeCopy(fs, copied))
 	}
+	owner, err := firstOwner(fs, fs.PathJoin(dir, store.SealedFile), dir)
+	if err == nil {
+		err = owner.give(fs, copied)
+	}
+	if err == nil {
+		if err = owner.give(fs, fs.PathJoin(dir, lockFile)); isMissing(err) {
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
 	log := fs.PathJoin(dir, store.MetadataDir)
 	if err := fs.RemoveAll(log); err != nil {
 		return err

@@ -106,20 +106,25 @@ type owner struct{ uid, gid int }
 // owner returns the user who has formatted Apache's directory, or else its owner. Only root can
 // write files for another user.
 func (h *HandBack) owner() (owner, error) {
-	self := owner{os.Geteuid(), os.Getegid()}
 	paths := []string{h.fs.PathJoin(h.ApacheDir, store.SealedFile), h.fs.PathJoin(h.ApacheDir, store.MetaFile)}
-	if dir := h.nearest(); dir == h.ApacheDir || self.uid == 0 {
+	if dir := h.nearest(); dir == h.ApacheDir || os.Geteuid() == 0 {
 		paths = append(paths, dir)
 	}
+	return firstOwner(h.fs, paths...)
+}
+
+// firstOwner returns the owner of the first path that has another one than root, or else this process's user.
+func firstOwner(fs vfs.FS, paths ...string) (owner, error) {
+	self := owner{os.Geteuid(), os.Getegid()}
 	for _, path := range paths {
-		info, err := h.fs.Stat(path)
+		info, err := fs.Stat(path)
 		if err != nil {
 			continue
 		}
 		switch o, known := ownerOf(info); {
 		case !known || o.uid == 0: // a mount point, or a file of a command that ran as root
 		case self.uid != 0 && o.uid != self.uid:
-			return o, fmt.Errorf("%s belongs to user %s, but this node runs as %s; run it as that user or as root",
+			return o, fmt.Errorf("%s belongs to user %s, but this process runs as %s; run it as that user or as root",
 				path, userName(o.uid), userName(self.uid))
 		default:
 			return o, nil

@@ -3,6 +3,7 @@ package migration
 import (
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -40,10 +41,14 @@ func TestOldControllerBecomesABroker(t *testing.T) {
 	s := cmdtest.SettingsIn(in.DataDir)
 	n, addr := cmdtest.RunNode(t, s)
 	toBroker := &Broker{Dir: old, Flags: client.Flags{Server: addr, Timeout: time.Minute}}
+	asRoot := os.Geteuid() == 0 && exec.Command("chown", "-R", "12345", old).Run() == nil
 	for range 2 { // a repetition changes nothing
 		if err := cmdtest.Execute(t, toBroker, io.Discard); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if foreign, _ := exec.Command("find", old, "!", "-user", "12345").Output(); asRoot && len(foreign) > 0 {
+		t.Errorf("Kafka's user does not own:\n%s", foreign)
 	}
 	cmdtest.CheckCopy(t, old, n, left.Image.EndOffset()+1)
 	a, err := migrate.OpenApache(old)
