@@ -105,7 +105,8 @@ func (f facts) others() (text string) {
 		case s.Role != Apache && s.Cluster != f.cluster && s.Cluster != "" && f.cluster != "":
 			text += fmt.Sprintf("; %s belongs to the cluster %q", addr, s.Cluster)
 		case s.Role == Running:
-			text += fmt.Sprintf("; %s runs YAKt, but does not continue this log", addr)
+			text += fmt.Sprintf("; %s runs YAKt, but does not continue this log "+
+				`(see "A node does not join after a rollback" in docs/recovery.md)`, addr)
 		case s.Role == Waiting && s.State.End > 0 && !s.State.Fit: // that may be all that this node waits for
 			cause, _, _ := strings.Cut(strings.ReplaceAll(s.WhyNot, "\n", "; "), "; ")
 			text += fmt.Sprintf("; %s: waiting, and says: %s", addr, cause)
