@@ -25,14 +25,15 @@ const (
 
 // policies is the state of the scenario.
 type policies struct {
-	racks   int
-	keep    int // records that retention leaves
-	disks   map[int32]*brokerDisk
-	served  map[int32]time.Duration // when each broker last did
-	fenced  map[int32]time.Duration // since when each fenced broker is
-	left    map[movedReplica]time.Duration
-	changed time.Duration // when the balancer has last written anything
-	hit     time.Duration // when the last fault has begun
+	racks    int
+	keep     int // records that retention leaves
+	disks    map[int32]*brokerDisk
+	served   map[int32]time.Duration // when each broker last did
+	fenced   map[int32]time.Duration // since when each fenced broker is
+	left     map[movedReplica]time.Duration
+	arriving map[partitionKey]int32 // the target of a running move
+	changed  time.Duration          // when the balancer has last written anything
+	hit      time.Duration          // when the last fault has begun
 }
 
 // brokerDisk counts records.
@@ -48,6 +49,7 @@ func (w *world) runPolicies() {
 	p := &policies{
 		racks: int(w.seed % 2 * 3), keep: 60 + int(w.seed%5)*40, disks: map[int32]*brokerDisk{},
 		served: map[int32]time.Duration{}, fenced: map[int32]time.Duration{}, left: map[movedReplica]time.Duration{},
+		arriving: map[partitionKey]int32{},
 	}
 	w.policies = p
 	w.settings.MaxIdleInterval, w.settings.LeaderImbalanceInterval = noOpInterval, 0
@@ -206,10 +208,14 @@ func (w *world) checkMove(now *image.Image, key partitionKey, before *image.Part
 	if replicas == nil {
 		return
 	}
-	for _, id := range without(without(before.Replicas, replicas), before.Adding) {
-		p.left[movedReplica{key, id}] = w.now
+	for _, id := range without(before.Replicas, replicas) {
+		if id != p.arriving[key] { // that would only take a move back
+			p.left[movedReplica{key, id}] = w.now
+		}
+		delete(p.arriving, key)
 	}
 	for _, id := range without(replicas, before.Replicas) {
+		p.arriving[key] = id
 		if left, was := p.left[movedReplica{key, id}]; was && p.hit < left && w.moves.absent[id] < left {
 			violate("nothing-swings-back", "%s returns to broker %d without a new fault", w.describePartition(key), id)
 		}

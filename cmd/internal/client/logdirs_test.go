@@ -49,7 +49,7 @@ type mockListener struct {
 	got     bytes.Buffer // a word for each connection, client certificates, and the requests after decryption
 }
 
-func (m *mockListener) start(t *testing.T, name string, protocol int16) records.Endpoint {
+func (m *mockListener) start(t testing.TB, name string, protocol int16) records.Endpoint {
 	t.Helper()
 	var err error
 	if m.port, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -306,6 +306,26 @@ func TestLogDirsHaveAVersionAndALimit(t *testing.T) {
 			cmdtest.CheckRefused(t, err, tc.want)
 		} else if err != nil || resp.Version != tc.version || len(resp.Dirs[0].Topics) != max(tc.broker.topics, 1) {
 			t.Errorf("a broker with the version %d: %v", tc.broker.version, err)
+		}
+	}
+}
+
+func TestQuestionAboutDisksAsksForNoPartition(t *testing.T) {
+	var open mockListener
+	l, _ := logDirs(t, "", "")
+	if resp, err := l.AskDisks(t.Context(), brokerAt(open.start(t, "A", plaintext))); err != nil || len(resp.Dirs[0].Topics) > 0 {
+		t.Fatal(resp, err)
+	}
+}
+
+// BenchmarkAskDisks includes the time of the broker's side.
+func BenchmarkAskDisks(b *testing.B) {
+	var open mockListener
+	l, _ := client.NewLogDirs(cmdtest.Settings(b, ""))
+	broker := brokerAt(open.start(b, "A", plaintext))
+	for b.Loop() {
+		if _, err := l.AskDisks(b.Context(), broker); err != nil {
+			b.Fatal(err)
 		}
 	}
 }
