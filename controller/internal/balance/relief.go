@@ -101,6 +101,7 @@ func (w *watching) relieve(intent query.Intent, path string, v *survey) query.In
 		}
 		return intent
 	}
+	w.relieved = w.Now // a small relief ends before the next look
 	delete(s.Relieved, broker)
 	goals.Put(&s.Relieve, broker, goals.Relief{Dir: path, Keep: held - min(excess, freed), Space: d.free + d.held - freed/2})
 	w.agree(s, v, workPlan{tasks: tasks})

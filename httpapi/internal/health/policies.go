@@ -70,9 +70,9 @@ func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
 
 	var off finding
 	if p := query.PoliciesOf(c.img, c.Time, c.sight.Topic); p.Paused {
-		off.add("goal", "automatic moves", "they wait for `yakt goals --resume`")
+		off.add("goal", "automatic moves", "paused until `yakt goals --resume`")
 	} else if !p.HeldUntil.IsZero() {
-		off.add("goal", "automatic moves", "they are held off until "+clock(p.HeldUntil)+", or `yakt policy hold off`")
+		off.add("goal", "automatic moves", "held off until "+clock(p.HeldUntil)+", or `yakt policy hold off`")
 	}
 	all.add("POLICIES_PAUSED", Note, off, "No policy repairs or relieves a broker at present.", remedy{})
 }

@@ -110,7 +110,7 @@ var sentences = []struct {
 		"`kafka-configs.sh --entity-type brokers --entity-default`."},
 	{SetRack, "Set broker.rack in the settings of NODES, and restart what you change."},
 	{RaiseRate, "Raise the balancer's rate with `yakt goals --rate`."},
-	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat the goal's command with --undo."},
+	{Unblock, "Remove the cause, and the balancer continues by itself; or repeat your goal's command with --undo."},
 	{PauseGoals, "Run `yakt goals --pause`, let the running moves end, and ask again."},
 	{ResumeGoals, "Check the goals with `yakt goals`, and resume or undo them."},
 	{FollowGoals, "To follow it, run `yakt goals --wait`."},
