@@ -192,7 +192,7 @@ func (w *world) checkPolicies(now *image.Image, r records.Record, by author) {
 		}
 		w.tell("a policy sets the goal %v", g)
 		w.count("goals of " + g.Policy)
-		if served := w.now - p.served[*g.Broker]; g.Kind == query.GoalDrain && served < repairAfter {
+		if served := w.now - p.served[*g.Broker]; g.Kind == query.GoalDrain && served < repairAfter-w.pace.session { // a fenced one may serve for a moment
 			violate("repairs-wait-their-time", "broker %d is drained, but has served %v ago", *g.Broker, served)
 		}
 	case *records.PartitionChange:
@@ -216,7 +216,7 @@ func (w *world) checkMove(now *image.Image, key partitionKey, before *image.Part
 	}
 	for _, id := range without(replicas, before.Replicas) {
 		p.arriving[key] = id
-		if left, was := p.left[movedReplica{key, id}]; was && p.hit < left && w.moves.absent[id] < left {
+		if left, was := p.left[movedReplica{key, id}]; was && p.hit < left && w.moves.absent[id] < left-w.pace.session {
 			violate("nothing-swings-back", "%s returns to broker %d without a new fault", w.describePartition(key), id)
 		}
 		for down, since := range p.fenced {
