@@ -38,8 +38,11 @@ func (n *node) checkIdle() {
 		rules := n.w.oracle.rulesOf(img, t.Name)
 		rules.unclean = rules.unclean && n.guesses.awaitsUntil == 0
 		all := candidates(img, p, rules)
-		if _, ours := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", t.ID, id)); ours {
-			all = without(all, p.Adding) // only an operator elects the balancer's new replica
+		if move, ours := img.Config(image.ConfigBroker, "2147483647", fmt.Sprintf("yakt.balance.move.%v.%d", t.ID, id)); ours {
+			var added int32 // only an operator elects the balancer's new replica uncleanly
+			if fmt.Sscan(move, &added); slices.Contains(p.Adding, added) || rules.unclean && !p.InISR(added) && !slices.Contains(p.ELR, added) {
+				all = without(all, []int32{added})
+			}
 		}
 		if i := slices.IndexFunc(all, func(id int32) bool { return replicaOnline(img, p, id) }); i >= 0 {
 			violate("elections-need-no-timer", "node %d is idle at %d while %s-%d is %+v, expected the election of %d",
