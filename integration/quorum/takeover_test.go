@@ -28,7 +28,6 @@ type apacheHosts struct {
 }
 
 func newApacheHosts(t *testing.T) *apacheHosts {
-	t.Parallel()
 	h := &apacheHosts{t: t, nodes: make([]*harness.Yakt, 3)}
 	h.addrs = []string{harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)}
 	for i, addr := range h.addrs {
