@@ -92,6 +92,12 @@ func (v *View) setProtections(c PolicyChange) (recs []records.Record, _ *Refusal
 	if len(c.Protect)+len(c.Unprotect) > maxProtections {
 		return nil, tooMany
 	}
+	for _, pattern := range slices.Concat(c.Protect, c.Unprotect) {
+		if !goals.IsPattern(pattern) {
+			return nil, refuse(kerr.InvalidRequest, "%.300q is neither the name of a topic nor a pattern; "+
+				"in a pattern, * stands for any text and ? for one character.", pattern)
+		}
+	}
 	all := goals.Protections(v.Image)
 	for _, pattern := range c.Unprotect {
 		if i := slices.Index(all, pattern); i >= 0 {
@@ -99,10 +105,6 @@ func (v *View) setProtections(c PolicyChange) (recs []records.Record, _ *Refusal
 		}
 	}
 	for _, pattern := range c.Protect {
-		if !goals.IsPattern(pattern) {
-			return nil, refuse(kerr.InvalidRequest, "%.300q is neither the name of a topic nor a pattern; "+
-				"in a pattern, * stands for any text and ? for one character.", pattern)
-		}
 		if !slices.Contains(all, pattern) {
 			all, recs = append(all, pattern), append(recs, goals.Protect(pattern, true))
 		}

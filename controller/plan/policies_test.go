@@ -203,6 +203,7 @@ func TestWrongPolicyChangesNothing(t *testing.T) {
 		"hold.until":                             set("hold.until", "1"),
 		"up to 30 days":                          {Hold: "-1h"},
 		"neither the name":                       {Protect: []string{"a", "b,c"}},
+		"nor a pattern":                          {Unprotect: []string{""}},
 		"At most 2000":                           {Protect: make([]string, 1e6)},
 	} {
 		before := g.img.EndOffset()
