@@ -116,9 +116,12 @@ func upgradeNodeByNode(t *testing.T, before, after string) {
 	u.step("the new node leads again", func() { u.lead(first) })
 	u.step("an old node moves, the new node leads", func() { u.move(second, addrs[1]) })
 	u.step("second node upgraded", func() { u.restart(second, after) })
-	u.step("first node back on the old build", func() { u.restart(first, before) })
-	u.step("the old build leads again", func() { u.lead(first) })
-	u.step("first node upgraded again", func() { u.restart(first, after) })
+	if !strings.HasSuffix(before, upgradeFrom[0]) { // docs/compatibility.md allows no return to that one
+		u.step("first node back on the old build", func() { u.restart(first, before) })
+		u.step("the old build leads again", func() { u.lead(first) })
+		u.step("first node upgraded again", func() { u.restart(first, after) })
+		u.step("it leads once more", func() { u.lead(first) })
+	}
 	u.step("last node upgraded", func() { u.restart(last, after) })
 	u.step("the last node moves", func() { u.move(last, addrs[2]) })
 	u.step("the leader moves", func() { u.move(q.Leader(t), addrs[3]) })
