@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -191,7 +192,8 @@ func (b *Broker) WaitRunning(t testing.TB) {
 	b.WaitServing(t)
 }
 
-// WaitUnfenced waits until the broker is unfenced in YAKt's image.
+// WaitUnfenced waits until the broker is unfenced in YAKt's image, and has opened its port, which it
+// does shortly afterwards.
 func (b *Broker) WaitUnfenced(t testing.TB) {
 	t.Helper()
 	harness.Eventually(t, runningTimeout, fmt.Sprintf("broker %d is unfenced", b.ID), func() error {
@@ -203,7 +205,11 @@ func (b *Broker) WaitUnfenced(t testing.TB) {
 		if !m.Unfenced(b.ID) {
 			return fmt.Errorf("brokers: %+v", m.Brokers)
 		}
-		return nil
+		conn, err := net.Dial("tcp", b.Addr)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
 	})
 }
 
