@@ -42,6 +42,9 @@ func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 	defer cancel()
 	refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal {
 		address, ok := c.endpointIn(req.Listeners)
+		if _, isBroker := c.Image().Broker(key.ID); isBroker { // such as a combined node with auto join
+			return refuseVoter(kerr.InvalidRequest, "Node %d is a broker, and cannot vote in YAKt's quorum.", key.ID)
+		}
 		if !ok {
 			return refuseVoter(kerr.InvalidRequest,
 				"The request has no endpoint named %s; add the endpoint of the controller listener.", c.listenerName)

@@ -213,7 +213,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/security":      {"config", "config/source"},
 	"cmd/internal/node": {
 		"client", "config", "datadir", "history", "metrics", "security",
-		"migration/agreement", "migration/handback", "migration/oldcontrollers", "migration/takeover",
+		"migration/agreement", "migration/combined", "migration/handback", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/client":     {"config", "config/source", "security"},
 	"cmd/internal/cli":        {},
@@ -223,7 +223,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/status": {"cli", "client"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
-		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/handback",
+		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/combined", "migration/handback",
 		"migration/logcopy", "migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "client", "config", "datadir", "security"},
@@ -238,9 +238,15 @@ var mayImport = map[string][]string{
 	},
 
 	"cmd/internal/migration/agreement": {},
-	"cmd/internal/migration/logcopy":   {"client", "progress"},
+	"cmd/internal/migration/election":  {},
+	"cmd/internal/migration/combined": {
+		"client", "config", "datadir", "progress", "security",
+		"migration/agreement", "migration/election", "migration/rehearsal", "migration/takeover",
+	},
+	"cmd/internal/migration/logcopy": {"client", "progress"},
 	"cmd/internal/migration/handback": {
-		"client", "config", "datadir", "progress", "security", "migration/agreement", "migration/oldcontrollers",
+		"client", "config", "datadir", "progress", "security",
+		"migration/agreement", "migration/combined", "migration/oldcontrollers",
 	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
@@ -359,7 +365,7 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
-		"controller/internal/planner", "httpapi/internal/health",
+		"controller/internal/planner", "httpapi/internal/health", "cmd/internal/migration/election",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

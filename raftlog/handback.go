@@ -32,8 +32,8 @@ type ending struct {
 	index atomic.Uint64 // of the last entry, once it is applied
 }
 
-// HandBack stops taking changes and commits the last entry. voters are Apache's controllers, with
-// the node ids of the present members. After an error the entry may still be committed; if it is
+// HandBack stops taking changes and commits the last entry. voters are Apache's controllers. They
+// have the node ids of all present members, or of none if they are combined nodes. After an error the entry may still be committed; if it is
 // not, the quorum continues. Config.HandedBack tells.
 func (l *Log) HandBack(voters []records.Voter) (err error) {
 	term, leads := l.Leading()
@@ -59,7 +59,8 @@ func (l *Log) HandBack(voters []records.Voter) (err error) {
 	unlisted := func(m quorum.Member) bool {
 		return !m.Voter || !slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == m.ID })
 	}
-	if len(members) != len(voters) || slices.ContainsFunc(members, unlisted) {
+	combined := !slices.ContainsFunc(members, func(m quorum.Member) bool { return !unlisted(m) })
+	if !combined && (len(members) != len(voters) || slices.ContainsFunc(members, unlisted)) {
 		return errors.New("raftlog: the members of the quorum have changed")
 	}
 	h, err := records.NewHandBack(l.EndOffset(), term, records.Restoration{Time: time.Now()}, voters)

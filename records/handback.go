@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // handBackMagic begins the only record of a last entry. No metadata record begins like that, so a
@@ -29,6 +30,11 @@ func NewHandBack(offset int64, lastEpoch int32, r Restoration, voters []Voter) (
 		return nil, err
 	}
 	return &HandBack{Epoch: r.Epoch(lastEpoch), Last: b.Batch()}, nil
+}
+
+// Lists reports whether one of Apache's voters has a node id.
+func (h *HandBack) Lists(node int32) bool {
+	return slices.ContainsFunc(h.Last.KRaftVoters().Voters, func(v Voter) bool { return v.ID == node })
 }
 
 // Entry returns the batch for the raft log. It has the offset, the epoch and the time of Last.

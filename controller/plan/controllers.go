@@ -98,11 +98,12 @@ func ControllerRecord(req *kmsg.ControllerRegistrationRequest) *records.Register
 func (v *View) checkController(req *kmsg.ControllerRegistrationRequest) *Refusal {
 	id := req.ControllerID
 	name := fmt.Sprintf("controller %d", id)
+	_, isBroker := v.Image.Broker(id)
 	switch {
 	case !v.level().HasControllerRegistration():
 		return refuse(kerr.UnsupportedVersion, "Controllers cannot register at %s %v; raise it to 3.7 first.",
 			records.FeatureMetadataVersion, v.level())
-	case !v.isController(id):
+	case !v.isController(id) && !isBroker: // a combined node keeps its idle controller after a take-over
 		return refuse(kerr.UnknownControllerID, "Controller %d is not a member of this quorum; add it first. "+
 			"If it was replaced in a migration, stop it and run `yakt migrate seal DIR` there.", id)
 	}

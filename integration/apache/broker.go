@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,6 +36,7 @@ type Broker struct {
 	file    string        // the broker's properties
 	version string
 	jvm     []string   // further options of the JVM
+	prefix  []string   // the command that runs it in a network namespace, if any
 	life    testing.TB // the end of this test ends the process
 }
 
@@ -143,6 +145,9 @@ func (b *Broker) Start(t testing.TB) {
 	t.Helper()
 	args := append(slices.Clone(b.jvm), brokerMain, b.file)
 	cmd := java(b.life, b.version, brokerHeap, brokerLogLevel, logToStdout, args...)
+	if b.prefix != nil {
+		cmd = exec.Command(b.prefix[0], slices.Concat(b.prefix[1:], cmd.Args)...)
+	}
 	process := harness.StartProcess(b.life, fmt.Sprintf("broker %d", b.ID), cmd)
 	b.process = process
 	b.life.Cleanup(func() {

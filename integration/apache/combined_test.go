@@ -1,120 +1,237 @@
 package apache
 
 import (
-	"encoding/base64"
+	"context"
 	"fmt"
 	"os"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"yakt/integration/harness"
 )
 
-// moveCombined follows docs/migration-combined.md with three nodes and static voters. Each node
-// restarts once. Meanwhile clients create topics and produce.
-func moveCombined(t *testing.T) {
-	harness.Binary(t) // builds it now, not during the move
-	c, nodes := startCombined(t)
-	steady := startSteadyProducer(t, nodes[0], partitionsEach, 3)
-	topics := runCreator(t, &creator{addrs: c.Addrs, pace: time.Second, timeout: creatorTimeout}, "combined")
-	startAsBroker := func(b *Broker) {
-		t.Helper()
-		setProperties(t, b.file, "process.roles=broker", "listeners=PLAINTEXT://"+b.Addr,
-			"controller.quorum.voters=", "controller.quorum.bootstrap.servers="+strings.Join(c.Addrs, ","))
-		b.Start(t)
-		waitStarted(t, b.Process())
-		b.WaitServing(t)
-		steady.waitFor(t, aFew)
-	}
-	Tool(t, Current, featuresTool, "--bootstrap-server", nodes[0].Addr, "upgrade", "--feature", "kraft.version=1")
-	quorum, err := c.Describe(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, v := range quorum.CurrentVoters {
-		if v.ReplicaID == 1 {
-			continue
-		}
-		Tool(t, Current, quorumTool, "--bootstrap-server", nodes[0].Addr, "remove-controller",
-			"--controller-id", strconv.Itoa(int(v.ReplicaID)),
-			"--controller-directory-id", base64.RawURLEncoding.EncodeToString(v.ReplicaDirectoryID[:]))
-		nodes[v.ReplicaID-1].Stop(t)
-		startAsBroker(nodes[v.ReplicaID-1])
-	}
-
-	work := harness.TempDir(t)
-	old, addr := filepath.Join(filepath.Dir(nodes[0].file), "data"), c.Addrs[0]
-	dir, out, file := filepath.Join(work, "yakt"), filepath.Join(work, "out"), filepath.Join(work, "11.properties")
-	setProperties(t, file, append(lines(t, nodes[0].file), "process.roles=controller", "node.id=11",
-		"listeners=CONTROLLER://"+addr, "controller.quorum.voters=", "controller.quorum.bootstrap.servers="+addr)...)
-	began := time.Now()
-	nodes[0].Stop(t)
-	runYakt(t, "migrate", "in", old, "-i", "11", "-a", addr, "-d", dir, "--yes")
-	y := harness.Attach(t, harness.StartServer(t, "-i", "11", "-a", addr, "-d", dir, "--config", file), addr, dir)
-	runYakt(t, "migrate", "broker", old, "--from", addr)
-	startAsBroker(nodes[0])
-	topics.waitFor(t, 1)
-	t.Logf("to YAKt: the longest wait for a topic took %.1f s", topics.longestSince(began).Seconds())
-
-	began = time.Now()
-	y.Stop(t)
-	runYakt(t, "migrate", "out", dir, "--to", out, "-c", "11@"+addr, "--yes")
-	setProperties(t, file, "log.dirs="+filepath.Join(out, "11"))
-	waitStarted(t, harness.StartProcess(t, "Apache's controller",
-		java(t, Current, brokerHeap, brokerLogLevel, logToStdout, shortLivedFlags, brokerMain, file)))
-	topics.waitFor(t, 2)
-	t.Logf("back: the longest wait for a topic took %.1f s", topics.longestSince(began).Seconds())
-	created := topics.stop(t)
-	for _, b := range nodes {
-		b.CheckUp(t)
-		checkTopics(t, b, created)
-	}
-	consume(t, t.Context(), nodes[0].Client(t, kgo.ConsumeTopics(steady.topic)), steady.stop(t))
+var combinedClusters = []combined{
+	{name: "Static", version: Current, nodes: 3},
+	{name: "Dynamic", version: Current, nodes: 3, dynamic: true, checkpoints: true},
+	{name: "OldStatic", version: "4.0.2", nodes: 3},
+	{name: "OldDynamic", version: "4.0.2", nodes: 3, dynamic: true},
+	{name: "Single", version: Current, nodes: 1},
+	{name: "Five", version: Current, nodes: 5},
+	{name: "Certificates", version: Current, nodes: 3, security: "mtls"},
+	{name: "Passwords", version: Current, nodes: 3, dynamic: true, security: "scram"},
 }
 
-// startCombined starts three nodes that are broker and controller in one.
-func startCombined(t *testing.T) (c *Controllers, nodes []*Broker) {
-	t.Helper()
-	c = &Controllers{Addrs: []string{harness.FreeAddr(t), harness.FreeAddr(t), harness.FreeAddr(t)}}
-	voters := fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", c.Addrs[0], c.Addrs[1], c.Addrs[2])
-	for i, addr := range c.Addrs {
-		b := newBroker(t, Current, int32(i+1), voters)
-		b.jvm = []string{shortLivedFlags}
-		setProperties(t, b.file, "process.roles=broker,controller",
-			"listeners=PLAINTEXT://"+b.Addr+",CONTROLLER://"+addr)
-		Tool(t, Current, storageTool, "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", b.file)
-		nodes = append(nodes, b)
+// TestCombinedNodesMoveInAndOut follows docs/migration-combined.md under load: in, a failover, a restart of
+// an old node, and back. YAKT_COMBINED selects other clusters, and YAKT_ROUNDS=5 repeats the move.
+func TestCombinedNodesMoveInAndOut(t *testing.T) {
+	var names []string
+	for _, m := range combinedClusters {
+		names = append(names, m.name)
 	}
-	for _, b := range nodes {
-		b.Start(t)
+	for _, name := range selection(t, "YAKT_COMBINED", names) {
+		t.Run(name, func(t *testing.T) {
+			c := combinedClusters[slices.Index(names, name)].start(t, nil, 200*time.Millisecond)
+			rounds, _ := strconv.Atoi(os.Getenv("YAKT_ROUNDS"))
+			var in, out []time.Duration
+			for round := range max(rounds, 1) {
+				in = append(in, c.moveIn(t, round == 0))
+				if round == 0 {
+					c.disturb(t)
+				}
+				out = append(out, c.pauseOf(t, func() { c.await(t, "out", "--yes") }))
+				c.awaitNext(t, "Stop and disable YAKt's nodes")
+			}
+			t.Logf("changes paused for %v on the way in, and %v on the way back", in, out)
+			c.checkNoBrokerWasFenced(t)
+			c.checkNothingLost(t)
+		})
 	}
-	for _, b := range nodes {
-		b.WaitServing(t)
-	}
-	return c, nodes
 }
 
-// setProperties replaces lines of a file, or adds them. A line without a value removes its key.
-func setProperties(t *testing.T, file string, properties ...string) {
+func (c *besideCluster) moveIn(t *testing.T, first bool) time.Duration {
 	t.Helper()
-	var all []string
-	if _, err := os.Stat(file); err == nil {
-		all = lines(t, file)
-	}
-	for _, line := range properties {
-		key, value, _ := strings.Cut(line, "=")
-		all = slices.DeleteFunc(all, func(old string) bool { return strings.HasPrefix(old, key+"=") })
-		if value != "" {
-			all = append(all, line)
+	if first {
+		out, err := c.migrate(t, c.controllers, "check", "--config", c.old[0].file)
+		if !strings.Contains(out, "yakt migrate take-over") || err != nil {
+			t.Errorf("the check does not lead to the election: %v\n%s", err, out)
 		}
 	}
-	if err := os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o600); err != nil {
-		t.Fatal(err)
+	c.startWaiting(t)
+	if out := c.await(t, "take-over"); !strings.Contains(out, "Nothing has changed") {
+		t.Errorf("without --yes: %s", out)
+	}
+	if s := c.awaitNext(t, ""); s.Active != "Apache" {
+		t.Fatalf("after the check: %+v", s)
+	}
+	return c.pauseOf(t, func() {
+		c.await(t, "take-over", "--yes")
+		c.awaitNext(t, stillCombined)
+	})
+}
+
+// disturb kills YAKt's leader. It then makes the last old node a plain broker with the lines of the status,
+// which closes the way back, and combined again.
+func (c *besideCluster) disturb(t *testing.T) {
+	t.Helper()
+	leader := c.leader(t)
+	t.Logf("a failover paused changes for %v", c.pauseOf(t, func() {
+		if c.yakt[leader].Kill(); len(c.yakt) > 1 {
+			c.topics.waitFor(t, 2)
+		}
+		c.startYakt(leader)
+	}))
+	if len(c.old) == 1 { // the clients need a broker
+		return
+	}
+	last := c.old[len(c.old)-1]
+	before := lines(t, last.file)
+	for _, node := range c.awaitNext(t, stillCombined).Controllers {
+		if node.NodeID == int(last.ID) {
+			setProperties(t, last.file, append(node.PlainBroker, "controller.quorum.voters=")...)
+		}
+	}
+	c.restart(t, last)
+	if out, err := c.migrate(t, c.addrs, "out", "--yes"); err == nil || !strings.Contains(out+err.Error(), "its old file") {
+		t.Fatalf("the way back with a plain broker: %v\n%s", err, out)
+	}
+	if s := c.awaitNext(t, stillCombined); s.Complete || len(s.Controllers) != 2*len(c.old)-1 {
+		t.Errorf("with one plain broker: %+v", s)
+	}
+	setProperties(t, last.file, append([]string{"controller.quorum.bootstrap.servers="}, before...)...)
+	c.restart(t, last)
+	c.await(t, "out")
+}
+
+func (c *besideCluster) restart(t *testing.T, b *Broker) {
+	t.Helper()
+	b.Stop(t)
+	b.Start(t)
+	waitStarted(t, b.Process())
+	c.topics.waitFor(t, 1)
+}
+
+// checkNoBrokerWasFenced reads what the idle and the active controllers of the combined nodes have replayed.
+// Only the last node has restarted.
+func (c *besideCluster) checkNoBrokerWasFenced(t *testing.T) {
+	t.Helper()
+	changes := regexp.MustCompile(`BrokerRegistrationChangeRecord\(brokerId=(\d+), brokerEpoch=\d+, fenced=(-?1)`)
+	found := changes.FindAllStringSubmatch(c.old[0].Log(), -1)
+	if len(found) == 0 {
+		t.Error("the log of node 1 does not show that brokers were unfenced")
+	}
+	for _, change := range found {
+		if restarted := len(c.old) > 1 && change[1] == fmt.Sprint(len(c.old)); change[2] == "1" && !restarted {
+			t.Errorf("broker %s was fenced", change[1])
+		}
+	}
+}
+
+// A mishap is a fault that begins when a node of YAKt logs a step.
+type mishap struct{ name, step, fault string }
+
+var mishaps = func() (all []mishap) {
+	for _, step := range [][2]string{
+		{"Retire", "elected by the old voters"}, {"Stand", "taking over from the combined nodes"},
+		{"Confirm", "confirming the retirement"}, {"Continue", "the old voters are retired"}, {"Join", "raftlog: new leader"},
+		{"LastEntry", "handing back to Apache's controllers"}, {"Deliver", "elected by the combined nodes"},
+	} {
+		for _, fault := range []string{"KillYakt", "KillOld", "CutOld"} {
+			all = append(all, mishap{step[0] + fault, step[1], fault})
+		}
+	}
+	return all
+}()
+
+// TestElectionSurvivesAFault moves in and out with a fault at one step, and does what the status says.
+// YAKT_MISHAP selects other steps and faults.
+func TestElectionSurvivesAFault(t *testing.T) {
+	var names []string
+	for _, m := range mishaps {
+		names = append(names, m.name)
+	}
+	chosen := selection(t, "YAKT_MISHAP", names)
+	var network *harness.Network
+	if slices.ContainsFunc(chosen, func(name string) bool { return strings.HasSuffix(name, "CutOld") }) {
+		var err error
+		if network, err = harness.StartNetwork(t, 6); err != nil {
+			t.Skipf("this test needs network namespaces: %v", err)
+		}
+	}
+	c := combinedClusters[0].start(t, network, time.Second)
+	for i, name := range chosen {
+		m := mishaps[slices.Index(names, name)]
+		if !t.Run(name, func(t *testing.T) { c.survive(t, m, i%len(c.old)) }) {
+			return
+		}
+	}
+	c.checkNothingLost(t)
+}
+
+func (c *besideCluster) survive(t *testing.T, m mishap, victim int) {
+	c.startWaiting(t)
+	c.await(t, "take-over")
+	command, actor := "take-over", 0
+	if strings.HasPrefix(m.name, "LastEntry") || strings.HasPrefix(m.name, "Deliver") {
+		c.await(t, "take-over", "--yes")
+		command, actor = "out", c.leader(t)
+		c.await(t, "out")
+	}
+	output := c.yakt[actor].Output()
+	from, ended := output.Len(), make(chan string)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func() {
+		var said string
+		for ctx.Err() == nil && !strings.Contains(output.Since(from), m.step) {
+			said = fmt.Sprint(c.migrate(t, c.addrs[actor:actor+1], command, "--yes", "--timeout", "8s"))
+		}
+		ended <- said
+	}()
+	if err := output.WaitFor(ctx, func(text string) bool { return strings.Contains(text[from:], m.step) }); err != nil {
+		t.Fatalf("the node does not reach its step: %v\n%s", err, <-ended)
+	}
+	repair := c.cause(t, m.fault, actor, victim)
+	t.Logf("the command says: %s", <-ended)
+	repair()
+
+	s := c.awaitNext(t, stillCombined, "Run `yakt migrate take-over", "Stop and disable YAKt's nodes")
+	t.Logf("afterwards the status says: %s", s.Next)
+	c.topics.waitFor(t, 1)
+	if s.Active != "Apache" {
+		c.await(t, "out", "--yes")
+		c.awaitNext(t, "Stop and disable YAKt's nodes")
+		c.topics.waitFor(t, 1)
+	}
+}
+
+// cause begins a fault. Its result waits until the status names the repair or needs none, and repairs.
+func (c *besideCluster) cause(t *testing.T, fault string, actor, victim int) func() {
+	var repair func()
+	old := c.old[victim]
+	advice := []string{fmt.Sprintf("Start node %d,", old.ID), "Stop and disable YAKt's nodes"}
+	switch fault {
+	case "KillYakt":
+		c.yakt[actor].Kill()
+		advice[0], repair = "Start YAKt's node at "+c.addrs[actor], func() { c.startYakt(actor) }
+	case "KillOld":
+		old.Kill()
+		repair = func() { old.Start(t); waitStarted(t, old.Process()) }
+	default:
+		if err := c.network.Cut(victim, true, true); err != nil {
+			t.Fatal(err)
+		}
+		repair = func() {
+			if err := c.network.Heal(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return func() {
+		t.Logf("during the fault the status says: %s", c.awaitNext(t, advice...).Next)
+		repair()
 	}
 }

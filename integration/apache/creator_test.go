@@ -26,7 +26,7 @@ const (
 )
 
 // creator creates one topic after another and records each acknowledgement. It sends CreateTopics
-// directly to the controllers, YAKt's or Apache's, and searches for the active one.
+// to brokers, or directly to the controllers, among which it searches for the active one.
 type creator struct {
 	addrs   []string
 	login   harness.Login

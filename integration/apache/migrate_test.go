@@ -36,12 +36,12 @@ func TestClusterMovesToYaktAndBack(t *testing.T) {
 		t.Skip("runs on demand; set YAKT_MIGRATE=all")
 	}
 	var names []string
-	tests := map[string]func(*testing.T){"Combined": moveCombined}
+	tests := map[string]func(*testing.T){}
 	for _, m := range migrations {
 		names = append(names, m.name)
 		tests[m.name] = m.run
 	}
-	for _, name := range selection(t, "YAKT_MIGRATE", append(names, "Combined")) {
+	for _, name := range selection(t, "YAKT_MIGRATE", names) {
 		t.Run(name, tests[name])
 	}
 }

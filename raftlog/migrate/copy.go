@@ -44,6 +44,9 @@ type Copy struct {
 // Commands remove it, so it has a name that no operator would choose.
 func CopyBeside(path string) string { return workPath(vfs.Default, path, workPrefix+"copy") }
 
+// CopyInside is CopyBeside for a data directory that need not exist yet.
+func CopyInside(dir string) string { return vfs.Default.PathJoin(dir, workPrefix+"copy") }
+
 // OpenCopy begins a copy for a cluster, or continues it. It refuses a directory that has anything
 // else in it. A damaged copy begins anew.
 func OpenCopy(dir, cluster string) (*Copy, error) { return openCopy(vfs.Default, dir, cluster) }
@@ -134,6 +137,14 @@ func (c *Copy) load() error {
 // Close writes everything to disk and unlocks the directory.
 func (c *Copy) Close() error {
 	return errors.Join(c.log.close(), store.SyncDir(c.fs, c.dir), c.lock.Close())
+}
+
+// Sync returns once all batches are on disk.
+func (c *Copy) Sync() error {
+	if s := c.log.segment; s != nil {
+		return errors.Join(s.Flush(), s.file.Sync(), store.SyncDir(c.fs, c.dir))
+	}
+	return nil
 }
 
 // Read returns the log as it is now. The result is valid until the copy changes.

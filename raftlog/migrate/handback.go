@@ -34,6 +34,9 @@ const (
 //  3. It seals the data directory.
 //  4. It replaces Apache's old log, meta.properties last, and notes that.
 //  5. Clear removes the data directory's files after Apache has run, the note last.
+//
+// Combined nodes have the log already, so for them Finish only seals. The caller waits with that until
+// Apache leads.
 type HandBack struct {
 	Cluster   string `json:"cluster"`
 	Node      int32  `json:"node"`
@@ -44,6 +47,9 @@ type HandBack struct {
 	Staged    bool   `json:"staged"`
 	Empty     bool   `json:"empty"` // the node lacked the end of the log, so Apache fetches the rest
 	Done      bool   `json:"done"`
+
+	Combined bool `json:"combined,omitempty"` // the entry lists combined nodes instead of this one
+	Led      bool `json:"led,omitempty"`      // then: this node has committed it
 
 	fs   vfs.FS
 	home string // has the note
@@ -140,6 +146,9 @@ func (h *HandBack) note(change func(*HandBack)) error {
 
 // Begin notes that the quorum has committed its last entry. The node may still run.
 func (h *HandBack) Begin(last *records.HandBack) error {
+	if h.Combined {
+		h.home, h.InPlace, h.ApacheDir = h.dataDir(), false, ""
+	}
 	if err := store.MakeDir(h.fs, h.home); err != nil {
 		return err
 	}
@@ -151,6 +160,12 @@ func (h *HandBack) Begin(last *records.HandBack) error {
 func (h *HandBack) Finish() error {
 	if h.Done {
 		return nil
+	}
+	if h.Combined {
+		if err := h.sealDataDir(); err != nil {
+			return err
+		}
+		return h.note(func(h *HandBack) { h.Done = true })
 	}
 	owner, err := h.owner()
 	if err != nil {
@@ -336,6 +351,9 @@ func (h *HandBack) Log() (*Apache, error) { return readApache(h.fs, h.ApacheDir)
 // ApacheHasRun reports whether Apache's controller has started on its directory since the hand-back.
 // It takes no lock, so it cannot disturb such a start.
 func (h *HandBack) ApacheHasRun() bool {
+	if h.Combined {
+		return h.Done
+	}
 	id, err := store.ReadIdentity(h.fs, h.ApacheDir)
 	if err != nil {
 		return false
@@ -354,10 +372,17 @@ func (h *HandBack) Clear() error {
 	if err := h.Finish(); err != nil {
 		return err
 	}
+	if h.Combined {
+		return h.clear()
+	}
 	lock, err := lockApache(h.fs, h.ApacheDir)
 	if err != nil {
 		return err
 	}
+	return errors.Join(h.clear(), lock.Close())
+}
+
+func (h *HandBack) clear() error {
 	names, err := h.fs.List(h.home)
 	if err == nil {
 		err = removeNames(h.fs, h.home, slices.DeleteFunc(names, func(name string) bool { return !ofNode(name) }))
@@ -365,7 +390,7 @@ func (h *HandBack) Clear() error {
 	if err == nil {
 		err = removeNames(h.fs, h.home, []string{handBackNote + ".tmp", handBackNote})
 	}
-	return errors.Join(err, lock.Close())
+	return err
 }
 
 func isMissing(err error) bool { return errors.Is(err, os.ErrNotExist) }

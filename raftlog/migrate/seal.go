@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -204,8 +205,14 @@ func (a *Apache) Seal(dir string) error {
 // TakeOver is Restore for a sealed directory, under its own node id. The node then serves only after
 // a majority of Apache's voters have joined it.
 func (a *Apache) TakeOver(dir, address string, r records.Restoration) error {
+	return a.Continue(dir, a.Node, address, r, a.VoterIDs())
+}
+
+// Continue is Restore for a node that serves only after a majority of some members has joined it. The old
+// directory stays as it is.
+func (a *Apache) Continue(dir string, node int32, address string, r records.Restoration, members []int32) error {
 	a.staysAsItIs = true
-	if err := a.Restore(dir, a.Node, address, r, func(int64) {}); err != nil {
+	if err := a.Restore(dir, node, address, r, func(int64) {}); err != nil {
 		return err
 	}
 	part := a.moveTo(dir).part()
@@ -213,7 +220,7 @@ func (a *Apache) TakeOver(dir, address string, r records.Restoration) error {
 	if err != nil {
 		return err
 	}
-	id.Listed = store.FormatIDs(a.VoterIDs())
+	id.Listed = store.FormatIDs(slices.Sorted(slices.Values(members)))
 	return id.Write(a.fs, part)
 }
 

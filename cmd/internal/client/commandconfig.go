@@ -25,7 +25,7 @@ func (c *Client) load(file string, environ []string, warnings io.Writer) error {
 		return err
 	}
 	if isControllers(config.NewValues(list).Properties()) {
-		flags := config.Flags{Config: file, Sources: config.Sources{Environ: environ}}
+		flags := config.Flags{Config: file, Sources: config.Sources{Environ: environ}, BrokersToo: true}
 		if config.InImage(environ) { // the variables complete the file, as for the node
 			flags.Environment = true
 		}
@@ -145,7 +145,7 @@ func (c *Client) actAs(s config.Settings) error {
 // useContainer finds the node of this container by its file and its variables. Without a
 // --command-config, the client also acts as that node.
 func (c *Client) useContainer() error {
-	s, err := config.LoadRunning(config.Flags{Sources: config.Sources{Environment: true}})
+	s, err := config.LoadRunning(config.Flags{Sources: config.Sources{Environment: true}, BrokersToo: true})
 	if err == nil && !c.HasConfig {
 		err = c.actAs(s)
 	}

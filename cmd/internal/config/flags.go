@@ -15,8 +15,11 @@ import (
 type Flags struct {
 	Config string `placeholder:"FILE" help:"Properties file of an Apache Kafka controller. Flags override it."`
 	Sources
-	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Replace Apache's controller of that file, and continue its log."`
+	TakeOver   onOff `env:"YAKT_TAKE_OVER" help:"Continue the log of Apache's controller, or of the combined node, with that file."`
 	AcceptLoss onOff `env:"YAKT_ACCEPT_LOSS" help:"With --take-over, go on although committed records are missing."`
+
+	// BrokersToo accepts the properties of a broker, as --take-over does.
+	BrokersToo bool `kong:"-"`
 
 	kong.Plugins // one struct, with a field for each flag
 }

@@ -89,4 +89,4 @@ const twoServices = `, but YAKt is only a controller. Run two services instead:
     controller:
 
 Keep your other variables and your volume with the broker, and give both the same CLUSTER_ID.
-If the volume already has a cluster, first follow docs/migration-combined.md`
+If the volume already has a cluster, take it over as in docs/migration-combined.md`

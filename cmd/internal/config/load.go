@@ -47,6 +47,9 @@ func (f Flags) HasProperties() bool {
 // store; package security does.
 func Load(f Flags) (Settings, error) {
 	s, err := LoadRunning(f)
+	if s.TakeOver && s.Beside != nil {
+		err = errors.Join(s.checkBeside(), err)
+	}
 	for _, problem := range s.unhonoured {
 		if problem = s.Mask(s.withOrigin(problem, "")); migrate.BelongsToYakt(s.DataDir) {
 			s.Values.Warnings = append(s.Values.Warnings, problem.Error())
@@ -98,9 +101,13 @@ func read(f Flags) (s Settings, problems []error) {
 	s.Values = NewValues(list)
 	if f.HasProperties() {
 		s.Properties, s.SecretProperties = s.Values.Properties(), s.Values.secret()
+		if bool(f.TakeOver) || f.BrokersToo {
+			s.leaveOutBroker()
+		}
 		for _, err := range s.useProperties() {
 			problems = append(problems, s.withOrigin(err, in.File))
 		}
+		s.setQuorumAside()
 		if other := s.Values.InUTF8()[TokenKey]; other != string(s.TokenKey) {
 			s.OtherTokenKey = []byte(other)
 		}

@@ -92,13 +92,11 @@ func (s *Settings) CheckFirstStart() error {
 		return errors.New("--standalone does not go with --wait, or with controller.quorum.voters, " +
 			"whose nodes start a cluster together; remove one of them")
 	}
-	if s.ownEntryAt != "" {
-		if !SameAddr(s.ownEntryAt, s.ownAddr()) {
-			return s.addressMismatch("-e", s.ownEntryAt)
-		}
-		if len(s.Peers) == 0 && !s.Standalone {
-			return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
-		}
+	if err := s.CheckOwnEntry(); err != nil {
+		return err
+	}
+	if s.ownEntryAt != "" && len(s.Peers) == 0 && !s.Standalone {
+		return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
 	}
 	for _, v := range s.Voters {
 		if v.NodeID != s.NodeID {
@@ -112,6 +110,14 @@ func (s *Settings) CheckFirstStart() error {
 	if len(s.Voters) > 0 {
 		return fmt.Errorf("controller.quorum.voters does not list this node; add %d@%s in the files of all nodes",
 			s.NodeID, s.ownAddr())
+	}
+	return nil
+}
+
+// CheckOwnEntry returns an error if -e lists this node at another address.
+func (s *Settings) CheckOwnEntry() error {
+	if s.ownEntryAt != "" && !SameAddr(s.ownEntryAt, s.ownAddr()) {
+		return s.addressMismatch("-e", s.ownEntryAt)
 	}
 	return nil
 }

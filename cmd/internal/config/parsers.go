@@ -19,7 +19,8 @@ func verbatim(text string) (string, error) { return text, nil }
 
 func checkRoles(text string) error {
 	if roles := List(text); len(roles) != 1 || roles[0] != "controller" {
-		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process", text)
+		return fmt.Errorf("%q is not supported; use controller, and run the broker as a separate process. "+
+			"To take over from combined nodes, see docs/migration-combined.md", text)
 	}
 	return nil
 }

@@ -26,8 +26,9 @@ type Settings struct {
 	DataDir  string
 
 	TakeOver   bool
-	AcceptLoss bool   // with TakeOver
-	ApacheDir  string // where Apache's controller keeps its log with these properties; empty: there are none
+	AcceptLoss bool    // with TakeOver
+	ApacheDir  string  // where Apache's controller keeps its log with these properties; empty: there are none
+	Beside     *Beside // nil unless the properties are those of a broker, beside which this node runs
 
 	// These only matter for an empty data directory.
 	ClusterID          string // empty: the stored id, or a random one for a new cluster

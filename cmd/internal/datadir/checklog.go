@@ -105,7 +105,7 @@ func replayApache(
 	a *migrate.Apache, steps *progress.Reporter, after func(records.Batch, *image.Edit),
 ) (img *image.Image, err error) {
 	defer steps.During("checking the records")()
-	if img, err = checkpointOf(a); err == nil {
+	if img, err = CheckpointOf(a); err == nil {
 		img, err = replay(img, a.Batches(), after)
 	}
 	if err != nil {
@@ -115,7 +115,8 @@ func replayApache(
 	return img, nil
 }
 
-func checkpointOf(a *migrate.Apache) (*image.Image, error) {
+// CheckpointOf returns the image before the batches of a log in Apache's layout.
+func CheckpointOf(a *migrate.Apache) (*image.Image, error) {
 	if a.Checkpoint == nil {
 		return new(image.Image), nil
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/migration/combined"
 )
 
 // startBackground keeps this controller registered, and starts the checks that warn the operator.
@@ -16,6 +18,10 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	n.background.Go(func() { n.awaitHandBack(ctx) })
 	n.background.Go(func() { n.oldControllers.Run(ctx, s.DataDir, n.security.TLS, logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
+	if s.Beside != nil {
+		caller := combined.Caller{Cluster: n.log.ClusterID(), Security: n.security}
+		n.background.Go(func() { caller.Announce(ctx, s.Beside.Servers, n.controller, n.voters) })
+	}
 	n.background.Go(func() { n.security.WatchCertificates(ctx, logger) })
 	for _, l := range n.security.All() {
 		if server := l.SASL; server != nil {

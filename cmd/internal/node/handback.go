@@ -9,12 +9,14 @@ import (
 	"slices"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/raftlog"
 	"yakt/raftlog/link"
+	"yakt/raftlog/migrate"
 )
 
 // ErrHandedBack means that the quorum has handed back to Apache's controllers. Start and Wait
@@ -24,7 +26,7 @@ var ErrHandedBack = errors.New("the quorum has handed back to Apache's controlle
 // awaitHandBack ends Wait when the quorum has handed back.
 func (n *Node) awaitHandBack(ctx context.Context) {
 	if n.handBack.Run(ctx, n.log) {
-		n.enter(handedBack{reason: func() error { return ErrHandedBack }})
+		n.enter(handedBack{withoutKafka{}, func() error { return ErrHandedBack }})
 		n.failed <- ErrHandedBack
 	}
 }
@@ -53,14 +55,14 @@ func Report(ctx context.Context, s config.Settings, o Options) error {
 		return errors.Join(cmp.Or(err, fmt.Errorf("%s has no note of a hand-back", s.DataDir)), n.ports.close())
 	}
 	stopped := handback.NewStopped(steps, n.logger)
-	n.enter(handedBack{reason: stopped.Reason})
+	n.enter(handedBack{withoutKafka{}, stopped.Reason})
 	if o.Live != nil {
 		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
 	}
 	if stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.report(ctx, stopped, peers.Hello(steps.Cluster, steps.Node, steps.Directory))
+		err = n.report(ctx, stopped, steps)
 	}
 	if err == nil && ctx.Err() == nil {
 		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
@@ -71,7 +73,7 @@ func Report(ctx context.Context, s config.Settings, o Options) error {
 }
 
 // report answers HTTP and the questions of peers and commands, until Apache's controller starts.
-func (n *Node) report(ctx context.Context, stopped *handback.Stopped, self link.Hello) (err error) {
+func (n *Node) report(ctx context.Context, stopped *handback.Stopped, steps *migrate.HandBack) (err error) {
 	s := &n.settings
 	s.Peers = slices.Clone(s.Peers)
 	for _, v := range stopped.Voters() { // their certificates are recognized at these addresses
@@ -84,7 +86,13 @@ func (n *Node) report(ctx context.Context, stopped *handback.Stopped, self link.
 		return errors.Join(err, n.ports.close())
 	}
 	n.controller = controller.New(controller.Config{NodeID: s.NodeID, Settings: s.Settings, Logger: n.logger})
-	if n.security.SASL != nil {
+	var courier *combined.Courier
+	if steps.Combined {
+		if courier, err = combined.NewCourier(*s, n.security, steps, n.logger); err != nil {
+			return errors.Join(err, n.ports.close())
+		}
+		n.enter(handedBack{courier, stopped.Reason})
+	} else if n.security.SASL != nil {
 		img, err := stopped.Image()
 		if err != nil {
 			n.logger.Warn("cannot read the users of the cluster", "err", err)
@@ -93,7 +101,12 @@ func (n *Node) report(ctx context.Context, stopped *handback.Stopped, self link.
 	}
 	n.security.Users.SetController(n.controller)
 	n.openServers()
-	n.mux.Kafka().Close() // the mux then closes all connections of this protocol
+	if courier != nil {
+		n.serveKafka()
+	} else {
+		n.mux.Kafka().Close() // the mux then closes all connections of this protocol
+	}
+	self := peers.Hello(steps.Cluster, steps.Node, steps.Directory)
 	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
 	conns := link.Listen(n.mux.Raft(), nil, self, questions, n.sender, slog.New(slog.DiscardHandler))
 	n.background.Go(func() { // peers that have missed the last entry still try to speak raft
@@ -101,6 +114,6 @@ func (n *Node) report(ctx context.Context, stopped *handback.Stopped, self link.
 			c.Close()
 		}
 	})
-	stopped.Run(ctx)
+	stopped.Run(ctx, courier)
 	return errors.Join(conns.Close(), n.closeWithoutLog())
 }

@@ -114,8 +114,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	defer endWait()
 	n.enter(wait)
 	if s.TakeOver {
-		t := takingOver{wait, n, takeover.New(n.settings, n.security, n.logger), waited}
-		n.security.AddAddresses(t.takeover.Addresses)
+		t := takingOver{wait, n, n.newSuccessor(), waited}
 		n.enter(t)
 		openLog = t.openLog
 	}

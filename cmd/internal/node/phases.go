@@ -146,8 +146,8 @@ func (n *Node) otherVoters() string {
 
 // handedBack is the phase after the last entry of the quorum. The node only reports that.
 type handedBack struct {
-	withoutKafka
-	reason func() error
+	Receiver // withoutKafka, unless the node brings the entry to combined nodes
+	reason   func() error
 }
 
 func (h handedBack) whyNoLog() error { return h.reason() }

@@ -23,7 +23,7 @@ func (n *Node) openPorts() (err error) {
 	s := &n.settings
 	if n.ports.first == nil {
 		n.ports.first, err = listen(s.Addr)
-		if s.TakeOver && errors.Is(err, errPortInUse) {
+		if s.TakeOver && s.Beside == nil && errors.Is(err, errPortInUse) {
 			return fmt.Errorf("the address %s is in use; stop Apache's controller on this host first", s.Addr)
 		}
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/migration/agreement"
+	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/takeover"
 	"yakt/controller/access"
 	"yakt/raftlog"
@@ -18,8 +19,26 @@ import (
 type takingOver struct {
 	*waiting
 	node     *Node
-	takeover *takeover.Takeover
+	takeover successor
 	over     context.Context // ends when the node serves
+}
+
+// A successor gets a log from Apache's controllers: it replaces one of them, or runs beside combined nodes.
+type successor interface {
+	Receiver
+	Run(context.Context, net.Listener) (takeover.Result, error)
+	Wait()
+	Ready() (waits bool, err error)
+	Status() takeover.Status
+}
+
+func (n *Node) newSuccessor() successor {
+	if n.settings.Beside != nil {
+		return combined.New(n.settings, n.security, n.logger)
+	}
+	t := takeover.New(n.settings, n.security, n.logger)
+	n.security.AddAddresses(t.Addresses)
+	return t
 }
 
 // ready lets an automatic rolling update go on, although this node has no log yet.
@@ -35,16 +54,14 @@ func (t takingOver) ready() error {
 func (t takingOver) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
-	fetch, waits := req.(*kmsg.FetchRequest)
-	if !waits {
-		return t.takeover.Signpost.Begin(ctx, from, req)
+	if _, waits := req.(*kmsg.FetchRequest); !waits {
+		return t.takeover.Begin(ctx, from, req)
 	}
-	t.takeover.NoteFetch(from, fetch)
 	return func() (kmsg.Response, error) {
 		early, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(t.over, cancel)()
-		finish, _ := t.takeover.Signpost.Begin(early, from, req)
+		finish, _ := t.takeover.Begin(early, from, req)
 		if resp, err := finish(); t.node.whyNoLog() != nil {
 			return resp, err
 		}
@@ -85,6 +102,9 @@ func (n *Node) status() takeover.Status {
 	s.Cluster = n.log.ClusterID()
 	_, s.Epoch = n.log.Leader()
 	img := n.controller.Image()
+	if n.settings.Beside != nil {
+		s.Combined = combined.Describe(n.settings, combined.Former(img))
+	}
 	if s.Epoch-img.Epoch() >= records.RestoredGap { // it has not applied the latest continuation
 		s.Replaying = s.Places == nil
 		return s

@@ -44,6 +44,12 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	if a.Plan != nil {
 		done.Kafka, done.Notes = a.Plan.Kafka, a.Plan.Notes
 	}
+	if done.Combined = !last.Lists(a.Self.ID); done.Combined {
+		if err := handback.AwaitCombined(ctx, cluster); err != nil {
+			return nil, err
+		}
+		return done, nil
+	}
 	done.Nodes, err = handback.Await(ctx, cluster, last, a.Plan)
 	return done, err
 }
@@ -56,11 +62,13 @@ type rehearsedOut struct {
 
 func (r rehearsedOut) Text(w io.Writer) {
 	fmt.Fprintf(w, "cluster %s; the log needs Kafka %s or newer\n\n", r.Cluster, r.Kafka)
-	writeNodes(w, r.Nodes)
+	writeNodes(w, slices.Concat(r.Nodes, r.Combined))
 	for _, text := range slices.Concat(r.Problems, r.Notes) {
 		fmt.Fprintln(w, "cluster:", text)
 	}
-	if r.Ready {
+	if r.Ready && r.Combined != nil {
+		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, the combined nodes become the voters again.")
+	} else if r.Ready {
 		fmt.Fprintln(w, "\nREADY. Nothing has changed. With --yes, changes wait until Apache's controllers run.")
 	} else {
 		fmt.Fprintln(w, "\nNOT READY.")
@@ -74,11 +82,17 @@ type handedBackLive struct {
 	Kafka string          `json:"oldestKafka,omitempty"`
 	Nodes []handback.Node `json:"nodes"`
 	Notes []string        `json:"notes,omitempty"`
+
+	Combined bool `json:"combined,omitempty"` // the combined nodes have the log, and lead
 }
 
 func (h handedBackLive) Text(w io.Writer) {
 	fmt.Fprintln(w)
-	writeNodes(w, h.Nodes)
+	if h.Combined {
+		fmt.Fprintln(w, "The combined nodes lead again. Stop and disable YAKt's nodes.")
+	} else {
+		writeNodes(w, h.Nodes)
+	}
 	for _, text := range h.Notes {
 		fmt.Fprintln(w, "cluster:", text)
 	}

@@ -12,12 +12,13 @@ import (
 
 // Commands groups them below `yakt migrate`.
 type Commands struct {
-	Check  Check  `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
-	Status Status `cmd:"" help:"Show each controller of a migration, the brokers that follow, and the next step."`
-	In     In     `cmd:"" help:"Continue the log of a stopped Apache controller."`
-	Out    Out    `cmd:"" help:"Hand the cluster back to Apache's controllers."`
-	Broker Broker `cmd:"" help:"Let a node that was broker and controller start as a broker only."`
-	Seal   Seal   `cmd:"" help:"Prevent an old controller from starting again on its directory."`
+	Check    Check    `cmd:"" help:"Rehearse the migration of a running cluster to YAKt. Nothing changes."`
+	Status   Status   `cmd:"" help:"Show each controller of a migration, the brokers that follow, and the next step."`
+	TakeOver TakeOver `cmd:"" help:"Let YAKt's waiting nodes take over from combined nodes, which keep running."`
+	In       In       `cmd:"" help:"Continue the log of a stopped Apache controller."`
+	Out      Out      `cmd:"" help:"Hand the cluster back to Apache's controllers."`
+	Broker   Broker   `cmd:"" help:"Let a node that was broker and controller start as a broker only."`
+	Seal     Seal     `cmd:"" help:"Prevent an old controller from starting again on its directory."`
 }
 
 // comparison is the result of In and Out without --yes.

@@ -43,6 +43,9 @@ func (r surveyed) Text(w io.Writer) {
 		if c.NodeID >= 0 {
 			id = strconv.Itoa(int(c.NodeID))
 		}
+		if c.Combined {
+			runs += ", combined"
+		}
 		if c.Leads {
 			runs += ", active"
 		}
@@ -63,6 +66,14 @@ func (r surveyed) Text(w io.Writer) {
 			ids = append(ids, strconv.Itoa(int(id)))
 		}
 		fmt.Fprintf(w, "\nBrokers that follow %s: %s\n", r.Active, cli.List(ids))
+	}
+	for _, c := range r.Controllers {
+		if len(c.PlainBroker) > 0 {
+			fmt.Fprintf(w, "\nThese lines make node %d a plain broker:\n", c.NodeID)
+			for _, line := range c.PlainBroker {
+				fmt.Fprintln(w, "   ", escape.Text(line))
+			}
+		}
 	}
 	fmt.Fprintf(w, "Next: %s\n", r.Next)
 }

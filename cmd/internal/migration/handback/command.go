@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -184,6 +185,31 @@ func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, pat
 		if n.State == HandedBack || n.State == Apache || len(n.Problems) > 0 ||
 			n.State == Down && time.Since(start) >= patience || !peers.Pause(ctx, client.RetryPause) {
 			return n
+		}
+	}
+}
+
+// AwaitCombined asks the nodes until one has seen that the combined nodes lead again.
+func AwaitCombined(ctx context.Context, cluster *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
+	defer cancel()
+	why := "no node of YAKt answers"
+	for {
+		for a := range peers.Staggered(ctx, &cluster.Servers, 0, func(ctx context.Context, addr string) Answer {
+			ctx, cancel := context.WithTimeout(ctx, absence)
+			defer cancel()
+			a, _ := Ask(ctx, cluster.Caller(), addr, State)
+			return a
+		}) {
+			if a.Self.State == HandedBack {
+				return nil
+			} else if a.Entry != nil {
+				why = cmp.Or(strings.Join(a.Self.Problems, "; "), "they are being asked")
+			}
+		}
+		if !peers.Pause(ctx, client.RetryPause) {
+			return fmt.Errorf("the combined nodes have no leader yet: %s\nkeep YAKt's nodes running, which go on trying; "+
+				"`yakt migrate status` has the next step", why)
 		}
 	}
 }

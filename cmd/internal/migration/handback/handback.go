@@ -7,7 +7,8 @@
 //	watch.go     a node without a leader asks its peers whether it has missed that entry
 //	stopped.go   a node that knows of the entry: it writes Apache's directory, and reports
 //
-// raftlog commits the entry, and raftlog/migrate has the steps on disk.
+// Combined nodes get no directories, but the entry's batch; see package combined. raftlog commits the entry,
+// and raftlog/migrate has the steps on disk.
 package handback
 
 import (
@@ -52,6 +53,9 @@ func Retire(dataDir, apacheDir string) error {
 // apacheDir returns where a node hands back, or nothing for its data directory. Kafka's default is
 // a temporary folder, so it only counts if Apache has used it.
 func apacheDir(s config.Settings) string {
+	if s.Beside != nil {
+		return ""
+	}
 	if s.TakeOver || s.Properties["metadata.log.dir"]+s.Properties["log.dirs"]+s.Properties["log.dir"] != "" {
 		return s.ApacheDir
 	}

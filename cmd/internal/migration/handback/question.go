@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"yakt/cmd/internal/peers"
@@ -18,10 +19,11 @@ type Question string
 
 // The questions. A node that knows of the last entry answers each one like State.
 const (
-	State    Question = "state"    // from any authenticated caller
-	check    Question = "check"    // from the leader: could this node hand back?
-	Rehearse Question = "rehearse" // from an operator: could all nodes?
-	Commit   Question = "commit"   // the same, and if so, do it
+	State       Question = "state"    // from any authenticated caller
+	check       Question = "check"    // from the leader: could this node hand back?
+	checkBeside Question = "beside"   // the same, for combined nodes
+	Rehearse    Question = "rehearse" // from an operator: could all nodes?
+	Commit      Question = "commit"   // the same, and if so, do it
 )
 
 // Answer answers a Question.
@@ -40,13 +42,14 @@ type Plan struct {
 	Cluster  string   `json:"clusterId"`
 	Kafka    string   `json:"oldestKafka"` // the oldest release that can read the log
 	Nodes    []Node   `json:"nodes"`
-	Problems []string `json:"problems,omitempty"` // of the whole cluster
+	Combined []Node   `json:"combinedNodes,omitempty"` // if they take the log instead
+	Problems []string `json:"problems,omitempty"`      // of the whole cluster
 	Notes    []string `json:"notes,omitempty"`
 }
 
 // Ready reports whether nothing prevents the hand-back.
 func (p *Plan) Ready() bool {
-	for _, n := range p.Nodes {
+	for _, n := range slices.Concat(p.Nodes, p.Combined) {
 		if len(n.Problems) > 0 {
 			return false
 		}

@@ -1,6 +1,7 @@
 package handback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +14,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
+	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/controller/query"
 	"yakt/raftlog"
@@ -41,6 +45,7 @@ type Member struct {
 	log       atomic.Pointer[raftlog.Log]      // nil until Run
 	last      atomic.Pointer[records.HandBack] // nil until it is known to be committed
 	committed chan struct{}                    // closed then
+	led       atomic.Bool                      // this node has proposed it
 	checking  sync.Mutex                       // two checks would take each other's lock for Apache's
 }
 
@@ -65,7 +70,9 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 	}
 	m.logger.Info("the quorum hands back to Apache's controllers")
 	for {
-		err := m.own().Begin(m.last.Load())
+		own, last := m.own(), m.last.Load()
+		own.Combined, own.Led = !last.Lists(own.Node), m.led.Load()
+		err := own.Begin(last)
 		if err == nil {
 			return true
 		}
@@ -88,18 +95,21 @@ func (m *Member) Answerer() raftlog.Answerer { return Kind.Answerer(m.answer) }
 
 func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *Answer {
 	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
+	ofLeader := q == check || q == checkBeside
 	switch last := m.last.Load(); {
 	case last != nil:
 		a.Self.State, a.Entry = Unfinished, last.Entry()
 	case q == State:
-	case q == check && from.Stranger != nil:
+	case ofLeader && from.Stranger != nil:
 		a.Refusal = from.Stranger.Error()
-	case q != check && !from.Operator:
+	case !ofLeader && !from.Operator:
 		a.Refusal = "this requires the ALTER permission on the cluster"
 	case m.log.Load() == nil:
 		a.Refusal, a.Retry = fmt.Sprintf("node %d is starting; its /readyz says what it waits for", a.Self.ID), true
 	case q == check:
 		a.Self = m.check()
+	case q == checkBeside:
+		a.Self.State = Ready
 	case q == Rehearse || q == Commit:
 		m.lead(ctx, q, a)
 	default:
@@ -123,6 +133,10 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 	}
 	voters := log.Voters()
 	a.Plan = m.rehearse(ctx, voters, img)
+	successors := apacheVoters(voters, img)
+	if m.settings.Beside != nil {
+		successors = m.checkCombined(ctx, a.Plan, img)
+	}
 	if !a.Plan.Ready() {
 		return
 	}
@@ -132,7 +146,8 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 		return
 	}
 	m.logger.Info("handing back to Apache's controllers; no further change is accepted")
-	if err := log.HandBack(apacheVoters(voters, img)); err != nil {
+	m.led.Store(true)
+	if err := log.HandBack(successors); err != nil {
 		m.logger.Warn("the last entry is not known to be committed", "err", err)
 		a.Refusal, a.Retry = err.Error(), true
 		return
@@ -185,10 +200,36 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 				"or run `yakt quorum remove %[1]d`", id))
 		}
 	})
-	m.checkOldControllers(p, old)
+	if m.settings.Beside == nil {
+		m.checkOldControllers(p, old)
+	}
 	m.checkBrokers(p, img)
 	checkShared(p)
 	return p
+}
+
+// checkCombined adds the combined nodes to a plan, and returns them as Apache's voters.
+func (m *Member) checkCombined(ctx context.Context, p *Plan, img *image.Image) []records.Voter {
+	view, err := client.ViewOf(m.controller.Handle(ctx, access.Caller{Internal: true}, client.NewDescribeQuorum()))
+	if view.Quorum == nil {
+		p.Problems = append(p.Problems, fmt.Sprint(cmp.Or(err, errors.New("this node no longer leads")), "; repeat the command"))
+		return nil
+	}
+	caller := combined.Caller{Cluster: p.Cluster, Self: records.Voter{ID: m.settings.NodeID}, Security: m.security}
+	voters, rows := caller.CheckFormer(ctx, img, view.Quorum)
+	for i, row := range rows {
+		n := Node{State: Ready}
+		if row.Problem != "" {
+			n = notReady(row.Problem)
+		}
+		n.ID, n.Endpoint = row.ID, Endpoint(voters[i])
+		p.Combined = append(p.Combined, n)
+	}
+	if !slices.ContainsFunc(p.Combined, func(n Node) bool { return n.State == Ready }) {
+		p.Problems = append(p.Problems, "no combined node is left. To hand back to controllers of their own, "+
+			"restart each node of YAKt with the file of such a controller")
+	}
+	return voters
 }
 
 // checkOldControllers looks at the controllers that were never replaced. No node that hands back
@@ -242,10 +283,14 @@ func (m *Member) checkBrokers(p *Plan, img *image.Image) {
 
 // checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
 func (m *Member) checkVoter(ctx context.Context, v records.Voter, img *image.Image) Node {
-	if v.ID == m.settings.NodeID {
-		return m.check()
+	q := check
+	if m.settings.Beside != nil {
+		q = checkBeside
 	}
-	a, err := m.ask(ctx, peers.AddrOf(v), check)
+	if v.ID == m.settings.NodeID {
+		return m.answer(ctx, q, raftlog.Sender{}).Self
+	}
+	a, err := m.ask(ctx, peers.AddrOf(v), q)
 	switch {
 	case errors.Is(err, ErrOlder):
 		return notReady(fmt.Sprintf("%v; upgrade it", err))

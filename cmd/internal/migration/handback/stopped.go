@@ -5,10 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
@@ -34,6 +36,10 @@ type Stopped struct {
 // NewStopped makes a first attempt to finish a hand-back.
 func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
 	s := &Stopped{steps: steps, last: records.ParseHandBack(steps.Entry), logger: logger}
+	if steps.Combined && !steps.Done {
+		s.state.Store(&Node{ID: steps.Node, State: Unfinished})
+		return s
+	}
 	s.finish()
 	return s
 }
@@ -49,17 +55,24 @@ func (s *Stopped) finish() {
 	}
 	before := s.state.Swap(&n)
 	switch {
+	case err == nil && s.steps.Combined:
+		s.logger.Info("the combined nodes lead again", "step", "stop and disable this node")
 	case err == nil:
 		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.last.Epoch,
 			"wholeLog", !s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
-	case before == nil || before.Problems[0] != err.Error():
+	case before == nil || !slices.Equal(before.Problems, n.Problems):
 		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
 	}
 }
 
 // Reason tells people why the node serves nothing. It is net.ErrClosed, because that will not pass.
 func (s *Stopped) Reason() error {
-	if n := s.state.Load(); n.State == HandedBack {
+	switch n := s.state.Load(); {
+	case s.steps.Combined && n.State == HandedBack:
+		return reason("this node has handed back, and the combined nodes lead again; stop it")
+	case s.steps.Combined:
+		return reason("this node hands back to the combined nodes; leave it running until they have a leader")
+	case n.State == HandedBack:
 		return reason("this node has handed back; stop it, and start Apache's controller on " + n.Dir)
 	}
 	return reason("this node hands back to Apache's controller, but cannot finish; its log says why")
@@ -74,9 +87,16 @@ func (reason) Unwrap() error { return net.ErrClosed }
 // ApacheHasRun reports whether the addresses of this node belong to Apache's controller.
 func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
 
-// Run finishes the hand-back. It returns when Apache's controller starts, or ctx ends.
-func (s *Stopped) Run(ctx context.Context) {
-	for tried := time.Now(); !s.ApacheHasRun() && peers.Pause(ctx, apachePause); {
+// Run finishes the hand-back. It returns when Apache's controller needs this node's ports, or ctx ends.
+// courier is nil unless the entry is for combined nodes.
+func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
+	if courier != nil && courier.Run(ctx, func(err error) {
+		s.logger.Warn("the combined nodes have no leader yet; retrying", "err", err)
+		s.state.Store(&Node{ID: s.steps.Node, State: Unfinished, Problems: []string{err.Error()}})
+	}) {
+		s.finish()
+	}
+	for tried := time.Now(); (courier != nil || !s.ApacheHasRun()) && peers.Pause(ctx, apachePause); {
 		if !s.steps.Done && time.Since(tried) > retryPause {
 			s.finish()
 			tried = time.Now()

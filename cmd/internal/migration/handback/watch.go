@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
@@ -39,6 +40,7 @@ func (m *Member) watch(ctx context.Context) bool {
 		addrs := m.log.Load().MissedPeers(watchPause)
 		if len(addrs) > 0 {
 			addrs = append(addrs, m.settings.ControllerAddrs()...) // those in the log may be old
+			addrs = append(addrs, cmp.Or(m.settings.Beside, new(config.Beside)).Servers...)
 		}
 		for _, addr := range addrs {
 			if _, is := busy.LoadOrStore(addr, true); !is {
@@ -58,7 +60,7 @@ func (m *Member) watch(ctx context.Context) bool {
 	}
 }
 
-// askPeer passes the last entry to Committed if a peer proves it, and it lists this node.
+// askPeer passes the last entry to Committed if a peer proves it, and it lists this node or combined nodes.
 func (m *Member) askPeer(ctx context.Context, addr string) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
@@ -73,12 +75,19 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 	}
 	own := migrate.ApacheDirectoryID(m.log.Load().DirectoryID())
 	isOwn := func(v records.Voter) bool { return v.ID == m.settings.NodeID && v.DirectoryID == own }
-	if !slices.ContainsFunc(last.Last.KRaftVoters().Voters, isOwn) {
+	if !slices.ContainsFunc(last.Last.KRaftVoters().Voters, isOwn) && !m.isForCombined(last) {
 		m.logger.Warn("a peer belongs to a quorum of Apache's controllers without this node", "peer", addr,
 			"advice", "if the cluster has gone back to Apache, stop this node and run `yakt migrate seal DIR`")
 		return
 	}
 	m.Committed(last)
+}
+
+// isForCombined reports whether an entry lists brokers, and is not left from an earlier hand-back.
+func (m *Member) isForCombined(last *records.HandBack) bool {
+	_, epoch := m.log.Load().Leader()
+	_, isBroker := m.controller.Image().Broker(last.Last.KRaftVoters().Voters[0].ID)
+	return isBroker && last.Epoch-epoch >= records.RestoredGap
 }
 
 // askApache returns what stands for the last entry if Apache's controller at a peer's address shows
@@ -88,6 +97,9 @@ func (m *Member) askApache(ctx context.Context, addr string) *records.HandBack {
 	epoch, q, err := m.describeApache(ctx, addr, log.ClusterID())
 	if err != nil {
 		m.logger.Warn("a peer runs Apache's controller, which does not answer", "peer", addr, "err", err)
+		return nil
+	}
+	if m.settings.Beside != nil && q == nil { // idle controllers are no news
 		return nil
 	}
 	_, own := log.Leader()

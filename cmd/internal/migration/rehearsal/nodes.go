@@ -32,11 +32,7 @@ func (r *Report) checkNodes() {
 	if r.image == nil {
 		return
 	}
-	for _, m := range r.quorum.Voters() {
-		if _, isBroker := r.image.Broker(m.ID); isBroker {
-			r.problem("node %d is controller and broker in one; follow docs/migration-combined.md", m.ID)
-		}
-	}
+	r.checkCombined()
 	old := map[string][]string{}
 	add := func(kind string, id int32, features []records.FeatureRange) {
 		for _, f := range features {
@@ -57,6 +53,27 @@ func (r *Report) checkNodes() {
 		r.note("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
 			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
+	}
+}
+
+// checkCombined finds voters that are brokers too. They migrate by an election, if all voters are.
+func (r *Report) checkCombined() {
+	var combined []int32
+	for _, m := range r.quorum.Voters() {
+		if _, isBroker := r.image.Broker(m.ID); isBroker {
+			combined = append(combined, m.ID)
+		}
+	}
+	r.combined = len(combined) > 0
+	switch known := r.settings != nil && r.settings.refused == nil; {
+	case !r.combined && known && r.settings.applied.Beside != nil:
+		r.problem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
+	case !r.combined:
+	case len(combined) < len(r.quorum.Voters()):
+		r.problem("only the voters %v are also brokers; replace them by controllers of their own first, "+
+			"with `kafka-metadata-quorum.sh`", combined)
+	case known && r.settings.applied.Beside == nil:
+		r.problem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md", combined)
 	}
 }
 

@@ -37,6 +37,7 @@ type Report struct {
 
 	quorum   *client.Quorum
 	migrated bool         // YAKt leads it
+	combined bool         // its voters are brokers too
 	image    *image.Image // nil if YAKt cannot read the log
 	behind   int64        // records after the newest checkpoint
 	bytes    int64        // of the files to copy

@@ -72,6 +72,13 @@ func printList(w io.Writer, list []string) {
 
 // printSteps estimates how long topics and configs cannot change, and prints the next command.
 func (r *Report) printSteps(w io.Writer) {
+	if r.combined {
+		fmt.Fprint(w, "\nThe controllers are brokers too. They keep running, and YAKt's nodes start beside them with new ids and ports.\n"+
+			"Next, as in docs/migration-combined.md: on each host run\n"+
+			"  yakt server --config FILE --take-over -i 11 -a HOST:9094 -d /var/lib/yakt -e 11/HOST:9094,12/…,13/…\n"+
+			"and then once\n  yakt migrate take-over --server HOST:9094\n")
+		return
+	}
 	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus the time to stop one controller.\n"+
 		"That includes %v to copy %.1f MiB with %d records after the checkpoint, measured on this machine.\n",
 		(r.took + restOfPause).Round(time.Second), r.took.Round(100*time.Millisecond), float64(r.bytes)/(1<<20),

@@ -37,6 +37,7 @@ func ReadSettings(f config.Flags) (*Settings, error) {
 			return nil, err
 		}
 	}
+	f.BrokersToo = true
 	s := &Settings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refused = config.Load(f); s.refused == nil {
 		_, err := security.Load(s.applied)
@@ -81,7 +82,7 @@ func (r *Report) checkSettings() {
 		for _, warning := range s.applied.Values.Warnings {
 			r.note("%s.", warning)
 		}
-		if dir := s.applied.ApacheDir; s.refused == nil {
+		if dir := s.applied.ApacheDir; s.refused == nil && s.applied.Beside == nil {
 			if _, _, err := migrate.ReadIdentity(dir); err != nil {
 				r.note("This machine has no readable directory of a controller in %s, where --take-over would look. "+
 					"On the controller's own machine, correct log.dirs or mount its volume.", dir)

@@ -41,16 +41,25 @@ const lastResort = `If that does not help, see "When a take-over cannot finish" 
 
 // NextStep returns the next step, and whether the migration to YAKt is complete.
 func (r *Report) NextStep() (step string, complete bool) {
+	if r.beside {
+		return r.nextBeside()
+	}
 	var all []agreement.Controller
 	for _, c := range r.Controllers {
 		c.seen.Node, c.seen.Runs, c.seen.Leads, c.seen.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
 		all = append(all, c.seen)
 	}
-	switch action, i := agreement.NextStep(all, r.Active); {
-	case action != agreement.Finished:
+	if action, i := agreement.NextStep(all, r.Active); action != agreement.Finished {
 		c := r.Controllers[i]
 		names := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
 		return names.Replace(steps[action]), false
+	}
+	return r.nextForBrokers()
+}
+
+// nextForBrokers returns the next step once all controllers run YAKt.
+func (r *Report) nextForBrokers() (step string, complete bool) {
+	switch {
 	case len(r.Lost) > 0:
 		return fmt.Sprintf("The brokers %s know records that this log lacks. Do not restart them, and see \"After a "+
 			"migration from the wrong directory\" in docs/recovery.md.", idList(r.Lost)), false

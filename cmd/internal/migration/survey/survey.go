@@ -36,17 +36,25 @@ type Report struct {
 	Lost     []int32       `json:"brokersThatKnowLostRecords,omitempty"` // among those
 	Complete bool          `json:"complete"`
 	Next     string        `json:"next"`
+
+	beside bool // some controllers are combined nodes
 }
 
 // Controller is the state of one address.
 type Controller struct {
-	NodeID  int32                `json:"nodeId"` // -1: unknown
-	Address string               `json:"address"`
-	Runs    takeover.Role        `json:"runs"`
-	Leads   bool                 `json:"leads"`
-	Votes   bool                 `json:"votes"` // in the quorum that has a leader
-	Detail  string               `json:"detail"`
-	seen    agreement.Controller // what else the next step depends on
+	NodeID  int32         `json:"nodeId"` // -1: unknown
+	Address string        `json:"address"`
+	Runs    takeover.Role `json:"runs"`
+	Leads   bool          `json:"leads"`
+	Votes   bool          `json:"votes"` // in the quorum that has a leader
+	Detail  string        `json:"detail"`
+
+	Combined    bool     `json:"combined,omitempty"`    // it is a broker too
+	PlainBroker []string `json:"plainBroker,omitempty"` // the lines of its file that end that
+
+	// What else the next step depends on.
+	seen    agreement.Controller
+	attempt bool // it has begun to take over from combined nodes
 }
 
 // Take asks the servers of a client, and all controllers that they name. It waits for a server that
@@ -55,7 +63,7 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 	var s *survey
 	began, said := time.Now(), false
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		s = &survey{cluster: cluster, found: map[string]*Controller{}}
+		s = &survey{cluster: cluster, found: map[string]*Controller{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
 		for _, addr := range cluster.Servers {
 			s.add(-1, addr)
 		}
@@ -112,6 +120,7 @@ func (s *survey) report(ctx context.Context) *Report {
 			seen.Follows, seen.Votes = true, seen.Votes || m.Votes
 		}
 	}
+	s.markCombined(ctx, r)
 	r.Next, r.Complete = r.NextStep()
 	return r
 }
@@ -121,6 +130,9 @@ type survey struct {
 	cluster *client.Client
 	mu      sync.Mutex
 	found   map[string]*Controller // by address
+
+	combined  map[int32]bool
+	listeners map[int32][]string // see takeover.Combined
 }
 
 func (s *survey) add(id int32, addr string) *Controller {
@@ -161,6 +173,9 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 	for _, v := range status.Voters {
 		s.add(v.ID, v.Address)
 	}
+	if status.Combined != nil {
+		s.note(c, status.Combined)
+	}
 	switch c.Runs = status.Role; {
 	case c.Runs == takeover.Running:
 		c.seen.Epoch = status.Epoch
@@ -184,8 +199,12 @@ func (s *survey) askHandedBack(ctx context.Context, c *Controller) {
 		return
 	}
 	s.add(a.Self.ID, c.Address)
-	for _, v := range records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters {
+	last := records.ParseHandBack(a.Entry)
+	for _, v := range last.Last.KRaftVoters().Voters {
 		s.add(v.ID, peers.AddrOf(v))
+		s.mu.Lock()
+		s.combined[v.ID] = !last.Lists(a.Self.ID)
+		s.mu.Unlock()
 	}
 	if c.Runs, c.Detail = agreement.HandedBack, ""; a.Self.State != handback.HandedBack {
 		c.Runs, c.Detail = agreement.HandingBack, strings.Join(a.Self.Problems, "; ")

@@ -94,7 +94,7 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 // follow redirects brokers to a leader, and notes the addresses of voters that were added.
 func (t *Takeover) follow(q *client.Quorum) {
 	if leader, ok := q.LeaderAt(t.settings.ListenerName); ok {
-		t.Signpost.Follow(leader)
+		t.signpost.Follow(leader)
 	}
 	t.update(func(f *facts) {
 		for _, m := range q.Voters() {

@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,8 +44,16 @@ func mayFetch(a *access.Authorizer, img *image.Image) func(access.Caller) bool {
 	return func(from access.Caller) bool { return a.Allowed(img, from, access.ClusterAction, access.Cluster) }
 }
 
-// NoteFetch notes the high watermark of a broker. A Fetch has it since version 18.
-func (t *Takeover) NoteFetch(from access.Caller, req *kmsg.FetchRequest) {
+// Begin answers brokers as a signpost, until the node's controller does.
+func (t *Takeover) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		t.noteFetch(from, fetch)
+	}
+	return t.signpost.Begin(ctx, from, req)
+}
+
+// noteFetch notes the high watermark of a broker. A Fetch has it since version 18.
+func (t *Takeover) noteFetch(from access.Caller, req *kmsg.FetchRequest) {
 	f := t.snapshot()
 	if f.admits == nil || req.Version < 18 || req.ClusterID == nil || *req.ClusterID != f.cluster ||
 		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || !f.admits(from) {

@@ -41,7 +41,7 @@ func TestOnlyAnAuthorizedBrokerOfThisClusterVetoes(t *testing.T) {
 		at := kmsg.FetchRequestTopicPartition{
 			FetchOffset: test.offset, LastFetchedEpoch: test.epoch, HighWatermark: test.committed,
 		}
-		node.NoteFetch(access.Caller{Principal: test.principal}, &kmsg.FetchRequest{
+		node.noteFetch(access.Caller{Principal: test.principal}, &kmsg.FetchRequest{
 			Version: 18, ClusterID: &test.cluster,
 			Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{at}}},
 		})

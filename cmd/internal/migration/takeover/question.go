@@ -36,11 +36,25 @@ type Status struct {
 	// Replaying means that the node does not know them yet, so it is no guide to its quorum.
 	Replaying bool `json:"replaying,omitempty"`
 
+	Combined *Combined `json:"combined,omitempty"` // nil unless the node runs beside combined nodes
+
 	// Only a waiting node has these.
 	State     agreement.State  `json:"state,omitzero"`
 	Rehearsed bool             `json:"rehearsed"`
 	WhyNot    string           `json:"whyNot"` // empty: the next controller may be replaced
 	Reason    agreement.Reason `json:"reason,omitempty"`
+}
+
+// Combined is the part of a Status about a take-over from combined nodes.
+type Combined struct {
+	Nodes []agreement.Voter `json:"nodes"`
+	Peers []agreement.Voter `json:"peers"` // YAKt's nodes, beginning with this one
+	// Listeners has the lines of a node's file without its controller, by the node's id.
+	Listeners map[int32][]string `json:"listeners"`
+
+	Step    string `json:"step,omitempty"`    // of the attempt that is running
+	Failure string `json:"failure,omitempty"` // of the last attempt
+	Retired bool   `json:"retired,omitempty"` // its copy of the log ends with a retirement
 }
 
 // Answer returns the answerer of Question. It calls changed if the caller has news.

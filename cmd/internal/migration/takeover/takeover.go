@@ -41,9 +41,7 @@ const retryInterval = 15 * time.Second
 
 // A Takeover is the work of one node. Any goroutine may call its methods while Run is running.
 type Takeover struct {
-	// Signpost answers brokers until the node's controller does.
-	Signpost *controller.Signpost
-
+	signpost *controller.Signpost
 	settings config.Settings
 	security *security.Node
 	logger   *slog.Logger
@@ -91,7 +89,7 @@ type Result struct {
 // New returns a take-over that has not begun. The settings must have the advertised address.
 func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Takeover {
 	return &Takeover{
-		Signpost: controller.NewSignpost(func(int32, access.Caller) {}),
+		signpost: controller.NewSignpost(func(int32, access.Caller) {}),
 		settings: s, security: secure, logger: logger,
 		news: make(chan struct{}, 1), polls: map[string]chan struct{}{},
 		facts: facts{

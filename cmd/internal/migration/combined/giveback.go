@@ -1,0 +1,170 @@
+package combined
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/election"
+	"yakt/cmd/internal/peers"
+	"yakt/cmd/internal/security"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+)
+
+// turn is the time that a node leaves to another one, and to Apache's election, before it stands.
+const turn = 5 * time.Second
+
+// CheckFormer returns the combined nodes as the voters of a last entry, and whether each one could take the
+// log back. q is YAKt's quorum, whose leader knows their directory ids from their fetches.
+func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quorum) ([]records.Voter, []Row) {
+	voters := Former(img)
+	slices.SortFunc(voters, func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
+	for i, v := range voters {
+		for _, m := range q.Members {
+			if m.ID == v.ID && m.Lag >= 0 && !m.Lost {
+				voters[i].DirectoryID = m.DirectoryID
+			}
+		}
+	}
+	return voters, peers.All(voters, func(v records.Voter) Row {
+		row := Row{ID: v.ID, Address: c.addrOf(v)}
+		if v.DirectoryID == records.ZeroUUID {
+			return row.with(errors.New("it does not follow the log; start it, or unregister its broker if it is gone for good"))
+		}
+		if err := c.Verify(ctx, v); err != nil {
+			return row.with(fmt.Errorf("it is not a combined node; restart it with its old file: %w", err))
+		}
+		return row
+	})
+}
+
+// A Courier is a node whose quorum has committed a last entry for combined nodes. It brings them that
+// entry's batch, which makes them voters again.
+type Courier struct {
+	*Door
+	caller Caller
+	apache *client.Client
+	logger *slog.Logger
+
+	first bool // it goes before the other nodes
+	last  *records.HandBack
+	tail  *tail // nil: this node has missed the end of the log
+}
+
+// NewCourier reads the log of a stopped node. The settings must have the advertised address.
+func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, logger *slog.Logger) (_ *Courier, err error) {
+	from, err := datadir.OpenStopped(s.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	img, err := datadir.ReplayLog(from, nil)
+	if err != nil {
+		return nil, err
+	}
+	secure.Users.SetStandIn(img)
+	directory, _ := records.ParseUUID(h.Directory) // the note is checked
+	c := &Courier{
+		Door: newDoor(s.Authorizer, func() *image.Image { return img }), logger: logger,
+		caller: Caller{h.Cluster, voterOf(s, directory), secure}, first: h.Led, last: records.ParseHandBack(h.Entry),
+	}
+	c.apache = apache(config.Settings{}, secure, c.last.Last.KRaftVoters().Voters)
+	log, whole := c.last.Log(from.Batches(), from.HandBack())
+	if !whole {
+		return c, nil
+	}
+	c.tail = new(tail)
+	for _, id := range from.Snapshots() {
+		if id.EndOffset == from.StartOffset() {
+			c.tail.start = election.Position{Epoch: id.Epoch, End: id.EndOffset}
+		}
+	}
+	for b, err := range log {
+		if err != nil {
+			return nil, err
+		}
+		c.tail.add(b)
+	}
+	return c, nil
+}
+
+// Run returns true once Apache's leader has committed behind the last entry, or false if ctx ends first.
+// It calls failed after each attempt that has not led there.
+func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
+	due := time.Now()
+	if !c.first {
+		due = due.Add(turn + rand.N(turn))
+	}
+	var err error
+	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = pace / 5 {
+		if time.Now().After(due) && c.tail != nil && !c.apacheLeads(ctx) {
+			if err != nil {
+				failed(err)
+			}
+			if err = c.deliver(ctx); errors.Is(err, election.ErrSuperseded) {
+				return true
+			}
+			due = time.Now().Add(turn + rand.N(turn))
+		}
+		if c.apacheLeads(ctx) {
+			return true
+		}
+	}
+	return false
+}
+
+// apacheLeads reports whether Apache has continued the log, and then redirects brokers to its leader.
+func (c *Courier) apacheLeads(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, voterTimeout)
+	defer cancel()
+	voters := c.last.Last.KRaftVoters().Voters
+	request := func(ctx context.Context, v records.Voter) *client.Quorum {
+		view, _ := client.ViewOf(peers.Request(ctx, c.caller.dial, c.caller.addrOf(v), peers.ClientID, client.NewDescribeQuorum()))
+		return view.Quorum
+	}
+	for q := range peers.Staggered(ctx, &voters, 0, request) {
+		if q != nil && q.Epoch >= c.last.Epoch && q.End > c.last.Last.EndOffset() {
+			q.Cluster = c.caller.Cluster
+			if leader, ok := q.LeaderAt(c.caller.Security.ListenerName); ok {
+				c.signpost.Follow(leader)
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// deliver leads the voters until they have the log, and then resigns. Its error says what was missing, in case
+// they elect nobody.
+func (c *Courier) deliver(ctx context.Context) (err error) {
+	t := &term{Caller: c.caller, voters: c.last.Last.KRaftVoters().Voters, batches: c.tail.batches}
+	b := t.open(ctx, t.voters)
+	defer b.close()
+	if t.epoch, _, err = b.win(ctx, c.last.Epoch, c.tail.last()); err != nil {
+		return err
+	}
+	c.logger.Info("elected by the combined nodes; giving them the log", "epoch", t.epoch)
+	t.rules = election.GiveBack(election.IDs(t.voters), c.tail.positions())
+	var lacking []int32
+	err = c.lead(ctx, t, func(overdue bool) (bool, error) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		lacking = t.rules.Lacking()
+		reached := func(l line) bool { return slices.Contains(lacking, l.voter.ID) }
+		return overdue || !slices.ContainsFunc(b.lines, reached), nil
+	})
+	if err != nil {
+		return err
+	}
+	t.resign(ctx, slices.DeleteFunc(slices.Clone(t.voters), func(v records.Voter) bool { return slices.Contains(lacking, v.ID) }), t.epoch)
+	return fmt.Errorf("the combined nodes have elected nobody; those that lack the end of the log: %v", lacking)
+}

@@ -1,0 +1,176 @@
+package combined
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"sync/atomic"
+
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/election"
+	"yakt/controller/image"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+	"yakt/wire"
+)
+
+// mirrorBytes is the growth after which a mirror starts again at the leader's checkpoint. YAKt reads the
+// whole mirror while changes wait.
+const mirrorBytes = 32 << 20
+
+// A mirror is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
+// that YAKt cannot read shows before the election. It serves one goroutine, and implements
+// wire.MetadataLog.
+type mirror struct {
+	*migrate.Copy // nil until the cluster is known
+	dir, cluster  string
+	static        []records.Voter
+
+	tail       tail
+	electorate election.Electorate
+	grown      int
+	image      atomic.Pointer[image.Image] // any goroutine may load it
+
+	// caughtUp is called whenever the mirror has all committed records. If it returns true, Follow returns.
+	caughtUp func() bool
+}
+
+// Begin implements wire.MetadataLog.
+func (m *mirror) Begin(cluster string) (err error) {
+	if m.Copy != nil && cluster != m.cluster {
+		return fmt.Errorf("the controllers belong to cluster %s, but this node has followed %s; "+
+			"correct the file, or empty the data directory", cluster, m.cluster)
+	}
+	if m.Copy != nil {
+		return nil
+	}
+	if m.Copy, err = migrate.OpenCopy(m.dir, cluster); err != nil {
+		return err
+	}
+	m.cluster = cluster
+	return m.load()
+}
+
+// load reads the mirror from disk. One that cannot be read counts as empty, and is copied again.
+func (m *mirror) load() error {
+	m.tail, m.electorate = tail{}, election.Electorate{Voters: m.static}
+	if end, _ := m.End(); end == 0 {
+		m.image.Store(new(image.Image))
+		return nil
+	}
+	old, err := m.Read()
+	if err != nil {
+		return err
+	}
+	img, err := datadir.CheckpointOf(old)
+	if err != nil {
+		return err
+	}
+	if old.Checkpoint != nil {
+		m.tail.start = election.Position{Epoch: old.Checkpoint.Epoch, End: old.Checkpoint.EndOffset}
+	}
+	if voters := img.Voters(); voters != nil {
+		m.electorate.See(voters)
+	}
+	return m.replay(img, old.Batches())
+}
+
+func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, error]) error {
+	img, err := datadir.Replay(base, func(yield func(records.Batch, error) bool) {
+		for b, err := range batches {
+			if err == nil && b.Control() {
+				var all []records.ControlRecord
+				all, err = b.DecodeControl()
+				for _, r := range all {
+					m.electorate.See(r)
+				}
+			}
+			if !yield(b, err) {
+				return
+			}
+			m.tail.add(b)
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("YAKt cannot read this log: %w", err)
+	}
+	m.image.Store(img)
+	return nil
+}
+
+// whole reports whether the state in memory is that on disk. It is not after a failure.
+func (m *mirror) whole() bool {
+	end, _ := m.End()
+	return m.tail.last().End == end && m.image.Load().EndOffset() == end
+}
+
+// Leader implements wire.MetadataLog.
+func (m *mirror) Leader(wire.Quorum) error {
+	if !m.whole() {
+		return m.load()
+	}
+	return nil
+}
+
+// Replace implements wire.MetadataLog.
+func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
+	if err := m.Copy.Replace(offset, epoch, size, file); err != nil {
+		return err
+	}
+	return m.load()
+}
+
+// Truncate implements wire.MetadataLog.
+func (m *mirror) Truncate(offset int64, epoch int32) error {
+	return errors.Join(m.Copy.Truncate(offset, epoch), m.load())
+}
+
+// Append implements wire.MetadataLog.
+func (m *mirror) Append(data []byte) error {
+	if err := m.Copy.Append(data); err != nil {
+		return err
+	}
+	m.grown += len(data)
+	return m.replay(m.image.Load(), func(yield func(records.Batch, error) bool) {
+		for b, rest, err := records.ParseBatch(data); err == nil && yield(b, nil); {
+			b, rest, err = records.ParseBatch(rest)
+		}
+	})
+}
+
+// Committed implements wire.MetadataLog.
+func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
+	if end, _ := m.End(); highWatermark < 0 || end < highWatermark {
+		return false, nil
+	}
+	if done = m.caughtUp(); done || m.grown < mirrorBytes {
+		return done, nil
+	}
+	m.grown = -m.grown // the next copy may be as long as this one
+	return false, m.Truncate(0, 0)
+}
+
+// write appends batches of this node's own epoch, and returns once they are on disk.
+func (m *mirror) write(batches ...records.Batch) error {
+	for _, b := range batches {
+		if err := m.Append(b); err != nil {
+			return err
+		}
+	}
+	return m.Sync()
+}
+
+// fit returns an error unless YAKt can continue the mirror.
+func (m *mirror) fit() error {
+	if m.Copy == nil || !m.whole() || m.tail.last().End == 0 {
+		return errors.New("this node has no copy of the log")
+	}
+	img := m.image.Load()
+	for _, v := range m.electorate.Voters {
+		if _, isBroker := img.Broker(v.ID); !isBroker {
+			return fmt.Errorf("the voter %d is no broker; see docs/migration.md for controllers of their own", v.ID)
+		}
+	}
+	return datadir.CheckEnd(img)
+}
