@@ -68,7 +68,14 @@ func (c *besideCluster) moveIn(t *testing.T, first bool) time.Duration {
 		t.Fatalf("after the check: %+v", s)
 	}
 	return c.pauseOf(t, func() {
-		c.await(t, "take-over", "--yes")
+		const refused = "nothing has changed" // a busy voter may lag for a moment
+		harness.Eventually(t, time.Minute, "the checks pass", func() error {
+			_, err := c.migrate(t, c.addrs[:1], "take-over", "--yes", "--timeout", "2m")
+			if err != nil && !strings.Contains(err.Error(), refused) {
+				t.Fatal(err)
+			}
+			return err
+		})
 		c.awaitNext(t, stillCombined)
 	})
 }

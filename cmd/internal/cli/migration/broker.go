@@ -15,7 +15,7 @@ import (
 )
 
 // Broker prepares the directory of a combined node, which was broker and controller in
-// one process, for a start as a broker only. docs/migration-combined.md has the whole procedure.
+// one process, for a start as a broker only. It is needed after `migrate in` on that directory.
 type Broker struct {
 	Dir          string `arg:"" help:"The log directory of the stopped node, with meta.properties in it."`
 	client.Flags `set:"server_help=The new controllers; one is enough. Also --from."`

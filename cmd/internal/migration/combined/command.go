@@ -56,11 +56,10 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 		case s.Role == takeover.Running:
 			own := *cluster
 			own.Servers = []string{addr}
-			q, err := own.Describe(ctx)
-			if err != nil {
-				err = fmt.Errorf("the combined nodes are retired, but YAKt's quorum does not serve yet: %w\n%s", err, advice)
+			if q, err := own.DescribeOnce(ctx); err == nil {
+				return q, nil
 			}
-			return q, err
+			why = "has retired the old voters, and waits for a majority of YAKt's nodes"
 		case s.Combined.Step != "":
 			why = s.Combined.Step
 		case !s.Combined.Retired:

@@ -146,5 +146,6 @@ func (r *Report) nextAfterTakeOver() (step string, complete bool) {
 		return step, complete
 	}
 	return fmt.Sprintf("YAKt runs the cluster. The nodes %s are still combined, which keeps the way back open. Once you "+
-		"stay with YAKt, restart one after the other with the lines above, and keep its old file.", idList(left)), false
+		"stay with YAKt, restart one after the other with the lines above, and keep its old file. "+
+		"Any other broker needs the new addresses first.", idList(left)), false
 }

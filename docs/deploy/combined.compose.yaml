@@ -1,0 +1,41 @@
+# Three nodes of YAKt beside the combined nodes kafka-1 to kafka-3 of docker-compose.yml.
+# docs/migration-combined.md has the steps.
+
+x-yakt: &yakt
+  image: yakt
+  restart: unless-stopped
+  environment:
+    YAKT_TAKE_OVER: "true"
+
+services:
+  yakt-1:
+    <<: *yakt
+    extends: {file: docker-compose.yml, service: kafka-1}
+    command: server -i 11 --advertise yakt-1:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
+    hostname: yakt-1
+    container_name: yakt-1
+    ports: !override ["127.0.0.1:19093:9093"]
+    volumes: !override ["yakt-1:/var/lib/kafka/data"]
+
+  yakt-2:
+    <<: *yakt
+    extends: {file: docker-compose.yml, service: kafka-2}
+    command: server -i 12 --advertise yakt-2:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
+    hostname: yakt-2
+    container_name: yakt-2
+    ports: !override ["127.0.0.1:29093:9093"]
+    volumes: !override ["yakt-2:/var/lib/kafka/data"]
+
+  yakt-3:
+    <<: *yakt
+    extends: {file: docker-compose.yml, service: kafka-3}
+    command: server -i 13 --advertise yakt-3:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
+    hostname: yakt-3
+    container_name: yakt-3
+    ports: !override ["127.0.0.1:39093:9093"]
+    volumes: !override ["yakt-3:/var/lib/kafka/data"]
+
+volumes:
+  yakt-1:
+  yakt-2:
+  yakt-3:
