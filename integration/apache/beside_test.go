@@ -135,13 +135,16 @@ func (c *besideCluster) startYakt(i int) {
 // startWaiting starts all nodes of YAKt anew, and waits until the status names the command.
 func (c *besideCluster) startWaiting(t *testing.T) {
 	t.Helper()
-	for i, p := range c.yakt {
-		if p != nil {
-			p.Kill()
+	const again = "restart each that has handed back" // one that was down hands back first
+	for next := again; strings.Contains(next, again); {
+		for i, p := range c.yakt {
+			if p != nil {
+				p.Kill()
+			}
+			c.startYakt(i)
 		}
-		c.startYakt(i)
+		next = c.awaitNext(t, "Run `yakt migrate take-over", again).Next
 	}
-	c.awaitNext(t, "Run `yakt migrate take-over")
 }
 
 // migrate runs a command below `yakt migrate` with some nodes of YAKt as its servers.

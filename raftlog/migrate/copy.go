@@ -42,10 +42,10 @@ type Copy struct {
 
 // CopyBeside returns the directory for the copy from which a file or a directory is written.
 // Commands remove it, so it has a name that no operator would choose.
-func CopyBeside(path string) string { return workPath(vfs.Default, path, workPrefix+"copy") }
+func CopyBeside(path string) string { return workPath(vfs.Default, path, workCopy) }
 
 // CopyInside is CopyBeside for a data directory that need not exist yet.
-func CopyInside(dir string) string { return vfs.Default.PathJoin(dir, workPrefix+"copy") }
+func CopyInside(dir string) string { return vfs.Default.PathJoin(dir, workCopy) }
 
 // OpenCopy begins a copy for a cluster, or continues it. It refuses a directory that has anything
 // else in it. A damaged copy begins anew.
@@ -119,12 +119,19 @@ func (c *Copy) claim(cluster string) error {
 	return store.MakeDir(c.fs, c.dir)
 }
 
-// load finds the end of the log, and removes a batch that is cut short. If the log is empty or
-// damaged, the copy begins anew.
+// load finds the end of the log, and removes a damaged end. If the log is empty or
+// damaged elsewhere, the copy begins anew.
 func (c *Copy) load() error {
 	c.log = &segmentWriter{fs: c.fs, dir: c.dir, limit: copySegment}
 	a := &Apache{fs: c.fs, root: c.root, dir: c.dir}
-	if err := a.survey(); isIOError(err) {
+	err := a.survey()
+	if err != nil && !isIOError(err) { // a power failure may have torn the batches after the last Sync
+		if err = c.shorten(math.MaxInt64, math.MaxInt32); err == nil {
+			a = &Apache{fs: c.fs, root: c.root, dir: c.dir}
+			err = a.survey()
+		}
+	}
+	if isIOError(err) {
 		return err
 	} else if err != nil {
 		c.end, c.epoch = 0, 0

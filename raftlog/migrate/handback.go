@@ -162,10 +162,10 @@ func (h *HandBack) Finish() error {
 		return nil
 	}
 	if h.Combined {
-		if err := h.sealDataDir(); err != nil {
+		if err := h.note(func(h *HandBack) { h.Done = true }); err != nil { // until then the log must open
 			return err
 		}
-		return h.note(func(h *HandBack) { h.Done = true })
+		return h.sealDataDir()
 	}
 	owner, err := h.owner()
 	if err != nil {

@@ -24,6 +24,7 @@ const (
 	workLock   = workPrefix + "lock"
 	workPart   = workPrefix + "part"
 	workWhole  = workPrefix + "whole"
+	workCopy   = workPrefix + "copy"
 	lostFound  = "lost+found"
 )
 
@@ -112,8 +113,8 @@ func (m move) withdraw() error {
 	if err := m.removePart(); err != nil {
 		return err
 	}
-	_, err := m.fs.Stat(m.fs.PathJoin(m.new, lostFound))
-	if err != nil && m.fs.Rename(m.new, beside(m.new, workPart)) == nil {
+	all, _ := m.fs.List(m.new) // the folders that are no content must stay where they are
+	if !slices.Contains(all, lostFound) && !slices.Contains(all, workCopy) && m.fs.Rename(m.new, beside(m.new, workPart)) == nil {
 		return store.SyncDir(m.fs, m.fs.PathDir(m.new))
 	}
 	names, err := startLast(m.fs, m.new)

@@ -8,16 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 )
 
 // Beside describes the broker whose properties a node runs with. That broker is usually a controller too.
 type Beside struct {
 	NodeID    int32
-	Voters    []raftlog.Peer // of a static quorum
-	Servers   []string       // the addresses of Apache's controllers
-	Listeners []string       // the lines of the broker's listeners, without those of its controller
+	Servers   []string // the addresses of Apache's controllers
+	Listeners []string // the lines of the broker's listeners, without those of its controller
 }
 
 // leaveOutBroker removes what belongs to the Kafka process if the properties are a broker's: its role, its
@@ -53,7 +51,7 @@ func (s *Settings) setQuorumAside() {
 	if s.Beside == nil {
 		return
 	}
-	s.Beside.NodeID, s.Beside.Voters = s.NodeID, s.voters
+	s.Beside.NodeID = s.NodeID
 	for _, v := range s.voters {
 		s.Beside.Servers = append(s.Beside.Servers, v.Addr)
 	}

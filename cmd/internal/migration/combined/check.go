@@ -103,7 +103,7 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 	dir := filepath.Join(n.mirror.dir, "rehearsal")
 	var r *rehearsal.Report
 	if err = os.RemoveAll(dir); err == nil {
-		r, err = rehearsal.Run(ctx, apache(n.settings, n.security, f.voters), rehearsal.Accepted(n.settings), dir, io.Discard)
+		r, err = rehearsal.Run(ctx, n.apache(), rehearsal.Accepted(n.settings), dir, io.Discard)
 	}
 	if err = cmp.Or(err, os.RemoveAll(dir)); err == nil {
 		notes, err = r.Notes, joined(slices.Concat(r.Problems, r.Unreachable, n.checkOwn(f)))
@@ -173,7 +173,7 @@ func (n *Node) answer(ctx context.Context, q Question, from raftlog.Sender) *Pla
 // check finds out whether this node may stand.
 func (n *Node) check(ctx context.Context, p *Plan) {
 	f := n.snapshot()
-	q, leaderless := apache(n.settings, n.security, f.voters).DescribeOnce(ctx)
+	q, leaderless := n.apache().DescribeOnce(ctx)
 	// Only a later epoch ends an attempt that has stopped halfway, and that must not depend on every node.
 	rescue := f.retired || f.step != "" || leaderless != nil && f.unfollowed != nil
 	all := Describe(n.settings, nil).Peers
@@ -251,17 +251,16 @@ func (n *Node) checkVoters(ctx context.Context, f facts, q *client.Quorum) []Row
 		i, registered := slices.IndexFunc(f.voters, hasID), slices.IndexFunc(former, hasID)
 		switch {
 		case i < 0 || len(f.voters) != len(q.Voters()):
-			return row.with(fmt.Errorf("this node's file and log name the voters %v; "+
-				"correct controller.quorum.voters, or repeat the command", election.IDs(f.voters)))
+			return row.with(errors.New("the voters have just changed; repeat the command"))
 		case !m.CaughtUp():
 			return row.with(errors.New("it has not caught up with its leader; start it, or wait"))
 		case registered < 0:
 			return row.with(errors.New("it is not registered as broker and controller; that needs metadata.version 3.7"))
 		}
-		if err := c.Verify(ctx, f.voters[i]); err != nil {
+		if _, err := c.verify(ctx, f.voters[i]); err != nil {
 			return row.with(err)
 		}
-		if err := c.Verify(ctx, former[registered]); err != nil {
+		if _, err := c.verify(ctx, former[registered]); err != nil {
 			return row.with(fmt.Errorf("the way back needs the controller address that it advertises; "+
 				"correct advertised.listeners: %w", err))
 		}

@@ -48,7 +48,8 @@ type Node struct {
 	settings config.Settings
 	security *security.Node
 	logger   *slog.Logger
-	mirror   *mirror // belongs to Run
+	mirror   *mirror // belongs to Run, as does retries
+	retries  backoff
 	watching sync.WaitGroup
 
 	rehearsing sync.Mutex
@@ -64,6 +65,7 @@ type facts struct {
 	epoch   int32           // of the mirror, or the first one of YAKt's log
 	over    bool            // Run has returned
 
+	tried       bool  // to follow, so epoch is as new as it can be
 	unfollowed  error // why the mirror is not up to date
 	unrehearsed error
 	retired     bool   // the mirror ends with a retirement
@@ -74,13 +76,9 @@ type facts struct {
 
 // New returns a node that has not begun. The settings must have the advertised address.
 func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Node {
-	n := &Node{settings: s, security: secure, logger: logger, mirror: new(mirror)}
+	n := &Node{settings: s, security: secure, logger: logger, mirror: &mirror{listener: s.ListenerName}}
 	n.facts.unfollowed = errors.New("this node is copying the metadata log")
 	n.facts.unrehearsed = errors.New("this node is rehearsing the migration")
-	for _, v := range s.Beside.Voters {
-		static := records.Voter{ID: v.NodeID, Endpoints: []records.VoterEndpoint{endpoint(s.ListenerName, v.Addr)}}
-		n.mirror.static = append(n.mirror.static, static)
-	}
 	n.mirror.image.Store(new(image.Image))
 	n.mirror.caughtUp = n.caughtUp
 	n.Door = newDoor(s.Authorizer, n.mirror.image.Load)
@@ -180,16 +178,12 @@ func exists(dir, name string) bool {
 	return err == nil
 }
 
-// apache returns a client for the combined nodes.
-func apache(s config.Settings, secure *security.Node, voters []records.Voter) *client.Client {
-	c := &client.Client{Timeout: callTime, TLS: secure.TLS, Login: secure.LoginAtApache(), HasConfig: true}
-	for _, v := range voters {
-		c.AddServers(Caller{Security: secure}.addrOf(v))
+// apache returns a client for the combined nodes. It starts from the addresses in the file alone, so that a
+// copy of a cluster does not follow its original.
+func (n *Node) apache() *client.Client {
+	return &client.Client{
+		Servers: n.settings.Beside.Servers, Timeout: callTime, TLS: n.security.TLS, Login: n.security.LoginAtApache(), HasConfig: true,
 	}
-	if s.Beside != nil {
-		c.AddServers(s.Beside.Servers...)
-	}
-	return c
 }
 
 // follow keeps the mirror up to date, and stands when that is due. It returns true once the data directory
@@ -213,17 +207,22 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 
 // fetch follows Apache's leader until an attempt is due, or no leader answers.
 func (n *Node) fetch(ctx context.Context) error {
-	err := apache(n.settings, n.security, n.mirror.electorate.Voters).Follow(ctx, n.mirror)
-	if err != nil {
-		n.update(func(f *facts) { f.unfollowed = fmt.Errorf("this node cannot follow the metadata log: %w", err) })
+	err := n.mirror.mend()
+	if err == nil {
+		err = n.apache().Follow(ctx, n.mirror)
 	}
 	n.publish()
+	if err != nil {
+		n.update(func(f *facts) {
+			f.tried, f.unfollowed = true, fmt.Errorf("this node cannot follow the metadata log: %w", err)
+		})
+	}
 	return err
 }
 
 // due reports whether the command has asked for an attempt, or one has to be finished.
 func (n *Node) due() bool {
-	return n.snapshot().attempts > 0 || n.mirror.electorate.Names(n.settings.NodeID)
+	return n.snapshot().attempts > 0 || n.mirror.electorate.Names(n.settings.NodeID) && n.retries.due()
 }
 
 func (n *Node) caughtUp() bool {
@@ -232,7 +231,7 @@ func (n *Node) caughtUp() bool {
 	if n.mirror.image.Load().InTransaction() { // it ends within moments
 		return false
 	}
-	n.update(func(f *facts) { f.unfollowed = unfit })
+	n.update(func(f *facts) { f.tried, f.unfollowed = true, unfit })
 	return n.due()
 }
 
@@ -255,7 +254,7 @@ func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 		f := n.snapshot()
 		// A node that has missed a hand-back still runs, in an epoch far below Apache's.
 		if s.Role == takeover.Running && s.Cluster != "" && s.Cluster == cmp.Or(f.cluster, s.Cluster) &&
-			f.epoch-s.Epoch < records.RestoredGap {
+			f.tried && f.epoch-s.Epoch < records.RestoredGap {
 			return true
 		}
 		if pause = pace; s.Combined != nil && s.Combined.Step != "" {

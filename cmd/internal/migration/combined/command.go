@@ -2,7 +2,6 @@ package combined
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"yakt/cmd/internal/client"
@@ -63,8 +62,7 @@ func Await(ctx context.Context, cluster *client.Client, addr string) (*client.Qu
 		case s.Combined.Step != "":
 			why = s.Combined.Step
 		case !s.Combined.Retired:
-			return nil, errors.New("the take-over has failed, and the combined nodes are still the voters: " +
-				s.Combined.Failure + "\n" + advice)
+			return nil, fmt.Errorf("node %d has not taken over: %s\n%s", s.NodeID, s.Combined.Failure, advice)
 		default:
 			why = "has failed, and tries again: " + s.Combined.Failure
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -40,8 +39,10 @@ func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quo
 		if v.DirectoryID == records.ZeroUUID {
 			return row.with(errors.New("it does not follow the log; start it, or unregister its broker if it is gone for good"))
 		}
-		if err := c.Verify(ctx, v); err != nil {
+		if epoch, err := c.verify(ctx, v); err != nil {
 			return row.with(fmt.Errorf("it is not a combined node; restart it with its old file: %w", err))
+		} else if epoch != q.Epoch {
+			return row.with(fmt.Errorf("the node at %s follows another leader; repeat the command", row.Address))
 		}
 		return row
 	})
@@ -52,7 +53,6 @@ func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quo
 type Courier struct {
 	*Door
 	caller Caller
-	apache *client.Client
 	logger *slog.Logger
 
 	first bool // it goes before the other nodes
@@ -77,7 +77,6 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 		Door: newDoor(s.Authorizer, func() *image.Image { return img }), logger: logger,
 		caller: Caller{h.Cluster, voterOf(s, directory), secure}, first: h.Led, last: records.ParseHandBack(h.Entry),
 	}
-	c.apache = apache(config.Settings{}, secure, c.last.Last.KRaftVoters().Voters)
 	log, whole := c.last.Log(from.Batches(), from.HandBack())
 	if !whole {
 		return c, nil
@@ -100,20 +99,22 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 // Run returns true once Apache's leader has committed behind the last entry, or false if ctx ends first.
 // It calls failed after each attempt that has not led there.
 func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
-	due := time.Now()
+	var turns backoff
 	if !c.first {
-		due = due.Add(turn + rand.N(turn))
+		turns.wait(turn)
 	}
 	var err error
 	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = pace / 5 {
-		if time.Now().After(due) && c.tail != nil && !c.apacheLeads(ctx) {
+		if turns.due() && c.tail != nil && !c.apacheLeads(ctx) {
 			if err != nil {
 				failed(err)
 			}
-			if err = c.deliver(ctx); errors.Is(err, election.ErrSuperseded) {
+			if err = c.deliver(ctx); err == nil {
 				return true
+			} else if errors.Is(err, election.ErrTooFew) {
+				turns = backoff{}
 			}
-			due = time.Now().Add(turn + rand.N(turn))
+			turns.wait(turn)
 		}
 		if c.apacheLeads(ctx) {
 			return true
@@ -144,11 +145,16 @@ func (c *Courier) apacheLeads(ctx context.Context) bool {
 }
 
 // deliver leads the voters until they have the log, and then resigns. Its error says what was missing, in case
-// they elect nobody.
+// they elect nobody. It is nil only if another take-over has continued the log, which Apache must have had.
 func (c *Courier) deliver(ctx context.Context) (err error) {
 	t := &term{Caller: c.caller, voters: c.last.Last.KRaftVoters().Voters, batches: c.tail.batches}
 	b := t.open(ctx, t.voters)
 	defer b.close()
+	if slices.ContainsFunc(b.lines, func(l line) bool { return l.epoch-c.last.Epoch >= 2*records.RestoredGap }) {
+		return nil
+	} else if b.led() {
+		return errLed
+	}
 	if t.epoch, _, err = b.win(ctx, c.last.Epoch, c.tail.last()); err != nil {
 		return err
 	}

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 
 	"yakt/cmd/internal/datadir"
@@ -19,13 +22,18 @@ import (
 // whole mirror while changes wait.
 const mirrorBytes = 32 << 20
 
+// votersNote has the voters that the last leader has reported. No log has those of a static quorum, and the
+// file of this node may be wrong.
+const votersNote = "voters.json"
+
 // A mirror is a waiting node's copy of Apache's log. It replays each batch as it arrives, so a record
 // that YAKt cannot read shows before the election. It serves one goroutine, and implements
 // wire.MetadataLog.
 type mirror struct {
-	*migrate.Copy // nil until the cluster is known
-	dir, cluster  string
-	static        []records.Voter
+	*migrate.Copy          // nil until the cluster is known
+	dir, cluster, listener string
+	reported               map[int32]string // the addresses of the voters, from the last leader
+	broken                 bool             // a change has failed, so the state in memory may not be that on disk
 
 	tail       tail
 	electorate election.Electorate
@@ -48,13 +56,38 @@ func (m *mirror) Begin(cluster string) (err error) {
 	if m.Copy, err = migrate.OpenCopy(m.dir, cluster); err != nil {
 		return err
 	}
-	m.cluster = cluster
+	m.cluster, m.broken = cluster, false
+	if err := migrate.ReadNote(filepath.Join(m.dir, votersNote), &m.reported); err != nil {
+		m.reported = nil // without voters, nobody stands
+	}
 	return m.load()
 }
 
-// load reads the mirror from disk. One that cannot be read counts as empty, and is copied again.
-func (m *mirror) load() error {
-	m.tail, m.electorate = tail{}, election.Electorate{Voters: m.static}
+// mend opens the mirror again after a failure, such as a full disk.
+func (m *mirror) mend() error {
+	if !m.broken {
+		return nil
+	}
+	if m.Copy != nil {
+		_ = m.Close() // it repeats that failure
+	}
+	m.Copy = nil
+	return m.Begin(m.cluster)
+}
+
+func (m *mirror) failed(err error) error {
+	m.broken = m.broken || err != nil
+	return err
+}
+
+// load reads the mirror from disk.
+func (m *mirror) load() (err error) {
+	defer func() { m.failed(err) }()
+	m.tail, m.electorate = tail{}, election.Electorate{}
+	for _, id := range slices.Sorted(maps.Keys(m.reported)) {
+		static := records.Voter{ID: id, Endpoints: []records.VoterEndpoint{endpoint(m.listener, m.reported[id])}}
+		m.electorate.Voters = append(m.electorate.Voters, static)
+	}
 	if end, _ := m.End(); end == 0 {
 		m.image.Store(new(image.Image))
 		return nil
@@ -99,44 +132,42 @@ func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, erro
 	return nil
 }
 
-// whole reports whether the state in memory is that on disk. It is not after a failure.
-func (m *mirror) whole() bool {
-	end, _ := m.End()
-	return m.tail.last().End == end && m.image.Load().EndOffset() == end
-}
-
 // Leader implements wire.MetadataLog.
-func (m *mirror) Leader(wire.Quorum) error {
-	if !m.whole() {
-		return m.load()
+func (m *mirror) Leader(q wire.Quorum) error {
+	if maps.Equal(q.Voters, m.reported) {
+		return nil
 	}
-	return nil
+	if err := migrate.WriteNote(filepath.Join(m.dir, votersNote), q.Voters); err != nil {
+		return err
+	}
+	m.reported = q.Voters
+	return m.load()
 }
 
 // Replace implements wire.MetadataLog.
 func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	if err := m.Copy.Replace(offset, epoch, size, file); err != nil {
-		return err
+		return m.failed(err)
 	}
 	return m.load()
 }
 
 // Truncate implements wire.MetadataLog.
 func (m *mirror) Truncate(offset int64, epoch int32) error {
-	return errors.Join(m.Copy.Truncate(offset, epoch), m.load())
+	return m.failed(errors.Join(m.Copy.Truncate(offset, epoch), m.load()))
 }
 
 // Append implements wire.MetadataLog.
 func (m *mirror) Append(data []byte) error {
 	if err := m.Copy.Append(data); err != nil {
-		return err
+		return m.failed(err)
 	}
 	m.grown += len(data)
-	return m.replay(m.image.Load(), func(yield func(records.Batch, error) bool) {
+	return m.failed(m.replay(m.image.Load(), func(yield func(records.Batch, error) bool) {
 		for b, rest, err := records.ParseBatch(data); err == nil && yield(b, nil); {
 			b, rest, err = records.ParseBatch(rest)
 		}
-	})
+	}))
 }
 
 // Committed implements wire.MetadataLog.
@@ -158,12 +189,12 @@ func (m *mirror) write(batches ...records.Batch) error {
 			return err
 		}
 	}
-	return m.Sync()
+	return m.failed(m.Sync())
 }
 
 // fit returns an error unless YAKt can continue the mirror.
 func (m *mirror) fit() error {
-	if m.Copy == nil || !m.whole() || m.tail.last().End == 0 {
+	if m.Copy == nil || m.broken || m.tail.last().End == 0 {
 		return errors.New("this node has no copy of the log")
 	}
 	img := m.image.Load()

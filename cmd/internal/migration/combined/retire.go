@@ -27,6 +27,9 @@ func (n *Node) attempt(ctx context.Context) bool {
 			f.attempts, f.failure, f.step = max(0, f.attempts-1), err, ""
 		}
 	})
+	if err != nil && !errors.Is(err, election.ErrTooFew) {
+		n.retries.wait(pace)
+	}
 	if err != nil && ctx.Err() == nil {
 		n.logger.Warn("this attempt to take over has failed", "err", err)
 	}
@@ -47,7 +50,10 @@ func (n *Node) takeOver(ctx context.Context) error {
 	b := t.open(ctx, t.voters)
 	defer b.close()
 	// Right after a response of the leader, the mirror is least likely to lack a record of the voters.
-	if n.snapshot().unfollowed == nil && (n.fetch(ctx) != nil || !n.due()) {
+	switch unfollowed := n.snapshot().unfollowed; {
+	case unfollowed != nil && b.led():
+		return errors.Join(errLed, unfollowed)
+	case unfollowed == nil && (n.fetch(ctx) != nil || !n.due()):
 		return errors.New("the leader of the combined nodes has changed")
 	}
 	if err := m.fit(); err != nil || !sameVoters(m.electorate.Voters, t.voters) {
@@ -69,7 +75,11 @@ func (n *Node) takeOver(ctx context.Context) error {
 	n.publish()
 	n.update(func(f *facts) { f.unfollowed = errors.New("this node has deposed the leader of the combined nodes") })
 	t.rules, t.batches = election.Retire(election.IDs(t.voters), m.tail.positions()), m.tail.batches
+	var unwritten error
 	return n.lead(ctx, t, func(overdue bool) (done bool, err error) {
+		if unwritten != nil && !overdue {
+			return false, nil
+		}
 		var from, to int64
 		t.mu.Lock()
 		if overdue {
@@ -80,7 +90,11 @@ func (n *Node) takeOver(ctx context.Context) error {
 		t.mu.Unlock()
 		switch {
 		case done:
-			return true, n.continueLog()
+			if unwritten = n.continueLog(); unwritten != nil { // another election would only lengthen the log
+				n.logger.Error("cannot write the data directory; retrying", "err", unwritten)
+				n.steps("cannot write its data directory: " + unwritten.Error())
+			}
+			return unwritten == nil, nil
 		case to > 0:
 			return false, n.confirm(t, from, to)
 		}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,9 +69,9 @@ type ballot struct {
 
 type line struct {
 	net.Conn
-	voter records.Voter
-	epoch int32
-	err   error
+	voter         records.Voter
+	leader, epoch int32
+	err           error
 }
 
 // open asks the voters for their epochs.
@@ -80,7 +82,7 @@ func (c Caller) open(ctx context.Context, voters []records.Voter) *ballot {
 	for _, l := range peers.All(voters, func(v records.Voter) line {
 		l := line{voter: v}
 		if l.Conn, l.err = c.dial(ctx, c.addrOf(v)); l.err == nil {
-			if _, l.epoch, l.err = wire.AskLeader(ctx, l); l.err != nil {
+			if l.leader, l.epoch, l.err = wire.AskLeader(ctx, l); l.err != nil {
 				l.Close()
 			}
 		}
@@ -99,6 +101,26 @@ func (b *ballot) close() {
 	for _, l := range b.lines {
 		l.Close()
 	}
+}
+
+// led reports whether one of the voters leads. A candidate that cannot follow it would only depose it.
+func (b *ballot) led() bool {
+	return slices.ContainsFunc(b.lines, func(l line) bool { return l.leader == l.voter.ID })
+}
+
+// backoff spaces the elections that nobody has asked for. Each raises the voters' epoch, which must stay far
+// below a jump.
+type backoff struct {
+	pause time.Duration
+	next  time.Time
+}
+
+func (b *backoff) due() bool { return time.Now().After(b.next) }
+
+// wait doubles the pause, from the given one on. Nodes that take turns get different times.
+func (b *backoff) wait(first time.Duration) {
+	b.pause = min(max(2*b.pause, first), 2*time.Minute)
+	b.next = time.Now().Add(b.pause + rand.N(b.pause))
 }
 
 // win asks for votes for a log. The new epoch is above from.
@@ -128,7 +150,10 @@ func (b *ballot) win(ctx context.Context, from int32, last election.Position) (e
 	return 0, nil, fmt.Errorf("no majority has granted its vote: %w", lost)
 }
 
-var errRefused = errors.New("it has a newer log, or has voted for another node")
+var (
+	errRefused = errors.New("it has a newer log, or has voted for another node")
+	errLed     = errors.New("the combined nodes have a leader, but this node cannot ask it")
+)
 
 // vote returns nil if the vote is granted.
 func (c Caller) vote(ctx context.Context, conn net.Conn, v records.Voter, p kmsg.VoteRequestTopicPartition) error {
@@ -151,15 +176,15 @@ func (c Caller) vote(ctx context.Context, conn net.Conn, v records.Voter, p kmsg
 	return errRefused
 }
 
-// Verify returns nil if a voter answers at its address, with its directory id, and lets this node ask for
+// verify returns the epoch of a voter if it answers at its address, with its directory id, and lets this node ask for
 // votes. It sends a pre-vote in the voter's own epoch, which changes nothing.
-func (c Caller) Verify(ctx context.Context, v records.Voter) error {
+func (c Caller) verify(ctx context.Context, v records.Voter) (int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout/2)
 	defer cancel()
 	addr := c.addrOf(v)
 	conn, err := c.dial(ctx, addr)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer conn.Close()
 	_, epoch, err := wire.AskLeader(ctx, conn)
@@ -168,13 +193,13 @@ func (c Caller) Verify(ctx context.Context, v records.Voter) error {
 	}
 	switch {
 	case errors.Is(err, errRefused):
-		return nil
+		return epoch, nil
 	case errors.Is(err, kerr.InvalidVoterKey):
-		return fmt.Errorf("another node or another directory answers at %s", addr)
+		return 0, fmt.Errorf("another node or another directory answers at %s", addr)
 	case wire.HungUp(err):
-		return fmt.Errorf("%w; it needs Kafka 4.0 or later", err)
+		return 0, fmt.Errorf("%w; it needs Kafka 4.0 or later", err)
 	}
-	return err
+	return epoch, err
 }
 
 // begin tells a node the leader of an epoch, and returns the node's own epoch afterwards. The request is

@@ -95,7 +95,9 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	runs := func(role takeover.Role) (Controller, bool) {
 		return find(func(c Controller) bool { return !c.Combined && c.Runs == role })
 	}
-	old, oldIsDown := find(func(c Controller) bool { return c.Combined && (c.Runs != takeover.Apache || r.Active != "" && !c.seen.Follows) })
+	old, oldIsDown := find(func(c Controller) bool {
+		return c.Combined && (c.Runs != takeover.Apache || r.Active != "" && !c.seen.Follows)
+	})
 	down, isDown := runs(agreement.Silent)
 	waiting, waits := runs(takeover.Waiting)
 	blocked, blocks := find(func(c Controller) bool { return c.seen.Blocks })
@@ -105,8 +107,9 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	_, hasLog := runs(takeover.Running)
 	command := "`yakt migrate take-over --server " + waiting.Address
 	switch {
-	case r.Active == takeover.Apache && (isBack || goesBack):
-		return "The combined nodes lead again. Stop and disable YAKt's nodes.", false
+	case r.Active == takeover.Apache && isBack:
+		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, " +
+			"restart each that has handed back.", false
 	case oldIsDown:
 		return fmt.Sprintf("Start node %d, or restore the network to it.", old.NodeID), false
 	case isDown:

@@ -1,0 +1,142 @@
+package combined
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/migration/election"
+	"yakt/cmd/internal/security"
+	"yakt/raftlog/migrate"
+	"yakt/records"
+	"yakt/wire"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start returns node 11 as a new process finds its directory.
+func start(t *testing.T, dir string) (n *Node, hasData bool) {
+	t.Helper()
+	s := config.Default()
+	s.NodeID, s.Advertise, s.DataDir, s.Beside = 11, "127.0.0.1:9094", dir, new(config.Beside)
+	secure, err := security.Load(s)
+	must(t, err)
+	n = New(s, secure, slog.New(slog.DiscardHandler))
+	hasData, err = n.open()
+	must(t, err)
+	t.Cleanup(func() {
+		if n.mirror.Copy != nil {
+			_ = n.mirror.Close() // most tests have closed it
+		}
+	})
+	return n, hasData
+}
+
+// elected returns a node that has won epoch 101 of a static quorum, and has written its Opening.
+func elected(t *testing.T) (*Node, *term) {
+	t.Helper()
+	n, _ := start(t, filepath.Join(t.TempDir(), "yakt"))
+	m := n.mirror
+	must(t, m.Begin("MkU3OEVBNTcwNTJENDM2Qg"))
+	must(t, m.Leader(wire.Quorum{Voters: map[int32]string{1: "a:9093", 2: "b:9093", 3: "c:9093"}}))
+	won := &term{Caller: Caller{Cluster: m.cluster, Self: voterOf(n.settings, records.UUID{1})}, epoch: 101, voters: m.electorate.Voters}
+	first, err := control(0, 1, []records.ControlRecord{&records.LeaderChange{LeaderID: 1, Voters: []int32{1, 2, 3}}})
+	must(t, err)
+	opening, err := control(1, won.epoch, m.electorate.Opening(won.Self, nil))
+	must(t, err)
+	must(t, m.write(first, opening))
+	won.rules, won.batches, won.grown = election.Retire([]int32{1, 2, 3}, m.tail.positions()), slices.Clip(m.tail.batches), make(chan struct{})
+	return n, won
+}
+
+// restart returns the next process of a node, which must want to finish the retirement among the old voters.
+func restart(t *testing.T, n *Node) *Node {
+	t.Helper()
+	must(t, n.mirror.Close())
+	n.mirror.Copy = nil
+	n, hasData := start(t, n.settings.DataDir)
+	if ids := election.IDs(n.mirror.electorate.Voters); hasData || !n.due() || !slices.Equal(ids, []int32{1, 2, 3}) {
+		t.Fatalf("the node has data: %t, stands: %t, among %v", hasData, n.due(), ids)
+	}
+	return n
+}
+
+func segmentOf(t *testing.T, m *mirror) string {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join(m.dir, "*", "*.log"))
+	if len(files) != 1 {
+		t.Fatalf("the segments are %q", files)
+	}
+	return files[0]
+}
+
+func TestTornConfirmationLeavesTheRetirement(t *testing.T) {
+	n, won := elected(t)
+	must(t, n.confirm(won, 4, 4+election.Margin))
+	file, err := os.OpenFile(segmentOf(t, n.mirror), os.O_WRONLY, 0)
+	must(t, err)
+	_, err = file.WriteAt(make([]byte, 4096), 8192)
+	must(t, err)
+	must(t, file.Close())
+	if last := restart(t, n).mirror.tail.last(); last != (election.Position{Epoch: 101, End: 4}) {
+		t.Errorf("the log ends at %v", last)
+	}
+}
+
+func TestHalfNamedDataDirectoryIsWrittenAgain(t *testing.T) {
+	n, _ := elected(t)
+	dir := n.settings.DataDir
+	old, err := n.mirror.Read()
+	must(t, err)
+	must(t, old.In(dir, 11, n.settings.Advertise, func(int64) {}))
+	must(t, os.Rename(migrate.Unfinished(dir), filepath.Join(dir, ".yakt-whole")))
+	n = restart(t, n)
+	must(t, n.continueLog())
+	must(t, n.mirror.Close())
+
+	n, hasData := start(t, dir)
+	if s := n.Status(); !hasData || s.Cluster != old.Cluster || s.Epoch < records.RestoredGap {
+		t.Errorf("the node has data: %t, and shows its peers %+v", hasData, s)
+	}
+	if _, err := os.Stat(migrate.CopyInside(dir)); err == nil {
+		t.Error("the mirror is left")
+	}
+}
+
+func TestMirrorRecoversFromAFailedWrite(t *testing.T) {
+	n, won := elected(t)
+	n = restart(t, n) // its next write begins a file
+	inTheWay := filepath.Join(filepath.Dir(segmentOf(t, n.mirror)), "00000000000000000004.log")
+	must(t, os.MkdirAll(filepath.Join(inTheWay, "x"), 0o700))
+	if n.confirm(won, 4, 4) == nil || n.mirror.fit() == nil {
+		t.Fatal("a mirror that cannot be written is fit")
+	}
+	must(t, os.RemoveAll(inTheWay))
+	must(t, n.mirror.mend())
+	must(t, n.confirm(won, 4, 4))
+	if last := restart(t, n).mirror.tail.last(); last.End != 6 {
+		t.Errorf("the log ends at %v", last)
+	}
+}
+
+func TestNodeRefusesKafkasDirectory(t *testing.T) {
+	logs := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(logs, "meta.properties"), []byte("version=1\nnode.id=1\n"), 0o600))
+	for _, dir := range []string{logs, filepath.Join(logs, "yakt")} {
+		n := &Node{settings: config.Settings{DataDir: dir}, mirror: new(mirror)}
+		if _, err := n.open(); err == nil {
+			t.Errorf("%s is accepted", dir)
+		}
+	}
+	if names, _ := os.ReadDir(logs); len(names) != 1 {
+		t.Errorf("Kafka's directory has %v", names)
+	}
+}
