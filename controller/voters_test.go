@@ -120,10 +120,12 @@ func TestVoterRequestsAreRefused(t *testing.T) {
 		change(req)
 		return req
 	}
+	register(t, c, 101)
 	for name, test := range map[string]struct {
 		req  kmsg.Request
 		want *kerr.Error
 	}{
+		"add a broker": {add(func(r addRequest) { r.VoterID = 101 }), kerr.InvalidRequest},
 		"add to another cluster": {add(func(r addRequest) {
 			r.ClusterID, r.VoterID = &otherCluster, -1
 		}), kerr.InconsistentClusterID},
