@@ -29,6 +29,7 @@ const (
 // TestBalancerLosesNothing reaches a goal while a producer sends with acks=all, and kills the active
 // controller on the way. The number in YAKT_BALANCE selects the goal, and CI takes it from the commit.
 func TestBalancerLosesNothing(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	for _, goal := range byNumber(t, "YAKT_BALANCE", []struct {
 		name string

@@ -28,6 +28,7 @@ var combinedClusters = []combined{
 // TestCombinedNodesMoveInAndOut follows docs/migration-combined.md under load: in, a failover, a restart of
 // an old node, and back. YAKT_COMBINED selects other clusters, and YAKT_ROUNDS=5 repeats the move.
 func TestCombinedNodesMoveInAndOut(t *testing.T) {
+	t.Parallel()
 	var names []string
 	for _, m := range combinedClusters {
 		names = append(names, m.name)
@@ -156,6 +157,7 @@ var mishaps = func() (all []mishap) {
 // TestElectionSurvivesAFault moves in and out with a fault at one step, and does what the status says.
 // YAKT_MISHAP selects other steps and faults.
 func TestElectionSurvivesAFault(t *testing.T) {
+	t.Parallel()
 	var names []string
 	for _, m := range mishaps {
 		names = append(names, m.name)

@@ -16,6 +16,7 @@ import (
 
 // TestEventsNameWhoDeletedATopic asks three nodes that have never had the log of the deletion.
 func TestEventsNameWhoDeletedATopic(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	q := harness.StartQuorum(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")
 	clients := harness.FreeAddr(t)

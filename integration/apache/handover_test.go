@@ -29,6 +29,7 @@ func TestRepairKeepsRecordsAboveTheHighWatermark(t *testing.T) {
 }
 
 func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
+	t.Parallel()
 	c := startBalanced(t, harness.StartQuorum(t), 3)
 	last, stale, gone := c.brokers[0], c.brokers[1], c.brokers[2]
 	c.assign(t, balancedTopic, 102, 101, 103)

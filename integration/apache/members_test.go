@@ -17,6 +17,7 @@ import (
 // After each step every broker must learn of the newest topic. At the end nothing may be lost, as
 // in TestThreeBrokersOutliveTheirControllers.
 func TestThreeBrokersOutliveChangesOfTheQuorum(t *testing.T) {
+	t.Parallel()
 	q := &harness.Quorum{Nodes: []*harness.Yakt{harness.StartYakt(t, "-i", "1")}}
 	first := q.Nodes[0]
 	for i := 2; i <= 5; i++ {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -46,13 +47,16 @@ func TestClusterMovesToYaktAndBack(t *testing.T) {
 	}
 }
 
-// selection returns the names that an environment variable selects: "all", or one of them. The
+// selection returns the names that an environment variable selects: "all", or one by name or number. The
 // default is the first.
 func selection(t *testing.T, variable string, names []string) []string {
 	t.Helper()
 	chosen := cmp.Or(os.Getenv(variable), names[0])
 	if chosen == "all" {
 		return names
+	}
+	if n, err := strconv.ParseUint(chosen, 10, 64); err == nil {
+		chosen = names[n%uint64(len(names))]
 	}
 	if !slices.Contains(names, chosen) {
 		t.Fatalf("%s=%s matches nothing; use all, or one of %s", variable, chosen, strings.Join(names, ", "))

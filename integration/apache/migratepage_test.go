@@ -41,6 +41,7 @@ type network struct {
 // TestMigrationPageWorks runs docs/migration.md line by line, with Apache's controllers. After the
 // way back it repeats the step.
 func TestMigrationPageWorks(t *testing.T) {
+	t.Parallel()
 	blocks := readPage(t, "../../docs/migration.md")
 	if len(blocks) < 4 {
 		t.Fatalf("the page has %d blocks", len(blocks))
@@ -57,6 +58,7 @@ func TestMigrationPageWorks(t *testing.T) {
 
 // TestMigrationByHandWorks does the same for docs/migration-by-hand.md.
 func TestMigrationByHandWorks(t *testing.T) {
+	t.Parallel()
 	blocks := readPage(t, "../../docs/migration-by-hand.md")
 	commands := 0
 	runSections := func(n *network, names ...string) {

@@ -20,6 +20,7 @@ import (
 // right directory. The old leader is forgotten and keeps running. Later a second old controller
 // joins it, and brokers meet both while YAKt restarts.
 func TestMistakesOfAMigrationHaltNoBroker(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	harness.Binary(t)
 	c := Apache{Version: Current, JVM: []string{shortLivedFlags}, Properties: []string{

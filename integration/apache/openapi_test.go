@@ -15,6 +15,7 @@ import (
 // TestRoutesAgreeWithOpenAPI lets schemathesis generate valid and invalid requests from
 // /openapi.json, and compare each response with it. The seed and the versions are fixed.
 func TestRoutesAgreeWithOpenAPI(t *testing.T) {
+	t.Parallel()
 	harness.Long(t)
 	python := pythonWith(t, "schemathesis", "schemathesis==4.32.5", "hypothesis==6.178.0", "jsonschema_rs==0.60.3")
 	y := harness.StartYakt(t)

@@ -33,6 +33,7 @@ var wrongOrders = []struct {
 // selects. CI takes that number from the commit. YAKT_ORDER=all migrates one cluster in each order,
 // and hands it back in between.
 func TestWrongOrdersLoseNothing(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	orders := byNumber(t, "YAKT_ORDER", wrongOrders)
 	// A hand-back makes any quorum dynamic.

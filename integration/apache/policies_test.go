@@ -17,6 +17,7 @@ import (
 // TestClusterLooksAfterItself lets a small disk fill up, and then kills a broker for good. Nobody runs a command,
 // and the active controller is killed during the relief and during the repair.
 func TestClusterLooksAfterItself(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	c := &balanced{q: harness.StartQuorum(t)}
 	for _, size := range []int{200, 200, 64, 200} {

@@ -18,6 +18,7 @@ import (
 
 // TestBrokersReplicateAsTheStandInsDo plays the scenarios that the stand-ins for brokers play too.
 func TestBrokersReplicateAsTheStandInsDo(t *testing.T) {
+	t.Parallel()
 	needJava(t)
 	c := startBalanced(t, harness.StartSteadyQuorum(t), 3, "replica.fetch.max.bytes=4096", "replica.fetch.wait.max.ms=100",
 		"replica.fetch.backoff.ms=100", "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=500",

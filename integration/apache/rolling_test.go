@@ -35,6 +35,7 @@ var rollingMigrations = []migration{
 //
 // YAKT_ROLLING=all also moves the other clusters of the table, and YAKT_ROLLING=NAME a single one.
 func TestRollingRestartMovesInAndOut(t *testing.T) {
+	t.Parallel()
 	var names []string
 	for _, m := range rollingMigrations {
 		names = append(names, m.name)

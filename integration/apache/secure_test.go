@@ -16,6 +16,7 @@ import (
 // secure Apache's own. Tools and clients use their files too. With client certificates, the
 // controllers then get others twice. All of this happens under load.
 func TestSecureClusterKeepsItsFiles(t *testing.T) {
+	t.Parallel()
 	for method, login := range map[string][]string{
 		"mtls": {"security.protocol=ssl",
 			"ssl.certificate.location={dir}/admin.pem", "ssl.key.location={dir}/admin.pem"},

@@ -18,6 +18,7 @@ import (
 // process at a time. Then it replaces the CA. Meanwhile a client creates topics through the
 // brokers, and another one produces.
 func TestRunningClusterChangesToSASL(t *testing.T) {
+	t.Parallel()
 	ca, next := harness.NewCA(t), harness.NewCA(t)
 	next.Dir = ca.Dir
 	q := harness.ListedQuorum(t)

@@ -25,6 +25,7 @@ const propagationTimeout = time.Minute
 // outputs must be the same. The test ignores IDs, ports, times and the known differences in the
 // script.
 func TestToolsPrintTheSameAsWithApache(t *testing.T) {
+	t.Parallel()
 	tools := OpenToolbox(t)
 	var expected [2][]string // outputs of bothBrokersUp and oneBrokerDown
 	t.Run("Apache", func(t *testing.T) {
