@@ -4,8 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"testing"
 )
 
 // Defect is a deliberate mistake in one source file of the module. A test that must notice mistakes
@@ -52,4 +56,22 @@ func (d Defect) Overlay(dir string) (string, error) {
 	}
 	overlay := filepath.Join(dir, d.Name+".json")
 	return overlay, os.WriteFile(overlay, description, 0o600)
+}
+
+// Breaks builds the seeded model in the test's package with the defect. One of its seeds must break the property.
+func (d Defect) Breaks(t *testing.T, property, test string, seeds int) {
+	t.Helper()
+	files, _ := filepath.Glob("*.go")
+	files = slices.DeleteFunc(files, func(name string) bool { return name == "defects_test.go" }) // its imports are large
+	overlay, err := d.Overlay(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, _ := exec.Command("go", slices.Concat([]string{"test", "-vet=off", "-overlay", overlay, "-run", "^" + test + "$"},
+		files, []string{"-seeds", fmt.Sprint(seeds), "-find", property})...).CombinedOutput()
+	found := regexp.MustCompile(`seed \d+: ` + property + ` is broken.*`).Find(out)
+	if found == nil {
+		t.Fatalf("no seed breaks %s:\n%s", property, out)
+	}
+	t.Logf("%s", found)
 }

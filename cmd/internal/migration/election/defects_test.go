@@ -1,10 +1,6 @@
 package election
 
 import (
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"testing"
 
 	"yakt/integration/harness"
@@ -55,25 +51,7 @@ func TestDefectsMatchTheSources(t *testing.T) {
 // TestModelFindsEachDefect builds the model with one defect at a time.
 func TestModelFindsEachDefect(t *testing.T) {
 	harness.Long(t)
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	files = slices.DeleteFunc(files, func(name string) bool { return name == "defects_test.go" }) // its imports are large
 	for _, d := range defects {
-		t.Run(d.Name, func(t *testing.T) {
-			overlay, err := d.Overlay(t.TempDir())
-			if err != nil {
-				t.Fatal(err)
-			}
-			out, _ := exec.Command("go", slices.Concat(
-				[]string{"test", "-vet=off", "-overlay", overlay, "-run", "^TestNoElectionLosesARecord$"},
-				files, []string{"-seeds", "100000", "-find", d.property})...).CombinedOutput()
-			found := regexp.MustCompile(`seed \d+: ` + d.property + ` is broken.*`).Find(out)
-			if found == nil {
-				t.Fatalf("no seed breaks %s:\n%s", d.property, out)
-			}
-			t.Logf("%s", found)
-		})
+		t.Run(d.Name, func(t *testing.T) { d.Breaks(t, d.property, "TestNoElectionLosesARecord", 100_000) })
 	}
 }
