@@ -83,11 +83,12 @@ func (m *Member) askPeer(ctx context.Context, addr string) {
 	m.Committed(last)
 }
 
-// isForCombined reports whether an entry lists brokers, and is not left from an earlier hand-back.
+// isForCombined reports whether an entry lists none of YAKt's nodes, and is not left from an earlier hand-back.
 func (m *Member) isForCombined(last *records.HandBack) bool {
-	_, epoch := m.log.Load().Leader()
-	_, isBroker := m.controller.Image().Broker(last.Last.KRaftVoters().Voters[0].ID)
-	return isBroker && last.Epoch-epoch >= records.RestoredGap
+	log := m.log.Load()
+	_, epoch := log.Leader()
+	listed := func(v records.Voter) bool { return last.Lists(v.ID) }
+	return m.settings.Beside != nil && !slices.ContainsFunc(log.LatestVoters(), listed) && last.Epoch-epoch >= records.RestoredGap
 }
 
 // askApache returns what stands for the last entry if Apache's controller at a peer's address shows

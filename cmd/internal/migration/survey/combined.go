@@ -104,7 +104,7 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	busy, attempts := find(func(c Controller) bool { return c.attempt })
 	_, isBack := runs(agreement.HandedBack)
 	_, goesBack := runs(agreement.HandingBack)
-	_, hasLog := runs(takeover.Running)
+	stale, hasLog := runs(takeover.Running)
 	command := "`yakt migrate take-over --server " + waiting.Address
 	switch {
 	case r.Active == takeover.Apache && isBack:
@@ -121,6 +121,9 @@ func (r *Report) nextBeside() (step string, complete bool) {
 		return fmt.Sprintf("Wait until node %d has taken over; see its line above. %s", busy.NodeID, lastResortBeside), false
 	case r.Active == takeover.Running:
 		return r.nextAfterTakeOver()
+	case hasLog && r.Active == takeover.Apache:
+		return fmt.Sprintf("The combined nodes lead, and node %d has missed the hand-back. Stop it, or let it reach "+
+			"them, and it hands back too.", stale.NodeID), false
 	case hasLog:
 		return steps[agreement.Recover], false
 	case !waits:

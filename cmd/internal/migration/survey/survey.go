@@ -213,18 +213,28 @@ func (s *survey) askHandedBack(ctx context.Context, c *Controller) {
 
 // describe returns the quorum that has a leader, or nil. YAKt's comes first.
 func (s *survey) describe(ctx context.Context) (*client.Quorum, takeover.Role) {
+	if len(s.addresses(takeover.Running)) == 0 {
+		return s.describeAt(ctx, takeover.Apache), takeover.Apache
+	}
+	if q := s.describeAt(ctx, takeover.Running); q != nil || len(s.combined) == 0 {
+		return q, takeover.Running
+	}
+	if q := s.describeAt(ctx, takeover.Apache); q != nil && s.combined[q.Leader] { // a node has missed the hand-back
+		return q, takeover.Apache
+	}
+	return nil, ""
+}
+
+func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
 	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
 	defer cancel()
-	c, role := *s.cluster, takeover.Running
-	if len(s.addresses(role)) == 0 {
-		role = takeover.Apache
-	}
+	c := *s.cluster
 	c.Servers = s.addresses(role)
 	q, err := c.DescribeOnce(ctx, query.StopRisksTag)
 	if err != nil {
-		return nil, ""
+		return nil
 	}
-	return q, role
+	return q
 }
 
 // byID lists each controller once, although it may have answered under two names.
