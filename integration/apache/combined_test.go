@@ -2,8 +2,11 @@ package apache
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -151,7 +154,7 @@ var mishaps = func() (all []mishap) {
 			all = append(all, mishap{step[0] + fault, step[1], fault})
 		}
 	}
-	return all
+	return append(all, mishap{"ConfirmLoseDisk", "confirming the retirement", "LoseDisk"})
 }()
 
 // TestElectionSurvivesAFault moves in and out with a fault at one step, and does what the status says.
@@ -221,11 +224,14 @@ func (c *besideCluster) survive(t *testing.T, m mishap, victim int) {
 func (c *besideCluster) cause(t *testing.T, fault string, actor, victim int) func() {
 	var repair func()
 	old := c.old[victim]
-	advice := []string{fmt.Sprintf("Start node %d,", old.ID), "Stop and disable YAKt's nodes"}
+	advice := []string{"restore the network to it", "Stop and disable YAKt's nodes"}
 	switch fault {
 	case "KillYakt":
 		c.yakt[actor].Kill()
 		advice[0], repair = "Start YAKt's node at "+c.addrs[actor], func() { c.startYakt(actor) }
+	case "LoseDisk":
+		c.yakt[actor].Kill()
+		advice[0], repair = "Start YAKt's node at "+c.addrs[actor], func() { c.rescue(t) }
 	case "KillOld":
 		old.Kill()
 		repair = func() { old.Start(t); waitStarted(t, old.Process()) }
@@ -242,5 +248,35 @@ func (c *besideCluster) cause(t *testing.T, fault string, actor, victim int) fun
 	return func() {
 		t.Logf("during the fault the status says: %s", c.awaitNext(t, advice...).Next)
 		repair()
+	}
+}
+
+// rescue follows "When the election cannot finish" in docs/migration-combined.md.
+func (c *besideCluster) rescue(t *testing.T) {
+	var newest []string
+	var end [2]int64
+	for i, old := range c.old {
+		c.yakt[i].Kill()
+		from, copied := filepath.Join(filepath.Dir(old.file), "data"), harness.TempDir(t)
+		meta, err := os.ReadFile(filepath.Join(from, "meta.properties"))
+		if err = errors.Join(err, os.RemoveAll(c.dirs[i]), os.WriteFile(filepath.Join(copied, "meta.properties"), meta, 0o600),
+			os.CopyFS(filepath.Join(copied, "__cluster_metadata-0"), os.DirFS(filepath.Join(from, "__cluster_metadata-0"))),
+		); err != nil {
+			t.Fatal(err)
+		}
+		command := []string{"migrate", "in", copied, "-i", fmt.Sprint(11 + i), "-a", c.addrs[i], "-d", c.dirs[i]}
+		var compared struct{ Logs []struct{ Epoch, EndOffset int64 } }
+		if err := json.Unmarshal([]byte(runYakt(t, append(command, "--json")...)), &compared); err != nil {
+			t.Fatal(err)
+		}
+		if own := [2]int64{compared.Logs[0].Epoch, compared.Logs[0].EndOffset}; slices.Compare(own[:], end[:]) > 0 {
+			newest, end = command, own
+		}
+	}
+	if out := runYakt(t, append(newest, "--yes")...); !strings.Contains(out, "seal nothing else") {
+		t.Errorf("the command gives the steps for other controllers: %s", out)
+	}
+	for i := range c.yakt {
+		c.startYakt(i)
 	}
 }
