@@ -223,7 +223,8 @@ var mayImport = map[string][]string{
 	"cmd/internal/cli/status": {"cli", "client"},
 	"cmd/internal/cli/quorum": {"cli", "cli/data", "client", "config", "security"},
 	"cmd/internal/cli/migration": {
-		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/combined", "migration/handback",
+		"cli", "client", "config", "datadir", "progress", "security", "migration/byhand", "migration/combined",
+		"migration/election", "migration/handback",
 		"migration/logcopy", "migration/rehearsal", "migration/signpost", "migration/survey", "migration/takeover",
 	},
 	"cmd/internal/cli/settings":   {"cli", "client", "config", "datadir", "security"},

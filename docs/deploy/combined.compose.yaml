@@ -14,6 +14,7 @@ services:
     command: server -i 11 --advertise yakt-1:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
     hostname: yakt-1
     container_name: yakt-1
+    healthcheck: !override {test: [CMD, /usr/bin/yakt, probe], interval: 5s, start_period: 5m}
     ports: !override ["127.0.0.1:19093:9093"]
     volumes: !override ["yakt-1:/var/lib/kafka/data"]
 
@@ -23,6 +24,7 @@ services:
     command: server -i 12 --advertise yakt-2:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
     hostname: yakt-2
     container_name: yakt-2
+    healthcheck: !override {test: [CMD, /usr/bin/yakt, probe], interval: 5s, start_period: 5m}
     ports: !override ["127.0.0.1:29093:9093"]
     volumes: !override ["yakt-2:/var/lib/kafka/data"]
 
@@ -32,6 +34,7 @@ services:
     command: server -i 13 --advertise yakt-3:9093 -e 11/yakt-1:9093,12/yakt-2:9093,13/yakt-3:9093
     hostname: yakt-3
     container_name: yakt-3
+    healthcheck: !override {test: [CMD, /usr/bin/yakt, probe], interval: 5s, start_period: 5m}
     ports: !override ["127.0.0.1:39093:9093"]
     volumes: !override ["yakt-3:/var/lib/kafka/data"]
 

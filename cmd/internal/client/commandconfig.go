@@ -156,7 +156,7 @@ func (c *Client) useContainer() error {
 	if c.TLS != nil { // the certificate is for the advertised name
 		addr = cmp.Or(s.Advertise, addr)
 	}
-	if s.Properties["listeners"] != "" { // otherwise a flag may have given the node the usual address
+	if s.Properties["listeners"] != "" || s.Beside != nil { // otherwise a flag may have given the node the usual address
 		c.Servers = nil
 	}
 	c.Servers = append([]string{reachable(addr)}, c.Servers...)

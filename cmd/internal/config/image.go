@@ -36,7 +36,7 @@ func (s *Settings) useImageDefaults() {
 	}
 	// Kafka's default is lost with the container, unless a volume is mounted there. Such a volume
 	// may have Apache's data, which a start must not overlook.
-	if _, err := os.Stat(kafkaDataDir); err == nil {
+	if _, err := os.Stat(kafkaDataDir); err == nil && s.Beside == nil {
 		s.DataDir = cmp.Or(s.DataDir, kafkaDataDir)
 	}
 	s.DataDir = cmp.Or(s.DataDir, imageVolume)

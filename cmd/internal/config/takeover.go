@@ -59,13 +59,22 @@ func (s *Settings) setQuorumAside() {
 	s.voters, s.bootstrap = nil, nil
 }
 
-// checkBeside requires an id and a port that differ from the broker's.
+// checkBeside requires an id, a port and a directory that differ from the broker's.
 func (s *Settings) checkBeside() error {
+	var missing []string
+	if s.NodeID == s.Beside.NodeID {
+		missing = append(missing, "a new id (-i 11)")
+	}
+	if !s.flags["addr"] && s.Addr != imageAddr {
+		missing = append(missing, "another port (-a HOST:9094)")
+	}
+	if !s.flags["data-dir"] && s.DataDir != imageVolume {
+		missing = append(missing, "a directory of its own (-d /var/lib/yakt)")
+	}
 	switch {
-	case s.NodeID == s.Beside.NodeID || !s.flags["addr"] && s.Addr != imageAddr:
-		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt starts beside it. Add a new id, "+
-			"another port, a directory and all of YAKt's nodes, such as -i 11 -a HOST:9094 -d /var/lib/yakt "+
-			"-e 11/HOST:9094,12/…,13/…; see docs/migration-combined.md", s.Beside.NodeID)
+	case missing != nil:
+		return fmt.Errorf("node %d is also a broker, so it keeps running, and YAKt starts beside it. Give YAKt %s; "+
+			"see docs/migration-combined.md", s.Beside.NodeID, strings.Join(missing, ", and "))
 	case len(s.Beside.Servers) == 0:
 		return errors.New("the properties name no controller; add controller.quorum.bootstrap.servers")
 	case s.Standalone || s.Wait:

@@ -19,7 +19,7 @@ num.partitions=7
 `
 
 func TestNodeBesideACombinedOneSharesNoPortOrDirectory(t *testing.T) {
-	s := cmdtest.Settings(t, combinedFile, "--take-over", "-i", "11", "-a", "127.0.0.1:9094", "-e", "12/k2:9094")
+	s := cmdtest.Settings(t, combinedFile, "--take-over", "-i", "11", "-a", "127.0.0.1:9094", "-d", t.TempDir(), "-e", "12/k2:9094")
 	if s.Advertise+s.Addr != "127.0.0.1:9094" || s.ApacheDir != "" || strings.Contains(s.DataDir, "/var/lib/kafka") {
 		t.Errorf("the node uses %s, %s, %q and %q", s.Addr, s.Advertise, s.DataDir, s.ApacheDir)
 	}
@@ -38,7 +38,7 @@ func TestNodeBesideACombinedOneSharesNoPortOrDirectory(t *testing.T) {
 func TestFileOfACombinedNodeLeadsToItsPage(t *testing.T) {
 	for _, flags := range [][]string{
 		{}, {"--take-over"}, {"--take-over", "-i", "11"}, {"--take-over", "-a", "127.0.0.1:9094"},
-		{"--take-over", "-i", "1", "-a", "127.0.0.1:9094"},
+		{"--take-over", "-i", "1", "-a", "127.0.0.1:9094", "-d", "yakt"}, {"--take-over", "-i", "11", "-a", "127.0.0.1:9094"},
 	} {
 		_, err := cmdtest.ParseSettings(t, combinedFile, flags...)
 		cmdtest.CheckRefused(t, err, "docs/migration-combined.md")

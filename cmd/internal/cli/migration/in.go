@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/byhand"
+	"yakt/cmd/internal/migration/election"
 	"yakt/controller/query"
 	"yakt/raftlog/migrate"
 )
@@ -116,10 +118,28 @@ type continued struct {
 	logs []*migrate.Apache
 }
 
+// retired reports whether a log ends with a take-over from combined nodes that has not finished.
+func retired(old *migrate.Apache) bool {
+	var e election.Electorate
+	for b, err := range old.Batches() {
+		if err == nil && b.Control() {
+			all, _ := b.DecodeControl() // the log has been replayed
+			for _, r := range all {
+				e.See(r)
+			}
+		}
+	}
+	return e.Successor != nil
+}
+
 func (c continued) Text(w io.Writer) {
 	fmt.Fprintf(w, "\n%s continues the log", c.DataDir)
 	for _, old := range c.logs {
 		fmt.Fprintf(w, ", and %s is sealed", old.Dir())
+	}
+	if slices.ContainsFunc(c.logs, retired) {
+		fmt.Fprintln(w, ".\nThis log has retired combined nodes. Start YAKt's nodes as before, with --take-over, and seal nothing else.")
+		return
 	}
 	fmt.Fprintf(w, `.
 FILE is the properties file of the old controller. Start the node now:

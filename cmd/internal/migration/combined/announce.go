@@ -8,6 +8,7 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/controller"
+	"yakt/controller/image"
 	"yakt/records"
 	"yakt/wire"
 )
@@ -23,19 +24,30 @@ func (c Caller) Announce(ctx context.Context, addrs []string, node *controller.C
 		var asked time.Time
 		c.repeat(ctx, addr, pace/10, func(ctx context.Context, conn net.Conn) error {
 			id, epoch := node.Leader()
-			all := voters()
+			all, img := voters(), node.Image()
 			i := slices.IndexFunc(all, func(v records.Voter) bool { return v.ID == id })
-			if i < 0 || epoch == told && time.Since(asked) < pace {
+			if i < 0 || img.Epoch() != epoch || epoch == told && time.Since(asked) < pace {
 				return nil
 			}
 			told, asked = epoch, time.Now()
 			knows, in, err := wire.AskLeader(ctx, conn)
-			_, apacheLeads := node.Image().Broker(knows) // then this quorum may be a restore by mistake
-			if err == nil && !apacheLeads && (in < epoch || in == epoch && knows < 0) {
+			if err == nil && sharesHistory(img, knows, in) && (in < epoch || in == epoch && knows < 0) {
 				_, err = c.begin(ctx, conn, all[i], epoch)
 			}
 			return err
 		})
 		return true
 	})
+}
+
+// sharesHistory reports whether a node with this leader and epoch has been retired for the log of an image. One
+// that was formatted again would halt on that log, and a cluster that Apache leads must not be deposed by a
+// restore. A node that has only missed the take-over learns of it from the others.
+func sharesHistory(img *image.Image, leader, epoch int32) bool {
+	var retired int32
+	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
+		retired = c.LastEpoch
+	}
+	_, apacheLeads := img.Broker(leader)
+	return epoch >= retired && !apacheLeads
 }

@@ -20,6 +20,7 @@ import (
 	"yakt/cmd/internal/migration/rehearsal"
 	"yakt/cmd/internal/peers"
 	"yakt/raftlog"
+	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -63,10 +64,12 @@ type Row struct {
 
 func (r Row) with(err error) Row {
 	if err != nil {
-		r.Problem = strings.ReplaceAll(err.Error(), "\n", "; ")
+		r.Problem = oneLine(err)
 	}
 	return r
 }
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 func ready(rows []Row) int {
 	return len(slices.DeleteFunc(slices.Clone(rows), func(r Row) bool { return r.Problem != "" }))
@@ -133,6 +136,9 @@ func (n *Node) checkOwn(f facts) (problems []string) {
 	if isLoopback(s.Advertise) && slices.ContainsFunc(f.voters, remote) {
 		problems = append(problems, fmt.Sprintf("other machines cannot reach %s; correct -a or --advertise", s.Advertise))
 	}
+	if s.NamedVoters() == 0 && len(f.voters) > 1 {
+		problems = append(problems, "this node would be the only controller; list all of YAKt's nodes with -e")
+	}
 	if err := s.CheckOwnEntry(); err != nil {
 		problems = append(problems, err.Error())
 	}
@@ -192,7 +198,7 @@ func (n *Node) check(ctx context.Context, p *Plan) {
 	switch {
 	case rescue:
 		p.Notes = append(p.Notes, "The combined nodes have no leader that works, so only YAKt's nodes were checked. "+
-			"This node wins only if a majority confirms that it has every committed record.")
+			"This node wins only if its log is as new as that of a majority, which cannot be checked beforehand.")
 		p.Ready = p.Nodes[0].Problem == "" && election.Majority(ready(p.Nodes), len(all))
 		return
 	case leaderless != nil:
@@ -226,13 +232,15 @@ func (n *Node) checkPeer(ctx context.Context, v agreement.Voter, all []agreement
 	switch own := n.snapshot().cluster; {
 	case errors.Is(err, peers.ErrUnknownQuestion):
 		return errors.New("it does not wait beside combined nodes; start it with --take-over and such a node's file")
+	case errors.Is(err, link.ErrItself):
+		return fmt.Errorf("a node with the id %d answers at its address; correct -i or -e", n.settings.NodeID)
 	case err != nil:
 		return fmt.Errorf("it does not answer; start it: %w", err)
 	case len(p.Nodes) == 0:
 		return cmp.Or(joined(p.Problems), errors.New("its answer is empty"))
 	case p.Nodes[0].ID != v.ID:
 		return fmt.Errorf("node %d answers at its address; correct -e", p.Nodes[0].ID)
-	case cmp.Or(p.Cluster, own) != own:
+	case own != "" && p.Cluster != "" && p.Cluster != own:
 		return fmt.Errorf("it follows the cluster %s; correct its file", p.Cluster)
 	case len(p.Nodes) != len(all) || slices.ContainsFunc(all, func(v agreement.Voter) bool { return !listed(v) }):
 		return errors.New("its -e lists other nodes; give all nodes the same list")

@@ -282,14 +282,17 @@ func (n *Node) Ready() (waits bool, err error) {
 func (n *Node) Status() takeover.Status {
 	f := n.snapshot()
 	s := takeover.Status{Role: takeover.Running, NodeID: n.settings.NodeID, Cluster: f.cluster, Epoch: f.epoch}
-	s.Combined = Describe(n.settings, f.voters)
+	s.Combined = Describe(n.settings, slices.DeleteFunc(slices.Clone(f.voters), func(v records.Voter) bool {
+		_, isBroker := n.mirror.image.Load().Broker(v.ID)
+		return !isBroker
+	}))
 	if waits, err := n.Ready(); waits {
 		s.Role, s.Combined.Step, s.Combined.Retired = takeover.Waiting, f.step, f.retired
 		if err != nil {
-			s.WhyNot = err.Error()
+			s.WhyNot = oneLine(err)
 		}
 		if f.failure != nil {
-			s.Combined.Failure = f.failure.Error()
+			s.Combined.Failure = oneLine(f.failure)
 		}
 		if f.attempts > 0 {
 			s.Combined.Step = cmp.Or(f.step, "waits for its next attempt")

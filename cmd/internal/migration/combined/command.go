@@ -18,7 +18,7 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 	err = cluster.Ask(ctx, func(ctx context.Context, server string) (err error) {
 		switch s, err = takeover.Ask(ctx, cluster.Caller(), server, false); {
 		case err != nil:
-			return fmt.Errorf("%s: %w", server, err)
+			return fmt.Errorf("%s: %w; `yakt migrate status` has the next step", server, err)
 		case s.Role == takeover.Apache:
 			return fmt.Errorf("%s is one of Apache's controllers; set --server to a node of YAKt that waits beside them", server)
 		case s.Combined == nil:

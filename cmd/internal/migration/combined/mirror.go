@@ -200,7 +200,8 @@ func (m *mirror) fit() error {
 	img := m.image.Load()
 	for _, v := range m.electorate.Voters {
 		if _, isBroker := img.Broker(v.ID); !isBroker {
-			return fmt.Errorf("the voter %d is no broker; see docs/migration.md for controllers of their own", v.ID)
+			return fmt.Errorf("the voter %d is no broker. If it is a node of YAKt, name it with -e; "+
+				"otherwise see docs/migration.md", v.ID)
 		}
 	}
 	return datadir.CheckEnd(img)

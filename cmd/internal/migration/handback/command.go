@@ -193,8 +193,10 @@ func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, pat
 func AwaitCombined(ctx context.Context, cluster *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
-	why := "no node of YAKt answers"
-	for {
+	for why := ""; ; {
+		if !client.Ended(ctx) {
+			why = "no node of YAKt answers; start them again"
+		}
 		for a := range peers.Staggered(ctx, &cluster.Servers, 0, func(ctx context.Context, addr string) Answer {
 			ctx, cancel := context.WithTimeout(ctx, absence)
 			defer cancel()
@@ -204,12 +206,11 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) error {
 			if a.Self.State == HandedBack {
 				return nil
 			} else if a.Entry != nil {
-				why = cmp.Or(strings.Join(a.Self.Problems, "; "), "they are being asked")
+				why = cmp.Or(strings.Join(a.Self.Problems, "; "), "YAKt's nodes go on trying, so keep them running")
 			}
 		}
 		if !peers.Pause(ctx, client.RetryPause) {
-			return fmt.Errorf("the combined nodes have no leader yet: %s\nkeep YAKt's nodes running, which go on trying; "+
-				"`yakt migrate status` has the next step", why)
+			return fmt.Errorf("the combined nodes have no leader yet: %s\n`yakt migrate status` has the next step", why)
 		}
 	}
 }

@@ -49,6 +49,10 @@ func Note(dir string, img *image.Image, node int32) error {
 	}
 	old := note{Until: time.Now().Add(lookFor).UTC().Truncate(time.Second)}
 	for c := range img.Controllers() {
+		_, isBroker := img.Broker(c.ControllerID)
+		if _, votes := img.Voters().Address(c.ControllerID); isBroker && img.Voters() != nil && !votes {
+			continue // a retired combined node goes on running
+		}
 		for _, e := range c.EndPoints {
 			old.Addrs = append(old.Addrs, peers.Addr(e.Host, e.Port))
 		}

@@ -116,6 +116,8 @@ func (s *Settings) applies() (list []string) {
 		switch {
 		case value == "", slices.Contains(s.applied.Ignored, key):
 			continue
+		case s.applied.Beside != nil && (key == "node.id" || key == "process.roles" || s.applied.Properties[key] == ""):
+			continue
 		case v.Secret, config.IsSecret(key):
 			value = "(hidden)"
 		}

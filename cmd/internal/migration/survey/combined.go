@@ -28,6 +28,9 @@ func (s *survey) note(c *Controller, known *takeover.Combined) {
 	for _, v := range known.Nodes {
 		s.combined[v.ID] = true
 	}
+	for _, v := range known.Peers {
+		s.named[v.Address] = true
+	}
 	maps.Copy(s.listeners, known.Listeners)
 }
 
@@ -36,6 +39,8 @@ func (s *survey) askRoles(ctx context.Context, c *Controller) {
 	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.NodeID)), ConfigNames: []string{"process.roles"},
 	}}}
+	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
+	defer cancel()
 	resp, err := s.cluster.Request(ctx, c.Address, req)
 	if err != nil {
 		return
@@ -47,16 +52,30 @@ func (s *survey) askRoles(ctx context.Context, c *Controller) {
 	}
 }
 
-// markCombined recognizes the combined nodes in a report. A former voter whose broker follows YAKt without a
-// controller is a plain broker by now, and is left out.
-func (s *survey) markCombined(ctx context.Context, r *Report) {
-	for i := range r.Controllers {
-		c := &r.Controllers[i]
+// markCombined recognizes the combined nodes. Their log keeps the registrations of earlier take-overs, so a silent
+// address beside them only counts if somebody still names it.
+func (s *survey) markCombined(ctx context.Context) {
+	beside := false
+	for _, c := range s.found {
 		if c.Combined = s.combined[c.NodeID]; !c.Combined && c.Runs == takeover.Apache && c.NodeID >= 0 {
 			s.askRoles(ctx, c)
 		}
+		beside = beside || c.Combined
 	}
-	r.beside = slices.ContainsFunc(r.Controllers, func(c Controller) bool { return c.Combined })
+	maps.DeleteFunc(s.found, func(addr string, c *Controller) bool {
+		return beside && c.Runs == agreement.Silent && !c.Combined && !c.Votes && !s.named[addr] &&
+			!slices.Contains(s.cluster.Servers, addr)
+	})
+}
+
+// describeCombined completes a report with combined nodes. A former voter whose broker follows YAKt without a
+// controller is a plain broker by now, and is left out.
+func (s *survey) describeCombined(r *Report) {
+	for _, c := range r.Controllers {
+		if r.beside = r.beside || c.Combined; c.Combined && c.Votes && c.seen.Follows {
+			r.Followed = append(r.Followed, c.NodeID)
+		}
+	}
 	if r.Active != takeover.Running {
 		return
 	}
@@ -100,6 +119,11 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	})
 	down, isDown := runs(agreement.Silent)
 	waiting, waits := runs(takeover.Waiting)
+	for _, c := range r.Controllers {
+		if c.Runs == takeover.Waiting && c.seen.Epoch > waiting.seen.Epoch { // the newest log has the best chance
+			waiting = c
+		}
+	}
 	blocked, blocks := find(func(c Controller) bool { return c.seen.Blocks })
 	busy, attempts := find(func(c Controller) bool { return c.attempt })
 	_, isBack := runs(agreement.HandedBack)
@@ -110,6 +134,9 @@ func (r *Report) nextBeside() (step string, complete bool) {
 	case r.Active == takeover.Apache && isBack:
 		return "The combined nodes lead again. Stop and disable YAKt's nodes. To take over once more instead, " +
 			"restart each that has handed back.", false
+	case oldIsDown && old.Runs == takeover.Apache && r.Active == takeover.Running:
+		return fmt.Sprintf("Node %d runs, but does not follow; restore the network to it. If all combined nodes were formatted "+
+			"again, they are a new cluster: then stop YAKt's nodes, and empty their directories.", old.NodeID), false
 	case oldIsDown:
 		return fmt.Sprintf("Start node %d, or restore the network to it.", old.NodeID), false
 	case isDown:
@@ -151,7 +178,7 @@ func (r *Report) nextAfterTakeOver() (step string, complete bool) {
 	if step, complete = r.nextForBrokers(); !complete || len(left) == 0 {
 		return step, complete
 	}
-	return fmt.Sprintf("YAKt runs the cluster. The nodes %s are still combined, which keeps the way back open. Once you "+
+	return fmt.Sprintf("YAKt runs the cluster. These nodes are still combined, which keeps the way back open: %s. Once you "+
 		"stay with YAKt, restart one after the other with the lines above, and keep its old file. "+
 		"Any other broker needs the new addresses first.", idList(left)), false
 }

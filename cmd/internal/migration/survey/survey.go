@@ -63,7 +63,7 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 	var s *survey
 	began, said := time.Now(), false
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		s = &survey{cluster: cluster, found: map[string]*Controller{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
+		s = &survey{cluster: cluster, found: map[string]*Controller{}, named: map[string]bool{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
 		for _, addr := range cluster.Servers {
 			s.add(-1, addr)
 		}
@@ -112,6 +112,7 @@ func (s *survey) report(ctx context.Context) *Report {
 		}
 		s.askAll(ctx)
 	}
+	s.markCombined(ctx)
 	r.Controllers = s.byID()
 	for _, m := range members {
 		i := slices.IndexFunc(r.Controllers, func(c Controller) bool { return c.NodeID == m.ID })
@@ -120,7 +121,7 @@ func (s *survey) report(ctx context.Context) *Report {
 			seen.Follows, seen.Votes = true, seen.Votes || m.Votes
 		}
 	}
-	s.markCombined(ctx, r)
+	s.describeCombined(r)
 	r.Next, r.Complete = r.NextStep()
 	return r
 }
@@ -132,6 +133,7 @@ type survey struct {
 	found   map[string]*Controller // by address
 
 	combined  map[int32]bool
+	named     map[string]bool    // the addresses that a node beside them has in -e
 	listeners map[int32][]string // see takeover.Combined
 }
 
@@ -173,9 +175,6 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 	for _, v := range status.Voters {
 		s.add(v.ID, v.Address)
 	}
-	if status.Combined != nil {
-		s.note(c, status.Combined)
-	}
 	switch c.Runs = status.Role; {
 	case c.Runs == takeover.Running:
 		c.seen.Epoch = status.Epoch
@@ -188,6 +187,10 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 		c.seen.Blocks, c.seen.Reason = status.WhyNot != "", status.Reason
 		c.seen.Epoch, c.seen.LastEpoch = status.State.Epoch, status.State.LastEpoch
 		c.Detail = cmp.Or(status.WhyNot, "go on")
+	}
+	if status.Combined != nil {
+		c.seen.Epoch = status.Epoch
+		s.note(c, status.Combined)
 	}
 	return c
 }

@@ -77,7 +77,7 @@ func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Status
 	}
 	s, err := Question.Ask(ctx, from, addr, news)
 	if errors.Is(err, peers.ErrUnknownQuestion) {
-		err = errors.New("it runs a release of YAKt without --take-over, or is stopping")
+		err = errors.New("it runs a release of YAKt without --take-over, has handed back, or is stopping")
 	}
 	return s, err
 }
