@@ -265,7 +265,9 @@ func (c *besideCluster) rescue(t *testing.T) {
 			t.Fatal(err)
 		}
 		command := []string{"migrate", "in", copied, "-i", fmt.Sprint(11 + i), "-a", c.addrs[i], "-d", c.dirs[i]}
-		var compared struct{ Logs []struct{ Epoch, EndOffset int64 } }
+		var compared struct {
+			Logs []struct{ Epoch, EndOffset int64 }
+		}
 		if err := json.Unmarshal([]byte(runYakt(t, append(command, "--json")...)), &compared); err != nil {
 			t.Fatal(err)
 		}
