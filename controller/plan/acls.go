@@ -39,7 +39,7 @@ func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 		out := kmsg.NewCreateACLsResponseResult()
 		out.ErrorMessage = new(string) // as Apache Kafka answers; DeleteAcls has null here
 		if r := v.checkACL(c); r != nil {
-			out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
+			out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 		} else if existing.add(contentOf(c)) {
 			recs = append(recs, v.newACL(c))
 		}
@@ -58,7 +58,7 @@ func CreateACLsRefusal(req *kmsg.CreateACLsRequest, r *Refusal) *kmsg.CreateACLs
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	for range req.Creations {
 		out := kmsg.NewCreateACLsResponseResult()
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
+		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 		resp.Results = append(resp.Results, out)
 	}
 	return resp
@@ -192,7 +192,7 @@ func DeleteACLs(v *View, req *kmsg.DeleteACLsRequest) Result {
 		f := (*access.Filter)(&req.Filters[i])
 		out := kmsg.NewDeleteACLsResponseResult()
 		if r := v.checkFilter(f); r != nil {
-			out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
+			out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 		} else if out.MatchingACLs, r = d.remove(f); r != nil {
 			return Result{Response: DeleteACLsRefusal(req, r)}
 		}
@@ -206,7 +206,7 @@ func DeleteACLsRefusal(req *kmsg.DeleteACLsRequest, r *Refusal) *kmsg.DeleteACLs
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	for range req.Filters {
 		out := kmsg.NewDeleteACLsResponseResult()
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
+		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 		resp.Results = append(resp.Results, out)
 	}
 	return resp

@@ -347,8 +347,7 @@ const invalidFeatureName = "A feature name of %s is repeated or invalid; use an 
 func UnregisterBroker(v *View, req *kmsg.UnregisterBrokerRequest) Result {
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 	refused := func(err *Refusal) Result {
-		resp.ErrorCode = err.Err.Code
-		resp.ErrorMessage = &err.Message
+		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
 		return Result{Response: resp, Refusal: err}
 	}
 	b, ok := v.Image.Broker(req.BrokerID)

@@ -46,9 +46,7 @@ func IncrementalAlterConfigs(v *View, req *kmsg.IncrementalAlterConfigsRequest) 
 	for _, a := range answers {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.kind), a.name
-		if a.refusal != nil {
-			out.ErrorCode, out.ErrorMessage = a.refusal.Err.Code, &a.refusal.Message
-		}
+		out.ErrorCode, out.ErrorMessage = a.refusal.codeAndMessage()
 		resp.Resources = append(resp.Resources, out)
 	}
 	if req.ValidateOnly {
@@ -73,9 +71,7 @@ func AlterConfigs(v *View, req *kmsg.AlterConfigsRequest) Result {
 	for _, a := range answers {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.kind), a.name
-		if a.refusal != nil {
-			out.ErrorCode, out.ErrorMessage = a.refusal.Err.Code, &a.refusal.Message
-		}
+		out.ErrorCode, out.ErrorMessage = a.refusal.codeAndMessage()
 		resp.Resources = append(resp.Resources, out)
 	}
 	if req.ValidateOnly {

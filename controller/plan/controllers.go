@@ -20,8 +20,7 @@ import (
 func RegisterController(v *View, req *kmsg.ControllerRegistrationRequest) Result {
 	resp := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	if err := v.checkController(req); err != nil {
-		resp.ErrorCode = err.Err.Code
-		resp.ErrorMessage = &err.Message
+		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
 		return Result{Response: resp, Refusal: err}
 	}
 	return Result{Response: resp, Records: []records.Record{ControllerRecord(req)}}
@@ -32,8 +31,7 @@ func RegisterController(v *View, req *kmsg.ControllerRegistrationRequest) Result
 func UnregisterController(v *View, req *kmsg.UnregisterControllerRequest) Result {
 	resp := req.ResponseKind().(*kmsg.UnregisterControllerResponse)
 	if err := v.checkUnregistration(req.ControllerID); err != nil {
-		resp.ErrorCode = err.Err.Code
-		resp.ErrorMessage = &err.Message
+		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
 		return Result{Response: resp, Refusal: err}
 	}
 	return Result{

@@ -30,9 +30,7 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 	answer := func(name string, r *Refusal) {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
-		if r != nil {
-			out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-		}
+		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 		resp.Topics = append(resp.Topics, out)
 	}
 	for i := range req.Topics {

@@ -172,9 +172,7 @@ func (d *topicDeletion) delete(t *image.Topic) {
 func (d *topicDeletion) answer(name *string, id records.UUID, r *Refusal) {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = name, id
-	if r != nil {
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-	}
+	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 	d.resp.Topics = append(d.resp.Topics, out)
 }
 

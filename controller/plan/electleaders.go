@@ -254,9 +254,7 @@ func ElectLeadersRefusal(req *kmsg.ElectLeadersRequest, r *Refusal) *kmsg.ElectL
 func electionAnswer(partition int32, r *Refusal) kmsg.ElectLeadersResponseTopicPartition {
 	out := kmsg.NewElectLeadersResponseTopicPartition()
 	out.Partition = partition
-	if r != nil {
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-	}
+	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 	return out
 }
 

@@ -35,7 +35,7 @@ func UpdateFeatures(v *View, req *kmsg.UpdateFeaturesRequest) Result {
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	recs, refused := v.updateFeatures(req.FeatureUpdates)
 	if refused != nil {
-		resp.ErrorCode, resp.ErrorMessage = refused.Err.Code, &refused.Message
+		resp.ErrorCode, resp.ErrorMessage = refused.codeAndMessage()
 		return Result{Response: resp, Refusal: refused}
 	}
 	for _, u := range req.FeatureUpdates {

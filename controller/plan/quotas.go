@@ -92,9 +92,7 @@ func quotaAnswer(entity []records.QuotaEntity, r *Refusal) kmsg.AlterClientQuota
 	for _, part := range entity {
 		out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
 	}
-	if r != nil {
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-	}
+	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 	return out
 }
 

@@ -70,9 +70,7 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 			}
 			one := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			one.Partition = rp.Partition
-			if refused != nil {
-				one.ErrorCode, one.ErrorMessage = refused.Err.Code, &refused.Message
-			}
+			one.ErrorCode, one.ErrorMessage = refused.codeAndMessage()
 			out.Partitions = append(out.Partitions, one)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -169,7 +167,7 @@ func AlterPartitionAssignmentsRefusal(
 	req *kmsg.AlterPartitionAssignmentsRequest, r *Refusal,
 ) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	resp.ErrorCode, resp.ErrorMessage = r.Err.Code, &r.Message
+	resp.ErrorCode, resp.ErrorMessage = r.codeAndMessage()
 	for _, t := range req.Topics {
 		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		out.Topic = t.Topic

@@ -29,6 +29,14 @@ func (r *Refusal) Error() string {
 	return r.Err.Message + ": " + r.Message
 }
 
+// codeAndMessage returns the two fields of a response for a refusal, or those of a success for nil.
+func (r *Refusal) codeAndMessage() (int16, *string) {
+	if r == nil {
+		return 0, nil
+	}
+	return r.Err.Code, &r.Message
+}
+
 // refuse returns a Refusal with an error code of Kafka and a formatted message.
 func refuse(e *kerr.Error, format string, a ...any) *Refusal {
 	return &Refusal{Err: e, Message: fmt.Sprintf(format, a...)}

@@ -88,9 +88,7 @@ func AlterUserScramCredentialsRefusal(
 func scramAnswer(user string, r *Refusal) kmsg.AlterUserSCRAMCredentialsResponseResult {
 	out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 	out.User = user
-	if r != nil {
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-	}
+	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
 	return out
 }
 
