@@ -295,7 +295,8 @@ func checkListeners(node string, listeners []records.Endpoint) *Refusal {
 
 // checkFeatures refuses a broker that does not support the cluster's finalized features (KIP-584).
 func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	check := func(name string, low, high, level int16) *Refusal {
+	check := func(name string, low, high int16) *Refusal {
+		level := v.featureLevel(name)
 		if low <= level && level <= high {
 			return nil
 		}
@@ -305,11 +306,7 @@ func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
 	}
 	named := make(map[string]bool, len(req.Features))
 	for _, f := range req.Features {
-		level := v.Image.FeatureLevel(f.Name)
-		if f.Name == records.FeatureKRaftVersion {
-			level = v.Image.KRaftVersion()
-		}
-		if err := check(f.Name, f.MinSupportedVersion, f.MaxSupportedVersion, level); err != nil {
+		if err := check(f.Name, f.MinSupportedVersion, f.MaxSupportedVersion); err != nil {
 			return err
 		}
 		if named[f.Name] || !storable(f.Name) {
@@ -322,15 +319,15 @@ func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
 			"Broker %d does not report which %s it supports; use a newer Kafka release.",
 			req.BrokerID, records.FeatureMetadataVersion)
 	}
-	for name, level := range v.Image.Features() {
+	for name := range v.Image.Features() {
 		if !named[name] {
-			if err := check(name, 0, 0, level); err != nil {
+			if err := check(name, 0, 0); err != nil {
 				return err
 			}
 		}
 	}
 	if !named[records.FeatureKRaftVersion] {
-		return check(records.FeatureKRaftVersion, 0, 0, v.Image.KRaftVersion())
+		return check(records.FeatureKRaftVersion, 0, 0)
 	}
 	return nil
 }

@@ -80,11 +80,8 @@ func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
 	if err != nil {
 		return refuseManual(err)
 	}
-	req := kmsg.NewPtrAllocateProducerIDsRequest()
-	req.BrokerID = b.ID
-	req.BrokerEpoch = b.Epoch
-	result := AllocateProducerIDs(v, req)
-	resp := result.Response.(*kmsg.AllocateProducerIDsResponse)
+	resp := kmsg.NewPtrAllocateProducerIDsResponse()
+	result := v.nextProducerIDs(resp, b.ID, b.Epoch)
 	return ManualResponse{
 		Refusal:          result.Refusal,
 		BrokerEpoch:      b.Epoch,

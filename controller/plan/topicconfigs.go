@@ -144,10 +144,7 @@ func (v *View) topicConfigRecords(topic string, set map[string]string) []records
 			ResourceType: image.ConfigTopic, ResourceName: topic, Name: name, Value: &value,
 		})
 	}
-	if _, ok := set[configs.MinISR]; ok && v.Image.ELREnabled() {
-		out = append(out, &records.ClearELR{TopicName: topic})
-	}
-	return out
+	return append(out, v.clearELR(out)...)
 }
 
 // effectiveTopicConfigs returns each config of a topic with this set, for a response.

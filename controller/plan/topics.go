@@ -337,7 +337,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 func (v *View) newPartition(topic records.UUID, partition int32, replicas []int32) *records.Partition {
 	p := &records.Partition{PartitionID: partition, TopicID: topic, Replicas: replicas}
 	for _, id := range replicas {
-		if b, ok := v.Image.Broker(id); ok && b.Active() {
+		if v.active(id) {
 			p.ISR = append(p.ISR, id)
 		}
 	}
