@@ -31,8 +31,7 @@ func Activation(v *View) Result {
 func bootstrap(s *Settings) []records.Record {
 	var recs []records.Record
 	if s.MetadataVersion.HasTransactions() {
-		name := "Bootstrap records"
-		recs = append(recs, &records.BeginTransaction{Name: &name})
+		recs = append(recs, &records.BeginTransaction{Name: new("Bootstrap records")})
 	}
 	defaults := records.FeatureDefaults(s.MetadataVersion)
 	recs = append(recs, defaults[0])

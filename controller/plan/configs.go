@@ -248,12 +248,7 @@ func (v *View) listConfig(kind int8, key string) (string, bool) {
 
 // alteredList adds the missing elements to a list, or removes the first occurrence of each element.
 func alteredList(current, elements string, add bool) string {
-	var list []string
-	for _, e := range strings.Split(current, ",") {
-		if e != "" {
-			list = append(list, e)
-		}
-	}
+	list := strings.FieldsFunc(current, func(r rune) bool { return r == ',' })
 	for _, e := range strings.Split(elements, ",") {
 		switch i := slices.Index(list, e); {
 		case add && i < 0:

@@ -530,16 +530,11 @@ func (v *View) electSome(
 
 // without returns the list without these ids, in the same order. It never writes to the list.
 func without(list []int32, ids ...int32) []int32 {
-	if !slices.ContainsFunc(list, func(id int32) bool { return slices.Contains(ids, id) }) {
+	unwanted := func(id int32) bool { return slices.Contains(ids, id) }
+	if !slices.ContainsFunc(list, unwanted) {
 		return list
 	}
-	kept := make([]int32, 0, len(list))
-	for _, id := range list {
-		if !slices.Contains(ids, id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(slices.Clone(list), unwanted)
 }
 
 func containsAll(list, ids []int32) bool {

@@ -139,9 +139,8 @@ func (l topicLayers) checkLocalRetention(localName, totalName string) *Refusal {
 func (v *View) topicConfigRecords(topic string, set map[string]string) []records.Record {
 	var out []records.Record
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		value := set[name]
 		out = append(out, &records.Config{
-			ResourceType: image.ConfigTopic, ResourceName: topic, Name: name, Value: &value,
+			ResourceType: image.ConfigTopic, ResourceName: topic, Name: name, Value: new(set[name]),
 		})
 	}
 	return append(out, v.clearELR(out)...)
