@@ -16,13 +16,14 @@ import (
 // registers itself, once per process. In most other cases there is nothing to write.
 func Activation(v *View) Result {
 	var recs []records.Record
-	im := v.Image
-	level := im.MetadataVersion()
+	level := v.level()
 	if level == 0 {
 		level = v.Settings.MetadataVersion
-		recs = append(recs, bootstrap(v.Settings)...)
+		recs = bootstrap(v.Settings)
 	}
-	recs = append(recs, v.registerSelf(im, level)...)
+	if self := v.Settings.Self; self != nil && level.HasControllerRegistration() && !ControllerRegistered(v.Image, self) {
+		recs = append(recs, ControllerRecord(self))
+	}
 	return Result{Records: recs}
 }
 

@@ -64,16 +64,6 @@ func ControllerRegistered(im *image.Image, req *kmsg.ControllerRegistrationReque
 	return slices.EqualFunc(c.EndPoints, ControllerRecord(req).EndPoints, sameEndpoint)
 }
 
-// registerSelf returns the registration of the active controller itself, unless the image has it or
-// this metadata.version does not support it.
-func (v *View) registerSelf(im *image.Image, level records.MetadataVersion) []records.Record {
-	self := v.Settings.Self
-	if self == nil || !level.HasControllerRegistration() || ControllerRegistered(im, self) {
-		return nil
-	}
-	return []records.Record{ControllerRecord(self)}
-}
-
 // ControllerRecord returns the record of a registration. It has the endpoints in the order of their
 // names, like an image.
 func ControllerRecord(req *kmsg.ControllerRegistrationRequest) *records.RegisterController {

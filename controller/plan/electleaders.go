@@ -70,9 +70,7 @@ func electAll(
 			return false
 		}
 		tried++
-		if e.topic != t {
-			e.setTopic(t)
-		}
+		e.setTopic(t)
 		r := e.elect(id, p)
 		if r != nil {
 			failed++
@@ -130,8 +128,10 @@ type elector struct {
 
 // setTopic sets the topic of the next partitions.
 func (e *elector) setTopic(t *image.Topic) {
-	e.topic = t
-	e.rules = e.view.topicRules(t)
+	if e.topic != t {
+		e.topic = t
+		e.rules = e.view.topicRules(t)
+	}
 }
 
 // tooMany reports whether the request needs more elections than one operation may write.
@@ -272,9 +272,7 @@ func BalanceLeaders(v *View) Result {
 		if p.HasLeader() && !p.InISR(p.Preferred()) {
 			return true // a quick check, because an outage can leave a million such partitions
 		}
-		if e.topic != t {
-			e.setTopic(t)
-		}
+		e.setTopic(t)
 		e.elect(id, p)
 		return len(e.recs) < MaxBalanced
 	})

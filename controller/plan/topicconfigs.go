@@ -145,14 +145,3 @@ func (v *View) topicConfigRecords(topic string, set map[string]string) []records
 	}
 	return append(out, v.clearELR(out)...)
 }
-
-// effectiveTopicConfigs returns each config of a topic with this set, for a response.
-func (v *View) effectiveTopicConfigs(set map[string]string) []configs.Effective {
-	return configs.EffectiveTopic(configs.Layers{
-		Topic:   set,
-		Cluster: maps.Collect(v.Image.Configs(image.ConfigBroker, "")),
-		Static:  v.Settings.Properties,
-		Secret:  v.Settings.SecretProperties,
-		Kafka44: v.level().HasKafka44(),
-	})
-}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"encoding/binary"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -173,7 +174,13 @@ func (v *View) createTopic(
 
 // createdConfigs returns the configs of a new topic with this set.
 func (v *View) createdConfigs(set map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-	effective := v.effectiveTopicConfigs(set)
+	effective := configs.EffectiveTopic(configs.Layers{
+		Topic:   set,
+		Cluster: maps.Collect(v.Image.Configs(image.ConfigBroker, "")),
+		Static:  v.Settings.Properties,
+		Secret:  v.Settings.SecretProperties,
+		Kafka44: v.level().HasKafka44(),
+	})
 	all := make([]kmsg.CreateTopicsResponseTopicConfig, len(effective))
 	for i, c := range effective {
 		all[i].Name, all[i].Value, all[i].Source = c.Def.Name, c.Value, int8(c.Source)
