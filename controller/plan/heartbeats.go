@@ -130,13 +130,11 @@ func checkHeartbeat(req *kmsg.BrokerHeartbeatRequest) *Refusal {
 func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (now, next brokerState) {
 	shutdownOffset, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
 	switch {
+	case b.Fenced && req.WantShutdown:
+		return fenced, shutdownNow
+	case b.Fenced && !req.WantFence && req.CurrentMetadataOffset >= b.RegistrationOffset:
+		return fenced, unfenced
 	case b.Fenced:
-		switch {
-		case req.WantShutdown:
-			return fenced, shutdownNow
-		case !req.WantFence && req.CurrentMetadataOffset >= b.RegistrationOffset:
-			return fenced, unfenced
-		}
 		return fenced, fenced
 	case shuttingDown:
 		// The shutdown offset is an end offset, but brokers report the last offset that they have.
@@ -144,8 +142,6 @@ func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (
 			return controlledShutdown, controlledShutdown
 		}
 		return controlledShutdown, shutdownNow
-	}
-	switch {
 	case req.WantFence && req.WantShutdown:
 		return unfenced, shutdownNow
 	case req.WantFence:
@@ -179,13 +175,9 @@ func (v *View) lowestActiveOffset() int64 {
 // then the place to continue, and the broker is not fenced yet. The last step looks at all
 // partitions again, because other operations may have returned the broker to an ISR meanwhile.
 func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, left *image.Place) {
-	limit := v.stepRecords()
 	recs, left = v.vacate(nil, b.ID, from)
-	switch {
-	case left != nil:
-		return recs, left
-	case len(recs) == limit: // no room for the record that fences
-		return recs, &from
+	if left != nil || len(recs) == v.stepRecords() { // no room for the record that fences
+		return recs, cmp.Or(left, &from)
 	}
 	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1}), nil
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -429,11 +430,8 @@ func (c *RegistrationChange) changeDirectories(v *View, b *image.Broker) (recs [
 		return ok && !changed.HasOnlineDir(dir) && p.InISR(b.ID)
 	}
 	recs, left = v.moveLeaders(nil, maxRecords, leaving(b.ID), v.partitionsFrom(c.from, b.ID, removed))
-	switch {
-	case left != nil:
-		return recs, left
-	case len(recs) == maxRecords:
-		return recs, &c.from
+	if left != nil || len(recs) == maxRecords {
+		return recs, cmp.Or(left, &c.from)
 	}
 	recs = append(recs, &records.BrokerRegistrationChange{
 		BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: slices.Clone(c.LogDirs),
