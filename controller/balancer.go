@@ -268,8 +268,16 @@ func (c *Controller) HoldElections(
 		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
 	}
 	choices := balancer.Choose(ctx, c.cluster, &c.balancing.sizes, req, broker)
+	return c.elect(ctx, from, "ElectLeaders", req, choices, dryRun)
+}
+
+// elect runs the elections of a request that names its partitions. Without choices they are Kafka's.
+func (c *Controller) elect(
+	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest,
+	choices balance.Choices, dryRun bool,
+) (Elections, error) {
 	var planned plan.Result
-	done, err := c.manual(ctx, from, "ElectLeaders", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+	done, err := c.manual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
 		if planned = plan.ElectChosen(v, req, choices.Leaders); dryRun {
 			return plan.ManualResponse{}, plan.Result{}
 		}

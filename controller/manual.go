@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/balance"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -47,19 +48,8 @@ func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broke
 func (c *Controller) PlanElections(
 	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest,
 ) (*kmsg.ElectLeadersResponse, []records.Record, error) {
-	var planned plan.Result
-	done, err := c.manual(ctx, from, "PlanElections", func(v *plan.View) (plan.ManualResponse, plan.Result) {
-		planned = plan.ElectLeaders(v, req)
-		return plan.ManualResponse{}, plan.Result{}
-	})
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case done.Refusal != nil:
-		return plan.ElectLeadersRefusal(req, done.Refusal), nil, nil
-	}
-	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
-	return resp, planned.Records, nil
+	planned, err := c.elect(ctx, from, "PlanElections", req, balance.Choices{}, true)
+	return planned.Response, planned.Records, err
 }
 
 // CreatePartition adds the next partition to a topic.
