@@ -167,7 +167,7 @@ func New(cfg Config) *Controller {
 		Plaintext: func(from access.Caller) bool { return c.listenerOf(from).protocol == 0 },
 	})
 	if cfg.Settings.ControllerIDs == nil {
-		c.settings.ControllerIDs = func(id int32) bool { return c.isController(id) }
+		c.settings.ControllerIDs = c.isController
 	}
 	return c
 }

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/query"
-	"yakt/records"
 )
 
 // Clients ask any node for the active controller, and then stay with their connection. Java's
@@ -81,9 +79,7 @@ func (c *Controller) knowsLeader() bool {
 }
 
 // isVoter reports whether this node is a voter, as far as it knows.
-func (c *Controller) isVoter() bool {
-	return slices.ContainsFunc(c.log.Voters(), func(v records.Voter) bool { return v.ID == c.nodeID })
-}
+func (c *Controller) isVoter() bool { return hasVoter(c.log.Voters(), c.nodeID) }
 
 // awaitLeader returns when a leader is known, or after maxLeaderWait.
 func (c *Controller) awaitLeader(ctx context.Context) {

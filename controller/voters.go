@@ -223,15 +223,11 @@ func (c *Controller) endpointIn(listeners []kmsg.AddRaftVoterRequestListener) (a
 
 // isController reports whether a voter has this id.
 func (c *Controller) isController(id int32) bool {
-	if id == c.nodeID {
-		return true
-	}
-	for _, v := range c.voters() {
-		if v.ID == id {
-			return true
-		}
-	}
-	return false
+	return id == c.nodeID || hasVoter(c.voters(), id)
+}
+
+func hasVoter(voters []records.Voter, id int32) bool {
+	return slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == id })
 }
 
 // voters returns the voters from the KRaftVoters record, or from raft before there is such a
