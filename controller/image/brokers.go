@@ -98,15 +98,10 @@ func (e *Edit) replayUnregisterBroker(o *owner, r *records.UnregisterBroker, off
 	e.head.producerIDs.blocks.delete(o, r.BrokerID)
 }
 
-func (e *Edit) replayFenceBroker(o *owner, r *records.FenceBroker, offset int64) {
-	b := *e.registration(r, offset, r.ID, r.Epoch)
-	b.Fenced = true
-	e.head.brokers.set(o, b.ID, &b)
-}
-
-func (e *Edit) replayUnfenceBroker(o *owner, r *records.UnfenceBroker, offset int64) {
-	b := *e.registration(r, offset, r.ID, r.Epoch)
-	b.Fenced = false
+// replayFencing replays FenceBroker and UnfenceBroker.
+func (e *Edit) replayFencing(o *owner, r records.Record, offset int64, id int32, epoch int64, fenced bool) {
+	b := *e.registration(r, offset, id, epoch)
+	b.Fenced = fenced
 	e.head.brokers.set(o, b.ID, &b)
 }
 

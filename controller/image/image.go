@@ -128,9 +128,9 @@ func (e *Edit) Replay(r records.Record, offset int64) {
 	case *records.UnregisterBroker:
 		e.replayUnregisterBroker(o, r, offset)
 	case *records.FenceBroker:
-		e.replayFenceBroker(o, r, offset)
+		e.replayFencing(o, r, offset, r.ID, r.Epoch, true)
 	case *records.UnfenceBroker:
-		e.replayUnfenceBroker(o, r, offset)
+		e.replayFencing(o, r, offset, r.ID, r.Epoch, false)
 	case *records.BrokerRegistrationChange:
 		e.replayBrokerRegistrationChange(o, r, offset)
 	case *records.RegisterController:

@@ -273,19 +273,18 @@ func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
 
 func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64) {
 	ts := &e.head.topics
-	name, ok := ts.byID.get(string(r.TopicID[:]))
+	t, ok := e.head.Topic(r.TopicID)
 	if !ok {
 		fail(r, offset, "no topic has id %v", r.TopicID)
 	}
-	t, _ := ts.byName.get(name)
 	t.each(func(_ int32, p *partition) bool {
 		ts.counts.add(o, p, -1)
 		return true
 	})
-	ts.byName.delete(o, name)
+	ts.byName.delete(o, t.Name)
 	ts.byID.delete(o, string(r.TopicID[:]))
-	ts.byMetric.delete(o, metricKey(name, name))
-	e.head.configs.delete(o, configKey(ConfigTopic, name))
+	ts.byMetric.delete(o, metricKey(t.Name, t.Name))
+	e.head.configs.delete(o, configKey(ConfigTopic, t.Name))
 	e.topic = nil
 }
 
@@ -341,12 +340,7 @@ func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
 		return
 	}
 	// A scan does not allow changes of the tree.
-	var all []*Topic
-	e.head.topics.byName.scan(func(_ string, t *Topic) bool {
-		all = append(all, t)
-		return true
-	})
-	for _, t := range all {
+	for _, t := range slices.Collect(e.head.Topics()) {
 		e.clearELR(o, t)
 	}
 }
@@ -368,11 +362,10 @@ func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset
 	if e.topic != nil && e.topic.ID == id {
 		return e.topic
 	}
-	name, ok := e.head.topics.byID.get(string(id[:]))
+	t, ok := e.head.Topic(id)
 	if !ok {
 		fail(r, offset, "no topic has id %v", id)
 	}
-	t, _ := e.head.topics.byName.get(name)
 	e.topic = e.writable(o, t)
 	return e.topic
 }
@@ -436,8 +429,7 @@ func CheckTopicName(name string) error {
 		return fmt.Errorf("%q would name a directory", name)
 	case len(name) > maxTopicName:
 		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(name), maxTopicName)
-	}
-	if strings.ContainsFunc(name, func(r rune) bool { return !topicRune(r) }) {
+	case strings.ContainsFunc(name, func(r rune) bool { return !topicRune(r) }):
 		return fmt.Errorf("%q has characters other than ASCII letters, digits, '.', '_' and '-'", name)
 	}
 	return nil
