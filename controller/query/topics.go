@@ -3,7 +3,6 @@ package query
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,7 +31,7 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	_, asked := slices.BinarySearch(names, from)
+	start, asked := slices.BinarySearch(names, from)
 	if first < 0 || req.Cursor != nil && len(names) > 0 && !asked {
 		for _, t := range req.Topics {
 			out := undescribed(t.Topic, kerr.InvalidRequest)
@@ -75,10 +74,7 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 			}
 		}
 	}
-	for _, name := range names {
-		if strings.Compare(name, from) < 0 {
-			continue
-		}
+	for _, name := range names[start:] {
 		t, _ := q.Image.TopicByName(name)
 		if !add(name, t) {
 			break
@@ -211,19 +207,10 @@ func ListPartitionReassignments(q *Context, req *kmsg.ListPartitionReassignments
 		})
 		return size.fits(bytes)
 	}
-	tooLarge := func() kmsg.Response {
-		message := size.advise("name fewer partitions in each request")
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = errTooLarge.Code, &message, nil
-		return resp
-	}
 	if req.Topics == nil {
 		q.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 			return !p.Reassigning() || list(t.Name, id, p)
 		})
-		if size.full() {
-			return tooLarge()
-		}
-		return resp
 	}
 	for _, rt := range req.Topics {
 		t, ok := q.Image.TopicByName(rt.Topic)
@@ -231,10 +218,14 @@ func ListPartitionReassignments(q *Context, req *kmsg.ListPartitionReassignments
 			continue
 		}
 		for _, id := range rt.Partitions {
-			if p, ok := t.Partition(id); ok && p.Reassigning() && !list(t.Name, id, &p) {
-				return tooLarge()
+			if p, ok := t.Partition(id); ok && p.Reassigning() && !size.full() {
+				list(t.Name, id, &p)
 			}
 		}
+	}
+	if size.full() {
+		message := size.advise("name fewer partitions in each request")
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = errTooLarge.Code, &message, nil
 	}
 	return resp
 }
