@@ -1,8 +1,10 @@
 package records
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 )
@@ -50,48 +52,26 @@ func appendJSON(dst []byte, f fielder, name fmt.Stringer, version int16) ([]byte
 	return c.buf, nil
 }
 
+// shortEscapes has the letters of the control characters that JSON writes without \u.
+var shortEscapes = [' ']byte{'\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
+
 // appendJSONString appends s as a JSON string and escapes only the characters that JSON requires.
+// Each byte that is not UTF-8 becomes U+FFFD.
 func appendJSONString(b []byte, s string) []byte {
 	const hex = "0123456789ABCDEF"
-	b = append(b, '"')
-	done := 0
-	for i := 0; i < len(s); {
-		ch := s[i]
-		if ch >= ' ' && ch != '"' && ch != '\\' && ch < utf8.RuneSelf {
-			i++
-			continue
-		}
-		if ch >= utf8.RuneSelf {
-			r, n := utf8.DecodeRuneInString(s[i:])
-			if r == utf8.RuneError && n == 1 {
-				b = append(b, s[done:i]...)
-				b = append(b, "\uFFFD"...)
-				done = i + 1
-			}
-			i += n
-			continue
-		}
-		b = append(b, s[done:i]...)
-		switch ch {
-		case '"', '\\':
-			b = append(b, '\\', ch)
-		case '\b':
-			b = append(b, '\\', 'b')
-		case '\f':
-			b = append(b, '\\', 'f')
-		case '\n':
-			b = append(b, '\\', 'n')
-		case '\r':
-			b = append(b, '\\', 'r')
-		case '\t':
-			b = append(b, '\\', 't')
+	b = append(slices.Grow(b, len(s)+2), '"')
+	for _, r := range s {
+		switch {
+		case r == '"', r == '\\':
+			b = append(b, '\\', byte(r))
+		case r >= ' ':
+			b = utf8.AppendRune(b, r)
+		case shortEscapes[r] != 0:
+			b = append(b, '\\', shortEscapes[r])
 		default:
-			b = append(b, '\\', 'u', '0', '0', hex[ch>>4], hex[ch&15])
+			b = append(b, '\\', 'u', '0', '0', hex[r>>4], hex[r&15])
 		}
-		i++
-		done = i
 	}
-	b = append(b, s[done:]...)
 	return append(b, '"')
 }
 
@@ -113,47 +93,18 @@ func appendDouble(b []byte, v float64) []byte {
 		return append(b, `"Infinity"`...)
 	case math.IsInf(v, -1):
 		return append(b, `"-Infinity"`...)
-	case v == 0 && math.Signbit(v):
-		return append(b, "-0.0"...)
-	case v == 0:
-		return append(b, "0.0"...)
-	}
-	if v < 0 {
-		b = append(b, '-')
-		v = -v
+	case math.Abs(v) < 1e7 && v == math.Trunc(v):
+		return strconv.AppendFloat(b, v, 'f', 1, 64)
+	case math.Abs(v) < 1e7 && math.Abs(v) >= 1e-3:
+		return strconv.AppendFloat(b, v, 'f', -1, 64)
 	}
 	var space [32]byte
-	text := strconv.AppendFloat(space[:0], v, 'e', -1, 64) // d[.ddd]e±xx
-	if text[1] != '.' {
+	text := strconv.AppendFloat(space[:0], v, 'E', -1, 64) // d[.ddd]E±xx
+	if !bytes.ContainsRune(text, '.') {
 		// Java looks for the nearest number of two digits here: 4.9E-324, not 5.0E-324.
-		text = strconv.AppendFloat(space[:0], v, 'e', 1, 64)
+		text = strconv.AppendFloat(space[:0], v, 'E', 1, 64)
 	}
-	e := len(text) - 1
-	for text[e] != 'e' {
-		e--
-	}
-	exp, _ := strconv.Atoi(string(text[e+1:]))
-	digits := append([]byte{text[0]}, text[2:e]...)
-	if exp < -3 || exp >= 7 {
-		b = append(b, digits[0], '.')
-		b = append(b, digits[1:]...)
-		b = append(b, 'E')
-		return strconv.AppendInt(b, int64(exp), 10)
-	}
-	if exp < 0 {
-		b = append(b, "0."...)
-		for range -exp - 1 {
-			b = append(b, '0')
-		}
-		if len(digits) == 2 && digits[1] == '0' {
-			digits = digits[:1]
-		}
-		return append(b, digits...)
-	}
-	for len(digits) < exp+2 {
-		digits = append(digits, '0')
-	}
-	b = append(b, digits[:exp+1]...)
-	b = append(b, '.')
-	return append(b, digits[exp+1:]...)
+	start := bytes.IndexByte(text, 'E') + 1
+	exponent, _ := strconv.Atoi(string(text[start:])) // Java has no plus sign and no leading zero
+	return strconv.AppendInt(append(b, text[:start]...), int64(exponent), 10)
 }
