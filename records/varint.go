@@ -1,5 +1,7 @@
 package records
 
+import "encoding/binary"
+
 // Kafka's varints have seven bits in each byte, the least significant bits first. Lengths, counts,
 // tags and the frame are unsigned and have 32 bits. The record envelope of a batch uses zigzag
 // varints.
@@ -8,20 +10,7 @@ package records
 const maxVarint = 5
 
 // appendUvarint appends an unsigned varint in its shortest form.
-func appendUvarint(b []byte, v uint32) []byte {
-	if v < 0x80 {
-		return append(b, byte(v))
-	}
-	return appendLongUvarint(b, v)
-}
-
-func appendLongUvarint(b []byte, v uint32) []byte {
-	for v >= 0x80 {
-		b = append(b, byte(v)|0x80)
-		v >>= 7
-	}
-	return append(b, byte(v))
-}
+func appendUvarint(b []byte, v uint32) []byte { return binary.AppendUvarint(b, uint64(v)) }
 
 // uvarintSize returns the number of bytes that appendUvarint appends.
 func uvarintSize(v uint32) int {
