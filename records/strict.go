@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,10 +55,7 @@ func checkNumbers(r Record) error {
 			return fmt.Errorf("resourceType: %d is unknown", r.ResourceType)
 		}
 	case *BrokerRegistrationChange:
-		if err := within("fenced", r.Fenced, -1, 1); err != nil {
-			return err
-		}
-		return within("inControlledShutdown", r.InControlledShutdown, 0, 1)
+		return cmp.Or(within("fenced", r.Fenced, -1, 1), within("inControlledShutdown", r.InControlledShutdown, 0, 1))
 	case *UserScramCredential:
 		return within("mechanism", r.Mechanism, 1, 2)
 	case *RemoveUserScramCredential:
@@ -69,19 +67,12 @@ func checkNumbers(r Record) error {
 			}
 		}
 	case *AccessControlEntry:
-		for _, f := range []struct {
-			name           string
-			v, least, most int8
-		}{
-			{"resourceType", r.ResourceType, 2, 7},
-			{"patternType", r.PatternType, 3, 4},
-			{"operation", r.Operation, 2, 15},
-			{"permissionType", r.PermissionType, 2, 3},
-		} {
-			if err := within(f.name, f.v, f.least, f.most); err != nil {
-				return err
-			}
-		}
+		return cmp.Or(
+			within("resourceType", r.ResourceType, 2, 7),
+			within("patternType", r.PatternType, 3, 4),
+			within("operation", r.Operation, 2, 15),
+			within("permissionType", r.PermissionType, 2, 3),
+		)
 	}
 	return nil
 }
