@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -117,42 +118,29 @@ func (*KRaftVersion) ControlType() ControlType { return ControlKRaftVersion }
 // ControlType implements ControlRecord.
 func (*KRaftVoters) ControlType() ControlType { return ControlKRaftVoters }
 
-// String returns Apache's name of the type.
-func (t ControlType) String() string {
-	switch t {
-	case 0:
-		return "ABORT"
-	case 1:
-		return "COMMIT"
-	case ControlLeaderChange:
-		return "LEADER_CHANGE"
-	case ControlSnapshotHeader:
-		return "SNAPSHOT_HEADER"
-	case ControlSnapshotFooter:
-		return "SNAPSHOT_FOOTER"
-	case ControlKRaftVersion:
-		return "KRAFT_VERSION"
-	case ControlKRaftVoters:
-		return "KRAFT_VOTERS"
-	}
-	return "UNKNOWN"
+// controlTypes describes each type of control record.
+var controlTypes = map[ControlType]struct {
+	name string               // as in Apache Kafka
+	new  func() ControlRecord // nil: the metadata log does not have it
+}{
+	0:                     {"ABORT", nil},
+	1:                     {"COMMIT", nil},
+	ControlLeaderChange:   {"LEADER_CHANGE", func() ControlRecord { return new(LeaderChange) }},
+	ControlSnapshotHeader: {"SNAPSHOT_HEADER", func() ControlRecord { return new(SnapshotHeader) }},
+	ControlSnapshotFooter: {"SNAPSHOT_FOOTER", func() ControlRecord { return new(SnapshotFooter) }},
+	ControlKRaftVersion:   {"KRAFT_VERSION", func() ControlRecord { return new(KRaftVersion) }},
+	ControlKRaftVoters:    {"KRAFT_VOTERS", func() ControlRecord { return new(KRaftVoters) }},
 }
 
-// newControlRecord returns an empty record, or nil for a type that the metadata log does not have.
-func newControlRecord(t ControlType) ControlRecord {
-	switch t {
-	case ControlLeaderChange:
-		return new(LeaderChange)
-	case ControlSnapshotHeader:
-		return new(SnapshotHeader)
-	case ControlSnapshotFooter:
-		return new(SnapshotFooter)
-	case ControlKRaftVersion:
-		return new(KRaftVersion)
-	case ControlKRaftVoters:
-		return new(KRaftVoters)
+// String returns Apache's name of the type.
+func (t ControlType) String() string { return cmp.Or(controlTypes[t].name, "UNKNOWN") }
+
+// newControlRecord returns an empty record. It fails for a type that the metadata log does not have.
+func newControlRecord(t ControlType) (ControlRecord, error) {
+	if create := controlTypes[t].new; create != nil {
+		return create(), nil
 	}
-	return nil
+	return nil, fmt.Errorf("records: the metadata log has no control records of type %d (%v)", int16(t), t)
 }
 
 // Each body begins with its own schema version. Kafka 4.3.0 writes and reads only version 0.
@@ -291,9 +279,9 @@ func ReadControl(key, value []byte) (ControlRecord, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := newControlRecord(t)
-	if r == nil {
-		return nil, fmt.Errorf("records: the metadata log has no control records of type %d (%v)", int16(t), t)
+	r, err := newControlRecord(t)
+	if err != nil {
+		return nil, err
 	}
 	c := newCodec()
 	defer c.free()

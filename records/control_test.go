@@ -19,7 +19,7 @@ func TestOddControlKeysAreReadAsInApache(t *testing.T) {
 		} else if err == nil && typ.String() != v.Apache.Type {
 			t.Errorf("line %d: %s: %v, want %s", line, v.Case, typ, v.Apache.Type)
 		}
-		if known := newControlRecord(typ) != nil; !known && err == nil {
+		if _, unknown := newControlRecord(typ); unknown != nil && err == nil {
 			if _, err := ReadControl(v.Hex, []byte{0, 0, 0}); err == nil {
 				t.Errorf("line %d: %s: accepted a value", line, v.Case)
 			}

@@ -26,9 +26,9 @@ func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
 
 // UnmarshalControlJSON reads what MarshalControlJSON returns.
 func UnmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
-	r := newControlRecord(t)
-	if r == nil {
-		return nil, fmt.Errorf("records: the metadata log has no control records of type %d (%v)", int16(t), t)
+	r, err := newControlRecord(t)
+	if err != nil {
+		return nil, err
 	}
 	if err := unmarshalJSON(r.(fielder), t, 0, data); err != nil {
 		return nil, err
