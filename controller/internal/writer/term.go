@@ -49,10 +49,8 @@ func (w *Writer) openEpoch(opening func() []records.ControlRecord, end func(Outc
 	w.abandon()
 	now := w.cfg.Clock()
 	leaderChange := &Operation{Name: "LeaderChange", Done: end}
-	f := &flight{batch: true, operations: []*Operation{leaderChange}}
 	b := w.controlBatch(now, opening())
-	w.flights = append(w.flights, f)
-	w.append(b.Batch(), w.head, nil, w.settler(f))
+	w.append(b.Batch(), w.head, nil, &flight{operations: []*Operation{leaderChange}})
 
 	view := w.View(now)
 	if first := plan.Activation(&view).Records; len(first) > 0 {
@@ -77,9 +75,7 @@ func (w *Writer) write(op *Operation, rs []records.Record) {
 		edit.Replay(r, parent.EndOffset()+int64(i))
 	}
 	w.head = edit.Image()
-	f := &flight{batch: true, operations: []*Operation{op}}
-	w.flights = append(w.flights, f)
-	w.append(b.Batch(), parent, encodeAuthors([]author{op.author(len(rs))}), w.settler(f))
+	w.append(b.Batch(), parent, encodeAuthors([]author{op.author(len(rs))}), &flight{operations: []*Operation{op}})
 }
 
 // StandDown ends the term. Waiting operations fail now, and those in flight end when their batch

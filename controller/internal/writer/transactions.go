@@ -61,7 +61,7 @@ func (w *Writer) transact(op *Operation, result plan.Result, now time.Time) erro
 	edit := w.head.Edit()
 	for _, b := range batches {
 		by.Records = b.Count()
-		p := piece{batch: b, parent: edit.Image(), authors: encodeAuthors([]author{by}), flight: &flight{batch: true}}
+		p := piece{batch: b, parent: edit.Image(), authors: encodeAuthors([]author{by}), flight: new(flight)}
 		for i, r := range all[:b.Count()] {
 			edit.Replay(r, b.BaseOffset()+int64(i))
 		}
@@ -75,6 +75,7 @@ func (w *Writer) transact(op *Operation, result plan.Result, now time.Time) erro
 	w.Counters.planned(last)
 	w.head = edit.Image()
 	op.end = w.head.EndOffset()
+	last.note(op, result)
 	w.keep(result, op.end)
 	w.cfg.Logger.Info("metadata transaction",
 		"operation", op, "offset", batches[0].BaseOffset(), "end", op.end, "batches", len(batches))
@@ -115,8 +116,7 @@ func (w *Writer) appendPiece() {
 	p := w.pieces[0]
 	w.pieces[0] = piece{} // it may be large
 	w.pieces = w.pieces[1:]
-	w.flights = append(w.flights, p.flight)
-	w.propose(p.batch, p.parent, p.result, p.authors, w.settler(p.flight))
+	w.propose(p.batch, p.parent, p.result, p.authors, p.flight)
 }
 
 // dropPieces discards the rest of a transaction and refuses its operation.

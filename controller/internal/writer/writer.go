@@ -285,7 +285,6 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 		}
 		err = w.transact(op, result, r.now)
 		if err == nil {
-			w.pieces[len(w.pieces)-1].flight.note(op, result)
 			w.search.note(op, result, leaderless, w.head)
 			w.queueRest(op, result)
 			return false
@@ -315,15 +314,14 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 func (w *Writer) seal(r *round) {
 	f := r.flight
 	w.Counters.planned(f)
-	w.flights = append(w.flights, f)
 	if r.batch == nil || r.batch.Len() == 0 {
+		w.flights = append(w.flights, f)
 		w.log.Verify(w.verified(f))
 		return
 	}
-	f.batch = true
 	parent := w.head
 	w.head = r.edit.Image()
-	w.append(r.batch.Batch(), parent, encodeAuthors(r.authors), w.settler(f))
+	w.append(r.batch.Batch(), parent, encodeAuthors(r.authors), f)
 }
 
 // decide plans an operation on top of the round.
@@ -427,7 +425,7 @@ func (w *Writer) controlBatch(now time.Time, rs []records.ControlRecord) *record
 
 // append proposes a batch that was planned on parent. The head already has its records, unless they
 // are control records.
-func (w *Writer) append(b records.Batch, parent *image.Image, authors []byte, done func(error)) {
+func (w *Writer) append(b records.Batch, parent *image.Image, authors []byte, f *flight) {
 	if b.Control() {
 		w.head = replay(parent, b)
 	} else {
@@ -435,17 +433,19 @@ func (w *Writer) append(b records.Batch, parent *image.Image, authors []byte, do
 		edit.Advance(b.EndOffset(), b.LeaderEpoch(), b.Timestamp())
 		w.head = edit.Image()
 	}
-	w.propose(b, parent, w.head, authors, done)
+	w.propose(b, parent, w.head, authors, f)
 }
 
-// propose passes a batch to the log.
-func (w *Writer) propose(b records.Batch, parent, result *image.Image, authors []byte, done func(error)) {
+// propose passes the batch of a flight to the log.
+func (w *Writer) propose(b records.Batch, parent, result *image.Image, authors []byte, f *flight) {
+	f.batch = true
+	w.flights = append(w.flights, f)
 	w.stamped(b.Timestamp())
 	w.proposed = w.cfg.Clock()
 	w.committed.propose(proposal{
 		base: b.BaseOffset(), epoch: b.LeaderEpoch(), length: len(b), crc: b.CRC(), parent: parent, result: result,
 	})
-	w.log.Append(b, authors, done)
+	w.log.Append(b, authors, w.settler(f))
 }
 
 // settler returns the callback for the outcome of a flight.
