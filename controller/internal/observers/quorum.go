@@ -2,6 +2,7 @@ package observers
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,11 +20,10 @@ const (
 
 // observer is how far an observer has followed the log.
 type observer struct {
-	end         int64 // of its log
-	lastFetch   time.Time
-	lastCaught  time.Time // zero: it has never caught up
-	endAtLast   int64     // the high watermark at its last fetch
-	fetchedOnce bool
+	end        int64 // of its log
+	lastFetch  time.Time
+	lastCaught time.Time // zero: it has never caught up
+	endAtLast  int64     // the high watermark at its last fetch
 }
 
 // Count returns the number of observers that still fetch.
@@ -58,19 +58,15 @@ func (s *Server) note(id int32, directory records.UUID, offset int64) {
 	switch {
 	case offset >= end:
 		e.lastCaught = now
-	case e.fetchedOnce && offset >= e.endAtLast:
+	case offset >= e.endAtLast:
 		e.lastCaught = e.lastFetch
 	}
-	e.end, e.lastFetch, e.endAtLast, e.fetchedOnce = offset, now, end, true
+	e.end, e.lastFetch, e.endAtLast = offset, now, end
 }
 
 // expire removes the observers that no longer fetch. The caller holds mu.
 func (s *Server) expire(now time.Time) {
-	for key, e := range s.by {
-		if now.Sub(e.lastFetch) > observerTTL {
-			delete(s.by, key)
-		}
-	}
+	maps.DeleteFunc(s.by, func(_ records.ReplicaKey, e *observer) bool { return now.Sub(e.lastFetch) > observerTTL })
 }
 
 // DescribeQuorum serves DescribeQuorum v0–2 (KIP-595, KIP-836): the leader, the voters, the observers
@@ -111,11 +107,19 @@ func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.Descri
 	return resp, !leads
 }
 
-// replicaState returns the state of a replica whose position is unknown.
-func replicaState(id int32, directory records.UUID) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
-	state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-	state.ReplicaID, state.ReplicaDirectoryID = id, directory
-	state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = -1, -1, -1
+type replicaState = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+
+// stateOf returns the state of a replica. Its end is unknown if it has never fetched.
+func stateOf(id int32, directory records.UUID, end int64, fetched, caughtUp time.Time) replicaState {
+	state := replicaState{
+		ReplicaID: id, ReplicaDirectoryID: directory, LogEndOffset: -1, LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1,
+	}
+	if !fetched.IsZero() {
+		state.LogEndOffset, state.LastFetchTimestamp = end, fetched.UnixMilli()
+	}
+	if !caughtUp.IsZero() {
+		state.LastCaughtUpTimestamp = caughtUp.UnixMilli()
+	}
 	return state
 }
 
@@ -125,15 +129,9 @@ func (s *Server) quorumState(
 ) {
 	now, end := s.clock(), s.log.EndOffset()
 	out.HighWatermark = end
-	members := map[records.ReplicaKey]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{}
+	members := map[records.ReplicaKey]replicaState{}
 	s.log.Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time) {
-		state := replicaState(id, directory)
-		if !answered.IsZero() {
-			state.LogEndOffset, state.LastFetchTimestamp = end, answered.UnixMilli()
-		}
-		if !caughtUp.IsZero() {
-			state.LastCaughtUpTimestamp = caughtUp.UnixMilli()
-		}
+		state := stateOf(id, directory, end, answered, caughtUp)
 		members[records.ReplicaKey{ID: id, DirectoryID: directory}] = state
 		if !voter {
 			out.Observers = append(out.Observers, state)
@@ -143,10 +141,9 @@ func (s *Server) quorumState(
 		state, ok := members[records.ReplicaKey{ID: v.ID, DirectoryID: v.DirectoryID}]
 		switch {
 		case v.ID == s.nodeID:
-			state = replicaState(v.ID, v.DirectoryID)
-			state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = end, now.UnixMilli(), now.UnixMilli()
+			state = stateOf(v.ID, v.DirectoryID, end, now, now)
 		case !ok:
-			state = replicaState(v.ID, v.DirectoryID)
+			state = stateOf(v.ID, v.DirectoryID, -1, time.Time{}, time.Time{})
 		}
 		out.CurrentVoters = append(out.CurrentVoters, state)
 		if version < 2 {
@@ -165,14 +162,7 @@ func (s *Server) quorumState(
 	defer s.mu.Unlock()
 	s.expire(now)
 	for key, e := range s.by {
-		state := replicaState(key.ID, key.DirectoryID)
-		state.LogEndOffset, state.LastFetchTimestamp = e.end, e.lastFetch.UnixMilli()
-		if !e.lastCaught.IsZero() {
-			state.LastCaughtUpTimestamp = e.lastCaught.UnixMilli()
-		}
-		out.Observers = append(out.Observers, state)
+		out.Observers = append(out.Observers, stateOf(key.ID, key.DirectoryID, e.end, e.lastFetch, e.lastCaught))
 	}
-	slices.SortFunc(out.Observers, func(a, b kmsg.DescribeQuorumResponseTopicPartitionReplicaState) int {
-		return cmp.Compare(a.ReplicaID, b.ReplicaID)
-	})
+	slices.SortFunc(out.Observers, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
 }
