@@ -67,7 +67,8 @@ func (s *Server) Fetch(
 				s.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
 				s.waiting.follow(replica, s.clock())
 			}
-			s.complete(from, req.Version, resp, partitions)
+			endpoint, known := s.node.VoterEndpoint(p.CurrentLeader.LeaderID, from)
+			completeFetch(resp, partitions, endpoint, known)
 			return resp, s.deposed(p.ErrorCode, p.CurrentLeader.LeaderID)
 		}
 		offset := asked.FetchOffset
@@ -185,13 +186,4 @@ func (s *Server) diverges(asked *kmsg.FetchRequestTopicPartition, end int64) (ep
 	}
 	limit = min(limit, end)
 	return found, limit, found == asked.LastFetchedEpoch && asked.FetchOffset <= limit
-}
-
-// complete adds the partition to the response, and the leader's endpoint on the listener of the
-// broker.
-func (s *Server) complete(
-	from access.Caller, version int16, resp *kmsg.FetchResponse, partitions []kmsg.FetchResponseTopicPartition,
-) {
-	e, known := s.node.VoterEndpoint(partitions[0].CurrentLeader.LeaderID, from)
-	completeFetch(version, resp, partitions, e, known)
 }

@@ -78,30 +78,26 @@ func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.Descri
 		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
 		message := kerr.UnknownTopicOrPartition.Description
 		for _, t := range req.Topics {
-			topic := kmsg.NewDescribeQuorumResponseTopic()
-			topic.Topic = t.Topic
+			topic := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
-				out := kmsg.NewDescribeQuorumResponseTopicPartition()
-				out.Partition, out.ErrorCode = p.Partition, kerr.UnknownTopicOrPartition.Code
-				out.ErrorMessage = &message
-				topic.Partitions = append(topic.Partitions, out)
+				topic.Partitions = append(topic.Partitions, kmsg.DescribeQuorumResponseTopicPartition{
+					Partition: p.Partition, ErrorCode: kerr.UnknownTopicOrPartition.Code, ErrorMessage: &message,
+				})
 			}
 			resp.Topics = append(resp.Topics, topic)
 		}
 		return resp, false
 	}
 	leader, epoch := s.log.Leader()
-	out := kmsg.NewDescribeQuorumResponseTopicPartition()
-	out.LeaderID, out.LeaderEpoch, out.ErrorMessage = leader, epoch, new("")
+	out := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: leader, LeaderEpoch: epoch, ErrorMessage: new("")}
 	leads := s.leads(leader, epoch)
 	if !leads {
 		out.ErrorCode = kerr.NotLeaderForPartition.Code
 		out.ErrorMessage = kmsg.StringPtr(kerr.NotLeaderForPartition.Description)
 	} else {
-		s.quorumState(req.Version, resp, &out)
+		s.quorumState(resp, &out)
 	}
-	topic := kmsg.NewDescribeQuorumResponseTopic()
-	topic.Topic = image.MetadataTopic
+	topic := kmsg.DescribeQuorumResponseTopic{Topic: image.MetadataTopic}
 	topic.Partitions = []kmsg.DescribeQuorumResponseTopicPartition{out}
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{topic}
 	return resp, !leads
@@ -124,9 +120,7 @@ func stateOf(id int32, directory records.UUID, end int64, fetched, caughtUp time
 }
 
 // quorumState adds all voters and observers to the response.
-func (s *Server) quorumState(
-	version int16, resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition,
-) {
+func (s *Server) quorumState(resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition) {
 	now, end := s.clock(), s.log.EndOffset()
 	out.HighWatermark = end
 	members := map[records.ReplicaKey]replicaState{}
@@ -146,14 +140,12 @@ func (s *Server) quorumState(
 			state = stateOf(v.ID, v.DirectoryID, -1, time.Time{}, time.Time{})
 		}
 		out.CurrentVoters = append(out.CurrentVoters, state)
-		if version < 2 {
+		if resp.Version < 2 {
 			continue
 		}
-		node := kmsg.NewDescribeQuorumResponseNode()
-		node.NodeID = v.ID
+		node := kmsg.DescribeQuorumResponseNode{NodeID: v.ID}
 		for _, e := range v.Endpoints {
-			l := kmsg.NewDescribeQuorumResponseNodeListener()
-			l.Name, l.Host, l.Port = e.Name, e.Host, e.Port
+			l := kmsg.DescribeQuorumResponseNodeListener{Name: e.Name, Host: e.Host, Port: e.Port}
 			node.Listeners = append(node.Listeners, l)
 		}
 		resp.Nodes = append(resp.Nodes, node)

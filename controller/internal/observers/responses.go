@@ -35,7 +35,7 @@ func Redirect(
 	if resp.ErrorCode == 0 {
 		partitions := noRecords(leader, epoch)
 		partitions[0].ErrorCode = redirectCode(epoch, OnlyPartition(req).CurrentLeaderEpoch)
-		completeFetch(req.Version, resp, partitions, endpoint, leader >= 0)
+		completeFetch(resp, partitions, endpoint, leader >= 0)
 	}
 	return resp
 }
@@ -94,14 +94,10 @@ func redirectCode(epoch, currentEpoch int32) int16 {
 // Apache's brokers stop if they learn of a leader without an endpoint, and keep a wrong one for the
 // whole epoch. So without an endpoint on the listener of the broker, no leader is known there yet.
 func completeFetch(
-	version int16, resp *kmsg.FetchResponse, partitions []kmsg.FetchResponseTopicPartition,
-	endpoint records.VoterEndpoint, known bool,
+	resp *kmsg.FetchResponse, partitions []kmsg.FetchResponseTopicPartition, endpoint records.VoterEndpoint, known bool,
 ) {
-	topic := kmsg.NewFetchResponseTopic()
-	topic.TopicID = records.MetadataTopicID
-	topic.Partitions = partitions
-	resp.Topics = []kmsg.FetchResponseTopic{topic}
-	if version < 17 {
+	resp.Topics = []kmsg.FetchResponseTopic{{TopicID: records.MetadataTopicID, Partitions: partitions}}
+	if resp.Version < 17 {
 		return
 	}
 	leader := &partitions[0].CurrentLeader.LeaderID
@@ -109,7 +105,5 @@ func completeFetch(
 		*leader = -1
 		return
 	}
-	node := kmsg.NewFetchResponseBroker()
-	node.NodeID, node.Host, node.Port = *leader, endpoint.Host, int32(endpoint.Port)
-	resp.Brokers = []kmsg.FetchResponseBroker{node}
+	resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: *leader, Host: endpoint.Host, Port: int32(endpoint.Port)}}
 }

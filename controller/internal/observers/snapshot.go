@@ -33,22 +33,16 @@ func (s *Server) FetchSnapshot(
 	}
 	asked := &req.Topics[0].Partitions[0]
 	leader, epoch := s.log.Leader()
-	out := kmsg.NewFetchSnapshotResponseTopicPartition()
-	out.Partition = asked.Partition
+	out := kmsg.FetchSnapshotResponseTopicPartition{Partition: asked.Partition, Position: asked.Position, Bytes: []byte{}}
 	out.SnapshotID.EndOffset, out.SnapshotID.Epoch = asked.SnapshotID.EndOffset, asked.SnapshotID.Epoch
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader, epoch
-	out.Position = asked.Position
-	out.Bytes = []byte{}
 	out.ErrorCode = s.readSnapshot(req, asked, epoch, leader, &out)
 
-	topic := kmsg.NewFetchSnapshotResponseTopic()
-	topic.Topic = req.Topics[0].Topic
+	topic := kmsg.FetchSnapshotResponseTopic{Topic: req.Topics[0].Topic}
 	topic.Partitions = []kmsg.FetchSnapshotResponseTopicPartition{out}
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{topic}
 	if e, ok := s.node.VoterEndpoint(leader, from); ok && req.Version >= 1 {
-		node := kmsg.NewFetchSnapshotResponseNodeEndpoint()
-		node.NodeID, node.Host, node.Port = leader, e.Host, e.Port
-		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{node}
+		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: leader, Host: e.Host, Port: e.Port}}
 	} else if req.Version >= 1 {
 		topic.Partitions[0].CurrentLeader.LeaderID = -1 // see completeFetch
 	}
