@@ -142,14 +142,7 @@ func (c *catchUp) leave(end int64) {
 	c.raised.send()
 }
 
-// forget ends all waits for a broker.
-func (c *catchUp) forget(id int32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.remove(id)
-}
-
-// remove is forget for a caller that holds mu.
+// remove ends all waits for a broker. The caller holds mu.
 func (c *catchUp) remove(id int32) {
 	if p := c.brokers[id]; p != nil {
 		c.set(p, -1, false)
@@ -247,7 +240,7 @@ func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited 
 	if b, ok := s.node.Image().Broker(id); ok && !b.Fenced {
 		return s.catchUp.note(id, epoch, end, highWatermark, waited, s.clock())
 	} else if ok {
-		s.catchUp.forget(id)
+		s.ForgetBroker(id)
 	}
 	return turn{end: highWatermark}
 }
@@ -262,7 +255,11 @@ func (s *Server) AwaitBrokers(ctx context.Context, end int64, forwarder int32) {
 }
 
 // ForgetBroker ends the waits for a broker that is gone.
-func (s *Server) ForgetBroker(id int32) { s.catchUp.forget(id) }
+func (s *Server) ForgetBroker(id int32) {
+	s.catchUp.mu.Lock()
+	defer s.catchUp.mu.Unlock()
+	s.catchUp.remove(id)
+}
 
 // FetchedEnd returns the end of the log of an unfenced broker, or -1 if that is unknown.
 func (s *Server) FetchedEnd(id int32) int64 {
