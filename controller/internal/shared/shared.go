@@ -15,6 +15,7 @@ package shared
 import (
 	"bytes"
 	"io"
+	"maps"
 	"sync"
 	"unsafe"
 	"weak"
@@ -69,11 +70,7 @@ func (s *Cache[K]) keep(key K, b []byte) {
 	if s.by == nil {
 		s.by = map[K]weakBytes{}
 	}
-	for key, w := range s.by {
-		if w.first.Value() == nil {
-			delete(s.by, key)
-		}
-	}
+	maps.DeleteFunc(s.by, func(_ K, w weakBytes) bool { return w.first.Value() == nil })
 	s.by[key] = weakBytes{weak.Make(&b[0]), len(b)}
 }
 
