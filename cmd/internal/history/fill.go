@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"yakt/cmd/internal/peers"
@@ -46,11 +45,6 @@ type Peers struct {
 	Dial link.Dialer
 }
 
-// filler has the gaps that the peers were asked for in vain.
-type filler struct {
-	settled atomic.Pointer[[]span]
-}
-
 // gapBefore returns the offsets between a segment and the one before it, with the segment's first
 // time.
 func (v *view) gapBefore(i int) span {
@@ -72,8 +66,8 @@ func (v *view) gaps() (all []span) {
 }
 
 // pending reports whether a gap may be filled soon.
-func (f *filler) pending(v *view, gap span) bool {
-	settled := f.settled.Load()
+func (h *History) pending(v *view, gap span) bool {
+	settled := h.settled.Load()
 	includes := func(s span) bool { return s.from <= gap.from && gap.to <= s.to }
 	return v.wants(gap) && (settled == nil || !slices.ContainsFunc(*settled, includes))
 }
@@ -96,7 +90,7 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 			peers.Pause(ctx, pause)
 			continue
 		}
-		h.fill.settled.Store(&gaps)
+		h.settled.Store(&gaps)
 		h.store.change(func() {}) // wakes the queries that wait
 		if h.awaitGap(ctx, pause) {
 			pause, began = firstPause, time.Now()
@@ -108,7 +102,7 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
 	for timeout := time.After(pause); ; {
 		v := h.store.view.Load()
-		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.fill.pending(v, gap) }) {
+		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.pending(v, gap) }) {
 			return true
 		}
 		select {

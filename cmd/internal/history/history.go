@@ -77,9 +77,9 @@ type Log interface {
 
 // History implements events.History for one node. Any goroutine may call its methods.
 type History struct {
-	config Config
-	store  store
-	fill   filler
+	config  Config
+	store   store
+	settled atomic.Pointer[[]span] // the gaps that the peers were asked for in vain
 
 	mu     sync.Mutex
 	queue  []entry

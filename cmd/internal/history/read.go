@@ -279,7 +279,7 @@ func (s *scan) gapBefore(i int) (span, bool) {
 	return gap, gap.from < gap.to && gap.last >= s.since
 }
 
-func (s *scan) waitsFor(gap span) bool { return !s.query.Hurry && s.history.fill.pending(s.view, gap) }
+func (s *scan) waitsFor(gap span) bool { return !s.query.Hurry && s.history.pending(s.view, gap) }
 
 func (s *scan) addGap(gap span) (full bool) {
 	return s.add(events.Event{Type: events.Gap, Time: timeOf(gap.last), Offset: gap.from}, gap.position())
