@@ -218,13 +218,7 @@ func excerpt(value json.RawMessage) string {
 }
 
 // quoted returns a name from a request in quotes.
-func quoted(name string) string {
-	text, err := encode(name)
-	if err != nil {
-		panic(err) // every string encodes
-	}
-	return excerpt(text)
-}
+func quoted(name string) string { return excerpt(mustEncode(name)) }
 
 // idList is a list of broker ids. Without it, encoding/json would read a null as 0.
 type idList []int32

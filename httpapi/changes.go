@@ -161,11 +161,7 @@ func toClientChange(c controller.Change, now *image.Image) clientChangeJSON {
 	if id, ok := aboutBroker(c.Record); ok {
 		change.Broker = json.RawMessage("null")
 		if b, ok := now.Broker(id); ok && !b.Fenced {
-			text, err := encode(toBroker(b))
-			if err != nil {
-				panic(err) // all fields encode
-			}
-			change.Broker = text
+			change.Broker = mustEncode(toBroker(b))
 		}
 	}
 	return change

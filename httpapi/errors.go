@@ -140,16 +140,12 @@ func unknownOutcome() *problem {
 
 // writeProblem writes an error response. It keeps the headers that the caller has set.
 func writeProblem(w http.ResponseWriter, p *problem) {
-	body, err := encode(p)
-	if err != nil {
-		panic(err) // strings and integers always encode
-	}
 	if p.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")
 	}
 	header(w, "application/problem+json")
 	w.WriteHeader(p.Status)
-	w.Write(append(body, '\n')) // an error means that the client has left
+	w.Write(append(mustEncode(p), '\n')) // an error means that the client has left
 }
 
 // header sets the headers that all responses have.

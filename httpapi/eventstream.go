@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"yakt/controller/events"
 )
@@ -178,21 +175,8 @@ func (e *eventWriter) write(text []byte) error {
 }
 
 // appendMessage appends a value as the data of a message. JSON has no line breaks in its strings.
-// Other characters that are not graphic are escaped too, because curl shows them on a terminal.
 func appendMessage[T any](text []byte, value *T) []byte {
-	data, err := encode(value)
-	if err != nil {
-		panic(err) // events and problems always encode
-	}
 	text = append(text, "data: "...)
-	for _, r := range string(data) {
-		if r < unicode.MaxASCII || unicode.IsGraphic(r) {
-			text = utf8.AppendRune(text, r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			text = fmt.Appendf(text, `\u%04x`, unit)
-		}
-	}
+	text = append(text, mustEncode(value)...)
 	return append(text, "\n\n"...)
 }

@@ -347,10 +347,7 @@ type changeRequest struct {
 
 // writeJSON writes a response that fits into memory.
 func writeJSON(w http.ResponseWriter, status int, body any) {
-	text, err := encode(body)
-	if err != nil {
-		panic(err) // all types of this package encode
-	}
+	text := mustEncode(body)
 	header(w, "application/json")
 	w.WriteHeader(status)
 	w.Write(append(text, '\n')) // an error means that the client has left

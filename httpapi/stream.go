@@ -236,6 +236,15 @@ func escapeInvisible(text []byte) []byte {
 // encode returns a value as JSON, like values.
 func encode(value any) ([]byte, error) { return newValues().encode(value) }
 
+// mustEncode is encode for strings, events and the responses of this package, which always encode.
+func mustEncode(value any) []byte {
+	text, err := encode(value)
+	if err != nil {
+		panic(err)
+	}
+	return text
+}
+
 // orEmpty returns an empty list instead of nil, which would become null.
 func orEmpty[T any](list []T) []T {
 	if list == nil {
