@@ -64,7 +64,7 @@ func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
 	}
 	visible := s.viewer(r)
 	s.writeChanges(w, &changes, visible, s.writeImage, func(o *objectWriter, _ *image.Image) {
-		list(o, "changes", mapped(visible.changes(s.readable(o, &changes)), toChange))
+		list(o, "changes", mapped(filtered(s.readable(o, &changes), visible.change), toChange))
 	})
 	return nil
 }
@@ -77,7 +77,7 @@ func (s *Server) clientMgmt(w http.ResponseWriter, r *http.Request) error {
 	}
 	visible := s.viewer(r)
 	s.writeChanges(w, &changes, visible, s.writeClientImage, func(o *objectWriter, now *image.Image) {
-		shown := forClients(visible.changes(s.readable(o, &changes)))
+		shown := filtered(filtered(s.readable(o, &changes), visible.change), concernsClients)
 		list(o, "changes", mapped(shown, func(c controller.Change) clientChangeJSON { return toClientChange(c, now) }))
 	})
 	return nil
@@ -133,20 +133,12 @@ func (s *Server) readable(o *objectWriter, changes *controller.Changes) iter.Seq
 // writeClientImage writes the part of the image that clients need.
 func (s *Server) writeClientImage(o *objectWriter, img *image.Image, visible viewer) {
 	s.writePosition(o, img)
-	list(o, "brokers", mapped(live(img.Brokers()), toBroker))
+	list(o, "brokers", mapped(filtered(img.Brokers(), live), toBroker))
 	list(o, "topics", mapped(visible.topics(img.Topics()), byPartition))
 }
 
-// live returns the brokers that clients can use.
-func live(brokers iter.Seq[*image.Broker]) iter.Seq[*image.Broker] {
-	return func(yield func(*image.Broker) bool) {
-		for b := range brokers {
-			if !b.Fenced && !yield(b) {
-				return
-			}
-		}
-	}
-}
+// live reports whether clients can use a broker.
+func live(b *image.Broker) bool { return !b.Fenced }
 
 func toChange(c controller.Change) changeJSON {
 	data, err := records.AppendJSON(nil, query.WithoutSecrets(c.Record), c.Version)
@@ -160,30 +152,20 @@ func toClientChange(c controller.Change, now *image.Image) clientChangeJSON {
 	change := clientChangeJSON{changeJSON: toChange(c)}
 	if id, ok := aboutBroker(c.Record); ok {
 		change.Broker = json.RawMessage("null")
-		if b, ok := now.Broker(id); ok && !b.Fenced {
+		if b, ok := now.Broker(id); ok && live(b) {
 			change.Broker = mustEncode(toBroker(b))
 		}
 	}
 	return change
 }
 
-// forClients returns the changes of topics, partitions and brokers.
-func forClients(changes iter.Seq[controller.Change]) iter.Seq[controller.Change] {
-	return func(yield func(controller.Change) bool) {
-		for c := range changes {
-			if concernsClients(c.Record) && !yield(c) {
-				return
-			}
-		}
-	}
-}
-
-func concernsClients(r records.Record) bool {
-	switch r.(type) {
+// concernsClients reports whether a change is one of a topic, a partition or a broker.
+func concernsClients(c controller.Change) bool {
+	switch c.Record.(type) {
 	case *records.Topic, *records.RemoveTopic, *records.Partition, *records.PartitionChange, *records.ClearELR:
 		return true
 	}
-	_, ok := aboutBroker(r)
+	_, ok := aboutBroker(c.Record)
 	return ok
 }
 

@@ -109,7 +109,7 @@ func (s *Server) writeImage(o *objectWriter, img *image.Image, visible viewer) {
 	list(o, "clientQuotas", mapped(visible.shown(img.Quotas()), toQuota))
 	list(o, "acls", mapped(img.ACLs(), toACL))
 	list(o, "userScramCredentials", mapped(img.ScramCredentials(), toScram))
-	list(o, "delegationTokens", mapped(visible.tokens(img.DelegationTokens()), toToken))
+	list(o, "delegationTokens", mapped(filtered(img.DelegationTokens(), visible.token), toToken))
 }
 
 // writePosition writes the cluster, the leader and the offset of an image.

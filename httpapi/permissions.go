@@ -127,13 +127,7 @@ func (v viewer) may(op access.Operation, on access.Resource) bool {
 
 // topics returns the visible ones of some topics.
 func (v viewer) topics(all iter.Seq[*image.Topic]) iter.Seq[*image.Topic] {
-	return func(yield func(*image.Topic) bool) {
-		for t := range all {
-			if v.topic(t.Name) && !yield(t) {
-				return
-			}
-		}
-	}
+	return filtered(all, func(t *image.Topic) bool { return v.topic(t.Name) })
 }
 
 func (v viewer) topic(name string) bool { return v.may(access.Describe, access.Topic(name)) }
@@ -189,30 +183,9 @@ func (v viewer) shown(all iter.Seq[*image.Quota]) iter.Seq[*image.Quota] {
 	return func(func(*image.Quota) bool) {}
 }
 
-// tokens returns the visible ones of some delegation tokens.
-func (v viewer) tokens(all iter.Seq[*records.DelegationToken]) iter.Seq[*records.DelegationToken] {
-	return func(yield func(*records.DelegationToken) bool) {
-		for t := range all {
-			if v.token(t) && !yield(t) {
-				return
-			}
-		}
-	}
-}
-
-// changes returns the visible ones of some changes. All see the ids of deleted topics.
-func (v viewer) changes(all iter.Seq[controller.Change]) iter.Seq[controller.Change] {
-	return func(yield func(controller.Change) bool) {
-		for c := range all {
-			if v.record(c.Record) && !yield(c) {
-				return
-			}
-		}
-	}
-}
-
-func (v viewer) record(r records.Record) bool {
-	switch r := r.(type) {
+// change reports whether a change is visible. All see the ids of deleted topics.
+func (v viewer) change(c controller.Change) bool {
+	switch r := c.Record.(type) {
 	case *records.Topic:
 		return v.topic(r.Name)
 	case *records.Partition:

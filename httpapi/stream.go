@@ -262,3 +262,13 @@ func mapped[A, B any](all iter.Seq[A], f func(A) B) iter.Seq[B] {
 		}
 	}
 }
+
+func filtered[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for one := range all {
+			if keep(one) && !yield(one) {
+				return
+			}
+		}
+	}
+}
