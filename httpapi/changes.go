@@ -58,35 +58,28 @@ type clientImageJSON struct {
 
 // brokerMgmt returns all changes after a time, or the whole image if the log no longer has them.
 func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
-	changes, err := s.changesSince(r)
-	if err != nil {
-		return err
-	}
-	visible := s.viewer(r)
-	s.writeChanges(w, &changes, visible, s.writeImage, func(o *objectWriter, _ *image.Image) {
-		list(o, "changes", mapped(filtered(s.readable(o, &changes), visible.change), toChange))
+	return s.writeChanges(w, r, s.writeImage, func(o *objectWriter, all iter.Seq[controller.Change], _ *image.Image) {
+		list(o, "changes", mapped(all, toChange))
 	})
-	return nil
 }
 
 // clientMgmt returns the changes of topics, partitions and unfenced brokers after a time.
 func (s *Server) clientMgmt(w http.ResponseWriter, r *http.Request) error {
-	changes, err := s.changesSince(r)
-	if err != nil {
-		return err
-	}
-	visible := s.viewer(r)
-	s.writeChanges(w, &changes, visible, s.writeClientImage, func(o *objectWriter, now *image.Image) {
-		shown := filtered(filtered(s.readable(o, &changes), visible.change), concernsClients)
+	return s.writeChanges(w, r, s.writeClientImage, func(o *objectWriter, all iter.Seq[controller.Change], now *image.Image) {
+		shown := filtered(all, concernsClients)
 		list(o, "changes", mapped(shown, func(c controller.Change) clientChangeJSON { return toClientChange(c, now) }))
 	})
-	return nil
 }
 
 // writeChanges writes the response of both routes. The leader and the voters are not records of the
 // metadata. So each response starts with their present state.
-func (s *Server) writeChanges(w http.ResponseWriter, c *controller.Changes, visible viewer,
-	full func(*objectWriter, *image.Image, viewer), changes func(*objectWriter, *image.Image)) {
+func (s *Server) writeChanges(w http.ResponseWriter, r *http.Request, full func(*objectWriter, *image.Image, viewer),
+	changes func(*objectWriter, iter.Seq[controller.Change], *image.Image)) error {
+	c, err := s.changesSince(r)
+	if err != nil {
+		return err
+	}
+	visible := s.viewer(r)
 	now := s.config.Controller.Image() // newer than the changes, so it contains them
 	leader, epoch := s.leader(now)
 	stream(w, func(o *objectWriter) {
@@ -99,10 +92,11 @@ func (s *Server) writeChanges(w http.ResponseWriter, c *controller.Changes, visi
 		} else {
 			o.object("full", func(o *objectWriter) { full(o, c.Image, visible) })
 		}
-		changes(o, now)
+		changes(o, filtered(s.readable(o, &c), visible.change), now)
 		o.field("timestamp", c.Next)
 		o.field("more", c.More)
 	})
+	return nil
 }
 
 // readable returns the changes up to the first error, which ends the response. If a new snapshot
