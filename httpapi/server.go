@@ -267,22 +267,28 @@ func (s *Server) tracked(h http.Handler) http.Handler {
 // read returns the handler of a route that changes nothing. The route accepts the named query
 // parameters and no body.
 func (s *Server) read(serve func(http.ResponseWriter, *http.Request) error, parameters ...string) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if err := checkParameters(r, parameters); err != nil {
-			writeProblem(w, err)
-			return
-		}
+	return s.withoutMetadata(func(w http.ResponseWriter, r *http.Request) error {
 		if r.ContentLength != 0 {
-			if err := s.checkNoBody(w, r); err != nil {
-				writeProblem(w, err)
-				return
+			if p := s.checkNoBody(w, r); p != nil {
+				return p
 			}
 		}
 		if s.config.Controller.Image().EndOffset() == 0 {
-			writeProblem(w, s.noMetadata())
-			return
+			return s.noMetadata()
 		}
-		if err := serve(w, r); err != nil {
+		return serve(w, r)
+	}, parameters...)
+}
+
+// withoutMetadata is Server.read for a route that also answers on a node without metadata. One that
+// has restarted without a majority may have none.
+func (s *Server) withoutMetadata(
+	serve func(http.ResponseWriter, *http.Request) error, parameters ...string,
+) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := checkParameters(r, parameters); p != nil {
+			writeProblem(w, p)
+		} else if err := serve(w, r); err != nil {
 			s.fail(w, r, err, unreadable())
 		}
 	}

@@ -74,20 +74,6 @@ func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, er
 	return v.image, facts, health.Sight{Topic: v.topic, Configs: configs}, err
 }
 
-// withoutMetadata is Server.read for a route that also answers on a node without metadata. One that
-// has restarted without a majority may have none.
-func (s *Server) withoutMetadata(
-	serve func(http.ResponseWriter, *http.Request) error, parameters ...string,
-) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if p := checkParameters(r, parameters); p != nil {
-			writeProblem(w, p)
-		} else if err := serve(w, r); err != nil {
-			s.fail(w, r, err, unreadable())
-		}
-	}
-}
-
 func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 	img, facts, sight, err := s.examine(r)
 	if err == nil {
