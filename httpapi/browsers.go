@@ -55,11 +55,7 @@ func (s *Server) ownName(host string) bool {
 	if err == nil || same("localhost") || slices.ContainsFunc(s.config.HostNames, same) {
 		return true
 	}
-	voters := s.config.Controller.Image().Voters()
-	if voters == nil {
-		return false
-	}
-	for _, v := range voters.Voters {
+	for v := range voters(s.config.Controller.Image()) {
 		for _, e := range v.Endpoints {
 			if same(e.Host) {
 				return true

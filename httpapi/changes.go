@@ -188,8 +188,8 @@ func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
 	}
 	limit := controller.MaxChanges
 	if query := r.URL.Query(); query.Has("limit") {
-		n, err := strconv.Atoi(query.Get("limit"))
-		if err != nil || n < 1 || n > controller.MaxChanges {
+		n, err := wholeNumber(query.Get("limit"), 1, controller.MaxChanges)
+		if err != nil {
 			return controller.Changes{}, badRequest("The parameter limit must be an integer from 1 to %d, not %s.",
 				controller.MaxChanges, quoted(query.Get("limit")))
 		}

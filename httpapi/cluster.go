@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"iter"
+	"maps"
 	"net/http"
 
 	"yakt/controller/image"
@@ -135,10 +136,7 @@ func (s *Server) leader(img *image.Image) (id, epoch int32) {
 
 // features returns the finalized feature levels, with kraft.version, which has its own record.
 func features(img *image.Image) map[string]int16 {
-	levels := map[string]int16{}
-	for name, level := range img.Features() {
-		levels[name] = level
-	}
+	levels := maps.Collect(img.Features())
 	if level := img.KRaftVersion(); level > 0 {
 		levels["kraft.version"] = level
 	}

@@ -17,7 +17,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/events"
 	"yakt/controller/image"
-	"yakt/controller/plan"
 )
 
 const (
@@ -196,9 +195,9 @@ func (v *eventViewer) admit(q *events.Query) *problem {
 	q.ByTopic, q.Show = !v.cluster, v.show
 	switch {
 	case q.Topic != "" && !v.may(access.Describe, access.Topic(q.Topic)):
-		return lacking(permission{Operation: access.Describe, Resource: access.Topic(q.Topic)})
+		return lacking(access.Describe, access.Topic(q.Topic))
 	case !v.cluster && (q.Principal != "" || q.Topic == "" && !v.anyTopic()):
-		return lacking(permission{Operation: access.Describe, Resource: access.Cluster})
+		return lacking(access.Describe, access.Cluster)
 	}
 	return nil
 }
@@ -213,11 +212,6 @@ func (v *eventViewer) anyTopic() bool {
 		}
 	}
 	return found
-}
-
-func lacking(p permission) *problem {
-	denied := plan.Denied(p)
-	return kafkaProblem(denied.Err, denied.Message)
 }
 
 // show implements events.Query.Show. An event needs the permission of the Kafka request that

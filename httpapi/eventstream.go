@@ -134,7 +134,7 @@ func (e *eventWriter) check(ctx context.Context) error {
 	v.image = s.config.Controller.Image()
 	for _, p := range v.granted {
 		if !v.viewer.may(p.Operation, p.Resource) {
-			return lacking(p)
+			return lacking(p.Operation, p.Resource)
 		}
 	}
 	now := time.Now()

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -29,10 +30,7 @@ func (c *counters) measured(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start, response := time.Now(), middleware.NewWrapResponseWriter(w, r.ProtoMajor)
 		next.ServeHTTP(response, r)
-		status := response.Status()
-		if status == 0 {
-			status = http.StatusOK
-		}
+		status := cmp.Or(response.Status(), http.StatusOK)
 		c.responses[status%maxStatus].Add(1)
 		if w.Header().Get("Content-Type") != eventStream { // it lasts as long as the client likes
 			c.times.ObserveTime(time.Since(start))

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
@@ -162,9 +163,7 @@ func (r route) errorStatuses() []int {
 		all = append(all, http.StatusBadRequest, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge)
 	}
 	if r.change.serve != nil {
-		for _, status := range statuses {
-			all = append(all, status)
-		}
+		all = slices.AppendSeq(all, maps.Values(statuses))
 	}
 	return all
 }

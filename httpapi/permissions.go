@@ -95,6 +95,10 @@ func (s *Server) needs(r *http.Request, op access.Operation, on access.Resource)
 	}
 	s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
 		"path", r.URL.Path, "operation", op, "resource", on)
+	return lacking(op, on)
+}
+
+func lacking(op access.Operation, on access.Resource) *problem {
 	denied := plan.Denied(access.Denial{Operation: op, Resource: on})
 	return kafkaProblem(denied.Err, denied.Message)
 }

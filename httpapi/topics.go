@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -181,19 +182,10 @@ type createdTopicJSON struct {
 func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTopicJSON, error) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = body.Name
-	topic.NumPartitions = -1
-	topic.ReplicationFactor = -1
-	if body.NumPartitions != nil {
-		topic.NumPartitions = *body.NumPartitions
-	}
-	if body.ReplicationFactor != nil {
-		topic.ReplicationFactor = *body.ReplicationFactor
-	}
+	topic.NumPartitions = *cmp.Or(body.NumPartitions, new(int32(-1)))
+	topic.ReplicationFactor = *cmp.Or(body.ReplicationFactor, new(int16(-1)))
 	for _, name := range slices.Sorted(maps.Keys(body.Configs)) {
-		config := kmsg.NewCreateTopicsRequestTopicConfig()
-		config.Name = name
-		config.Value = kmsg.StringPtr(body.Configs[name])
-		topic.Configs = append(topic.Configs, config)
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(body.Configs[name])})
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(createTopicVersion)
