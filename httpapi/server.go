@@ -7,10 +7,8 @@
 //	v1topics.go v1brokers.go v1elections.go    /v1/topics, /v1/brokers and /v1/elections
 //	v1goals.go         /v1/goals: the balancer
 //	v1policies.go      /v1/policies
-//	status.go past.go  /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
-//	v1states.go        the state of a topic, and the filters of their list
+//	status.go          /v1/health, /v1/why and /v1/can-stop, by the rules of internal/health
 //	pages.go           paging and search for their lists
-//	configvalues.go    from JSON's values to those of Kafka's configs
 //	classic.go         the rows of the fourteen routes outside /v1
 //	topics.go brokers.go producers.go cluster.go changes.go health.go    one resource each
 //	events.go eventstream.go    /v1/events, as pages and as server-sent events
@@ -18,7 +16,7 @@
 //	pprof.go           Go's profiler, only for this machine
 //	metrics.go         counts responses
 //	browsers.go        refuses pages of other sites
-//	body.go            from the body of a request to a struct
+//	body.go            from the body of a request to a struct, and to the values of Kafka's configs
 //	forward.go         sends changes on to the active controller
 //	errors.go          problems, and the HTTP status of each Kafka error
 //	stream.go          writes long responses piece by piece
