@@ -20,8 +20,8 @@ const (
 	maxMoving = 1000
 )
 
-// states has the states, the worst first.
-var states = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Uncertain, Reassigning, Well}
+// AllStates has the states of a partition, the worst first.
+var AllStates = [...]State{Offline, BelowMinISR, Stuck, UnderReplicated, Uncertain, Reassigning, Well}
 
 func (s State) severity() Severity {
 	switch s {
@@ -159,10 +159,10 @@ type group struct {
 	scratch  []int32
 }
 
-// groups has a group for each of states.
-type groups [len(states)]group
+// groups has a group for each of AllStates.
+type groups [len(AllStates)]group
 
-func (all *groups) of(s State) *group { return &all[slices.Index(states[:], s)] }
+func (all *groups) of(s State) *group { return &all[slices.Index(AllStates[:], s)] }
 
 func (c *cluster) collect(all *groups, p *partition) {
 	g := all.of(p.state)
@@ -245,7 +245,7 @@ func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
 	if found.of(Reassigning).total+found.of(Stuck).total == 0 {
 		c.checkBalance(all)
 	}
-	return worst(found[:slices.Index(states[:], Uncertain)]) // the checks of brokers cover the uncertain ones
+	return worst(found[:slices.Index(AllStates[:], Uncertain)]) // the checks of brokers cover the uncertain ones
 }
 
 // nextFailure counts what the failure of one more broker would do.
@@ -297,9 +297,6 @@ func harms(r query.StopRisk) string {
 	}
 	return joined(words, "and")
 }
-
-// AllStates has the states of a partition, the worst first.
-var AllStates = states
 
 // States returns a function that gives a partition the state that Explain gives it, for one
 // goroutine. With the zero Facts it judges by the image alone.

@@ -32,7 +32,7 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	} else {
 		w.Partitions, w.Total = worst(found[:])
 		w.Summary = fmt.Sprintf("Topic %s has %s.", t.Name, amount(t.NumPartitions(), "partition"))
-		for _, s := range states {
+		for _, s := range AllStates {
 			if g := found.of(s); g.total > 0 {
 				w.Summary += " " + g.summary(s)
 			}
@@ -79,7 +79,7 @@ func startsMoving(p events.Partition) bool {
 
 // addChanges adds to each partition the change that has led to its state.
 func (c *cluster) addChanges(w *Why) {
-	for _, s := range states {
+	for _, s := range AllStates {
 		var ids []int32
 		for _, p := range w.Partitions {
 			if p.State == s {
