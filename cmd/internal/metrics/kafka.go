@@ -31,10 +31,10 @@ func (s *scrape) addQueue() {
 	s.gauge(manager+"avgidleratio", "Share of the time in which the goroutine that changes metadata was idle.",
 		s.idle((c.Busy - s.recent.controller.Busy).Seconds()))
 	s.summary(manager+"eventqueuetimems", "Time that changes waited in the queue of the active controller, in ms.",
-		c.Queued, c.Queued.Since(s.long.controller.Queued), milliseconds)
+		c.Queued, s.long.controller.Queued, milliseconds)
 	s.summary(manager+"eventqueueprocessingtimems",
 		"Time from the start of a change until a majority of the controllers has it on disk, in ms.",
-		c.Processed, c.Processed.Since(s.long.controller.Processed), milliseconds)
+		c.Processed, s.long.controller.Processed, milliseconds)
 	s.addActive()
 	s.gauge(kc+"eventqueueoperationsstartedcount", "Changes that this node has planned as the active controller.",
 		float64(c.Queued.Count))
@@ -190,7 +190,7 @@ func (s *scrape) addLog() {
 		float64(s.log.Files), labels...)
 	s.gauge(log+"size", "Size of the metadata log on disk, in bytes.", float64(s.log.DiskBytes), labels...)
 	s.summary("kafka_log_logflushstats_logflushrateandtimems", "Time of each synced write to the disk, in ms.",
-		s.log.SyncTimes, s.log.SyncTimes.Since(s.long.log.SyncTimes), milliseconds)
+		s.log.SyncTimes, s.long.log.SyncTimes, milliseconds)
 }
 
 // addRaft adds KafkaRaftMetrics.

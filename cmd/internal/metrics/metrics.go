@@ -95,8 +95,9 @@ func (e *exporter) Gather() ([]*dto.MetricFamily, error) {
 		}
 	}
 	s := scrape{page: newPage(), node: e.node()}
-	if s.node.Log == nil {
-		s.addStarting()
+	if s.node.Log == nil { // a node that starts knows only a few metrics
+		s.addActive()
+		s.addProcess()
 	} else {
 		e.addAll(&s, cpu)
 	}

@@ -80,12 +80,12 @@ func (p *page) share(name, help string, value float64, labels ...string) {
 // quantiles are those of Kafka's histograms.
 var quantiles = []float64{0.5, 0.75, 0.95, 0.98, 0.99, 0.999}
 
-// summary adds a histogram in the unit of the name. The quantiles cover the recent values, count
-// and sum all of them.
-func (p *page) summary(name, help string, all, recent histogram.Values, unit float64, labels ...string) {
+// summary adds a histogram in the unit of the name. The quantiles cover the values since
+// earlier, count and sum all of them.
+func (p *page) summary(name, help string, all, earlier histogram.Values, unit float64, labels ...string) {
 	sum := float64(all.Sum) * unit
 	s := &dto.Summary{SampleCount: &all.Count, SampleSum: &sum}
-	for i, value := range recent.Quantiles(quantiles...) {
+	for i, value := range all.Since(earlier).Quantiles(quantiles...) {
 		value *= unit
 		s.Quantile = append(s.Quantile, &dto.Quantile{Quantile: &quantiles[i], Value: &value})
 	}

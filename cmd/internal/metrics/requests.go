@@ -67,7 +67,7 @@ func (s *scrape) addTimes(key int16, name string, now, long wire.APIMetrics) {
 			"request", name, "version", strconv.Itoa(int(version)))
 	}
 	add := func(metric, help string, now, long histogram.Values, unit float64) {
-		s.summary(group+metric, help, now, now.Since(long), unit, "request", name)
+		s.summary(group+metric, help, now, long, unit, "request", name)
 	}
 	add("requestbytes", "Size of the requests, in bytes.", now.Bytes, long.Bytes, 1)
 	add("totaltimems", "Time from the arrival of a request until its response was sent, in ms.",

@@ -126,17 +126,7 @@ func (s *scrape) addProcess() {
 		s.gauge("yakt_certificate_expiry_timestamp_seconds",
 			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)
 	}
-	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1, buildLabels()...)
-}
-
-// buildLabels returns the labels that describe the program.
-func buildLabels() []string {
 	b := version.Current()
-	return []string{"goversion", runtime.Version(), "revision", cmp.Or(b.Commit, "unknown"), "version", b.Version}
-}
-
-// addStarting adds the few metrics that a node knows without a log.
-func (s *scrape) addStarting() {
-	s.addActive()
-	s.addProcess()
+	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1,
+		"goversion", runtime.Version(), "revision", cmp.Or(b.Commit, "unknown"), "version", b.Version)
 }
