@@ -11,10 +11,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"time"
 
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/security"
+	"yakt/controller/query"
 	"yakt/wire/sasl"
 )
 
@@ -198,4 +200,16 @@ func (c *Client) WhyNotReady(ctx context.Context, addr string) string {
 		return err.Error()
 	}
 	return ""
+}
+
+// partitionName matches a partition as Kafka and YAKt print it.
+var partitionName = regexp.MustCompile(`^(.+)-([0-9]+)$`)
+
+// HintAtPartition adds a hint to the error of a command whose unknown topic is the name of a partition.
+func HintAtPartition(err error, command, topic string, flags ...string) error {
+	parts := partitionName.FindStringSubmatch(topic)
+	if Status(err) != http.StatusNotFound || parts == nil {
+		return err
+	}
+	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, query.Command(command, parts[1:], flags...))
 }
