@@ -114,11 +114,8 @@ func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (
 	if err := logcopy.Fetch(ctx, cluster, dir, screen); err != nil {
 		return saved{}, err
 	}
-	b, img, err := pack(dir, file, screen)
-	if err != nil {
-		return saved{}, err
-	}
-	return saved{File: file, content: contentOf(b, img)}, nil
+	packed, err := pack(dir, file, screen)
+	return saved{File: file, content: packed}, err
 }
 
 type saved struct {
@@ -140,22 +137,22 @@ func (s saved) Text(w io.Writer) {
 }
 
 // pack writes the file, after a replay of the whole log.
-func pack(dir, file string, screen io.Writer) (b migrate.Backup, img *image.Image, err error) {
+func pack(dir, file string, screen io.Writer) (_ content, err error) {
 	steps := progress.New(screen)
 	a, err := datadir.OpenApache(dir, steps)
 	if err != nil {
-		return b, nil, err
+		return content{}, err
 	}
 	defer func() { err = errors.Join(err, a.Close()) }()
-	img, err = datadir.ReplayApache(a, steps)
+	img, err := datadir.ReplayApache(a, steps)
 	if err != nil {
-		return b, nil, err
+		return content{}, err
 	}
 	if img.InTransaction() { // a large change of Apache's controllers
-		return b, nil, errors.New("the cluster is in the middle of a large change; run the command again")
+		return content{}, errors.New("the cluster is in the middle of a large change; run the command again")
 	}
-	b, err = a.Pack(file, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
-	return b, img, err
+	b, err := a.Pack(file, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
+	return contentOf(b, img), err
 }
 
 // content describes a backup.

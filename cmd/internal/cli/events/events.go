@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -144,10 +145,7 @@ func (r *reader) note(text string) { fmt.Fprintln(cmp.Or(r.notes, io.Writer(os.S
 
 // path returns the request with the filters and some more parameters, as names and values.
 func (r *reader) path(more ...string) string {
-	query := url.Values{}
-	for name, values := range r.filters {
-		query[name] = values
-	}
+	query := maps.Clone(r.filters)
 	for i := 0; i < len(more); i += 2 {
 		if more[i+1] != "" {
 			query.Set(more[i], more[i+1])

@@ -53,17 +53,13 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 		return found && m.Votes && config.SameAddr(m.Address(), p.Addr)
 	}
 	err = change(ctx, cluster, votes, func(q *client.Quorum) kmsg.Request {
-		listener := kmsg.NewAddRaftVoterRequestListener()
-		listener.Name = q.Listener
-		listener.Host = host
-		listener.Port = port
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.Version = 1
 		req.ClusterID = &node.ClusterID
 		req.TimeoutMillis = int32(min(c.Timeout, time.Hour) / time.Millisecond)
 		req.VoterID = node.ID
 		req.VoterDirectoryID = node.DirectoryID
-		req.Listeners = []kmsg.AddRaftVoterRequestListener{listener}
+		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: q.Listener, Host: host, Port: port}}
 		return req
 	})
 	if err != nil {

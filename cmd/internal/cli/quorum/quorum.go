@@ -2,6 +2,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,8 +102,5 @@ func refusalIn(resp kmsg.Response) (refused *kerr.Error, message string) {
 	case *kmsg.RemoveRaftVoterResponse:
 		refused, text = kerr.TypedErrorForCode(resp.ErrorCode), resp.ErrorMessage
 	}
-	if text != nil {
-		message = *text
-	}
-	return refused, message
+	return refused, *cmp.Or(text, new(""))
 }
