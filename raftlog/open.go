@@ -43,8 +43,7 @@ func Open(config Config) (*Log, error) {
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.fsm = &fsm{log: l}
 	l.proposals = newProposals(l)
-	opened := time.Now()
-	l.snappedAt.Store(&opened)
+	l.snappedAt.Store(new(time.Now()))
 	voters := quorum.Config{
 		NodeID: config.NodeID, ClusterID: config.ClusterID, Dir: config.Dir, Advertise: config.Advertise,
 		Peers: config.Peers, Voters: config.Voters, Wait: config.Wait, InUse: config.InUse, Logger: config.Logger,
@@ -58,18 +57,12 @@ func Open(config Config) (*Log, error) {
 	l.contacts = contact.New(contact.Config{
 		Node: contacted{l}, Address: config.Advertise, Listed: voters.Peers, Logger: config.Logger,
 	})
-	if err := store.CatchPanic(l.openDirectory); err != nil {
-		l.end(ErrClosed)
-		return nil, errors.Join(err, l.closeConnections(), l.closeDirectory())
+	err := store.CatchPanic(l.openDirectory)
+	if err == nil {
+		err = store.CatchPanic(l.openRaft)
 	}
-	if err := store.CatchPanic(l.openRaft); err != nil {
+	if err != nil {
 		l.end(ErrClosed)
-		return nil, errors.Join(err, l.closeRaft(), l.closeDirectory())
-	}
-	l.store.ReportFailures()
-	if err := l.store.Err(); err != nil {
-		l.end(ErrClosed)
-		err = fmt.Errorf("raftlog: the database failed while opening: %w", err)
 		return nil, errors.Join(err, l.closeRaft(), l.closeDirectory())
 	}
 	l.start()
@@ -244,7 +237,8 @@ func (l *Log) raftConfig() *raft.Config {
 	return c
 }
 
-// openRaft starts raft. It applies entries and votes after Transport.Start.
+// openRaft starts raft. It applies entries and votes after Transport.Start. Later failures of the
+// database go to fail.
 func (l *Log) openRaft() error {
 	l.publish(-1, int32(l.store.Term()))
 	l.store.OnTerm = func(term uint64) {
@@ -268,6 +262,10 @@ func (l *Log) openRaft() error {
 		l.wake()
 		return false
 	}))
+	l.store.ReportFailures()
+	if err := l.store.Err(); err != nil {
+		return fmt.Errorf("raftlog: the database failed while opening: %w", err)
+	}
 	return nil
 }
 
@@ -403,6 +401,7 @@ func (l *Log) showPosition() {
 	}
 }
 
+// closeRaft stops raft and ends all connections, as far as Open has got with them.
 func (l *Log) closeRaft() error {
 	var err error
 	if l.raft != nil {
@@ -411,11 +410,6 @@ func (l *Log) closeRaft() error {
 	if l.transport != nil {
 		return errors.Join(err, l.transport.Close())
 	}
-	return errors.Join(err, l.closeConnections())
-}
-
-// closeConnections closes the listener if there is no transport yet.
-func (l *Log) closeConnections() error {
 	if l.conns != nil {
 		return l.conns.Close()
 	}
