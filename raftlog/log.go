@@ -159,23 +159,16 @@ func (c *Config) setDefaults() error {
 	if _, _, err := splitHostPort(c.Advertise); err != nil {
 		return err
 	}
+	c.Context = cmp.Or(c.Context, context.Background())
+	c.FS = cmp.Or(c.FS, vfs.Default)
+	c.ListenerName = cmp.Or(c.ListenerName, "CONTROLLER")
+	c.Logger = cmp.Or(c.Logger, discard)
+	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, DefaultMinFreeBytes)
 	if c.Sender == nil {
 		c.Sender = link.Anyone
 	}
-	if c.Context == nil {
-		c.Context = context.Background()
-	}
 	if c.Awaits == nil {
 		c.Awaits = func(string) {}
-	}
-	if c.FS == nil {
-		c.FS = vfs.Default
-	}
-	if c.ListenerName == "" {
-		c.ListenerName = "CONTROLLER"
-	}
-	if c.Logger == nil {
-		c.Logger = discard
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(err error) {
@@ -192,9 +185,6 @@ func (c *Config) setDefaults() error {
 	}
 	if c.SnapshotInterval <= 0 {
 		c.SnapshotInterval = time.Hour
-	}
-	if c.MinFreeBytes == 0 {
-		c.MinFreeBytes = DefaultMinFreeBytes
 	}
 	if c.DiskInterval <= 0 {
 		c.DiskInterval = 10 * time.Second
