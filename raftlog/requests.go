@@ -134,20 +134,19 @@ func helloOf(self quorum.Self) link.Hello {
 // serveRequest answers the request of another controller or a tool.
 func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	kind, err := beginRequest(c)
-	if answer := l.config.Questions[kind]; err == nil && answer != nil {
+	var req quorum.Request
+	switch answer := l.config.Questions[kind]; {
+	case err != nil:
+	case answer != nil:
 		answer(ctx, c, from.Sender)
 		return
-	}
-	if err == nil && kind == originQuestion {
+	case kind == originQuestion:
 		l.answerOrigin(ctx, c, from.Sender)
 		return
-	}
-	if err == nil && kind == contact.Question {
+	case kind == contact.Question:
 		l.contacts.Answer(ctx, c, from)
 		return
-	}
-	var req quorum.Request
-	if err == nil {
+	default:
 		req, err = readRequest(c, kind)
 	}
 	if errors.Is(err, io.EOF) {
