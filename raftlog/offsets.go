@@ -49,15 +49,13 @@ type epochStart struct {
 	offset int64
 }
 
-// reset starts a new index after a snapshot.
-func (o *offsets) reset(id records.SnapshotID) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.start, o.end = id.EndOffset, id.EndOffset
-	o.batches, o.epochs = nil, nil
+// offsetsAfter returns an empty index that starts after a snapshot.
+func offsetsAfter(id records.SnapshotID) *offsets {
+	o := &offsets{start: id.EndOffset, end: id.EndOffset}
 	if id.EndOffset > 0 {
 		o.epochs = []epochStart{{id.Epoch, id.EndOffset}}
 	}
+	return o
 }
 
 // replace takes over another index in one step, so that no reader sees the end move back.

@@ -433,8 +433,7 @@ func (l *Log) index(c snapshot.Snapshot) error {
 	if !ok {
 		return fmt.Errorf("raftlog: the log does not continue after snapshot %s", c.ID.FileName())
 	}
-	o := &offsets{}
-	o.reset(base.ID)
+	o := offsetsAfter(base.ID)
 	seq := records.Sequence{End: base.ID.EndOffset, Epoch: base.ID.Epoch}
 	var held, counts []position
 	err := l.store.Scan(base.Row.Index+1, c.Row.Index, func(index, term uint64, kind raft.LogType, data []byte) error {
