@@ -138,11 +138,7 @@ func (s *Store) Scan(first, last uint64, f func(index, term uint64, kind raft.Lo
 
 func scan(it *pebble.Iterator, first, last uint64, f func(uint64, uint64, raft.LogType, []byte) error) error {
 	next := first
-	for it.First(); it.Valid(); it.Next() {
-		index := entryIndex(it.Key())
-		if index != next {
-			return fmt.Errorf("entry %d is missing", next)
-		}
+	for it.First(); it.Valid() && entryIndex(it.Key()) == next; it.Next() {
 		value, err := it.ValueAndErr()
 		if err != nil {
 			return err
@@ -151,7 +147,7 @@ func scan(it *pebble.Iterator, first, last uint64, f func(uint64, uint64, raft.L
 		if err != nil {
 			return err
 		}
-		if err := f(index, entryTerm(value), entryType(value), data); err != nil {
+		if err := f(next, entryTerm(value), entryType(value), data); err != nil {
 			return err
 		}
 		next++
