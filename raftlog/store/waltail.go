@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -143,14 +144,7 @@ func readChunk(block []byte, number uint32) (c walChunk, ok bool) {
 	return c, true
 }
 
-func isZero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
-}
+func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
 // lastOffset returns the last offset of the metadata log in a write, or -1.
 func lastOffset(write []byte) int64 {
