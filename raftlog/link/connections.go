@@ -185,25 +185,21 @@ func (s *Connections) matching(match func(*conn) bool) (all []*conn) {
 	return all
 }
 
-// hangUp closes the connections that a server has opened to this node.
-func (s *Connections) hangUp(id raft.ServerID) {
-	for _, c := range s.openedBy(id) {
+// closeIf closes the connections that match.
+func (s *Connections) closeIf(match func(*conn) bool) {
+	for _, c := range s.matching(match) {
 		c.Close()
 	}
 }
 
 // hangUpIf closes the raft connections with a server that match.
 func (s *Connections) hangUpIf(id raft.ServerID, match func(*conn) bool) {
-	for _, c := range s.matching(func(c *conn) bool { return (c.peer == id || c.target == id) && match(c) }) {
-		c.Close()
-	}
+	s.closeIf(func(c *conn) bool { return (c.peer == id || c.target == id) && match(c) })
 }
 
 // HangUp closes all raft connections. The guard decides about new ones.
 func (s *Connections) HangUp() {
-	for _, c := range s.matching(func(c *conn) bool { return c.peer != "" || c.target != "" }) {
-		c.Close()
-	}
+	s.closeIf(func(c *conn) bool { return c.peer != "" || c.target != "" })
 }
 
 // track makes Close end a connection, too. It closes a connection that comes after Close.

@@ -65,7 +65,5 @@ func broken(err error) bool {
 
 // forget closes the raft connections that this node has opened to a server.
 func (s *Connections) forget(id raft.ServerID) {
-	for _, c := range s.matching(func(c *conn) bool { return c.target == id }) {
-		c.Close()
-	}
+	s.closeIf(func(c *conn) bool { return c.target == id })
 }

@@ -70,7 +70,7 @@ func (t *Transport) watchInstall(rpc *raft.RPC) (end func()) {
 	t.stopped.Go(func() {
 		r.watch(t.patience, done, func() {
 			t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections", "leader", string(req.ID))
-			t.conns.hangUp(raft.ServerID(req.ID))
+			t.conns.closeIf(func(c *conn) bool { return c.peer == raft.ServerID(req.ID) })
 		})
 	})
 	return func() { close(done) }
