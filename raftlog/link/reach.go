@@ -2,6 +2,7 @@ package link
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,12 +78,7 @@ func (t *Transport) maySendTo(id raft.ServerID, term uint64) error {
 }
 
 func (t *Transport) isMember(id raft.ServerID) bool {
-	for _, s := range t.node.Servers() {
-		if s.ID == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.node.Servers(), func(s raft.Server) bool { return s.ID == id })
 }
 
 // isHeartbeat reports whether raft sends a request only to be heard.
