@@ -139,8 +139,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 func (q *Quorum) awaited(replies []error) string {
 	peers := slices.Clone(q.config.Peers)
 	for _, err := range replies {
-		var w errWaiting
-		if errors.As(err, &w) {
+		if w, ok := errors.AsType[errWaiting](err); ok {
 			peers = slices.DeleteFunc(peers, func(p Peer) bool { return p == w.peer })
 		}
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"slices"
 	"time"
 
 	"yakt/records"
@@ -39,12 +40,7 @@ func (q *Quorum) promoter() {
 
 func (q *Quorum) hasNonVoters() bool {
 	members, _ := q.log.Members()
-	for _, m := range members {
-		if !m.Voter {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(members, func(m Member) bool { return !m.Voter })
 }
 
 // promote makes the first non-voter that has caught up a voter.

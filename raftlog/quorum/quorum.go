@@ -16,6 +16,7 @@ package quorum
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -189,12 +190,7 @@ func (q *Quorum) Removed() bool { return q.removed.Load() }
 
 // IsMember reports whether a server is a member by the newest entry.
 func (q *Quorum) IsMember(server records.ReplicaKey) bool {
-	for _, m := range q.log.Latest() {
-		if m.ReplicaKey == server {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.log.Latest(), func(m Member) bool { return m.ReplicaKey == server })
 }
 
 func (q *Quorum) key() records.ReplicaKey { return q.self.Load().ReplicaKey }
