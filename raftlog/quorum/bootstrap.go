@@ -87,7 +87,8 @@ func (c *Config) voterNames() (names []string) {
 // makes up an id for that.
 func (q *Quorum) Enter(ctx context.Context, self Self,
 	newCluster func() string) (cluster string, bootstrap bool, err error) {
-	q.logger.Info("raftlog: empty directory; asking to join a quorum", "dir", q.config.Dir, "peers", q.peerNames())
+	q.logger.Info("raftlog: empty directory; asking to join a quorum", "dir", q.config.Dir,
+		"peers", peerNames(q.config.Peers))
 	cluster, bootstrap, err = q.ask(ctx, MayJoin, self)
 	if err != nil {
 		return "", false, err
@@ -159,7 +160,7 @@ func (q *Quorum) answerEmpty(from Self, req Request) (reply Reply, ok bool) {
 	case len(own) == 0 && req.Kind == Bootstrap && len(req.Voters) == 0:
 		return q.answerStandalone(from.ReplicaKey), true
 	case len(own) == 0:
-		peers := strings.Join(q.peerNames(), ",")
+		peers := strings.Join(peerNames(q.config.Peers), ",")
 		return notNow("its directory is empty, and it waits to join the quorum of %s", peers), true
 	case req.Kind != Bootstrap, len(req.Voters) == 0:
 		return notNow("its directory is empty, and it waits for the voters %s", strings.Join(own, ",")), true

@@ -62,8 +62,8 @@ func (q *Quorum) Join(ctx context.Context) (admitted bool, err error) {
 	return true, q.log.SetMark(Admitted)
 }
 
-func (q *Quorum) peerNames() (names []string) {
-	for _, p := range q.config.Peers {
+func peerNames(peers []Peer) (names []string) {
+	for _, p := range peers {
 		names = append(names, p.String())
 	}
 	return names
@@ -152,13 +152,7 @@ func (q *Quorum) awaited(replies []error) string {
 	return "this node waits for the voters " + peerList(peers) + "; its log has the details"
 }
 
-func peerList(peers []Peer) string {
-	var names []string
-	for _, p := range peers {
-		names = append(names, p.String())
-	}
-	return strings.Join(names, ", ")
-}
+func peerList(peers []Peer) string { return strings.Join(peerNames(peers), ", ") }
 
 // askLeader asks one peer, and the leader if the peer names one. It returns the node that answered
 // and its cluster id.
