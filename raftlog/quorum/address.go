@@ -91,18 +91,15 @@ func (q *Quorum) announce() (told int, err error) {
 		}
 	}
 	slices.Sort(addresses)
-	addresses = slices.Compact(addresses)
+	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == q.config.Advertise })
 	errs := make([]error, len(addresses))
 	var asked sync.WaitGroup
 	for i, address := range addresses {
-		if address != q.config.Advertise {
-			asked.Go(func() { _, errs[i] = q.askThrough(ctx, Peer{AnyNode, address}, Moved, *q.self.Load()) })
-		}
+		asked.Go(func() { _, errs[i] = q.askThrough(ctx, Peer{AnyNode, address}, Moved, *q.self.Load()) })
 	}
 	asked.Wait()
-	for i, err := range errs {
-		var later errNotNow
-		if addresses[i] != q.config.Advertise && (err == nil || errors.As(err, &later)) {
+	for _, err := range errs {
+		if err == nil || errors.As(err, new(errNotNow)) {
 			told++
 		}
 	}
