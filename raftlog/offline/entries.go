@@ -129,24 +129,17 @@ func (d *Directory) survey() error {
 // counted.
 func (d *Directory) findIncomplete() error {
 	incomplete := map[uint64]bool{}
-	var held []uint64
-	drop := func(indexes []uint64) {
-		for _, index := range indexes {
-			incomplete[index] = true
-		}
-	}
+	var held, counted []uint64
 	err := d.scan(func(e Entry, counts int) error {
-		switch {
-		case !e.Counts():
-		case counts == 0:
-			held = append(held, e.Index)
-		default:
-			drop(held[:len(held)+1-counts]) // counts includes the batch of e itself
-			held = nil
+		if e.Counts() {
+			incomplete[e.Index] = true // until it counts
+			held, counted = records.Hold(held, e.Index, counts)
+			for _, index := range counted {
+				delete(incomplete, index)
+			}
 		}
 		return nil
 	})
-	drop(held)
 	d.incomplete = incomplete
 	return err
 }
