@@ -302,12 +302,7 @@ func (c *Copy) shortenSegment(name string, offset int64, epoch int32) (kept int6
 	if kept == 0 {
 		return 0, c.fs.Remove(path)
 	}
-	to, err := create(c.fs, path+partSuffix)
-	if err != nil {
-		return kept, err
-	}
-	_, err = io.Copy(to, io.NewSectionReader(file, 0, kept))
-	if err := errors.Join(err, to.close()); err != nil {
+	if err := writeFrom(c.fs, path+partSuffix, io.NewSectionReader(file, 0, kept)); err != nil {
 		return kept, err
 	}
 	return kept, c.fs.Rename(path+partSuffix, path)

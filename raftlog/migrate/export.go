@@ -106,7 +106,12 @@ func exportSnapshot(fs vfs.FS, s *offline.Directory, id records.SnapshotID, dir 
 		return err
 	}
 	defer from.Close()
-	to, err := create(fs, fs.PathJoin(dir, id.FileName()))
+	return writeFrom(fs, fs.PathJoin(dir, id.FileName()), from)
+}
+
+// writeFrom creates a file with the content of a reader. It syncs the file, but not its directory.
+func writeFrom(fs vfs.FS, path string, from io.Reader) error {
+	to, err := create(fs, path)
 	if err != nil {
 		return err
 	}

@@ -57,14 +57,7 @@ func unpackWith(fs vfs.FS, dir string, read func(takeFile) (Backup, error)) (Bac
 	if err := store.MakeDir(fs, fs.PathJoin(dir, store.MetadataDir)); err != nil {
 		return Backup{}, err
 	}
-	return read(func(name string, from io.Reader) error {
-		to, err := create(fs, fs.PathJoin(dir, name))
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(to, from)
-		return errors.Join(err, to.close())
-	})
+	return read(func(name string, from io.Reader) error { return writeFrom(fs, fs.PathJoin(dir, name), from) })
 }
 
 // readBackup passes each file of the log to take, and compares all checksums. It fails unless the
