@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -144,10 +145,7 @@ type backupWriter struct {
 }
 
 func (w *backupWriter) addText(name, text string) error {
-	return w.add(name, int64(len(text)), func(to io.Writer) error {
-		_, err := io.WriteString(to, text)
-		return err
-	})
+	return w.add(name, int64(len(text)), strings.NewReader(text))
 }
 
 func (w *backupWriter) addFile(fs vfs.FS, dir, name string) error {
@@ -160,20 +158,17 @@ func (w *backupWriter) addFile(fs vfs.FS, dir, name string) error {
 	if err != nil {
 		return err
 	}
-	return w.add(name, info.Size(), func(to io.Writer) error {
-		w.read.Reader = file
-		_, err := io.Copy(to, &w.read)
-		return err
-	})
+	w.read.Reader = file
+	return w.add(name, info.Size(), &w.read)
 }
 
-func (w *backupWriter) add(name string, size int64, write func(io.Writer) error) error {
+func (w *backupWriter) add(name string, size int64, from io.Reader) error {
 	header := &tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: w.made.Truncate(time.Second)}
 	if err := w.tar.WriteHeader(header); err != nil {
 		return err
 	}
 	sum := sha256.New()
-	if err := write(io.MultiWriter(w.tar, sum)); err != nil {
+	if _, err := io.Copy(io.MultiWriter(w.tar, sum), from); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	w.sums += sumLine(sum.Sum(nil), name)
