@@ -274,14 +274,9 @@ func (h *HandBack) sealDataDir() error {
 		return err
 	}
 	slices.Sort(names) // the database moves before its identity, which a repeated seal needs
-	for _, name := range slices.Backward(names) {
-		if ofNode(name) && name != store.MetaFile {
-			if err := renamePath(fs, fs.PathJoin(h.ApacheDir, name), fs.PathJoin(h.home, name)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	slices.Reverse(names)
+	names = slices.DeleteFunc(names, func(name string) bool { return !ofNode(name) || name == store.MetaFile })
+	return moveEach(fs, names, h.ApacheDir, h.home)
 }
 
 // ofNode reports whether a node writes a file of this name into its data directory.
@@ -320,19 +315,15 @@ func (h *HandBack) replaceLog(stage string, logIsStaged bool) error {
 		return err
 	}
 	old := []string{TakeOverNote, movedFile, store.SealedFile, markerPart}
+	staged := []string{store.MetaFile}
 	if logIsStaged {
 		old = append(old, store.MetadataDir)
+		staged = []string{store.MetadataDir, store.MetaFile}
 	}
 	if err := removeNames(fs, dir, old); err != nil {
 		return err
 	}
-	if logIsStaged {
-		err := renamePath(fs, fs.PathJoin(stage, store.MetadataDir), fs.PathJoin(dir, store.MetadataDir))
-		if err != nil {
-			return err
-		}
-	}
-	return renamePath(fs, fs.PathJoin(stage, store.MetaFile), fs.PathJoin(dir, store.MetaFile))
+	return moveEach(fs, staged, stage, dir)
 }
 
 // removeNames durably removes files and folders of a directory.
