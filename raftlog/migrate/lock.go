@@ -106,7 +106,7 @@ func lockPath(fs vfs.FS, path string) (fileLock, error) {
 		return fileLock{}, nil
 	}
 	if errors.As(err, new(*os.PathError)) {
-		return fileLock{}, cannotLock(err)
+		return fileLock{}, fmt.Errorf("cannot take the lock: %w", err)
 	}
 	return fileLock{}, store.ErrInUse
 }
@@ -131,5 +131,3 @@ func checkLock(path string) error {
 	}
 	return errors.Join(err, lock.Close())
 }
-
-func cannotLock(err error) error { return fmt.Errorf("cannot take the lock: %w", err) }
