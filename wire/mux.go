@@ -93,8 +93,8 @@ type MuxConfig struct {
 
 // NewMux starts to accept connections from l, and owns l from now on.
 func NewMux(l net.Listener, config MuxConfig) *Mux {
-	setDefault(&config.Deadline, defaultDeadline)
-	setDefault(&config.MaxWaiting, defaultMaxWaiting)
+	config.Deadline = cmp.Or(config.Deadline, defaultDeadline)
+	config.MaxWaiting = cmp.Or(config.MaxWaiting, defaultMaxWaiting)
 	config.Name = cmp.Or(config.Name, defaultListener)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	m := &Mux{listener: l, config: config, log: config.Logger}

@@ -41,6 +41,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,27 +138,19 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	setDefault(&c.MaxConnections, 4096)
-	setDefault(&c.MaxInFlight, 64)
-	setDefault(&c.MaxFrameBytes, 8<<20)
-	setDefault(&c.MaxReceiveBytes, 64<<20)
-	setDefault(&c.MaxPendingBytes, 4<<20)
-	setDefault(&c.MaxUnreadBytes, 128<<20)
-	setDefault(&c.FrameTimeout, 30*time.Second)
-	setDefault(&c.WriteTimeout, 30*time.Second)
-	setDefault(&c.IdleTimeout, 10*time.Minute)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.MaxConnections = cmp.Or(c.MaxConnections, 4096)
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, 64)
+	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, 8<<20)
+	c.MaxReceiveBytes = cmp.Or(c.MaxReceiveBytes, 64<<20)
+	c.MaxPendingBytes = cmp.Or(c.MaxPendingBytes, 4<<20)
+	c.MaxUnreadBytes = cmp.Or(c.MaxUnreadBytes, 128<<20)
+	c.FrameTimeout = cmp.Or(c.FrameTimeout, 30*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 30*time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, 10*time.Minute)
 	c.MaxInFlight = max(c.MaxInFlight, 2)
 	c.MaxReceiveBytes = max(c.MaxReceiveBytes, int64(c.MaxFrameBytes)) // so that each frame fits
 	return c
-}
-
-func setDefault[T int | int64 | time.Duration](field *T, value T) {
-	if *field == 0 {
-		*field = value
-	}
 }
 
 // Server serves the connections of its listeners. Any goroutine may call its methods.

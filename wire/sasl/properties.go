@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,10 +115,7 @@ func NewBearer(properties map[string]string, jaas string) (*Bearer, error) {
 	b := &Bearer{
 		issuer:   properties[expectedIssuer],
 		audience: list(properties[expectedAudience]),
-		subject:  "sub",
-	}
-	if name := strings.TrimSpace(properties[subjectClaim]); name != "" {
-		b.subject = name
+		subject:  cmp.Or(strings.TrimSpace(properties[subjectClaim]), "sub"),
 	}
 	if err := b.checkExpectations(properties); err != nil {
 		return nil, err

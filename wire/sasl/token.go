@@ -74,12 +74,7 @@ func tokenSource(properties map[string]string, m module) (func(context.Context) 
 			return strings.TrimSpace(string(text)), err
 		}, nil
 	}
-	either := func(key, option string) string {
-		if properties[key] != "" {
-			return properties[key]
-		}
-		return strings.TrimSpace(m.options[option])
-	}
+	either := func(key, option string) string { return cmp.Or(properties[key], strings.TrimSpace(m.options[option])) }
 	id, secret, scope := either(clientID, "clientId"), either(clientSecret, "clientSecret"), either(tokenScope, "scope")
 	if id == "" || secret == "" {
 		return nil, fmt.Errorf("the client has no id or secret; set %s and %s", clientID, clientSecret)

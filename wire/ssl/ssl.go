@@ -14,6 +14,7 @@
 package ssl
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -117,12 +118,7 @@ func (t *TLS) Warnings() []string {
 	return warnings
 }
 
-func (t *TLS) log() *slog.Logger {
-	if t.Logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return t.Logger
-}
+func (t *TLS) log() *slog.Logger { return cmp.Or(t.Logger, slog.New(slog.DiscardHandler)) }
 
 // Authenticates reports whether the server recognizes clients by their certificates.
 func (t *TLS) Authenticates() bool { return t.settings.clientAuth != tls.NoClientCert }
