@@ -266,24 +266,18 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 
-	ended := make(chan struct{})
-	go func() {
-		s.ended.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-		s.cancel()
+	stop := context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for c := range s.conns {
+			c.fail(errShutdown)
+		}
+	})
+	defer s.cancel()
+	s.ended.Wait()
+	if stop() {
 		return nil
-	case <-ctx.Done():
 	}
-	s.mu.Lock()
-	for c := range s.conns {
-		c.fail(errShutdown)
-	}
-	s.mu.Unlock()
-	<-ended
-	s.cancel()
 	return ctx.Err()
 }
 
