@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,26 +107,18 @@ func (s *session) handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest)
 			return nil, err
 		}
 	}
-	for _, name := range resp.SupportedMechanisms {
-		if name == req.Mechanism {
-			s.mechanism = name
-			s.exchange, _ = s.server.Begin(name)
-			return resp, nil
-		}
+	if !slices.Contains(resp.SupportedMechanisms, req.Mechanism) {
+		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		return resp, fmt.Errorf("%w: the mechanism %.20q is not enabled", errAuthFailed, req.Mechanism)
 	}
-	resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-	return resp, fmt.Errorf("%w: the mechanism %.20q is not enabled", errAuthFailed, req.Mechanism)
+	s.mechanism = req.Mechanism
+	s.exchange, _ = s.server.Begin(req.Mechanism)
+	return resp, nil
 }
 
 // mechanisms returns the accepted ones. PLAIN would show the password to the network.
 func (s *session) mechanisms() []string {
-	var names []string
-	for _, name := range s.server.Mechanisms() {
-		if name != sasl.Plain || !s.cleartext {
-			names = append(names, name)
-		}
-	}
-	return names
+	return slices.DeleteFunc(s.server.Mechanisms(), func(name string) bool { return name == sasl.Plain && s.cleartext })
 }
 
 func (s *session) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
