@@ -139,11 +139,10 @@ func splitAddr(a net.Addr) (host string, port uint16) {
 // serve returns when the connection has ended.
 func (c *conn) serve() {
 	err := c.readLoop()
-	var m frame.Malformed
 	switch {
 	case err == errDrained:
 		// The writer still answers the earlier requests, and may fail.
-	case errors.As(err, &m):
+	case errors.As(err, new(frame.Malformed)):
 		c.note(err) // The writer still answers the earlier requests.
 	default:
 		c.fail(err)
@@ -200,13 +199,9 @@ func (c *conn) drain() {
 
 // logEnd logs the reason why the connection ended. The reason no longer changes.
 func (c *conn) logEnd() {
-	var (
-		s = c.server
-		m frame.Malformed
-		h *handlerError
-	)
+	s := c.server
 	switch {
-	case errors.As(c.reason, &m):
+	case errors.As(c.reason, new(frame.Malformed)):
 		s.counters.malformed.Add(1)
 		s.log.Warn("connection closed: invalid request", "peer", c.nc.RemoteAddr(), "err", c.reason)
 	case isAuthFailure(c.reason):
@@ -215,7 +210,7 @@ func (c *conn) logEnd() {
 		s.log.Warn("connection closed: no memory for request", "peer", c.nc.RemoteAddr(), "err", c.reason)
 	case errors.Is(c.reason, errUnread):
 		s.log.Warn("connection closed: no memory for unread response", "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case errors.As(c.reason, &h):
+	case errors.As(c.reason, new(*handlerError)):
 		s.counters.failed.Add(1)
 		s.log.Warn("connection closed: request failed", "peer", c.nc.RemoteAddr(), "err", c.reason)
 	default:

@@ -232,14 +232,12 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 		return
 	}
 	c.Close()
-	var unknown frame.Malformed
-	var insecure handshakeError
 	switch {
-	case errors.As(err, &unknown):
+	case errors.As(err, new(frame.Malformed)):
 		m.log.Warn("connection closed: unknown protocol", "peer", c.RemoteAddr(), "err", err)
 	case isAuthFailure(err):
 		m.log.Warn(authFailedMessage, "peer", c.RemoteAddr(), "err", err)
-	case errors.As(err, &insecure):
+	case errors.As(err, new(handshakeError)):
 		m.log.Warn("connection closed: TLS handshake failed", "peer", c.RemoteAddr(), "err", err)
 	default:
 		m.log.Debug("connection closed before its first request", "peer", c.RemoteAddr(), "err", err)

@@ -82,9 +82,8 @@ func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 		if err == nil {
 			err = f.follow(ctx, at)
 		}
-		var lost lostLeader
 		switch {
-		case !errors.As(err, &lost), !f.connected:
+		case !errors.As(err, new(lostLeader)), !f.connected:
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -131,8 +130,7 @@ func (f *observation) findLeader(ctx context.Context) (leader, error) {
 		addr := f.servers[0]
 		f.servers = append(f.servers[1:], addr)
 		at, err := f.askForLeader(ctx, addr)
-		var lost lostLeader
-		if !errors.As(err, &lost) {
+		if !errors.As(err, new(lostLeader)) {
 			return at, err
 		}
 		failed = append(failed, err)

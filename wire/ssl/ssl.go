@@ -235,10 +235,9 @@ func (t *TLS) Client(ctx context.Context, opened net.Conn, host string) (*Conn, 
 		},
 	}
 	conn, err := t.handshake(ctx, tls.Client(opened, config))
-	var read *net.OpError
-	var plain tls.RecordHeaderError
-	reset := errors.As(err, &read) && read.Op == "read" && !read.Timeout()
-	if reset || errors.Is(err, io.EOF) || errors.As(err, &plain) {
+	read, failed := errors.AsType[*net.OpError](err)
+	reset := failed && read.Op == "read" && !read.Timeout()
+	if reset || errors.Is(err, io.EOF) || errors.As(err, new(tls.RecordHeaderError)) {
 		err = fmt.Errorf("no answer to the TLS handshake (%w); if that listener has no TLS, "+
 			"connect with PLAINTEXT or SASL_PLAINTEXT", err)
 	}
