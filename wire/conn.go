@@ -511,14 +511,12 @@ func (c *conn) send(out frame.Response) error {
 		c.server.unread.add(c, cap(out.Head))
 		defer c.server.unread.remove(c)
 	}
-	err := c.write(out.Head)
-	if err == nil && len(out.Shared) > 0 {
-		err = c.write(out.Shared)
-		if err == nil {
-			err = c.write(out.Tail)
+	for _, part := range [][]byte{out.Head, out.Shared, out.Tail} {
+		if err := c.write(part); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // write sends b in pieces, and gives the peer the WriteTimeout for each.

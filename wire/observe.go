@@ -74,9 +74,7 @@ type Observer struct {
 // and later a reason to wait.
 func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
 	f := &observation{Observer: o, log: log, servers: slices.Clone(o.Servers), heard: time.Now()}
-	if _, err := rand.Read(f.directory[:]); err != nil {
-		return err
-	}
+	_, _ = rand.Read(f.directory[:]) // never fails
 	for {
 		at, err := f.findLeader(ctx)
 		if err == nil {
@@ -376,8 +374,6 @@ func fetched(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error
 func leaderError(code int16) error {
 	err := kerr.ErrorForCode(code)
 	switch err {
-	case nil:
-		return nil
 	case kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.SnapshotNotFound,
 		kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.UnknownServerError:
 		return lostLeader{err}
