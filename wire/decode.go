@@ -44,16 +44,6 @@ type pending struct {
 	bytes int64
 }
 
-// claim waits until the host may have n bytes, or the whole part for a longer request.
-func (p pendingBytes) claim(ctx context.Context, host string, n int64) (pending, error) {
-	from := p.part(n)
-	n, err := from.Claim(ctx, host, n)
-	if err != nil {
-		return pending{}, err
-	}
-	return pending{from, host, n}, nil
-}
-
 func (p pending) release() {
 	if p.from == nil {
 		return
@@ -70,8 +60,9 @@ func (s *Server) decode(ctx context.Context, host string, h *frame.Header, rest 
 	if err != nil {
 		return nil, pending{}, err
 	}
-	memory, err := s.pending.claim(ctx, host, int64(frame.MinRequest+len(rest)))
-	if err != nil {
+	n := int64(frame.MinRequest + len(rest))
+	memory := pending{from: s.pending.part(n), host: host}
+	if memory.bytes, err = memory.from.Claim(ctx, host, n); err != nil { // the whole part for a longer request
 		return nil, pending{}, err
 	}
 	if err := frame.DecodeRequest(req, body); err != nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"yakt/wire/internal/smallfile"
 	"yakt/wire/ssl"
 )
 
@@ -111,11 +110,6 @@ func (s *keySet) load(ctx context.Context) (keys []jose.JSONWebKey, text []byte,
 	}
 	keys, err = parseKeys(text)
 	return keys, text, err
-}
-
-// readFile returns a reader of a local file.
-func readFile(path string) func(context.Context) ([]byte, error) {
-	return func(context.Context) ([]byte, error) { return smallfile.Read(path) }
 }
 
 // issuerClient returns a client for an issuer of tokens. secure is nil for the CAs of the system.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"yakt/wire/internal/smallfile"
 	"yakt/wire/ssl"
 )
 
@@ -157,7 +158,7 @@ func (s *keySet) open(properties map[string]string, jaas string) error {
 		return err
 	}
 	if source.Scheme == "file" {
-		s.read = readFile(source.Path)
+		s.read = func(context.Context) ([]byte, error) { return smallfile.Read(source.Path) }
 		s.refresh, s.pause = time.Second, time.Second // reading is cheap
 		if _, err := s.find(context.Background(), ""); err != nil {
 			return fmt.Errorf("%s: %w", keysURL, err)

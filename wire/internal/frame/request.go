@@ -28,33 +28,26 @@ func ParseHeader(frame []byte) (Header, []byte) {
 	}, frame[MinRequest:]
 }
 
-// parseRest reads the client id and, if the version is flexible, the tags. Kafka defines no tags
-// for request headers, so parseRest skips them.
-func (h *Header) parseRest(b []byte, flexible bool) (body []byte, err error) {
-	r := kbin.Reader{Src: b}
-	id := r.Span(int(max(r.Int16(), 0))) // -1 stands for null
-	if string(id) != h.ClientID {        // most clients never change it
-		h.ClientID = string(id)
-	}
-	if !r.Ok() {
-		return nil, Malformed("header ends within the client id")
-	}
-	if flexible {
-		kmsg.SkipTags(&r)
-	}
-	if !r.Ok() {
-		return nil, Malformed("header ends within its tags")
-	}
-	return r.Src, nil
-}
-
 // NewRequest reads the rest of the header, and returns an empty request with its encoded body. kmsg
 // must know the key. If ClientID is already that of the request, it is not allocated again.
 func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err error) {
 	req = kmsg.RequestForKey(h.Key)
 	req.SetVersion(h.Version)
-	body, err = h.parseRest(rest, req.IsFlexible())
-	return req, body, err
+	r := kbin.Reader{Src: rest}
+	id := r.Span(int(max(r.Int16(), 0))) // -1 stands for null
+	if string(id) != h.ClientID {        // most clients never change it
+		h.ClientID = string(id)
+	}
+	if !r.Ok() {
+		return req, nil, Malformed("header ends within the client id")
+	}
+	if req.IsFlexible() {
+		kmsg.SkipTags(&r) // Kafka defines none for request headers
+	}
+	if !r.Ok() {
+		return req, nil, Malformed("header ends within its tags")
+	}
+	return req, r.Src, nil
 }
 
 // DecodeRequest decodes a body into a request. As in Apache, bytes after the last field have no
