@@ -49,7 +49,7 @@ func issuerOf(c *x509.Certificate, known []*x509.Certificate) (issuer *x509.Cert
 // CheckAsClient returns an error if this server would refuse each of its own certificates from a client.
 func (t *TLS) CheckAsClient() error {
 	s := t.current()
-	accept := func(c tls.Certificate) error { return s.accept(ownKey{certificate: &c}, x509.ExtKeyUsageClientAuth) }
+	accept := func(c tls.Certificate) error { return s.accept(&c, x509.ExtKeyUsageClientAuth) }
 	if s.keys == nil || slices.ContainsFunc(s.keys.all, func(c tls.Certificate) bool { return accept(c) == nil }) {
 		return nil
 	}

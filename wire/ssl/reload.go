@@ -131,16 +131,16 @@ func (t *TLS) checkChange(before, after stores) error {
 		usages = append(usages, x509.ExtKeyUsageClientAuth)
 	}
 	for _, usage := range usages {
-		if before.accept(before.ownKey, usage) != nil {
+		if before.accept(before.certificate, usage) != nil {
 			continue // the trust store is for clients only, and says nothing about this certificate
 		}
-		if err := after.accept(after.ownKey, usage); err != nil {
+		if err := after.accept(after.certificate, usage); err != nil {
 			return fmt.Errorf("the trust store would not accept this node's certificate: %w; "+
 				"correct the files, and keep both CAs in the trust store while you replace one", err)
 		}
 		// The peers are taken to have stores like those before. An expired node has nothing to lose.
 		if hasPeers && checkDates(before.certificate.Leaf) == nil &&
-			after.accept(before.ownKey, usage) != nil && before.accept(after.ownKey, usage) != nil {
+			after.accept(before.certificate, usage) != nil && before.accept(after.certificate, usage) != nil {
 			return errors.New("a new CA in both stores at once would cut this node off from the other controllers; " +
 				"first put both CAs into the trust stores of all nodes, or restart all of them")
 		}
@@ -160,8 +160,8 @@ func checkDates(c *x509.Certificate) error {
 }
 
 // accept verifies a certificate of this node, as of its last moment if it has expired.
-func (a authorities) accept(own ownKey, usage x509.ExtKeyUsage) error {
-	chain, err := x509.ParseCertificates(slices.Concat(own.certificate.Certificate...))
+func (a authorities) accept(own *tls.Certificate, usage x509.ExtKeyUsage) error {
+	chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
 	if err != nil {
 		return err
 	}
