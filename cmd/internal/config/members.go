@@ -98,16 +98,10 @@ func (s *Settings) CheckFirstStart() error {
 	if s.ownEntryAt != "" && len(s.Peers) == 0 && !s.Standalone {
 		return errors.New("-e lists only this node; add another member, or omit -e to start a new cluster")
 	}
-	for _, v := range s.Voters {
-		if v.NodeID != s.NodeID {
-			continue
-		}
-		if !SameAddr(v.Addr, s.ownAddr()) {
-			return s.addressMismatch("controller.quorum.voters", v.Addr)
-		}
-		return nil
-	}
-	if len(s.Voters) > 0 {
+	switch own := slices.IndexFunc(s.Voters, func(v raftlog.Peer) bool { return v.NodeID == s.NodeID }); {
+	case own >= 0 && !SameAddr(s.Voters[own].Addr, s.ownAddr()):
+		return s.addressMismatch("controller.quorum.voters", s.Voters[own].Addr)
+	case own < 0 && len(s.Voters) > 0:
 		return fmt.Errorf("controller.quorum.voters does not list this node; add %d@%s in the files of all nodes",
 			s.NodeID, s.ownAddr())
 	}
