@@ -3,12 +3,12 @@ package node
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/query"
@@ -21,17 +21,11 @@ import (
 //
 // Scripts may read the lines `address` and `cluster id`, so their names and format never change.
 type banner struct {
-	nodeID       int32
-	listen       string // the address of the open port
-	advertise    string
-	health       string // the address for health checks, or empty
-	listenerName string
-	clusterID    string
-	dataDir      string
-	newDir       bool // the data directory was empty
-	http         string
-	security     string // one of plan.SecurityProtocols
-	others       []config.Listener
+	settings  config.Settings
+	listen    string // the address of the open port
+	health    string // the address for health checks, or empty
+	clusterID string
+	newDir    bool // the data directory was empty
 
 	needsBroker bool             // the cluster is known to have no broker, and was not migrated or restored
 	controllers []int32          // their ids
@@ -65,27 +59,21 @@ func (n *Node) needsBroker() bool {
 func (n *Node) Banner() string {
 	s := n.settings
 	b := banner{
-		nodeID:       s.NodeID,
-		listen:       n.Addr(),
-		advertise:    s.Advertise,
-		health:       n.HealthAddr(),
-		listenerName: s.ListenerName,
-		clusterID:    n.log.ClusterID(),
-		dataDir:      s.DataDir,
-		newDir:       n.newDir,
-		level:        s.MetadataVersion,
-		http:         s.HTTP,
-		security:     s.Protocol,
-		others:       s.Others,
-		needsBroker:  n.needsBroker(),
-		voters:       map[int32]string{},
+		settings:    s,
+		listen:      n.Addr(),
+		health:      n.HealthAddr(),
+		clusterID:   n.log.ClusterID(),
+		newDir:      n.newDir,
+		level:       s.MetadataVersion,
+		needsBroker: n.needsBroker(),
+		voters:      map[int32]string{},
 	}
 	for _, p := range slices.Concat(s.Peers, s.Voters) {
 		b.controllers, b.voters[p.NodeID] = append(b.controllers, p.NodeID), p.Addr
 	}
 	for _, v := range n.log.Voters() {
 		b.controllers = append(b.controllers, v.ID)
-		b.voters[v.ID] = net.JoinHostPort(v.Endpoints[0].Host, fmt.Sprint(v.Endpoints[0].Port))
+		b.voters[v.ID] = peers.AddrOf(v)
 	}
 	delete(b.voters, s.NodeID)
 	delete(b.voters, raftlog.AnyNode) // such a peer may be this node
@@ -107,30 +95,31 @@ func (n *Node) Banner() string {
 }
 
 func (b banner) String() string {
+	s := b.settings
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
 
 	protocols := "Kafka and HTTP"
-	if b.http == config.HTTPOff {
+	if s.HTTP == config.HTTPOff {
 		protocols = "Kafka"
 	}
 	dirState := "existing"
 	if b.newDir {
 		dirState = "new"
 	}
-	line("YAKt controller %d is up and serves %s.", b.nodeID, protocols)
+	line("YAKt controller %d is up and serves %s.", s.NodeID, protocols)
 	line("")
 	line("  address     %s", b.listen)
-	if b.advertise != b.listen {
-		line("  advertised  %s", b.advertise)
+	if s.Advertise != b.listen {
+		line("  advertised  %s", s.Advertise)
 	}
 	if b.health != "" {
 		line("  health      %s", b.health)
 	}
-	for _, l := range b.others {
+	for _, l := range s.Others {
 		line("  listener    %s://%s (%s)", l.ListenerName, l.Advertise, l.Protocol)
 	}
-	line("  data        %s (%s)", b.dataDir, dirState)
+	line("  data        %s (%s)", s.DataDir, dirState)
 	line("  cluster id  %s", b.clusterID)
 	if b.needsBroker {
 		line("")
@@ -154,17 +143,17 @@ func (b banner) String() string {
 		line("  bin/kafka-server-start.sh FILE")
 		line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
 	}
-	if b.http != config.HTTPOff {
+	if s.HTTP != config.HTTPOff {
 		url := map[string]string{
 			"SSL":            "--cacert CA.pem --cert CLIENT.pem https://",
 			"SASL_SSL":       "--cacert CA.pem -u USER https://",
 			"SASL_PLAINTEXT": "-u USER http://",
-		}[b.security]
+		}[s.Protocol]
 		if url == "" {
 			url = "http://"
 		}
 		line("")
-		line("To see the cluster's metadata, run: curl %s%s/get_metadata", url, b.advertise)
+		line("To see the cluster's metadata, run: curl %s%s/get_metadata", url, s.Advertise)
 	}
 	if !b.needsBroker || !b.newDir {
 		return text.String()
@@ -182,7 +171,7 @@ func (b banner) String() string {
 		line("A new cluster starts at metadata.version %v, for older brokers. Once all nodes support %s, upgrade it:",
 			b.level, release)
 		line("")
-		line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s", b.advertise, release)
+		line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s", s.Advertise, release)
 	}
 	return text.String()
 }
@@ -198,20 +187,21 @@ var singleReplica = []string{
 // brokerProperties returns the properties of a broker on this machine. Only a single controller
 // assumes that it is the only one.
 func (b banner) brokerProperties() []string {
-	broker := b.nodeID + 100
+	s := b.settings
+	broker := s.NodeID + 100
 	if broker < 0 { // int32 overflow
-		broker = b.nodeID - 100
+		broker = s.NodeID - 100
 	}
-	for broker == b.nodeID || slices.Contains(b.controllers, broker) {
+	for broker == s.NodeID || slices.Contains(b.controllers, broker) {
 		broker = max(broker+1, 0)
 	}
-	servers := map[int32]string{b.nodeID: b.advertise}
+	servers := map[int32]string{s.NodeID: s.Advertise}
 	maps.Copy(servers, b.voters)
 	properties := []string{
 		"process.roles=broker",
 		fmt.Sprintf("node.id=%d", broker),
 		"listeners=PLAINTEXT://127.0.0.1:9092",
-		"controller.listener.names=" + b.listenerName,
+		"controller.listener.names=" + s.ListenerName,
 		"controller.quorum.bootstrap.servers=" + strings.Join(slices.Sorted(maps.Values(servers)), ","),
 		fmt.Sprintf("log.dirs=kafka-data/%d", broker),
 		// After a crash, producers wait until the followers fetch from the new leaders.
@@ -221,21 +211,21 @@ func (b banner) brokerProperties() []string {
 	if len(b.voters) == 0 {
 		properties = append(properties, singleReplica...)
 	}
-	if b.security == "" || b.security == "PLAINTEXT" {
+	if s.Protocol == "" || s.Protocol == "PLAINTEXT" {
 		return properties
 	}
 	properties = append(properties,
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,"+b.listenerName+":"+b.security)
-	if b.security == "SSL" {
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,"+s.ListenerName+":"+s.Protocol)
+	if s.Protocol == "SSL" {
 		properties = append(properties, "ssl.keystore.type=PEM", "ssl.keystore.location=BROKER.pem")
 	} else {
 		properties = append(properties,
 			"sasl.mechanism.controller.protocol=SCRAM-SHA-512",
-			config.PrefixOf(b.listenerName)+"scram-sha-512.sasl.jaas.config="+
+			config.PrefixOf(s.ListenerName)+"scram-sha-512.sasl.jaas.config="+
 				"org.apache.kafka.common.security.scram.ScramLoginModule "+
 				`required username="USER" password="PASSWORD";`)
 	}
-	if strings.HasSuffix(b.security, "SSL") {
+	if strings.HasSuffix(s.Protocol, "SSL") {
 		properties = append(properties, "ssl.truststore.type=PEM", "ssl.truststore.location=CA.pem")
 	}
 	return properties

@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"yakt/cmd/internal/config"
 )
 
 func TestSuggestedBrokerIDIsValid(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[int32]string{1: "node.id=101", math.MaxInt32: "node.id=2147483547"} {
-		if got := (banner{nodeID: id}).brokerProperties(); got[1] != want {
+		if got := (banner{settings: config.Settings{NodeID: id}}).brokerProperties(); got[1] != want {
 			t.Errorf("%q, want %q", got[1], want)
 		}
 	}
@@ -18,14 +20,16 @@ func TestSuggestedBrokerIDIsValid(t *testing.T) {
 
 func TestSuggestedBrokerIDIsFree(t *testing.T) {
 	t.Parallel()
-	if got := (banner{nodeID: 1, controllers: []int32{102, 1, 101}}).brokerProperties(); got[1] != "node.id=103" {
+	b := banner{settings: config.Settings{NodeID: 1}, controllers: []int32{102, 1, 101}}
+	if got := b.brokerProperties(); got[1] != "node.id=103" {
 		t.Error(got[1])
 	}
 }
 
 func TestQuorumNamesAllControllersAndKeepsTheReplicasOfOffsets(t *testing.T) {
 	t.Parallel()
-	got := banner{nodeID: 2, advertise: "b:1", voters: map[int32]string{1: "a:1", 3: "c:1"}}.brokerProperties()
+	s := config.Settings{NodeID: 2, Listener: config.Listener{Advertise: "b:1"}}
+	got := banner{settings: s, voters: map[int32]string{1: "a:1", 3: "c:1"}}.brokerProperties()
 	if !slices.Contains(got, "controller.quorum.bootstrap.servers=a:1,b:1,c:1") ||
 		strings.Contains(strings.Join(got, "\n"), "replication.factor") {
 		t.Error(got)
