@@ -104,7 +104,8 @@ func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
 		turns.wait(turn)
 	}
 	var err error
-	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = pace / 5 {
+	began := time.Now() // each look opens connections, so they become rare while the combined nodes are down
+	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = min(pace/5+time.Since(began)/50, voterTimeout) {
 		if turns.due() && c.tail != nil && !c.apacheLeads(ctx) {
 			if err != nil {
 				failed(err)
