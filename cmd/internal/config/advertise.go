@@ -93,6 +93,12 @@ func (s *Settings) findOwnServer() string {
 	return ""
 }
 
+// OnLoopback reports whether only this machine can reach a HOST:PORT.
+func OnLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return loopback(host)
+}
+
 func loopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }

@@ -161,3 +161,11 @@ func replay(
 	}
 	return edit.Image(), nil
 }
+
+// LastContinuation returns the latest place at which other controllers have continued a log, or nil.
+func LastContinuation(img *image.Image) (last *records.Continuation) {
+	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
+		last = c
+	}
+	return last
+}

@@ -32,7 +32,7 @@ func Inspect(dir string) (isNew bool, err error) {
 	case d.has(store.MetaFile) && !d.has(store.DatabaseDir): // a node creates that folder first
 		return false, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Put that folder back. "+
 			"If it is lost: %s", dir, store.MetaFile, store.DatabaseDir, store.DamageAdvice)
-	case !hasIdentity && exists(migrate.Unfinished(dir)), !hasIdentity && d.has(".yakt-whole"):
+	case !hasIdentity && Exists(migrate.Unfinished(dir)), !hasIdentity && d.has(".yakt-whole"):
 		return false, fmt.Errorf("`yakt migrate` or `yakt restore` has not finished %s; repeat that command, "+
 			"or choose another directory with -d", dir)
 	}
@@ -85,7 +85,7 @@ func (d dataDir) ofApache() bool {
 }
 
 func apacheDirError(dir string) error {
-	if exists(filepath.Join(dir, store.SealedFile)) && exists(filepath.Join(dir, migrate.TakeOverNote)) {
+	if Exists(dir, store.SealedFile) && Exists(dir, migrate.TakeOverNote) {
 		return fmt.Errorf("the data directory %s belongs to Apache Kafka, and a take-over has sealed it; "+
 			"start this node with --take-over again", dir)
 	}
@@ -152,7 +152,8 @@ func listNames(dir string) (names []string, err error) {
 	return names, err
 }
 
-func exists(path string) bool {
-	_, err := os.Lstat(path)
+// Exists reports whether there is a file, a folder or a link at the path that some elements form.
+func Exists(path ...string) bool {
+	_, err := os.Lstat(filepath.Join(path...))
 	return err == nil
 }

@@ -44,7 +44,7 @@ func WithRemedy(err error) error {
 
 // permissionRemedy blames a file, or the nearest folder above it that this user can see.
 func permissionRemedy(path string) string {
-	for !exists(path) && filepath.Dir(path) != path {
+	for !Exists(path) && filepath.Dir(path) != path {
 		path = filepath.Dir(path)
 	}
 	owner, other := otherOwner(path)
@@ -54,7 +54,7 @@ func permissionRemedy(path string) string {
 	self := userName(os.Geteuid())
 	cause := fmt.Sprintf("%s belongs to the user %s, and this process runs as %s", path, owner, self)
 	for _, dir := range []string{path, filepath.Dir(path), filepath.Dir(filepath.Dir(path))} {
-		if exists(filepath.Join(dir, store.MetaFile)) {
+		if Exists(dir, store.MetaFile) {
 			return fmt.Sprintf("%s; run it as %s, or change the owner: %s", cause, owner, chownCommand(self, dir))
 		}
 	}

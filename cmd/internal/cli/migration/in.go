@@ -122,11 +122,8 @@ type continued struct {
 func retired(old *migrate.Apache) bool {
 	var e election.Electorate
 	for b, err := range old.Batches() {
-		if err == nil && b.Control() {
-			all, _ := b.DecodeControl() // the log has been replayed
-			for _, r := range all {
-				e.See(r)
-			}
+		if err == nil {
+			_ = e.SeeBatch(b) // the log has been replayed
 		}
 	}
 	return e.Successor != nil

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -68,10 +67,7 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	return r, err
 }
 
-func isLocal(l *security.Listener) bool {
-	host, _, _ := net.SplitHostPort(l.Addr)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
-}
+func isLocal(l *security.Listener) bool { return config.OnLoopback(l.Addr) }
 
 // Text leaves out the errors, because the process prints them last.
 func (r report) Text(w io.Writer) {

@@ -86,13 +86,10 @@ func CheckOut(dir string, force bool, screen io.Writer) (warning string, err err
 	if err != nil {
 		return "", err
 	}
-	for place := img.ContinuationAfter(0); place != nil; place = img.ContinuationAfter(place.Epoch) {
-		warning = ""
-		if place.Proven == 0 {
-			warning = fmt.Sprintf(continuedOut, place.Offset)
-		}
+	if place := datadir.LastContinuation(img); place != nil && place.Proven == 0 {
+		return fmt.Sprintf(continuedOut, place.Offset), nil
 	}
-	return warning, nil
+	return "", nil
 }
 
 // GoalsWarning says what the balancer leaves to Apache's controllers. img is nil for a log that YAKt

@@ -1,11 +1,13 @@
 package combined
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
 	"time"
 
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/controller/image"
@@ -44,10 +46,7 @@ func (c Caller) Announce(ctx context.Context, addrs []string, node *controller.C
 // that was formatted again would halt on that log, and a cluster that Apache leads must not be deposed by a
 // restore. A node that has only missed the take-over learns of it from the others.
 func sharesHistory(img *image.Image, leader, epoch int32) bool {
-	var retired int32
-	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
-		retired = c.LastEpoch
-	}
+	retired := cmp.Or(datadir.LastContinuation(img), new(records.Continuation)).LastEpoch
 	_, apacheLeads := img.Broker(leader)
 	return epoch >= retired && !apacheLeads
 }

@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +12,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/agreement"
 	"yakt/cmd/internal/migration/election"
 	"yakt/cmd/internal/migration/rehearsal"
@@ -103,12 +101,8 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 	if f.unfollowed != nil {
 		return nil, f.unfollowed
 	}
-	dir := filepath.Join(n.mirror.dir, "rehearsal")
-	var r *rehearsal.Report
-	if err = os.RemoveAll(dir); err == nil {
-		r, err = rehearsal.Run(ctx, n.apache(), rehearsal.Accepted(n.settings), dir, io.Discard)
-	}
-	if err = cmp.Or(err, os.RemoveAll(dir)); err == nil {
+	r, err := rehearsal.OnNode(ctx, n.apache(), n.settings, filepath.Join(n.mirror.dir, "rehearsal"))
+	if err == nil {
 		notes, err = r.Notes, joined(slices.Concat(r.Problems, r.Unreachable, n.checkOwn(f)))
 	}
 	n.update(func(f *facts) { f.unrehearsed = err })
@@ -125,15 +119,15 @@ func joined(problems []string) error {
 // checkOwn compares this node's id and address with the cluster.
 func (n *Node) checkOwn(f facts) (problems []string) {
 	s := n.settings
-	if _, isBroker := n.mirror.image.Load().Broker(s.NodeID); isBroker {
-		problems = append(problems, fmt.Sprintf("a broker has the id %d; choose another one with -i", s.NodeID))
+	if err := datadir.CheckNoBroker(n.mirror.image.Load(), s.NodeID); err != nil {
+		problems = append(problems, err.Error())
 	}
 	if s.ClusterID != "" && s.ClusterID != f.cluster {
 		problems = append(problems, fmt.Sprintf("the combined nodes belong to cluster %s, not to %s; "+
 			"correct CLUSTER_ID or --cluster-id", f.cluster, s.ClusterID))
 	}
-	remote := func(v records.Voter) bool { return !isLoopback(peers.AddrOf(v)) }
-	if isLoopback(s.Advertise) && slices.ContainsFunc(f.voters, remote) {
+	remote := func(v records.Voter) bool { return !config.OnLoopback(peers.AddrOf(v)) }
+	if config.OnLoopback(s.Advertise) && slices.ContainsFunc(f.voters, remote) {
 		problems = append(problems, fmt.Sprintf("other machines cannot reach %s; correct -a or --advertise", s.Advertise))
 	}
 	if s.NamedVoters() == 0 && len(f.voters) > 1 {
@@ -143,11 +137,6 @@ func (n *Node) checkOwn(f facts) (problems []string) {
 		problems = append(problems, err.Error())
 	}
 	return problems
-}
-
-func isLoopback(addr string) bool {
-	host, _, _ := config.SplitAddr(addr)
-	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 // answer answers the questions of Kind.

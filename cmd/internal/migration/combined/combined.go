@@ -20,7 +20,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -138,12 +137,12 @@ func (*Node) Wait() {}
 func (n *Node) open() (hasData bool, err error) {
 	dir, _ := filepath.Abs(n.settings.DataDir)
 	n.mirror.dir = migrate.CopyInside(dir)
-	if migrate.BelongsToYakt(dir) && exists(dir, store.MetaFile) {
+	if migrate.BelongsToYakt(dir) && datadir.Exists(dir, store.MetaFile) {
 		n.describeData(dir)
 		return true, migrate.RemoveCopy(n.mirror.dir)
 	}
 	for _, place := range []string{dir, filepath.Dir(dir)} {
-		if exists(place, store.MetaFile) {
+		if datadir.Exists(place, store.MetaFile) {
 			return false, fmt.Errorf("%s is a log directory of Apache Kafka, which this node never touches; "+
 				"give it a directory or a volume of its own with -d", place)
 		}
@@ -171,11 +170,6 @@ func (n *Node) describeData(dir string) {
 		n.update(func(f *facts) { f.cluster, f.epoch = d.ClusterID(), d.Term() })
 		d.Close()
 	}
-}
-
-func exists(dir, name string) bool {
-	_, err := os.Lstat(filepath.Join(dir, name))
-	return err == nil
 }
 
 // apache returns a client for the combined nodes. It starts from the addresses in the file alone, so that a

@@ -30,9 +30,6 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 	if err != nil || s.Role == takeover.Running {
 		return addr, nil, err
 	}
-	for _, peer := range s.Combined.Peers {
-		cluster.AddServers(peer.Address)
-	}
 	plan, err := Kind.Ask(ctx, cluster.Caller(), addr, q)
 	if err != nil {
 		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` tells whether anything has begun. "+

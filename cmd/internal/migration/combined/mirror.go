@@ -112,12 +112,8 @@ func (m *mirror) load() (err error) {
 func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, error]) error {
 	img, err := datadir.Replay(base, func(yield func(records.Batch, error) bool) {
 		for b, err := range batches {
-			if err == nil && b.Control() {
-				var all []records.ControlRecord
-				all, err = b.DecodeControl()
-				for _, r := range all {
-					m.electorate.See(r)
-				}
+			if err == nil {
+				err = m.electorate.SeeBatch(b)
 			}
 			if !yield(b, err) {
 				return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"time"
 
@@ -56,7 +57,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 	case unfollowed == nil && (n.fetch(ctx) != nil || !n.due()):
 		return errors.New("the leader of the combined nodes has changed")
 	}
-	if err := m.fit(); err != nil || !sameVoters(m.electorate.Voters, t.voters) {
+	if err := m.fit(); err != nil || !reflect.DeepEqual(m.electorate.Voters, t.voters) {
 		return errors.Join(errors.New("the log has just changed"), err)
 	}
 	last := m.tail.last()
@@ -101,8 +102,6 @@ func (n *Node) takeOver(ctx context.Context) error {
 		return false, nil
 	})
 }
-
-func sameVoters(a, b []records.Voter) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 
 func (n *Node) steps(text string) { n.update(func(f *facts) { f.step = text }) }
 

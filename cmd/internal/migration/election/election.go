@@ -41,6 +41,18 @@ func (e *Electorate) See(record records.ControlRecord) {
 	}
 }
 
+// SeeBatch takes the next batch of the log.
+func (e *Electorate) SeeBatch(b records.Batch) error {
+	if !b.Control() {
+		return nil
+	}
+	all, err := b.DecodeControl()
+	for _, r := range all {
+		e.See(r)
+	}
+	return err
+}
+
 // Names reports whether the log ends with a retirement that a node has begun. That node finishes it
 // without being asked again, because Apache may no longer be able to elect anybody.
 func (e *Electorate) Names(node int32) bool { return e.Successor != nil && e.Successor.ID == node }

@@ -16,6 +16,7 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/combined"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/peers"
@@ -182,7 +183,9 @@ func (m *Member) rehearse(ctx context.Context, voters []records.Voter, img *imag
 		})
 	})
 	var old []string
-	asking.Go(func() { old = oldcontrollers.Running(ctx, m.settings.ControllerAddrs(), m.security.TLS) })
+	if m.settings.Beside == nil {
+		asking.Go(func() { old = oldcontrollers.Running(ctx, m.settings.ControllerAddrs(), m.security.TLS) })
+	}
 	p.Problems = m.checkGoals(ctx)
 	var err error
 	if p.Kafka, err = oldestKafka(log, img); err != nil {
@@ -269,10 +272,7 @@ func (m *Member) checkBrokers(p *Plan, img *image.Image) {
 		p.Problems = append(p.Problems, fmt.Sprintf(
 			"the brokers %v know records that are lost, and Apache's controllers would halt them; %s", ids, advice))
 	}
-	var latest *records.Continuation
-	for c := img.ContinuationAfter(0); c != nil; c = img.ContinuationAfter(c.Epoch) {
-		latest = c
-	}
+	latest := datadir.LastContinuation(img)
 	for b := range img.Brokers() {
 		if latest != nil && latest.Proven == 0 && b.Fenced && b.Epoch < latest.Offset {
 			p.Notes = append(p.Notes, fmt.Sprintf("broker %d is fenced, and may know records that this log lacks "+

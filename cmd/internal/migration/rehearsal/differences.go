@@ -3,7 +3,6 @@ package rehearsal
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
@@ -75,7 +74,4 @@ func (r *Report) checkDifferences() {
 	}
 }
 
-func onLoopback(l *security.Listener) bool {
-	host, _, err := config.SplitListener(l.Addr)
-	return err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback())
-}
+func onLoopback(l *security.Listener) bool { return config.OnLoopback(l.Addr) }

@@ -9,6 +9,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/logcopy"
 	"yakt/cmd/internal/progress"
@@ -81,6 +83,15 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	r.checkImage()
 	r.checkVoters(ctx)
 	return r, nil
+}
+
+// OnNode is Run for a node that waits to take over. It removes dir afterwards, and what a killed process has left there.
+func OnNode(ctx context.Context, from *client.Client, s config.Settings, dir string) (*Report, error) {
+	if err := os.RemoveAll(dir); err != nil {
+		return nil, err
+	}
+	r, err := Run(ctx, from, Accepted(s), dir, io.Discard)
+	return r, cmp.Or(err, os.RemoveAll(dir))
 }
 
 // OfStopped is the part of a rehearsal that needs only the log of a stopped controller, and its image.

@@ -17,10 +17,7 @@ import (
 // note adds the nodes of both kinds that a node beside combined nodes knows.
 func (s *survey) note(c *Controller, known *takeover.Combined) {
 	c.attempt = known.Step != "" || known.Retired
-	for _, v := range known.Peers {
-		s.add(v.ID, v.Address)
-	}
-	for _, v := range known.Nodes {
+	for _, v := range slices.Concat(known.Peers, known.Nodes) {
 		s.add(v.ID, v.Address)
 	}
 	s.mu.Lock()

@@ -1,12 +1,9 @@
 package takeover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -109,13 +106,7 @@ func (t *Takeover) follow(q *client.Quorum) {
 // rehearse does what `yakt migrate check` does, with the credentials of this node.
 func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
 	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", q.Leader)
-	dir := filepath.Join(t.settings.ApacheDir, rehearsalFolder)
-	var r *rehearsal.Report
-	err := os.RemoveAll(dir)
-	if err == nil {
-		r, err = rehearsal.Run(ctx, t.apache(t.snapshot()), rehearsal.Accepted(t.settings), dir, io.Discard)
-	}
-	err = cmp.Or(err, os.RemoveAll(dir))
+	r, err := rehearsal.OnNode(ctx, t.apache(t.snapshot()), t.settings, filepath.Join(t.settings.ApacheDir, rehearsalFolder))
 	t.update(func(f *facts) {
 		f.rehearsalErr = err
 		if err != nil {

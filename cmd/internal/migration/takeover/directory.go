@@ -36,7 +36,7 @@ func notePath(dir string) string { return filepath.Join(dir, migrate.TakeOverNot
 // readNote returns the note of Apache's directory, and its identity unless it has none. A directory
 // that another command has sealed has left the agreement.
 func readNote(dir string) (n note, id *store.Identity, err error) {
-	if !exists(dir, store.MetaFile) && !exists(dir, store.SealedFile) && !hasLog(dir) {
+	if !datadir.Exists(dir, store.MetaFile) && !datadir.Exists(dir, store.SealedFile) && !hasLog(dir) {
 		_, err := os.ReadDir(dir)
 		if errors.Is(err, os.ErrNotExist) {
 			err = nil
@@ -49,17 +49,12 @@ func readNote(dir string) (n note, id *store.Identity, err error) {
 		return n, nil, err
 	case !isSealed:
 		n.Phase = agreement.Open
-	case !exists(dir, migrate.TakeOverNote):
+	case !datadir.Exists(dir, migrate.TakeOverNote):
 		n.Phase = agreement.Done
 	default:
 		err = migrate.ReadNote(notePath(dir), &n)
 	}
 	return n, &identity, err
-}
-
-func exists(dir, name string) bool {
-	_, err := os.Lstat(filepath.Join(dir, name))
-	return err == nil
 }
 
 // hasLog reports whether a controller has ever stored a record in a directory. A format leaves none.
@@ -120,7 +115,7 @@ func Unrelated(a, b *migrate.Apache) bool {
 func GiveBack(dir string) error {
 	return migrate.UnsealIf(dir, func() error {
 		n, id, err := readNote(dir)
-		if err != nil || id == nil || !exists(dir, migrate.TakeOverNote) {
+		if err != nil || id == nil || !datadir.Exists(dir, migrate.TakeOverNote) {
 			return err
 		}
 		hatch := "Only if no YAKt node has ever served this cluster, and none will start again, delete " +

@@ -27,7 +27,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	if s.ApacheDir == s.DataDir && migrate.BelongsToYakt(s.DataDir) {
 		return true, nil
 	}
-	if hasLog(s.ApacheDir) && !exists(s.DataDir, store.MetaFile) {
+	if hasLog(s.ApacheDir) && !datadir.Exists(s.DataDir, store.MetaFile) {
 		if err := t.lock(ctx); err != nil {
 			return false, err
 		}
@@ -77,14 +77,14 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 // also refuses to remove what it lacks.
 func (t *Takeover) tidy(phase agreement.Phase) (err error) {
 	s := t.settings
-	if exists(s.ApacheDir, rehearsalFolder) {
+	if datadir.Exists(s.ApacheDir, rehearsalFolder) {
 		err = os.RemoveAll(filepath.Join(s.ApacheDir, rehearsalFolder))
 	}
 	hasNotWon := phase == agreement.Sealed || phase == agreement.Open && t.old != nil
-	if part := migrate.Unfinished(s.DataDir); hasNotWon && exists(part, "") {
+	if part := migrate.Unfinished(s.DataDir); hasNotWon && datadir.Exists(part) {
 		err = errors.Join(err, os.RemoveAll(part))
 	}
-	if phase != agreement.Open && !exists(s.ApacheDir, store.MetaFile) { // Apache's image would format it
+	if phase != agreement.Open && !datadir.Exists(s.ApacheDir, store.MetaFile) { // Apache's image would format it
 		err = errors.Join(err, t.seal())
 	}
 	return err
