@@ -56,3 +56,11 @@ func TestAskEndsAtAFinalError(t *testing.T) {
 		t.Errorf("asked %q of %q: %v", asked, c.Servers, err)
 	}
 }
+
+func TestListWithoutAServerIsRefused(t *testing.T) {
+	for _, list := range []string{",", " ", " , "} {
+		if _, err := (Flags{Server: list}).OrLocal().Client(); err != ErrNoServer {
+			t.Errorf("%q: %v", list, err)
+		}
+	}
+}

@@ -64,6 +64,9 @@ type Client struct {
 // Client checks the flags and reads the file of --command-config.
 func (f Flags) Client() (*Client, error) {
 	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
+	if f.Server != "" && len(c.Servers) == 0 { // such as "$A,$B" in a script that sets neither
+		return nil, ErrNoServer
+	}
 	for _, addr := range c.Servers {
 		if _, _, err := config.SplitAddr(addr); err != nil {
 			return nil, fmt.Errorf("--server: %w", err)

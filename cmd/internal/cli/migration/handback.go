@@ -11,7 +11,6 @@ import (
 	"text/tabwriter"
 
 	"yakt/cmd/internal/cli"
-	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/records"
 )
@@ -25,9 +24,6 @@ func (c *Out) handBack(ctx context.Context, screen io.Writer) (cli.Result, error
 	cluster, err := c.Client()
 	if err != nil {
 		return nil, err
-	}
-	if len(cluster.Servers) == 0 {
-		return nil, client.ErrNoServer
 	}
 	a, err := handback.Start(ctx, cluster, c.Yes)
 	switch {
