@@ -53,7 +53,9 @@ func newRule(isDefault bool, pattern, replacement, letters string) (r rule, err 
 	if r.pattern, err = regexp.Compile(pattern); err != nil {
 		return r, fmt.Errorf("%w; Go's patterns have no look-around and no back-references", err)
 	}
-	r.whole = regexp.MustCompile(`^(?:` + pattern + `)$`)
+	if r.whole, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
+		return r, fmt.Errorf(`%w; end each \Q with \E`, err)
+	}
 	switch letters {
 	case "L":
 		r.change = strings.ToLower

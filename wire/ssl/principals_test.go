@@ -48,6 +48,7 @@ func TestInvalidMappingRulesAreRefused(t *testing.T) {
 		`DEFAULTS`:                "is not a rule",
 		`RULE:^.*$/a$/`:           "without a number",
 		`RULE:^(?!CN).*$/x/`:      "no look-around",
+		`RULE:\QCN=a/a/`:          `end each \Q`,
 	} {
 		if _, err := parseRules(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
