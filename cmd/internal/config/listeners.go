@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -72,7 +73,7 @@ func (s *Settings) loadAddrs(value string) error {
 		}
 		delete(addrs, l.ListenerName)
 	}
-	for name := range addrs {
+	for _, name := range slices.Sorted(maps.Keys(addrs)) {
 		return fmt.Errorf("%s is not the controller listener %s; remove it, or correct controller.listener.names",
 			name, s.ListenerName)
 	}
