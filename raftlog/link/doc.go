@@ -10,7 +10,7 @@
 //	candidacy.go    keeps two voters with slow disks from standing at once
 //	silence.go      starts one when a majority no longer hears the leader
 //	undelivered.go  lets a leader fall silent if its entries do not get through
-//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go and stalled.go
+//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stale.go and stalled.go
 //	logger.go       passes raft's log lines to slog
 //	metrics.go      counts connections, requests and bytes
 //

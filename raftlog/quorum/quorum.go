@@ -1,10 +1,10 @@
 // Package quorum decides which controllers are members of the quorum.
 //
-//	bootstrap.go  starts a new quorum from a list of voters, once
+//	bootstrap.go  starts a new quorum from a list of voters, once; standalone.go starts one alone
 //	join.go       brings a node with an empty directory into a quorum
 //	admit.go      answers such requests on the leader; promote.go makes caught-up members voters
 //	change.go     adds and removes members for an operator
-//	address.go       tells the others when a member runs at another address
+//	address.go    tells the others when a member runs at another address
 //	removed.go    finds out that this node is no longer a member
 //	transfer.go   hands leadership to another voter
 //	request.go    the requests between controllers
