@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -112,10 +113,15 @@ func newParser() *kong.Kong {
 }
 
 // parse reads the arguments. The server takes only flags, so a first word must be a command, and a
-// misspelt one gets a suggestion.
+// misspelt one gets a suggestion. For a word such as undrain, kong would suggest the opposite.
 func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		parser.Model.DefaultCmd = nil
+		for _, c := range parser.Model.Children {
+			if args[0] == "un"+c.Name && slices.ContainsFunc(c.Flags, func(f *kong.Flag) bool { return f.Name == "undo" }) {
+				return nil, fmt.Errorf("there is no command %s; add --undo to `yakt %s` instead", args[0], c.Name)
+			}
+		}
 	}
 	return parser.Parse(args)
 }

@@ -55,6 +55,14 @@ func TestMisspeltCommandGetsASuggestion(t *testing.T) {
 	}
 }
 
+func TestOppositeOfACommandLeadsToUndo(t *testing.T) {
+	for _, word := range []string{"unprotect", "undrain", "undemote"} {
+		if _, err := parse(newParser(), []string{word, "1"}); err == nil || !strings.Contains(err.Error(), "--undo") {
+			t.Errorf("%s: %v", word, err)
+		}
+	}
+}
+
 func TestEachLineOfAnErrorNamesTheCommand(t *testing.T) {
 	var text strings.Builder
 	printError(&text, "yakt", errors.Join(errors.New("one"), errors.New("two")))
