@@ -247,7 +247,7 @@ var mayImport = map[string][]string{
 	"cmd/internal/migration/logcopy": {"client", "progress"},
 	"cmd/internal/migration/handback": {
 		"client", "config", "datadir", "progress", "security",
-		"migration/agreement", "migration/combined", "migration/oldcontrollers",
+		"migration/agreement", "migration/combined", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},

@@ -68,6 +68,9 @@ func (c *besideCluster) moveIn(t *testing.T, first bool) time.Duration {
 	if out := c.await(t, "take-over"); !strings.Contains(out, "Nothing has changed") {
 		t.Errorf("without --yes: %s", out)
 	}
+	if out, err := c.migrate(t, c.addrs[:1], "out", "--yes"); !strings.Contains(fmt.Sprint(out, err), "has not taken over") {
+		t.Errorf("the way back before the take-over: %v\n%s", err, out)
+	}
 	if s := c.awaitNext(t, ""); s.Active != "Apache" {
 		t.Fatalf("after the check: %+v", s)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/migration/takeover"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/records"
@@ -121,6 +122,10 @@ func askOne(ctx context.Context, cluster *client.Client, addr string, q Question
 	}
 	switch {
 	case errors.Is(err, ErrOlder) && q == Rehearse:
+		if s, _ := takeover.Ask(ctx, cluster.Caller(), addr, false); s.Role == takeover.Waiting {
+			return a, false, fmt.Errorf("%s has not taken over, so it has nothing to hand back; "+
+				"`yakt migrate status` has the next step", addr)
+		}
 		return a, false, fmt.Errorf("%s: %w; see `yakt migrate status`, or upgrade all nodes", addr, err)
 	case err != nil:
 		return a, passes || q == Commit, fmt.Errorf("%s: %w", addr, err)
