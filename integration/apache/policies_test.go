@@ -1,7 +1,9 @@
 package apache
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -54,6 +56,93 @@ func TestClusterLooksAfterItself(t *testing.T) {
 		return nil
 	})
 	c.finish(t)
+}
+
+// TestNoRepairBeginsInAnOutage lets three outages last longer than repair.after, after a rolling restart. Only the
+// death of a single broker then moves anything. It takes minutes, so it runs with YAKT_NAMESPACES=1.
+func TestNoRepairBeginsInAnOutage(t *testing.T) {
+	if os.Getenv("YAKT_NAMESPACES") == "" {
+		t.Skip("set YAKT_NAMESPACES=1")
+	}
+	needJava(t)
+	const ofBrokers, repairAfter = 3, 40 * time.Second
+	network, err := harness.StartNetwork(t, ofBrokers+1)
+	if err != nil {
+		t.Skip(err)
+	}
+	c := &balanced{q: network.StartQuorum(t)}
+	host, prefix := network.Node(ofBrokers)
+	for i, rack := range []string{"a", "a", "b", "b"} {
+		addr := fmt.Sprint(host, ":", 9001+i)
+		b := newBroker(t, Current, int32(101+i), ByBootstrapServers(c.q.Nodes...), "broker.rack="+rack)
+		setProperties(t, b.file, "listeners=PLAINTEXT://"+addr)
+		b.yakt, b.Addr, b.prefix = c.q.Nodes[0], addr, prefix
+		b.Format(t)
+		b.Start(t)
+		c.brokers = append(c.brokers, b)
+	}
+	c.connect(t)
+	c.fill(t, balancedTopic, balancedPartitions, 2, 1)
+	c.yakt(t, "policy", "set", fmt.Sprint("repair.after=", repairAfter))
+	before := c.metadata(t).holders(balancedTopic)
+	outlast := func() {
+		c.awaitStatus(t, "BROKER_FENCED", "POLICY_HELD_BACK")
+		harness.Pause(t.Context(), repairAfter+10*time.Second)
+	}
+	end := func(outage string, start ...*Broker) {
+		for _, b := range start {
+			b.Start(t)
+		}
+		for _, b := range start {
+			waitStarted(t, b.Process())
+		}
+		harness.Eventually(t, 2*time.Minute, "the end of "+outage, func() error {
+			if page := c.status(t); regexp.MustCompile(`NO_QUORUM|BROKER_(FENCED|SILENT|UNKNOWN)|PARTITIONS_`).MatchString(page) {
+				return fmt.Errorf("the status is: %s", page)
+			}
+			return nil
+		})
+		events, now := c.yakt(t, "events", "--type", "goal"), c.metadata(t).holders(balancedTopic)
+		if strings.Contains(events, "drain") || !slices.EqualFunc(before, now, slices.Equal) {
+			t.Fatalf("after %s, the replicas are %v instead of %v:\n%s", outage, now, before, events)
+		}
+	}
+
+	for _, b := range c.brokers {
+		b.Stop(t)
+		end("a restart", b)
+	}
+
+	c.brokers[2].Kill()
+	c.brokers[3].Kill()
+	outlast()
+	end("the failure of a rack", c.brokers[2:]...)
+
+	active := c.q.Leader(t)
+	if err := errors.Join(network.Drop(active, ofBrokers), network.Drop(ofBrokers, active)); err != nil {
+		t.Fatal(err)
+	}
+	outlast()
+	if err := network.Heal(); err != nil {
+		t.Fatal(err)
+	}
+	end("a cut between the active controller and the brokers")
+
+	for _, y := range c.q.Nodes {
+		y.Kill()
+	}
+	for _, b := range c.brokers {
+		b.Kill()
+	}
+	c.q.StartAll(t)
+	outlast()
+	end("a power failure", c.brokers...)
+
+	c.brokers[3].Kill()
+	c.awaitStatus(t, "drain 104 (by repair.after)")
+	if events := c.yakt(t, "events", "--type", "goal"); !strings.Contains(events, "drain") {
+		t.Errorf("the events do not show a repair: %s", events)
+	}
 }
 
 // onSmallDisk returns the properties of a broker whose log directory is a file system of some MiB.
