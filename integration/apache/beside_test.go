@@ -21,6 +21,7 @@ type combined struct {
 	name        string
 	version     string
 	nodes       int
+	successors  int // YAKt's nodes, if they are fewer
 	dynamic     bool
 	security    string // one of harness.SecureMethods, or empty
 	checkpoints bool   // the log starts with a checkpoint
@@ -46,11 +47,13 @@ func (m combined) start(t *testing.T, network *harness.Network, pace time.Durati
 	t.Helper()
 	needJava(t)
 	harness.Binary(t) // builds it now, not during the move
-	c := &besideCluster{network: network, life: t, yakt: make([]*harness.Process, m.nodes)}
+	c := &besideCluster{network: network, life: t, yakt: make([]*harness.Process, cmp.Or(m.successors, m.nodes))}
 	var voters, initial []string
+	for i := range c.yakt {
+		c.addrs, c.dirs = append(c.addrs, c.freeAddr(t, m.nodes+i, 9094)), append(c.dirs, filepath.Join(harness.TempDir(t), "yakt"))
+	}
 	for i := range m.nodes {
-		c.controllers, c.addrs = append(c.controllers, c.freeAddr(t, i, 9093)), append(c.addrs, c.freeAddr(t, m.nodes+i, 9094))
-		c.dirs = append(c.dirs, filepath.Join(harness.TempDir(t), "yakt"))
+		c.controllers = append(c.controllers, c.freeAddr(t, i, 9093))
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, c.controllers[i]))
 		initial = append(initial, fmt.Sprintf("%s:%dEXY6aqzQY-32P5TStzaFg", voters[i], i+1))
 	}

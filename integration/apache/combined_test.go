@@ -24,6 +24,7 @@ var combinedClusters = []combined{
 	{name: "OldDynamic", version: "4.0.2", nodes: 3, dynamic: true},
 	{name: "Single", version: Current, nodes: 1},
 	{name: "Five", version: Current, nodes: 5},
+	{name: "OneStaysPlain", version: Current, nodes: 4, successors: 3},
 	{name: "Certificates", version: Current, nodes: 3, security: "mtls"},
 	{name: "Passwords", version: Current, nodes: 3, dynamic: true, security: "scram"},
 }
@@ -88,7 +89,7 @@ func (c *besideCluster) moveIn(t *testing.T, first bool) time.Duration {
 }
 
 // disturb kills YAKt's leader. It then makes the last old node a plain broker with the lines of the status,
-// which closes the way back, and combined again.
+// which closes the way back, and combined again. If the other old nodes are as many as YAKt's, it stays plain.
 func (c *besideCluster) disturb(t *testing.T) {
 	t.Helper()
 	leader := c.leader(t)
@@ -106,9 +107,18 @@ func (c *besideCluster) disturb(t *testing.T) {
 	for _, node := range c.awaitNext(t, stillCombined).Controllers {
 		if node.NodeID == int(last.ID) {
 			setProperties(t, last.file, append(node.PlainBroker, "controller.quorum.voters=")...)
+			if slices.Contains(node.PlainBroker, "# remove the controller's entry from listeners and advertised.listeners") {
+				setProperties(t, last.file, "listeners=PLAINTEXT://"+last.Addr) // no node of YAKt has its file
+			}
 		}
 	}
 	c.restart(t, last)
+	if len(c.old) > len(c.yakt) {
+		if out := c.await(t, "out"); !strings.Contains(out, fmt.Sprintf("node %d is a plain broker", last.ID)) {
+			t.Errorf("the way back without one node: %s", out)
+		}
+		return
+	}
 	if out, err := c.migrate(t, c.addrs, "out", "--yes"); err == nil || !strings.Contains(out+err.Error(), "its old file") {
 		t.Fatalf("the way back with a plain broker: %v\n%s", err, out)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"syscall"
 	"time"
 
 	"yakt/cmd/internal/client"
@@ -24,28 +25,39 @@ const turn = 5 * time.Second
 
 // CheckFormer returns the combined nodes as the voters of a last entry, and whether each one could take the
 // log back. q is YAKt's quorum, whose leader knows their directory ids from their fetches.
-func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quorum) ([]records.Voter, []Row) {
-	voters := Former(img)
-	slices.SortFunc(voters, func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
-	for i, v := range voters {
+//
+// The log also has the registrations of nodes that became plain brokers long ago. So plain brokers are left
+// out, as long as Apache gets no fewer voters than YAKt has.
+func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quorum) (voters []records.Voter, rows []Row, plain []int32) {
+	all := Former(img)
+	slices.SortFunc(all, func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
+	for i, v := range all {
 		for _, m := range q.Members {
 			if m.ID == v.ID && m.Lag >= 0 && !m.Lost {
-				voters[i].DirectoryID = m.DirectoryID
+				all[i].DirectoryID = m.DirectoryID
 			}
 		}
 	}
-	return voters, peers.All(voters, func(v records.Voter) Row {
-		row := Row{ID: v.ID, Address: c.addrOf(v)}
+	problems := peers.All(all, func(v records.Voter) error {
 		if v.DirectoryID == records.ZeroUUID {
-			return row.with(errors.New("it does not follow the log; start it, or unregister its broker if it is gone for good"))
+			return errors.New("it does not follow the log; start it, or unregister its broker if it is gone for good")
 		}
 		if epoch, err := c.verify(ctx, v); err != nil {
-			return row.with(fmt.Errorf("it is not a combined node; restart it with its old file: %w", err))
+			return fmt.Errorf("it is not a combined node; restart it with its old file: %w", err)
 		} else if epoch != q.Epoch {
-			return row.with(fmt.Errorf("the node at %s follows another leader; repeat the command", row.Address))
+			return fmt.Errorf("the node at %s follows another leader; repeat the command", c.addrOf(v))
 		}
-		return row
+		return nil
 	})
+	fit := len(slices.DeleteFunc(slices.Clone(problems), func(err error) bool { return err != nil }))
+	for i, v := range all {
+		if b, _ := img.Broker(v.ID); fit >= len(q.Voters()) && b.Active() && errors.Is(problems[i], syscall.ECONNREFUSED) {
+			plain = append(plain, v.ID)
+			continue
+		}
+		voters, rows = append(voters, v), append(rows, Row{ID: v.ID, Address: c.addrOf(v)}.with(problems[i]))
+	}
+	return voters, rows, plain
 }
 
 // A Courier is a node whose quorum has committed a last entry for combined nodes. It brings them that

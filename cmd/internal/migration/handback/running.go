@@ -219,7 +219,10 @@ func (m *Member) checkCombined(ctx context.Context, p *Plan, img *image.Image) [
 		return nil
 	}
 	caller := combined.Caller{Cluster: p.Cluster, Self: records.Voter{ID: m.settings.NodeID}, Security: m.security}
-	voters, rows := caller.CheckFormer(ctx, img, view.Quorum)
+	voters, rows, plain := caller.CheckFormer(ctx, img, view.Quorum)
+	for _, id := range plain {
+		p.Notes = append(p.Notes, fmt.Sprintf("node %d is a plain broker, and does not become a voter", id))
+	}
 	for i, row := range rows {
 		n := Node{State: Ready}
 		if row.Problem != "" {
