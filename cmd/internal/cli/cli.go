@@ -7,7 +7,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 	"unicode"
@@ -88,4 +90,19 @@ func Entries(args ...string) []string {
 // Decimal reads a number on the command line that fits into so many bits. A leading zero never means octal.
 func Decimal(text string, bits int) (int64, error) {
 	return strconv.ParseInt(strings.TrimSpace(text), 10, bits)
+}
+
+// Amount returns "1 broker" or "2 brokers".
+func Amount(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// IsDevice reports whether a stream is a terminal, or another device that holds no data.
+func IsDevice(stream io.Writer) bool {
+	file, _ := stream.(*os.File)
+	info, err := file.Stat() // it fails without a file
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"yakt/cmd/internal/escape"
 )
 
 // WriteJSON writes a value and a line break. Without an indent, that is one line. It escapes the
@@ -42,4 +45,14 @@ func (s SafeJSON) Write(text []byte) (int, error) {
 		return 0, err
 	}
 	return len(text), nil
+}
+
+// Line writes a line. The texts among the arguments may come from strangers, so it escapes them.
+func Line(w io.Writer, format string, args ...any) {
+	for i, arg := range args {
+		if text := reflect.ValueOf(arg); text.Kind() == reflect.String {
+			args[i] = escape.Text(text.String())
+		}
+	}
+	fmt.Fprintf(w, format+"\n", args...)
 }

@@ -211,7 +211,7 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		}
 	}
 	if c.Pause {
-		line(screen, "No further move starts, not even for a policy, until `yakt goals --resume`.")
+		cli.Line(screen, "No further move starts, not even for a policy, until `yakt goals --resume`.")
 	}
 	var p *progress
 	if c.Wait {

@@ -144,19 +144,19 @@ func (p *policies) Text(w io.Writer) {
 	if !p.protects {
 		table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 		for _, name := range slices.Sorted(maps.Keys(p.Values)) {
-			line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
+			cli.Line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])
 		}
-		line(table, "")
+		cli.Line(table, "")
 		table.Flush()
 	}
-	line(w, "Protected topics: %s", cli.List(p.Protected))
+	cli.Line(w, "Protected topics: %s", cli.List(p.Protected))
 	if !p.HeldUntil.IsZero() {
-		line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))
+		cli.Line(w, "No automatic move starts before %s.", p.HeldUntil.Local().Format(time.RFC3339))
 	}
 	if p.Paused {
-		line(w, "No automatic move starts before `yakt goals --resume`.")
+		cli.Line(w, "No automatic move starts before `yakt goals --resume`.")
 	}
 	for _, note := range p.Notes {
-		line(w, "\nNote: %s", note)
+		cli.Line(w, "\nNote: %s", note)
 	}
 }

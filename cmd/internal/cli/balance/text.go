@@ -34,43 +34,43 @@ func hasWork(p query.Preview) bool { return p.Moves+p.Drops+p.LeaderChanges+p.Bl
 func (p *preview) Text(w io.Writer) {
 	o := p.options
 	if o.Undo {
-		line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.",
+		cli.Line(w, "The goal `%s` is undone. Its running moves are cancelled, and finished ones stay.",
 			strings.TrimPrefix(p.command(), "yakt "))
 		return
 	}
 	if hasWork(p.Preview) {
-		line(w, "Replicas to copy:  %d", p.Moves)
+		cli.Line(w, "Replicas to copy:  %d", p.Moves)
 	} else {
-		line(w, "Nothing has to move.")
+		cli.Line(w, "Nothing has to move.")
 	}
 	if p.Sized && p.Moves > 0 {
-		line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
-		line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), query.BytesText(p.Rate))
+		cli.Line(w, "Data to copy:      %s", query.BytesText(p.Bytes))
+		cli.Line(w, "Expected time:     about %s at %s/s for each broker", query.Roughly(p.Seconds), query.BytesText(p.Rate))
 	} else if p.Moves > 0 {
-		line(w, "Rate:              %s/s for each broker", query.BytesText(p.Rate))
+		cli.Line(w, "Rate:              %s/s for each broker", query.BytesText(p.Rate))
 	}
 	if p.Drops > 0 {
-		line(w, "Replicas to drop:  %d", p.Drops)
+		cli.Line(w, "Replicas to drop:  %d", p.Drops)
 	}
 	if p.LeaderChanges > 0 {
-		line(w, "Leaders to change: %d", p.LeaderChanges)
+		cli.Line(w, "Leaders to change: %d", p.LeaderChanges)
 	}
 	printBrokers(w, p.Brokers, p.Sized)
 	printPartitions(w, "Cannot move now", p.Blocked)
 	printPartitions(w, "No writes with acks=all while moving", p.Stalling)
 	for _, note := range p.Notes {
-		line(w, "\nNote: %s", note)
+		cli.Line(w, "\nNote: %s", note)
 	}
 	switch {
 	case o.Wait:
 	case p.Stored:
-		line(w, "\nThe goal is stored. To follow it:\n\n    %s",
+		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s",
 			query.Command("goals", nil, append([]string{"--wait"}, o.connection()...)...))
 	case o.Plan == "-":
 	case o.Plan != "" && len(p.Assignments) == 0:
-		line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
+		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
 	case o.Plan != "":
-		line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, partitions(len(p.Assignments)))
+		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, cli.Amount(len(p.Assignments), "partition"))
 	case !hasWork(p.Preview) && p.goals[0].Broker == nil: // only those of brokers count once they are reached
 	default:
 		flags := o.connection()
@@ -87,7 +87,7 @@ func (p *preview) Text(w io.Writer) {
 		if !hasWork(p.Preview) {
 			aim = "keep it that way"
 		}
-		line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(append(flags, "--yes", "--wait")...))
+		cli.Line(w, "\nNothing has changed. To %s:\n\n    %s", aim, p.command(append(flags, "--yes", "--wait")...))
 	}
 }
 
@@ -120,26 +120,26 @@ func (p *progress) Text(w io.Writer) {
 	}
 	switch {
 	case p.State == query.GoalsReached && p.uneven != "":
-		line(w, "The balancer has done what it can, and no throttle remains. %s", p.uneven)
+		cli.Line(w, "The balancer has done what it can, and no throttle remains. %s", p.uneven)
 	case p.State == query.GoalsReached && p.waited:
-		line(w, "All goals are reached, and no throttle remains.")
+		cli.Line(w, "All goals are reached, and no throttle remains.")
 	case p.State == query.GoalsReached && goals == nil:
-		line(w, "There are no goals.")
+		cli.Line(w, "There are no goals.")
 	default:
-		line(w, "Goals: %s", cli.List(goals))
-		line(w, "State: %s", p.summary())
+		cli.Line(w, "Goals: %s", cli.List(goals))
+		cli.Line(w, "State: %s", p.summary())
 	}
 	if p.State != query.GoalsReached {
-		line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
+		cli.Line(w, "Rate:  %s/s for each broker", query.BytesText(p.Rate))
 	}
 	printBrokers(w, p.Brokers, slices.ContainsFunc(p.Brokers, func(b query.BrokerLoad) bool { return b.Now.Bytes > 0 }))
 	printPartitions(w, "Cannot move now", p.Blocked)
 	printPartitions(w, "Slow or waiting", p.Slow())
 	if p.State == query.GoalsReached && goals != nil {
-		line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
+		cli.Line(w, "\nThese goals stay until you add --undo to their command, or unregister the broker: %s.", cli.List(goals))
 	}
 	if slices.ContainsFunc(p.Goals, func(g query.Goal) bool { return g.Kind == query.GoalDrain && g.Policy != "" }) {
-		line(w, "The drain of a policy ends by itself if its broker returns.")
+		cli.Line(w, "The drain of a policy ends by itself if its broker returns.")
 	}
 }
 
@@ -195,29 +195,12 @@ func printPartitions(w io.Writer, title string, all query.NamedPartitions) {
 	if all.Count == 0 {
 		return
 	}
-	line(w, "\n%s: %s", title, partitions(all.Count))
+	cli.Line(w, "\n%s: %s", title, cli.Amount(all.Count, "partition"))
 	shown := all.First[:min(len(all.First), maxShown)]
 	for _, p := range shown {
-		line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
+		cli.Line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
 	}
 	if more := all.Count - len(shown); more > 0 {
-		line(w, "    and %d more", more)
+		cli.Line(w, "    and %d more", more)
 	}
-}
-
-func partitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
-}
-
-// line writes a line. Texts among the arguments may come from others.
-func line(w io.Writer, format string, args ...any) {
-	for i, arg := range args {
-		if text, ok := arg.(string); ok {
-			args[i] = escape.Text(text)
-		}
-	}
-	fmt.Fprintf(w, format+"\n", args...)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"yakt/cmd/internal/cli"
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/escape"
 	"yakt/cmd/internal/peers"
@@ -118,13 +119,8 @@ type bar struct {
 }
 
 func newBar(to io.Writer) *bar {
-	b := &bar{to: to}
-	if file, ok := to.(*os.File); ok {
-		info, err := file.Stat()
-		b.terminal = err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
-	}
 	fmt.Fprintln(to)
-	return b
+	return &bar{to: to, terminal: cli.IsDevice(to) && os.Getenv("TERM") != "dumb"}
 }
 
 func (b *bar) show(p *progress) {

@@ -35,12 +35,6 @@ type Backup struct {
 // standardStream is the file name of standard input and output.
 const standardStream = "-"
 
-// isDevice reports whether a file is a terminal, or another device that holds no data.
-func isDevice(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
-}
-
 // Run implements cli.Command.
 func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	file := c.File
@@ -76,7 +70,7 @@ func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 
 // stream prints nothing before the whole backup has been checked in a temporary file.
 func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
-	if f, ok := stdout.(*os.File); ok && isDevice(f) {
+	if cli.IsDevice(stdout) {
 		return errors.New("standard output is a terminal or a device; add > FILE, " +
 			"and run kubectl exec or docker exec without -t")
 	}
@@ -173,15 +167,7 @@ func contentOf(b migrate.Backup, img *image.Image) content {
 func (c content) String() string {
 	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%s, %s, %s",
 		c.Cluster, c.End, c.Epoch, c.Time.Format(time.RFC3339),
-		amount(c.Topics, "topic"), amount(c.Partitions, "partition"), amount(c.Brokers, "broker"))
-}
-
-// amount returns "1 broker" or "2 brokers".
-func amount(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+		cli.Amount(c.Topics, "topic"), cli.Amount(c.Partitions, "partition"), cli.Amount(c.Brokers, "broker"))
 }
 
 // The names in the directory of `yakt backup --keep`. Each run begins under the same name, so it

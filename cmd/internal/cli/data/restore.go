@@ -78,7 +78,7 @@ func (c *Restore) unpack(dir string, progress func(int64)) (migrate.Backup, erro
 	if c.File != standardStream {
 		return migrate.Unpack(c.File, dir, progress)
 	}
-	if isDevice(os.Stdin) {
+	if cli.IsDevice(os.Stdin) {
 		return migrate.Backup{}, errors.New("standard input has no backup; add < FILE, " +
 			"and give kubectl exec or docker exec the flag -i without -t")
 	}

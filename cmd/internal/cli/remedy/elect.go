@@ -67,7 +67,7 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 		wait := time.Duration(result.WaitMillis) * time.Millisecond
 		if wait > time.Second {
 			fmt.Fprintf(screen, "Waiting %v until the ISR of %s can be trusted, since the brokers do not tell their offsets.\n",
-				wait.Round(time.Second), partitions(result.Waiting))
+				wait.Round(time.Second), cli.Amount(result.Waiting, "partition"))
 		}
 		peers.Pause(ctx, wait)
 	}
@@ -147,25 +147,18 @@ func (e *elections) Text(w io.Writer) {
 		fmt.Fprintf(w, "%s\n    %s\n", escape.Text(outcome), escape.Text(cli.List(names[outcome])))
 	}
 	if more := e.Elected + e.Failed - len(e.Partitions); more > 0 {
-		fmt.Fprintf(w, "Not listed: %s.\n", partitions(more))
+		fmt.Fprintf(w, "Not listed: %s.\n", cli.Amount(more, "partition"))
 	}
 	if e.Elected > 0 {
-		fmt.Fprintf(w, "%s %s.\n", partitions(e.Elected), elected)
+		fmt.Fprintf(w, "%s %s.\n", cli.Amount(e.Elected, "partition"), elected)
 	}
 	switch {
 	case e.Failed > 0:
-		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", partitions(e.Failed), failed)
+		fmt.Fprintf(w, "%s %s; `yakt why TOPIC` says more.\n", cli.Amount(e.Failed, "partition"), failed)
 	case e.Elected > 0:
 	case e.unclean:
 		fmt.Fprintln(w, "These partitions have leaders, so none needs an unclean election.")
 	default:
 		fmt.Fprintln(w, "Each of these partitions has its preferred leader already, unless that one is demoted.")
 	}
-}
-
-func partitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
 }

@@ -50,6 +50,6 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 type prediction struct{ *httpapi.CanStop }
 
 func (p prediction) Text(w io.Writer) {
-	line(w, "%s: %s", strings.ToUpper(string(p.Answer)), p.Summary)
+	cli.Line(w, "%s: %s", strings.ToUpper(string(p.Answer)), p.Summary)
 	printChecks(w, p.Checks)
 }

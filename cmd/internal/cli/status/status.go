@@ -155,7 +155,7 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 }
 
 func (r report) Text(w io.Writer) {
-	line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), r.Summary)
+	cli.Line(w, "%s: %s", strings.ToUpper(string(r.Verdict)), r.Summary)
 	printChecks(w, r.Checks)
 	var controllers []string
 	for _, c := range r.Controllers {
@@ -168,18 +168,18 @@ func (r report) Text(w io.Writer) {
 		}
 		controllers = append(controllers, fmt.Sprintf("%d (%s)", c.ID, state))
 	}
-	line(w, "")
-	line(w, "controllers: %s", cli.List(controllers))
+	cli.Line(w, "")
+	cli.Line(w, "controllers: %s", cli.List(controllers))
 	if n := r.Counts; r.Offset > 0 {
 		unknown := ""
 		if n.UnknownBrokers > 0 {
 			unknown = fmt.Sprintf(", %d unknown", n.UnknownBrokers)
 		}
-		line(w, "brokers:     %d of %d active%s", n.ActiveBrokers, n.Brokers, unknown)
-		line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
+		cli.Line(w, "brokers:     %d of %d active%s", n.ActiveBrokers, n.Brokers, unknown)
+		cli.Line(w, "partitions:  %d, of which %d in trouble", n.Partitions, n.Troubled)
 	}
 	printDisks(w, r.Disks)
-	line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
+	cli.Line(w, "source:      node %d of cluster %s, at offset %d", r.NodeID, r.ClusterID, r.Offset)
 }
 
 // printDisks prints the fullest log directories.
@@ -188,11 +188,11 @@ func printDisks(w io.Writer, disks []query.Disk) {
 	disks = slices.SortedStableFunc(slices.Values(disks), func(a, b query.Disk) int { return b.Percent - a.Percent })
 	title := "disks:"
 	for _, d := range disks[:min(len(disks), most)] {
-		line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
+		cli.Line(w, "%-12s %d %% on broker %d (%s), %s free", title, d.Percent, d.Broker, d.Path, query.BytesText(d.FreeBytes))
 		title = ""
 	}
 	if len(disks) > most {
-		line(w, "%-12s and %d that are less full; --json has all", title, len(disks)-most)
+		cli.Line(w, "%-12s and %d that are less full; --json has all", title, len(disks)-most)
 	}
 }
 
@@ -201,25 +201,20 @@ const maxShown = 5
 
 func printChecks(w io.Writer, checks []httpapi.HealthCheck) {
 	for _, check := range checks {
-		line(w, "")
-		line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)
+		cli.Line(w, "")
+		cli.Line(w, "[%s] %s: %s", check.Severity, check.Code, check.Summary)
 		shown := check.Objects[:min(len(check.Objects), maxShown)]
 		for _, o := range shown {
-			line(w, "    %s %s: %s", o.Kind, o.Name, o.Detail)
+			cli.Line(w, "    %s %s: %s", o.Kind, o.Name, o.Detail)
 		}
 		switch more := check.Total - len(shown); {
 		case more > 0 && len(shown) == len(check.Objects):
-			line(w, "    %d in topics that you may not describe", more)
+			cli.Line(w, "    %d in topics that you may not describe", more)
 		case more > 0:
-			line(w, "    and %d more", more)
+			cli.Line(w, "    and %d more", more)
 		}
 		if check.Remedy != "" {
-			line(w, "    Remedy: %s", check.Remedy)
+			cli.Line(w, "    Remedy: %s", check.Remedy)
 		}
 	}
-}
-
-// line writes one line. All its text may come from strangers.
-func line(w io.Writer, format string, args ...any) {
-	fmt.Fprintln(w, escape.Text(fmt.Sprintf(format, args...)))
 }

@@ -53,20 +53,20 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 type explanation struct{ *httpapi.Why }
 
 func (e explanation) Text(w io.Writer) {
-	line(w, "%s: %s", strings.ToUpper(string(e.Verdict)), e.Summary)
+	cli.Line(w, "%s: %s", strings.ToUpper(string(e.Verdict)), e.Summary)
 	shown := e.Partitions[:min(len(e.Partitions), maxShown)]
 	for _, p := range shown {
 		field := func(name, text string) {
 			if text != "" {
-				line(w, "    %-18s%s", name+":", text)
+				cli.Line(w, "    %-18s%s", name+":", text)
 			}
 		}
 		leader := "none"
 		if p.Leader >= 0 {
 			leader = strconv.Itoa(int(p.Leader))
 		}
-		line(w, "")
-		line(w, "%s-%d is %s: leader %s, replicas %v, ISR %v, ELR %v",
+		cli.Line(w, "")
+		cli.Line(w, "%s-%d is %s: leader %s, replicas %v, ISR %v, ELR %v",
 			p.Topic, p.Partition, p.State, leader, p.Replicas, p.ISR, p.ELR)
 		field("Reason", p.Reason)
 		if change := p.LastChange; change != nil {
@@ -78,8 +78,8 @@ func (e explanation) Text(w io.Writer) {
 		field("Unclean election", p.UncleanElection)
 	}
 	if more := e.Total - len(shown); more > 0 {
-		line(w, "")
-		line(w, "and %d more; add the number of a partition, or --json", more)
+		cli.Line(w, "")
+		cli.Line(w, "and %d more; add the number of a partition, or --json", more)
 	}
 }
 
