@@ -4,14 +4,12 @@ import (
 	"archive/tar"
 	"bufio"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"yakt/cmd/internal/cli"
@@ -81,23 +79,14 @@ func appendUnknownTags(dst []byte, r records.Record) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(dst, `{"tag":`...)
-		dst = strconv.AppendUint(dst, uint64(t.Tag), 10)
-		dst = append(dst, `,"hex":"`...)
-		dst = hex.AppendEncode(dst, t.Data)
-		dst = append(dst, `"}`...)
+		dst = fmt.Appendf(dst, `{"tag":%d,"hex":"%x"}`, t.Tag, t.Data)
 	}
 	return append(dst, ']')
 }
 
 func appendError(dst []byte, err error) []byte {
-	text, jsonErr := json.Marshal(strings.TrimPrefix(err.Error(), "records: "))
-	if jsonErr != nil {
-		panic(jsonErr) // impossible for a string
-	}
-	dst = append(dst, `{"error":`...)
-	dst = append(dst, text...)
-	return append(dst, '}')
+	text, _ := json.Marshal(strings.TrimPrefix(err.Error(), "records: ")) // a string cannot fail
+	return fmt.Appendf(dst, `{"error":%s}`, text)
 }
 
 // dumpFile prints one line for each batch of a file. It stops at a corrupt or incomplete batch. For
@@ -157,34 +146,13 @@ func endsCheckpoint(last records.Batch) bool {
 // appendBatch appends a batch as JSON. It returns the error of the first unreadable record, which
 // is also part of the JSON.
 func (c *Dump) appendBatch(dst []byte, b records.Batch) ([]byte, error) {
-	dst = append(dst, '{')
-	for _, field := range [...]struct {
-		name  string
-		value int64
-	}{
-		{"baseOffset", b.BaseOffset()},
-		{"batchLength", int64(b.LengthField())},
-		{"partitionLeaderEpoch", int64(b.LeaderEpoch())},
-		{"magic", int64(b.Magic())},
-		{"crc", int64(b.CRC())},
-		{"attributes", int64(b.Attributes())},
-		{"lastOffsetDelta", int64(b.LastOffsetDelta())},
-		{"baseTimestamp", b.Timestamp()},
-		{"maxTimestamp", b.MaxTimestamp()},
-		{"producerId", b.ProducerID()},
-		{"producerEpoch", int64(b.ProducerEpoch())},
-		{"baseSequence", int64(b.BaseSequence())},
-		{"recordCount", int64(b.Count())},
-	} {
-		dst = append(dst, '"')
-		dst = append(dst, field.name...)
-		dst = append(dst, '"', ':')
-		dst = strconv.AppendInt(dst, field.value, 10)
-		dst = append(dst, ',')
-	}
-	dst = append(dst, `"control":`...)
-	dst = strconv.AppendBool(dst, b.Control())
-	dst = append(dst, `,"records":[`...)
+	dst = fmt.Appendf(dst, `{"baseOffset":%d,"batchLength":%d,"partitionLeaderEpoch":%d,"magic":%d,"crc":%d,`,
+		b.BaseOffset(), b.LengthField(), b.LeaderEpoch(), b.Magic(), b.CRC())
+	dst = fmt.Appendf(dst, `"attributes":%d,"lastOffsetDelta":%d,"baseTimestamp":%d,"maxTimestamp":%d,`,
+		b.Attributes(), b.LastOffsetDelta(), b.Timestamp(), b.MaxTimestamp())
+	dst = fmt.Appendf(dst, `"producerId":%d,"producerEpoch":%d,"baseSequence":%d,"recordCount":%d,"control":%t,"records":[`,
+		b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), b.Count(), b.Control())
+
 	var firstErr error
 	if c.Strict {
 		firstErr = b.Check()
@@ -221,15 +189,7 @@ func (c *Dump) appendRecord(dst []byte, raw records.RawRecord) ([]byte, error) {
 	if !c.Secrets {
 		r = query.WithoutSecrets(r)
 	}
-	dst = append(dst, `{"offset":`...)
-	dst = strconv.AppendInt(dst, raw.Offset, 10)
-	dst = append(dst, `,"type":"`...)
-	dst = append(dst, r.APIKey().String()...)
-	dst = append(dst, `","apiKey":`...)
-	dst = strconv.AppendInt(dst, int64(r.APIKey()), 10)
-	dst = append(dst, `,"version":`...)
-	dst = strconv.AppendInt(dst, int64(version), 10)
-	dst = append(dst, `,"json":`...)
+	dst = fmt.Appendf(dst, `{"offset":%d,"type":"%s","apiKey":%[2]d,"version":%d,"json":`, raw.Offset, r.APIKey(), version)
 	if dst, err = records.AppendJSON(dst, r, version); err != nil {
 		return dst, err
 	}
@@ -242,13 +202,7 @@ func (c *Dump) appendControl(dst []byte, raw records.RawRecord) ([]byte, error) 
 	if err != nil {
 		return dst, err
 	}
-	dst = append(dst, `{"offset":`...)
-	dst = strconv.AppendInt(dst, raw.Offset, 10)
-	dst = append(dst, `,"controlType":`...)
-	dst = strconv.AppendInt(dst, int64(r.ControlType()), 10)
-	dst = append(dst, `,"type":"`...)
-	dst = append(dst, r.ControlType().String()...)
-	dst = append(dst, `","json":`...)
+	dst = fmt.Appendf(dst, `{"offset":%d,"controlType":%d,"type":"%[2]s","json":`, raw.Offset, r.ControlType())
 	if dst, err = records.AppendControlJSON(dst, r); err != nil {
 		return dst, err
 	}

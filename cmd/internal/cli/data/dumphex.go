@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"strconv"
 
 	"yakt/records"
 )
@@ -82,11 +81,7 @@ func (c *Dump) dumpValue(dst, line []byte) ([]byte, error) {
 		}
 		return hex.AppendEncode(dst, again), nil
 	}
-	dst = append(dst, `{"type":"`...)
-	dst = append(dst, r.APIKey().String()...)
-	dst = append(dst, `","version":`...)
-	dst = strconv.AppendInt(dst, int64(version), 10)
-	dst = append(dst, `,"data":`...)
+	dst = fmt.Appendf(dst, `{"type":"%s","version":%d,"data":`, r.APIKey(), version)
 	if dst, err = records.AppendJSON(dst, r, version); err != nil {
 		return nil, err
 	}
