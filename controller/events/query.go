@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"yakt/controller/internal/goals"
 )
 
 // History has the events of one node. Any goroutine may call it.
@@ -72,12 +73,7 @@ type Page struct {
 // ParseSince reads a time in RFC 3339, a date with an optional time in the zone of now, or an age
 // such as 90m or 7d.
 func ParseSince(text string, now time.Time) (time.Time, error) {
-	const day = 24 * time.Hour
-	number, inDays := strings.CutSuffix(text, "d")
-	if days, err := strconv.ParseUint(number, 10, 16); err == nil && inDays {
-		return now.Add(-time.Duration(days) * day), nil
-	}
-	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
+	if age, err := goals.ParseDuration(text); err == nil && age >= 0 {
 		return now.Add(-age), nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05", "2006-01-02T15:04"} {

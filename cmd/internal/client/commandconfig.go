@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
@@ -138,7 +137,7 @@ func (c *Client) actAs(s config.Settings) error {
 	if err != nil {
 		return err
 	}
-	c.TLS, c.Login, c.own = node.TLS, node.Login(), reachable(cmp.Or(s.Advertise, s.Addr))
+	c.TLS, c.Login, c.own = node.TLS, node.Login(), config.Reachable(cmp.Or(s.Advertise, s.Addr))
 	return nil
 }
 
@@ -159,14 +158,6 @@ func (c *Client) useContainer() error {
 	if s.Properties["listeners"] != "" || s.Beside != nil { // otherwise a flag may have given the node the usual address
 		c.Servers = nil
 	}
-	c.Servers = append([]string{reachable(addr)}, c.Servers...)
+	c.Servers = append([]string{config.Reachable(addr)}, c.Servers...)
 	return nil
-}
-
-// reachable turns an address of all interfaces into one to connect to.
-func reachable(addr string) string {
-	if host, port, _ := net.SplitHostPort(addr); host == "" || net.ParseIP(host).IsUnspecified() {
-		return net.JoinHostPort("127.0.0.1", port)
-	}
-	return addr
 }

@@ -34,9 +34,14 @@ func split(addr string, listener bool) (host string, port uint16, err error) {
 }
 
 // wildcard reports whether a host means all interfaces.
-func wildcard(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+// Reachable turns an address of all interfaces into one to connect to.
+func Reachable(addr string) string {
+	if host, port, _ := net.SplitHostPort(addr); wildcard(host) {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return addr
 }
 
 // withoutScheme removes the name of a listener, which Kafka allows before any address.

@@ -238,7 +238,7 @@ func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[i
 		}
 		var invalid x509.CertificateInvalidError
 		r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
-		if timedOut(err) || wire.HungUp(err) {
+		if peers.TimedOut(err) || wire.HungUp(err) {
 			why := (&client.Client{TLS: n.security.TLS}).WhyNotReady(ctx, r.Address)
 			r.Silence, r.Starting = cmp.Or(strings.TrimPrefix(why, r.Address+": "), r.Silence), why != ""
 		}
@@ -296,13 +296,8 @@ func cause(err error) string {
 	for failed := new(net.OpError); errors.As(err, &failed); {
 		err = failed.Err
 	}
-	if timedOut(err) {
+	if peers.TimedOut(err) {
 		return fmt.Sprintf("no answer within %v", factsTimeout)
 	}
 	return err.Error()
-}
-
-func timedOut(err error) bool {
-	var timeout interface{ Timeout() bool }
-	return errors.As(err, &timeout) && timeout.Timeout()
 }

@@ -4,6 +4,7 @@ package peers
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"net"
 	"strconv"
@@ -80,6 +81,12 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// TimedOut reports whether an error is that of a deadline.
+func TimedOut(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
 // Addr returns HOST:PORT.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"yakt/cmd/internal/peers"
 	"yakt/wire"
 	"yakt/wire/ssl"
 )
@@ -29,7 +30,7 @@ func FindsApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error
 		return false, err
 	}
 	defer conn.Close()
-	resp, err := wire.Ask(ctx, conn, clientID, kmsg.NewPtrApiVersionsRequest())
+	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		return false, err
 	}
@@ -53,7 +54,7 @@ func (n *Node) DialVoter(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := wire.LogIn(ctx, conn, clientID, login.kafkas()); err != nil {
+	if err := wire.LogIn(ctx, conn, peers.ClientID, login.kafkas()); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"yakt/cmd/internal/peers"
 )
 
 // Expiries returns when the first certificate in the chain of each listener with TLS expires, by listener name.
@@ -38,10 +40,8 @@ func (n *Node) WatchCertificates(ctx context.Context, logger *slog.Logger) {
 			logger.Error("certificate expired; new connections fail", "err", err)
 		}
 		expired = err != nil
-		select {
-		case <-ctx.Done():
+		if !peers.Pause(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -12,9 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
 	"yakt/controller/image"
 	"yakt/raftlog"
+	"yakt/records"
 	"yakt/wire"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
@@ -57,11 +59,14 @@ func (l *Listener) CheckOwnCredential() error {
 	return nil
 }
 
+// Newcomer returns this node as a caller without a cluster, like any node with an empty data directory.
+func (n *Node) Newcomer() peers.Caller {
+	hello := peers.Hello("", n.settings.NodeID, records.ZeroUUID.String())
+	return peers.Caller{Connect: peers.Dialing(n.Dial), TLS: n.TLS, Hello: hello}
+}
+
 // Login returns the credentials of this node at other controllers. Nil: its certificate is enough.
 func (l *Listener) Login() *Login { return l.login }
-
-// clientID names this node in its requests to other controllers.
-const clientID = "yakt-controller"
 
 var errUnrecognizable = errors.New("the controllers cannot recognize each other; add " +
 	"ssl.truststore.location, or let them authenticate with sasl.mechanism.controller.protocol=PLAIN")
@@ -138,7 +143,7 @@ func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (ne
 // answers at this address.
 func (l *Listener) authenticate(ctx context.Context, conn net.Conn, addr string, login *sasl.Login) error {
 	if login != nil {
-		user, err := wire.LogInAtController(ctx, conn, clientID, *login)
+		user, err := wire.LogInAtController(ctx, conn, peers.ClientID, *login)
 		if errors.Is(err, kerr.SaslAuthenticationFailed) {
 			return rejected{err}
 		}

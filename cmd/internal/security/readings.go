@@ -1,12 +1,12 @@
 package security
 
 import (
-	"errors"
 	"maps"
 	"net"
 	"slices"
 	"sync/atomic"
 
+	"yakt/cmd/internal/peers"
 	"yakt/wire"
 	"yakt/wire/sasl"
 	"yakt/wire/ssl"
@@ -54,17 +54,11 @@ func (l *Login) Dial(dial func(sasl.Login) (net.Conn, error)) (conn net.Conn, er
 			l.worked.Store(int32(i))
 			break
 		}
-		if unreachable(err) {
+		if wire.HungUp(err) || peers.TimedOut(err) { // that says nothing about the credentials
 			break
 		}
 	}
 	return conn, err
-}
-
-// unreachable reports whether an error says nothing about the credentials.
-func unreachable(err error) bool {
-	var timeout interface{ Timeout() bool }
-	return wire.HungUp(err) || errors.As(err, &timeout) && timeout.Timeout()
 }
 
 // is reports whether a principal is that of this login.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
 	"yakt/wire"
 	"yakt/wire/sasl"
@@ -31,12 +32,12 @@ func (l *Listener) Rehearse(ctx context.Context, addr string) error {
 	}
 	defer conn.Close()
 	// With TLS 1.3, the refusal of this node's certificate arrives with the first response.
-	if _, err := wire.Ask(ctx, conn, clientID, kmsg.NewPtrApiVersionsRequest()); err != nil {
+	if _, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest()); err != nil {
 		return l.withRemedy(err)
 	}
 	switch {
 	case l.login != nil:
-		if err := wire.LogIn(ctx, conn, clientID, l.login.kafkas()); err != nil {
+		if err := wire.LogIn(ctx, conn, peers.ClientID, l.login.kafkas()); err != nil {
 			return l.withRemedy(err)
 		}
 	case l.Authenticates():

@@ -10,6 +10,9 @@ import (
 // A Risk is a setting that lets unauthenticated clients in. Each start logs it.
 type Risk struct{ Warning, Advice string }
 
+// OnLoopback reports whether the settings let only this machine reach a listener.
+func (l *Listener) OnLoopback() bool { return config.OnLoopback(l.Addr) }
+
 // Risks returns the risks of a node. local reports whether only this machine reaches a listener.
 func (n *Node) Risks(local func(*Listener) bool) (found []Risk) {
 	s := n.settings

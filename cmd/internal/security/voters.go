@@ -5,9 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
 	"yakt/raftlog"
 	"yakt/wire"
@@ -87,7 +86,7 @@ func (n *Node) controllerAddresses() (all []string, complete bool) {
 	}
 	add := func(name, host string, port uint16) {
 		if strings.EqualFold(name, n.ListenerName) && host != "" {
-			all = append(all, net.JoinHostPort(host, strconv.Itoa(int(port))))
+			all = append(all, peers.Addr(host, port))
 		}
 	}
 	votes := map[int32]bool{n.settings.NodeID: true}

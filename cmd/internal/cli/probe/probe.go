@@ -73,10 +73,7 @@ func check(ctx context.Context, s config.Settings, path string) error {
 }
 
 func get(ctx context.Context, scheme, addr, path string) error {
-	if host, port, _ := net.SplitHostPort(addr); host == "" || net.ParseIP(host).IsUnspecified() {
-		addr = net.JoinHostPort("127.0.0.1", port)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+addr+path, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+config.Reachable(addr)+path, nil)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 	secure, insecure := security.Load(s)
 	if insecure == nil && err == nil {
-		for _, risk := range secure.Risks(isLocal) {
+		for _, risk := range secure.Risks((*security.Listener).OnLoopback) {
 			r.Warnings = append(r.Warnings, risk.Warning+"; "+risk.Advice)
 		}
 		isNew, obstacle := datadir.Inspect(s.DataDir) // the file may be meant for another machine
@@ -66,8 +66,6 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 	return r, err
 }
-
-func isLocal(l *security.Listener) bool { return config.OnLoopback(l.Addr) }
 
 // Text leaves out the errors, because the process prints them last.
 func (r report) Text(w io.Writer) {

@@ -214,7 +214,7 @@ func (n *Node) checkWithoutLeader(f facts) error {
 
 // checkPeer lets another node of YAKt rehearse. In a rescue it is enough that it waits.
 func (n *Node) checkPeer(ctx context.Context, v agreement.Voter, all []agreement.Voter, rescue bool) error {
-	p, err := Kind.Ask(ctx, n.peerCaller(), v.Address, rehearse)
+	p, err := Kind.Ask(ctx, n.security.Newcomer(), v.Address, rehearse)
 	listed := func(v agreement.Voter) bool {
 		return slices.ContainsFunc(p.Nodes, func(r Row) bool { return r.ID == v.ID })
 	}

@@ -97,7 +97,7 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (r takeover.Result, e
 		byte(takeover.Question): takeover.Answer(n.Status, func() {}),
 		byte(Kind):              Kind.Answerer(n.answer),
 	})
-	defer link.Listen(port, nil, n.peerCaller().Hello, answers, sender, n.logger).Close()
+	defer link.Listen(port, nil, n.security.Newcomer().Hello, answers, sender, n.logger).Close()
 
 	waiting, end := context.WithCancel(ctx)
 	running := make(chan raftlog.Peer, len(r.Peers))
@@ -243,7 +243,7 @@ func (n *Node) publish() {
 func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 	for pause := time.Duration(0); peers.Pause(ctx, pause); {
 		asking, cancel := context.WithTimeout(ctx, voterTimeout)
-		s, _ := takeover.Ask(asking, n.peerCaller(), addr, false)
+		s, _ := takeover.Ask(asking, n.security.Newcomer(), addr, false)
 		cancel()
 		f := n.snapshot()
 		// A node that has missed a hand-back still runs, in an epoch far below Apache's.
@@ -256,11 +256,6 @@ func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 		}
 	}
 	return false
-}
-
-func (n *Node) peerCaller() peers.Caller {
-	hello := peers.Hello("", n.settings.NodeID, records.ZeroUUID.String())
-	return peers.Caller{Connect: peers.Dialing(n.security.Dial), TLS: n.security.TLS, Hello: hello}
 }
 
 // Ready reports whether Run is still waiting. If so, the error is nil while the node could take over.

@@ -14,10 +14,9 @@ package handback
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -53,13 +52,8 @@ func Retire(dataDir, apacheDir string) error {
 // apacheDir returns where a node hands back, or nothing for its data directory. Kafka's default is
 // a temporary folder, so it only counts if Apache has used it.
 func apacheDir(s config.Settings) string {
-	if s.Beside != nil {
-		return ""
-	}
-	if s.TakeOver || s.Properties["metadata.log.dir"]+s.Properties["log.dirs"]+s.Properties["log.dir"] != "" {
-		return s.ApacheDir
-	}
-	if _, err := os.Stat(filepath.Join(s.ApacheDir, store.MetaFile)); err != nil {
+	named := s.TakeOver || s.Properties["metadata.log.dir"]+s.Properties["log.dirs"]+s.Properties["log.dir"] != ""
+	if s.Beside != nil || !named && !datadir.Exists(s.ApacheDir, store.MetaFile) {
 		return ""
 	}
 	return s.ApacheDir

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/security"
 	"yakt/controller/configs"
 	"yakt/controller/image"
@@ -68,10 +67,8 @@ func (r *Report) checkDifferences() {
 		r.note("These defaults differ from Kafka's: %s.", strings.Join(defaults, ", "))
 	}
 	if node, err := security.Load(s); err == nil { // else checkVoters reports it
-		for _, risk := range node.Risks(onLoopback) {
+		for _, risk := range node.Risks((*security.Listener).OnLoopback) {
 			r.note("YAKt will warn: %s. To end that, %s.", risk.Warning, risk.Advice)
 		}
 	}
 }
-
-func onLoopback(l *security.Listener) bool { return config.OnLoopback(l.Addr) }

@@ -13,15 +13,7 @@ import (
 )
 
 // firstTested is the first metadata.version whose release YAKt is tested with.
-var firstTested = mustVersion("4.0-IV0")
-
-func mustVersion(name string) records.MetadataVersion {
-	v, err := records.ParseMetadataVersion(name)
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
+const firstTested records.MetadataVersion = 22 // 4.0-IV0
 
 // checkNodes finds ids that are used twice, and untested releases.
 func (r *Report) checkNodes() {

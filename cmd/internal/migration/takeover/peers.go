@@ -112,12 +112,11 @@ func (t *Takeover) pollNow() {
 
 func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 	var told agreement.Note
-	self := peers.Caller{Connect: peers.Dialing(t.security.Dial), TLS: t.security.TLS, Hello: t.hello()}
 	for pause := shortestPause; ; pause = min(pause+pause/2, longestPause) {
 		before := t.snapshot()
 		var s peer
 		asking, cancel := context.WithTimeout(ctx, peers.Timeout)
-		status, err := Ask(asking, self, addr, before.note.Note != told)
+		status, err := Ask(asking, t.security.Newcomer(), addr, before.note.Note != told)
 		cancel()
 		switch {
 		case ctx.Err() != nil:

@@ -25,7 +25,6 @@ import (
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/agreement"
-	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/access"
@@ -33,7 +32,6 @@ import (
 	"yakt/raftlog"
 	"yakt/raftlog/link"
 	"yakt/raftlog/migrate"
-	"yakt/records"
 )
 
 // retryInterval is the pause after a failed rehearsal, or a failure to write the data directory.
@@ -117,7 +115,7 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 	}
 	sender := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
 	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
-	defer link.Listen(port, nil, t.hello(), answers, sender, t.logger).Close()
+	defer link.Listen(port, nil, t.security.Newcomer().Hello, answers, sender, t.logger).Close()
 	if t.old != nil && t.snapshot().note.Phase != agreement.Done {
 		t.watching.Go(func() { t.watchApache(ctx) })
 	}
@@ -214,11 +212,6 @@ func (t *Takeover) result(quorum []string) Result {
 		r.Peers = append(r.Peers, raftlog.Peer{NodeID: raftlog.AnyNode, Addr: addr})
 	}
 	return r
-}
-
-// hello introduces this node without a cluster, like any node with an empty data directory.
-func (t *Takeover) hello() link.Hello {
-	return peers.Hello("", t.settings.NodeID, records.ZeroUUID.String())
 }
 
 // update changes the facts, and wakes Run.
