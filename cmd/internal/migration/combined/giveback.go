@@ -25,9 +25,6 @@ const turn = 5 * time.Second
 
 // CheckFormer returns the combined nodes as the voters of a last entry, and whether each one could take the
 // log back. q is YAKt's quorum, whose leader knows their directory ids from their fetches.
-//
-// The log also has the registrations of nodes that became plain brokers long ago. So plain brokers are left
-// out, as long as Apache gets no fewer voters than YAKt has.
 func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quorum) (voters []records.Voter, rows []Row, plain []int32) {
 	all := Former(img)
 	slices.SortFunc(all, func(a, b records.Voter) int { return int(a.ID) - int(b.ID) })
@@ -49,15 +46,30 @@ func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quo
 		}
 		return nil
 	})
-	fit := len(slices.DeleteFunc(slices.Clone(problems), func(err error) bool { return err != nil }))
+	plain = plainBrokers(img, all, problems, len(q.Voters()))
 	for i, v := range all {
-		if b, _ := img.Broker(v.ID); fit >= len(q.Voters()) && b.Active() && errors.Is(problems[i], syscall.ECONNREFUSED) {
-			plain = append(plain, v.ID)
-			continue
+		if !slices.Contains(plain, v.ID) {
+			voters, rows = append(voters, v), append(rows, Row{ID: v.ID, Address: c.addrOf(v)}.with(problems[i]))
 		}
-		voters, rows = append(voters, v), append(rows, Row{ID: v.ID, Address: c.addrOf(v)}.with(problems[i]))
 	}
 	return voters, rows, plain
+}
+
+// plainBrokers returns the former voters that serve as brokers, but whose controller's port is closed. The log keeps
+// their registrations for ever. They are only left out if Apache still gets as many voters as YAKt has.
+func plainBrokers(img *image.Image, former []records.Voter, problems []error, voters int) (ids []int32) {
+	fit := 0
+	for i, v := range former {
+		if b, _ := img.Broker(v.ID); problems[i] == nil {
+			fit++
+		} else if b.Active() && errors.Is(problems[i], syscall.ECONNREFUSED) {
+			ids = append(ids, v.ID)
+		}
+	}
+	if fit < voters {
+		return nil
+	}
+	return ids
 }
 
 // A Courier is a node whose quorum has committed a last entry for combined nodes. It brings them that
