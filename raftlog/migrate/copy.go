@@ -168,6 +168,9 @@ func (c *Copy) End() (offset int64, epoch int32) { return c.end, c.epoch }
 
 // Append adds batches. The last one can be incomplete and is then ignored.
 func (c *Copy) Append(batches []byte) error {
+	if len(batches) == 0 { // there may be no segment yet
+		return nil
+	}
 	for rest := batches; ; {
 		b, next, err := records.ParseBatch(rest)
 		if err == io.EOF || err == io.ErrUnexpectedEOF && len(rest) < len(batches) {

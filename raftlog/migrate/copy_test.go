@@ -108,7 +108,7 @@ func TestCopyTakesOnlyTheNextBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole := logOf(t, 0, 1, 2, 2)
-	if err := c.Append(whole[:len(whole)-1]); err != nil {
+	if err := errors.Join(c.Append(nil), c.Append(whole[:len(whole)-1])); err != nil {
 		t.Error(err)
 	}
 	for want, batches := range map[string][]byte{
