@@ -6,15 +6,14 @@
 //	handshake.go       limits the processor time and the bytes of TLS handshakes
 //	plaintext.go       connections without TLS on a port that has it
 //	authentication.go  SASL, before or within Kafka's protocol
-//	server.go          Server: its configuration, its connections, shutdown
+//	server.go          Server: its configuration, its APIs and versions, its connections, shutdown
 //	conn.go            one connection: requests in, responses out
 //	limits.go          the limits of connections, some of which change at run time
 //	decode.go          from a frame to a kmsg request, within a memory limit
-//	versions.go        the served APIs and versions
 //	unread.go          the limit of unread responses
 //	ask.go             the client: one request to another controller, or SASL
 //	observe.go         the client that follows the metadata log of a quorum
-//	metrics.go         counters, with errorcodes.go
+//	metrics.go         counters, also of the error codes in responses
 //
 // internal/frame has the lengths and headers, and internal/connlimit decides which connection closes
 // when there are too many.
@@ -50,6 +49,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/wire/internal/connlimit"
@@ -282,3 +282,43 @@ func (s *Server) Shutdown(ctx context.Context) error {
 }
 
 var errShutdown = errors.New("shutting down")
+
+// APIVersions is a served API with its range of versions.
+type APIVersions struct{ Key, Min, Max int16 }
+
+const keyAPIVersions = int16(kmsg.ApiVersions)
+
+// checkVersions returns the served APIs by key. It panics if one is unknown or listed twice, or if
+// ApiVersions is missing.
+func checkVersions(list []APIVersions) map[int16]APIVersions {
+	all := make(map[int16]APIVersions, len(list))
+	for _, v := range list {
+		req := kmsg.RequestForKey(v.Key)
+		_, twice := all[v.Key]
+		switch {
+		case req == nil:
+			panic(fmt.Sprintf("wire: no API has key %d", v.Key))
+		case v.Min < 0 || v.Max < v.Min || v.Max > req.MaxVersion():
+			panic(fmt.Sprintf("wire: %s %d to %d is not within 0 to %d",
+				kmsg.NameForKey(v.Key), v.Min, v.Max, req.MaxVersion()))
+		case twice:
+			panic(fmt.Sprintf("wire: %s is listed twice", kmsg.NameForKey(v.Key)))
+		}
+		all[v.Key] = v
+	}
+	if _, ok := all[keyAPIVersions]; !ok {
+		panic("wire: ApiVersions is not served, so no client could connect")
+	}
+	return all
+}
+
+// unsupportedVersion returns the response to an ApiVersions request of an unknown version. It lists
+// only ApiVersions, and the client chooses a version from it for a second request (KIP-511).
+func unsupportedVersion(served APIVersions) kmsg.Response {
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.ErrorCode = kerr.UnsupportedVersion.Code
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{
+		{ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max},
+	}
+	return resp
+}

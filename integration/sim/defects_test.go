@@ -80,7 +80,7 @@ var defects = []struct {
 	}, "histories-never-mix"},
 	{harness.Defect{
 		Name: "ignore-proof", // brokers wait after a migration that is proven complete
-		File: "records/continuation.go",
+		File: "records/restored.go",
 		Old:  " || epoch <= c.Proven",
 		New:  "",
 	}, "only-lost-records-make-wait"},

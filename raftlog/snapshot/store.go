@@ -7,8 +7,7 @@
 //	sink.go     writes a snapshot
 //	file.go     reads a snapshot, even after the store has removed it
 //	stream.go   the form in which raft sends a snapshot to another node
-//	damage.go   tells damage from a failed read, and sets files aside
-//	check.go    compares the log with the snapshots when a node starts
+//	damage.go   finds damage in the files and in the log behind them, and sets files aside
 //
 // The store keeps two snapshots, and the log from the older one on. So a node survives one corrupt
 // file. While there is only one snapshot, the whole log stays.

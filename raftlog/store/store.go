@@ -9,7 +9,7 @@
 //
 // [Store] is raft's LogStore and StableStore:
 //
-//	store.go         opens and closes the database; makes synced writes
+//	store.go         opens and closes the database; makes, counts and times synced writes
 //	log.go           appends, truncates and compacts raft's log
 //	read.go          reads entries; entry.go has their bytes
 //	stable.go        the term, the vote and a few other values
@@ -17,7 +17,6 @@
 //	bootstrap.go     the first entry of a new quorum, or of a recovered one
 //	failure.go       ends the store after a failed write
 //	waltail.go       works around Pebble 2.1.7, which can overlook damage
-//	metrics.go       counts and times synced writes
 //
 // Other files are about the data directory:
 //
@@ -50,6 +49,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/records/histogram"
 )
 
 // A Store is raft's LogStore and StableStore in one Pebble database. The first byte of a key is
@@ -278,3 +279,33 @@ func (s *Store) Blocked() time.Duration {
 // asked for and can never lower it again. So this is a fixed format and not pebble.FormatNewest:
 // otherwise an update of Pebble would lock every earlier release out of the directory.
 const pebbleFormat = pebble.FormatValueSeparation
+
+// Metrics describes the synced writes since Open, and the files of the database.
+type Metrics struct {
+	Syncs     int64            // synced writes
+	Entries   int64            // raft entries, including raft's own
+	Bytes     int64            // size of these entries
+	SyncTimes histogram.Values // of synced writes, in microseconds
+	Files     int64            // of the write-ahead log and the tables
+	DiskBytes uint64           // in these files
+}
+
+// written holds the counters behind Metrics.
+type written struct {
+	syncs, entries, bytes atomic.Int64
+	times                 histogram.Histogram
+}
+
+// Metrics returns the present counts. After Close it knows nothing of the files.
+func (s *Store) Metrics() Metrics {
+	w := &s.written
+	m := Metrics{
+		Syncs: w.syncs.Load(), Entries: w.entries.Load(), Bytes: w.bytes.Load(), SyncTimes: w.times.Values(),
+	}
+	if done, err := s.use(); err == nil {
+		defer done()
+		db := s.db.Metrics()
+		m.Files, m.DiskBytes = db.WAL.Files+db.Total().TablesCount, db.WAL.Size+db.Table.Local.LiveSize
+	}
+	return m
+}

@@ -4,9 +4,8 @@
 //	plain.go       PLAIN
 //	scram.go       SCRAM-SHA-256 and SCRAM-SHA-512, for users and delegation tokens
 //	bearer.go      OAUTHBEARER, with tokens in the form of JWT
-//	keys.go        the public keys for these tokens
+//	keys.go        the public keys for these tokens, and their format
 //	keepkeys.go    fetches them ahead of logins, and keeps a copy on disk
-//	jwks.go        their format
 //	password.go    passwords of HTTP requests
 //	outdated.go    logins while a node may lack the newest users
 //	delay.go       slows down clients that guess passwords

@@ -7,7 +7,7 @@
 //	store.go       the folder of segments, and its limits
 //	thin.go        makes room by dropping old changes of ISRs and leaders
 //	segment.go     one file, with frames.go and codec.go
-//	read.go        queries, with fold.go
+//	read.go        queries
 //	fill.go        fetches what this node lacks from the others
 //
 // The log's apply goroutine only adds each batch to a bounded queue. All other work has goroutines

@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -11,6 +14,9 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/raftlog/migrate"
+	"yakt/records"
 )
 
 // brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
@@ -41,4 +47,21 @@ func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) err
 	plain := func(ctx context.Context, addr string) (net.Conn, error) { return security.Connect(ctx, addr, nil) }
 	_, err := peers.Request(ctx, plain, addr, clientID, req)
 	return err
+}
+
+// waitingFile is the note in a data directory with the brokers that know lost records.
+const waitingFile = "waiting-brokers.json"
+
+// rememberWaiting lets a controller recognize those brokers after a restart. By then its log may have
+// other records at their positions.
+func rememberWaiting(cfg *controller.Config, dir string, logger *slog.Logger) {
+	file := filepath.Join(dir, waitingFile)
+	if err := migrate.ReadNote(file, &cfg.Waiting); err != nil && !errors.Is(err, os.ErrNotExist) {
+		logger.Warn("cannot read which brokers knew lost records", "err", err)
+	}
+	cfg.StoreWaiting = func(all map[int32]records.SnapshotID) {
+		if err := migrate.WriteNote(file, all); err != nil {
+			logger.Warn("cannot store which brokers know lost records", "err", err)
+		}
+	}
 }

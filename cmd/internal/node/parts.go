@@ -12,11 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/metrics"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
+	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
+	"yakt/controller/events"
 	"yakt/httpapi"
 	"yakt/raftlog"
 	"yakt/records"
@@ -185,4 +188,52 @@ func (n *Node) serveHTTP() {
 	}
 	web := wire.LimitConnections(n.mux.HTTP(), "HTTP", s.MaxConnections, logger)
 	go func() { n.failed <- n.web.Serve(web) }()
+}
+
+// newHistory prepares the history, unless the settings turn it off.
+func (n *Node) newHistory() {
+	if s := n.settings; s.HistoryBytes > 0 {
+		n.history = history.New(history.Config{
+			DataDir: s.DataDir, Fresh: n.newDir, MaxAge: s.HistoryAge, MaxBytes: s.HistoryBytes,
+			Image: n.controller.Image, Logger: n.logger,
+		})
+	}
+}
+
+// History returns the node's events, or nil if it keeps none.
+func (n *Node) History() events.History {
+	if n.history == nil {
+		return nil
+	}
+	return n.history
+}
+
+// withHistory lets the log pass its batches, and the questions of peers, to the history.
+func (n *Node) withHistory(c raftlog.Config) raftlog.Config {
+	if n.history != nil {
+		c.Committed, c.Questions[history.Question] = n.history.Committed, n.history.Answer
+	}
+	return c
+}
+
+func (n *Node) startHistory() {
+	if n.history != nil {
+		n.history.Start(n.log, history.Peers{Addresses: n.peerAddresses, Dial: n.security.Dial})
+	}
+}
+
+func (n *Node) closeHistory() {
+	if n.history != nil {
+		n.history.Close()
+	}
+}
+
+// peerAddresses returns the addresses of the voters without this node.
+func (n *Node) peerAddresses() (addresses []string) {
+	for _, v := range n.log.Voters() {
+		if len(v.Endpoints) > 0 && v.DirectoryID != n.log.DirectoryID() {
+			addresses = append(addresses, peers.AddrOf(v))
+		}
+	}
+	return addresses
 }

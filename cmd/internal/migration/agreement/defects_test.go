@@ -16,7 +16,7 @@ var defects = []struct {
 	// A log has an identity.
 	{harness.Defect{
 		Name: "add-any-log", // the leader adds a node that has missed a hand-back and a take-over
-		File: "records/continuation.go",
+		File: "records/restored.go",
 		Old:  "other.Empty || o == other",
 		New:  "true",
 	}, logsNeverMix},

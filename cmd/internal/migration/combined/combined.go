@@ -3,7 +3,7 @@
 // port of its own, and wins an election among them. Package election has the decisions.
 //
 //	combined.go  a waiting node: it follows the log, watches its peers, and answers the command
-//	mirror.go    its copy of the log; tail.go has the end of a log in memory
+//	mirror.go    its copy of the log, whose end is also in memory
 //	check.go     the rehearsal on each node, and the checks before the election
 //	retire.go    the election, the retirement of the voters, and the new data directory
 //	giveback.go  the way back

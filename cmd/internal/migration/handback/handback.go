@@ -3,7 +3,7 @@
 //	question.go  what the command and the nodes ask each other
 //	command.go   the command: it finds the leader, and waits for each node
 //	running.go   a node with a log: it rehearses, and the leader commits the last entry
-//	check.go     the rehearsal on one node; release.go finds the oldest Kafka that reads the log
+//	check.go     the rehearsal on one node, and the oldest Kafka that reads the log
 //	watch.go     a node without a leader asks its peers whether it has missed that entry
 //	stopped.go   a node that knows of the entry: it writes Apache's directory, and reports
 //

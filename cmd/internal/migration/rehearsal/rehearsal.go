@@ -1,11 +1,10 @@
 // Package rehearsal checks whether YAKt can take over a cluster. It reads the log as a broker does,
 // and writes it to a temporary directory in YAKt's layout. The cluster does not change.
 //
-//	nodes.go        the controllers and brokers, their releases, and the connections to the voters
-//	compare.go      the comparison with Apache's own checkpoint
-//	settings.go     the settings that no log has, and the dynamic configs of controllers
-//	differences.go  what YAKt will do differently
-//	report.go       the page
+//	nodes.go     the controllers and brokers, their releases, and the connections to the voters
+//	compare.go   the comparison with Apache's own checkpoint
+//	settings.go  the settings and configs, and what YAKt will do differently with them
+//	report.go    the page
 package rehearsal
 
 import (
