@@ -69,7 +69,8 @@ function brokerTable({ brokers: all, totalReplicas, totalLeaders }) {
 const fill = (d) => h(d.filling ? 'div.share.filling' : 'div.share', { key: d.path, title: visible(d.path) },
   h('meter', { value: (d.percent / 100).toFixed(2), 'aria-hidden': 'true' }), h('span', null, `${d.percent}%`));
 
-const address = ({ host, port }) => plain(host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
+const address = ({ host, port }) =>
+  h('bdi', null, visible(host.includes(':') ? `[${host}]` : host), h('span.port', null, `:${port}`));
 
 const topicPager = new Pager(byId('broker'), 15, () => broker.now());
 
