@@ -67,6 +67,9 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
+	// PingBroker calls answered later if a process that is not frozen serves a listener of a broker. It
+	// must not block. With nil, a broker has one session to find a new active controller.
+	PingBroker func(ctx context.Context, addr string, answered func())
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer works by counts.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
@@ -155,7 +158,7 @@ func New(cfg Config) *Controller {
 	c.balancing.preview = make(chan struct{}, 1)
 	c.brokers = liveness.New(liveness.Config{
 		SessionTimeout: cfg.Settings.SessionTimeout, Clock: cfg.Clock, Logger: cfg.Logger,
-		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker,
+		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker, Ping: cfg.PingBroker,
 	})
 	c.writer = writer.New(writer.Config{
 		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -22,6 +23,9 @@ import (
 // brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
 const brokerProbeTimeout = time.Second
 
+// pingTimeout is how long a busy broker may take to close a connection.
+const pingTimeout = 4 * time.Second
+
 // refusedOnWindows is WSAECONNREFUSED, which does not match syscall.ECONNREFUSED there.
 const refusedOnWindows = syscall.Errno(10061)
 
@@ -38,6 +42,24 @@ func probeBroker(ctx context.Context, addr string, done func(reached string, err
 		}
 		conn.Close()
 		done(conn.RemoteAddr().String(), nil)
+	}()
+}
+
+// pingBroker is controller.Config.PingBroker. The kernel accepts a connection for a frozen process too, but only
+// a running one closes it after this side has. That works with any security protocol, and sends no data.
+func pingBroker(ctx context.Context, addr string, answered func()) {
+	go func() {
+		conn, err := (&net.Dialer{Timeout: brokerProbeTimeout}).DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		if errors.Join(conn.SetDeadline(time.Now().Add(pingTimeout)), conn.(*net.TCPConn).CloseWrite()) != nil {
+			return
+		}
+		if _, err := io.CopyN(io.Discard, conn, 1<<10); err == io.EOF { // TLS may send an alert first
+			answered()
+		}
 	}()
 }
 

@@ -104,6 +104,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		HideController: !s.ListController,
 		Lease:          lease(s.LeaderTimeout),
 		AskBroker:      askBroker,
+		PingBroker:     pingBroker,
 		AskLogDirs:     n.logDirs.Ask,
 		AskDisks:       n.logDirs.AskDisks,
 		AskOffsets:     n.logDirs.AskOffsets,

@@ -39,3 +39,28 @@ func TestProbeSendsNothingAndReportsARefusal(t *testing.T) {
 		t.Errorf("the probe sends %q: %v", got, err)
 	}
 }
+
+func TestPingIsAnsweredOnlyOnceTheBrokerCloses(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	answered := make(chan struct{})
+	pingBroker(t.Context(), l.Addr().String(), func() { close(answered) })
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(conn); len(got) > 0 || err != nil {
+		t.Errorf("the ping sends %q: %v", got, err)
+	}
+	select {
+	case <-answered:
+		t.Fatal("a connection that was only accepted counts as an answer")
+	default:
+	}
+	conn.Close()
+	<-answered
+}

@@ -67,7 +67,9 @@ func (t *Tracker) checkSessions(head *image.Image, now time.Time) (expired []*im
 		}
 		if !b.Fenced {
 			s := t.openSession(b.ID, b.Epoch)
-			s.contact = cmp.Or(s.contact, now)
+			if s.contact = cmp.Or(s.contact, now); t.searches(b, s, now) {
+				continue
+			}
 		}
 		if s := t.sessionOf(b.ID, b.Epoch); s != nil && !s.contact.IsZero() && !t.lasts(s, now) {
 			expired = append(expired, b)

@@ -6,6 +6,7 @@
 //	condition.go    whether a broker serves, long before its session ends
 //	crashes.go      whether its process has ended, with connections.go and listeners.go
 //	fencing.go      fences a broker after its session, or early after a crash
+//	searching.go    more time for a broker that still looks for a new active controller
 //	refused.go      the brokers that cannot join
 //
 // Most tests need a running controller, so they are in package controller.
@@ -28,7 +29,7 @@ import (
 // not running, so it may have missed heartbeats.
 const Stall = 2 * time.Second
 
-// Config has what a Tracker needs from its controller. controller.Config describes Probe.
+// Config has what a Tracker needs from its controller. controller.Config describes Probe and Ping.
 type Config struct {
 	SessionTimeout time.Duration
 	Clock          func() time.Time
@@ -36,6 +37,7 @@ type Config struct {
 	Observers      *observers.Server
 	Active         func() bool // this node is the active controller, and has its majority
 	Probe          func(ctx context.Context, addr string, done func(reached string, err error))
+	Ping           func(ctx context.Context, addr string, answered func())
 }
 
 // Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick and

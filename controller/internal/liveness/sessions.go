@@ -23,6 +23,7 @@ type session struct {
 	applies        bool       // at the latest heartbeat, the broker had published all that it had fetched
 	shutdownOffset int64      // -1: no controlled shutdown
 	failedDirs     [][16]byte // of the latest heartbeat
+	pings          pings
 	activity
 }
 
