@@ -145,7 +145,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 		return nil, err
 	}
 	if moves := (planFile{1, append([]query.PartitionOrder{}, p.Assignments...)}); o.Plan == "-" {
-		p.Text(screen)
+		p.Text(os.Stderr) // the plan goes on to another program
 		return moves, nil
 	} else if o.Plan != "" {
 		var text bytes.Buffer

@@ -224,6 +224,10 @@ func TestPreviewAndPlanChangeNothing(t *testing.T) {
 	if all := slices.Concat(after...); len(all) != 12 || slices.Contains(all, 103) {
 		t.Errorf("the plan leads from %v to %v", before, after)
 	}
+	piped := c.drain(func(o *Options) { o.Plan = "-" }, 103)
+	if piped.ends(true, "partitions"); !json.Valid([]byte(piped.text())) {
+		t.Errorf("standard output has more than the plan:\n%s", piped.text())
+	}
 
 	c.start(&Replicas{c.options(func(o *Options) { o.Plan = file }), "orders", 2}).
 		ends(true, "Nothing has to move", "has no partition")
