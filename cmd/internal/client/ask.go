@@ -115,7 +115,7 @@ func (c *Client) Change(ctx context.Context, method, path string, body, into any
 			return err
 		})
 		if errors.Is(err, context.DeadlineExceeded) {
-			return false, errors.Join(unavailable, fmt.Errorf("%w\nthe change may still happen; check with `yakt events`", err))
+			return false, errors.Join(unavailable, fmt.Errorf("%w\nif the command asked for a change, that may still happen; check with `yakt events`", err))
 		}
 		unavailable = err
 		return Status(err) == http.StatusServiceUnavailable, err

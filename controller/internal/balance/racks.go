@@ -40,11 +40,11 @@ func (c *Cluster) rackWarnings(s goals.State, tasks []task) (warnings []string) 
 		}
 	}
 	if fewer > 0 {
-		warnings = append(warnings, fmt.Sprintf("A whole rack is drained, so partitions end up in fewer racks (%d in all).", fewer))
+		warnings = append(warnings, fmt.Sprintf("A whole rack is drained, so %d of the partitions end up in fewer racks.", fewer))
 	}
 	if skewed > 0 {
-		warnings = append(warnings, fmt.Sprintf("The replicas of some partitions end up less evenly spread over the racks "+
-			"(%d in all), such as %s. The loss of a rack then costs them more; add a broker to the smaller one.", skewed, example))
+		warnings = append(warnings, fmt.Sprintf("The replicas of %d of the partitions end up less evenly spread over the "+
+			"racks, such as %s. The loss of a rack then costs them more; add a broker to the smaller one.", skewed, example))
 	}
 	if len(used) > 0 {
 		warnings = append(warnings, fmt.Sprintf("These brokers have no rack, but get replicas that no other can take: %s. "+
