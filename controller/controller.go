@@ -67,9 +67,9 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// PingBroker calls answered later if a process that is not frozen serves a listener of a broker. It
+	// PingBroker calls answered later if a broker answers at one of its listeners; a proxy must not count. It
 	// must not block. With nil, a broker has one session to find a new active controller.
-	PingBroker func(ctx context.Context, addr string, answered func())
+	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer works by counts.
 	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)

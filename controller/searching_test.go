@@ -2,16 +2,20 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"yakt/records"
 )
 
 // afterFailover runs a test at the start of a new term, in which the brokers in running answer pings.
 func afterFailover(t *testing.T, test func(s *site, running *sync.Map, a, b *brokerProcess)) {
 	running := new(sync.Map) // by address
-	ping := func(_ context.Context, addr string, answered func()) {
-		if _, runs := running.Load(addr); runs {
+	ping := func(_ context.Context, at []records.Endpoint, answered func()) {
+		if _, runs := running.Load(fmt.Sprint(at[0].Host, ":", at[0].Port)); runs {
 			go answered()
 		}
 	}
@@ -49,5 +53,14 @@ func TestSearchForTheNewControllerEnds(t *testing.T) {
 		lost.wantFenced(false)
 		s.pass(3 * testSession / 2)
 		lost.wantFenced(true)
+	})
+}
+
+func TestStallOfTheNewControllerEndsNoSearch(t *testing.T) {
+	afterFailover(t, func(s *site, _ *sync.Map, searching, _ *brokerProcess) {
+		s.pass(testSession + 2*tickInterval)
+		onLoop(s.c, func() { time.Sleep(testSession) })
+		s.pass(time.Second)
+		searching.wantFenced(false)
 	})
 }

@@ -2,12 +2,13 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
+	"yakt/controller/plan"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -23,7 +25,7 @@ import (
 // brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
 const brokerProbeTimeout = time.Second
 
-// pingTimeout is how long a busy broker may take to close a connection.
+// pingTimeout is how long a busy broker may take to answer.
 const pingTimeout = 4 * time.Second
 
 // refusedOnWindows is WSAECONNREFUSED, which does not match syscall.ECONNREFUSED there.
@@ -45,29 +47,45 @@ func probeBroker(ctx context.Context, addr string, done func(reached string, err
 	}()
 }
 
-// pingBroker is controller.Config.PingBroker. The kernel accepts a connection for a frozen process too, but only
-// a running one closes it after this side has. That works with any security protocol, and sends no data.
-func pingBroker(ctx context.Context, addr string, answered func()) {
-	go func() {
-		conn, err := (&net.Dialer{Timeout: brokerProbeTimeout}).DialContext(ctx, "tcp", addr)
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		if errors.Join(conn.SetDeadline(time.Now().Add(pingTimeout)), conn.(*net.TCPConn).CloseWrite()) != nil {
-			return
-		}
-		if _, err := io.CopyN(io.Discard, conn, 1<<10); err == io.EOF { // TLS may send an alert first
-			answered()
-		}
-	}()
+// pingBroker is controller.Config.PingBroker.
+func pingBroker(ctx context.Context, listeners []records.Endpoint, answered func()) {
+	for _, e := range listeners {
+		go func() {
+			if answers(ctx, e) {
+				answered()
+			}
+		}()
+	}
+}
+
+// answers reports whether a listener answers ApiVersions, which needs no authentication, or asks for a client's
+// certificate. An accepted connection proves nothing: the kernel accepts for a frozen broker, and a proxy for a dead one.
+func answers(ctx context.Context, e records.Endpoint) (asksForCertificate bool) {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	dial := dialPlain
+	if p := int(e.SecurityProtocol); p >= 0 && p < len(plan.SecurityProtocols) && strings.HasSuffix(plan.SecurityProtocols[p], "SSL") {
+		secure := tls.Dialer{Config: &tls.Config{
+			InsecureSkipVerify: true, // the request has nothing to protect
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+				asksForCertificate = true
+				return new(tls.Certificate), nil
+			},
+		}}
+		dial = func(ctx context.Context, addr string) (net.Conn, error) { return secure.DialContext(ctx, "tcp", addr) }
+	}
+	_, err := peers.Request(ctx, dial, peers.Addr(e.Host, e.Port), peers.ClientID, kmsg.NewPtrApiVersionsRequest())
+	return err == nil || asksForCertificate
+}
+
+func dialPlain(ctx context.Context, addr string) (net.Conn, error) {
+	return security.Connect(ctx, addr, nil)
 }
 
 // askBroker sends a client's request to a PLAINTEXT listener of a broker, without any credentials
 // of this node.
 func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) error {
-	plain := func(ctx context.Context, addr string) (net.Conn, error) { return security.Connect(ctx, addr, nil) }
-	_, err := peers.Request(ctx, plain, addr, clientID, req)
+	_, err := peers.Request(ctx, dialPlain, addr, clientID, req)
 	return err
 }
 

@@ -24,13 +24,11 @@ func (t *Tracker) searches(b *image.Broker, s *session, now time.Time) bool {
 	}
 	if now.Sub(s.pings.sent).Abs() >= timeout/4 {
 		s.pings.sent = now
-		for _, l := range listenersOf(b) {
-			t.cfg.Ping(t.life, l.addr, func() {
-				t.mu.Lock()
-				defer t.mu.Unlock()
-				s.pings.answered = t.cfg.Clock()
-			})
-		}
+		t.cfg.Ping(t.life, b.EndPoints[:min(len(b.EndPoints), maxListeners)], func() {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			s.pings.answered = t.cfg.Clock()
+		})
 	}
 	return now.Sub(s.pings.answered).Abs() < timeout/2
 }

@@ -125,7 +125,7 @@ func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
 	for _, r := range t.brokers {
 		postpone(&r.awaitedUntil, now.Add(t.cfg.SessionTimeout))
 		if s := r.session; s != nil {
-			for _, at := range []*time.Time{&s.contact, &s.fetch.at, &s.newFetch.at, &s.expectedSince} {
+			for _, at := range []*time.Time{&s.contact, &s.fetch.at, &s.newFetch.at, &s.expectedSince, &s.pings.answered} {
 				postpone(at, now)
 			}
 		}
