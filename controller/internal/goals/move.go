@@ -82,10 +82,12 @@ func (m Move) Target(p *image.Partition) []int32 {
 	if m.Then != nil && m.Begun(p) {
 		return m.Then
 	}
-	if len(p.Removing) == 0 {
+	// A request that names a partition twice can mark all its replicas as leaving. Then none ever does.
+	leaves := func(id int32) bool { return slices.Contains(p.Removing, id) }
+	if len(p.Removing) == 0 || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return !leaves(id) }) {
 		return p.Replicas
 	}
-	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
+	return slices.DeleteFunc(slices.Clone(p.Replicas), leaves)
 }
 
 // Equal reports whether two moves are stored in the same way.
