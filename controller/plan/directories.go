@@ -26,7 +26,7 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 		resp.ErrorCode = err.Err.Code
 		return Result{Response: resp, Refusal: err}
 	}
-	a := dirAssignment{view: v, broker: b}
+	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges()}
 	for _, rd := range req.Directories {
 		out := kmsg.AssignReplicasToDirsResponseDirectory{ID: rd.ID}
 		for _, rt := range rd.Topics {
@@ -72,10 +72,10 @@ func (v *View) refuseDirectories(e *kerr.Error) *Refusal {
 
 // dirAssignment collects the changes of one AssignReplicasToDirs request.
 type dirAssignment struct {
-	view   *View
-	broker *image.Broker
-	recs   []records.Record
-	failed []topicPartition // replicas that are now in failed directories
+	view    *View
+	broker  *image.Broker
+	changes *orderedChanges
+	failed  []topicPartition // replicas that are now in failed directories
 }
 
 type topicPartition struct {
@@ -109,7 +109,7 @@ func (a *dirAssignment) assignTopic(
 
 // assignReplica assigns the broker's replica of one partition to a directory.
 func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules topicRules, partition int32) *kerr.Error {
-	p, ok := t.Partition(partition)
+	p, ok := a.changes.partition(t, partition)
 	switch {
 	case !ok:
 		return kerr.UnknownTopicOrPartition
@@ -119,9 +119,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	c := a.view.change(t, partition, &p, rules)
 	c.election = electOnline
 	c.directories = map[int32]records.UUID{a.broker.ID: dir}
-	if r := c.record(); r != nil {
-		a.recs = append(a.recs, r)
-	}
+	a.changes.add(c)
 	if !a.broker.HasOnlineDir(dir) {
 		a.failed = append(a.failed, topicPartition{t.ID, partition})
 	}
@@ -132,9 +130,9 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 // directories out of the ISRs.
 func (a *dirAssignment) leaveFailed() []records.Record {
 	if len(a.failed) == 0 {
-		return a.recs
+		return a.changes.records
 	}
-	after := a.view.after(a.recs)
+	after := a.view.after(a.changes.records)
 	each := func(yield func(*image.Topic, int32, *image.Partition) bool) {
 		seen := make(map[topicPartition]bool, len(a.failed))
 		for _, at := range a.failed {
@@ -149,6 +147,6 @@ func (a *dirAssignment) leaveFailed() []records.Record {
 			}
 		}
 	}
-	recs, _ := after.moveLeaders(a.recs, maxRecords, leaving(a.broker.ID), each)
+	recs, _ := after.moveLeaders(a.changes.records, maxRecords, leaving(a.broker.ID), each)
 	return recs
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -23,7 +24,7 @@ import (
 //
 // If no broker has to catch up, as with another order of the same replicas, the first step ends the
 // move. A refused partition does not affect the others. After 10,000 records, the plan refuses the
-// remaining partitions one by one.
+// remaining partitions one by one. Several entries for one partition apply in their order.
 func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	if len(req.Topics) == 0 {
@@ -31,8 +32,7 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 		return Result{Response: resp}
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-	var recs []records.Record
-	changed := map[topicPartition]bool{}
+	changes := v.orderedChanges()
 	for i := range req.Topics {
 		rt := &req.Topics[i]
 		t, known := v.Image.TopicByName(rt.Topic)
@@ -44,29 +44,15 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 		out.Topic = rt.Topic
 		for j := range rt.Partitions {
 			rp := &rt.Partitions[j]
-			var c *partitionChange
 			var refused *Refusal
 			switch {
 			case !known:
 				refused = unknownTopic(rt.Topic)
-			case len(recs) == maxRecords:
+			case len(changes.records) == maxRecords:
 				refused = refuse(kerr.PolicyViolation,
 					"One request may change at most %d partitions; send the others in another request.", maxRecords)
 			default:
-				c, refused = v.reassign(t, rules, rp, req.AllowReplicationFactorChange)
-			}
-			if refused == nil {
-				if r := c.record(); r != nil {
-					at := topicPartition{t.ID, rp.Partition}
-					if changed[at] && r.Leader != records.LeaderUnchanged && r.ISR == nil {
-						// The request contains this partition again. As in Apache Kafka, each
-						// change starts from the state before the request. But the new leader must
-						// be in the ISR, which the first change may have reduced.
-						r.ISR = orEmpty(c.isr)
-					}
-					recs = append(recs, r)
-					changed[at] = true
-				}
+				refused = v.reassign(changes, t, rules, rp, req.AllowReplicationFactorChange)
 			}
 			one := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			one.Partition = rp.Partition
@@ -75,41 +61,40 @@ func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsReque
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return Result{Response: resp, Records: recs}
+	return Result{Response: resp, Records: changes.records}
 }
 
-// reassign returns the change of one partition.
+// reassign adds the change of one partition to changes, or refuses it.
 func (v *View) reassign(
-	t *image.Topic, rules topicRules, rp *kmsg.AlterPartitionAssignmentsRequestTopicPartition, anyFactor bool,
-) (*partitionChange, *Refusal) {
-	p, ok := t.Partition(rp.Partition)
+	changes *orderedChanges, t *image.Topic, rules topicRules,
+	rp *kmsg.AlterPartitionAssignmentsRequestTopicPartition, anyFactor bool,
+) *Refusal {
+	p, ok := changes.partition(t, rp.Partition)
 	if !ok {
-		return nil, unknownPartition(t, rp.Partition)
+		return unknownPartition(t, rp.Partition)
 	}
 	c := v.change(t, rp.Partition, &p, rules)
+
 	if rp.Replicas == nil {
-		return c, c.cancelReassignment()
+		if r := c.cancelReassignment(); r != nil {
+			return r
+		}
+		changes.add(c)
+		return nil
 	}
+
 	if r := v.checkAssignment(rp.Partition, rp.Replicas, -1, p.Replicas...); r != nil {
-		return nil, r
+		return r
 	}
-	if factor := reassignedFactor(&p); !anyFactor && len(rp.Replicas) != factor {
-		return nil, refuse(kerr.InvalidReplicationFactor,
+	factor := len(goals.Move{}.Target(&p))
+	if !anyFactor && len(rp.Replicas) != factor {
+		return refuse(kerr.InvalidReplicationFactor,
 			"Partition %d would have %s instead of %d; allow such a change in the request.",
 			rp.Partition, amount(len(rp.Replicas), "replica"), factor)
 	}
 	c.moveTo(rp.Replicas)
-	return c, nil
-}
-
-// reassignedFactor returns the number of replicas after the current reassignment, if there is one.
-func reassignedFactor(p *image.Partition) int {
-	if !p.Reassigning() {
-		return len(p.Replicas)
-	}
-	left := slices.Concat(p.Replicas, p.Adding)
-	slices.Sort(left)
-	return len(without(slices.Compact(left), p.Removing...))
+	changes.add(c)
+	return nil
 }
 
 // moveTo starts a reassignment, which replaces the current one. It removes replicas that the

@@ -447,8 +447,8 @@ func (s *story) cmdFeature(d *datadriven.TestData) string {
 	return ""
 }
 
-// reassign topic=orders partition=0 replicas=1,2,3 [adding=3] [removing=1] [dirs=d1,d2,d3]: writes
-// the state of an unfinished reassignment.
+// reassign topic=orders partition=0 replicas=1,2,3 [adding=3] [removing=1] [dirs=d1,d2,d3] [isr=1,2]:
+// writes the state of an unfinished reassignment.
 func (s *story) cmdReassign(d *datadriven.TestData) string {
 	a := args{s.tb, d}
 	t, ok := s.image.TopicByName(a.text("topic", ""))
@@ -457,6 +457,7 @@ func (s *story) cmdReassign(d *datadriven.TestData) string {
 	}
 	r := records.NewPartitionChange(t.ID, int32(a.number("partition", 0)))
 	r.Replicas, r.AddingReplicas, r.RemovingReplicas = a.ids("replicas"), a.ids("adding"), a.ids("removing")
+	r.ISR = a.ids("isr")
 	for _, name := range a.list("dirs") {
 		r.Directories = append(r.Directories, dirID(name))
 	}

@@ -82,7 +82,7 @@ func (m Move) Target(p *image.Partition) []int32 {
 	if m.Then != nil && m.Begun(p) {
 		return m.Then
 	}
-	// A request that names a partition twice can mark all its replicas as leaving. Then none ever does.
+	// The log of an older release can mark all replicas of a partition as leaving. Then none ever does.
 	leaves := func(id int32) bool { return slices.Contains(p.Removing, id) }
 	if len(p.Removing) == 0 || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return !leaves(id) }) {
 		return p.Replicas
