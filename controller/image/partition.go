@@ -227,6 +227,9 @@ func (p *partition) change(l *listTables, o *owner, r *records.PartitionChange, 
 
 // moveDirectories returns the directories after a change of replicas that does not name directories
 // (KIP-858). Remaining replicas keep their directories, and new ones are UNASSIGNED.
+//
+// Brokers cannot replay such a change if it alters the number of replicas and the partition has
+// directories. The writer refuses it, but the log of an older release can have it, and must open.
 func moveDirectories(replicas []int32, dirs []records.UUID, to []int32) []records.UUID {
 	moved := make([]records.UUID, len(to))
 	for i, id := range to {

@@ -29,6 +29,11 @@ var (
 		Err:     kerr.InvalidRequest,
 		Message: "The request contains a value that cannot be stored, such as text that is not UTF-8; correct it.",
 	}
+	errDefectivePlan = &plan.Refusal{
+		Err: kerr.UnknownServerError,
+		Message: "The controller has refused the request, because brokers could not apply its result; " +
+			"report this defect with the controller's log.",
+	}
 	errOverloaded = &plan.Refusal{
 		Err:     kerr.RequestTimedOut,
 		Message: "Too many requests are waiting for the active controller; try again later.",

@@ -290,12 +290,19 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 			return false
 		}
 	}
+	if errors.Is(err, errUnreplayable) && op.Request == nil && op.Ctx == nil {
+		// The controller's own work, such as fencing, must not be left undone. Let another node take over.
+		panic(err)
+	}
 	if err != nil {
 		w.cfg.Logger.Error("records cannot be written; operation refused",
 			"operation", op, "records", len(result.Records), "err", err)
 		op.unwritable = errUnwritable
 		if errors.Is(err, records.ErrBatchFull) {
 			op.unwritable = errTooLarge
+		}
+		if errors.Is(err, errUnreplayable) {
+			op.unwritable = errDefectivePlan
 		}
 	}
 	w.search.note(op, result, leaderless, r.edit.View())
@@ -344,6 +351,10 @@ func (w *Writer) take(r *round, op *Operation, result plan.Result) error {
 	head := r.edit.View()
 	next, n := head.EndOffset(), len(result.Records)
 	if n > 0 {
+		changed, err := replayOnCopy(head, result.Records)
+		if err != nil {
+			return err
+		}
 		if r.batch == nil {
 			r.batch = w.newBatch(r.now)
 		}
@@ -353,9 +364,7 @@ func (w *Writer) take(r *round, op *Operation, result plan.Result) error {
 		r.authors = append(r.authors, op.authorOf(result, head))
 		w.warnOfLosses(op, result, head)
 		w.cfg.Planned(op.Request, result.Records, head)
-		for i, record := range result.Records {
-			r.edit.Replay(record, next+int64(i))
-		}
+		r.edit = changed
 	}
 	w.keep(result, next+int64(n))
 	return nil

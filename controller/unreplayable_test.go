@@ -1,0 +1,68 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// TestRecordsThatBrokersCannotReplayAreRefused lets plans return such records. Only their own
+// request may fail, and none of their records may stay in the head.
+func TestRecordsThatBrokersCannotReplayAreRefused(t *testing.T) {
+	orders := records.UUID{1}
+	withoutDirectories := records.NewPartitionChange(orders, 0)
+	withoutDirectories.Replicas = []int32{1, 2}
+	defects := map[string][]records.Record{
+		"more replicas without directories": {withoutDirectories},
+		"a topic deleted twice":             {&records.RemoveTopic{TopicID: orders}, &records.RemoveTopic{TopicID: orders}},
+		"a partition that does not exist":   {records.NewPartitionChange(orders, 1)},
+	}
+
+	for name, defective := range defects {
+		t.Run(name, func(t *testing.T) {
+			c, _ := start(t)
+			write := func(recs ...records.Record) *plan.Refusal {
+				resp, err := c.manual(t.Context(), alice, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
+					return plan.ManualResponse{}, plan.Result{Records: recs}
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return resp.Refusal
+			}
+			partition := &records.Partition{
+				TopicID: orders, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, Directories: []records.UUID{{7}},
+			}
+			if refused := write(&records.Topic{Name: "orders", TopicID: orders}, partition); refused != nil {
+				t.Fatal(refused)
+			}
+
+			stock := &records.Topic{Name: "stock", TopicID: records.UUID{2}}
+			refused := write(append([]records.Record{stock}, defective...)...)
+			if refused == nil || refused.Err != kerr.UnknownServerError {
+				t.Fatalf("the answer is %v, want UNKNOWN_SERVER_ERROR", refused)
+			}
+
+			if refused := write(stock); refused != nil {
+				t.Fatalf("the next request fails too: %v", refused)
+			}
+			checkUntouched(t, c.Image(), orders)
+		})
+	}
+}
+
+// checkUntouched fails the test unless the first partition of a topic exists and has never changed.
+func checkUntouched(t *testing.T, i *image.Image, id records.UUID) {
+	t.Helper()
+	topic, ok := i.Topic(id)
+	if !ok {
+		t.Fatal("the refused request has deleted the topic")
+	}
+	if p, _ := topic.Partition(0); p.PartitionEpoch != 0 {
+		t.Errorf("the refused request has changed the partition: %+v", p)
+	}
+}
