@@ -284,6 +284,7 @@ var mayImport = map[string][]string{
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 
 	"integration/harness/replication": {},
+	"integration/harness/replay":      {"records", "controller/image", "integration/apache", "integration/harness"},
 }
 
 func TestImportsFollowTheHouse(t *testing.T) {

@@ -1,0 +1,109 @@
+package replay
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"yakt/controller/image"
+	"yakt/integration/harness"
+	"yakt/records"
+)
+
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+
+// logOf returns the log of a small cluster, followed by one batch with these records.
+func logOf(t *testing.T, last ...records.Record) Log {
+	t.Helper()
+	const level = records.LatestMetadataVersion
+	first := []records.Record{
+		&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(level)},
+		&records.Topic{Name: "orders", TopicID: orders},
+		&records.Partition{
+			TopicID: orders, Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1, Directories: []records.UUID{{1}, {2}},
+		},
+	}
+
+	var log Log
+	offset := int64(0)
+	for _, recs := range [][]records.Record{first, last} {
+		batch := records.NewBatchBuilder(offset, 1, offset)
+		for _, r := range recs {
+			if err := batch.Add(r, records.VersionOf(r, level)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		log.Batches = append(log.Batches, batch.Batch()...)
+		offset += int64(len(recs))
+	}
+	return log
+}
+
+var orders = records.UUID{7}
+
+// TestEachPartOfTheBrokerReportsItsFindings shows that no check of the replay is blind.
+func TestEachPartOfTheBrokerReportsItsFindings(t *testing.T) {
+	config := func(kind int8, resource, key, value string) records.Record {
+		return &records.Config{ResourceType: kind, ResourceName: resource, Name: key, Value: &value}
+	}
+	moved := func(replicas ...int32) records.Record {
+		r := records.NewPartitionChange(orders, 0)
+		r.Replicas = replicas
+		return r
+	}
+	host := "host.invalid"
+	cases := []struct {
+		record records.Record
+		want   string
+	}{
+		{moved(1, 2, 3), "Error loading metadata log record"},
+		{moved(2, 1), "the broker has the partition"},
+		{config(image.ConfigTopic, "orders", "retention.ms", "long"), "Error updating topic"},
+		{config(image.ConfigBroker, "", "log.retention.ms", "long"), "log.retention.ms"},
+		{config(image.ConfigGroup, "g", "consumer.session.timeout.ms", "long"), "Error updating group"},
+		{config(image.ConfigClientMetrics, "m", "match", "client_id=("), "Error updating client metrics"},
+		{
+			&records.ClientQuota{Entity: []records.QuotaEntity{{Type: "ip", Name: &host}}, Key: "connection_creation_rate", Value: 1},
+			"client quota changes",
+		},
+		{
+			&records.AccessControlEntry{
+				ID: records.UUID{1}, ResourceType: 2, ResourceName: "orders", PatternType: 3, Principal: "alice", Host: "*",
+				Operation: 8, PermissionType: 3,
+			},
+			"principal",
+		},
+		{&records.UserScramCredential{Name: "alice", Mechanism: 0, Iterations: 4096}, "SCRAM changes"},
+		{&records.DelegationToken{Owner: "alice", Requester: "alice", TokenID: "id"}, "principalType"},
+	}
+
+	jvm := Start(t)
+	for _, c := range cases {
+		findings := jvm.Replay(t, logOf(t, c.record), Broker{ID: 1})
+		if !strings.Contains(strings.Join(findings, "\n"), c.want) {
+			t.Errorf("%T %+v: the findings are %q, want one with %q", c.record, c.record, findings, c.want)
+		}
+	}
+	if findings := jvm.Replay(t, logOf(t, &records.NoOp{}), Broker{ID: 1}); len(findings) > 0 {
+		t.Errorf("a good log after bad ones has the findings %q", findings)
+	}
+}
+
+// TestLogThatBeginsWithASnapshotIsReplayed also reads the log of a real server.
+func TestLogThatBeginsWithASnapshotIsReplayed(t *testing.T) {
+	jvm := Start(t)
+	y := harness.StartYakt(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")
+	harness.StartFakeBroker(t, y, 101)
+
+	var log Log
+	harness.Eventually(t, replayTimeout, "a snapshot", func() error {
+		log = Fetch(t, y)
+		if len(log.Checkpoint) == 0 {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	if findings := jvm.Replay(t, log, Broker{ID: 101}); len(findings) > 0 {
+		t.Errorf("the log of a healthy server has the findings %q", findings)
+	}
+}
