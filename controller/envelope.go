@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -54,6 +55,12 @@ func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 		default:
 			c.observers.AwaitBrokers(ctx, a.end, brokerIDOf(from))
 			resp.ResponseData = inner.encode(a.response)
+			if resp.ResponseData == nil {
+				// A closed connection would make the broker repeat the request, ahead of those of other clients.
+				c.logger.Warn("forwarded response cannot be encoded",
+					"broker", from.Host, "api", kmsg.NameForKey(inner.request.Key()))
+				resp.ErrorCode = kerr.UnknownServerError.Code
+			}
 		}
 		return answer{response: &envelopeResponse{resp, a.response}}, nil
 	}
@@ -82,8 +89,11 @@ type forwarded struct {
 
 var errShortHeader = errors.New("the header of the forwarded request is cut off")
 
-// decodeForwarded decodes the request in an envelope. Package wire has already checked that it
-// cannot decode to much more than its size.
+// maxString is the length in bytes up to which Kafka's protocol allows a string.
+const maxString = math.MaxInt16
+
+// decodeForwarded decodes the request in an envelope. It refuses what package wire would refuse in a
+// request that was sent directly.
 func decodeForwarded(b []byte) (*forwarded, error) {
 	r := kbin.Reader{Src: b}
 	key, version := r.Int16(), r.Int16()
@@ -109,10 +119,16 @@ func decodeForwarded(b []byte) (*forwarded, error) {
 	if err := f.request.ReadFrom(r.Src); err != nil {
 		return nil, fmt.Errorf("decode %s v%d: %w", kmsg.NameForKey(key), version, err)
 	}
+
+	// kmsg decodes a string that is too long, but cannot encode it. No response could repeat it.
+	if len(r.Src) > maxString && f.request.AppendTo(make([]byte, 0, len(r.Src))) == nil {
+		return nil, fmt.Errorf("%s v%d contains a string of more than %d bytes", kmsg.NameForKey(key), version, maxString)
+	}
 	return f, nil
 }
 
-// encode returns the response with its header, as the broker sends it to the client.
+// encode returns the response with its header, as the broker sends it to the client. It returns nil if
+// the response cannot be encoded.
 func (f *forwarded) encode(resp kmsg.Response) []byte {
 	out := binary.BigEndian.AppendUint32(nil, uint32(f.correlation))
 	if resp.IsFlexible() {
@@ -133,6 +149,9 @@ func decodePrincipal(b []byte) (principal string, token bool, err error) {
 	token = r.Bool()
 	kmsg.SkipTags(&r)
 	if err := r.Complete(); err != nil || version != 0 || kind == "" {
+		return "", false, errPrincipal
+	}
+	if len(kind) > maxString || len(name) > maxString {
 		return "", false, errPrincipal
 	}
 	return kind + ":" + name, token, nil

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/errortext"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -79,7 +79,7 @@ func (c *Controller) voterAnswer(
 }
 
 func refuseVoter(err *kerr.Error, format string, args ...any) *plan.Refusal {
-	return &plan.Refusal{Err: err, Message: fmt.Sprintf(format, args...)}
+	return &plan.Refusal{Err: err, Message: errortext.Format(format, args...)}
 }
 
 // changeVoters checks a request, in Apache's order, and makes the change.

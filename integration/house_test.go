@@ -152,7 +152,7 @@ var mayImport = map[string][]string{
 	"controller/access":  {"records", "controller/image"},
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
-		"controller/internal/shell",
+		"controller/internal/shell", "controller/internal/errortext",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
@@ -163,12 +163,13 @@ var mayImport = map[string][]string{
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
 		"controller/internal/balance", "controller/internal/goals",
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
-		"controller/internal/liveness",
+		"controller/internal/liveness", "controller/internal/errortext",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
 		"controller/internal/planner", "controller/configs",
 	},
+	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
 	"controller/internal/shell":     {},

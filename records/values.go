@@ -3,6 +3,7 @@ package records
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"math"
 	"strconv"
 	"unicode/utf8"
@@ -14,6 +15,9 @@ import (
 
 // maxString is the longest string in bytes that Kafka's flexible encoding can hold.
 const maxString = math.MaxInt16
+
+// ErrInvalidString is the cause of an error for a record with a string that Kafka cannot read back.
+var ErrInvalidString = errors.New("a string must be UTF-8 and have at most 32767 bytes")
 
 func (c *codec) bool(name string, p *bool) {
 	switch c.mode {
@@ -233,11 +237,11 @@ func (c *codec) tagStringOrNull(tag uint32, since int16, name string, p **string
 // writeString fails on a string that a reader would refuse or change.
 func (c *codec) writeString(name, s string) {
 	if len(s) > maxString {
-		c.failLong(name, len(s))
+		c.fail(name, "has %d bytes; %w", len(s), ErrInvalidString)
 		return
 	}
 	if !utf8.ValidString(s) {
-		c.fail(name, "is %.80q, which is not UTF-8", s)
+		c.fail(name, "is not UTF-8; %w", ErrInvalidString)
 		return
 	}
 	c.buf = appendUvarint(c.buf, uint32(len(s))+1)

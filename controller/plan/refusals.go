@@ -8,6 +8,7 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/errortext"
 	"yakt/records"
 )
 
@@ -39,7 +40,7 @@ func (r *Refusal) codeAndMessage() (int16, *string) {
 
 // refuse returns a Refusal with an error code of Kafka and a formatted message.
 func refuse(e *kerr.Error, format string, a ...any) *Refusal {
-	return &Refusal{Err: e, Message: fmt.Sprintf(format, a...)}
+	return &Refusal{Err: e, Message: errortext.Format(format, a...)}
 }
 
 // amount returns a number with its noun, such as "1 partition" or "2 partitions".

@@ -37,19 +37,21 @@ func (q *Context) keep(t *image.Topic, layout int16, encoded []byte) {
 type encodedTopics []encodedTopic
 
 type encodedTopic struct {
-	bytes      []byte
+	bytes      []byte // It is nil if the topic's name is too long to encode.
 	operations int32
 }
 
 // eachErrorCode calls f with the error code of each topic. It is the first field of all versions.
 func (l encodedTopics) eachErrorCode(f func(code int16)) {
 	for i := range l {
-		f(int16(binary.BigEndian.Uint16(l[i].bytes)))
+		if l[i].bytes != nil {
+			f(int16(binary.BigEndian.Uint16(l[i].bytes)))
+		}
 	}
 }
 
 // insert puts the topics into an encoded response. The response has an empty list of topics that
-// ends at the position at.
+// ends at the position at. Like kmsg, it returns nil if a part cannot be encoded.
 func (l encodedTopics) insert(resp []byte, at int, flexible, withOperations bool) []byte {
 	if resp == nil {
 		return nil // kmsg could not encode a field
@@ -57,6 +59,9 @@ func (l encodedTopics) insert(resp []byte, at int, flexible, withOperations bool
 	rest := bytes.Clone(resp[at:])
 	size := binary.MaxVarintLen32 + len(rest)
 	for i := range l {
+		if l[i].bytes == nil {
+			return nil
+		}
 		size += len(l[i].bytes)
 	}
 	resp = slices.Grow(resp[:at], size)

@@ -195,8 +195,8 @@ func (m *metadataTopics) addError(name *string, id records.UUID, err *kerr.Error
 	m.list = append(m.list, encodedTopic{m.encode(noTopic(name, id, err)), operations})
 }
 
-// encode returns an encoded topic. kmsg encodes only whole responses, so encode cuts the topic out
-// of a response without anything else.
+// encode returns an encoded topic, or nil if its name is too long. kmsg encodes only whole responses,
+// so encode cuts the topic out of a response without anything else.
 func (m *metadataTopics) encode(topic kmsg.MetadataResponseTopic) []byte {
 	resp := kmsg.MetadataResponse{Version: m.version}
 	after := afterMetadataTopics(m.version)
@@ -204,6 +204,9 @@ func (m *metadataTopics) encode(topic kmsg.MetadataResponseTopic) []byte {
 	before := len(m.buf) - after
 	resp.Topics = []kmsg.MetadataResponseTopic{topic}
 	m.buf = resp.AppendTo(slices.Grow(m.buf[:0], 1<<10))
+	if m.buf == nil {
+		return nil
+	}
 	return bytes.Clone(m.buf[before : len(m.buf)-after])
 }
 

@@ -154,10 +154,14 @@ func (d *describedPage) append(encoded []byte, operations int32) {
 	d.topics = append(d.topics, encodedTopic{encoded, operations})
 }
 
-// encode returns an encoded topic. It cuts the topic out of a response without anything else.
+// encode returns an encoded topic, or nil if its name is too long. It cuts the topic out of a response
+// without anything else.
 func (d *describedPage) encode(topic kmsg.DescribeTopicPartitionsResponseTopic) []byte {
 	resp := kmsg.DescribeTopicPartitionsResponse{Topics: []kmsg.DescribeTopicPartitionsResponseTopic{topic}}
 	d.buf = resp.AppendTo(slices.Grow(d.buf[:0], 1<<10))
+	if d.buf == nil {
+		return nil
+	}
 	return bytes.Clone(d.buf[beforeDescribed : len(d.buf)-afterDescribed])
 }
 

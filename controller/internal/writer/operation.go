@@ -57,6 +57,9 @@ func (op *Operation) decide(v *plan.View) plan.Result {
 	return op.Decide(v, op.Request)
 }
 
+// fromCaller reports whether the operation is somebody's request, and not the controller's own work.
+func (op *Operation) fromCaller() bool { return op.Ctx != nil }
+
 // gone reports whether the client left before the writer began with its request. Later steps go on
 // without the client, because a part of the work may be harmful.
 func (op *Operation) gone() bool { return !op.begun && op.Ctx != nil && op.Ctx.Err() != nil }

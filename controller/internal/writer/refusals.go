@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/plan"
+	"yakt/records"
 )
 
 // Reasons why an operation failed. Its client gets ErrNotController.
@@ -26,8 +27,9 @@ var (
 		Message: "The request is too large for one metadata operation; split it into several requests.",
 	}
 	errUnwritable = &plan.Refusal{
-		Err:     kerr.InvalidRequest,
-		Message: "The request contains a value that cannot be stored, such as text that is not UTF-8; correct it.",
+		Err: kerr.InvalidRequest,
+		Message: "The request contains a value that cannot be stored, " +
+			"such as text that is not UTF-8 or has more than 32767 bytes; correct it.",
 	}
 	errDefectivePlan = &plan.Refusal{
 		Err: kerr.UnknownServerError,
@@ -65,6 +67,30 @@ func (o Outcome) Refusal() *plan.Refusal {
 	return ErrNotController
 }
 
+// refuseUnwritable logs why the records of an operation cannot be written, and returns its refusal.
+//
+// A caller can ask for too much, or send a string that no record can hold. That is an ordinary
+// refusal, or else any client could raise the alert for errors. All other causes are bugs in a plan.
+func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *plan.Refusal {
+	tooLarge := errors.Is(err, records.ErrBatchFull)
+	badInput := tooLarge || errors.Is(err, records.ErrInvalidString)
+
+	if badInput && op.fromCaller() {
+		w.cfg.Logger.Info("request refused", "operation", op, "records", numRecords, "err", err)
+	} else {
+		w.cfg.Logger.Error("records cannot be written; operation refused",
+			"operation", op, "records", numRecords, "err", err)
+	}
+
+	switch {
+	case tooLarge:
+		return errTooLarge
+	case errors.Is(err, errUnreplayable):
+		return errDefectivePlan
+	}
+	return errUnwritable
+}
+
 // mustSpare reports whether the writer refuses a planned operation, because the disk has only its
 // reserve left. An operation that has begun goes on, because a part of the work may be harmful.
 func (w *Writer) mustSpare(op *Operation, result plan.Result) bool {
@@ -85,7 +111,7 @@ func (op *Operation) usesReserve() bool {
 	case "NoOp", "BalanceLeaders", "Balancer", "DelegationTokenExpiry": // they can wait, and would use it up
 		return false
 	}
-	return op.Ctx == nil // the controller's own work, such as fencing
+	return !op.fromCaller() // the controller's own work, such as fencing
 }
 
 // LogDenial logs the first permission that the sender of a request lacked, if there is one.

@@ -290,20 +290,12 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 			return false
 		}
 	}
-	if errors.Is(err, errUnreplayable) && op.Request == nil && op.Ctx == nil {
+	if errors.Is(err, errUnreplayable) && !op.fromCaller() {
 		// The controller's own work, such as fencing, must not be left undone. Let another node take over.
 		panic(err)
 	}
 	if err != nil {
-		w.cfg.Logger.Error("records cannot be written; operation refused",
-			"operation", op, "records", len(result.Records), "err", err)
-		op.unwritable = errUnwritable
-		if errors.Is(err, records.ErrBatchFull) {
-			op.unwritable = errTooLarge
-		}
-		if errors.Is(err, errUnreplayable) {
-			op.unwritable = errDefectivePlan
-		}
+		op.unwritable = w.refuseUnwritable(op, len(result.Records), err)
 	}
 	w.search.note(op, result, leaderless, r.edit.View())
 	w.queueRest(op, result)
@@ -391,8 +383,8 @@ func (w *Writer) queueRest(op *Operation, step plan.Result) {
 }
 
 // add puts all records of an operation into the batch, or none. It returns ErrBatchFull if they do
-// not fit or have more than limit bytes. Another error means a mistake in a plan. The operation is
-// refused then, because strange input must not stop the process and nothing has changed yet.
+// not fit or have more than limit bytes. After any other error the operation is refused, because
+// strange input must not stop the process and nothing has changed yet.
 func (w *Writer) add(b *records.BatchBuilder, level records.MetadataVersion, rs []records.Record, limit int) error {
 	mark, before := b.Mark(), b.Size()
 	if len(rs) >= manyRecords {

@@ -3,6 +3,7 @@ package frame
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,12 +52,27 @@ func (h *Header) NewRequest(rest []byte) (req kmsg.Request, body []byte, err err
 }
 
 // DecodeRequest decodes a body into a request. As in Apache, bytes after the last field have no
-// meaning.
+// meaning, and a string has at most 32,767 bytes.
 func DecodeRequest(req kmsg.Request, body []byte) error {
-	if err := decodeBody(req, body); err != nil {
+	err := decodeBody(req, body)
+	if err == nil && hasLongString(req, len(body)) {
+		err = errLongString
+	}
+	if err != nil {
 		return Malformed(fmt.Sprintf("%s version %d %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err))
 	}
 	return nil
+}
+
+// hasLongString reports whether a decoded request has a string that the protocol does not allow.
+// kmsg decodes such a string but cannot encode it, so no response could repeat it.
+//
+// kmsg's encoder is the only code that visits each field. Few requests are long enough to need it.
+func hasLongString(req kmsg.Request, bodyBytes int) bool {
+	if bodyBytes <= math.MaxInt16 {
+		return false
+	}
+	return req.AppendTo(make([]byte, 0, bodyBytes)) == nil
 }
 
 // decodeBody decodes a body. No input is known to make kmsg panic. If one does, only its connection
@@ -73,7 +89,10 @@ func decodeBody(into interface{ ReadFrom([]byte) error }, body []byte) (err erro
 	return nil
 }
 
-const errTooShort = Malformed("ends early, or contains a wrong length")
+const (
+	errTooShort   = Malformed("ends early, or contains a wrong length")
+	errLongString = Malformed("contains a string of more than 32767 bytes")
+)
 
 // This file works around github.com/twmb/franz-go/pkg/kmsg v1.15.3. AppendTo writes a tagged field
 // in every flexible version, although some fields exist only since a later one. Apache's brokers
