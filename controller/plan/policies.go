@@ -180,9 +180,16 @@ func (v *View) limits() *limits {
 	}
 }
 
+// remoteLogMetadataTopic holds the state of tiered storage (KIP-405). Kafka does not flag it as internal.
+const remoteLogMetadataTopic = "__remote_log_metadata"
+
+// brokersOwnTopics are the topics that brokers create for themselves. No limit applies to them: without
+// them no group or transaction starts, and a broker with tiered storage shuts down.
+var brokersOwnTopics = append(image.InternalTopics(), remoteLogMetadataTopic)
+
 // on returns the limits that apply to a topic.
 func (l *limits) on(topic string) *limits {
-	if image.InternalTopic(topic) {
+	if slices.Contains(brokersOwnTopics, topic) {
 		return nil
 	}
 	return l
@@ -191,7 +198,7 @@ func (l *limits) on(topic string) *limits {
 func (l *limits) exempt() *load {
 	if l.internal == nil {
 		l.internal = new(load)
-		for _, name := range image.InternalTopics() {
+		for _, name := range brokersOwnTopics {
 			if t, ok := l.image.TopicByName(name); ok {
 				for _, p := range t.Partitions() {
 					l.internal.partitions++

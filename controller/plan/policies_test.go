@@ -118,6 +118,16 @@ func TestLimitsHoldForNewTopicsAndPartitions(t *testing.T) {
 	g.create(assigned, "min.replication.factor")
 }
 
+func TestLimitsNeitherRefuseNorCountTheTopicsOfBrokers(t *testing.T) {
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata"} {
+		g := newGoverned(t, 3,
+			"min.replication.factor=2", "max.partitions.per.topic=5", "max.partitions=5", "max.partitions.per.broker=5")
+		g.create(creation(topic+" 50 1"), "")
+		g.create(creation("orders 5 3"), "")
+		g.create(creation("__of_a_user 6 2"), "max.partitions.per.topic")
+	}
+}
+
 func TestBrokerAtItsLimitRefusesNoTopicThatFitsElsewhere(t *testing.T) {
 	g := newGoverned(t, 3, "max.partitions.per.broker=10")
 	g.img = withTopic(g.img, "pinned", slices.Repeat([][]int32{{0}}, 9))
