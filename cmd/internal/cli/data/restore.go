@@ -39,6 +39,9 @@ func (c *Restore) Run(_ context.Context, screen io.Writer) (cli.Result, error) {
 }
 
 func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
+	if err := migrate.ClearAbandonedJoin(c.DataDir); err != nil {
+		return err
+	}
 	if err := migrate.CheckMove(nil, c.DataDir); err != nil {
 		return err
 	}

@@ -48,6 +48,9 @@ type Outcome struct {
 
 // Run continues the newest log. Without Yes it only reads, or copies the log of running controllers.
 func (c *In) Run(ctx context.Context) (Outcome, error) {
+	if err := migrate.ClearAbandonedJoin(c.DataDir); err != nil {
+		return Outcome{}, err
+	}
 	if c.follows() {
 		return c.followAndMove(ctx)
 	}

@@ -147,6 +147,9 @@ func (n *Node) open() (hasData bool, err error) {
 				"give it a directory or a volume of its own with -d", place)
 		}
 	}
+	if err := migrate.ClearAbandonedJoin(dir); err != nil {
+		return false, err
+	}
 	if err := migrate.CheckMove(nil, dir); err != nil {
 		return false, err
 	}

@@ -1,7 +1,10 @@
 package combined
 
 import (
+	"context"
+	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +13,7 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/migration/election"
 	"yakt/cmd/internal/security"
+	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 	"yakt/wire"
@@ -138,5 +142,38 @@ func TestNodeRefusesKafkasDirectory(t *testing.T) {
 	}
 	if names, _ := os.ReadDir(logs); len(names) != 1 {
 		t.Errorf("Kafka's directory has %v", names)
+	}
+}
+
+// TestNodeThatWasStoppedWhileItJoinedStartsAgain stops a real join, so that it sees what that leaves behind.
+func TestNodeThatWasStoppedWhileItJoinedStartsAgain(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "yakt")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	_, err = raftlog.Open(raftlog.Config{
+		Context: stopped, Dir: dir, NodeID: 11, Listener: listener, Advertise: listener.Addr().String(),
+		Peers:   []raftlog.Peer{{NodeID: 12, Addr: "yakt-12.invalid:9094"}},
+		Machine: struct{ raftlog.StateMachine }{}, Logger: slog.New(slog.DiscardHandler),
+	})
+	if left, _ := os.ReadDir(dir); !errors.Is(err, context.Canceled) || len(left) == 0 {
+		t.Fatalf("the join has ended with %v, and has left %v", err, left)
+	}
+
+	if _, hasData := start(t, dir); hasData {
+		t.Error("the node takes the rest of its join for a log")
+	}
+}
+
+// TestReleasedNoteOfTheVotersIsRead has the bytes that commit 4171c717 writes. Without that note, a node that is
+// upgraded in the middle of a take-over would not know among whom it has to finish it.
+func TestReleasedNoteOfTheVotersIsRead(t *testing.T) {
+	const released = `{"version":1,"content":{"1":"a:9093","2":"b:9093","3":"c:9093"}}` + "\n"
+	n, _ := elected(t)
+	must(t, os.WriteFile(filepath.Join(n.mirror.dir, "voters.json"), []byte(released), 0o600))
+
+	if got := restart(t, n).mirror.reported; got[2] != "b:9093" {
+		t.Errorf("the voters are %v", got)
 	}
 }

@@ -64,6 +64,9 @@ func (t *Takeover) publish(ctx context.Context) error {
 
 // checkWritable finds out before the seal whether the data directory could be written.
 func checkWritable(dir string) error {
+	if err := migrate.ClearAbandonedJoin(dir); err != nil {
+		return err
+	}
 	if err := migrate.CheckMove(nil, dir); err != nil {
 		return err
 	}
