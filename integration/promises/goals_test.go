@@ -37,7 +37,13 @@ func movingGoals(t *testing.T, y *harness.Yakt) names {
 // program must know them as its own: only then does an undo take them back, with their throttles.
 func TestGoalsOfTheReleaseOpenWhole(t *testing.T) {
 	long(t)
-	old, current := programOf(t, lastReleased), todaysProgram(t)
+	for _, commit := range []string{withBalancer, withPolicies} {
+		t.Run(commit, func(t *testing.T) { goalsOpenWhole(t, commit) })
+	}
+}
+
+func goalsOpenWhole(t *testing.T, commit string) {
+	old, current := programOf(t, commit), todaysProgram(t)
 	y := old.serve(t, newDir(t))
 	const broker = `{"brokerId":%d,"brokerHost":"broker.invalid","brokerPort":%[1]d}`
 	call(t, y, "POST", "/register_broker", fmt.Sprintf(broker, 501))

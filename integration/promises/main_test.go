@@ -8,6 +8,8 @@
 //	v1_test.go          /openapi.json, --json and the codes of checks
 //	data_test.go        data directories, their history, and backups
 //	goals_test.go       goals and running moves
+//	policies_test.go    policies
+//	verdicts_test.go    a directory that is set aside
 //	migration_test.go   seals and the notes of a migration
 //	program_test.go     runs a build of yakt; finds names in the source of a release
 //	cluster_test.go     fills a cluster with records of each kind
@@ -29,14 +31,19 @@ const (
 	released = "4080192"
 	// withHistory adds /v1, --json and the history to these.
 	withHistory = "d1c5545"
-	// lastReleased adds the balancer, and the history's frames R.
-	lastReleased = "6b80c1f"
+	// withBalancer adds the balancer, and the history's frames R.
+	withBalancer = "6b80c1f"
+	// withPolicies adds policies, moves in two steps, verdicts and the take-over from combined nodes.
+	withPolicies = "4171c717"
 )
+
+// releases are the commits whose interfaces are promised, from the oldest.
+var releases = []string{released, withHistory, withBalancer, withPolicies}
 
 // eachRelease runs a test for each commit whose interfaces are promised.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	long(t)
-	for _, commit := range []string{released, withHistory, lastReleased} {
+	for _, commit := range releases {
 		t.Run(commit, func(t *testing.T) { test(t, commit) })
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,12 +37,10 @@ func keysOf(t *testing.T, commit string) names {
 }
 
 func ignoresNoKey(t *testing.T, commit string) {
-	promised, files := keysOf(t, commit), sourceFiles(t, "testdata", "*.properties")
-	if commit != released {
-		files = append(files, sourceFiles(t, "testdata", withHistory, "*.properties")...)
-	}
-	if commit == lastReleased {
-		files = append(files, sourceFiles(t, "testdata", commit, "*.properties")...)
+	promised := keysOf(t, commit)
+	files := sourceFiles(t, "testdata", "*.properties")
+	for _, earlier := range releases[:slices.Index(releases, commit)+1] {
+		files = append(files, sourceFiles(t, "testdata", earlier, "*.properties")...)
 	}
 	promised.keptIn(t, matches(t, `(?m)^(?:listener\.name\.controller\.plain\.)?([a-z0-9.]+)=`, files),
 		"testdata has no value for the key")

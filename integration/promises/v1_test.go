@@ -30,13 +30,15 @@ func TestReleasedCodesAndFieldsAreInTheSource(t *testing.T) {
 	current := sourceTree(t, today, "cmd", "controller", "httpapi")
 	const code, field = `"([A-Z]+(?:_[A-Z]+)+)"`, `json:"(\w+)`
 	for commit, rehearsal := range map[string]string{
-		withHistory: "cmd/internal/rehearsal", lastReleased: "cmd/internal/migration",
+		withHistory: "cmd/internal/rehearsal", withBalancer: "cmd/internal/migration", withPolicies: "cmd/internal/migration",
 	} {
 		source := harness.KeptSourceOf(t, commit)
 		matches(t, code, sourceTree(t, source, "httpapi/internal/health")).
 			keptIn(t, matches(t, code, current), "no check has the code")
 		results := sourceTree(t, source, "cmd/internal/cli", "cmd/internal/client", rehearsal)
 		matches(t, field, results).keptIn(t, matches(t, field, current), "no result has the field")
+		matches(t, field, sourceTree(t, source, "raftlog/migrate")).
+			keptIn(t, matches(t, field, sourceTree(t, today, "raftlog/migrate")), "no note of a migration has the field")
 	}
 }
 

@@ -1,0 +1,65 @@
+package promises
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"yakt/integration/harness"
+)
+
+// storedPolicies returns the values of all policies, the protected topics and the hold.
+func storedPolicies(t *testing.T, y *harness.Yakt) names {
+	t.Helper()
+	status, body := call(t, y, "GET", "/v1/policies", "")
+	if status != http.StatusOK {
+		t.Fatalf("the policies cannot be read: %d %s", status, body)
+	}
+	return values(t, body, regexp.MustCompile(`^\.offset$`))
+}
+
+// TestPoliciesOfTheReleaseOpenWhole sets each policy with the released program. Today's must show and enforce them.
+func TestPoliciesOfTheReleaseOpenWhole(t *testing.T) {
+	long(t)
+	old, current := programOf(t, withPolicies), todaysProgram(t)
+	y := old.serve(t, newDir(t))
+	call(t, y, "POST", "/register_broker", `{"brokerId":501,"brokerHost":"broker.invalid","brokerPort":501}`)
+	call(t, y, "POST", "/v1/topics", `{"name":"billing-eu","numPartitions":1,"replicationFactor":1}`)
+
+	const set = "policy set repair.after=30m relieve.above=88% move.rate=7MiB warn.above=80% min.replication.factor=2 " +
+		"max.partitions.per.topic=9 max.partitions.per.broker=99 max.partitions=999 --server "
+	harness.Eventually(t, patience, "the controller has registered", func() error {
+		_, _, err := old.try(t, strings.Fields(set+y.Addr)...)
+		return err
+	})
+	old.run(t, "protect", "billing-*", "--server", y.Addr)
+	old.run(t, "policy", "hold", "2h", "--server", y.Addr)
+
+	want := storedPolicies(t, y)
+	fields := names{}
+	fields.addResultsOfPolicies(t, old, y)
+	y.Kill()
+
+	y = current.serve(t, y.Dir)
+	want.keptIn(t, storedPolicies(t, y), "today's program has lost")
+	todaysFields := names{}
+	todaysFields.addResultsOfPolicies(t, current, y)
+	fields.keptIn(t, todaysFields, "today's program lacks")
+
+	for refusal, r := range map[string]request{
+		"is protected":           {"DELETE", "/v1/topics/billing-eu", ""},
+		"min.replication.factor": {"POST", "/v1/topics", `{"name":"single","numPartitions":1,"replicationFactor":1}`},
+	} {
+		if _, body := call(t, y, r.method, r.path, r.body); !strings.Contains(body, refusal) {
+			t.Errorf("%s %s answers %s, want a refusal with %q", r.method, r.path, body, refusal)
+		}
+	}
+}
+
+// addResultsOfPolicies adds the fields of the commands that show policies, or repeat one.
+func (n names) addResultsOfPolicies(t *testing.T, p program, y *harness.Yakt) {
+	for _, command := range []string{"policy", "policy set repair.after=30m", "protect billing-*"} {
+		n.addResult(t, p, command+" --server ADDR", "ADDR", y.Addr)
+	}
+}
