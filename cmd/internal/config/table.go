@@ -144,7 +144,7 @@ func table(s *Settings) []section {
 		{Key: "broker.session.timeout.ms", Value: duration(&s.SessionTimeout, ms, 1, maxInt), Default: "9000",
 			Meaning: "A broker that is silent for longer is fenced."},
 		{Key: "yakt.early.fencing.enable", Value: boolean(&s.EarlyFencing), Default: "true",
-			Meaning: "Fence a broker [as soon as its process has ended](operations.md#when-a-broker-crashes)."},
+			Meaning: "Fence a broker [as soon as its process has ended](concepts.md#when-a-broker-crashes)."},
 		{Key: "num.partitions", Value: number(&s.NumPartitions, 1, maxInt), Default: "1",
 			Meaning: "Partitions of a new topic whose request names no number."},
 		{Key: "default.replication.factor", Value: number(&s.DefaultReplicationFactor, 1, math.MaxInt16),
