@@ -5,16 +5,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
-// maxAssignments is the number of replicas in one request, because each may take two records.
-// Brokers send at most 2250.
-const maxAssignments = maxRecords / 2
+const (
+	// maxAssignments is the number of replicas in one request, because each may take two records.
+	maxAssignments = maxRecords / 2
+	// fullRequest is the number of replicas that a broker puts into one request at most.
+	fullRequest = 2250
+)
 
 // AssignReplicasToDirs (v0, KIP-858) records which log directories hold a broker's replicas.
 //
 // If a directory has failed, the broker leads none of the partitions there and leaves their ISRs.
+// The assignment of a replica whose disk was replaced may have to wait (newdirectories.go).
 //
 // The epoch does not prove who sent this request: a process takes it from the metadata log, even if
 // its own registration was refused. So the request may name only directories of the registered
@@ -26,7 +31,9 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 		resp.ErrorCode = err.Err.Code
 		return Result{Response: resp, Refusal: err}
 	}
-	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges()}
+
+	total := countAssignments(req)
+	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), full: total >= fullRequest}
 	for _, rd := range req.Directories {
 		out := kmsg.AssignReplicasToDirsResponseDirectory{ID: rd.ID}
 		for _, rt := range rd.Topics {
@@ -34,7 +41,31 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 		}
 		resp.Directories = append(resp.Directories, out)
 	}
-	return Result{Response: resp, Records: a.leaveFailed()}
+
+	result := Result{Response: resp, Records: a.leaveFailed()}
+	if len(a.deferred) == 0 {
+		return result
+	}
+	result.Session = &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, Deferred: a.deferred}
+
+	// A broker repeats single refused assignments ten times a second, and logs each of them. It backs
+	// off only if the whole request fails.
+	if len(a.deferred) == total && !a.full {
+		resp.ErrorCode = kerr.LeaderNotAvailable.Code
+		resp.Directories = nil
+	}
+	return result
+}
+
+// countAssignments returns the number of replicas in a request.
+func countAssignments(req *kmsg.AssignReplicasToDirsRequest) int {
+	total := 0
+	for _, d := range req.Directories {
+		for _, t := range d.Topics {
+			total += len(t.Partitions)
+		}
+	}
+	return total
 }
 
 // checkDirAssignment returns the broker that sent the request, or the refusal of the whole request.
@@ -46,7 +77,6 @@ func (v *View) checkDirAssignment(req *kmsg.AssignReplicasToDirsRequest) (*image
 	if err != nil {
 		return nil, err
 	}
-	total := 0
 	for _, d := range req.Directories {
 		failed := d.ID == records.DirectoryLost || v.DirectoryFailed != nil && v.DirectoryFailed(b.ID, b.Epoch, d.ID)
 		if !failed && !b.HasOnlineDir(d.ID) {
@@ -54,11 +84,8 @@ func (v *View) checkDirAssignment(req *kmsg.AssignReplicasToDirsRequest) (*image
 				"Broker %d has no log directory %v; if a second process has this node.id, stop it or change its id.",
 				b.ID, records.UUID(d.ID))
 		}
-		for _, t := range d.Topics {
-			total += len(t.Partitions)
-		}
 	}
-	if total > maxAssignments {
+	if total := countAssignments(req); total > maxAssignments {
 		return nil, refuse(kerr.InvalidRequest, "The request assigns %d replicas; send at most %d at once.",
 			total, maxAssignments)
 	}
@@ -76,6 +103,11 @@ type dirAssignment struct {
 	broker  *image.Broker
 	changes *orderedChanges
 	failed  []topicPartition // replicas that are now in failed directories
+
+	// deferred has the assignments that must wait until their partitions have a leader.
+	deferred map[goals.Partition]DeferredAssignment
+	// full is set if the broker may have more assignments than fit into the request.
+	full bool
 }
 
 type topicPartition struct {
@@ -119,11 +151,37 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	c := a.view.change(t, partition, &p, rules)
 	c.election = electOnline
 	c.directories = map[int32]records.UUID{a.broker.ID: dir}
+
+	named, _ := p.Directory(a.broker.ID)
+	isNew := dir != named && c.lostDirectory(a.broker.ID)
+	if isNew && !p.HasLeader() {
+		// A report of a failed directory does not show that this replica's records are gone.
+		allNew := a.broker.HasOnlineDir(dir) && !c.othersMayHaveRecords(a.broker.ID)
+		if !allNew && len(p.Replicas) > 1 {
+			return a.postpone(goals.Partition{Topic: t.ID, ID: partition}, DeferredAssignment{From: named, To: dir})
+		}
+		// Accept all at once. Otherwise the others would wait for this replica, which no longer looks new.
+		c.acceptNewReplicas()
+	}
+
 	a.changes.add(c)
 	if !a.broker.HasOnlineDir(dir) {
 		a.failed = append(a.failed, topicPartition{t.ID, partition})
 	}
 	return nil
+}
+
+// postpone defers an assignment, and returns the error that makes the broker repeat it.
+//
+// A broker would repeat the same full request for ever, and never send its other assignments. So
+// those of a full request get no error. Only this controller then remembers them, and after a
+// failover the broker has to restart to report them again.
+func (a *dirAssignment) postpone(partition goals.Partition, assignment DeferredAssignment) *kerr.Error {
+	goals.Put(&a.deferred, partition, assignment)
+	if a.full {
+		return nil
+	}
+	return kerr.LeaderNotAvailable
 }
 
 // leaveFailed returns all records of the request. The last ones take the replicas in failed

@@ -17,14 +17,14 @@ import (
 //
 // The rules apply in this order:
 //   - A replica can lead if its broker is unfenced and not shutting down, and its directory is
-//     online.
+//     online. One that starts again in another directory is not online yet (newdirectories.go).
 //   - Members of the ISR have every acknowledged record. While the ISR is empty, members of the ELR
 //     have them too. Among these the current leader comes first, then the order of the replicas.
 //     A demoted broker comes after the others, and one that may be dead or out of date comes last
 //     (bestLeader).
 //   - If ISR and ELR are empty, the last known leader may lead.
 //   - In topics with unclean elections any replica may lead, but not while the session of a
-//     replica that seems to have crashed lasts (crashes.go).
+//     replica that seems to have crashed lasts (crashes.go). A new replica comes last.
 //   - The last two rules can lose records. The ISR then shrinks to the new leader, and the
 //     partition counts as recovering (KIP-704).
 //   - Without ELR, the last member never leaves the ISR, because only that replica may lead again.
@@ -178,6 +178,12 @@ func (c *partitionChange) record() *records.PartitionChange {
 		}
 	}
 	unclean = unclean && elected
+	if leader != records.NoLeader {
+		if !c.old.HasLeader() {
+			c.acceptNewReplicas()
+		}
+		c.dropNewFromELR()
+	}
 	if unclean || !c.elrOn {
 		c.elr = nil // an unclean election discards the log that made replicas eligible
 	}
@@ -220,6 +226,8 @@ func (c *partitionChange) completeReassignment() {
 	switch {
 	case len(c.removing) > 0 && (len(isr) == 0 || len(replicas) == 0):
 		return
+	case len(c.removing) > 0 && !c.old.HasLeader() && c.lostDirectory(isr[0]):
+		return // the last member of the ISR may be empty, and the removed replicas would delete their logs
 	case !containsAll(isr, c.adding):
 		return
 	case len(c.adding) < len(c.removing) && !containsAll(isr, replicas):
@@ -271,14 +279,22 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 		return known[0], true
 	}
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
-		if c.canLead(c.chosen) {
-			return c.chosen, true
-		}
-		if best := c.view.bestLeader(c.uncleanCandidates(), c.canLead); best != records.NoLeader {
-			return best, true
-		}
+		leader = c.uncleanLeader()
+		return leader, leader != records.NoLeader
 	}
 	return records.NoLeader, false
+}
+
+// uncleanLeader returns the winner of an unclean election, or NoLeader. A new replica is probably
+// empty, so it wins only if the operator has chosen it, or if no other replica is online.
+func (c *partitionChange) uncleanLeader() int32 {
+	if c.canLead(c.chosen) || c.canLeadAsNew(c.chosen) {
+		return c.chosen
+	}
+	if slices.ContainsFunc(c.replicas, c.canLead) {
+		return c.view.bestLeader(c.uncleanCandidates(), c.canLead)
+	}
+	return c.view.bestLeader(c.uncleanCandidates(), c.canLeadAsNew)
 }
 
 // bestLeader returns the first of the possible brokers with the fewest doubts, or NoLeader. A
@@ -323,15 +339,24 @@ func (c *partitionChange) eligible(broker int32) bool {
 
 // canLead reports whether the broker and its replica's directory are online.
 func (c *partitionChange) canLead(broker int32) bool {
-	if broker == c.moving.leaving || broker == c.moving.lost {
-		return false
-	}
-	b, ok := c.view.Image.Broker(broker)
-	if !ok || !b.Active() && broker != c.moving.returning {
+	b := c.onlineBroker(broker)
+	if b == nil {
 		return false
 	}
 	dir, ok := c.old.Directory(broker)
 	return ok && b.HasOnlineDir(dir)
+}
+
+// onlineBroker returns the broker if it is active after the transition, and otherwise nil.
+func (c *partitionChange) onlineBroker(id int32) *image.Broker {
+	if id == c.moving.leaving || id == c.moving.lost {
+		return nil
+	}
+	b, registered := c.view.Image.Broker(id)
+	if registered && (b.Active() || id == c.moving.returning) {
+		return b
+	}
+	return nil
 }
 
 // raiseLeaderEpoch repeats the leader in the record, which raises the leader epoch, if followers

@@ -252,7 +252,7 @@ func TestReassignmentCompletesWhenItsReplicasAreInSync(t *testing.T) {
 				isr = append(isr, id)
 			}
 		}
-		c := partitionChange{replicas: replicas, isr: isr, adding: adding, removing: removing}
+		c := partitionChange{old: &image.Partition{Leader: 1}, replicas: replicas, isr: isr, adding: adding, removing: removing}
 		c.completeReassignment()
 		done := len(c.adding)+len(c.removing) == 0
 

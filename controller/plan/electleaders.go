@@ -185,7 +185,7 @@ var (
 	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
 		"What the brokers have said about its logs is out of date; try again.")
 	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
-		"All replicas are offline; start one of their brokers, with an empty disk if their data is lost.")
+		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
 )
 
 // elect elects a leader for one partition of the current topic.

@@ -25,6 +25,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -60,6 +61,10 @@ type View struct {
 	// DirectoryFailed reports whether a broker's latest heartbeat in this epoch named a log
 	// directory as failed. Nil means that none did.
 	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
+
+	// Deferred returns the assignment of a replica that a broker has reported in this epoch, and that
+	// had to wait. Nil means that none had to.
+	Deferred func(broker int32, epoch int64, partition goals.Partition) (DeferredAssignment, bool)
 
 	// Crashed reports whether the process of a broker epoch is known to have ended, although its
 	// session may last. Nil means that none is.
@@ -172,6 +177,8 @@ type SessionChange struct {
 	// another process. A broker that may stop keeps its session until the timeout, as in Apache
 	// Kafka, because its process may still run.
 	End bool
+	// Deferred adds assignments to those that [View.Deferred] returns.
+	Deferred map[goals.Partition]DeferredAssignment
 }
 
 // Result is the decision of a plan.

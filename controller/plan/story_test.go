@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/goals"
 	"yakt/records"
 )
 
@@ -40,6 +41,18 @@ type storySessions struct {
 	offsets  map[int32]int64
 	shutdown map[int32]int64
 	failed   map[int32][][16]byte
+	deferred map[deferredKey]DeferredAssignment
+}
+
+type deferredKey struct {
+	broker    int32
+	epoch     int64
+	partition goals.Partition
+}
+
+func (s *storySessions) deferredAssignment(id int32, epoch int64, p goals.Partition) (DeferredAssignment, bool) {
+	assignment, found := s.deferred[deferredKey{id, epoch, p}]
+	return assignment, found
 }
 
 func newStorySessions() *storySessions {
@@ -87,6 +100,9 @@ func (s *storySessions) touch(id int32, epoch, metadataOffset int64) {
 }
 
 func (s *storySessions) change(c *SessionChange, end int64) {
+	for partition, assignment := range c.Deferred {
+		goals.Put(&s.deferred, deferredKey{c.BrokerID, c.Epoch, partition}, assignment)
+	}
 	if !s.is(c.BrokerID, c.Epoch) {
 		return
 	}
@@ -138,6 +154,7 @@ func (s *story) view() *View {
 		Image: s.image, Now: s.now, NextOffset: s.image.EndOffset(), Sessions: s.sessions,
 		Rand: rand.New(rand.NewPCG(s.seed, 1)), Settings: &s.settings,
 		Tokens: image.NewTokenIndex(s.settings.TokenKey).Update(s.image), DirectoryFailed: s.sessions.directoryFailed,
+		Deferred: s.sessions.deferredAssignment,
 	}
 }
 

@@ -8,6 +8,10 @@ type Account struct {
 	Condition   Condition `json:"condition"`
 	FailedDirs  int       `json:"failedDirs,omitzero"`  // log directories that its heartbeats call failed
 	Unreachable bool      `json:"unreachable,omitzero"` // no listener accepts, so a crash would not be noticed
+
+	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
+	// in a directory that the broker lacks is then a new one, and not on a failed disk.
+	NewDirectory bool `json:"newDirectory,omitzero"`
 }
 
 // Condition is the reason why a node serves, does not serve, or is unknown.

@@ -91,7 +91,7 @@ func (o *oracle) checkChange(now *image.Image, r *records.PartitionChange, offse
 		c.checkAwaited(now)
 	}
 	c.checkReassignment()
-	c.checkDirectories()
+	c.checkDirectories(now)
 	if o.w.operator != nil {
 		c.checkBalancer(now)
 	}
@@ -189,6 +189,9 @@ func (c *changeCheck) checkELR(now *image.Image) {
 		return
 	}
 	for _, id := range slices.Concat(c.before.ISR, c.before.ELR) {
+		if c.record.Directories != nil && lacksDirectory(now, &c.before, id) {
+			continue // it may start again in another directory
+		}
 		if slices.Contains(c.replicas, id) && !slices.Contains(c.isr, id) && !slices.Contains(c.elr, id) {
 			c.fail("elr-keeps-leaving-replicas", fmt.Sprintf("replica %d stays eligible: it has every record", id))
 		}
@@ -225,8 +228,9 @@ func (c *changeCheck) electsOutOfSync() bool {
 	return c.rules.unclean && slices.Equal(c.isr, []int32{leader}) && !slices.Contains(c.before.ISR, leader)
 }
 
-// checkDirectories checks that only a broker moves its replica to another directory.
-func (c *changeCheck) checkDirectories() {
+// checkDirectories checks that only a broker moves its replica to another directory. The end of an
+// outage may record the new directory of a replica whose old one is gone.
+func (c *changeCheck) checkDirectories(now *image.Image) {
 	dirs := c.record.Directories
 	if len(dirs) == 0 {
 		return
@@ -235,7 +239,12 @@ func (c *changeCheck) checkDirectories() {
 		c.fail("directories-stay", "one directory for each replica")
 	}
 	for i, id := range c.replicas {
-		if old, ok := c.before.Directory(id); ok && old != dirs[i] && c.api != "AssignReplicasToDirs" {
+		old, ok := c.before.Directory(id)
+		if !ok || old == dirs[i] || c.api == "AssignReplicasToDirs" {
+			continue
+		}
+		endsOutage := !c.before.HasLeader() && c.record.Leader >= 0
+		if !endsOutage || !lacksDirectory(now, &c.before, id) {
 			c.fail("directories-stay", fmt.Sprintf("replica %d stays in directory %v", id, old))
 		}
 	}

@@ -148,6 +148,15 @@ func (o *oracle) checkDirectories(
 			return ok && !b.HasOnlineDir(req.Directories[0].ID)
 		})
 		return
+	case kerr.LeaderNotAvailable.Code:
+		for _, d := range req.Directories {
+			for _, t := range d.Topics {
+				for _, p := range t.Partitions {
+					o.checkDeferred(k, req.BrokerID, byTopicID(t.TopicID, p.Partition))
+				}
+			}
+		}
+		return
 	default:
 		o.unexpectedError(k, resp.ErrorCode)
 	}
@@ -179,9 +188,20 @@ func (o *oracle) checkDirectory(
 		o.checkClaim(k, "the broker has no replica", partition.is(func(p *image.Partition) bool {
 			return !p.HasReplica(broker)
 		}))
+	case kerr.LeaderNotAvailable.Code:
+		o.checkDeferred(k, broker, partition)
 	default:
 		o.unexpectedError(k, told.ErrorCode)
 	}
+}
+
+// checkDeferred checks that an assignment had to wait.
+func (o *oracle) checkDeferred(k *call, broker int32, partition findPartition) {
+	o.w.count("assignments deferred")
+	o.checkClaim(k, "a partition with other replicas is offline, and the broker lacks its directory", func(s state) bool {
+		p, ok := partition(s)
+		return ok && !p.HasLeader() && len(p.Replicas) > 1 && lacksDirectory(s.Image, &p, broker)
+	})
 }
 
 func (o *oracle) checkReassignment(
@@ -282,4 +302,11 @@ func replicaOnline(img *image.Image, p *image.Partition, broker int32) bool {
 	b, ok := img.Broker(broker)
 	dir, hasReplica := p.Directory(broker)
 	return ok && hasReplica && b.Active() && b.HasOnlineDir(dir)
+}
+
+// lacksDirectory reports whether a replica is in a directory that its broker no longer registers.
+func lacksDirectory(img *image.Image, p *image.Partition, broker int32) bool {
+	b, registered := img.Broker(broker)
+	dir, hasReplica := p.Directory(broker)
+	return registered && hasReplica && !b.HasOnlineDir(dir)
 }

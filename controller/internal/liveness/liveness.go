@@ -136,7 +136,7 @@ func (t *Tracker) Tick(now time.Time, sendsAway bool) {
 func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
 	judged := map[int32]bool{}
 	v := plan.View{
-		Sessions: t, DirectoryFailed: t.directoryFailed, Awaited: t.isAwaited,
+		Sessions: t, DirectoryFailed: t.directoryFailed, Deferred: t.deferredAssignment, Awaited: t.isAwaited,
 		Impaired: func(id int32) bool {
 			impaired, ok := judged[id]
 			if !ok {
