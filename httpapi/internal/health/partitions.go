@@ -129,9 +129,9 @@ func (c *cluster) lostDisk(p *partition, id int32) bool {
 	return registered && !(ok && b.HasOnlineDir(dir))
 }
 
-// waitsFor appends the brokers that have to return or catch up. An offline partition needs one of
+// missing appends the brokers that have to return or catch up. An offline partition needs one of
 // them, by the rules of plan's elections.
-func (p *partition) waitsFor(ids []int32) []int32 {
+func (p *partition) missing(ids []int32) []int32 {
 	switch {
 	case p.state == Offline && len(p.ISR) > 0:
 		return append(ids, p.ISR...)
@@ -169,7 +169,7 @@ func (c *cluster) collect(all *groups, p *partition) {
 	if g.total++; g.total == 1 {
 		g.waitsFor = map[int32]bool{}
 	}
-	g.scratch = p.waitsFor(g.scratch[:0])
+	g.scratch = c.waitsFor(p, g.scratch)
 	for _, id := range g.scratch {
 		g.waitsFor[id] = true
 	}
@@ -178,7 +178,7 @@ func (c *cluster) collect(all *groups, p *partition) {
 		g.remedy.hint = c.cancelHint(p)
 	}
 	for _, id := range p.Replicas {
-		if c.lostDisk(p, id) {
+		if c.onFailedDisk(p, id) {
 			c.lostReplicas[id] = true
 		}
 	}

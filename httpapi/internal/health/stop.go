@@ -190,7 +190,7 @@ func (c *cluster) spare(r *remedy, p *partition, ids []int32) {
 	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(ids, id) })
 	switch needed := max(p.margin.Needed, 1); {
 	case p.state == Offline:
-		c.mend(r, p, p.waitsFor(nil))
+		c.mend(r, p, c.waitsFor(p, nil))
 	case len(others) >= needed:
 		c.mend(r, p, others)
 	case len(p.Replicas) > needed:

@@ -108,7 +108,7 @@ func (c *cluster) addChanges(w *Why) {
 func (c *cluster) explain(p *partition) Partition {
 	e := Partition{
 		Topic: p.topic.Name, Partition: p.id, State: p.state, Severity: p.state.severity(),
-		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, WaitsFor: p.waitsFor([]int32{}),
+		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, WaitsFor: c.waitsFor(p, []int32{}),
 	}
 	slices.Sort(e.WaitsFor)
 	var r remedy
@@ -171,15 +171,22 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 	if last := p.LastKnownELR; len(last) == 1 && !slices.Equal(last, waits) {
 		e.Reason += fmt.Sprintf(" Its last leader was broker %d.", last[0])
 	}
+	e.Reason += c.describeNew(p)
+
 	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !runs(id) })
+	flaw := "it is out of sync"
+	if len(running) == 0 {
+		running = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return c.able[id] == nil || !c.isNew(p, id) })
+		flaw = "its replica may be empty"
+	}
 	if len(running) == 0 {
 		e.UncleanElection = "It would not help, because no replica is running."
 		return
 	}
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
-	e.UncleanElection = fmt.Sprintf("Broker %s would lead, although it is out of sync. "+
+	e.UncleanElection = fmt.Sprintf("Broker %s would lead, although %s. "+
 		"Acknowledged records that only %s would be lost for good. `%s` shows the logs; to accept the loss, run `%s`.",
-		strings.SplitN(named("broker", running, "or"), " ", 2)[1], holders,
+		strings.SplitN(named("broker", running, "or"), " ", 2)[1], flaw, holders,
 		query.Command("elect", args, "--unclean"), query.Command("elect", args, "--unclean", "--yes"))
 }
 
@@ -188,7 +195,7 @@ func (c *cluster) condition(p *partition, id int32) string {
 	switch condition, registered := c.brokers[id]; {
 	case !registered:
 		return "was unregistered"
-	case c.lostDisk(p, id):
+	case c.onFailedDisk(p, id):
 		return "has lost the log directory of its replica"
 	case !condition.Serves():
 		return brokerConditions[condition].words
@@ -261,7 +268,7 @@ func (c *cluster) repair(p *partition, id int32) Action {
 	switch condition, registered := c.brokers[id]; {
 	case !registered:
 		return Reassign
-	case c.lostDisk(p, id):
+	case c.onFailedDisk(p, id):
 		return RepairDisk
 	default:
 		return brokerConditions[condition].action

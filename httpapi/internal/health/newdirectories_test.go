@@ -1,0 +1,55 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+func TestReplacedDiskLeadsToAnUncleanElection(t *testing.T) {
+	for _, elr := range []bool{false, true} {
+		w := newWorld(elr)
+		pair := allThree[:2]
+		w.add(pair, pair)
+		w.setMinISR(image.ConfigTopic, "t", 1)
+		w.fence(true, 101, 102)
+		expectSteps := func(want string) {
+			t.Helper()
+			checks := w.Status(w.img).Checks
+			offline := slices.IndexFunc(checks, func(c Check) bool { return c.Code == "PARTITIONS_OFFLINE" })
+			if why := w.why(); fmt.Sprint(why.Steps) != want || fmt.Sprint(checks[offline].Steps) != want {
+				t.Errorf("ELR %v: why says %v and status %v, expected %s", elr, why.Steps, checks[offline].Steps, want)
+			}
+		}
+
+		// Until the broker reports its replica, its disk may only have failed.
+		replacement := records.UUID{9, 9}
+		w.replay(&records.BrokerRegistrationChange{BrokerID: 102, LogDirs: []records.UUID{replacement}})
+		w.fence(false, 102)
+		expectSteps("[{repair-disk broker [102]}]")
+
+		w.Members[0].Node.Brokers[102] = query.Account{Condition: query.Serving, NewDirectory: true}
+		expectSteps("[{start broker [101]} {elect-unclean  []}]")
+		if why := w.why(); !strings.Contains(why.UncleanElection, "Broker 102 would lead, although its replica may be empty") {
+			t.Errorf("ELR %v: expected a warning of the empty replica in %q", elr, why.UncleanElection)
+		}
+
+		w.fence(false, 101)
+		expectSteps("[{elect-unclean  []}]")
+		why := w.why()
+		if !strings.Contains(why.Reason, "new directory "+replacement.String()) || len(why.WaitsFor) > 0 {
+			t.Errorf("ELR %v: expected the new directory, and no broker to wait for, in %+v", elr, why)
+		}
+		if !strings.Contains(why.UncleanElection, "Broker 101 would lead") {
+			t.Errorf("ELR %v: expected broker 101 in %q", elr, why.UncleanElection)
+		}
+		if b := w.Status(w.img).Brokers[1]; b.Reason == failedDisk {
+			t.Errorf("ELR %v: the broker with the new disk is shown as %+v", elr, b)
+		}
+	}
+}
