@@ -22,7 +22,7 @@ func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broke
 	}
 	recovers := r.LeaderRecoveryState == image.Recovering
 	switch {
-	case r.Leader < 0 && !p.HasLeader() && replacesDirectory(p, r):
+	case !p.HasLeader() && replacesDirectory(p, r):
 		return DirectoryReplaced
 	case heir == records.NoLeader, heir == p.Leader && !recovers:
 		return ""
@@ -48,15 +48,21 @@ func completesReassignment(p *image.Partition, r *records.PartitionChange) bool 
 		slices.Contains(p.Removing, p.Leader) && !slices.Contains(p.Adding, p.Leader)
 }
 
-// replacesDirectory reports whether a replica that may lead turns up in another log directory. After
-// the replacement of a failed disk, it is empty there.
+// replacesDirectory reports whether the new leader turns up in another log directory, or, without a
+// new leader, a replica that may lead. After the replacement of a failed disk, it is empty there.
 func replacesDirectory(p *image.Partition, r *records.PartitionChange) bool {
 	if r.Replicas != nil || len(r.Directories) != len(p.Directories) {
 		return false
 	}
 	for i, was := range p.Directories {
+		id, is := p.Replicas[i], r.Directories[i]
 		known := was != records.DirectoryUnassigned && was != records.DirectoryMigrating
-		if is := r.Directories[i]; known && is != was && is != records.DirectoryLost && hasAll(p, p.Replicas[i]) {
+		if !known || is == was || is == records.DirectoryLost {
+			continue
+		}
+
+		hasClaim := hasAll(p, id) || slices.Contains(p.LastKnownELR, id)
+		if id == r.Leader || (r.Leader < 0 && hasClaim) {
 			return true
 		}
 	}

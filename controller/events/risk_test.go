@@ -58,6 +58,18 @@ func TestChangesThatMayLoseRecords(t *testing.T) {
 			change{Leader: stays, Directories: dirs(3, 2)}, events.DirectoryReplaced,
 		},
 		{
+			"the last known leader has", before{Leader: none, Replicas: ids{1, 2}, LastKnownELR: ids{1}, Directories: dirs(1, 2)},
+			change{Leader: stays, Directories: dirs(3, 2)}, events.DirectoryReplaced,
+		},
+		{
+			"a new replica leads", before{Leader: none, Replicas: ids{1, 2}, LastKnownELR: ids{1}, Directories: dirs(1, 2)},
+			change{Leader: 1, Directories: dirs(3, 2), LeaderRecoveryState: image.Recovering}, events.DirectoryReplaced,
+		},
+		{
+			"an eligible one leads beside it", before{Leader: none, Replicas: ids{1, 2}, ELR: ids{1, 2}, Directories: dirs(1, 2)},
+			change{Leader: 2, ISR: ids{2}, Directories: dirs(3, 2)}, "",
+		},
+		{
 			"a stale one has", before{Leader: none, Replicas: ids{1, 2}, ELR: ids{1}, Directories: dirs(1, 2)},
 			change{Leader: stays, Directories: dirs(1, 3)}, "",
 		},

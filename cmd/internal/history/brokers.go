@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"yakt/controller/events"
+	"yakt/controller/image"
 	"yakt/records"
 )
 
@@ -36,6 +37,9 @@ func (op *operation) registration(r *records.RegisterBroker) {
 		endpoints, rack = listeners(b.EndPoints), b.Rack
 	}
 	values := changed(changed(nil, "listeners", endpoints, listeners(r.EndPoints)), "rack", rack, r.Rack)
+	if known && hasOtherDirectories(r, b) {
+		values = changed(values, "logDirs", directories(b.LogDirs), directories(r.LogDirs))
+	}
 	if known && b.Epoch == r.BrokerEpoch && b.IncarnationID == r.IncarnationID && b.Fenced == r.Fenced && values == nil {
 		return // the same process has repeated its request
 	}
@@ -43,6 +47,16 @@ func (op *operation) registration(r *records.RegisterBroker) {
 		values = append(values, uncleanShutdown)
 	}
 	op.brokerEvent(events.BrokerRegistered, r.BrokerID, events.Registered, values...)
+}
+
+// hasOtherDirectories reports whether a broker registers without a log directory that it had, or with
+// one that it did not have.
+func hasOtherDirectories(r *records.RegisterBroker, old *image.Broker) bool {
+	if len(old.LogDirs) == 0 {
+		return false // metadata.version had no directories yet
+	}
+	gone := func(dir records.UUID) bool { return !slices.Contains(r.LogDirs, dir) }
+	return len(r.LogDirs) != len(old.LogDirs) || slices.ContainsFunc(old.LogDirs, gone)
 }
 
 func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
