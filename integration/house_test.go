@@ -186,7 +186,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/liveness": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/observers",
-		"controller/internal/writer",
+		"controller/internal/writer", "controller/internal/goals",
 	},
 	"httpapi/internal/health": {
 		"records", "controller/events", "controller/image", "controller/plan", "controller/query", // plan: in tests
@@ -241,6 +241,7 @@ var mayImport = map[string][]string{
 
 	"cmd/internal/migration/agreement": {},
 	"cmd/internal/migration/election":  {},
+	"cmd/internal/migration/leftovers": {},
 	"cmd/internal/migration/combined": {
 		"client", "config", "datadir", "progress", "security",
 		"migration/agreement", "migration/election", "migration/rehearsal", "migration/takeover",
@@ -248,14 +249,14 @@ var mayImport = map[string][]string{
 	"cmd/internal/migration/logcopy": {"client", "progress"},
 	"cmd/internal/migration/handback": {
 		"client", "config", "datadir", "progress", "security",
-		"migration/agreement", "migration/combined", "migration/oldcontrollers", "migration/takeover",
+		"migration/agreement", "migration/combined", "migration/leftovers", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/migration/rehearsal": {"client", "config", "datadir", "progress", "security", "migration/logcopy"},
 	"cmd/internal/migration/signpost":  {"client", "config", "node", "security"},
 	"cmd/internal/migration/survey":    {"client", "config", "migration/agreement", "migration/handback", "migration/takeover"},
 	"cmd/internal/migration/byhand": {
 		"client", "config", "datadir", "progress", "security",
-		"migration/logcopy", "migration/oldcontrollers", "migration/takeover",
+		"migration/leftovers", "migration/logcopy", "migration/oldcontrollers", "migration/takeover",
 	},
 	"cmd/internal/migration/takeover": {
 		"client", "config", "datadir", "progress", "security",

@@ -96,7 +96,7 @@ func (c *Out) report(screen io.Writer) (cli.Result, error) {
 	end := byhand.LogEnd{NodeID: s.Self().NodeID, Cluster: s.ClusterID(), Epoch: s.Epoch(), End: s.EndOffset()}
 	fmt.Fprintln(screen, end)
 	img, _ := datadir.ReplayLog(s, nil) // the warning covers a failure
-	fmt.Fprint(screen, byhand.GoalsWarning(img))
+	fmt.Fprint(screen, byhand.Warning(img))
 	return comparison{[]byhand.LogEnd{end}, "controllers"}, s.Close()
 }
 

@@ -12,10 +12,10 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/leftovers"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/progress"
 	"yakt/controller/image"
-	"yakt/controller/query"
 )
 
 // checkStopped warns of each old voter that may still run. It fails if a majority does, unless force
@@ -70,7 +70,7 @@ func CheckOut(dir string, force bool, screen io.Writer) (warning string, err err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	img, err := datadir.ReplayLog(s, progress.New(screen))
-	defer func() { warning += GoalsWarning(img) }()
+	defer func() { warning += Warning(img) }()
 	if !s.Alone() {
 		voters, others := map[int32]string{}, []int32{}
 		for _, m := range s.Members() {
@@ -92,13 +92,13 @@ func CheckOut(dir string, force bool, screen io.Writer) (warning string, err err
 	return "", nil
 }
 
-// GoalsWarning says what the balancer leaves to Apache's controllers. img is nil for a log that YAKt
+// Warning says what Apache's controllers will treat differently. img is nil for a log that YAKt
 // cannot replay, which Apache may still read.
-func GoalsWarning(img *image.Image) string {
+func Warning(img *image.Image) string {
 	if img == nil {
 		return "\nWarning: YAKt cannot replay this log, so it is unknown whether the balancer leaves throttles.\n"
 	}
-	if lines := query.GoalsLeft(img); lines != nil {
+	if lines := leftovers.Warnings(img); lines != nil {
 		return "\nWarning: " + strings.Join(lines, "\n") + "\n"
 	}
 	return ""

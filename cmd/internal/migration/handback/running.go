@@ -18,13 +18,13 @@ import (
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/combined"
+	"yakt/cmd/internal/migration/leftovers"
 	"yakt/cmd/internal/migration/oldcontrollers"
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller"
 	"yakt/controller/access"
 	"yakt/controller/image"
-	"yakt/controller/query"
 	"yakt/raftlog"
 	"yakt/raftlog/migrate"
 	"yakt/raftlog/store"
@@ -142,7 +142,7 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 		return
 	}
 	// These come from the image at the end of the log, in case somebody sets a goal until then.
-	defer func() { a.Plan.Notes = append(a.Plan.Notes, query.GoalsLeft(m.controller.Image())...) }()
+	defer func() { a.Plan.Notes = append(a.Plan.Notes, leftovers.Warnings(m.controller.Image())...) }()
 	if q != Commit {
 		return
 	}
