@@ -27,6 +27,7 @@ type broker struct {
 	previousEpoch int64 // broker epoch of the last clean shutdown, or -1
 	emptyCopy     bool  // the operator deletes the copy of the log before the next start
 	storage       storage
+	nextDisks     diskChange
 
 	restarted bool // by the log, see events.RiskOf
 
@@ -98,6 +99,7 @@ func (b *broker) start() {
 	b.incarnation++
 	b.state, b.processID, b.epoch = brokerRegistering, w.uuid(), -1
 	b.powerless, b.downtime = false, 0
+	b.changeDisks()
 	b.dirs.mount(w)
 	b.storage.reopen()
 	if b.emptyCopy {
@@ -114,6 +116,9 @@ func (b *broker) start() {
 	b.node = int32(w.upTo(3))
 	w.tracef("broker %d: starts, process %x", b.id, b.processID[:4])
 	b.register()
+	if w.scenario == Disks {
+		b.assignLoop()
+	}
 	if w.ledger != nil {
 		b.fetchAndWait()
 		return

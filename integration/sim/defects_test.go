@@ -174,6 +174,18 @@ var defects = []struct {
 		Old:  "written / seconds, gained > written,",
 		New:  "written / seconds, max(now.leaderSize-now.size, 0) < max(w.first.leaderSize-w.first.size, 0),",
 	}, "sufficient-rates-are-not-blamed"},
+	{harness.Defect{
+		Name: "trust-new-directories", // a replica keeps its claim on an empty disk
+		File: "controller/plan/directories.go",
+		Old:  "if !allNew && len(p.Replicas) > 1 {",
+		New:  "if false && !allNew {",
+	}, "empty-disks-wipe-nothing"},
+	{harness.Defect{
+		Name: "await-new-replicas", // a partition waits although all its replicas are new
+		File: "controller/plan/newdirectories.go",
+		Old:  "return id != broker && !isNew",
+		New:  "return id != broker || isNew",
+	}, "only-old-disks-are-awaited"},
 }
 
 // testOf has the test that is meant to break an invariant, unless that is TestSeeds.
@@ -183,6 +195,7 @@ var testOf = map[string]string{
 	"remedies-end-their-checks": tests[Judgements],
 	"no-throttle-remains":       "TestGoals",
 	"goals-lose-no-records":     tests[Moves], "sufficient-rates-are-not-blamed": tests[Moves],
+	"empty-disks-wipe-nothing": tests[Disks], "only-old-disks-are-awaited": tests[Disks],
 }
 
 // TestDefectsMatchTheSources fails when a source has changed so that a defect can no longer be

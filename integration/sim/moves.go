@@ -266,7 +266,7 @@ func (w *world) logDirs() func(context.Context, *image.Broker) (*kmsg.DescribeLo
 
 // offsets returns controller.Config.AskOffsets in the same way.
 func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	if w.moves == nil {
+	if w.moves == nil && w.scenario != Disks {
 		return nil
 	}
 	return func(_ context.Context, asked *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
@@ -280,12 +280,15 @@ func (w *world) offsets() func(context.Context, *image.Broker, *kmsg.ListOffsets
 			for _, p := range topic.Partitions {
 				one := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition}
 				switch r := b.storage.replica(partitionKey{t.ID, p.Partition}); {
-				case w.moves.shy:
+				case w.moves != nil && w.moves.shy:
 					one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 				case r == nil || r.state.LeaderEpoch != p.CurrentLeaderEpoch:
 					one.ErrorCode = kerr.UnknownLeaderEpoch.Code
 				case p.Timestamp == -2:
 					one.Offset = int64(r.start)
+				case p.Timestamp == -3 && len(r.log) > 0:
+					one.Offset = int64(len(r.log) - 1)
+					one.LeaderEpoch = r.log[one.Offset].leaderEpoch
 				default:
 					one.Offset = int64(len(r.log))
 				}

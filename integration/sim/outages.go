@@ -46,7 +46,7 @@ const (
 )
 
 var outageKinds = []outageKind{
-	{"a process is killed", weights{Outages: 8, Judgements: 6}, untilTick, func(w *world, o outage) {
+	{"a process is killed", weights{Outages: 8, Judgements: 6, Disks: 4}, untilTick, func(w *world, o outage) {
 		// Heartbeats have no connection here, so only a listener that was reached can show the crash.
 		if n := w.leader(); n == nil || w.life(o.broker.processID).reachedIn != n.term {
 			w.hiddenUntil = max(w.hiddenUntil, w.now+untilSilent)
@@ -56,10 +56,10 @@ var outageKinds = []outageKind{
 	{"a machine loses power", weights{Outages: 6, Judgements: 2}, untilSilent, func(_ *world, o outage) {
 		o.broker.losePower(o.length)
 	}},
-	{"a broker shuts down", weights{Outages: 1, Judgements: 3}, untilSilent, func(_ *world, o outage) {
+	{"a broker shuts down", weights{Outages: 1, Judgements: 3, Disks: 4}, untilSilent, func(_ *world, o outage) {
 		o.broker.shutDown(o.length)
 	}},
-	{"a process freezes", weights{Outages: 1, Judgements: 1}, untilSilent, func(w *world, o outage) {
+	{"a process freezes", weights{Outages: 1, Judgements: 1, Disks: 1}, untilSilent, func(w *world, o outage) {
 		o.broker.frozen = o.broker.state != brokerDown
 		w.after(o.length, func() { o.broker.frozen = false })
 	}},
@@ -153,7 +153,7 @@ func (w *world) tell(format string, args ...any) {
 // wrong by chance. Without a number of brokers, it has three or four.
 func (w *world) startWithRecords(brokers int) {
 	w.plot = rand.New(rand.NewPCG(w.seed, 0x706c6f74))
-	w.settings.UncleanElection = w.plot.IntN(8) == 0
+	w.settings.UncleanElection = w.plot.IntN(8) == 0 && w.scenario != Disks
 	w.settings.MinISR = int32(min(1+w.plot.IntN(3), 2))
 	w.settings.LeaderImbalanceInterval *= 20
 	w.startSteadily(cmp.Or(brokers, 3+w.plot.IntN(2)))

@@ -31,6 +31,7 @@ type record struct {
 // replica is the log of a partition on a broker.
 type replica struct {
 	key     partitionKey
+	dir     records.UUID
 	log     []record
 	flushed int // the records from here on are only in the page cache
 	start   int // retention has deleted those before
@@ -103,7 +104,7 @@ func (s *storage) dropPageCache() {
 func (s *storage) reopen() {
 	s.applied = nil
 	for _, r := range s.replicas {
-		*r = replica{key: r.key, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned}
+		*r = replica{key: r.key, dir: r.dir, log: r.log, flushed: r.flushed, start: r.start, cleaned: r.cleaned}
 	}
 }
 
@@ -155,7 +156,7 @@ func (b *broker) applyMetadata() {
 		}
 		r := s.replica(key)
 		if r == nil {
-			r = &replica{key: key}
+			r = &replica{key: key, dir: b.dirs.registered[len(s.replicas)%len(b.dirs.registered)]}
 			s.replicas = append(s.replicas, r)
 		}
 		r.minISR = min(b.w.oracle.rulesOf(img, t.Name).minISR, len(p.Replicas))
@@ -191,6 +192,9 @@ func (b *broker) follow(r *replica) {
 	}
 	if shared < len(r.log) {
 		b.w.count("replicas truncated")
+		if b.w.scenario == Disks {
+			b.checkTruncation(r, shared)
+		}
 	}
 	if shared < from.start {
 		r.start = from.start

@@ -37,6 +37,7 @@
 //	judgements.go  the scenario Judgements: status and can-stop
 //	moves.go       the scenario Moves: goals of the balancer, with acks=1, throttles, retention and compaction
 //	policies.go    the scenario Policies: racks, small disks, and goals that no operator sets
+//	disks.go       the scenario Disks: brokers that return with empty disks
 //	remedies.go    an operator who does what remedies say
 //
 // An oracle replays the batches that the quorum has committed. It checks all nodes and responses
@@ -98,6 +99,7 @@ const (
 	Judgements                 // see judgements.go
 	Moves                      // goals of the balancer, two faults, and the records that elections lose
 	Policies                   // see policies.go
+	Disks                      // see disks.go
 )
 
 // Report is the result of a run.
@@ -226,6 +228,8 @@ func run(o Options) (report Report) {
 		w.runMoves()
 	case Policies:
 		w.runPolicies()
+	case Disks:
+		w.runDisks()
 	}
 	w.histories.finish()
 	return

@@ -54,10 +54,13 @@ func TestMoves(t *testing.T) { runSeeds(t, Moves) }
 // TestPolicies lets the cluster repair and relieve its brokers by itself.
 func TestPolicies(t *testing.T) { runSeeds(t, Policies) }
 
+// TestDisks lets brokers return with empty disks.
+func TestDisks(t *testing.T) { runSeeds(t, Disks) }
+
 // tests has the name of the test that runs each scenario.
 var tests = map[Scenario]string{
 	Chaos: "TestSeeds", Outages: "TestOutages", Judgements: "TestJudgements", Moves: "TestMoves",
-	Policies: "TestPolicies",
+	Policies: "TestPolicies", Disks: "TestDisks",
 }
 
 // seeds returns the seeds that the flags select.
@@ -192,6 +195,7 @@ var mustHappen = map[Scenario][]string{
 	},
 	Moves:      {"goals reached", "leaders handed over", "logs shortened", "logs compacted", "leaders throttled", "moves ended"},
 	Policies:   {"goals of repair.after", "goals of relieve.above", "policies held back", "moves ended", "leaders handed over"},
+	Disks:      {"starts with other disks", "assignments deferred", "elections of the best logs"},
 	Judgements: {"verdicts ok", "answers yes", "answers other than yes", "remedies of partitions offline"},
 }
 
@@ -204,7 +208,7 @@ var mustHappenInChaos = []string{
 	"operation AllocateProducerIDs", "operation BrokerSessionExpiry", "operation UnregisterBroker",
 	"operation AlterPartitionAssignments", "operation ElectLeaders", "operation BalanceLeaders",
 	"operation AlterConfigs", "operation IncrementalAlterConfigs", "operation AssignReplicasToDirs",
-	"controlled shutdowns", "directories failed", "brokers without disks", "broker ids used twice",
+	"controlled shutdowns", "directories failed", "brokers without disks", "assignments deferred", "broker ids used twice",
 	"wrong broker epochs", "responses without a majority",
 	"voters added", "voters removed", "leaders removed", "directories erased",
 	"partitions in one direction", "messages late", "slow disks",

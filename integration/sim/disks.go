@@ -1,0 +1,222 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/httpapi"
+	"yakt/records"
+)
+
+// In the scenario Disks, brokers stop one after another, and some return with empty disks. No machine
+// loses power, and no topic allows unclean elections. An operator then does what status prints. No
+// replica may ever delete an acknowledged record, and each partition must get a leader.
+
+// diskChange is what happens to the disks of a broker before its next start.
+type diskChange int8
+
+const (
+	disksStay     diskChange = iota
+	disksReplaced            // The machine is re-imaged.
+	diskRemoved              // One of several disks is taken out, so a clean shutdown still shows.
+)
+
+// assignInterval is the time after which a broker repeats its report of directories.
+const assignInterval = time.Second
+
+// runDisks runs the scenario.
+func (w *world) runDisks() {
+	w.startWithRecords(0)
+	w.createTopic(newTopic(topicName(1, len(w.brokers), 1)))
+
+	for range 2 {
+		w.await("all directories are known", w.missingDirectory)
+		w.replaceSomeDisks()
+		w.bringBackLeaders()
+
+		for _, b := range w.brokers {
+			w.do("start", []int32{b.id})
+		}
+		w.await("brokers are unfenced", w.missingBroker)
+		w.bringBackLeaders()
+		w.awaitRecovery()
+	}
+	w.countRecords()
+}
+
+// replaceSomeDisks lets a fault hit most brokers in turn, and then starts some of them.
+func (w *world) replaceSomeDisks() {
+	order := w.plot.Perm(len(w.brokers))
+	for _, i := range order[w.plot.IntN(2):] {
+		kind, o := w.drawOutage()
+		o.broker = w.brokers[i]
+		if w.plot.IntN(4) > 0 {
+			o.length = forever
+		}
+		o.broker.nextDisks = []diskChange{disksStay, disksStay, disksReplaced, disksReplaced, diskRemoved}[w.plot.IntN(5)]
+		w.beginOutage(kind, o)
+		w.pauseBetweenOutages()
+	}
+
+	for _, i := range w.plot.Perm(len(w.brokers))[w.plot.IntN(3):] {
+		w.startNode(w.brokers[i].id)
+		w.pauseBetweenOutages()
+		if n := w.leader(); n != nil && w.unavailable() == 0 && w.plot.IntN(4) == 0 {
+			w.tell("controller %d crashes", n.id)
+			n.crash()
+			n.bootAfter(w.pace.session)
+		}
+	}
+}
+
+// changeDisks prepares the disks of a broker that is about to start.
+func (b *broker) changeDisks() {
+	change := b.nextDisks
+	b.nextDisks = disksStay
+	switch {
+	case change == disksReplaced:
+		b.dirs = newDirectories(b.w)
+		b.follower = newFollower()
+		b.previousEpoch = -1
+	case change == diskRemoved && len(b.dirs.mounted) > 1:
+		b.dirs.mounted = b.dirs.mounted[1:]
+	default:
+		return
+	}
+
+	b.w.tell("broker %d starts with the directories %v", b.id, b.dirs.mounted)
+	b.w.count("starts with other disks")
+	b.storage.replicas = slices.DeleteFunc(b.storage.replicas, func(r *replica) bool {
+		return !slices.Contains(b.dirs.mounted, r.dir)
+	})
+}
+
+// assignLoop reports each replica that is not in the directory which the broker's metadata names.
+func (b *broker) assignLoop() {
+	b.after(assignInterval, b.assignLoop)
+	if !b.serves() || b.busy {
+		return
+	}
+
+	req := kmsg.NewAssignReplicasToDirsRequest()
+	req.BrokerID = b.id
+	req.BrokerEpoch = b.epoch
+	for _, dir := range b.dirs.registered {
+		var misplaced []partitionKey
+		for _, r := range b.storage.replicas {
+			named, known := r.state.Directory(b.id)
+			if known && r.dir == dir && named != dir {
+				misplaced = append(misplaced, r.key)
+			}
+		}
+		if misplaced != nil {
+			req.Directories = append(req.Directories, replicasIn(dir, misplaced))
+		}
+	}
+	if req.Directories != nil {
+		b.change(1, func() kmsg.Request { return &req })
+	}
+}
+
+// missingDirectory names a replica whose directory the controllers do not know.
+func (w *world) missingDirectory() (missing string) {
+	w.oracle.head.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		for i, broker := range p.Replicas {
+			if !slices.Contains(w.broker(broker).dirs.mounted, p.Directories[i]) {
+				missing = fmt.Sprintf("%s-%d is in directory %v of broker %d", t.Name, id, p.Directories[i], broker)
+			}
+		}
+		return missing == ""
+	})
+	return missing
+}
+
+// bringBackLeaders follows the remedy for offline partitions until there are none. As the remedy
+// says, the election comes last, so the operator asks again after any other step.
+func (w *world) bringBackLeaders() {
+	const maxRemedies = 10
+	remedy := ""
+	for range maxRemedies {
+		w.runFor(2 * w.pace.session)
+		checks := w.status().Checks
+		i := slices.IndexFunc(checks, func(c httpapi.HealthCheck) bool { return c.Code == "PARTITIONS_OFFLINE" })
+		if i < 0 {
+			return
+		}
+
+		remedy = checks[i].Remedy
+		w.tell("%s %s", checks[i].Summary, remedy)
+		for _, step := range checks[i].Steps {
+			switch {
+			case step.Action == "repair-disk": // The broker has yet to report its new replicas.
+			case step.Action != "elect-unclean":
+				w.do(string(step.Action), step.IDs)
+			case len(checks[i].Steps) == 1:
+				w.electBestLogs()
+			}
+		}
+	}
+	violate("remedies-end-their-checks", "after %d remedies, partitions are still offline: %s", maxRemedies, remedy)
+}
+
+// electBestLogs does what `yakt elect --unclean --yes` does.
+func (w *world) electBestLogs() {
+	n := w.leader()
+	if n == nil {
+		return
+	}
+
+	req := &kmsg.ElectLeadersRequest{ElectionType: 1}
+	n.ctl.Image().EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		if !p.HasLeader() {
+			w.checkWorthWaiting(partitionKey{t.ID, id}, p)
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: []int32{id}})
+		}
+		return true
+	})
+
+	w.count("elections of the best logs")
+	caller := operatorCaller
+	caller.ClientID += uncleanClient
+	_, _ = n.ctl.HoldElections(impatient{context.Background()}, caller, req, nil, false) // The next status has the result.
+	n.stepSoon()
+}
+
+// impatient is the context of a caller that waits for nothing, but does not withdraw its request. The
+// simulation has one goroutine, which must not block.
+type impatient struct{ context.Context }
+
+// Done implements context.Context.
+func (impatient) Done() <-chan struct{} {
+	done := make(chan struct{})
+	close(done)
+	return done
+}
+
+// checkWorthWaiting checks that a partition which needs the operator has something to lose: one of
+// several replicas still has the disk on which it was.
+func (w *world) checkWorthWaiting(key partitionKey, p *image.Partition) {
+	hasOldDisk := func(id int32) bool {
+		dir, _ := p.Directory(id)
+		return dir == records.DirectoryUnassigned || slices.Contains(w.broker(id).dirs.mounted, dir)
+	}
+	if len(p.Replicas) == 1 || !slices.ContainsFunc(p.Replicas, hasOldDisk) {
+		violate("only-old-disks-are-awaited", "%s waits for the operator, although no replica could lose a record",
+			w.describePartition(key))
+	}
+}
+
+// checkTruncation checks that a follower deletes no acknowledged record from an offset on.
+func (b *broker) checkTruncation(r *replica, from int) {
+	for _, a := range b.w.ledger[r.key] {
+		if a.offset >= from && a.offset < len(r.log) && r.log[a.offset] == a.record {
+			violate("empty-disks-wipe-nothing", "broker %d deletes the acknowledged offset %d of %s, which its leader lacks",
+				b.id, a.offset, b.w.describePartition(r.key))
+		}
+	}
+}
