@@ -10,13 +10,13 @@ import (
 // rack differ by at most one in both, unless room or fixed partitions prevent it.
 func (s *state) evenCounts() {
 	l := leveler{state: s, offers: make([]offer, len(s.brokers))}
-	for moved := len(s.takers) > 1; moved; {
-		moved, s.cramped = false, none
+	for moved := len(s.receivers) > 1; moved; {
+		moved, s.noRoomForCounts = false, none
 		for t := range s.numTopics() {
 			from, to := s.slotsOfTopic(t)
-			moved = l.level(s.focus(t), from, to, false) || moved
+			moved = l.level(s.focusOn(t), from, to, false) || moved
 		}
-		moved = l.level(s.total, 0, int32(len(s.at)), true) || moved
+		moved = l.level(s.totals, 0, int32(len(s.planned)), true) || moved
 	}
 }
 
@@ -30,11 +30,11 @@ type leveler struct {
 // offer is what a broker may give. It goes through its slots in order, in random steps that are just long
 // enough to reach the end. That takes from all topics, and is much faster than to pick at random.
 type offer struct {
-	slots      []int32 // some may have gone since
-	next, step int
-	smallest   int64  // bytes of their smallest partition
-	roams      bool   // one of them may move to another rack
-	refused    []bool // by broker: it can take none of them
+	slots         []int32 // some may have gone since
+	next, stride  int
+	smallestBytes int64  // bytes of their smallest partition
+	mayChangeRack bool   // one of them may move to another rack
+	ruledOut      []bool // by broker: it can take none of them
 }
 
 // level evens out the counts with the slots in the range, and reports whether one has moved. It tries
@@ -47,7 +47,7 @@ func (l *leveler) level(counts []int32, from, to int32, keepTopics bool) (moved 
 		for len(l.givers) > 0 {
 			fullest, most := 0, int64(-1)
 			for i, b := range l.givers {
-				if n := fullness(counts[b], l.total[b]); n > most {
+				if n := fullness(counts[b], l.totals[b]); n > most {
 					fullest, most = i, n
 				}
 			}
@@ -68,40 +68,40 @@ func fullness(count, total int32) int64 { return int64(count)<<32 | int64(total)
 // collect finds the brokers that have too much and the slots that they may give. It reports false if
 // the counts are even.
 func (l *leveler) collect(counts []int32, from, to int32, planned bool) bool {
-	least, most := counts[l.takers[0]], int32(0)
-	for _, b := range l.takers {
+	least, most := counts[l.receivers[0]], int32(0)
+	for _, b := range l.receivers {
 		least, most = min(least, counts[b]), max(most, counts[b])
 	}
 	if most-least < 2 {
 		return false
 	}
 	for slot := from; slot < to; slot++ {
-		if b := l.at[slot]; b != none && counts[b]-least >= 2 && (!planned || l.planned(slot)) && l.movable(slot) {
+		if b := l.planned[slot]; b != none && counts[b]-least >= 2 && (!planned || l.isNewReplica(slot)) && l.movable(slot) {
 			o := &l.offers[b]
 			if len(o.slots) == 0 {
-				l.givers, o.slots, o.roams = append(l.givers, b), slices.Grow(o.slots, int(counts[b])), false
-				o.smallest = math.MaxInt64
+				l.givers, o.slots, o.mayChangeRack = append(l.givers, b), slices.Grow(o.slots, int(counts[b])), false
+				o.smallestBytes = math.MaxInt64
 			}
-			o.smallest = min(o.smallest, l.parts[l.partOf[slot]].bytes)
-			o.slots, o.roams = append(o.slots, slot), o.roams || l.roams(slot)
+			o.smallestBytes = min(o.smallestBytes, l.partitions[l.partitionOf[slot]].bytes)
+			o.slots, o.mayChangeRack = append(o.slots, slot), o.mayChangeRack || l.mayChangeRack(slot)
 		}
 	}
-	mean := (to - from) / int32(len(l.takers))
+	mean := (to - from) / int32(len(l.receivers))
 	for _, b := range l.givers {
 		o := &l.offers[b]
-		o.next, o.step = 0, max(len(o.slots)/int(max(counts[b]-mean, 1)), 1)
-		o.refused = slices.Grow(o.refused[:0], len(l.brokers))[:len(l.brokers)]
-		clear(o.refused)
+		o.next, o.stride = 0, max(len(o.slots)/int(max(counts[b]-mean, 1)), 1)
+		o.ruledOut = slices.Grow(o.ruledOut[:0], len(l.brokers))[:len(l.brokers)]
+		clear(o.ruledOut)
 	}
 	return true
 }
 
-// roams reports whether a rack that can take replicas has fewer of the slot's partition than its own.
-func (s *state) roams(slot int32) bool {
-	p := s.partOf[slot]
-	own := s.inRack(p, s.brokers[s.at[slot]].rack)
+// mayChangeRack reports whether a rack that can take replicas has fewer of the slot's partition than its own.
+func (s *state) mayChangeRack(slot int32) bool {
+	p := s.partitionOf[slot]
+	own := s.replicasInRack(p, s.brokers[s.planned[slot]].rack)
 	for r := range s.racks {
-		if len(s.racks[r].takers) > 0 && s.inRack(p, int32(r)) < own {
+		if len(s.racks[r].receivers) > 0 && s.replicasInRack(p, int32(r)) < own {
 			return true
 		}
 	}
@@ -110,18 +110,18 @@ func (s *state) roams(slot int32) bool {
 
 // give moves one replica from a to the emptiest broker that can take one and has at least two less.
 func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
-	o, takers, total := &l.offers[a], l.takers, l.total
-	if !o.roams {
-		takers = l.racks[l.brokers[a].rack].takers
+	o, takers, total := &l.offers[a], l.receivers, l.totals
+	if !o.mayChangeRack {
+		takers = l.racks[l.brokers[a].rack].receivers
 	}
 	for {
 		need := int64(math.MinInt64)
-		if l.cramped != none { // one partition shows that room is short, so full brokers need no further search
-			need = max(o.smallest, 1)
+		if l.noRoomForCounts != none { // one partition shows that room is short, so full brokers need no further search
+			need = max(o.smallestBytes, 1)
 		}
 		b, least := int32(none), fullness(counts[a]-2, math.MaxInt32)
 		for _, x := range takers {
-			if n := fullness(counts[x], total[x]); n < least && !o.refused[x] && l.brokers[x].Room >= need {
+			if n := fullness(counts[x], total[x]); n < least && !o.ruledOut[x] && l.brokers[x].Room >= need {
 				b, least = x, n
 			}
 		}
@@ -129,14 +129,14 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 			return false
 		}
 		cramped := int32(none)
-		o.next += l.rand.IntN(2*o.step - 1)
+		o.next += l.rand.IntN(2*o.stride - 1)
 		for range o.slots {
 			o.next = (o.next + 1) % len(o.slots)
 			slot := o.slots[o.next]
-			p := l.partOf[slot]
-			t := l.parts[p].topic
+			p := l.partitionOf[slot]
+			t := l.partitions[p].topic
 			switch {
-			case l.at[slot] != a || !l.suits(slot, b) || keepTopics && l.count(t, a) <= l.count(t, b):
+			case l.planned[slot] != a || !l.keepsSpread(slot, b) || keepTopics && l.replicasOfTopic(t, a) <= l.replicasOfTopic(t, b):
 			case !l.hasRoom(p, b):
 				cramped = p
 			default:
@@ -144,14 +144,14 @@ func (l *leveler) give(counts []int32, a int32, keepTopics bool) bool {
 				return true
 			}
 		}
-		o.refused[b] = true
+		o.ruledOut[b] = true
 		if cramped != none {
-			l.cramped = cramped
+			l.noRoomForCounts = cramped
 		} else if rack := l.brokers[b].rack; rack != l.brokers[a].rack {
 			// If nothing suits the emptiest broker of another rack, to search for each of the others is
 			// slow and almost always in vain.
-			for _, x := range l.racks[rack].takers {
-				o.refused[x] = true
+			for _, x := range l.racks[rack].receivers {
+				o.ruledOut[x] = true
 			}
 		}
 	}

@@ -21,23 +21,23 @@ const (
 // The nodes are numbered: the sink, brokers, pairs, and then each partition's racks and the partition itself.
 type network struct {
 	*state
-	firstPair, firstPart int32
-	distance             []int64
-	parent               []int32
-	dirty                []bool // its edges must be visited again
-	work                 int
+	firstPair, firstRackNode int32
+	distance                 []int64
+	parent                   []int32
+	dirty                    []bool // its edges must be visited again
+	work                     int
 }
 
 // makeExact finds what direct moves miss: chains that even out further, and chains that save moves. It
 // cancels the negative cycles that the Bellman-Ford algorithm finds. Its work is limited, and it leaves
 // out huge clusters, where direct moves have so much choice that they miss little.
 func (s *state) makeExact() {
-	if max(len(s.parts), len(s.topics))*len(s.brokers) > maxExactSize {
+	if max(len(s.partitions), len(s.topics))*len(s.brokers) > maxExactSize {
 		return
 	}
 	g := network{state: s, firstPair: 1 + int32(len(s.brokers))}
-	g.firstPart = g.pair(s.numTopics(), 0)
-	n := g.rackNode(s.numParts(), 0)
+	g.firstRackNode = g.pairNode(s.numTopics(), 0)
+	n := g.rackNode(s.numPartitions(), 0)
 	g.distance, g.parent = make([]int64, n), slices.Repeat([]int32{none}, int(n))
 	g.dirty = slices.Repeat([]bool{true}, int(n))
 	seen := make([]int32, n)
@@ -55,40 +55,40 @@ func (s *state) makeExact() {
 	}
 }
 
-func (g *network) pair(t, b int32) int32     { return g.firstPair + t*int32(len(g.brokers)) + b }
-func (g *network) rackNode(p, r int32) int32 { return g.firstPart + p*int32(len(g.racks)+1) + r }
+func (g *network) pairNode(t, b int32) int32 { return g.firstPair + t*int32(len(g.brokers)) + b }
+func (g *network) rackNode(p, r int32) int32 { return g.firstRackNode + p*int32(len(g.racks)+1) + r }
 
-func (g *network) splitPair(u int32) (t, b int32) {
+func (g *network) splitPairNode(u int32) (t, b int32) {
 	return (u - g.firstPair) / int32(len(g.brokers)), (u - g.firstPair) % int32(len(g.brokers))
 }
 
 func (g *network) splitRackNode(u int32) (p, r int32) {
-	return (u - g.firstPart) / int32(len(g.racks)+1), (u - g.firstPart) % int32(len(g.racks)+1)
+	return (u - g.firstRackNode) / int32(len(g.racks)+1), (u - g.firstRackNode) % int32(len(g.racks)+1)
 }
 
 // visit follows the edges that leave a node.
 func (g *network) visit(u int32) {
 	switch {
 	case u == 0: // a broker loses a replica
-		for _, b := range g.takers {
-			g.relax(u, 1+b, -totalWeight*int64(g.total[b]-1))
+		for _, b := range g.receivers {
+			g.relax(u, 1+b, -totalWeight*int64(g.totals[b]-1))
 		}
 	case u < g.firstPair: // it keeps the one that it has gained, or loses one of a topic
 		b := u - 1
-		g.relax(u, 0, totalWeight*int64(g.total[b]))
+		g.relax(u, 0, totalWeight*int64(g.totals[b]))
 		for t := range g.numTopics() {
-			if n := g.count(t, b); n > 0 {
-				g.relax(u, g.pair(t, b), -topicWeight*int64(n-1))
+			if n := g.replicasOfTopic(t, b); n > 0 {
+				g.relax(u, g.pairNode(t, b), -topicWeight*int64(n-1))
 			}
 		}
-	case u < g.firstPart: // it gains one of this topic, or gives a partition of it away
-		t, b := g.splitPair(u)
-		g.relax(u, 1+b, topicWeight*int64(g.count(t, b)))
+	case u < g.firstRackNode: // it gains one of this topic, or gives a partition of it away
+		t, b := g.splitPairNode(u)
+		g.relax(u, 1+b, topicWeight*int64(g.replicasOfTopic(t, b)))
 		from, to := g.slotsOfTopic(t)
 		g.work += int(to-from) / 8
 		for slot := from; slot < to; slot++ {
-			if g.at[slot] == b && g.movable(slot) {
-				g.relax(u, g.rackNode(g.partOf[slot], g.brokers[b].rack), -int64(one(g.planned(slot))))
+			if g.planned[slot] == b && g.movable(slot) {
+				g.relax(u, g.rackNode(g.partitionOf[slot], g.brokers[b].rack), -int64(oneIf(g.isNewReplica(slot))))
 			}
 		}
 	default:
@@ -101,26 +101,26 @@ func (g *network) visit(u int32) {
 func (g *network) visitPartition(u int32) {
 	p, r := g.splitRackNode(u)
 	own, most := int32(len(g.racks)), int32(0)
-	for i, b := range g.now(p) {
-		if g.movable(g.parts[p].start + int32(i)) {
-			most = max(most, g.inRack(p, g.brokers[b].rack))
+	for i, b := range g.plannedReplicas(p) {
+		if g.movable(g.partitions[p].firstSlot + int32(i)) {
+			most = max(most, g.replicasInRack(p, g.brokers[b].rack))
 		}
 	}
 	switch {
 	case most == 0:
 	case r == own:
 		for r := range own {
-			if g.inRack(p, r) < most {
+			if g.replicasInRack(p, r) < most {
 				g.relax(u, g.rackNode(p, r), 0)
 			}
 		}
 	default:
-		if g.inRack(p, r) == most {
+		if g.replicasInRack(p, r) == most {
 			g.relax(u, g.rackNode(p, own), 0)
 		}
-		for _, b := range g.racks[r].takers {
-			if !slices.Contains(g.now(p), b) && g.hasRoom(p, b) {
-				g.relax(u, g.pair(g.parts[p].topic, b), int64(one(g.copies(p, b))))
+		for _, b := range g.racks[r].receivers {
+			if !slices.Contains(g.plannedReplicas(p), b) && g.hasRoom(p, b) {
+				g.relax(u, g.pairNode(g.partitions[p].topic, b), int64(oneIf(g.mustCopy(p, b))))
 			}
 		}
 	}
@@ -143,27 +143,27 @@ func (g *network) cancelCycles(seen []int32) bool {
 			seen[u] = start + 1
 			u = g.parent[u]
 		}
-		if u != none && seen[u] == start+1 && !g.cancel(u) {
+		if u != none && seen[u] == start+1 && !g.cancelCycle(u) {
 			return false
 		}
 	}
 	return true
 }
 
-// cancel makes the moves of the cycle through u. It makes none if they fail together, as when a broker
+// cancelCycle makes the moves of the cycle through u. It makes none if they fail together, as when a broker
 // has room for each of two partitions but not for both.
-func (g *network) cancel(u int32) bool {
+func (g *network) cancelCycle(u int32) bool {
 	type move struct{ slot, from, to int32 }
 	var moves []move
 	for v, first := u, true; first || v != u; v, first = g.parent[v], false {
-		if source := g.parent[v]; v < g.firstPart && source >= g.firstPart {
+		if source := g.parent[v]; v < g.firstRackNode && source >= g.firstRackNode {
 			p, _ := g.splitRackNode(source)
-			for source >= g.firstPart {
+			for source >= g.firstRackNode {
 				source = g.parent[source]
 			}
-			_, from := g.splitPair(source)
-			_, to := g.splitPair(v)
-			moves = append(moves, move{g.parts[p].start + int32(slices.Index(g.now(p), from)), from, to})
+			_, from := g.splitPairNode(source)
+			_, to := g.splitPairNode(v)
+			moves = append(moves, move{g.partitions[p].firstSlot + int32(slices.Index(g.plannedReplicas(p), from)), from, to})
 		}
 	}
 	for i, m := range moves {

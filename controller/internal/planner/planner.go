@@ -108,13 +108,13 @@ func Plan(c Cluster) Result {
 	if c.Sized && s.evenBytes() {
 		s.evenCounts() // a swap can open the way into another rack, which the next plan would take
 	}
-	if cramped := max(s.cramped, s.unswapped); c.Even && cramped != none {
-		topic, partition := s.name(cramped)
+	if cramped := max(s.noRoomForCounts, s.noRoomForBytes); c.Even && cramped != none {
+		topic, partition := s.indexesOf(cramped)
 		if !slices.ContainsFunc(blocked, func(b Blocked) bool { return b.Topic == topic && b.Partition == partition }) {
 			blocked = append(blocked, Blocked{topic, partition, NoRoom})
 		}
 	}
-	s.arrange()
+	s.orderReplicas()
 	if c.Even || slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Drain }) {
 		s.evenLeaders()
 	}
@@ -123,70 +123,70 @@ func Plan(c Cluster) Result {
 
 // The kinds of change, in the order in which they start.
 const (
-	repairs = iota
-	required
-	evening
-	reordering
+	kindRepair = iota
+	kindRequired
+	kindEvening
+	kindReordering
 )
 
-// step is a changed partition and its place in the plan.
-type step struct {
-	part int32
-	kind int32
-	rank int64
+// rankedChange is a changed partition and its place in the plan.
+type rankedChange struct {
+	partition int32
+	kind      int32
+	rank      int64
 }
 
-// step classifies the change of a partition. Of the moves that even out, the largest go first: if
+// rankChange classifies the change of a partition. Of the moves that even out, the largest go first: if
 // only small ones remain, a new plan has no reason to correct the bytes with further moves.
-func (s *state) step(p int32) step {
-	kind := int32(reordering)
-	for _, b := range s.before(p) {
+func (s *state) rankChange(p int32) rankedChange {
+	kind := int32(kindReordering)
+	for _, b := range s.originalReplicas(p) {
 		switch {
-		case b == none || slices.Contains(s.now(p), b):
+		case b == none || slices.Contains(s.plannedReplicas(p), b):
 		case !s.brokers[b].Live:
-			return step{p, repairs, s.safety(p)}
+			return rankedChange{p, kindRepair, s.redundancy(p)}
 		case s.brokers[b].Drain:
-			kind = required
+			kind = kindRequired
 		default:
-			kind = min(kind, evening)
+			kind = min(kind, kindEvening)
 		}
 	}
-	if kind == required || size(s.before(p)) != size(s.now(p)) {
-		return step{p, required, s.safety(p)}
+	if kind == kindRequired || numReplicas(s.originalReplicas(p)) != numReplicas(s.plannedReplicas(p)) {
+		return rankedChange{p, kindRequired, s.redundancy(p)}
 	}
-	return step{p, kind, -s.parts[p].bytes}
+	return rankedChange{p, kind, -s.partitions[p].bytes}
 }
 
 // changes returns the difference between the cluster and the planned placement.
 func (s *state) changes() []Change {
 	n, replicas := 0, 0
-	for p := range s.numParts() {
+	for p := range s.numPartitions() {
 		if s.changed(p) {
 			n++
-			replicas += size(s.now(p))
+			replicas += numReplicas(s.plannedReplicas(p))
 		}
 	}
 	if n == 0 {
 		return nil
 	}
-	steps := make([]step, 0, n)
-	for p := range s.numParts() {
+	steps := make([]rankedChange, 0, n)
+	for p := range s.numPartitions() {
 		if s.changed(p) {
-			steps = append(steps, s.step(p))
+			steps = append(steps, s.rankChange(p))
 		}
 	}
-	slices.SortFunc(steps, func(a, b step) int {
-		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.rank, b.rank), cmp.Compare(a.part, b.part))
+	slices.SortFunc(steps, func(a, b rankedChange) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.rank, b.rank), cmp.Compare(a.partition, b.partition))
 	})
 	changes, ids := make([]Change, n), make([]int32, 0, replicas)
 	for i, step := range steps {
-		for _, b := range s.now(step.part) {
+		for _, b := range s.plannedReplicas(step.partition) {
 			if b != none {
 				ids = append(ids, s.brokers[b].ID)
 			}
 		}
-		topic, partition := s.name(step.part)
-		changes[i] = Change{topic, partition, slices.Clip(ids), step.kind == repairs}
+		topic, partition := s.indexesOf(step.partition)
+		changes[i] = Change{topic, partition, slices.Clip(ids), step.kind == kindRepair}
 		ids = ids[len(ids):]
 	}
 	return changes

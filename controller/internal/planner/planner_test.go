@@ -234,7 +234,7 @@ func TestBytesCrossRacksWhereCountsMay(t *testing.T) {
 	c := clusterOf("abcd", nil, topicOf(slices.Repeat([][]int32{{1, 2, 3}, {2, 3, 4}, {3, 4, 1}, {4, 1, 2}}, 4)...))
 	c.Even, c.Sized = true, true
 	for i := range c.Topics[0].Partitions {
-		c.Topics[0].Partitions[i].Bytes = 1 + 99*int64(one(i%4 == 0))
+		c.Topics[0].Partitions[i].Bytes = 1 + 99*int64(oneIf(i%4 == 0))
 	}
 	if bytes := c.after(plan(t, c).Changes).bytesByBroker(); bytes[4] < 300 {
 		t.Errorf("the brokers hold %v", bytes)
@@ -282,7 +282,7 @@ func TestReplicasDoNotSwing(t *testing.T) {
 // TestHugeClusterIsEvenedOutByDirectMoves has too many brokers and partitions for the exact search.
 func TestHugeClusterIsEvenedOutByDirectMoves(t *testing.T) {
 	c := grown(1, brokers(strings.Repeat("abc", 67)[:200]), 150, 1000, usualSizes, 1)
-	if n := len(newState(c).parts) * len(c.Brokers); n < maxExactSize {
+	if n := len(newState(c).partitions) * len(c.Brokers); n < maxExactSize {
 		t.Fatalf("the size is only %d", n)
 	}
 	end := c.after(Plan(c).Changes)

@@ -232,7 +232,7 @@ func execute(t *testing.T, c Cluster, batch int) (end Cluster, bytes int64, twic
 		bytes += copied
 		for _, change := range changes {
 			for _, id := range without(c.at(change).Replicas, change.Replicas) {
-				twice += int(one(arrived[[3]int32{change.Topic, change.Partition, id}]))
+				twice += int(oneIf(arrived[[3]int32{change.Topic, change.Partition, id}]))
 			}
 			for _, id := range without(change.Replicas, c.at(change).Replicas) {
 				arrived[[3]int32{change.Topic, change.Partition, id}] = true
