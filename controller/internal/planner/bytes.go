@@ -1,190 +1,374 @@
 package planner
 
+// This file evens out how many bytes the brokers hold. It only swaps replicas between two brokers, which keeps
+// the counts as even as the earlier steps have made them. A slot is the place of one replica; see the type state.
+//
+// The aim is to bring each broker of a group into a band around the group's mean. How far a broker is outside
+// that band is its excess. The search tries random pairs of slots, and makes a swap if the excess that it
+// removes is worth the bytes that it copies.
+
 import (
 	"math"
 	"slices"
 )
 
+// These are shares of the mean bytes of a group of brokers.
 const (
-	// The search aims at a band around the mean bytes of a rack, but is content within a margin beyond
-	// it, and so within 10 %. A plan that is made midway then needs no further swap to hit the very edge.
-	bandWidth, bandMargin = 0.095, 0.004
+	// bandWidth is how far the band reaches to each side of the mean.
+	bandWidth = 0.095
+	// bandMargin is the excess with which the search is content. Together with bandWidth it stays within
+	// 10 %. A plan that is made midway then needs no further swap to hit the very edge of the band.
+	bandMargin = 0.004
 	// minImprovement is how much closer to the band some broker must come, if replicas are to move for their
 	// bytes alone. Partitions that grow and shrink by a few percent then move nothing.
 	minImprovement = 0.05
+)
 
-	maxTries           = 1_000_000 // for each price, in all racks together
-	maxSweeps          = 200       // for each price
-	maxPartnerDistance = 2048      // how far in the list of slots a partner may be; memory nearby is much faster
+// These limit the work of the search.
+const (
+	// maxRounds is how often each rack is evened out. Between two rounds, replicas are swapped across racks.
+	maxRounds = 3
+	// maxTries is how many pairs are tried at each price, in all racks together.
+	maxTries = 1_000_000
+	// maxSweeps is how often the search goes through all slots of a group at each price.
+	maxSweeps = 200
+	// slotsPerTry is how many slots a sweep can pass in about the time of one try.
+	slotsPerTry = 8
+	// maxPartnerDistance is how far apart the slots of a pair may be in the list. Memory nearby is much faster.
+	maxPartnerDistance = 2048
+)
+
+// These weigh what a swap gains against what it costs.
+const (
+	// overheadShare is what a move costs besides its bytes, as a share of the mean size of a replica.
+	// Without it, small partitions would move for next to no gain.
+	overheadShare = 1.0 / 16
+	// doublePenaltyAt is the excess, as a multiple of the mean, at which each of its bytes counts twice.
+	doublePenaltyAt = 16
+	// minProfit is the bytes by which the gain of a swap must exceed its cost. It keeps errors of rounding
+	// from swapping a pair back and forth.
+	minProfit = 0.5
 )
 
 // prices are how many bytes may be copied to bring a broker one byte closer to the band. They rise, so
 // that the swaps that gain most for what they copy come first.
 var prices = []float64{0.55, 0.8, 1.05, 1.3, 2, 4, 20, 100}
 
-// evenBytes swaps replicas, which keeps the counts even: within each rack, and between racks as far as
-// partitions may change theirs. It reports whether it has swapped any.
+// evenBytes swaps replicas within each rack, and between racks as far as partitions may change theirs.
+// It reports whether it has swapped any.
 //
-// Most swaps cost no further move: they send a planned replica home, and move another in its place.
+// Most swaps cost no further move: they take back a move of an earlier step, and make another in its place.
 func (s *state) evenBytes() (swapped bool) {
-	const rounds = 3
 	w := swapper{state: s}
 	for round := 1; ; round++ {
-		w.acrossRacks = false
-		for r, rack := range s.racks {
-			inRack := func(slot int32) bool { return s.brokers[s.planned[slot]].rack == int32(r) }
-			swapped = w.even(rack.receivers, inRack) || swapped
+		swapped = w.evenEachRack() || swapped
+		if round == maxRounds || len(s.racks) == 1 {
+			return swapped
 		}
-		if w.acrossRacks = true; round == rounds || len(s.racks) == 1 || !w.even(s.receivers, s.mayChangeRack) {
+
+		// Swaps across racks change the means of the racks, so each rack needs another round after them.
+		swappedAcross := w.evenAcrossRacks()
+		if !swappedAcross {
 			return swapped
 		}
 		swapped = true
 	}
 }
 
-// even evens out some brokers with some of their slots.
-func (w *swapper) even(brokers []int32, among func(slot int32) bool) (swapped bool) {
-	if len(brokers) < 2 {
-		return false
-	}
-	w.mean, w.swapped, w.noRoomFor = 0, false, none
-	replicas := 0
-	for _, b := range brokers {
-		w.mean += float64(w.brokers[b].bytes) / float64(len(brokers))
-		replicas += int(w.totals[b])
-	}
-	slots, origin, moving := w.slots[:0], w.origin[:0], false
-	for slot, b := range w.planned {
-		if b != none && w.brokers[b].receives && w.movable(int32(slot)) && among(int32(slot)) {
-			slots, origin = append(slots, int32(slot)), append(origin, b)
-			moving = moving || w.isNewReplica(int32(slot))
-		}
-	}
-	if w.slots, w.origin = slots, origin; w.mean == 0 || len(slots) < 2 {
-		return false
-	}
-	prices := prices
-	if w.tolerance = bandWidth * w.mean; !w.cluster.Even { // the same bytes are copied anyway, so aim at the mean
-		w.tolerance, prices = 0, prices[len(prices)-1:]
-	}
-	w.moveOverhead = w.mean * float64(len(brokers)) / float64(replicas) / 16
-	before := w.excesses(brokers)
-	if !moving && slices.Max(before) < minImprovement*w.mean {
-		return false
-	}
-	for _, w.price = range prices {
-		w.search(slots, maxTries*len(brokers)/len(w.receivers))
-		if slices.Max(w.excesses(brokers)) <= bandMargin*w.mean {
-			break
-		}
-	}
-	after := w.excesses(brokers)
-	if w.noRoomFor != none && slices.Max(after) >= minImprovement*w.mean {
-		w.noRoomForBytes = w.noRoomFor
-	}
-	for i := range after {
-		moving = moving || before[i]-after[i] >= minImprovement*w.mean
-	}
-	if !moving {
-		for i, slot := range slots {
-			w.move(slot, origin[i])
-		}
-	}
-	return moving && w.swapped
-}
-
-// swapper searches one rack, or across all. All its amounts are bytes.
+// swapper evens out one group of brokers at a time: the receivers of a rack, or those of all racks.
 type swapper struct {
 	*state
-	mean, tolerance float64
-	moveOverhead    float64 // what a move costs besides its bytes
-	price           float64
-	acrossRacks     bool
-	swapped         bool
-	noRoomFor       int32 // a partition whose swap has failed for room alone, or none
 
-	slots, origin []int32 // buffers
+	// acrossRacks says that the group spans all racks, and that only brokers of different racks swap.
+	acrossRacks bool
+	// slots has the slots that may be swapped, in ascending order. So those of a topic are neighbours.
+	slots []int32
+	// brokersAtStart has the broker that each of slots had before the search, so that its swaps can be undone.
+	brokersAtStart []int32
+
+	// mean is the bytes that a broker of the group holds on average.
+	mean float64
+	// tolerance is the bytes by which a broker may differ from the mean and still be in the band.
+	tolerance float64
+	// moveOverhead is what a move costs besides the size of its partition, in bytes.
+	moveOverhead float64
+	// price is the element of prices with which the search runs now.
+	price float64
+
+	// swapped says that the search has made a swap in this group.
+	swapped bool
+	// noRoomFor is a partition whose swap in this group has failed only for a lack of room, or none.
+	noRoomFor int32
 }
 
-// excess returns how far a broker with these bytes is outside the band.
+// evenEachRack evens out the brokers of each rack among themselves. It reports whether it has swapped replicas.
+func (w *swapper) evenEachRack() (swapped bool) {
+	w.acrossRacks = false
+	for r, rack := range w.racks {
+		inRack := func(slot int32) bool { return w.brokers[w.planned[slot]].rack == int32(r) }
+		swapped = w.even(rack.receivers, inRack) || swapped
+	}
+	return swapped
+}
+
+// evenAcrossRacks evens out all brokers, with the replicas that may change their rack. It reports whether it
+// has swapped any.
+func (w *swapper) evenAcrossRacks() (swapped bool) {
+	w.acrossRacks = true
+	return w.even(w.receivers, w.mayChangeRack)
+}
+
+// even evens out the bytes of a group of brokers, by swaps among the eligible slots. It reports whether it
+// has made swaps and kept them.
+func (w *swapper) even(group []int32, eligible func(slot int32) bool) (swapped bool) {
+	if len(group) < 2 {
+		return false
+	}
+	w.collectSlots(eligible)
+	w.mean = w.meanBytes(group)
+	if w.mean == 0 || len(w.slots) < 2 {
+		return false
+	}
+	pricesToTry := w.prepareSearch(group)
+
+	// If the plan copies replicas to this group anyway, any gain is welcome. Otherwise the swaps would be the
+	// only reason to copy data, and a small gain is not worth that.
+	copiesAnyway := slices.ContainsFunc(w.slots, w.isNewReplica)
+	significant := minImprovement * w.mean
+	excessBefore := w.excesses(group)
+	if !copiesAnyway && slices.Max(excessBefore) < significant {
+		return false
+	}
+
+	w.searchAtRisingPrices(group, pricesToTry)
+
+	excessAfter := w.excesses(group)
+	stillUneven := slices.Max(excessAfter) >= significant
+	if stillUneven && w.noRoomFor != none {
+		w.noRoomForBytes = w.noRoomFor
+	}
+	if !copiesAnyway && largestDrop(excessBefore, excessAfter) < significant {
+		w.undoSwaps()
+		return false
+	}
+	return w.swapped
+}
+
+// collectSlots lists the eligible slots that may move, and notes their brokers.
+func (w *swapper) collectSlots(eligible func(slot int32) bool) {
+	w.slots = w.slots[:0]
+	w.brokersAtStart = w.brokersAtStart[:0]
+	for i, b := range w.planned {
+		if b == none || !w.brokers[b].receives {
+			continue
+		}
+		slot := int32(i)
+		if w.movable(slot) && eligible(slot) {
+			w.slots = append(w.slots, slot)
+			w.brokersAtStart = append(w.brokersAtStart, b)
+		}
+	}
+}
+
+// undoSwaps puts each slot back where collectSlots has found it.
+func (w *swapper) undoSwaps() {
+	for i, slot := range w.slots {
+		w.move(slot, w.brokersAtStart[i])
+	}
+}
+
+// meanBytes returns the bytes that a broker of the group holds on average.
+func (w *swapper) meanBytes(group []int32) (mean float64) {
+	for _, b := range group {
+		mean += float64(w.brokers[b].bytes) / float64(len(group))
+	}
+	return mean
+}
+
+// prepareSearch sets the band and the cost of a move for a group whose mean is known. It returns the prices
+// at which to search.
+func (w *swapper) prepareSearch(group []int32) []float64 {
+	w.swapped = false
+	w.noRoomFor = none
+
+	replicas := 0
+	for _, b := range group {
+		replicas += int(w.totals[b])
+	}
+	meanReplicaBytes := w.mean * float64(len(group)) / float64(replicas)
+	w.moveOverhead = meanReplicaBytes * overheadShare
+
+	if !w.cluster.Even {
+		// Without a rebalance only new replicas swap, so the same bytes are copied wherever they go.
+		// The search can then aim at the mean itself, at the highest price.
+		w.tolerance = 0
+		return prices[len(prices)-1:]
+	}
+	w.tolerance = bandWidth * w.mean
+	return prices
+}
+
+// searchAtRisingPrices searches at one price after the other, until all brokers of the group are close enough to the band.
+func (w *swapper) searchAtRisingPrices(group []int32, prices []float64) {
+	triesOfGroup := maxTries * len(group) / len(w.receivers)
+	for _, price := range prices {
+		w.price = price
+
+		triesLeft := triesOfGroup
+		for sweeps := 0; sweeps < maxSweeps && triesLeft > 0; sweeps++ {
+			triesLeft -= w.sweep()
+		}
+
+		if slices.Max(w.excesses(group)) <= bandMargin*w.mean {
+			return
+		}
+	}
+}
+
+// sweep goes through the slots once. For each new replica, and each one on a broker outside the band, it tries
+// a swap with two random partners: one of the same topic, and one of any. It returns its work, counted in tries.
+func (w *swapper) sweep() (tries int) {
+	slots := w.slots
+	tries = len(slots) / slotsPerTry
+
+	var topicFirst, topicEnd int // These are the positions in slots between which the current topic lies.
+	for i, slot := range slots {
+		if !w.isNewReplica(slot) && w.excess(w.brokers[w.planned[slot]].bytes) == 0 {
+			continue
+		}
+		if i >= topicEnd {
+			topicFirst, topicEnd = w.topicAround(i)
+		}
+		nearFirst := max(i-maxPartnerDistance, 0)
+		nearEnd := min(i+maxPartnerDistance, len(slots))
+
+		ofSameTopic := slots[w.randomBetween(max(topicFirst, nearFirst), min(topicEnd, nearEnd))]
+		w.trySwap(slot, ofSameTopic)
+		ofAnyTopic := slots[w.randomBetween(nearFirst, nearEnd)]
+		w.trySwap(slot, ofAnyTopic)
+		tries += 2
+	}
+	return tries
+}
+
+// topicAround returns the range of positions in slots that have the same topic as the given position.
+func (w *swapper) topicAround(position int) (first, end int) {
+	p := w.partitionOf[w.slots[position]]
+	firstSlot, endSlot := w.slotsOfTopic(w.partitions[p].topic)
+
+	first = position
+	for first > 0 && w.slots[first-1] >= firstSlot {
+		first--
+	}
+	end = position
+	for end < len(w.slots) && w.slots[end] < endSlot {
+		end++
+	}
+	return first, end
+}
+
+// randomBetween returns a number that is at least first and less than end.
+func (w *swapper) randomBetween(first, end int) int { return first + w.rand.IntN(end-first) }
+
+// trySwap exchanges the brokers of two slots, if that is worth its price and spoils nothing that the earlier
+// steps have reached.
+func (w *swapper) trySwap(slotA, slotB int32) {
+	brokerA := w.planned[slotA]
+	brokerB := w.planned[slotB]
+	if brokerA == brokerB {
+		return
+	}
+	if w.acrossRacks && w.brokers[brokerA].rack == w.brokers[brokerB].rack {
+		return
+	}
+
+	partitionA := w.partitionOf[slotA]
+	partitionB := w.partitionOf[slotB]
+	bytesToB := w.partitions[partitionA].bytes - w.partitions[partitionB].bytes
+	onA := w.brokers[brokerA].bytes
+	onB := w.brokers[brokerB].bytes
+	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-bytesToB) - w.penalty(onB+bytesToB)
+	profit := gain - w.copyCost(partitionA, brokerA, brokerB) - w.copyCost(partitionB, brokerB, brokerA)
+	if profit < minProfit {
+		return
+	}
+
+	if !w.keepsSpread(slotA, brokerB) || !w.keepsSpread(slotB, brokerA) {
+		return
+	}
+	if !w.swapKeepsTopicsEven(slotA, slotB) {
+		return
+	}
+	if !w.hasRoomInSwap(partitionA, brokerB, bytesToB) {
+		w.noRoomFor = partitionA
+		return
+	}
+	if !w.hasRoomInSwap(partitionB, brokerA, -bytesToB) {
+		w.noRoomFor = partitionB
+		return
+	}
+
+	w.move(slotA, brokerB)
+	w.move(slotB, brokerA)
+	w.swapped = true
+}
+
+// swapKeepsTopicsEven reports whether the topics of two slots are as even as before once those are swapped.
+func (w *swapper) swapKeepsTopicsEven(slotA, slotB int32) bool {
+	topicA := w.partitions[w.partitionOf[slotA]].topic
+	topicB := w.partitions[w.partitionOf[slotB]].topic
+	if topicA == topicB {
+		return true
+	}
+
+	brokerA := w.planned[slotA]
+	brokerB := w.planned[slotB]
+	return w.keepsTopicEven(topicA, brokerA, brokerB) && w.keepsTopicEven(topicB, brokerB, brokerA)
+}
+
+// hasRoomInSwap reports whether a broker can get a partition in a swap that adds netBytes to what it holds.
+func (w *swapper) hasRoomInSwap(p, b int32, netBytes int64) bool {
+	broker := &w.brokers[b]
+	if broker.Room >= 0 && w.hasRoom(p, b) {
+		return true
+	}
+
+	// A broker that ends with less than it has today needs no room. Otherwise no swap could relieve a full one.
+	return broker.bytes+netBytes < broker.originalBytes
+}
+
+// excess returns how far a broker with these bytes is outside the band, above or below.
 func (w *swapper) excess(bytes int64) float64 {
 	return max(math.Abs(float64(bytes)-w.mean)-w.tolerance, 0)
 }
 
-func (w *swapper) excesses(brokers []int32) []float64 {
-	all := make([]float64, len(brokers))
-	for i, b := range brokers {
+// excesses returns the excess of each broker of the group.
+func (w *swapper) excesses(group []int32) []float64 {
+	all := make([]float64, len(group))
+	for i, b := range group {
 		all[i] = w.excess(w.brokers[b].bytes)
 	}
 	return all
 }
 
-// penalty grows faster than the excess, so that the worst broker is helped even at the cost of another.
+// largestDrop returns the most by which any broker's excess has fallen, or 0 if none has.
+func largestDrop(before, after []float64) (drop float64) {
+	for i := range before {
+		drop = max(drop, before[i]-after[i])
+	}
+	return drop
+}
+
+// penalty returns how many bytes are worth copying to bring a broker with these bytes into the band. It grows
+// faster than the excess, so that the worst broker is helped even at the cost of another.
 func (w *swapper) penalty(bytes int64) float64 {
-	e := w.excess(bytes)
-	return w.price * e * (1 + e/w.mean/16)
+	excess := w.excess(bytes)
+	return w.price * excess * (1 + excess/w.mean/doublePenaltyAt)
 }
 
-// search tries random partners for the slots that are planned or on a broker outside the band: one of
-// the same topic, and one of any. The slots are sorted, so those of a topic are neighbours.
-func (w *swapper) search(slots []int32, tries int) {
-	for sweep := 0; sweep < maxSweeps && tries > 0; sweep++ {
-		tries -= len(slots) / 8
-		first, end := 0, 0 // of the topic
-		for i, slot := range slots {
-			if !w.isNewReplica(slot) && w.excess(w.brokers[w.planned[slot]].bytes) == 0 {
-				continue
-			}
-			from, to := max(i-maxPartnerDistance, 0), min(i+maxPartnerDistance, len(slots))
-			if i >= end {
-				low, high := w.slotsOfTopic(w.partitions[w.partitionOf[slot]].topic)
-				for first = i; first > 0 && slots[first-1] >= low; {
-					first--
-				}
-				for end = i; end < len(slots) && slots[end] < high; {
-					end++
-				}
-			}
-			w.trySwap(slot, slots[w.randomBetween(max(first, from), min(end, to))])
-			w.trySwap(slot, slots[w.randomBetween(from, to)])
-			tries -= 2
-		}
-	}
-}
-
-func (w *swapper) randomBetween(from, to int) int { return from + w.rand.IntN(to-from) }
-
-// trySwap swaps the brokers of two slots if that is worth its price and keeps the topics even.
-func (w *swapper) trySwap(x, y int32) {
-	a, b, p, q := w.planned[x], w.planned[y], w.partitionOf[x], w.partitionOf[y]
-	if a == b || w.acrossRacks && w.brokers[a].rack == w.brokers[b].rack {
-		return
-	}
-	onA, onB, shift := w.brokers[a].bytes, w.brokers[b].bytes, w.partitions[p].bytes-w.partitions[q].bytes
-	gain := w.penalty(onA) + w.penalty(onB) - w.penalty(onA-shift) - w.penalty(onB+shift)
-	if gain-w.copyCost(p, a, b)-w.copyCost(q, b, a) < 0.5 || !w.keepsSpread(x, b) || !w.keepsSpread(y, a) {
-		return
-	}
-	switch t, u := w.partitions[p].topic, w.partitions[q].topic; {
-	case t != u && (w.replicasOfTopic(t, a) <= w.replicasOfTopic(t, b) || w.replicasOfTopic(u, b) <= w.replicasOfTopic(u, a)):
-	case !w.fits(p, b, shift):
-		w.noRoomFor = p
-	case !w.fits(q, a, -shift):
-		w.noRoomFor = q
-	default:
-		w.move(x, b)
-		w.move(y, a)
-		w.swapped = true
-	}
-}
-
-// fits reports whether a broker can get a partition in a swap that changes its bytes by an amount.
-func (w *swapper) fits(p, b int32, change int64) bool {
-	x := &w.brokers[b]
-	return x.Room >= 0 && w.hasRoom(p, b) || x.bytes+change < x.originalBytes
-}
-
-// copyCost returns how much more is copied if the partition is on one broker instead of another.
+// copyCost returns how many more bytes the plan copies if a replica moves between two brokers. It is negative
+// if the replica returns to a broker that has it today.
 func (w *swapper) copyCost(p, from, to int32) float64 {
-	return float64(oneIf(w.mustCopy(p, to))-oneIf(w.mustCopy(p, from))) * (float64(w.partitions[p].bytes) + w.moveOverhead)
+	moreCopies := oneIf(w.mustCopy(p, to)) - oneIf(w.mustCopy(p, from))
+	return float64(moreCopies) * (float64(w.partitions[p].bytes) + w.moveOverhead)
 }

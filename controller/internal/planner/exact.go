@@ -1,184 +1,328 @@
 package planner
 
+// This file finds what the direct moves of counts.go miss: chains of moves that even out the counts further,
+// and chains that reach the same counts with fewer moves. It treats the placement as a minimum-cost flow, and
+// improves it by cancelling negative cycles, which the Bellman-Ford algorithm finds.
+// A slot is the place of one replica of a partition; see the type state.
+
 import "slices"
 
-// The weights of the costs: even topics count most, then even totals, then the number of moves.
+// The weights of the costs are so far apart that even topics count most, then even totals, and last the
+// number of replicas to copy, each of which costs 1.
 const (
+	// topicWeight multiplies the replicas that a broker has of one topic.
 	topicWeight = 1 << 32
+	// totalWeight multiplies the replicas that a broker has of all topics.
 	totalWeight = 1 << 12
 )
 
 const (
-	maxExactSize = 2_000_000  // partitions times brokers
-	maxExactWork = 50_000_000 // edges and nodes visited
+	// maxExactSize is the largest product of partitions and brokers for which the search runs at all. In a
+	// larger cluster, direct moves have so much choice that they miss little.
+	maxExactSize = 2_000_000
+	// maxExactWork is the number of visited nodes and edges after which the search gives up.
+	maxExactWork = 50_000_000
+	// slotsPerEdge is how many slots can be scanned in about the time that one edge takes.
+	slotsPerEdge = 8
 )
 
-// network is the placement as a flow of replicas, from each partition through its racks and the pairs
-// of a topic and a broker to the brokers, and from there to one sink. An edge is a change that the flow
-// allows, and a cycle is a chain of moves. Each further replica of a pair or a broker costs more than
-// the one before, so the cheapest flow is the most even one. It is reached when no cycle has a negative cost.
+// sinkNode is the node of the network at which all replicas end.
+const sinkNode = 0
+
+// network is the placement as a flow. Each replica flows through these nodes:
 //
-// The nodes are numbered: the sink, brokers, pairs, and then each partition's racks and the partition itself.
+//	partition → rack node → pair node → broker node → sink
+//
+// A rack node stands for one partition in one rack, and a pair node for one topic on one broker. Each further
+// replica of a pair or a broker costs more than the one before, so the cheapest flow is the most even one.
+//
+// An edge is a change that the flow allows: one more replica in the direction of the arrows, or one less against
+// it. A cycle of edges is thus a chain of moves, and the flow is the cheapest when no cycle has a negative cost.
+// Edges are not stored. The visit functions derive them from the placement.
+//
+// The nodes are numbered in this order: the sink, the broker nodes, the pair nodes, and then for each partition
+// its rack nodes and its own node.
 type network struct {
 	*state
-	firstPair, firstRackNode int32
-	distance                 []int64
-	parent                   []int32
-	dirty                    []bool // its edges must be visited again
-	work                     int
+
+	// firstPair is the number of the first pair node.
+	firstPair int32
+	// firstRackNode is the number of the first rack node of the first partition.
+	firstRackNode int32
+
+	// distance has, for each node, the cost of the cheapest known path to it. A path may begin anywhere.
+	distance []int64
+	// parent has, for each node, the node before it on that path, or none.
+	parent []int32
+	// dirty says for each node that its edges must be visited again.
+	dirty []bool
+	// reachedFrom is a buffer of cancelCycles. It has, for each node, the number of the walk that has passed it, or 0.
+	reachedFrom []int32
+	// work counts the nodes and edges that have been visited.
+	work int
 }
 
-// makeExact finds what direct moves miss: chains that even out further, and chains that save moves. It
-// cancels the negative cycles that the Bellman-Ford algorithm finds. Its work is limited, and it leaves
-// out huge clusters, where direct moves have so much choice that they miss little.
+// makeExact makes the counts as even as they can be, with the fewest moves. It does nothing in a huge
+// cluster, and stops early if the work exceeds its limit or a chain of moves is impossible.
 func (s *state) makeExact() {
 	if max(len(s.partitions), len(s.topics))*len(s.brokers) > maxExactSize {
 		return
 	}
-	g := network{state: s, firstPair: 1 + int32(len(s.brokers))}
+
+	finished := newNetwork(s).minimizeCost()
+	if !finished {
+		s.evenCounts() // The chains that were made may have opened the way for a direct move.
+	}
+}
+
+func newNetwork(s *state) *network {
+	g := &network{state: s}
+	g.firstPair = brokerNode(int32(len(s.brokers)))
 	g.firstRackNode = g.pairNode(s.numTopics(), 0)
-	n := g.rackNode(s.numPartitions(), 0)
-	g.distance, g.parent = make([]int64, n), slices.Repeat([]int32{none}, int(n))
-	g.dirty = slices.Repeat([]bool{true}, int(n))
-	seen := make([]int32, n)
+	numNodes := int(g.rackNode(s.numPartitions(), 0))
+
+	g.distance = make([]int64, numNodes)
+	g.parent = slices.Repeat([]int32{none}, numNodes)
+	g.dirty = slices.Repeat([]bool{true}, numNodes)
+	g.reachedFrom = make([]int32, numNodes)
+	return g
+}
+
+// minimizeCost cancels negative cycles until none is left. It returns false if it has given up before that.
+func (g *network) minimizeCost() (finished bool) {
 	for slices.Contains(g.dirty, true) {
-		for u := range n {
-			if g.dirty[u] {
-				g.dirty[u] = false
-				g.visit(u)
+		for node, dirty := range g.dirty {
+			if dirty {
+				g.dirty[node] = false
+				g.visit(int32(node))
 			}
 		}
-		if g.work += int(n); g.work > maxExactWork || !g.cancelCycles(seen) {
-			s.evenCounts() // an unfinished search may have opened the way for a direct move
-			return
-		}
-	}
-}
 
-func (g *network) pairNode(t, b int32) int32 { return g.firstPair + t*int32(len(g.brokers)) + b }
-func (g *network) rackNode(p, r int32) int32 { return g.firstRackNode + p*int32(len(g.racks)+1) + r }
-
-func (g *network) splitPairNode(u int32) (t, b int32) {
-	return (u - g.firstPair) / int32(len(g.brokers)), (u - g.firstPair) % int32(len(g.brokers))
-}
-
-func (g *network) splitRackNode(u int32) (p, r int32) {
-	return (u - g.firstRackNode) / int32(len(g.racks)+1), (u - g.firstRackNode) % int32(len(g.racks)+1)
-}
-
-// visit follows the edges that leave a node.
-func (g *network) visit(u int32) {
-	switch {
-	case u == 0: // a broker loses a replica
-		for _, b := range g.receivers {
-			g.relax(u, 1+b, -totalWeight*int64(g.totals[b]-1))
+		g.work += len(g.dirty)
+		if g.work > maxExactWork {
+			return false
 		}
-	case u < g.firstPair: // it keeps the one that it has gained, or loses one of a topic
-		b := u - 1
-		g.relax(u, 0, totalWeight*int64(g.totals[b]))
-		for t := range g.numTopics() {
-			if n := g.replicasOfTopic(t, b); n > 0 {
-				g.relax(u, g.pairNode(t, b), -topicWeight*int64(n-1))
-			}
-		}
-	case u < g.firstRackNode: // it gains one of this topic, or gives a partition of it away
-		t, b := g.splitPairNode(u)
-		g.relax(u, 1+b, topicWeight*int64(g.replicasOfTopic(t, b)))
-		from, to := g.slotsOfTopic(t)
-		g.work += int(to-from) / 8
-		for slot := from; slot < to; slot++ {
-			if g.planned[slot] == b && g.movable(slot) {
-				g.relax(u, g.rackNode(g.partitionOf[slot], g.brokers[b].rack), -int64(oneIf(g.isNewReplica(slot))))
-			}
-		}
-	default:
-		g.visitPartition(u)
-	}
-}
-
-// visitPartition follows a replica that has left its broker: to another broker of the rack, or through
-// the partition's own node from one of its fullest racks to one with fewer replicas.
-func (g *network) visitPartition(u int32) {
-	p, r := g.splitRackNode(u)
-	own, most := int32(len(g.racks)), int32(0)
-	for i, b := range g.plannedReplicas(p) {
-		if g.movable(g.partitions[p].firstSlot + int32(i)) {
-			most = max(most, g.replicasInRack(p, g.brokers[b].rack))
-		}
-	}
-	switch {
-	case most == 0:
-	case r == own:
-		for r := range own {
-			if g.replicasInRack(p, r) < most {
-				g.relax(u, g.rackNode(p, r), 0)
-			}
-		}
-	default:
-		if g.replicasInRack(p, r) == most {
-			g.relax(u, g.rackNode(p, own), 0)
-		}
-		for _, b := range g.racks[r].receivers {
-			if !slices.Contains(g.plannedReplicas(p), b) && g.hasRoom(p, b) {
-				g.relax(u, g.pairNode(g.partitions[p].topic, b), int64(oneIf(g.mustCopy(p, b))))
-			}
-		}
-	}
-}
-
-func (g *network) relax(u, v int32, cost int64) {
-	g.work++
-	if d := g.distance[u] + cost; d < g.distance[v] {
-		g.distance[v], g.parent[v], g.dirty[v] = d, u, true
-	}
-}
-
-// cancelCycles makes the moves of each cycle of parents, all of which are negative. It reports false if
-// one is impossible.
-func (g *network) cancelCycles(seen []int32) bool {
-	clear(seen)
-	for start := range int32(len(seen)) {
-		u := start
-		for u != none && seen[u] == 0 {
-			seen[u] = start + 1
-			u = g.parent[u]
-		}
-		if u != none && seen[u] == start+1 && !g.cancelCycle(u) {
+		if !g.cancelCycles() {
 			return false
 		}
 	}
 	return true
 }
 
-// cancelCycle makes the moves of the cycle through u. It makes none if they fail together, as when a broker
-// has room for each of two partitions but not for both.
-func (g *network) cancelCycle(u int32) bool {
-	type move struct{ slot, from, to int32 }
-	var moves []move
-	for v, first := u, true; first || v != u; v, first = g.parent[v], false {
-		if source := g.parent[v]; v < g.firstRackNode && source >= g.firstRackNode {
-			p, _ := g.splitRackNode(source)
-			for source >= g.firstRackNode {
-				source = g.parent[source]
-			}
-			_, from := g.splitPairNode(source)
-			_, to := g.splitPairNode(v)
-			moves = append(moves, move{g.partitions[p].firstSlot + int32(slices.Index(g.plannedReplicas(p), from)), from, to})
+// brokerNode returns the node of a broker.
+func brokerNode(b int32) int32 { return sinkNode + 1 + b }
+
+// pairNode returns the node of a topic on a broker.
+func (g *network) pairNode(t, b int32) int32 { return g.firstPair + t*int32(len(g.brokers)) + b }
+
+// rackNode returns the node of a partition in a rack.
+func (g *network) rackNode(p, r int32) int32 { return g.firstRackNode + p*int32(len(g.racks)+1) + r }
+
+// partitionNode returns the partition's own node, which is numbered as if it were one more rack.
+func (g *network) partitionNode(p int32) int32 { return g.rackNode(p, int32(len(g.racks))) }
+
+// splitPairNode is the inverse of pairNode.
+func (g *network) splitPairNode(node int32) (t, b int32) {
+	numBrokers := int32(len(g.brokers))
+	return (node - g.firstPair) / numBrokers, (node - g.firstPair) % numBrokers
+}
+
+// splitRackNode is the inverse of rackNode. For a partition's own node, r is the number of racks.
+func (g *network) splitRackNode(node int32) (p, r int32) {
+	nodesPerPartition := int32(len(g.racks) + 1)
+	return (node - g.firstRackNode) / nodesPerPartition, (node - g.firstRackNode) % nodesPerPartition
+}
+
+// belongsToPartition reports whether a node is a rack node or a partition's own node.
+func (g *network) belongsToPartition(node int32) bool { return node >= g.firstRackNode }
+
+// visit relaxes the edges that leave a node.
+func (g *network) visit(node int32) {
+	switch {
+	case node == sinkNode:
+		g.visitSink()
+	case node < g.firstPair:
+		g.visitBroker(node)
+	case node < g.firstRackNode:
+		g.visitPair(node)
+	default:
+		g.visitPartition(node)
+	}
+}
+
+// visitSink relaxes the edges on which a broker's total falls by one.
+func (g *network) visitSink() {
+	for _, b := range g.receivers {
+		g.relax(sinkNode, brokerNode(b), -totalWeight*int64(g.totals[b]-1))
+	}
+}
+
+// visitBroker relaxes the edges of a broker that has a replica to spare. Either its total rises by one, or it
+// loses a replica of some topic.
+func (g *network) visitBroker(node int32) {
+	b := node - brokerNode(0)
+	g.relax(node, sinkNode, totalWeight*int64(g.totals[b]))
+
+	for t := range g.numTopics() {
+		if count := g.replicasOfTopic(t, b); count > 0 {
+			g.relax(node, g.pairNode(t, b), -topicWeight*int64(count-1))
 		}
 	}
+}
+
+// visitPair relaxes the edges of a broker that has a replica of one topic to spare. Either its count of that
+// topic rises by one, or it gives a partition of the topic away.
+func (g *network) visitPair(node int32) {
+	t, b := g.splitPairNode(node)
+	g.relax(node, brokerNode(b), topicWeight*int64(g.replicasOfTopic(t, b)))
+
+	first, end := g.slotsOfTopic(t)
+	g.work += int(end-first) / slotsPerEdge
+	for slot := first; slot < end; slot++ {
+		if g.planned[slot] == b && g.movable(slot) {
+			savedCopies := int64(oneIf(g.isNewReplica(slot)))
+			g.relax(node, g.rackNode(g.partitionOf[slot], g.brokers[b].rack), -savedCopies)
+		}
+	}
+}
+
+// visitPartition relaxes the edges of a replica that has left its broker. From a rack node it goes to another
+// broker of that rack, or to the partition's own node, and from there into another rack.
+//
+// A replica may only leave one of the partition's fullest racks, for one with fewer replicas. So no chain leaves
+// a partition more exposed to the failure of a rack.
+func (g *network) visitPartition(node int32) {
+	p, r := g.splitRackNode(node)
+	inFullestRack := g.replicasInFullestRack(p)
+	if inFullestRack == 0 {
+		return
+	}
+
+	if node == g.partitionNode(p) {
+		for other := range int32(len(g.racks)) {
+			if g.replicasInRack(p, other) < inFullestRack {
+				g.relax(node, g.rackNode(p, other), 0)
+			}
+		}
+		return
+	}
+
+	if g.replicasInRack(p, r) == inFullestRack {
+		g.relax(node, g.partitionNode(p), 0)
+	}
+	replicas := g.plannedReplicas(p)
+	for _, b := range g.racks[r].receivers {
+		if !slices.Contains(replicas, b) && g.hasRoom(p, b) {
+			copies := int64(oneIf(g.mustCopy(p, b)))
+			g.relax(node, g.pairNode(g.partitions[p].topic, b), copies)
+		}
+	}
+}
+
+// replicasInFullestRack returns the most replicas that a partition has in one rack, among the racks in which one
+// of them may move. It returns 0 if none may move.
+func (g *network) replicasInFullestRack(p int32) (most int32) {
+	for i, b := range g.plannedReplicas(p) {
+		if g.movable(g.slotOf(p, i)) {
+			most = max(most, g.replicasInRack(p, g.brokers[b].rack))
+		}
+	}
+	return most
+}
+
+// relax takes an edge into the path to its end, if that makes the path cheaper.
+func (g *network) relax(from, to int32, cost int64) {
+	g.work++
+	if distance := g.distance[from] + cost; distance < g.distance[to] {
+		g.distance[to] = distance
+		g.parent[to] = from
+		g.dirty[to] = true
+	}
+}
+
+// cancelCycles makes the moves of each cycle among the parents. In Bellman-Ford, each such cycle has a negative
+// cost. It returns false at the first cycle whose moves are impossible.
+func (g *network) cancelCycles() bool {
+	reachedFrom := g.reachedFrom
+	clear(reachedFrom)
+	for start := range int32(len(reachedFrom)) {
+		walk := start + 1
+		node := start
+		for node != none && reachedFrom[node] == 0 {
+			reachedFrom[node] = walk
+			node = g.parent[node]
+		}
+
+		metItself := node != none && reachedFrom[node] == walk
+		if metItself && !g.cancelCycle(node) {
+			return false
+		}
+	}
+	return true
+}
+
+// cancelCycle makes the moves of the cycle through a node, and returns false if they are impossible.
+func (g *network) cancelCycle(node int32) bool {
+	if !g.moveAllOrNothing(g.movesOfCycle(node)) {
+		return false
+	}
+
+	// The moves have changed the edges of these nodes, so the search forgets the cycle and visits them again.
+	for g.parent[node] != none {
+		parent := g.parent[node]
+		g.parent[node] = none
+		g.dirty[node] = true
+		node = parent
+	}
+	return true
+}
+
+// slotMove is the move of a slot between two brokers.
+type slotMove struct{ slot, from, to int32 }
+
+// movesOfCycle returns the moves that the cycle through a node stands for. Each move is a part of the cycle that
+// leads from a pair node, through nodes of one partition, to another pair node.
+func (g *network) movesOfCycle(start int32) []slotMove {
+	var moves []slotMove
+	node := start
+	for {
+		parent := g.parent[node]
+		if !g.belongsToPartition(node) && g.belongsToPartition(parent) {
+			moves = append(moves, g.moveEndingAt(node))
+		}
+
+		node = parent
+		if node == start {
+			return moves
+		}
+	}
+}
+
+// moveEndingAt returns the move by which the path to a pair node brings a replica to that pair's broker.
+func (g *network) moveEndingAt(target int32) slotMove {
+	source := g.parent[target]
+	p, _ := g.splitRackNode(source)
+	for g.belongsToPartition(source) {
+		source = g.parent[source]
+	}
+
+	_, from := g.splitPairNode(source)
+	_, to := g.splitPairNode(target)
+	position := slices.Index(g.plannedReplicas(p), from)
+	return slotMove{slot: g.slotOf(p, position), from: from, to: to}
+}
+
+// moveAllOrNothing makes the moves, or none of them if they fail together. The network checks each edge alone, so
+// a cycle could otherwise overfill a broker that has room for each of two partitions, but not for both.
+func (g *network) moveAllOrNothing(moves []slotMove) bool {
 	for i, m := range moves {
 		if !g.canMove(m.slot, m.to) {
-			for _, m := range moves[:i] {
-				g.move(m.slot, m.from)
+			for _, made := range moves[:i] {
+				g.move(made.slot, made.from)
 			}
 			return false
 		}
 		g.move(m.slot, m.to)
-	}
-	for g.parent[u] != none {
-		next := g.parent[u]
-		g.parent[u], g.dirty[u] = none, true
-		u = next
 	}
 	return true
 }

@@ -1,76 +1,60 @@
 package planner
 
+// This file evens out the preferred leaders. It only reorders replicas, so it copies no data. "Leader" always
+// means the preferred leader here, which is the first replica of a partition.
+//
+// A broker can hand a leadership only to another replica of that partition. So a leadership often has to travel
+// along a chain: A hands one partition to B, and B another to C, which leaves B with as many as before.
+
 import (
 	"cmp"
 	"math"
 	"slices"
 )
 
-// orderReplicas orders the replicas of the changed partitions. Those that stay keep their places, and the new
-// ones take the places that are left. A new first replica is one that may lead, if there is one.
-func (s *state) orderReplicas() {
-	var added, list []int32
-	for p := range s.numPartitions() {
-		if !s.changed(p) {
-			continue
-		}
-		before, now := s.originalReplicas(p), s.plannedReplicas(p)
-		added, list = added[:0], list[:0]
-		for _, b := range now {
-			if b != none && s.mustCopy(p, b) {
-				added = append(added, b)
-			}
-		}
-		rest := added
-		for _, b := range before {
-			if b != none && slices.Contains(now, b) {
-				list = append(list, b)
-			} else if len(rest) > 0 {
-				list, rest = append(list, rest[0]), rest[1:]
-			}
-		}
-		for i := copy(now, list); i < len(now); i++ {
-			now[i] = none
-		}
-		if i := slices.IndexFunc(now, s.mayLead); i > 0 && now[0] != before[0] {
-			s.prefer(p, now[i])
-		}
-	}
-}
+// maxBrokersPerPartition decides which topics get an array of their leaders by broker: those with at least one
+// partition for this many brokers. For a smaller topic, the array would take far more memory than the topic.
+const maxBrokersPerPartition = 8
 
-func (s *state) mayLead(b int32) bool {
-	return b != none && s.brokers[b].receives && !s.brokers[b].Demote
-}
-
-// prefer makes the broker the first replica. The others keep their order.
-func (s *state) prefer(p, b int32) {
-	now := s.plannedReplicas(p)
-	copy(now[1:], now[:slices.Index(now, b)])
-	now[0] = b
-}
-
-// link has the partitions that one broker can hand to another.
+// link has the partitions whose leadership one broker can hand to another.
 type link struct {
-	from, to   int32
-	partitions []int32 // some may have got another leader since
+	// from is the broker that leads the partitions, and to is another of their replicas.
+	from, to int32
+	// partitions is a stack, so its last one is handed over first. Some may have got another leader since
+	// they were added.
+	partitions []int32
 }
 
-// leaderBalancer evens out the preferred leaders of some partitions at a time: those of one topic, or all.
+// leaderBalancer evens out the leaders of one scope at a time: the partitions of a topic, or all partitions.
 type leaderBalancer struct {
 	*state
-	leader     []int32   // by partition; none if its first replica may not lead
-	ledInTotal []int32   // leaders by broker
-	ledByTopic [][]int32 // the same by topic; a small topic has none
 
-	ledInScope []int32 // of the present partitions, by broker
-	scopeIsAll bool    // all partitions are present
-	helpTotals bool    // a chain that leaves the present topic as even also gains if it helps the totals
+	// leader has the planned leader of each partition. It has none if the first replica may not lead.
+	leader []int32
+	// ledInTotal has the number of partitions that each broker leads.
+	ledInTotal []int32
+	// ledByTopic has, for each topic, the number of its partitions that each broker leads. It has nil for a small topic.
+	ledByTopic [][]int32
 
-	givers     []int32
-	links      [][]link  // by the broker that gives
-	linkNumber [][]int32 // by the broker that gives and the one that takes: the place in links, from 1
-	reachedBy  []*link   // by broker: how the search has reached it
-	queue      []int32
+	// ledInScope has the number of partitions of the current scope that each broker leads.
+	ledInScope []int32
+	// scopeIsAll says that the scope is all partitions, so that no handover may make its own topic less even.
+	scopeIsAll bool
+	// helpTotals says that the scope is a topic, and that a chain which leaves it as even as before is also
+	// taken if it evens out the totals.
+	helpTotals bool
+
+	// givers has the brokers that have links in the current scope.
+	givers []int32
+	// links has, for each broker, the links that begin at it.
+	links [][]link
+	// linkNumber[from][to] is the position of that link in links[from] plus one, or 0 if there is no such link.
+	linkNumber [][]int32
+
+	// reachedBy has, for each broker, the link over which the last search has reached it, or nil.
+	reachedBy []*link
+	// queue has the brokers that the last search has reached, in that order.
+	queue []int32
 }
 
 // evenLeaders makes the brokers that may lead the first replica of as equal a number of partitions as
@@ -78,197 +62,340 @@ type leaderBalancer struct {
 // total. A partition whose first replica may not lead keeps its order, so that the broker leads again when
 // it is back, or no longer demoted.
 func (s *state) evenLeaders() {
-	n := len(s.brokers)
-	e := leaderBalancer{
-		state: s, leader: make([]int32, s.numPartitions()), ledInTotal: make([]int32, n), ledByTopic: make([][]int32, s.numTopics()),
-		links: make([][]link, n), linkNumber: make([][]int32, n), reachedBy: make([]*link, n),
-	}
-	for t := range s.numTopics() {
-		if 8*int(s.topics[t+1].firstPartition-s.topics[t].firstPartition) >= n {
-			e.ledByTopic[t] = make([]int32, n)
+	l := newLeaderBalancer(s)
+
+	l.evenTopics(false)
+	for l.totalsUneven() {
+		changed := l.evenTotals()
+		if !changed {
+			changed = l.evenTopics(true)
+		}
+		if !changed {
+			break
 		}
 	}
-	for p := range s.numPartitions() {
-		if e.leader[p] = none; len(s.plannedReplicas(p)) > 0 && s.mayLead(s.plannedReplicas(p)[0]) {
-			e.setLeader(p, s.plannedReplicas(p)[0])
-		}
-	}
-	e.evenTopics(false)
-	for e.totalsUneven() && (e.evenTotals() || e.evenTopics(true)) {
-	}
-	for p, b := range e.leader {
+
+	for p, b := range l.leader {
 		if b != none {
 			s.prefer(int32(p), b)
 		}
 	}
 }
 
-// setLeader makes a broker the leader of a partition.
-func (e *leaderBalancer) setLeader(p, b int32) {
-	counts := e.ledByTopic[e.partitions[p].topic]
-	if a := e.leader[p]; a != none {
-		if e.ledInTotal[a]--; counts != nil {
-			counts[a]--
+// newLeaderBalancer returns a balancer in which the first planned replica of each partition leads it.
+func newLeaderBalancer(s *state) *leaderBalancer {
+	numBrokers := len(s.brokers)
+	l := &leaderBalancer{
+		state:      s,
+		leader:     make([]int32, s.numPartitions()),
+		ledInTotal: make([]int32, numBrokers),
+		ledByTopic: make([][]int32, s.numTopics()),
+		links:      make([][]link, numBrokers),
+		linkNumber: make([][]int32, numBrokers),
+		reachedBy:  make([]*link, numBrokers),
+	}
+
+	for t := range s.numTopics() {
+		first, end := s.partitionsOfTopic(t)
+		if numBrokers <= maxBrokersPerPartition*int(end-first) {
+			l.ledByTopic[t] = make([]int32, numBrokers)
 		}
 	}
-	if e.leader[p], e.ledInTotal[b] = b, e.ledInTotal[b]+1; counts != nil {
-		counts[b]++
+
+	for p := range s.numPartitions() {
+		l.leader[p] = none
+		replicas := s.plannedReplicas(p)
+		if len(replicas) > 0 && s.mayLead(replicas[0]) {
+			l.setLeader(p, replicas[0])
+		}
+	}
+	return l
+}
+
+// setLeader makes a broker the leader of a partition. It updates all counts but ledInScope.
+func (l *leaderBalancer) setLeader(p, b int32) {
+	ledOfTopic := l.ledByTopic[l.partitions[p].topic]
+
+	if old := l.leader[p]; old != none {
+		l.ledInTotal[old]--
+		if ledOfTopic != nil {
+			ledOfTopic[old]--
+		}
+	}
+
+	l.leader[p] = b
+	l.ledInTotal[b]++
+	if ledOfTopic != nil {
+		ledOfTopic[b]++
 	}
 }
 
-// ledOfTopic returns the partitions of a topic that a broker leads.
-func (e *leaderBalancer) ledOfTopic(t, b int32) int32 {
-	if counts := e.ledByTopic[t]; counts != nil {
+// ledOfTopic returns how many partitions of a topic a broker leads.
+func (l *leaderBalancer) ledOfTopic(t, b int32) int32 {
+	if counts := l.ledByTopic[t]; counts != nil {
 		return counts[b]
 	}
-	return occurrences(e.leader[e.topics[t].firstPartition:e.topics[t+1].firstPartition], b)
+	first, end := l.partitionsOfTopic(t)
+	return occurrences(l.leader[first:end], b)
 }
 
-func (e *leaderBalancer) totalsUneven() bool {
-	least, most := int32(math.MaxInt32), int32(0)
-	for _, b := range e.receivers {
-		if e.mayLead(b) {
-			least, most = min(least, e.ledInTotal[b]), max(most, e.ledInTotal[b])
+// totalsUneven reports whether one broker leads so many more partitions than another that a handover would help.
+func (l *leaderBalancer) totalsUneven() bool {
+	lowest := int32(math.MaxInt32)
+	var highest int32
+	for _, b := range l.receivers {
+		if l.mayLead(b) {
+			lowest = min(lowest, l.ledInTotal[b])
+			highest = max(highest, l.ledInTotal[b])
 		}
 	}
-	return most-least >= 2
+	return highest-lowest >= unevenGap
 }
 
-// evenTopics evens out each topic. It reports whether any leader has changed.
-func (e *leaderBalancer) evenTopics(forTotals bool) (changed bool) {
-	e.ledInScope, e.scopeIsAll, e.helpTotals = make([]int32, len(e.brokers)), false, forTotals
-	for t := range e.numTopics() {
-		from, to, several := e.topics[t].firstPartition, e.topics[t+1].firstPartition, false
-		for _, b := range e.leader[from:to] {
-			if b != none {
-				e.ledInScope[b]++
-				several = several || e.ledInScope[b] > 1
-			}
+// evenTopics evens out the leaders of each topic. It reports whether any leader has changed.
+func (l *leaderBalancer) evenTopics(helpTotals bool) (changed bool) {
+	l.ledInScope = make([]int32, len(l.brokers))
+	l.scopeIsAll = false
+	l.helpTotals = helpTotals
+
+	for t := range l.numTopics() {
+		changed = l.evenTopic(t) || changed
+	}
+	return changed
+}
+
+// evenTopic evens out the leaders of one topic, and reports whether any has changed. It finds ledInScope
+// all zero, and leaves it so.
+func (l *leaderBalancer) evenTopic(t int32) (changed bool) {
+	first, end := l.partitionsOfTopic(t)
+
+	var mostLed int32
+	for _, b := range l.leader[first:end] {
+		if b != none {
+			l.ledInScope[b]++
+			mostLed = max(mostLed, l.ledInScope[b])
 		}
-		if several || forTotals && to-from > 1 {
-			changed = e.evenRange(from, to) || changed
-		}
-		for _, b := range e.leader[from:to] {
-			if b != none {
-				e.ledInScope[b] = 0
-			}
+	}
+
+	mayBeUneven := mostLed >= unevenGap
+	mayHelpTotals := l.helpTotals && end-first > 1
+	if mayBeUneven || mayHelpTotals {
+		changed = l.evenRange(first, end)
+	}
+
+	// For a small topic this is much faster than to clear the whole array.
+	for _, b := range l.leader[first:end] {
+		if b != none {
+			l.ledInScope[b] = 0
 		}
 	}
 	return changed
 }
 
-// evenTotals hands over only partitions whose topics stay as even as they are.
-func (e *leaderBalancer) evenTotals() (changed bool) {
-	e.ledInScope, e.scopeIsAll, e.helpTotals = slices.Clone(e.ledInTotal), true, false
-	return e.evenRange(0, e.numPartitions())
+// evenTotals evens out the leaders of all topics together, by handovers that leave each topic as even as it is.
+// It reports whether any leader has changed.
+func (l *leaderBalancer) evenTotals() (changed bool) {
+	l.ledInScope = slices.Clone(l.ledInTotal)
+	l.scopeIsAll = true
+	l.helpTotals = false
+	return l.evenRange(0, l.numPartitions())
 }
 
-// evenRange passes on the leadership of a range of partitions as long as that gains.
-func (e *leaderBalancer) evenRange(from, to int32) (changed bool) {
-	for _, anyway := range []bool{false, true} { // those that change anyway are offered last, and so taken first
-		for p := from; p < to; p++ {
-			moves := e.changed(p)
-			if b := e.leader[p]; b != none && !e.partitions[p].frozen && (moves || e.partitions[p].rebalanced) && (moves || b != e.plannedReplicas(p)[0]) == anyway {
-				e.offer(p)
-			}
-		}
-	}
-	for givers := slices.Clone(e.givers); len(givers) > 0; {
-		a := slices.MaxFunc(givers, e.compare)
-		switch found, passed := e.passLeadership(a); {
-		case passed:
-			changed = true
-		case !found && !e.helpTotals: // nor can any broker that the search has reached
-			givers = slices.DeleteFunc(givers, func(b int32) bool { return e.reachedBy[b] != nil })
-		case !found:
-			givers = slices.DeleteFunc(givers, func(b int32) bool { return b == a })
-		}
-	}
-	for _, a := range e.givers {
-		for _, l := range e.links[a] {
-			e.linkNumber[a][l.to] = 0
-		}
-		e.links[a] = e.links[a][:0]
-	}
-	e.givers = e.givers[:0]
-	return changed
-}
+// evenRange evens out the current scope, which is the partitions from first to before end. The broker that leads
+// most passes on a leadership, again and again, until no broker can. It reports whether any leader has changed.
+func (l *leaderBalancer) evenRange(first, end int32) (changed bool) {
+	l.buildLinks(first, end)
 
-// gains reports whether it is more even if b gets one of a's leaders.
-func (e *leaderBalancer) gains(a, b int32) bool {
-	return e.ledInScope[a]-e.ledInScope[b] >= 2 || e.helpTotals && e.ledInScope[a] > e.ledInScope[b] && e.ledInTotal[a]-e.ledInTotal[b] >= 2
-}
-
-func (e *leaderBalancer) compare(a, b int32) int {
-	return cmp.Compare(fullness(e.ledInScope[a], e.ledInTotal[a]), fullness(e.ledInScope[b], e.ledInTotal[b]))
-}
-
-// offer offers a partition to its other replicas.
-func (e *leaderBalancer) offer(p int32) {
-	a := e.leader[p]
-	if e.linkNumber[a] == nil {
-		e.linkNumber[a] = make([]int32, len(e.brokers))
-	}
-	for _, b := range e.plannedReplicas(p) {
-		if b == a || !e.mayLead(b) {
+	givers := slices.Clone(l.givers)
+	for len(givers) > 0 {
+		giver := slices.MaxFunc(givers, l.compareLoad)
+		receiver := l.findChain(giver)
+		if receiver == none {
+			givers = l.withoutStuck(givers, giver)
 			continue
 		}
-		if n := len(e.links[a]); e.linkNumber[a][b] == 0 {
-			if n == 0 {
-				e.givers = append(e.givers, a)
-			}
-			e.links[a] = slices.Grow(e.links[a], 1)[:n+1]
-			e.links[a][n], e.linkNumber[a][b] = link{a, b, e.links[a][n].partitions[:0]}, int32(n+1)
+
+		// A chain may have a link that is used up. That link is empty afterwards, so the next search avoids it.
+		if l.trimChain(giver, receiver) {
+			l.passLeadership(giver, receiver)
+			changed = true
 		}
-		l := &e.links[a][e.linkNumber[a][b]-1]
-		l.partitions = append(l.partitions, p)
+	}
+
+	l.clearLinks()
+	return changed
+}
+
+// withoutStuck removes a giver for which the last search has found no chain, and others for which none can be found.
+func (l *leaderBalancer) withoutStuck(givers []int32, stuck int32) []int32 {
+	if l.helpTotals {
+		// The totals also decide whether a chain helps, so another giver may still have one.
+		return slices.DeleteFunc(givers, func(b int32) bool { return b == stuck })
+	}
+
+	// A giver that the search has reached leads no more than the stuck one, and reaches no broker that that does not.
+	return slices.DeleteFunc(givers, func(b int32) bool { return l.reachedBy[b] != nil })
+}
+
+// buildLinks offers each partition of a range whose leader may change to its other replicas.
+//
+// The partitions that the plan changes anyway are offered last, and so are taken first. That keeps the plan short.
+func (l *leaderBalancer) buildLinks(first, end int32) {
+	for _, offerChanging := range []bool{false, true} {
+		for p := first; p < end; p++ {
+			leader := l.leader[p]
+			if leader == none || l.partitions[p].frozen {
+				continue
+			}
+			replicasChange := l.changed(p)
+			if !replicasChange && !l.partitions[p].rebalanced {
+				continue // No goal covers this partition.
+			}
+
+			changesAnyway := replicasChange || leader != l.plannedReplicas(p)[0]
+			if changesAnyway == offerChanging {
+				l.offer(p)
+			}
+		}
 	}
 }
 
-// passLeadership passes one leadership from a to a broker that gains, by the shortest chain. If it has found a chain
-// with a link that is used up, it passes nothing, and has to search again.
-func (e *leaderBalancer) passLeadership(a int32) (found, passed bool) {
-	for _, b := range e.queue {
-		e.reachedBy[b] = nil
+// offer adds a partition to the links from its leader to each of its other replicas that may lead.
+func (l *leaderBalancer) offer(p int32) {
+	from := l.leader[p]
+	if l.linkNumber[from] == nil {
+		l.linkNumber[from] = make([]int32, len(l.brokers))
 	}
-	e.reachedBy[a], e.queue = &link{}, append(e.queue[:0], a)
-	best := int32(none)
-	for i := 0; i < len(e.queue) && best == none; i++ {
-		links := e.links[e.queue[i]]
-		for j := range links {
-			if l := &links[j]; e.reachedBy[l.to] == nil && len(l.partitions) > 0 {
-				e.reachedBy[l.to], e.queue = l, append(e.queue, l.to)
-				if e.gains(a, l.to) && (best == none || e.compare(l.to, best) < 0) {
-					best = l.to
-				}
+
+	for _, to := range l.plannedReplicas(p) {
+		if to == from || !l.mayLead(to) {
+			continue
+		}
+		if l.linkNumber[from][to] == 0 {
+			l.addLink(from, to)
+		}
+		link := &l.links[from][l.linkNumber[from][to]-1]
+		link.partitions = append(link.partitions, p)
+	}
+}
+
+// addLink adds a link without partitions. It reuses the memory of the links of earlier scopes.
+func (l *leaderBalancer) addLink(from, to int32) {
+	position := len(l.links[from])
+	if position == 0 {
+		l.givers = append(l.givers, from)
+	}
+
+	l.links[from] = slices.Grow(l.links[from], 1)[:position+1]
+	reused := l.links[from][position].partitions[:0]
+	l.links[from][position] = link{from: from, to: to, partitions: reused}
+	l.linkNumber[from][to] = int32(position + 1)
+}
+
+// clearLinks removes the links of the current scope.
+func (l *leaderBalancer) clearLinks() {
+	for _, from := range l.givers {
+		for _, link := range l.links[from] {
+			l.linkNumber[from][link.to] = 0
+		}
+		l.links[from] = l.links[from][:0]
+	}
+	l.givers = l.givers[:0]
+}
+
+// findChain searches the links breadth first for the nearest broker that should get one of the giver's leaderships,
+// and returns it, or none. From that broker, reachedBy leads back to the giver.
+func (l *leaderBalancer) findChain(giver int32) (receiver int32) {
+	for _, b := range l.queue {
+		l.reachedBy[b] = nil
+	}
+	l.reachedBy[giver] = &link{} // This only marks the giver as reached.
+	l.queue = append(l.queue[:0], giver)
+
+	receiver = none
+	for next := 0; next < len(l.queue) && receiver == none; next++ {
+		links := l.links[l.queue[next]]
+		for i := range links {
+			link := &links[i]
+			if l.reachedBy[link.to] != nil || len(link.partitions) == 0 {
+				continue
+			}
+			l.reachedBy[link.to] = link
+			l.queue = append(l.queue, link.to)
+
+			if !l.handoverHelps(giver, link.to) {
+				continue
+			}
+			if receiver == none || l.compareLoad(link.to, receiver) < 0 {
+				receiver = link.to
 			}
 		}
 	}
-	if best == none {
-		return false, false
-	}
-	for b := best; b != a; b = e.reachedBy[b].from {
-		if !e.trimToUsable(e.reachedBy[b]) {
-			return true, false
-		}
-	}
-	e.ledInScope[a]--
-	e.ledInScope[best]++
-	for b := best; b != a; b = e.reachedBy[b].from {
-		parts := e.reachedBy[b].partitions
-		e.setLeader(parts[len(parts)-1], b)
-		e.offer(parts[len(parts)-1])
-	}
-	return true, true
+	return receiver
 }
 
-// trimToUsable reports whether the link has a partition to hand over, which is then its last one.
-func (e *leaderBalancer) trimToUsable(l *link) bool {
-	for ; len(l.partitions) > 0; l.partitions = l.partitions[:len(l.partitions)-1] {
-		p := l.partitions[len(l.partitions)-1]
-		if t := e.partitions[p].topic; e.leader[p] == l.from && (!e.scopeIsAll || e.ledOfTopic(t, l.from) > e.ledOfTopic(t, l.to)) {
+// handoverHelps reports whether the leaders are more even if one broker leads a partition less, and another one more.
+func (l *leaderBalancer) handoverHelps(from, to int32) bool {
+	gapInScope := l.ledInScope[from] - l.ledInScope[to]
+	if gapInScope >= unevenGap {
+		return true
+	}
+	return l.helpTotals && gapInScope > 0 && l.ledInTotal[from]-l.ledInTotal[to] >= unevenGap
+}
+
+// compareLoad orders brokers by the partitions that they lead in the current scope, and then in total.
+func (l *leaderBalancer) compareLoad(a, b int32) int {
+	return cmp.Compare(sortKey(l.ledInScope[a], l.ledInTotal[a]), sortKey(l.ledInScope[b], l.ledInTotal[b]))
+}
+
+// trimChain trims the links of the chain that findChain has found. It reports whether each of them then ends
+// with a partition that it can hand over.
+func (l *leaderBalancer) trimChain(giver, receiver int32) bool {
+	for b := receiver; b != giver; b = l.reachedBy[b].from {
+		if !l.trimToUsable(l.reachedBy[b]) {
+			return false
+		}
+	}
+	return true
+}
+
+// trimToUsable removes partitions from the end of a link until the last one can be handed over. It returns false
+// if none is left.
+func (l *leaderBalancer) trimToUsable(link *link) bool {
+	for len(link.partitions) > 0 {
+		last := len(link.partitions) - 1
+		if l.canHandOver(link.partitions[last], link) {
 			return true
 		}
+		link.partitions = link.partitions[:last]
 	}
 	return false
+}
+
+// canHandOver reports whether the leadership of a partition may go over a link.
+func (l *leaderBalancer) canHandOver(p int32, link *link) bool {
+	if l.leader[p] != link.from {
+		return false
+	}
+	if !l.scopeIsAll {
+		return true
+	}
+
+	// The totals must not be evened out at the cost of a topic.
+	t := l.partitions[p].topic
+	return l.ledOfTopic(t, link.from) > l.ledOfTopic(t, link.to)
+}
+
+// passLeadership hands over the last partition of each link of a trimmed chain. The brokers between its two ends
+// lead as many partitions as before.
+func (l *leaderBalancer) passLeadership(giver, receiver int32) {
+	l.ledInScope[giver]--
+	l.ledInScope[receiver]++
+
+	for b := receiver; b != giver; b = l.reachedBy[b].from {
+		partitions := l.reachedBy[b].partitions
+		p := partitions[len(partitions)-1]
+		l.setLeader(p, b)
+		l.offer(p) // A later chain may take it on from its new leader.
+	}
 }

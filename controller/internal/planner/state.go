@@ -1,278 +1,213 @@
 package planner
 
+// This file has the placement that the steps of a plan work on, and the ways to read it.
+
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 )
 
-// none is the broker of an empty slot.
+// none stands for no broker, partition, topic or slot. An empty slot has it as its broker.
 const none = -1
 
-// state is the placement that is being planned. Brokers, racks, topics and partitions are indexes.
+// state is the placement that is being planned.
 //
-// Each partition has consecutive slots, enough for its old and for its new replicas. Flat arrays keep
-// a million partitions small, and away from the garbage collector.
+// Brokers, racks, topics and partitions are named by their indexes in the slices below, never by their
+// ids. Throughout the package, b is a broker, r a rack, t a topic and p a partition.
+//
+// A slot is the place of one replica: it holds a broker, or none. Each partition has consecutive
+// slots, enough for its old and for its new replicas, and the partitions of a topic follow each other.
+// Such flat arrays keep a million partitions small, and give the garbage collector nothing to scan.
 type state struct {
-	cluster    Cluster
-	rand       *rand.Rand // with a fixed seed
-	brokers    []broker
-	receivers  []int32 // the brokers that may receive replicas
-	spares     []int32 // those that may if no taker can
-	totals     []int32 // replicas by broker
-	racks      []rack
-	topics     []topic     // with one more, where the last one ends
-	partitions []partition // likewise
+	// cluster is the input. It is never changed.
+	cluster Cluster
+	// rand has a fixed seed, so that the same cluster gives the same plan.
+	rand *rand.Rand
 
-	original, planned []int32 // by slot: its broker in the cluster, and in the plan
-	partitionOf       []int32 // by slot
+	// brokers has those of the cluster, and after them the unregistered ones that hold a replica.
+	brokers []broker
+	// receivers has the brokers that may receive replicas. Only they are evened out.
+	receivers []int32
+	// spares has the brokers that may receive a replica if no receiver can.
+	spares []int32
+	// totals has the number of planned replicas of each broker.
+	totals []int32
+	// racks has the racks of all brokers. The brokers without a rack share one.
+	racks []rack
+	// topics has an extra element at its end, which marks where the partitions of the last topic end.
+	topics []topic
+	// partitions has an extra element at its end, which marks where the slots of the last partition end.
+	partitions []partition
 
-	sharedCounts []int32 // the counts of the small topic that is in focus
-	focusedTopic int32   // that topic, or none
+	// original has the broker that each slot holds in the cluster.
+	original []int32
+	// planned has the broker that each slot holds in the plan.
+	planned []int32
+	// partitionOf has the partition that each slot belongs to.
+	partitionOf []int32
 
-	noRoomForCounts int32 // a partition that would even out further if there were room for it, or none
-	noRoomForBytes  int32 // the same for the bytes
+	// sharedCounts is the array that small topics use as their counts, one at a time. See focusOn.
+	sharedCounts []int32
+	// focusedTopic is the topic that uses sharedCounts now, or none.
+	focusedTopic int32
+
+	// noRoomForCounts is a partition that would move to even out the counts if there were room for it, or none.
+	noRoomForCounts int32
+	// noRoomForBytes is a partition that would move to even out the bytes if there were room for it, or none.
+	noRoomForBytes int32
 }
 
+// broker is a broker of the input. Its Room shrinks as the plan gives it new replicas.
 type broker struct {
 	Broker
-	rack          int32
-	receives      bool  // it may receive replicas
-	bytes         int64 // that it holds in the plan
-	originalBytes int64 // and in the cluster
+	// rack is an index in state.racks.
+	rack int32
+	// receives says that the broker is one of state.receivers.
+	receives bool
+	// bytes is how much the broker holds in the plan.
+	bytes int64
+	// originalBytes is how much the broker holds in the cluster.
+	originalBytes int64
 }
 
 type rack struct {
+	// receivers has those brokers of the rack that may receive replicas.
 	receivers []int32
-	remains   bool // not all of its brokers are drained
+	// remains says that the rack has a broker that is neither drained nor a spare. Only such a rack counts
+	// when a partition must stay on as many racks as before. Otherwise no rack could be drained as a whole.
+	remains bool
 }
 
 type topic struct {
-	firstPartition int32   // its first partition
-	counts         []int32 // replicas by broker; a small topic has them only while it is in focus
+	// firstPartition is the index in state.partitions at which the topic's partitions begin.
+	firstPartition int32
+	// counts has the topic's planned replicas on each broker. It is nil for a small topic that is not in focus.
+	counts []int32
 }
 
 type partition struct {
-	bytes      int64
-	firstSlot  int32 // its first slot
-	topic      int32
-	frozen     bool // it is pinned, or has no source
-	rebalanced bool // the goal rebalance covers it
-}
-
-func newState(c Cluster) *state {
-	s := &state{cluster: c, rand: rand.New(rand.NewPCG(1, 2)), focusedTopic: none, noRoomForCounts: none, noRoomForBytes: none}
-	racks, index := map[string]int32{}, map[int32]int32{}
-	add := func(b Broker) int32 {
-		r, ok := racks[b.Rack]
-		if !ok {
-			r = int32(len(s.racks))
-			racks[b.Rack] = r
-			s.racks = append(s.racks, rack{})
-		}
-		if b.Room == Unknown {
-			b.Room = math.MaxInt64
-		}
-		index[b.ID] = int32(len(s.brokers))
-		s.brokers = append(s.brokers, broker{Broker: b, rack: r, receives: b.Open && !b.Drain && !b.Spare})
-		return index[b.ID]
-	}
-	for _, b := range c.Brokers {
-		i := add(b)
-		r := &s.racks[s.brokers[i].rack]
-		r.remains = r.remains || !b.Drain && !b.Spare
-		if s.brokers[i].receives {
-			r.receivers, s.receivers = append(r.receivers, i), append(s.receivers, i)
-		} else if b.Open && !b.Drain {
-			s.spares = append(s.spares, i)
-		}
-	}
-	s.loadPartitions(func(id int32) int32 {
-		if i, ok := index[id]; ok {
-			return i
-		}
-		return add(Broker{ID: id})
-	})
-	s.totals, s.sharedCounts = make([]int32, len(s.brokers)), make([]int32, len(s.brokers))
-	for t := range s.numTopics() {
-		if from, to := s.slotsOfTopic(t); 2*int(to-from) >= len(s.brokers) {
-			s.topics[t].counts = make([]int32, len(s.brokers))
-		}
-	}
-	for slot, b := range s.planned {
-		s.account(s.partitionOf[slot], b, 1)
-	}
-	for i := range s.brokers {
-		s.brokers[i].originalBytes = s.brokers[i].bytes
-	}
-	return s
-}
-
-func (s *state) loadPartitions(index func(id int32) int32) {
-	parts, slots := 0, 0
-	for _, t := range s.cluster.Topics {
-		parts += len(t.Partitions)
-		for _, p := range t.Partitions {
-			slots += s.slotsNeeded(t, p)
-		}
-	}
-	s.topics, s.partitions = make([]topic, 0, len(s.cluster.Topics)+1), make([]partition, 0, parts+1)
-	s.original, s.partitionOf = make([]int32, 0, slots), make([]int32, 0, slots)
-	for i, t := range s.cluster.Topics {
-		s.topics = append(s.topics, topic{firstPartition: int32(len(s.partitions))})
-		for _, p := range t.Partitions {
-			fixed, evens := p.Pinned || p.InSync == 0, s.cluster.Even && !t.Exempt
-			s.partitions = append(s.partitions, partition{p.Bytes, int32(len(s.original)), int32(i), fixed, evens})
-			for j := range s.slotsNeeded(t, p) {
-				b := int32(none)
-				if j < len(p.Replicas) {
-					b = index(p.Replicas[j])
-				}
-				s.original, s.partitionOf = append(s.original, b), append(s.partitionOf, int32(len(s.partitions)-1))
-			}
-		}
-	}
-	s.topics = append(s.topics, topic{firstPartition: int32(parts)})
-	s.partitions = append(s.partitions, partition{firstSlot: int32(slots)})
-	s.planned = slices.Clone(s.original)
-}
-
-// slotsNeeded returns the number of slots that a partition needs. Brokers limit it, however high the factor.
-func (s *state) slotsNeeded(t Topic, p Partition) int {
-	return max(len(p.Replicas), min(t.Factor, len(p.Replicas)+len(s.receivers)+len(s.spares)))
+	// bytes is the size of one replica.
+	bytes int64
+	// firstSlot is the slot at which the partition's slots begin.
+	firstSlot int32
+	// topic is an index in state.topics.
+	topic int32
+	// frozen says that the partition must not change: a reassignment runs, or no live replica is in sync.
+	frozen bool
+	// rebalanced says that a rebalance is wanted, and that the partition's topic is not exempt from it.
+	rebalanced bool
 }
 
 func (s *state) numTopics() int32     { return int32(len(s.topics) - 1) }
 func (s *state) numPartitions() int32 { return int32(len(s.partitions) - 1) }
 
-func (s *state) slotsOfTopic(t int32) (from, to int32) {
-	return s.partitions[s.topics[t].firstPartition].firstSlot, s.partitions[s.topics[t+1].firstPartition].firstSlot
+// partitionsOfTopic returns the first partition of a topic, and the one after its last.
+func (s *state) partitionsOfTopic(t int32) (first, end int32) {
+	return s.topics[t].firstPartition, s.topics[t+1].firstPartition
 }
 
-// originalReplicas and now return the brokers in the slots of a partition, in the cluster and in the plan.
+// slotsOfTopic returns the first slot of a topic, and the one after its last.
+func (s *state) slotsOfTopic(t int32) (first, end int32) {
+	first, end = s.partitionsOfTopic(t)
+	return s.partitions[first].firstSlot, s.partitions[end].firstSlot
+}
+
+// slotOf returns the slot at a position in the replicas of a partition.
+func (s *state) slotOf(p int32, position int) int32 {
+	return s.partitions[p].firstSlot + int32(position)
+}
+
+// originalReplicas returns the brokers that the slots of a partition hold in the cluster. Some may be none.
 func (s *state) originalReplicas(p int32) []int32 {
 	return s.original[s.partitions[p].firstSlot:s.partitions[p+1].firstSlot]
 }
+
+// plannedReplicas returns the brokers that the slots of a partition hold in the plan. Some may be none.
+// The slice is no copy, so it also shows the moves that are made after the call.
 func (s *state) plannedReplicas(p int32) []int32 {
 	return s.planned[s.partitions[p].firstSlot:s.partitions[p+1].firstSlot]
 }
 
+// changed reports whether the plan gives a partition other replicas, or another order of them.
 func (s *state) changed(p int32) bool {
 	return !slices.Equal(s.originalReplicas(p), s.plannedReplicas(p))
 }
 
-// indexesOf returns the indexes of a partition in the cluster.
+// indexesOf returns where a partition is in the input: its indexes in Cluster.Topics and Topic.Partitions.
 func (s *state) indexesOf(p int32) (topic, partition int32) {
 	t := s.partitions[p].topic
 	return t, p - s.topics[t].firstPartition
 }
 
+// input returns a partition as the caller has described it.
 func (s *state) input(p int32) Partition {
 	t, i := s.indexesOf(p)
 	return s.cluster.Topics[t].Partitions[i]
 }
 
-// numReplicas returns the number of replicas in the slots.
-func numReplicas(slots []int32) int { return len(slots) - int(occurrences(slots, none)) }
-
-func occurrences(slots []int32, b int32) (n int32) {
-	for _, x := range slots {
-		if x == b {
-			n++
-		}
-	}
-	return n
-}
-
-// replicasOfTopic returns the replicas of a topic on a broker.
+// replicasOfTopic returns how many replicas of a topic a broker holds in the plan.
 func (s *state) replicasOfTopic(t, b int32) int32 {
 	if counts := s.topics[t].counts; counts != nil {
 		return counts[b]
 	}
-	from, to := s.slotsOfTopic(t)
-	return occurrences(s.planned[from:to], b)
+	first, end := s.slotsOfTopic(t)
+	return occurrences(s.planned[first:end], b)
 }
 
-// focusOn returns the replicas of a topic by broker. Moves keep them up to date until the next call.
-// Small topics share one array, because one for each would take far more memory than their replicas.
-func (s *state) focusOn(t int32) []int32 {
-	if s.topics[t].counts == nil {
-		if s.focusedTopic != none {
-			s.topics[s.focusedTopic].counts = nil
-		}
-		clear(s.sharedCounts)
-		from, to := s.slotsOfTopic(t)
-		for _, b := range s.planned[from:to] {
-			if b != none {
-				s.sharedCounts[b]++
-			}
-		}
-		s.topics[t].counts, s.focusedTopic = s.sharedCounts, t
-	}
-	return s.topics[t].counts
-}
-
-// move puts a slot on a broker, or empties it.
-func (s *state) move(slot, to int32) {
-	s.account(s.partitionOf[slot], s.planned[slot], -1)
-	s.planned[slot] = to
-	s.account(s.partitionOf[slot], to, 1)
-}
-
-func (s *state) account(p, b, by int32) {
-	if b == none {
-		return
-	}
-	s.totals[b] += by
-	if counts := s.topics[s.partitions[p].topic].counts; counts != nil {
-		counts[b] += by
-	}
-	bytes := int64(by) * s.partitions[p].bytes
-	s.brokers[b].bytes += bytes
-	if s.mustCopy(p, b) {
-		s.brokers[b].Room -= bytes
-	}
-}
-
-// mustCopy reports whether the broker has to copy the partition in order to hold it.
-func (s *state) mustCopy(p, b int32) bool { return !slices.Contains(s.originalReplicas(p), b) }
-
-// isNewReplica reports whether the slot holds a replica that does not exist yet. To move it costs nothing.
-func (s *state) isNewReplica(slot int32) bool {
-	b := s.planned[slot]
-	return b != s.original[slot] && b != none && s.mustCopy(s.partitionOf[slot], b)
-}
-
-// movable reports whether the slot may move in order to even out.
-func (s *state) movable(slot int32) bool {
-	if !s.partitions[s.partitionOf[slot]].rebalanced {
-		return s.isNewReplica(slot)
-	}
-	b := s.planned[slot]
-	return b != none && s.brokers[b].receives && !s.partitions[s.partitionOf[slot]].frozen
-}
-
-// hasRoom reports whether the partition fits on the broker. A full one takes not even an empty partition.
-func (s *state) hasRoom(p, b int32) bool {
-	return s.brokers[b].Room >= max(s.partitions[p].bytes, 1) || !s.mustCopy(p, b)
-}
-
-// replicasInRack returns the planned replicas of a partition in a rack.
-func (s *state) replicasInRack(p, rack int32) (n int32) {
+// replicasInRack returns how many replicas of a partition a rack holds in the plan.
+func (s *state) replicasInRack(p, r int32) (n int32) {
 	for _, b := range s.plannedReplicas(p) {
-		if b != none && s.brokers[b].rack == rack {
+		if b != none && s.brokers[b].rack == r {
 			n++
 		}
 	}
 	return n
 }
 
-// keepsSpread reports whether the slot can move to the broker and leave its partition as well spread over racks.
-func (s *state) keepsSpread(slot, to int32) bool {
-	p, left, entered := s.partitionOf[slot], s.brokers[s.planned[slot]].rack, s.brokers[to].rack
-	return (left == entered || s.replicasInRack(p, entered) < s.replicasInRack(p, left)) && !slices.Contains(s.plannedReplicas(p), to)
+// focusOn returns how many replicas of a topic each broker holds in the plan. Moves keep the slice up to
+// date, but only until the next call: small topics share one array, because one for each of them would take
+// far more memory than their replicas.
+func (s *state) focusOn(t int32) []int32 {
+	if counts := s.topics[t].counts; counts != nil {
+		return counts
+	}
+
+	if s.focusedTopic != none {
+		s.topics[s.focusedTopic].counts = nil
+	}
+	s.focusedTopic = t
+	s.topics[t].counts = s.sharedCounts
+
+	clear(s.sharedCounts)
+	first, end := s.slotsOfTopic(t)
+	for _, b := range s.planned[first:end] {
+		if b != none {
+			s.sharedCounts[b]++
+		}
+	}
+	return s.sharedCounts
 }
 
-func (s *state) canMove(slot, to int32) bool {
-	return s.keepsSpread(slot, to) && s.hasRoom(s.partitionOf[slot], to)
+// numReplicas returns how many of the slots are not empty.
+func numReplicas(slots []int32) int { return len(slots) - int(occurrences(slots, none)) }
+
+// occurrences returns how often a list has a broker.
+func occurrences(list []int32, b int32) (n int32) {
+	for _, listed := range list {
+		if listed == b {
+			n++
+		}
+	}
+	return n
+}
+
+// sortKey packs two counts into one number, which orders by the first and breaks ties by the second.
+func sortKey(first, second int32) int64 { return int64(first)<<32 | int64(second) }
+
+// oneIf returns 1 for true and 0 for false.
+func oneIf(condition bool) int32 {
+	if condition {
+		return 1
+	}
+	return 0
 }
