@@ -224,14 +224,22 @@ func subsetOf(values ...string) rule {
 	}}
 }
 
-var (
-	throttledReplica  = regexp.MustCompile(`^([0-9]+:[0-9]+)?$`)
-	throttledReplicas = rule{"* for all replicas, or a list of partition:broker", func(v any) bool {
-		items := v.([]string)
-		return strings.Join(items, "") == "*" ||
-			!slices.ContainsFunc(items, func(s string) bool { return !throttledReplica.MatchString(s) })
-	}}
-)
+var throttledReplicas = rule{"* for all replicas, or a list of partition:broker", func(v any) bool {
+	items := v.([]string)
+	if strings.Join(items, "") == "*" {
+		return true
+	}
+	return !slices.ContainsFunc(items, func(item string) bool { return item != "" && !isReplica(item) })
+}}
+
+// isReplica reports whether a text is partition:broker. A broker cannot apply a list with a number
+// of more than 32 bits.
+func isReplica(text string) bool {
+	partition, broker, _ := strings.Cut(text, ":")
+	_, partitionErr := strconv.ParseUint(partition, 10, 31)
+	_, brokerErr := strconv.ParseUint(broker, 10, 31)
+	return partitionErr == nil && brokerErr == nil
+}
 
 // The properties that name the configs of brokers which are newer than this package.
 const (

@@ -44,7 +44,11 @@ func TestAllowedTopicConfigValues(t *testing.T) {
 		{"compression.zstd.level", "-131072|22|0", "23|-131073"},
 		{"delete.retention.ms", "0|9223372036854775807|+5", "-1|9223372036854775808|1.5||0x10|1_000"},
 		{"index.interval.bytes", "0|2147483647", "2147483648|-1"},
-		{"leader.replication.throttled.replicas", "|*|0:1|0:1,1:2| 0:1 , 1:2 |0:1,", "**|0|0:|a:b|0:1,*|0:1:2"},
+		{
+			"leader.replication.throttled.replicas",
+			"|*|0:1|0:1,1:2| 0:1 , 1:2 |0:1,|00:2147483647",
+			"**|0|0:|a:b|0:1,*|0:1:2|+0:1|0:2147483648|2147483648:1",
+		},
 		{"max.decompressed.message.bytes", "1|2147483639", "0|2147483640"},
 		{"message.timestamp.type", "CreateTime|LogAppendTime", "createtime|"},
 		{"min.cleanable.dirty.ratio", "0|1|0.5|.5|1e-3|+0.25", "-0.1|1.1|NaN|Infinity|inf|0x1p-2|0_1|"},

@@ -153,6 +153,12 @@ func (v *View) alterResource(
 	if refused != nil {
 		return nil, refused
 	}
+	for i, c := range asked {
+		if c.value != nil {
+			asked[i].value = new(storedValue(r.kind, c.key, *c.value))
+		}
+	}
+
 	was := maps.Collect(v.Image.Configs(r.kind, r.name))
 	set := maps.Clone(was)
 	var recs []records.Record

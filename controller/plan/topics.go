@@ -221,7 +221,7 @@ func newTopicConfigs(asked []kmsg.CreateTopicsRequestTopicConfig) (map[string]st
 			return nil, refuse(kerr.InvalidConfig, "Config %s has a null value; omit the config to use its default.",
 				configs.Quote(c.Name))
 		}
-		set[c.Name] = *c.Value
+		set[c.Name] = storedValue(image.ConfigTopic, c.Name, *c.Value)
 	}
 	return set, nil
 }
