@@ -10,8 +10,10 @@ import (
 var clientMetrics = []Def{
 	{Name: MetricsInterval, Type: integer, Default: "300000"},
 	{Name: MetricsMatch, Type: list, Default: ""},
-	{Name: "metrics", Type: list, Default: ""},
+	{Name: "metrics", Type: list, Default: "", rule: noEmptyElement},
 }
+
+var noEmptyElement = rule{"a list without empty elements", func(v any) bool { return !slices.Contains(v.([]string), "") }}
 
 // Names and limits of the client metrics configs that plans check.
 const (

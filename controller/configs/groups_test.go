@@ -83,3 +83,12 @@ func TestClientSelectors(t *testing.T) {
 		}
 	}
 }
+
+func TestListOfClientMetricsHasNoEmptyElement(t *testing.T) {
+	d, _ := ClientMetrics("metrics")
+	for value, want := range map[string]bool{"": true, "*": true, "a, b,a": true, "a,": false, " , b": false} {
+		if wrong := d.Check(value); (wrong == "") != want {
+			t.Errorf("metrics=%q: the answer is %q, want accepted=%v", value, wrong, want)
+		}
+	}
+}
