@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -108,11 +109,15 @@ func (v *View) alterQuotas(
 		}
 		seen[op.Key] = true
 	}
+
+	// The log can hold an entity that another controller has accepted. Its quotas must stay removable.
+	old, exists := v.Image.Quota(entity...)
+	setsValue := slices.ContainsFunc(ops, func(op kmsg.AlterClientQuotasRequestEntryOp) bool { return !op.Remove })
 	ranges, refused := quotaRanges(entity)
-	if refused != nil {
+	if refused != nil && (setsValue || !exists) {
 		return nil, refused
 	}
-	old, _ := v.Image.Quota(entity...)
+
 	var recs []records.Record
 	for _, op := range ops {
 		value, set := old.Value(op.Key)
@@ -163,6 +168,12 @@ func checkQuotaEntity(part records.QuotaEntity) *Refusal {
 	case *part.Name == "":
 		return refuse(kerr.InvalidRequest, "The name of the %s is empty; send a name, or null for the default.",
 			part.Type)
+	case !storable(*part.Name):
+		return refuse(kerr.InvalidRequest, "The name of the %s is longer than %d bytes or not valid UTF-8; choose another.",
+			part.Type, maxStringBytes)
+	case part.Type == image.QuotaIP && hasUnportableZone(*part.Name):
+		return refuse(kerr.InvalidRequest, "Not every broker can read the zone of %s; omit the part from the %%.",
+			configs.Quote(*part.Name))
 	case part.Type == image.QuotaIP && !isAddress(*part.Name):
 		return refuse(kerr.InvalidRequest, "%s is not an IP address; send an address, such as 192.0.2.1.",
 			configs.Quote(*part.Name))
@@ -176,6 +187,18 @@ func checkQuotaEntity(part records.QuotaEntity) *Refusal {
 func isAddress(name string) bool {
 	_, err := netip.ParseAddr(name)
 	return err == nil || name == "localhost"
+}
+
+// hasUnportableZone reports whether an IP address has a zone other than a number after a plain IPv6
+// address. The name of a network interface is an error on each broker without that interface, and the
+// broker then skips other quotas too.
+func hasUnportableZone(name string) bool {
+	addr, err := netip.ParseAddr(name)
+	if err != nil || addr.Zone() == "" {
+		return false
+	}
+	_, err = strconv.ParseUint(addr.Zone(), 10, 31)
+	return err != nil || addr.Is4In6()
 }
 
 func checkQuota(ranges map[string]quotaRange, key string, value float64) *Refusal {

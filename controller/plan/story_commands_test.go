@@ -89,6 +89,9 @@ func (s *story) cmdWrite(d *datadriven.TestData) string {
 			var id records.UUID
 			copy(id[:], rest)
 			s.write(&records.Topic{Name: rest, TopicID: id})
+		case "ip-quota":
+			entity := []records.QuotaEntity{{Type: image.QuotaIP, Name: &rest}}
+			s.write(&records.ClientQuota{Entity: entity, Key: "connection_creation_rate", Value: 1})
 		case "level":
 			s.write(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(parseIDs(s.tb, rest)[0])})
 		default:
