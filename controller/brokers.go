@@ -31,8 +31,11 @@ func admitHeartbeat(c *Controller, op writer.Operation) {
 	if c.refuseUnlessActive(op) {
 		return
 	}
+	op.Source = c.sourceOf(op.Caller, c.shareOf(req))
+
+	// Only the writer releases the hold, so nothing that could panic stands between these two lines.
 	op.Done = c.brokers.Hold(req.BrokerID, op.Done)
-	c.submit(op, c.shareOf(req))
+	c.writer.Submit(&op)
 }
 
 // steadyHeartbeat notes a heartbeat. If it changes nothing, the response is returned at once.

@@ -52,6 +52,10 @@ type Config struct {
 	// MaxBatch limits the bytes of one operation in a batch. A larger operation becomes a metadata
 	// transaction. 0: 8 MiB.
 	MaxBatch int
+	// OnPanic is told when the plan of a caller's request panics, or a request inside an Envelope. That
+	// request then gets UNKNOWN_SERVER_ERROR. It runs before the stack is unwound, so it can call
+	// debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
+	OnPanic func(request, principal, host string, value any)
 	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
 	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
 	OlderCluster func(node string)
@@ -90,6 +94,7 @@ type Controller struct {
 	hidden       bool
 	clusterID    string
 	logger       *slog.Logger
+	onPanic      func(request, principal, host string, value any)
 	clock        func() time.Time
 	log          Log
 	reader       shared.Reader // of the log
@@ -137,6 +142,7 @@ func New(cfg Config) *Controller {
 		listenerName: cfg.ListenerName,
 		hidden:       cfg.HideController,
 		logger:       cfg.Logger,
+		onPanic:      cfg.OnPanic,
 		clock:        cfg.Clock,
 		settings:     &cfg.Settings,
 	}
@@ -163,7 +169,7 @@ func New(cfg Config) *Controller {
 	c.writer = writer.New(writer.Config{
 		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,
 		Sessions: c.viewOfBrokers, ChangeSession: c.brokers.ChangeSession,
-		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry,
+		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry, OnPanic: cfg.OnPanic,
 	})
 	c.brokers.Attach(c.writer)
 	c.referrals = referrals.New(referrals.Config{

@@ -13,12 +13,51 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
+	"yakt/controller/internal/writer"
 )
 
 // envelope serves Envelope v0 (KIP-590). A broker forwards a client's request in it, with the
 // client's principal and address. The inner request runs as if the client had sent it here. The
 // response to a change waits until the brokers have fetched it, because the client reads from them.
+//
+// A panic becomes an error of the envelope. After a closed connection the broker would repeat the
+// request until its timeout, and the requests of all its other clients would wait behind it.
 func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finish {
+	failed := func() (answer, error) {
+		return answer{response: refuseRequest(req, writer.ErrPanicked)}, nil
+	}
+
+	var opened finish
+	if c.panics(from, func() { opened = c.openEnvelope(ctx, from, req) }) {
+		return failed
+	}
+
+	return func() (a answer, err error) {
+		if c.panics(from, func() { a, err = opened() }) {
+			return failed()
+		}
+		return a, err
+	}
+}
+
+// panics does a part of the work for an envelope, and reports whether it has caught a panic.
+func (c *Controller) panics(broker access.Caller, work func()) (caught bool) {
+	if c.onPanic != nil {
+		defer func() {
+			value := recover()
+			if value != nil {
+				c.onPanic(kmsg.Envelope.Name(), broker.Principal, broker.Host, value)
+				caught = true
+			}
+		}()
+	}
+
+	work()
+	return false
+}
+
+// openEnvelope begins the request inside an envelope.
+func (c *Controller) openEnvelope(ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finish {
 	resp := req.ResponseKind().(*kmsg.EnvelopeResponse)
 	refuse := func(e *kerr.Error, err error) finish {
 		c.logger.Warn("envelope refused", "broker", from.Host, "err", err)

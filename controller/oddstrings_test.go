@@ -102,17 +102,7 @@ func TestTextThatCannotBeStoredIsAnOrdinaryRefusal(t *testing.T) {
 	c, _ := startWith(t, log.attach)
 
 	for _, user := range []string{"caf\xe9", longestString + "a"} {
-		req := kmsg.NewPtrAlterClientQuotasRequest()
-		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{
-			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &user}},
-			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000}},
-		}}
-
-		resp, err := c.Handle(t.Context(), access.Caller{}, req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		code := resp.(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode
+		code := handleAs[*kmsg.AlterClientQuotasResponse](t, c, userQuota(user)).Entries[0].ErrorCode
 		if code != kerr.InvalidRequest.Code {
 			t.Errorf("user %.10q: error %d, want INVALID_REQUEST", user, code)
 		}

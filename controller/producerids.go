@@ -103,6 +103,7 @@ func (c *Controller) fillProducerIDs(from access.Caller) {
 		return
 	}
 	c.writer.Submit(&writer.Operation{
+		Ctx:    context.Background(), // other clients wait for the same block, even if this one leaves
 		Caller: from,
 		Source: fair.Source{Share: writer.ShareBrokers}, // as a broker, this node asks for all its clients
 		Name:   "InitProducerId",

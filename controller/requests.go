@@ -28,10 +28,11 @@ func (c *Controller) Begin(
 	return func() (kmsg.Response, error) {
 		a, err := answered()
 		if awaits {
-			if c.directWaits.Add(1) <= maxDirectWaits {
+			waiting := c.directWaits.Add(1)
+			defer c.directWaits.Add(-1)
+			if waiting <= maxDirectWaits {
 				c.observers.AwaitBrokers(ctx, a.end, -1)
 			}
-			c.directWaits.Add(-1)
 		}
 		return a.response, err
 	}, ready && !(awaits && c.Active())
@@ -145,8 +146,13 @@ func (c *Controller) submit(op writer.Operation, share fair.Share) {
 	if c.refuseUnlessActive(op) {
 		return
 	}
-	op.Source = fair.Source{Share: share, Client: c.clientOf(op.Caller), Port: op.Caller.Port}
+	op.Source = c.sourceOf(op.Caller, share)
 	c.writer.Submit(&op)
+}
+
+// sourceOf returns the place of a caller's operations in the writer's queue.
+func (c *Controller) sourceOf(from access.Caller, share fair.Share) fair.Source {
+	return fair.Source{Share: share, Client: c.clientOf(from), Port: from.Port}
 }
 
 // refuseUnlessActive ends an operation, and returns true, unless this node is the active controller.

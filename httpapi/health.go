@@ -22,7 +22,7 @@ func (s *Server) ServeHealth(l net.Listener) error { return serve(&s.health, l) 
 
 func (s *Server) healthRoutes() http.Handler {
 	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.namedByBrowsers, middleware.GetHead)
+	r.Use(s.counters.measured, s.catchingPanics, s.namedByBrowsers, middleware.GetHead)
 	unknown := func(w http.ResponseWriter, _ *http.Request) {
 		writeProblem(w, refuse(http.StatusNotFound,
 			"This address only serves GET /livez, /readyz and /metrics. Use the address of the controller instead."))

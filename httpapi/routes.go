@@ -135,7 +135,8 @@ func (s *Server) handler(row route) http.HandlerFunc {
 
 func (s *Server) router() chi.Router {
 	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.namedByBrowsers, s.started, s.authenticated, withoutTrailingSlash, middleware.GetHead)
+	r.Use(s.counters.measured, s.catchingPanics)
+	r.Use(s.namedByBrowsers, s.started, s.authenticated, withoutTrailingSlash, middleware.GetHead)
 	r.NotFound(notFound)
 	r.MethodNotAllowed(methodNotAllowed)
 	for _, row := range s.table() {

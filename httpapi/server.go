@@ -109,6 +109,9 @@ type Config struct {
 	// Sender returns the other end of a connection. By default it is anonymous.
 	Sender func(net.Conn) Sender
 	Logger *slog.Logger // discards by default; must limit the rate of warnings, which clients can cause
+	// OnPanic is told when a handler panics, without the principal. The request then gets the status 500.
+	// It runs before the stack is unwound, so it can call debug.Stack. With nil, net/http closes the connection.
+	OnPanic func(request, principal, host string, value any)
 
 	// MaxBodiesBytes limits the bodies above 4 KiB of all requests together. The default is 32 MiB,
 	// the minimum 1 MiB.

@@ -383,7 +383,10 @@ func (c *conn) dispatch(request []byte) error {
 		c.authenticate(call{Header: h, timing: t, memory: memory}, req)
 		return nil
 	}
-	finish, ready := c.begin(req)
+	finish, ready, err := c.tryBegin(req)
+	if err != nil { // earlier requests still get their responses
+		finish = func() (kmsg.Response, error) { return nil, errPanicked }
+	}
 	api, version := s.counters.of(h, req)
 	t.begin(api, version, len(request))
 	c.handle(call{Header: h, timing: t, finish: finish, memory: memory}, ready)
@@ -423,7 +426,7 @@ func (c *conn) authenticate(next call, req kmsg.Request) {
 // queues the call for the writer, and waits while too many are in progress.
 func (c *conn) handle(next call, ready bool) {
 	if c.running.Add(1) == 1 && ready {
-		next.resp, next.err = next.finish()
+		next.resp, next.err = c.tryFinish(&next)
 		next.finish = nil
 		if _, waits := next.resp.(DeferredResponse); !waits {
 			c.answer(&next)
@@ -458,7 +461,7 @@ func (c *conn) writeLoop() {
 // answer waits for a response and writes it. Calls must not overlap: the reader answers only while
 // no other request is in progress.
 func (c *conn) answer(call *call) {
-	out, last, err := call.respond(c.out)
+	out, last, err := c.tryRespond(call)
 	if err == nil {
 		err = c.send(out)
 		call.send()

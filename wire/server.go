@@ -10,6 +10,7 @@
 //	conn.go            one connection: requests in, responses out
 //	limits.go          the limits of connections, some of which change at run time
 //	decode.go          from a frame to a kmsg request, within a memory limit
+//	panics.go          a panic of the Handler fails only its request
 //	unread.go          the limit of unread responses
 //	ask.go             the client: one request to another controller, or SASL
 //	observe.go         the client that follows the metadata log of a quorum
@@ -112,6 +113,10 @@ type DeferredResponse interface {
 type Config struct {
 	Handler Handler
 	Logger  *slog.Logger // discards by default; must limit the rate of warnings, which peers can cause
+
+	// OnPanic is told when the Handler or its response panics. The request then closes its connection.
+	// It runs before the stack is unwound, so it can call debug.Stack. With nil, a panic ends the process.
+	OnPanic func(request, principal, host string, value any)
 
 	MaxConnections int // one more closes the one that has been idle longest; default 4096
 	MaxInFlight    int // requests of one connection without a response; default 64, at least 2

@@ -45,6 +45,7 @@ func (c *server) run() error {
 func serve(ctx context.Context, s config.Settings, out *output) error {
 	o := node.Options{
 		Logger: out.logger, DroppedLines: out.dropped.Load, Live: watchForSystemd(ctx, out.logger),
+		SurvivePanics: true,
 		Fatal: func(err error) {
 			out.logger.Error("metadata log failed; exiting", "err", err)
 			out.exit()

@@ -122,6 +122,12 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within a week
           description: Replace its key store. If you already have, the node's log says why it was refused.
+      - alert: YaktRequestPanics
+        expr: increase(yakt_request_panics_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A request has met a bug on {{ $labels.instance }} in the last hour
+          description: Find "request panicked" in its log, stop the client that it names, and report the stack.
       - alert: YaktOldControllerRuns
         expr: yakt_old_controllers > 0
         for: 1m

@@ -46,6 +46,9 @@ type Process struct {
 	exited chan struct{}
 	err    error       // of Wait; read it after exited is closed
 	ended  atomic.Bool // by the test itself
+
+	// expectsPanics is set if the test makes requests panic on purpose.
+	expectsPanics atomic.Bool
 }
 
 // StartProcess starts a program and kills it at the end of the test. If the test process itself
@@ -76,12 +79,31 @@ func startProcess(t testing.TB, name string, cmd *exec.Cmd, parent thread) *Proc
 	t.Cleanup(func() {
 		wanted := p.ended.Load()
 		p.Kill()
+		if caught := p.CaughtPanic(); caught != "" && !p.expectsPanics.Load() {
+			t.Errorf("%s has caught a panic:\n%s", name, caught)
+		}
 		if t.Failed() && !wanted && cmd.Stdout == p.output {
 			t.Logf("last lines of %s (%v):\n%s", name, p.err, lastLines(p.output.String(), 60))
 		}
 	})
 	return p
 }
+
+// CaughtPanic returns the first line in which the program reports the panic of a request, or "". Such
+// a line fails the test, unless it has called ExpectPanics.
+func (p *Process) CaughtPanic() string {
+	for line := range strings.Lines(p.output.String()) {
+		inText := strings.Contains(line, `msg="request panicked"`)
+		inJSON := strings.Contains(line, `"msg":"request panicked"`)
+		if inText || inJSON {
+			return strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(line)
+		}
+	}
+	return ""
+}
+
+// ExpectPanics lets the test pass although the program has caught the panics of requests.
+func (p *Process) ExpectPanics() { p.expectsPanics.Store(true) }
 
 // Output returns the collected output of both streams.
 func (p *Process) Output() *Output { return p.output }
@@ -189,7 +211,11 @@ func (o *Output) Len() int {
 }
 
 // Since returns the output after a length that Len returned.
-func (o *Output) Since(from int) string { return o.String()[from:] }
+func (o *Output) Since(from int) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return string(o.text.Bytes()[from:])
+}
 
 // WaitFor waits until the text satisfies a condition. It fails if the process ends first or ctx
 // expires.

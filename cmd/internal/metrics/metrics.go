@@ -33,6 +33,7 @@ type Node struct {
 	NamedVoters    int  // the number of controllers in the settings
 	OldControllers int64
 	LoggedErrors   uint64
+	Panics         uint64 // It counts the requests that have failed because of a panic.
 	DroppedLines   uint64
 	Certificates   map[string]time.Time // their expiry, by listener
 }

@@ -122,6 +122,8 @@ func (s *scrape) addProcess() {
 	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.Ready)
 	s.counter("yakt_dropped_log_lines_total", "Lines that are missing in the log, because its reader has stalled.",
 		float64(s.node.DroppedLines))
+	s.counter("yakt_request_panics_total", "Requests that have failed because of a bug. The log has the stack.",
+		float64(s.node.Panics))
 	for listener, expiry := range s.node.Certificates {
 		s.gauge("yakt_certificate_expiry_timestamp_seconds",
 			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)

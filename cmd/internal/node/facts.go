@@ -74,6 +74,7 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 		FreeBytes: n.log.Metrics().FreeBytes, DiskFull: n.log.Full(),
 		Certificates: n.security.Expiries(), OldControllers: n.oldControllers.Found(),
 	}
+	f.Panics = n.panics.recent()
 	n.addStanding(&f)
 	if f.Active = n.controller.Active(); f.Active {
 		f.SilentBrokers, f.WaitingBrokers = n.controller.SilentBrokers(), n.controller.WaitingBrokers()

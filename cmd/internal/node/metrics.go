@@ -19,6 +19,7 @@ func (n *Node) Metrics() metrics.Node {
 		NamedVoters:    n.settings.NamedVoters(),
 		OldControllers: int64(len(n.oldControllers.Found())),
 		LoggedErrors:   n.loggedErrors.Load(),
+		Panics:         n.panics.total(),
 		Certificates:   n.security.Expiries(),
 	}
 	if n.droppedLines != nil {

@@ -43,6 +43,9 @@ type Options struct {
 	DroppedLines func() uint64
 	// Fatal is called if the metadata log cannot go on, and must not return. Nil: it panics.
 	Fatal func(error)
+	// SurvivePanics lets a panic in a request fail only that request, as the program needs it. Without
+	// it the panic ends the process, so that no test that runs a node in its own process can miss one.
+	SurvivePanics bool
 	// Port replaces the socket of the first listener. The node closes it.
 	Port net.Listener
 	// Live is called once the node answers health checks, which can be long before Start returns.
@@ -76,6 +79,7 @@ type Node struct {
 	surveys        surveys     // see facts
 	isolated       atomic.Bool // see watchOtherClusters
 	loggedErrors   atomic.Uint64
+	panics         *panicRecorder
 	droppedLines   func() uint64 // may be nil
 
 	background     sync.WaitGroup // see startBackground
@@ -87,6 +91,7 @@ func newNode(s config.Settings, o Options) *Node {
 	s.Others = slices.Clone(s.Others)
 	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4), droppedLines: o.DroppedLines}
 	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
+	n.panics = newPanicRecorder(n.logger, o.SurvivePanics)
 	n.closeOnce = sync.OnceValue(n.close)
 	return n
 }

@@ -69,7 +69,7 @@ func (n *Node) openServers() {
 			CleartextPlain: s.CleartextPlain(),
 		})
 	}
-	n.kafka = newKafkaServer(*s, Handler(n), n.logger)
+	n.kafka = newKafkaServer(*s, Handler(n), n.logger, n.panics)
 	n.serveKafka = sync.OnceFunc(func() { go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }() })
 	n.serveHTTP()
 }
@@ -79,10 +79,11 @@ func (n *Node) sender(nc net.Conn) raftlog.Sender {
 	return n.security.QuorumSender(nc, n.controller.Image())
 }
 
-func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger) *wire.Server {
+func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger, panics *panicRecorder) *wire.Server {
 	return wire.NewServer(wire.Config{
 		Handler:        h,
 		Logger:         logger,
+		OnPanic:        panics.record,
 		MaxConnections: s.MaxConnections,
 		MaxFrameBytes:  min(int(s.MaxFrameBytes), maxFirstFrame),
 		IdleTimeout:    s.IdleTimeout,
@@ -111,6 +112,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		OlderCluster:   olderCluster,
 		Settings:       s.Settings,
 		Logger:         n.logger,
+		OnPanic:        n.panics.record,
 	}
 	if s.EarlyFencing {
 		c.ProbeBroker = probeBroker
@@ -179,6 +181,7 @@ func (n *Node) serveHTTP() {
 		Sender:     n.security.HTTPSender,
 		Metrics:    metrics.Handler(n.Metrics),
 		Logger:     logger,
+		OnPanic:    n.panics.record,
 	})
 	if n.ports.health != nil {
 		go func() { n.failed <- n.web.ServeHealth(n.ports.health) }()

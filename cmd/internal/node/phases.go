@@ -169,7 +169,7 @@ func StandIn(
 	defer mux.Close()
 	mux.HTTP().Close() // the mux then closes all connections of these protocols
 	mux.Raft().Close()
-	kafka := newKafkaServer(s, h, logger)
+	kafka := newKafkaServer(s, h, logger, newPanicRecorder(logger, true))
 	serving, fail := context.WithCancelCause(ctx)
 	go func() { fail(kafka.Serve(mux.Kafka())) }()
 	run(serving, port.Addr().String())

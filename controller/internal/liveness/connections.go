@@ -50,20 +50,10 @@ func (t *Tracker) Heard(
 	if b == nil || b.Epoch != epoch {
 		return done
 	}
-	t.mu.Lock()
-	p := t.openProcess(b)
-	if p == nil {
-		t.mu.Unlock()
+	c, mistaken := t.noteRequest(ctx, b, heartbeat)
+	if c == nil {
 		return done
 	}
-	if heartbeat {
-		p.heartbeats++
-	}
-	mistaken := p.crashed != 0
-	p.crashed, p.heard = 0, true
-	c := t.requested(ctx, p)
-	c.named = true
-	t.mu.Unlock()
 	if mistaken {
 		t.cfg.Logger.Warn("broker that seemed to have crashed is alive; check the network between it and this node",
 			"broker", id, "epoch", epoch)
@@ -72,6 +62,28 @@ func (t *Tracker) Heard(
 		t.answered(c)
 		done(o)
 	}
+}
+
+// noteRequest notes a request of a registered broker, and returns its connection. That is nil if a later
+// process is known. mistaken reports that the process had been taken for crashed.
+func (t *Tracker) noteRequest(ctx context.Context, b *image.Broker, heartbeat bool) (c *connection, mistaken bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	p := t.openProcess(b)
+	if p == nil {
+		return nil, false
+	}
+	if heartbeat {
+		p.heartbeats++
+	}
+	mistaken = p.crashed != 0
+	p.crashed = 0
+	p.heard = true
+
+	c = t.requested(ctx, p)
+	c.named = true
+	return c, mistaken
 }
 
 // Fetched notes a Fetch with the id of any observer. It may come from the next process of a broker: it

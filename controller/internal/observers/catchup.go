@@ -153,13 +153,7 @@ func (c *catchUp) remove(id int32) {
 // wait is Server.AwaitBrokers.
 func (c *catchUp) wait(ctx context.Context, end int64, forwarder int32) {
 	began := time.Now()
-	c.mu.Lock()
-	if p := c.brokers[forwarder]; p != nil {
-		p.wanted = max(p.wanted, end)
-		p.hurried.send()
-	}
-	paced := 2 * c.round() // until the next round begins, and until it reaches the last broker
-	c.mu.Unlock()
+	paced := 2 * c.hurryForwarder(end, forwarder) // until the next round begins, and until it reaches the last broker
 	c.until(ctx, maxBrokersWait+paced, func(late bool) *signal {
 		if late {
 			for _, p := range c.brokers {
@@ -185,6 +179,18 @@ func (c *catchUp) wait(ctx context.Context, end int64, forwarder int32) {
 		return &p.moved
 	})
 	c.letApply(ctx, end, forwarder)
+}
+
+// hurryForwarder lets the broker that has forwarded a change fetch it at once. It returns the time that
+// a round of all brokers takes.
+func (c *catchUp) hurryForwarder(end int64, forwarder int32) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.brokers[forwarder]; p != nil {
+		p.wanted = max(p.wanted, end)
+		p.hurried.send()
+	}
+	return c.round()
 }
 
 // letApply gives the brokers time to apply what they have fetched. One pause serves all changes
@@ -214,14 +220,10 @@ func (c *catchUp) letApply(ctx context.Context, end int64, forwarder int32) {
 func (c *catchUp) until(ctx context.Context, limit time.Duration, check func(late bool) *signal) {
 	var timeout <-chan time.Time
 	for late := false; ; {
-		c.mu.Lock()
-		s := check(late)
-		if s == nil || late {
-			c.mu.Unlock()
+		changed := c.nextChange(check, late)
+		if changed == nil {
 			return
 		}
-		changed := s.next()
-		c.mu.Unlock()
 		if timeout == nil {
 			timeout = time.After(limit)
 		}
@@ -233,6 +235,17 @@ func (c *catchUp) until(ctx context.Context, limit time.Duration, check func(lat
 			return
 		}
 	}
+}
+
+// nextChange calls check under mu. It returns the channel to wait for, or nil if the wait is over.
+func (c *catchUp) nextChange(check func(late bool) *signal, late bool) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := check(late)
+	if s == nil || late {
+		return nil
+	}
+	return s.next()
 }
 
 // noteProgress takes a Fetch into account whose position is in this log.

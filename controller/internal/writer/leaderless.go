@@ -31,7 +31,7 @@ func (s *leaderSearch) note(op *Operation, step plan.Result, before int, after *
 	if op.Name == searchName {
 		return
 	}
-	switch open := step.Rest != nil && op.unwritable == nil; {
+	switch open := step.Rest != nil && op.refusal == nil; {
 	case open && after.NumLeaderless() > before:
 		s.vacating[op], s.wanted = true, true
 	case !open:

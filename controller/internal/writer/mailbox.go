@@ -36,20 +36,23 @@ func (m *mailbox) Post(event func()) {
 
 // Submit queues an operation, which then waits for its turn. It fails if too many are waiting.
 func (w *Writer) Submit(op *Operation) {
-	m := &w.mailbox
-	m.gate.Lock()
-	m.mu.Lock()
-	ok := m.queue.Push(op, op.Source)
-	m.mu.Unlock()
-	m.gate.Unlock()
-	if ok {
-		m.signal()
+	if w.push(op) {
+		w.signal()
 		return
 	}
 	if op.Request != nil {
 		w.Counters.Overloaded.Add(1)
 	}
 	op.finish(errOverloaded)
+}
+
+// push adds an operation to the queue. It returns false if the queue is full.
+func (m *mailbox) push(op *Operation) bool {
+	m.gate.Lock()
+	defer m.gate.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.queue.Push(op, op.Source)
 }
 
 // Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps

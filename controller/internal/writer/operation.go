@@ -31,13 +31,13 @@ type Operation struct {
 
 	Done func(Outcome) // called exactly once; may be nil
 
-	response   kmsg.Response
-	begun      bool          // the first step is planned
-	end        int64         // end offset of the first image that has its records
-	unwritable *plan.Refusal // if the records could not be written
-	ahead      int           // steps that have not settled, without the latest one
-	failed     error         // of the first step that failed
-	changed    tally         // by the steps before the last one
+	response kmsg.Response
+	begun    bool          // the first step is planned
+	end      int64         // end offset of the first image that has its records
+	refusal  *plan.Refusal // It is set if the plan has panicked, or its records could not be written.
+	ahead    int           // steps that have not settled, without the latest one
+	failed   error         // of the first step that failed
+	changed  tally         // by the steps before the last one
 
 	slow bool // the latest plan for its client or connection was slow, see mustWait
 }
@@ -76,8 +76,8 @@ func (op *Operation) finish(err error) {
 		return
 	}
 	err = op.failed
-	if err == nil && op.unwritable != nil {
-		err = op.unwritable
+	if err == nil && op.refusal != nil {
+		err = op.refusal
 	}
 	if op.Done != nil {
 		op.Done(Outcome{Response: op.response, End: op.end, Err: err})

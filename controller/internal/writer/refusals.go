@@ -40,6 +40,10 @@ var (
 		Err:     kerr.RequestTimedOut,
 		Message: "Too many requests are waiting for the active controller; try again later.",
 	}
+	ErrPanicked = &plan.Refusal{
+		Err:     kerr.UnknownServerError,
+		Message: "The controller has failed on this request because of a bug; its log has the details.",
+	}
 	ErrDiskFull = &plan.Refusal{
 		Err: kerr.KafkaStorageError,
 		Message: "The disk of the active controller is nearly full, so nothing was changed; " +
@@ -103,7 +107,7 @@ func (w *Writer) mustSpare(op *Operation, result plan.Result) bool {
 func (op *Operation) usesReserve() bool {
 	switch op.api() {
 	case "BrokerRegistration", "BrokerHeartbeat", "ControllerRegistration", "AlterPartition", "ElectLeaders",
-		"AssignReplicasToDirs", "AllocateProducerIDs",
+		"AssignReplicasToDirs", "AllocateProducerIDs", "InitProducerId",
 		"RegisterManually", "ChangeRegistration", "AllocateProducerIDsFor": // the same over HTTP
 		return true
 	case "DeleteTopics": // its record is small, and a broker may share the disk

@@ -105,6 +105,8 @@ type Config struct {
 	Planned func(req kmsg.Request, recs []records.Record, before *image.Image)
 	// Hurry sends the committed records below end to all brokers.
 	Hurry func(end int64)
+	// OnPanic is told when the plan of a caller's request panics. With nil, that ends the process.
+	OnPanic func(request, principal, host string, value any)
 }
 
 // Writer is the single writer of the metadata. It has no goroutine of its own. All work runs in Step,
@@ -275,7 +277,7 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 	leaderless := r.edit.View().NumLeaderless()
 	result := w.decide(r, op)
 	if w.mustSpare(op, result) {
-		op.unwritable, result = ErrDiskFull, plan.Result{}
+		op.refusal, result = ErrDiskFull, plan.Result{}
 	}
 	err := w.take(r, op, result)
 	if errors.Is(err, records.ErrBatchFull) {
@@ -295,7 +297,7 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 		panic(err)
 	}
 	if err != nil {
-		op.unwritable = w.refuseUnwritable(op, len(result.Records), err)
+		op.refusal = w.refuseUnwritable(op, len(result.Records), err)
 	}
 	w.search.note(op, result, leaderless, r.edit.View())
 	w.queueRest(op, result)
@@ -328,7 +330,7 @@ func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	head := r.edit.View()
 	r.view.Caller, r.view.Image, r.view.NextOffset = op.Caller, head, head.EndOffset()
 	r.view.Tokens, r.view.Denied = w.tokens.Load(), access.Denial{}
-	result := op.decide(&r.view)
+	result := w.tryDecide(r, op)
 	LogDenial(w.cfg.Logger, op.Caller, op.api(), r.view.Denied)
 	op.response = result.Response
 	if result.Refusal != nil {
@@ -376,7 +378,7 @@ func (w *Writer) keep(result plan.Result, end int64) {
 // queueRest queues the next step of an operation. It does not wait for the commit of this one. If
 // this one is lost, the next one finds its work undone and does it.
 func (w *Writer) queueRest(op *Operation, step plan.Result) {
-	if step.Rest != nil && op.unwritable == nil {
+	if step.Rest != nil && op.refusal == nil {
 		op.Plan, op.begun, op.ahead = step.Rest, true, op.ahead+1
 		w.mailbox.queueStep(op)
 	}

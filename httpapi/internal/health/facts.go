@@ -59,6 +59,7 @@ type Node struct {
 	Unresolved map[int32]string      `json:"unresolved"` // those whose names it cannot resolve
 	Credential string                `json:"credential"` // why it would refuse its own
 	Reload     string                `json:"reload"`     // why it refuses its changed certificates
+	Panics     string                `json:"panics"`     // It describes the latest panic of a request, if that is recent.
 	Strangers  []Stranger            `json:"strangers"`
 	Refused    []query.RefusedBroker `json:"refused"`
 

@@ -40,6 +40,7 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 			Warning, "CREDENTIAL_REFUSED CONTROLLER_CUT_OFF" + next, "servers only"},
 		{func(_ *world, _, n *Node) { n.Unresolved = map[int32]string{1: "lookup c1: no such host"} },
 			Warning, "NAME_UNRESOLVED", "lookup c1"},
+		{func(_ *world, _, n *Node) { n.Panics = "Metadata" }, Warning, "REQUEST_PANICKED", "in the log of controller 3"},
 		{func(_ *world, n, _ *Node) { n.Strangers = mover }, OK, "CONTROLLER_COPY", "new:1"},
 		{func(w *world, n, _ *Node) { n.Strangers = mover; w.down(3) },
 			Warning, "CONTROLLER_MOVED CONTROLLER_DOWN" + next, "(c1.properties:7) on controller 1"},

@@ -39,6 +39,7 @@ const (
 	ElectUnclean     Action = "elect-unclean"
 	AskLeader        Action = "ask-leader"
 	Upgrade          Action = "upgrade"
+	ReportPanic      Action = "report-panic"
 	StopOld          Action = "stop-old-controller"
 	AddControllers   Action = "add-controllers"
 	AddBroker        Action = "add-broker"
@@ -103,6 +104,8 @@ var sentences = []struct {
 	{Upgrade, "Finish the upgrade of NODES, or let the controllers describe the cluster."},
 	{StopOld, "Stop the old controller. Then run `yakt server --take-over` there, " +
 		"or `yakt migrate seal DIR` if the host is no longer needed."},
+	{ReportPanic, `Find "request panicked" in the log of NODES, stop the client that it names from repeating the ` +
+		"request, and report the stack as a bug."},
 	{AddControllers, "Add controllers, so that three or five vote."},
 	{AddBroker, "Start a broker with this cluster's id and the controllers in controller.quorum.bootstrap.servers."},
 	{AddReplicas, "Give each topic more replicas than its min.insync.replicas, with `yakt replicas TOPIC N`."},

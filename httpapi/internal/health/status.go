@@ -46,6 +46,7 @@ func Status(img *image.Image, f Facts, sight Sight) Report {
 	c.checkDisks(&all)
 	c.checkCertificates(&all)
 	c.checkOldControllers(&all)
+	c.checkPanics(&all)
 	c.checkSpareController(&all)
 	for _, m := range f.Members {
 		if m.Account = c.controllerAccount(m); m.Role == "leader" && c.LeaderID < 0 {

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// panicShown is how long `yakt status` warns after a panic. It is also the range of the alert
+// YaktRequestPanics. The request has changed nothing, so there is no damage that would have to outlast it.
+const panicShown = time.Hour
+
+// A client that repeats its request must not fill the disk with stacks. The metric counts each panic.
+const (
+	stacksAtOnce    = 100
+	stacksPerSecond = 1
+)
+
+// panicRecorder reports the panics that requests have caused on this node: in the log, as a metric and
+// for `yakt status`. Any goroutine may use it.
+type panicRecorder struct {
+	logger *slog.Logger
+	// survive lets the process go on after a panic. See Options.SurvivePanics.
+	survive bool
+	// stacks limits the lines in the log.
+	stacks *rate.Limiter
+
+	mu sync.Mutex
+	// count is the number of panics since the start of the node.
+	count uint64
+	// latestRequest names the API or the route of the latest panic.
+	latestRequest string
+	// latestAt is the time of that panic.
+	latestAt time.Time
+}
+
+func newPanicRecorder(logger *slog.Logger, survive bool) *panicRecorder {
+	return &panicRecorder{logger: logger, survive: survive, stacks: rate.NewLimiter(stacksPerSecond, stacksAtOnce)}
+}
+
+// record takes a panic that has just been recovered. It must run on the goroutine that has panicked.
+func (p *panicRecorder) record(request, principal, host string, value any) {
+	if !p.survive {
+		// net/http would recover from a panic on this goroutine.
+		go panic(fmt.Sprintf("%s has panicked: %v\n%s", request, value, debug.Stack()))
+	}
+
+	if p.stacks.Allow() {
+		p.logger.Error("request panicked", "request", request, "principal", principal, "host", host,
+			"err", fmt.Sprint(value), "stack", string(debug.Stack()))
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.count++
+	p.latestRequest = request
+	p.latestAt = time.Now()
+}
+
+// total returns the number of panics since the start of the node.
+func (p *panicRecorder) total() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.count
+}
+
+// recent describes the latest panic, or returns "" if there has been none within panicShown. The
+// value of the panic stays in the log, because it may quote metadata that the reader may not see.
+func (p *panicRecorder) recent() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.count == 0 || time.Since(p.latestAt) >= panicShown {
+		return ""
+	}
+	return fmt.Sprintf("%s panicked at %s (%d in all since the start)",
+		p.latestRequest, p.latestAt.UTC().Format(time.RFC3339), p.count)
+}
