@@ -286,6 +286,7 @@ var mayImport = map[string][]string{
 	"integration/linear":       {"integration/harness", "integration/linear/model"},
 
 	"integration/harness/replication": {},
+	"integration/oddrequests":         {"records", "integration/harness", "integration/harness/replay"},
 	"integration/harness/replay":      {"records", "controller/image", "integration/apache", "integration/harness"},
 }
 
