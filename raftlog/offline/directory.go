@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,6 +38,7 @@ type Directory struct {
 	store     *store.Store
 	snapshots *snapshot.Store
 	base      snapshot.Snapshot // the state that the log continues
+	verdict   string            // It is empty unless the directory is set aside.
 
 	// survey fills these fields from the entries.
 	log        records.Sequence // the end of the log
@@ -89,6 +91,9 @@ func (d *Directory) open() error {
 		return err
 	}
 	if _, err := d.store.HadLog(d.fs, d.dir); err != nil {
+		return err
+	}
+	if err := d.loadVerdict(); err != nil {
 		return err
 	}
 	metadata := d.fs.PathJoin(d.dir, store.MetadataDir)
@@ -185,6 +190,23 @@ func (d *Directory) Alone() bool {
 	return voters == 1 && d.Self().Voter
 }
 
+// Verdict returns why the directory is set aside, or nothing.
+func (d *Directory) Verdict() string { return d.verdict }
+
+// loadVerdict reads the verdict. One with another directory id was ended by a recovery.
+func (d *Directory) loadVerdict() error {
+	stored, err := d.store.Value(store.KeyVerdict)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+
+	why, own := strings.CutPrefix(string(stored), d.identity.Directory.String())
+	if own {
+		d.verdict = why
+	}
+	return err
+}
+
 // Unused reports whether no node has run on a copied log. As its only voter, the node would have
 // elected itself.
 func (d *Directory) Unused() bool { return d.Alone() && d.store.Unused() }
@@ -211,7 +233,7 @@ func (d *Directory) Dropped() int { return d.dropped }
 // Committed returns an offset below which all records are committed. The quorum may have committed
 // or lost any later record.
 //
-// raft does not store how much is committed. But a snapshot holds only committed records, and a
+// raft does not store exactly how much is committed. But a snapshot holds only committed records, and a
 // leader writes its LeaderChange after everything before it is committed. If the node is the only
 // voter, its whole log is committed.
 func (d *Directory) Committed() int64 {

@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -30,8 +29,7 @@ import (
 func (d *Directory) Recover(r records.Restoration) error {
 	self := d.Self()
 	// The new directory id ends a verdict, so an operator can decide for the side that has lost.
-	verdict, _ := d.store.Value(store.KeyVerdict)
-	if d.Alone() && !bytes.HasPrefix(verdict, []byte(d.identity.Directory.String())) {
+	if d.Alone() && d.Verdict() == "" {
 		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
 	}
 	if self.Addr == "" {

@@ -31,7 +31,8 @@ const maxPrintedBatches = 20
 // recovery is the result of Recover. It describes the directory as it was before.
 type recovery struct {
 	storedLog
-	Needed      bool              `json:"needed"` // false: the node is the only voter already
+	Needed      bool              `json:"needed"`             // It is false if the node can serve alone already.
+	SetAside    string            `json:"setAside,omitempty"` // This is the verdict that the recovery ends.
 	Done        bool              `json:"done"`
 	Uncommitted []json.RawMessage `json:"uncommittedBatches"` // the first ones
 
@@ -47,7 +48,8 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	r := &recovery{storedLog: storedLogOf(s), Needed: !s.Alone(), dir: c.Dir, addr: s.Self().Addr}
+	r := &recovery{storedLog: storedLogOf(s), SetAside: s.Verdict(), dir: c.Dir, addr: s.Self().Addr}
+	r.Needed = !s.Alone() || r.SetAside != ""
 	if !r.Needed {
 		return r, nil
 	}
@@ -105,6 +107,12 @@ func (r *recovery) Text(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nMembers of the quorum:\n  %s\n", strings.Join(r.members, "\n  "))
 	fmt.Fprintln(w, "\nThe recovery makes this node the only voter, in an epoch that no other one can reach.")
+	if r.SetAside != "" {
+		fmt.Fprintln(w)
+		cli.Line(w, "This directory is set aside, because %s.", r.SetAside)
+		fmt.Fprintln(w, "The recovery ends that. Stop all other controllers before you start this node, "+
+			"or it may give way to them.")
+	}
 	fmt.Fprintf(w, "\nIn this log, %s.\n", r.certainty())
 	if r.Committed < r.End {
 		fmt.Fprintf(w, "The recovery commits these %d records, offsets %d to %d:\n",
@@ -116,17 +124,24 @@ func (r *recovery) Text(w io.Writer) {
 	if r.moreBatches > 0 {
 		fmt.Fprintf(w, "  and %d more batches; to see them, run: %s\n", r.moreBatches, query.Command("dump", []string{r.dir}))
 	}
+
+	lost := fmt.Sprintf("more records, from offset %d on", r.End)
+	condition := "If the other controllers are lost for good"
+	if r.SetAside != "" {
+		lost = "records that this log lacks, at any offset"
+		condition = "To continue this log and give up theirs"
+	}
 	fmt.Fprintf(w, `
-The other controllers may have committed more records, from offset %d on. These are lost.
+The other controllers may have committed %s. These are lost.
 A broker that knows any of them waits and keeps serving clients. Once this node runs, it logs each
 such broker, with the step that it needs.
-`, r.End)
+`, lost)
 	if !r.Done {
-		fmt.Fprintf(w, "\nNothing has changed. If the other controllers are lost for good, run:\n  %s\n",
-			query.Command("quorum recover", []string{r.dir}, "--yes"))
+		fmt.Fprintf(w, "\nNothing has changed. %s, run:\n  %s\n",
+			condition, query.Command("quorum recover", []string{r.dir}, "--yes"))
 		return
 	}
 	fmt.Fprintf(w, "\nNode %d is now the only voter. Start it with its usual command.\n"+
 		"Never start another old controller on its old data directory.\n"+
-		"Empty these directories, and start their controllers with: -e %[1]d/%s\n", r.NodeID, r.addr)
+		"Move these directories elsewhere, and start their controllers with empty ones and: -e %[1]d/%s\n", r.NodeID, r.addr)
 }
