@@ -83,7 +83,10 @@ func (n contacted) Members() (all []contact.Member) {
 // Card implements contact.Node.
 func (n contacted) Card() contact.Card {
 	self := local{n.Log}
+	committed := n.commitIndex() // before the term, see Card.Committed
 	card := contact.Card{Term: self.Term(), Replayed: n.Replayed(), Full: n.Full()}
+	card.Committed = committed
+	card.Applied = n.offsets.extent()
 	card.Index, card.LastTerm = self.LastEntry()
 	if _, leads := n.Leading(); leads {
 		card.Leader = self.ID()

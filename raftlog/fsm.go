@@ -46,6 +46,10 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // ApplyBatch implements raft.BatchingFSM. The result of an entry is nil if its batch counts, now or
 // at the end of its metadata transaction. Otherwise it is the reason.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
+	if len(logs) > 0 {
+		f.log.store.NoteCommitted(logs[len(logs)-1].Index)
+	}
+
 	answers := make([]any, len(logs))
 	batches := make([]records.Batch, 0, len(logs))
 	size := 0
@@ -108,6 +112,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if len(logs) > 0 {
 		f.log.replay.applied.Store(logs[len(logs)-1].Index)
+		f.log.offsets.noteApplied(logs[len(logs)-1].Index, f.seq.End)
 	}
 	if led != nil {
 		f.log.tookOver(led.LeaderID, f.seq.Epoch)
@@ -178,6 +183,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	}
 	l.setMembers(of.Row.Configuration, of.Row.ConfigurationIndex)
 	l.replay.applied.Store(of.Row.Index)
+	l.offsets.noteApplied(of.Row.Index, id.EndOffset)
 	l.advanced()
 	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", of.Row.Index)
 	return nil

@@ -13,6 +13,7 @@
 //	members.go      the members for quorum, link and the controller
 //	voters.go       the voters' addresses in records
 //	contacts.go     the calls between members, and the verdict that sets a directory aside
+//	committed.go    refuses a leader that lacks committed entries; terms.go lets a snapshot show that
 //	requests.go     requests about the quorum on a connection
 //	origin.go       keeps nodes with different logs apart
 //	maintenance.go  snapshots by size and age; a nearly full disk
@@ -217,6 +218,9 @@ type Log struct {
 	replay    replay
 	proposals *proposals
 	ending    ending
+
+	// lastCommitted saves committedFor a read of the store for each request. Nothing else uses it.
+	lastCommitted entryID
 
 	woken          chan struct{} // something for the notifier
 	snapshotDue    chan struct{}

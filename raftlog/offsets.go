@@ -27,6 +27,10 @@ type offsets struct {
 	sum     uint64 // of the hashes of all batches that were ever added
 	batches []position
 	epochs  []epochStart // ascending; if start > 0, the first is that of the last batch below start
+
+	// appliedIndex and appliedEnd change together. end moves earlier, so it may belong to a later entry.
+	appliedIndex uint64
+	appliedEnd   int64
 }
 
 type position struct {
@@ -169,6 +173,22 @@ func (o *offsets) checksum(r contact.Range) contact.Checksum {
 	}
 	r = r.Within(contact.Range{From: o.start, To: o.end})
 	return contact.Checksum{Range: r, Sum: below(r.To) - below(r.From)}
+}
+
+// noteApplied records that the log ends at an offset once all entries up to an index are applied.
+func (o *offsets) noteApplied(index uint64, end int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.appliedIndex = index
+	o.appliedEnd = end
+}
+
+// extent returns what noteApplied has last got, with the log's start.
+func (o *offsets) extent() contact.Extent {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	offsets := contact.Range{From: min(o.start, o.appliedEnd), To: o.appliedEnd}
+	return contact.Extent{Offsets: offsets, Index: o.appliedIndex}
 }
 
 // has reports whether the batch of an entry counts.

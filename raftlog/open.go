@@ -247,12 +247,14 @@ func (l *Log) openRaft() error {
 	}
 	l.store.OnTrim = func() {
 		if c := l.snapshots.All(); len(c) > 0 {
+			l.rememberTerms(c[0].Row.Index)
 			l.offsets.trim(c[0].ID, c[0].Row.Index)
 		}
 	}
 	l.transport = link.NewTransport(l.conns, l.config.Advertise, local{l}, l.config.LeaderTimeout, l.logger)
+	snapshots := snapshotsWithTerms{l.snapshots, l}
 	var err error
-	if l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, l.snapshots, l.transport); err != nil {
+	if l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, snapshots, l.transport); err != nil {
 		return fmt.Errorf("raftlog: start raft: %w", err)
 	}
 	l.learnVoters(l.known, nil)
@@ -378,7 +380,7 @@ func (l *Log) Close() error {
 		l.stopWaiting()
 		l.running.Wait()
 		l.advanced()
-		l.closeErr = errors.Join(l.closeRaft(), l.closeDirectory())
+		l.closeErr = errors.Join(l.closeRaft(), l.store.SyncCommitted(), l.closeDirectory())
 	})
 	return l.closeErr
 }

@@ -3,7 +3,6 @@ package raftlog
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"testing"
@@ -52,24 +51,52 @@ func TestNodeWithAnotherLogIsNotAdded(t *testing.T) {
 	})
 }
 
-// TestNodeThatCannotFollowStops hides the origin, as an older release does, so the leader adds the node.
-// Its snapshot covers the index of the continuation, so it never applies that entry.
+// hideOrigin lets a node hang up on the question for its origin, as an older release does. The leader
+// then adds it.
+func hideOrigin(c *Config) {
+	c.Questions = map[byte]Answerer{originQuestion: func(context.Context, net.Conn, Sender) {}}
+	c.Peers = peersOf(2)
+}
+
+// TestNodeThatHasMissedARecoveryKeepsItsChanges adds a node that has committed entries in the place of
+// the continuation.
+func TestNodeThatHasMissedARecoveryKeepsItsChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, stale := afterRecovery(t, true, hideOrigin)
+		if err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0)); err != nil {
+			t.Fatal(err)
+		}
+
+		await(t, stale, "a verdict", func() bool { return stale.Verdict() != "" })
+		if stale.machine.get("a") != "lost" {
+			t.Errorf("the node has %v", stale.machine.copy())
+		}
+		leader.set("b", "the quorum goes on")
+	})
+}
+
+// TestNodeThatCannotFollowStops adds a node with the same indexes and terms as the leader, but other
+// offsets. raft finds no conflict, so only the continuation shows that.
 func TestNodeThatCannotFollowStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fatal := make(chan error, 1)
-		leader, stale := afterRecovery(t, true, func(c *Config) {
-			c.Questions = map[byte]Answerer{originQuestion: func(context.Context, net.Conn, Sender) {}}
-			c.Peers = peersOf(2)
-			c.Fatal = func(err error) { fatal <- err }
-		})
-		for i := range 5 {
-			leader.set("b", fmt.Sprint(i))
+		c := clusterToDamage(t)
+		for _, i := range []int{2, 1, 0} {
+			c.crash(i)
 		}
+		c.rewrite(0, saying("no", 7))
+		recoverDir(t, c.disks[2])
+		leader := c.join(2)
+		leader.lead()
+		stale, err := c.open(0, hideOrigin)
+		if err != nil {
+			t.Fatal(err)
+		}
+
 		if err := leader.AddVoter(t.Context(), 1, stale.self.DirectoryID, address(0)); err != nil {
 			t.Fatal(err)
 		}
 		select {
-		case err := <-fatal:
+		case err := <-stale.fatal:
 			if !mentions(err, "another log than its quorum") {
 				t.Error(err)
 			}

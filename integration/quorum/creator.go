@@ -8,6 +8,7 @@
 //	move_test.go          members that move under load
 //	members_test.go       members added and removed by commands
 //	recover_test.go       recovery after the loss of a majority
+//	rewind_test.go        recovery from a node that is set aside
 //	registration_test.go  controllers that register themselves
 //	upgrade_test.go       a rolling upgrade from an earlier commit
 //	tls_test.go           certificates: rights, commands, and their replacement under load

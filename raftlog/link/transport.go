@@ -47,6 +47,13 @@ type Node interface {
 	Committed(index uint64)
 }
 
+// logGuard is a Node that keeps a leader from replacing its committed entries. One goroutine calls the
+// methods. raft does not see a request for which they return an error.
+type logGuard interface {
+	CheckEntries(req *raft.AppendEntriesRequest) error
+	CheckSnapshot(req *raft.InstallSnapshotRequest) error
+}
+
 // Transport is raft's transport between the controllers. It wraps raft's network transport and
 // adds:
 //
@@ -239,12 +246,19 @@ func (t *Transport) pass(rpc raft.RPC) bool {
 // inspect prepares an incoming request for raft. It returns an error if raft must not see the
 // request.
 func (t *Transport) inspect(request any) error {
+	guard, guarded := t.node.(logGuard)
 	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
 		t.installed.admit(req)
-		return t.node.CheckTerm(req.Term)
+		if err := t.node.CheckTerm(req.Term); err != nil || !guarded {
+			return err
+		}
+		return guard.CheckEntries(req)
 	case *raft.InstallSnapshotRequest:
-		return t.node.CheckTerm(req.Term)
+		if err := t.node.CheckTerm(req.Term); err != nil || !guarded {
+			return err
+		}
+		return guard.CheckSnapshot(req)
 	case *raft.RequestVoteRequest:
 		_, _, silent := t.silentLeader()
 		req.LeadershipTransfer = silent || req.LeadershipTransfer && t.leaderYields(raft.ServerID(req.ID))

@@ -39,10 +39,11 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		size += entryHeaderLen + len(l.Data) + len(l.Extensions) + 32 // 32: its key, and lengths
 	}
-	b := s.db.NewBatchWithSize(size)
+	b := s.db.NewBatchWithSize(size + committedRowLen)
 	for _, l := range logs {
 		setEntry(b, l)
 	}
+	s.addCommitted(b)
 	if err := s.commit(b, "append to the log"); err != nil {
 		return s.stop(err)
 	}

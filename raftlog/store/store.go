@@ -13,6 +13,7 @@
 //	log.go           appends, truncates and compacts raft's log
 //	read.go          reads entries; entry.go has their bytes
 //	stable.go        the term, the vote and a few other values
+//	committed.go     how much of the log is known to be committed
 //	snapshotrows.go  raft's metadata of the snapshots
 //	bootstrap.go     the first entry of a new quorum, or of a recovered one
 //	failure.go       ends the store after a failed write
@@ -89,6 +90,9 @@ type Store struct {
 	term        uint64
 	voteTerm    uint64 // a LastVoteTerm that waits for its LastVoteCand, see SetUint64
 	votePending bool
+
+	committed       uint64 // All entries up to this index are committed, see committed.go.
+	storedCommitted uint64 // The database has this value of committed.
 
 	written written
 }
@@ -193,6 +197,9 @@ func (s *Store) load() error {
 	}
 	if err := it.Close(); err != nil {
 		return fmt.Errorf("raftlog: read the log: %w", err)
+	}
+	if err := s.loadCommitted(); err != nil {
+		return err
 	}
 	s.term, err = s.GetUint64([]byte(currentTerm))
 	if err == ErrNotFound {

@@ -118,6 +118,9 @@ func (n serving) ready() error {
 			n.otherVoters())
 	case leader == n.controller.NodeID() && !n.controller.Active():
 		return errors.New("this node has won the election and is taking over")
+	case standing.Differing[leader] != "":
+		return fmt.Errorf("this node has another log than the active controller %d: %s; "+
+			"see LOGS_DIFFER in docs/health.md", leader, standing.Differing[leader])
 	case !n.log.Replayed():
 		return errors.New("this node is replaying its log")
 	case !standing.Connected:

@@ -53,6 +53,11 @@ type Card struct {
 	Restored *Rank         `json:"restored"` // nil: its log has not been restored
 	Listed   []string      `json:"listed"`   // the addresses in its settings
 
+	// Committed is the last entry that it knows to be committed, in Term or an earlier one.
+	Committed uint64 `json:"committed"`
+	// Applied says how far it has applied its log.
+	Applied Extent `json:"applied"`
+
 	Starting  bool `json:"starting"`  // no other field above has a value, except Restored if it is Undecided
 	Undecided bool `json:"undecided"` // see Contest
 	Aside     bool `json:"aside"`

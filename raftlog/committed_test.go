@@ -1,0 +1,334 @@
+package raftlog
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"yakt/records"
+)
+
+// survivor is the index of the node whose volume never goes back in time.
+const survivor = 2
+
+// rewinding is a quorum of three in which the volumes of nodes 1 and 2 are put back from snapshots.
+type rewinding struct {
+	*cluster
+	volumes []*vfs.MemFS // These are the snapshots.
+}
+
+func newRewinding(t *testing.T) rewinding {
+	original, copies := copiedCluster(t)
+	original.letLead(0, 0, 1, 2)
+	return rewinding{original, copies.disks}
+}
+
+// acknowledge commits a number of changes that the snapshots lack. The last one sets "late".
+func (c rewinding) acknowledge(changes int) {
+	leader := c.leader(0, 1, 2)
+	for i := range changes - 1 {
+		leader.set("filler", fmt.Sprint(i))
+	}
+	leader.set("late", "acknowledged")
+	c.converge()
+}
+
+// compact lets nodes delete all entries that they have now.
+func (c rewinding) compact(leader *node, nodes ...int) {
+	for round := range 3 {
+		leader.set("compacted", fmt.Sprint(round))
+		time.Sleep(time.Second) // virtual
+		for _, i := range nodes {
+			c.nodes[i].snapshot()
+		}
+	}
+}
+
+// rewind puts the two volumes back while the survivor is out of reach, and returns their leader.
+func (c rewinding) rewind() *node {
+	c.net.isolate(address(survivor), true)
+	c.net.isolate(address(1), true)
+	for i := range 2 {
+		c.crash(i)
+		c.disks[i] = c.volumes[i]
+	}
+	c.net.isolate(address(survivor), true)
+	for i := range 2 {
+		c.join(i)
+	}
+
+	leader := c.leader(0, 1)
+	leader.set("after", "the rewind")
+	return leader
+}
+
+// cutPower restarts the survivor with what it has synced.
+func (c rewinding) cutPower() {
+	synced := c.disks[survivor].CrashClone(vfs.CrashCloneCfg{})
+	c.stop(survivor)
+	c.disks[survivor] = synced
+	c.join(survivor)
+}
+
+// mustSetSurvivorAside lets the survivor meet the others, and checks that its log stays as it is.
+func (c rewinding) mustSetSurvivorAside(had []records.Batch) {
+	c.t.Helper()
+	n := c.nodes[survivor]
+	c.net.isolate(address(survivor), false)
+	await(c.t, n, "a verdict", func() bool { return n.Verdict() != "" })
+	c.mustHaveNoVerdict(0, 1)
+
+	c.stop(survivor)
+	n = c.join(survivor)
+	time.Sleep(time.Minute) // virtual
+	if n.Verdict() == "" {
+		c.t.Error("a restart has ended the verdict")
+	}
+	c.stop(survivor)
+
+	stopped := openOffline(c.t, c.disks[survivor], "d")
+	defer stopped.Close()
+	if has := batchesOf(c.t, stopped); !sameBatches(has, had) {
+		c.t.Fatalf("the log has changed: it had %d batches, and has %d", len(had), len(has))
+	}
+}
+
+// mustHealFrom follows the manual: it recovers the quorum from one node, and lets the others join it.
+func (c rewinding) mustHealFrom(chosen int, name string) {
+	c.t.Helper()
+	for i, n := range c.nodes {
+		if n != nil {
+			c.stop(i)
+		}
+	}
+	recoverDir(c.t, c.disks[chosen])
+	leader := c.join(chosen)
+	leader.lead()
+
+	for _, i := range c.others(leader) {
+		c.disks[i] = vfs.NewMem()
+		c.join(i, chosen)
+	}
+	c.awaitVoters(leader, 1, 2, 3)
+	c.mustWrite("healed")
+	time.Sleep(time.Minute) // virtual
+	c.converge()
+
+	c.mustHaveNoVerdict(0, 1, 2)
+	if leader.machine.get(name) == "" {
+		c.t.Errorf("%q is lost; the quorum has %v", name, leader.machine.copy())
+	}
+}
+
+func TestSurvivorKeepsWhatARewoundMajorityLacks(t *testing.T) {
+	for name, test := range map[string]struct {
+		before func(c rewinding)               // runs before the volumes are put back
+		after  func(c rewinding, leader *node) // runs while the survivor is out of reach
+	}{
+		"the leader sends entries": {
+			before: func(c rewinding) { c.acknowledge(5) },
+		},
+		"the survivor still leads": {
+			before: func(c rewinding) {
+				c.letLead(survivor, 0, 1, 2)
+				c.acknowledge(5)
+			},
+			after: func(c rewinding, leader *node) { c.letLead(c.others(leader)[0], 0, 1) },
+		},
+		"the leader has the longer log": {
+			before: func(c rewinding) { c.acknowledge(1) },
+			after: func(c rewinding, leader *node) {
+				for i := range 200 {
+					leader.set("after", fmt.Sprint(i))
+				}
+				c.letLead(c.others(leader)[0], 0, 1)
+			},
+		},
+		"both sides have a leader for one term": {
+			before: func(c rewinding) {
+				c.letLead(1, 0, 1, 2)
+				c.acknowledge(5)
+			},
+			after: func(c rewinding, leader *node) {
+				for i := range 20 {
+					leader.set("after", fmt.Sprint(i))
+				}
+			},
+		},
+		"the survivor has compacted the difference": {
+			before: func(c rewinding) {
+				c.acknowledge(50)
+				c.compact(c.nodes[0], survivor)
+			},
+		},
+		"the leader sends a snapshot within the survivor's log": {
+			before: func(c rewinding) { c.acknowledge(50) },
+			after:  func(c rewinding, leader *node) { c.compact(leader, 0, 1) },
+		},
+		"the leader sends a snapshot beyond the survivor's log": {
+			before: func(c rewinding) { c.acknowledge(1) },
+			after: func(c rewinding, leader *node) {
+				for range 3 {
+					c.compact(leader, 0, 1)
+				}
+				for i := range 2 { // the history of their terms must outlast that
+					c.crash(i)
+					c.net.isolate(address(survivor), true)
+					c.join(i)
+				}
+				c.leader(0, 1)
+			},
+		},
+		"the survivor has restarted": {
+			before: func(c rewinding) { c.acknowledge(1) },
+			after: func(c rewinding, _ *node) {
+				c.stop(survivor)
+				c.join(survivor)
+			},
+		},
+		"the survivor has lost power": {
+			before: func(c rewinding) {
+				c.acknowledge(1)
+				c.nodes[0].set("next", "this append stores that the one before is committed")
+				c.converge()
+			},
+			after: func(c rewinding, _ *node) { c.cutPower() },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newRewinding(t)
+				test.before(c)
+				had := readAll(t, c.nodes[survivor].Log, 1<<20)
+
+				leader := c.rewind()
+				if test.after != nil {
+					test.after(c, leader)
+				}
+
+				c.mustSetSurvivorAside(had)
+				c.mustHealFrom(survivor, "late")
+			})
+		})
+	}
+}
+
+// TestSetAsideSurvivorCanBeReplaced follows the other remedy, which gives up the survivor's changes.
+func TestSetAsideSurvivorCanBeReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRewinding(t)
+		c.acknowledge(5)
+		had := readAll(t, c.nodes[survivor].Log, 1<<20)
+		c.rewind()
+		c.mustSetSurvivorAside(had)
+
+		c.disks[survivor] = vfs.NewMem()
+		n := c.join(survivor, 0, 1)
+		c.awaitVoters(n, 1, 2, 3)
+		c.mustWrite("healed")
+		c.converge()
+		c.mustHaveNoVerdict(0, 1, 2)
+	})
+}
+
+// TestNoSideLosesItsChangesIfTheSurvivorIsElected gives the survivor the highest term. The two others
+// then vote for it, although each side has committed what the other one lacks.
+func TestNoSideLosesItsChangesIfTheSurvivorIsElected(t *testing.T) {
+	for name, chosen := range map[string]int{"late": survivor, "after": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newRewinding(t)
+				c.acknowledge(20)
+				for i := range 8 {
+					c.letLead((i+1)%2, 0, 1, 2)
+				}
+				c.converge()
+				c.rewind()
+				time.Sleep(10 * time.Second) // virtual
+
+				// Node 1 can only vote for the survivor.
+				c.crash(1)
+				c.net.isolate(address(survivor), false)
+				rewound := c.nodes[0]
+				await(t, rewound, "a verdict", func() bool { return rewound.Verdict() != "" })
+				c.join(1)
+				time.Sleep(time.Minute) // virtual
+
+				c.mustHealFrom(chosen, name)
+			})
+		})
+	}
+}
+
+// TestOneRewoundVolumeSetsNobodyAside has a majority that still knows all committed entries.
+func TestOneRewoundVolumeSetsNobodyAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRewinding(t)
+		c.acknowledge(5)
+		c.crash(0)
+		c.disks[0] = c.volumes[0]
+		c.join(0)
+
+		c.mustWrite("again")
+		time.Sleep(time.Minute) // virtual
+		c.converge()
+		c.mustHaveNoVerdict(0, 1, 2)
+	})
+}
+
+// TestUncommittedEntriesAreStillReplaced lets a deposed leader return with entries that only it has.
+func TestUncommittedEntriesAreStillReplaced(t *testing.T) {
+	for _, by := range []string{"entries", "a snapshot"} {
+		t.Run(by, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newRewinding(t)
+				deposed := c.letLead(survivor, 0, 1, 2)
+				c.acknowledge(5)
+				c.net.isolate(address(survivor), true)
+				if err := deposed.append(deposed.batch("uncommitted", "yes")); err == nil {
+					t.Fatal("a leader without a majority has committed")
+				}
+				c.cutPower()
+
+				for i := range 3 {
+					leader := c.letLead(i%2, 0, 1)
+					if by == "a snapshot" {
+						c.compact(leader, 0, 1)
+					}
+				}
+				c.net.isolate(address(survivor), false)
+				time.Sleep(time.Minute) // virtual
+
+				c.converge()
+				c.mustHaveNoVerdict(0, 1, 2)
+				if c.nodes[survivor].machine.get("uncommitted") != "" {
+					t.Error("the uncommitted change counts")
+				}
+			})
+		})
+	}
+}
+
+// TestTermHistoryDoesNotGrowWithinATerm compacts often. Otherwise hourly snapshots would push the
+// older terms out of the history.
+func TestTermHistoryDoesNotGrowWithinATerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRewinding(t)
+		leader := c.nodes[0]
+		c.compact(leader, 0)
+		before := leader.storedTerms()
+		for range 3 {
+			c.compact(leader, 0)
+		}
+
+		after := leader.storedTerms()
+		kept := len(before) - 1
+		if kept < 1 || len(after) != len(before) || !slices.Equal(after[:kept], before[:kept]) {
+			t.Errorf("the history %v has become %v", before, after)
+		}
+	})
+}
