@@ -24,17 +24,17 @@ type author struct {
 // maxClientID limits what a client can add to each of its events.
 const maxClientID = 256
 
-// knownAuthors has decoded authors by their text. Under load the same few send most requests, and
+// authorCache has decoded authors by their text. Under load the same few send most requests, and
 // decoding each again would be a third of the history's work.
-type knownAuthors map[string][]author
+type authorCache map[string][]author
 
-const maxKnownAuthors = 1024
+const maxCachedAuthors = 1024
 
 // nextAuthor cannot occur within a JSON string, because its quotes are not escaped.
 var nextAuthor = []byte(`},{"n":`)
 
 // decode returns the authors in a JSON list, or none if it is invalid.
-func (known knownAuthors) decode(list []byte) (all []author) {
+func (known authorCache) decode(list []byte) (all []author) {
 	all = make([]author, 0, bytes.Count(list, nextAuthor)+1)
 	rest, opens := bytes.CutPrefix(list, []byte("["))
 	rest, closes := bytes.CutSuffix(rest, []byte("]"))
@@ -51,7 +51,7 @@ func (known knownAuthors) decode(list []byte) (all []author) {
 			if json.Unmarshal(slices.Concat([]byte("["), text, []byte("]")), &decoded) != nil {
 				return nil
 			}
-			if by = decoded; len(known) < maxKnownAuthors {
+			if by = decoded; len(known) < maxCachedAuthors {
 				known[string(text)] = by
 			}
 		}
@@ -61,7 +61,7 @@ func (known knownAuthors) decode(list []byte) (all []author) {
 }
 
 // of returns authors whose records add up to n.
-func (known knownAuthors) of(text []byte, n int, transaction bool) []author {
+func (known authorCache) of(text []byte, n int, transaction bool) []author {
 	all := known.decode(text)
 	if len(all) == 0 {
 		return []author{{Records: n}}

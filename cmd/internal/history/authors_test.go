@@ -7,7 +7,7 @@ import (
 )
 
 func TestKnownAuthorsDecodeLikeJSON(t *testing.T) {
-	known := knownAuthors{}
+	known := authorCache{}
 	for _, list := range []string{
 		`[]`, `[{"n":1,"api":"A"}]`, `[{"n":1,"api":"A"},{"n":2,"api":"A"},{"n":1,"api":"A"}]`,
 		`[{"n":1,"client":"x},{\"n\":7,\"principal\":\"User:bob"},{"n":1,"client":"},{"}]`,

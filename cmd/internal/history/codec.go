@@ -12,11 +12,11 @@ import (
 
 // codec writes or reads the rows of a frame. One list of fields serves both directions.
 type codec struct {
-	data    []byte
-	reading bool
-	full    bool // the format of fullFrame
-	failed  bool
-	last    *row // a row stores its differences from the one before it
+	data     []byte
+	reading  bool
+	full     bool // the format of fullFrame
+	failed   bool
+	previous *row // a row stores its differences from the one before it
 }
 
 var errDamaged = errors.New("the data is damaged")
@@ -36,7 +36,7 @@ func decodeRows(f frame) (rows []row, err error) {
 var noRow = row{Event: events.Event{Time: timeOf(0)}}
 
 func (c *codec) row(r *row) {
-	last := cmp.Or(c.last, &noRow)
+	last := cmp.Or(c.previous, &noRow)
 	delta(c, &r.Offset, last.Offset)
 	if !c.repeats(!c.reading && sameOrigin(r, last)) {
 		c.origin(r, last)
@@ -58,7 +58,7 @@ func (c *codec) row(r *row) {
 			r.countISR(&r.Partitions[i])
 		}
 	}
-	c.last = r
+	c.previous = r
 }
 
 // repeats codes whether some fields are those of the last row.

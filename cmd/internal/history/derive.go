@@ -25,21 +25,21 @@ type row struct {
 }
 
 // listed reports whether a query that is not by topic sees the row.
-func (r *row) listed() bool { return r.scope != part }
+func (r *row) listed() bool { return r.scope != scopeTopic }
 
 // routine reports whether the row may be dropped to make room for others. An unclean election of
 // many topics keeps the row that stands for them.
 func (r *row) routine() bool {
-	return r.Type == events.PartitionsChanged || r.Type == events.PartitionsUnclean && r.scope == part
+	return r.Type == events.PartitionsChanged || r.Type == events.PartitionsUnclean && r.scope == scopeTopic
 }
 
 // scope tells which queries see a row. No query sees two rows with the same offset.
 type scope byte
 
 const (
-	always scope = iota
-	whole        // stands for many partitions; not for a query by topic
-	part         // one topic's share of such a row, or of a broker's; only for a query by topic
+	scopeAll     scope = iota
+	scopeSummary       // stands for many partitions; not for a query by topic
+	scopeTopic         // one topic's share of such a row, or of a broker's; only for a query by topic
 )
 
 // state is the image before the next record. It replays only when an event needs the image. The
@@ -49,7 +49,7 @@ type state struct {
 	*scratch
 	edit    *image.Edit
 	pending []records.Batch // wait for their replay
-	authors knownAuthors
+	authors authorCache
 	stored  storedEvents
 
 	// The records of the present batch or transaction follow the pending ones.
@@ -84,7 +84,7 @@ type partitionID struct{ topic, id int32 }
 const maxChanged = 100_000
 
 func (h *History) newState(img *image.Image) *state {
-	return &state{scratch: &h.scratch, edit: img.Edit(), authors: knownAuthors{}, stored: h.lastOfBroker}
+	return &state{scratch: &h.scratch, edit: img.Edit(), authors: authorCache{}, stored: h.lastOfBroker}
 }
 
 // image returns the state after the pending batches, for reading until the next call.

@@ -26,14 +26,14 @@ import (
 const Question byte = 129
 
 const (
-	// patience is how long queries wait at a gap while a peer may still answer.
-	patience = 3 * time.Second
+	// giveUpTimeout is how long queries wait at a gap while a peer may still answer.
+	giveUpTimeout = 3 * time.Second
 	// The pause between attempts doubles up to one of these: the first while a peer does not answer.
-	maxPauseIfFailed = time.Minute
-	maxPause         = time.Hour
-	firstPause       = 200 * time.Millisecond
-	// olderPause is the time between questions to a release without a history, which logs each.
-	olderPause = 10 * time.Minute
+	maxBackoffAfterFailure = time.Minute
+	maxBackoff             = time.Hour
+	initialBackoff         = 200 * time.Millisecond
+	// oldReleaseInterval is the time between questions to a release without a history, which logs each.
+	oldReleaseInterval = 10 * time.Minute
 
 	maxAnswer = 16 << 20
 )
@@ -49,11 +49,11 @@ type Peers struct {
 // time.
 func (v *view) gapBefore(i int) span {
 	seg := v.segments[i]
-	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.first, seg.first, false}
+	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.minTime, seg.minTime, false}
 }
 
 // wants reports whether the store would keep the events of a gap.
-func (v *view) wants(gap span) bool { return gap.from < gap.to && (gap.from > 0 || v.roomy) }
+func (v *view) wants(gap span) bool { return gap.from < gap.to && (gap.from > 0 || v.hasRoom) }
 
 // gaps returns the gaps that the store wants to fill, the newest first.
 func (v *view) gaps() (all []span) {
@@ -65,9 +65,9 @@ func (v *view) gaps() (all []span) {
 	return all
 }
 
-// pending reports whether a gap may be filled soon.
-func (h *History) pending(v *view, gap span) bool {
-	settled := h.settled.Load()
+// mayBeFilledSoon reports whether a gap may be filled soon.
+func (h *History) mayBeFilledSoon(v *view, gap span) bool {
+	settled := h.givenUpGaps.Load()
 	includes := func(s span) bool { return s.from <= gap.from && gap.to <= s.to }
 	return v.wants(gap) && (settled == nil || !slices.ContainsFunc(*settled, includes))
 }
@@ -75,25 +75,25 @@ func (h *History) pending(v *view, gap span) bool {
 // fillGaps asks the peers at once for each new gap, and ever more rarely for those that remain.
 func (h *History) fillGaps(ctx context.Context, others Peers) {
 	older := map[string]time.Time{} // by address: when it closed the connection
-	for pause, began := firstPause, time.Now(); ctx.Err() == nil; {
+	for pause, began := initialBackoff, time.Now(); ctx.Err() == nil; {
 		gaps := h.store.view.Load().gaps()
-		filled, failed := h.attempt(ctx, others, gaps, older)
+		filled, failed := h.askAllPeers(ctx, others, gaps, older)
 		if filled {
-			pause, began = firstPause, time.Now()
+			pause, began = initialBackoff, time.Now()
 			continue
 		}
-		longest := maxPause
+		longest := maxBackoff
 		if failed {
-			longest = maxPauseIfFailed
+			longest = maxBackoffAfterFailure
 		}
-		if pause = min(2*pause, longest); failed && time.Since(began) < patience {
+		if pause = min(2*pause, longest); failed && time.Since(began) < giveUpTimeout {
 			peers.Pause(ctx, pause)
 			continue
 		}
-		h.settled.Store(&gaps)
+		h.givenUpGaps.Store(&gaps)
 		h.store.change(func() {}) // wakes the queries that wait
 		if h.awaitGap(ctx, pause) {
-			pause, began = firstPause, time.Now()
+			pause, began = initialBackoff, time.Now()
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (h *History) fillGaps(ctx context.Context, others Peers) {
 func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
 	for timeout := time.After(pause); ; {
 		v := h.store.view.Load()
-		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.pending(v, gap) }) {
+		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.mayBeFilledSoon(v, gap) }) {
 			return true
 		}
 		select {
@@ -115,15 +115,15 @@ func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// attempt asks each peer for each gap, until it has no more for that one.
-func (h *History) attempt(ctx context.Context, others Peers, gaps []span, older map[string]time.Time) (
+// askAllPeers asks each peer for each gap, until it has no more for that one.
+func (h *History) askAllPeers(ctx context.Context, others Peers, gaps []span, older map[string]time.Time) (
 	filled, failed bool,
 ) {
 	if len(gaps) == 0 {
 		return false, false
 	}
 	for _, addr := range others.Addresses() {
-		for ok := time.Since(older[addr]) >= olderPause; ok; {
+		for ok := time.Since(older[addr]) >= oldReleaseInterval; ok; {
 			seg, err := h.fetch(ctx, others, addr)
 			if ok = seg != nil; ok {
 				h.store.change(func() { h.store.insert(seg) })
@@ -183,8 +183,8 @@ func (h *History) ask(ctx context.Context, others Peers, addr string, gap span) 
 	if err != nil || len(data) == 0 {
 		return nil, err
 	}
-	frames := h.store.sum.frames(data)
-	if stored := h.store.sum.frames(data[sizeOf(frames):]); stored != nil {
+	frames := h.store.sum.rowFrames(data)
+	if stored := h.store.sum.rowFrames(data[sizeOf(frames):]); stored != nil {
 		frames = stored
 	}
 	seg := segmentOf(h.store.sum, frames)
@@ -218,7 +218,7 @@ func (h *History) export(ctx context.Context, from, to, since int64) (data []byt
 		return nil, errors.Join(err, errNotYet)
 	}
 	for _, seg := range slices.Backward(v.segments) {
-		if max(from, seg.from) >= min(to, seg.to) || seg.last < since {
+		if max(from, seg.from) >= min(to, seg.to) || seg.maxTime < since {
 			continue
 		}
 		frames, err := h.store.framesOf(seg)
@@ -233,7 +233,7 @@ func (h *History) export(ctx context.Context, from, to, since int64) (data []byt
 		}
 		slices.Reverse(full)
 		for _, f := range slices.Concat(full, frames[len(frames)-len(full):]) {
-			data = h.store.sum.append(data, f)
+			data = h.store.sum.appendFrame(data, f)
 		}
 		return data, err
 	}

@@ -12,18 +12,18 @@ import (
 
 // span is a range of offsets whose events are all known.
 type span struct {
-	from, to    int64
-	epoch       int32 // of the record before to, or a later one
-	first, last int64 // the lowest and highest timestamp, in milliseconds
-	thin        bool  // routine rows have been dropped
+	from, to         int64
+	epoch            int32 // of the record before to, or a later one
+	minTime, maxTime int64 // the lowest and highest timestamp, in milliseconds
+	thinned          bool  // routine rows have been dropped
 }
 
-// then returns the span that also includes the next one.
-func (s span) then(next span) span {
+// extendedBy returns the span that also includes the next one.
+func (s span) extendedBy(next span) span {
 	if s.from == s.to {
 		return next
 	}
-	return span{s.from, next.to, next.epoch, min(s.first, next.first), max(s.last, next.last), s.thin || next.thin}
+	return span{s.from, next.to, next.epoch, min(s.minTime, next.minTime), max(s.maxTime, next.maxTime), s.thinned || next.thinned}
 }
 
 // position returns the place of the span's last record.
@@ -47,12 +47,12 @@ const (
 	filterFrame  = 'F'       // follows the rows of a finished segment
 	summaryFrame = 'S'       // may follow the filter, with a copy of the listed rows
 	endFrame     = 'Z'       // comes last; its payload is the size of the frames of filter and summary
-	thinKind     = 'a' - 'A' // added to the kind of a frame whose span is thin
+	thinnedBit   = 'a' - 'A' // added to the kind of a frame whose span is thin
 
 	frameHeader = 45
 	endSize     = frameHeader + 4
-	// framePayload closes a frame. A query decodes whole frames.
-	framePayload = 8 << 10
+	// targetFramePayload closes a frame. A query decodes whole frames.
+	targetFramePayload = 8 << 10
 )
 
 // checksum is the CRC of a cluster id. With it, the files of another cluster count as damaged.
@@ -64,39 +64,39 @@ func checksumOf(cluster string) checksum {
 	return checksum(crc32.Checksum([]byte(cluster), castagnoli))
 }
 
-func (c checksum) append(b []byte, f frame) []byte {
+func (c checksum) appendFrame(b []byte, f frame) []byte {
 	be, start := binary.BigEndian, len(b)
-	if f.thin {
-		f.kind |= thinKind
+	if f.thinned {
+		f.kind |= thinnedBit
 	}
 	b = append(be.AppendUint32(be.AppendUint32(b, 0), uint32(len(f.payload))), f.kind)
 	b = be.AppendUint32(be.AppendUint64(be.AppendUint64(b, uint64(f.from)), uint64(f.to)), uint32(f.epoch))
-	b = append(be.AppendUint64(be.AppendUint64(b, uint64(f.first)), uint64(f.last)), f.payload...)
+	b = append(be.AppendUint64(be.AppendUint64(b, uint64(f.minTime)), uint64(f.maxTime)), f.payload...)
 	be.PutUint32(b[start:], crc32.Update(uint32(c), castagnoli, b[start+4:]))
 	return b
 }
 
-// cut returns the first frame of some bytes, or false if they do not begin with a valid one.
-func (c checksum) cut(b []byte) (f frame, rest []byte, ok bool) {
+// cutFrame returns the first frame of some bytes, or false if they do not begin with a valid one.
+func (c checksum) cutFrame(b []byte) (f frame, rest []byte, ok bool) {
 	be := binary.BigEndian
 	if len(b) < frameHeader || int64(be.Uint32(b[4:])) > int64(len(b)-frameHeader) {
 		return f, b, false
 	}
 	end := frameHeader + int(be.Uint32(b[4:]))
 	number := func(at int) int64 { return int64(be.Uint64(b[at:])) }
-	covers := span{number(9), number(17), int32(be.Uint32(b[25:])), number(29), number(37), b[8]&thinKind != 0}
-	f = frame{b[8] &^ thinKind, covers, b[frameHeader:end]}
+	covers := span{number(9), number(17), int32(be.Uint32(b[25:])), number(29), number(37), b[8]&thinnedBit != 0}
+	f = frame{b[8] &^ thinnedBit, covers, b[frameHeader:end]}
 	if be.Uint32(b) != crc32.Update(uint32(c), castagnoli, b[4:end]) || f.from < 0 || f.from > f.to {
 		return frame{}, b, false
 	}
 	return f, b[end:], true
 }
 
-// frames returns the frames with rows at the beginning of some bytes, as long as each continues the
+// rowFrames returns the frames with rows at the beginning of some bytes, as long as each continues the
 // one before it.
-func (c checksum) frames(b []byte) (all []frame) {
+func (c checksum) rowFrames(b []byte) (all []frame) {
 	for {
-		f, rest, ok := c.cut(b)
+		f, rest, ok := c.cutFrame(b)
 		if !ok || f.kind != rowsFrame && f.kind != fullFrame || len(all) > 0 && f.from != all[len(all)-1].to {
 			return all
 		}
@@ -107,9 +107,9 @@ func (c checksum) frames(b []byte) (all []frame) {
 // encode returns a frame with the first rows of a span, and the other rows. Without other rows, the
 // frame reaches the end of the span.
 func encode(s span, rows []row) (frame, []row) {
-	c := codec{data: make([]byte, 0, min(64*len(rows), framePayload+512))}
+	c := codec{data: make([]byte, 0, min(64*len(rows), targetFramePayload+512))}
 	for i := range rows {
-		if len(c.data) >= framePayload && rows[i].Offset > c.last.Offset {
+		if len(c.data) >= targetFramePayload && rows[i].Offset > c.previous.Offset {
 			s.to = rows[i].Offset
 			return frame{rowsFrame, s, c.data}, rows[i:]
 		}
@@ -135,7 +135,7 @@ func (f frame) inFull() frame {
 	for i := range rows {
 		c.row(&rows[i])
 	}
-	f.kind, f.payload, f.thin = fullFrame, c.data, false
+	f.kind, f.payload, f.thinned = fullFrame, c.data, false
 	return f
 }
 

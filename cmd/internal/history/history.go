@@ -36,15 +36,15 @@ const (
 
 	// maxQueued limits the batches that wait for the follower. The largest transaction fits.
 	maxQueued = 96 << 20
-	// gather is the pause between two rounds of the follower, so that many batches share one.
-	gather = 50 * time.Millisecond
+	// batchDelay is the pause between two rounds of the follower, so that many batches share one.
+	batchDelay = 50 * time.Millisecond
 	// Large batches come from operations such as the fencing of a broker, for which clients wait. The
 	// follower leaves them the processors until none has come for a lull, but at most maxLulls times.
-	largeBatch = 128 << 10
-	lull       = 250 * time.Millisecond
-	maxLulls   = 12
-	// upkeep is the time between two looks at the disk and at the age of events.
-	upkeep = time.Second
+	largeBatch      = 128 << 10
+	quietPeriod     = 250 * time.Millisecond
+	maxQuietPeriods = 12
+	// maintenanceInterval is the time between two looks at the disk and at the age of events.
+	maintenanceInterval = time.Second
 	// maxRows and maxStates limit the events and their partitions that the follower holds before it
 	// stores them.
 	maxRows   = 4096
@@ -52,10 +52,10 @@ const (
 	// closeTimeout limits the wait for a disk that does not answer.
 	closeTimeout = 3 * time.Second
 
-	// reserve is the space that the log keeps for brokers.
-	reserve = raftlog.DefaultMinFreeBytes
-	// leastBytes is what the history keeps when something else fills the disk.
-	leastBytes = 16 << 20
+	// logReserve is the space that the log keeps for brokers.
+	logReserve = raftlog.DefaultMinFreeBytes
+	// minBytes is what the history keeps when something else fills the disk.
+	minBytes = 16 << 20
 )
 
 // Config has the settings of a History.
@@ -77,20 +77,20 @@ type Log interface {
 
 // History implements events.History for one node. Any goroutine may call its methods.
 type History struct {
-	config  Config
-	store   store
-	settled atomic.Pointer[[]span] // the gaps that the peers were asked for in vain
+	config      Config
+	store       store
+	givenUpGaps atomic.Pointer[[]span] // the gaps that the peers were asked for in vain
 
-	mu     sync.Mutex
-	queue  []entry
-	queued int   // bytes
-	next   int64 // the offset after the queue's last batch; -1: the next entry needs an image
-	large  bool  // such a batch has arrived since the follower last looked
+	mu            sync.Mutex
+	queue         []entry
+	queuedBytes   int   // bytes
+	nextOffset    int64 // the offset after the queue's last batch; -1: the next entry needs an image
+	sawLargeBatch bool  // such a batch has arrived since the follower last looked
 
-	arrived chan struct{} // holds a token while the queue may have entries
-	urgent  chan struct{} // holds a token while a query waits for them
-	stuck   atomic.Pointer[view]
-	scans   chan struct{} // holds a token for each running scan of a segment
+	arrived   chan struct{} // holds a token while the queue may have entries
+	urgent    chan struct{} // holds a token while a query waits for them
+	stuckView atomic.Pointer[view]
+	scanSlots chan struct{} // holds a token for each running scan of a segment
 
 	// Only the follower uses these.
 	image   *image.Image // before the queue's first entry
@@ -103,9 +103,9 @@ type History struct {
 // New returns a history that collects batches until Start. It does not touch the disk.
 func New(config Config) *History {
 	h := &History{
-		config: config, next: -1, image: new(image.Image),
+		config: config, nextOffset: -1, image: new(image.Image),
 		arrived: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
-		scans: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		scanSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	h.store.dir, h.store.logger = filepath.Join(config.DataDir, Folder), config.Logger
 	h.store.limits = limits{bytes: config.MaxBytes, age: config.MaxAge}
@@ -118,16 +118,16 @@ func (h *History) Committed(b records.Batch, authors []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e, size := entry{batch: b, authors: authors}, len(b)+len(authors)
-	if h.queued+size > maxQueued {
+	if h.queuedBytes+size > maxQueued {
 		return
 	}
-	if b.BaseOffset() != h.next { // after a snapshot, or after batches that had no room
+	if b.BaseOffset() != h.nextOffset { // after a snapshot, or after batches that had no room
 		if e.before = h.config.Image(); e.before.EndOffset() != b.BaseOffset() {
 			return
 		}
 	}
-	h.queue, h.queued, h.next = append(h.queue, e), h.queued+size, b.EndOffset()
-	h.large = h.large || len(b) >= largeBatch
+	h.queue, h.queuedBytes, h.nextOffset = append(h.queue, e), h.queuedBytes+size, b.EndOffset()
+	h.sawLargeBatch = h.sawLargeBatch || len(b) >= largeBatch
 	signal(h.arrived)
 }
 
@@ -165,7 +165,7 @@ func (h *History) Close() {
 func (h *History) follow(ctx context.Context, log Log) {
 	h.store.load(h.config.Fresh)
 	defer h.store.close()
-	ticker := time.NewTicker(upkeep)
+	ticker := time.NewTicker(maintenanceInterval)
 	defer ticker.Stop()
 	var free uint64
 	checkDisk := func() {
@@ -178,37 +178,37 @@ func (h *History) follow(ctx context.Context, log Log) {
 		})
 	}
 	for checkDisk(); ctx.Err() == nil; {
-		h.round()
+		h.processQueue()
 		select {
-		case <-time.After(gather):
+		case <-time.After(batchDelay):
 		case <-h.urgent:
 			continue
 		case <-ctx.Done():
 		}
 		select {
 		case <-h.arrived:
-			h.standBack(ctx)
+			h.yieldToLargeBatches(ctx)
 		case <-h.urgent:
 		case <-ticker.C:
 			checkDisk()
 		case <-ctx.Done():
 		}
 	}
-	h.round()
+	h.processQueue()
 }
 
-// standBack waits while large batches arrive, unless a query needs them or the queue fills up.
-func (h *History) standBack(ctx context.Context) {
-	for range maxLulls {
+// yieldToLargeBatches waits while large batches arrive, unless a query needs them or the queue fills up.
+func (h *History) yieldToLargeBatches(ctx context.Context) {
+	for range maxQuietPeriods {
 		h.mu.Lock()
-		busy := h.large && h.queued < maxQueued/4
-		h.large = false
+		busy := h.sawLargeBatch && h.queuedBytes < maxQueued/4
+		h.sawLargeBatch = false
 		h.mu.Unlock()
 		if !busy {
 			return
 		}
 		select {
-		case <-time.After(lull):
+		case <-time.After(quietPeriod):
 		case <-h.urgent:
 			return
 		case <-ctx.Done():
@@ -219,8 +219,8 @@ func (h *History) standBack(ctx context.Context) {
 
 // limitsFor leaves the log its reserve, and at least half of the space above that.
 func (h *History) limitsFor(free, size int64) limits {
-	share := max(leastBytes, (size+free-reserve)/2)
-	return limits{bytes: min(h.config.MaxBytes, share), age: h.config.MaxAge, readOnly: free < reserve}
+	share := max(minBytes, (size+free-logReserve)/2)
+	return limits{bytes: min(h.config.MaxBytes, share), age: h.config.MaxAge, readOnly: free < logReserve}
 }
 
 // take removes the entries below an offset from the queue.
@@ -229,7 +229,7 @@ func (h *History) take(end int64) []entry {
 	defer h.mu.Unlock()
 	n := 0
 	for ; n < len(h.queue) && h.queue[n].batch.EndOffset() <= end; n++ {
-		h.queued -= len(h.queue[n].batch) + len(h.queue[n].authors)
+		h.queuedBytes -= len(h.queue[n].batch) + len(h.queue[n].authors)
 	}
 	taken := h.queue[:n]
 	if h.queue = slices.Clone(h.queue[n:]); len(h.queue) > 0 {
@@ -238,9 +238,9 @@ func (h *History) take(end int64) []entry {
 	return taken
 }
 
-// round stores the events up to the controller's image. The next round starts from that image, so
+// processQueue stores the events up to the controller's image. The next round starts from that image, so
 // the history needs no copy of the metadata.
-func (h *History) round() {
+func (h *History) processQueue() {
 	img := h.config.Image()
 	entries := h.take(img.EndOffset())
 	if len(entries) > 0 {
@@ -248,7 +248,7 @@ func (h *History) round() {
 	}
 	h.image = img
 	if end := img.EndOffset(); end > h.store.view.Load().end().to { // a snapshot has skipped batches
-		h.store.change(func() { h.store.keepEnd(span{to: end, epoch: img.Epoch(), last: img.Timestamp()}) })
+		h.store.change(func() { h.store.extendTo(span{to: end, epoch: img.Epoch(), maxTime: img.Timestamp()}) })
 	}
 }
 
@@ -302,9 +302,9 @@ func (h *History) record(entries []entry) {
 		last := entries[n-1].batch
 		passed := span{
 			from: b.BaseOffset(), to: last.EndOffset(), epoch: last.LeaderEpoch(),
-			first: b.Timestamp(), last: last.Timestamp(),
+			minTime: b.Timestamp(), maxTime: last.Timestamp(),
 		}
-		covers = covers.then(passed)
+		covers = covers.extendedBy(passed)
 		if entries = entries[n:]; len(rows) >= maxRows || len(h.scratch.states) >= maxStates {
 			flush()
 		}

@@ -121,14 +121,14 @@ func TestOldEventsExpire(t *testing.T) {
 func TestFullDiskKeepsItsReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, t.TempDir(), new(image.Image))
-		l.free.Store(reserve - 1)
-		time.Sleep(2 * upkeep)
+		l.free.Store(logReserve - 1)
+		time.Sleep(2 * maintenanceInterval)
 		l.create("a")
 		if l.want(events.Query{}, "a"); l.files() != 0 {
 			t.Error("the history has used the reserve")
 		}
-		l.free.Store(reserve + 100<<20)
-		if time.Sleep(2 * upkeep); l.files() != 1 || l.store.limits.bytes > 51<<20 {
+		l.free.Store(logReserve + 100<<20)
+		if time.Sleep(2 * maintenanceInterval); l.files() != 1 || l.store.limits.bytes > 51<<20 {
 			t.Errorf("with space again, there are %d files and %+v", l.files(), l.store.limits)
 		}
 	})

@@ -202,7 +202,7 @@ func (op *operation) partitionEvents() {
 		if !ok {
 			i, op.at = len(op.rows), int(at-op.base)
 			sums[g] = i
-			op.add(events.Event{Type: g.kind, Broker: broker, Cause: g.cause}).scope = whole
+			op.add(events.Event{Type: g.kind, Broker: broker, Cause: g.cause}).scope = scopeSummary
 		}
 		return &op.rows[i]
 	}
@@ -215,7 +215,7 @@ func (op *operation) partitionEvents() {
 		if isUnclean && unclean <= maxListed {
 			continue
 		}
-		if r.scope = part; isUnclean || op.broker == 0 && !unfinished {
+		if r.scope = scopeTopic; isUnclean || op.broker == 0 && !unfinished {
 			include(&sumOf(group{r.Type, r.Cause}, r.Offset).Event, &r.Event)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// catchUp limits a query's wait for the follower, and for a position that is ahead of it.
-	catchUp = 3 * time.Second
-	// fillWait limits the wait of a page for a gap that another node may fill.
-	fillWait = 5 * time.Second
-	// followWait limits that of a stream, for anything.
-	followWait = time.Second
+	// catchUpTimeout limits a query's wait for the follower, and for a position that is ahead of it.
+	catchUpTimeout = 3 * time.Second
+	// gapTimeout limits the wait of a page for a gap that another node may fill.
+	gapTimeout = 5 * time.Second
+	// followTimeout limits that of a stream, for anything.
+	followTimeout = time.Second
 
 	// These limit a page, by an estimate of its JSON. A stream holds its page while it is blocked.
 	pageBytes   = 1 << 20
@@ -28,7 +28,7 @@ const (
 // Read implements events.History.
 func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error) {
 	if !q.Follow || q.After == nil {
-		if err := h.sync(ctx); err != nil {
+		if err := h.awaitCommitted(ctx); err != nil {
 			return events.Page{}, err
 		}
 	}
@@ -36,9 +36,9 @@ func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error)
 	if err != nil {
 		return events.Page{}, err
 	}
-	longest := fillWait
+	longest := gapTimeout
 	if q.Follow {
-		longest = followWait
+		longest = followTimeout
 	}
 	impatient := time.After(longest)
 	for {
@@ -50,7 +50,7 @@ func (h *History) Read(ctx context.Context, q events.Query) (events.Page, error)
 		if q.After != nil && q.Follow && from >= v.end().to {
 			s.blocked = true
 		} else if err := s.run(from); isDamage(err) {
-			h.store.repair(s.at)
+			h.store.repair(s.current)
 			continue
 		} else if err != nil {
 			return events.Page{}, err
@@ -93,7 +93,7 @@ func (h *History) await(ctx context.Context, done func(*view) bool) (*view, erro
 		return v, nil
 	}
 	signal(h.urgent)
-	for timeout := time.After(catchUp); !done(v); v = h.store.view.Load() {
+	for timeout := time.After(catchUpTimeout); !done(v); v = h.store.view.Load() {
 		select {
 		case <-v.changed:
 		case <-timeout:
@@ -105,13 +105,13 @@ func (h *History) await(ctx context.Context, done func(*view) bool) (*view, erro
 	return v, nil
 }
 
-// sync waits for the events of everything that is committed. While the follower hangs, only one
+// awaitCommitted waits for the events of everything that is committed. While the follower hangs, only one
 // query waits for it.
-func (h *History) sync(ctx context.Context) error {
+func (h *History) awaitCommitted(ctx context.Context) error {
 	end, before := h.config.Image().EndOffset(), h.store.view.Load()
-	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= end || v == h.stuck.Load() })
+	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= end || v == h.stuckView.Load() })
 	if v == nil && err == nil {
-		h.stuck.Store(before)
+		h.stuckView.Store(before)
 	}
 	return err
 }
@@ -149,18 +149,18 @@ type scan struct {
 	keys    [][]key    // a segment needs one key of each list
 	texts   [][][]byte // a frame needs one text of each list
 
-	at      *segment
-	page    events.Page
-	room    int // bytes
-	isrs    isrRun
-	blocked bool // the query should wait for the next view
+	current   *segment
+	page      events.Page
+	bytesLeft int // bytes
+	isrs      isrRun
+	blocked   bool // the query should wait for the next view
 }
 
 func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 	q.Limit, q.ByTopic = cmp.Or(q.Limit, 100), q.ByTopic || q.Topic != ""
-	s := &scan{ctx: ctx, history: h, view: v, query: q, since: q.Since.UnixMilli(), room: pageBytes}
+	s := &scan{ctx: ctx, history: h, view: v, query: q, since: q.Since.UnixMilli(), bytesLeft: pageBytes}
 	if q.Follow {
-		s.room = streamBytes
+		s.bytesLeft = streamBytes
 	}
 	if q.Topic != "" {
 		s.keys, s.texts = append(s.keys, []key{topicKey(q.Topic)}), append(s.texts, [][]byte{[]byte(q.Topic)})
@@ -187,11 +187,11 @@ func newScan(ctx context.Context, h *History, v *view, q events.Query) *scan {
 	oldest := v.segments[0]
 	s.page = events.Page{
 		Events: []events.Event{}, Next: v.end().position().String(),
-		Begins: timeOf(max(oldest.first, cutoff)), Whole: oldest.from == 0 && oldest.first >= cutoff,
+		Begins: timeOf(max(oldest.minTime, cutoff)), Whole: oldest.from == 0 && oldest.minTime >= cutoff,
 	}
 	for _, seg := range v.segments {
-		if seg.thin && seg.last >= cutoff {
-			s.page.Thinned = timeOf(seg.last)
+		if seg.thinned && seg.maxTime >= cutoff {
+			s.page.Thinned = timeOf(seg.maxTime)
 		}
 	}
 	return s
@@ -238,7 +238,7 @@ func (s *scan) forward(from, to int64) error {
 				return nil
 			}
 		}
-		full, err := s.segment(segments[i], from, to, false)
+		full, err := s.scanSegment(segments[i], from, to, false)
 		if full != nil {
 			stop(*full)
 		}
@@ -251,7 +251,7 @@ func (s *scan) forward(from, to int64) error {
 
 func (s *scan) backward(to int64) error {
 	for i, seg := range slices.Backward(s.view.segments) {
-		full, err := s.segment(seg, 0, to, true)
+		full, err := s.scanSegment(seg, 0, to, true)
 		if full != nil {
 			s.page.Previous = full.String()
 		}
@@ -276,13 +276,15 @@ func (s *scan) backward(to int64) error {
 // gapBefore returns the gap before a segment, if it can hide an event that is new enough.
 func (s *scan) gapBefore(i int) (span, bool) {
 	gap := s.view.gapBefore(i)
-	return gap, gap.from < gap.to && gap.last >= s.since
+	return gap, gap.from < gap.to && gap.maxTime >= s.since
 }
 
-func (s *scan) waitsFor(gap span) bool { return !s.query.Hurry && s.history.pending(s.view, gap) }
+func (s *scan) waitsFor(gap span) bool {
+	return !s.query.Hurry && s.history.mayBeFilledSoon(s.view, gap)
+}
 
 func (s *scan) addGap(gap span) (full bool) {
-	return s.add(events.Event{Type: events.Gap, Time: timeOf(gap.last), Offset: gap.from}, gap.position())
+	return s.add(events.Event{Type: events.Gap, Time: timeOf(gap.maxTime), Offset: gap.from}, gap.position())
 }
 
 func (s *scan) add(e events.Event, at events.Position) (full bool) {
@@ -292,22 +294,22 @@ func (s *scan) add(e events.Event, at events.Position) (full bool) {
 	}
 	e.Text = e.Sentence()
 	s.page.Events = append(s.page.Events, e)
-	s.room -= 200 + len(e.Text) + len(e.Principal) + len(e.ClientID) + 150*len(e.Partitions)
+	s.bytesLeft -= 200 + len(e.Text) + len(e.Principal) + len(e.ClientID) + 150*len(e.Partitions)
 	for _, v := range e.Values {
-		s.room -= 40 + len(v.Name) + len(*cmp.Or(v.Before, new(""))) + len(*cmp.Or(v.After, new("")))
+		s.bytesLeft -= 40 + len(v.Name) + len(*cmp.Or(v.Before, new(""))) + len(*cmp.Or(v.After, new("")))
 	}
-	return len(s.page.Events) >= s.query.Limit || s.room <= 0
+	return len(s.page.Events) >= s.query.Limit || s.bytesLeft <= 0
 }
 
-// segment adds the matching events between two offsets. It returns the position of the one that has
+// scanSegment adds the matching events between two offsets. It returns the position of the one that has
 // filled the page. Scans take turns, so that queries leave processors to the controller.
-func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *events.Position, err error) {
-	if s.at = seg; seg.last < s.since || seg.from >= to {
+func (s *scan) scanSegment(seg *segment, from, to int64, backward bool) (full *events.Position, err error) {
+	if s.current = seg; seg.maxTime < s.since || seg.from >= to {
 		return nil, nil
 	}
 	select {
-	case s.history.scans <- struct{}{}:
-		defer func() { <-s.history.scans }()
+	case s.history.scanSlots <- struct{}{}:
+		defer func() { <-s.history.scanSlots }()
 	case <-s.ctx.Done():
 		return nil, s.ctx.Err()
 	}
@@ -318,7 +320,7 @@ func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *event
 			return nil, err
 		}
 	}
-	framesOf := s.history.store.listedOf
+	framesOf := s.history.store.listedFramesOf
 	if s.query.ByTopic {
 		framesOf = s.history.store.framesOf
 	}
@@ -331,17 +333,17 @@ func (s *scan) segment(seg *segment, from, to int64, backward bool) (full *event
 		if backward {
 			i = len(frames) - 1 - i
 		}
-		if full, err = s.frame(frames[i], from, to, backward); full != nil || err != nil {
+		if full, err = s.scanFrame(frames[i], from, to, backward); full != nil || err != nil {
 			break
 		}
 	}
 	return full, err
 }
 
-func (s *scan) frame(f frame, from, to int64, backward bool) (full *events.Position, err error) {
+func (s *scan) scanFrame(f frame, from, to int64, backward bool) (full *events.Position, err error) {
 	has := func(text []byte) bool { return bytes.Contains(f.payload, text) }
 	lacks := func(one [][]byte) bool { return !slices.ContainsFunc(one, has) }
-	if f.from >= to || f.last < s.since || slices.ContainsFunc(s.texts, lacks) {
+	if f.from >= to || f.maxTime < s.since || slices.ContainsFunc(s.texts, lacks) {
 		return nil, nil
 	}
 	rows, err := decodeRows(f)
@@ -363,7 +365,7 @@ func (s *scan) frame(f frame, from, to int64, backward bool) (full *events.Posit
 func (s *scan) matches(r *row) bool {
 	q := &s.query
 	switch {
-	case q.ByTopic && r.scope == whole, !q.ByTopic && r.scope == part:
+	case q.ByTopic && r.scope == scopeSummary, !q.ByTopic && r.scope == scopeTopic:
 	case r.Time.UnixMilli() < s.since:
 	case q.Topic != "" && r.Topic != q.Topic:
 	case q.Principal != "" && r.Principal != q.Principal:

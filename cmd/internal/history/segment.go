@@ -56,23 +56,23 @@ func newSegment(s span) *segment { return &segment{span: s, file: new(file), ope
 // inMemory reports whether the segment has its frames.
 func (s *segment) inMemory() bool { return s.open || s.data != nil }
 
-// covered returns the end of the last frame. No event lies between it and the end of the segment.
-func (s *segment) covered() int64 {
+// endOfFrames returns the end of the last frame. No event lies between it and the end of the segment.
+func (s *segment) endOfFrames() int64 {
 	if len(s.frames) == 0 {
 		return s.from
 	}
 	return s.frames[len(s.frames)-1].to
 }
 
-// with returns the open segment with one more frame, which has these rows. A frame without rows
+// withFrame returns the open segment with one more frame, which has these rows. A frame without rows
 // takes no space: an idle cluster writes a NoOp every few seconds.
-func (s segment) with(sum checksum, f frame, rows []row) *segment {
-	f.from = s.covered()
-	s.span = s.then(f.span)
+func (s segment) withFrame(sum checksum, f frame, rows []row) *segment {
+	f.from = s.endOfFrames()
+	s.span = s.extendedBy(f.span)
 	if len(rows) > 0 {
-		s.data = sum.append(s.data, f)
+		s.data = sum.appendFrame(s.data, f)
 		s.frames, s.keys = append(s.frames, f), appendKeys(s.keys, rows)
-		if slices.ContainsFunc(rows, func(r row) bool { return r.scope == part }) {
+		if slices.ContainsFunc(rows, func(r row) bool { return r.scope == scopeTopic }) {
 			f.kind, f.payload = rowsFrame, encodeSome(rows, (*row).listed)
 		}
 		if len(f.payload) > 0 {
@@ -83,19 +83,19 @@ func (s segment) with(sum checksum, f frame, rows []row) *segment {
 	return &s
 }
 
-// withFirst returns the open segment with one more frame, which has the first rows of a span, and
+// withFirstRows returns the open segment with one more frame, which has the first rows of a span, and
 // the other rows.
-func (s *segment) withFirst(sum checksum, covers span, rows []row) (*segment, []row) {
+func (s *segment) withFirstRows(sum checksum, covers span, rows []row) (*segment, []row) {
 	f, rest := encode(covers, rows)
-	return s.with(sum, f, rows[:len(rows)-len(rest)]), rest
+	return s.withFrame(sum, f, rows[:len(rows)-len(rest)]), rest
 }
 
-// tail returns the frame that covers the offsets after the last event, if there are any.
-func (s *segment) tail() []frame {
-	if s.covered() == s.to {
+// emptyTail returns the frame that covers the offsets after the last event, if there are any.
+func (s *segment) emptyTail() []frame {
+	if s.endOfFrames() == s.to {
 		return nil
 	}
-	return []frame{{kind: rowsFrame, span: span{s.covered(), s.to, s.epoch, s.last, s.last, s.thin}}}
+	return []frame{{kind: rowsFrame, span: span{s.endOfFrames(), s.to, s.epoch, s.maxTime, s.maxTime, s.thinned}}}
 }
 
 // summary returns the summary for the index of an open segment.
@@ -113,15 +113,15 @@ func (s *segment) summary() []frame {
 
 // finished returns the segment with its index and its end.
 func (s segment) finished(sum checksum) *segment {
-	for _, f := range s.tail() {
-		s.data = sum.append(s.data, f)
+	for _, f := range s.emptyTail() {
+		s.data = sum.appendFrame(s.data, f)
 	}
 	x, start := &index{keys: newFilter(s.keys), summary: s.summary()}, len(s.data)
-	s.data = sum.append(s.data, frame{filterFrame, s.span, x.keys})
+	s.data = sum.appendFrame(s.data, frame{filterFrame, s.span, x.keys})
 	for _, f := range x.summary {
-		s.data = sum.append(s.data, f)
+		s.data = sum.appendFrame(s.data, f)
 	}
-	s.data = sum.append(s.data, frame{endFrame, s.span, binary.BigEndian.AppendUint32(nil, uint32(len(s.data)-start))})
+	s.data = sum.appendFrame(s.data, frame{endFrame, s.span, binary.BigEndian.AppendUint32(nil, uint32(len(s.data)-start))})
 	s.file.index.Store(x)
 	s.size, s.keys, s.listed, s.open = int64(len(s.data)), nil, nil, false
 	return &s
@@ -139,7 +139,7 @@ func segmentOf(sum checksum, frames []frame) *segment {
 		if s == nil {
 			s = newSegment(span{from: f.from, to: f.from})
 		}
-		s = s.with(sum, f, rows)
+		s = s.withFrame(sum, f, rows)
 	}
 	if s == nil || s.from == s.to {
 		return nil
@@ -165,7 +165,7 @@ func readEnd(sum checksum, path string, withIndex bool) (_ span, size int64, _ *
 		if _, err := f.ReadAt(data, size-fromEnd-length); err != nil {
 			return frame{}, nil, err
 		}
-		if found, rest, ok := sum.cut(data); ok && found.kind == kind && len(found.payload) >= 4 {
+		if found, rest, ok := sum.cutFrame(data); ok && found.kind == kind && len(found.payload) >= 4 {
 			return found, rest, nil
 		}
 		return frame{}, nil, errDamaged
@@ -177,7 +177,7 @@ func readEnd(sum checksum, path string, withIndex bool) (_ span, size int64, _ *
 	keys, rest, err := frameAt(filterFrame, int64(binary.BigEndian.Uint32(end.payload)), endSize)
 	x := &index{keys: keys.payload}
 	for len(rest) > 0 {
-		listed, more, ok := sum.cut(rest)
+		listed, more, ok := sum.cutFrame(rest)
 		if !ok || listed.kind != summaryFrame {
 			return span{}, 0, nil, errDamaged
 		}

@@ -32,18 +32,18 @@ type store struct {
 	logger *slog.Logger
 	view   atomic.Pointer[view]
 
-	mu       sync.Mutex // held during writes to the disk
-	segments []*segment // by offset; only the last one can be open
-	limits   limits
-	obsolete []int64 // the files to delete
-	failing  bool    // the last save has failed
+	mu            sync.Mutex // held during writes to the disk
+	segments      []*segment // by offset; only the last one can be open
+	limits        limits
+	filesToDelete []int64 // the files to delete
+	failing       bool    // the last save has failed
 
-	tail    *os.File // of the open segment
-	tailOf  *file
-	written int   // the bytes of its data that are in that file
-	reached int64 // the offset up to which that file is complete
-	synced  time.Time
-	dirty   bool
+	tail      *os.File // of the open segment
+	tailFile  *file
+	tailBytes int   // the bytes of its data that are in that file
+	tailEnd   int64 // the offset up to which that file is complete
+	lastSync  time.Time
+	needsSync bool
 
 	cacheMu sync.Mutex
 	cache   [2]cached // the segments that were read last
@@ -64,7 +64,7 @@ type cached struct {
 // view is the store at one moment.
 type view struct {
 	segments []*segment
-	roomy    bool          // an older segment would not be deleted at once for its size
+	hasRoom  bool          // an older segment would not be deleted at once for its size
 	changed  chan struct{} // closed when there is a later view
 }
 
@@ -95,7 +95,7 @@ func (s *store) load(discard bool) {
 			continue
 		}
 		if discard {
-			s.obsolete = append(s.obsolete, from)
+			s.filesToDelete = append(s.filesToDelete, from)
 			continue
 		}
 		covers, size, _, err := readEnd(s.sum, s.path(from), false)
@@ -110,7 +110,7 @@ func (s *store) load(discard bool) {
 			}
 		}
 		if seg == nil || seg.from < endOf(s.segments).to {
-			s.obsolete = append(s.obsolete, from)
+			s.filesToDelete = append(s.filesToDelete, from)
 			continue
 		}
 		s.finish()
@@ -126,7 +126,7 @@ func (s *store) salvage(from int64) (*segment, error) {
 	if err != nil && !isDamage(err) {
 		return nil, err
 	}
-	if seg := segmentOf(s.sum, s.sum.frames(data)); seg != nil && seg.from == from {
+	if seg := segmentOf(s.sum, s.sum.rowFrames(data)); seg != nil && seg.from == from {
 		return seg, nil
 	}
 	return nil, nil
@@ -149,7 +149,7 @@ func (s *store) change(change func()) {
 
 func (s *store) publish() {
 	v := &view{segments: slices.Clone(s.segments), changed: make(chan struct{})}
-	v.roomy = s.size()-s.thinnable()+2*s.segmentBytes() <= s.limits.bytes
+	v.hasRoom = s.size()-s.thinnableBytes()+2*s.segmentBytes() <= s.limits.bytes
 	if old := s.view.Swap(v); old != nil {
 		close(old.changed)
 	}
@@ -186,28 +186,28 @@ func (s *store) append(covers span, rows []row) {
 	covers.from = max(covers.from, end)
 	rows = slices.DeleteFunc(rows, func(r row) bool { return r.Offset < end })
 	for {
-		if n := len(s.segments); n == 0 || !s.takes(s.segments[n-1], covers) {
+		if n := len(s.segments); n == 0 || !s.canAppendTo(s.segments[n-1], covers) {
 			s.finish()
 			start := covers
 			start.to = start.from
 			s.segments = append(s.segments, newSegment(start))
 		}
 		last := &s.segments[len(s.segments)-1]
-		*last, rows = (*last).withFirst(s.sum, covers, rows)
+		*last, rows = (*last).withFirstRows(s.sum, covers, rows)
 		if covers.from = (*last).to; len(rows) == 0 {
 			return
 		}
 	}
 }
 
-// takes reports whether a span continues in a segment. One that spans much time would keep its
+// canAppendTo reports whether a span continues in a segment. One that spans much time would keep its
 // oldest events far beyond their age.
-func (s *store) takes(seg *segment, next span) bool {
+func (s *store) canAppendTo(seg *segment, next span) bool {
 	return seg.open && seg.size < s.segmentBytes() && s.adjoins(seg.span, next)
 }
 
 func (s *store) adjoins(earlier, next span) bool {
-	return earlier.to == next.from && next.last-earlier.first <= min(24*time.Hour, s.limits.age/8).Milliseconds()
+	return earlier.to == next.from && next.maxTime-earlier.minTime <= min(24*time.Hour, s.limits.age/8).Milliseconds()
 }
 
 // insert adds a segment from another node, if it lies in a gap.
@@ -222,7 +222,7 @@ func (s *store) insert(seg *segment) {
 
 // replace puts another segment with the same beginning, or none, in the place of one.
 func (s *store) replace(i int, with *segment) {
-	s.obsolete = append(s.obsolete, s.segments[i].from)
+	s.filesToDelete = append(s.filesToDelete, s.segments[i].from)
 	if with == nil {
 		s.segments = slices.Delete(s.segments, i, i+1)
 		return
@@ -254,13 +254,13 @@ func (s *store) keepIntact(i int) {
 	s.logger.Warn("a file of the history is damaged or gone; keeping its intact part", "file", s.path(damaged.from))
 	intact, _ := s.salvage(damaged.from)
 	s.replace(i, segmentOf(s.sum, clip(intact.allFrames(), 0, damaged.to)))
-	s.keepEnd(damaged.span)
+	s.extendTo(damaged.span)
 }
 
-// keepEnd makes sure that the store reaches the end of a span, with a gap if necessary.
-func (s *store) keepEnd(end span) {
+// extendTo makes sure that the store reaches the end of a span, with a gap if necessary.
+func (s *store) extendTo(end span) {
 	if endOf(s.segments).to < end.to {
-		s.append(span{end.to, end.to, end.epoch, end.last, end.last, false}, nil)
+		s.append(span{end.to, end.to, end.epoch, end.maxTime, end.maxTime, false}, nil)
 	}
 }
 
@@ -272,7 +272,7 @@ func cutoff(age time.Duration) int64 { return time.Now().Add(-age).UnixMilli() }
 func (s *store) trim() {
 	end, unsaved := endOf(s.segments), 0
 	for cutoff := cutoff(s.limits.age); len(s.segments) > 0; s.replace(0, nil) {
-		if oldest := s.segments[0]; oldest.from == oldest.to || oldest.last >= cutoff {
+		if oldest := s.segments[0]; oldest.from == oldest.to || oldest.maxTime >= cutoff {
 			break
 		}
 	}
@@ -283,7 +283,7 @@ func (s *store) trim() {
 			s.replace(0, nil)
 		}
 	}
-	s.keepEnd(end)
+	s.extendTo(end)
 	for i := len(s.segments) - 1; i >= 0 && (s.failing || s.limits.readOnly); i-- {
 		seg := s.segments[i]
 		if unsaved += len(seg.data); unsaved > maxUnsaved && seg.data != nil && !seg.open {
@@ -309,15 +309,15 @@ func (s *store) save() {
 var errReserve = errors.New("the disk is nearly full")
 
 func (s *store) write() error {
-	if n := len(s.segments); s.tail != nil && (n == 0 || s.segments[n-1].file != s.tailOf || !s.segments[n-1].open) {
+	if n := len(s.segments); s.tail != nil && (n == 0 || s.segments[n-1].file != s.tailFile || !s.segments[n-1].open) {
 		s.closeTail()
 	}
-	for len(s.obsolete) > 0 {
-		if err := os.Remove(s.path(s.obsolete[0])); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.obsolete = s.obsolete[1:] // the next start finds it again
+	for len(s.filesToDelete) > 0 {
+		if err := os.Remove(s.path(s.filesToDelete[0])); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.filesToDelete = s.filesToDelete[1:] // the next start finds it again
 			return err
 		}
-		s.obsolete = s.obsolete[1:]
+		s.filesToDelete = s.filesToDelete[1:]
 	}
 	if s.limits.readOnly {
 		return errReserve
@@ -366,20 +366,20 @@ func (s *store) writeTail(seg *segment) (err error) {
 		if s.tail, err = s.openFile(s.path(seg.from)); err != nil {
 			return err
 		}
-		s.tailOf, s.written, s.reached = seg.file, 0, 0
+		s.tailFile, s.tailBytes, s.tailEnd = seg.file, 0, 0
 	}
-	if s.reached < seg.to {
-		data := slices.Clip(seg.data[s.written:])
-		for _, f := range seg.tail() {
-			data = s.sum.append(data, f)
+	if s.tailEnd < seg.to {
+		data := slices.Clip(seg.data[s.tailBytes:])
+		for _, f := range seg.emptyTail() {
+			data = s.sum.appendFrame(data, f)
 		}
-		if _, err = s.tail.WriteAt(data, int64(s.written)); err == nil && fresh {
+		if _, err = s.tail.WriteAt(data, int64(s.tailBytes)); err == nil && fresh {
 			err = s.tail.Truncate(int64(len(data)))
 		}
-		s.written, s.reached, s.dirty = len(seg.data), seg.to, true
+		s.tailBytes, s.tailEnd, s.needsSync = len(seg.data), seg.to, true
 	}
-	if err == nil && s.dirty && time.Since(s.synced) >= syncInterval {
-		s.synced, s.dirty, err = time.Now(), false, s.tail.Sync()
+	if err == nil && s.needsSync && time.Since(s.lastSync) >= syncInterval {
+		s.lastSync, s.needsSync, err = time.Now(), false, s.tail.Sync()
 	}
 	return err
 }
@@ -392,7 +392,7 @@ func (s *store) closeTail() {
 }
 
 func (s *store) close() {
-	s.change(func() { s.synced = time.Time{} })
+	s.change(func() { s.lastSync = time.Time{} })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closeTail()
@@ -403,7 +403,7 @@ func (s *segment) allFrames() []frame {
 	if s == nil {
 		return nil
 	}
-	if tail := s.tail(); tail != nil {
+	if tail := s.emptyTail(); tail != nil {
 		return slices.Concat(s.frames, tail)
 	}
 	return s.frames
@@ -426,7 +426,7 @@ func (s *store) framesOf(seg *segment) ([]frame, error) {
 	if err != nil {
 		return nil, err
 	}
-	frames := s.sum.frames(data)
+	frames := s.sum.rowFrames(data)
 	if len(frames) == 0 || frames[0].from != seg.from || frames[len(frames)-1].to != seg.to {
 		return nil, errDamaged
 	}
@@ -449,8 +449,8 @@ func (s *store) indexOf(seg *segment) (*index, error) {
 	return x, nil
 }
 
-// listedOf returns frames that have at least the listed rows of a segment.
-func (s *store) listedOf(seg *segment) ([]frame, error) {
+// listedFramesOf returns frames that have at least the listed rows of a segment.
+func (s *store) listedFramesOf(seg *segment) ([]frame, error) {
 	if seg.open {
 		return seg.listed, nil
 	}

@@ -23,10 +23,10 @@ const (
 	thinnedName = ".thinned" // of a file that is being written
 )
 
-// thinnable returns the size of the segments that may be thinned.
-func (s *store) thinnable() (bytes int64) {
+// thinnableBytes returns the size of the segments that may be thinned.
+func (s *store) thinnableBytes() (bytes int64) {
 	for _, seg := range s.segments {
-		if !seg.thin {
+		if !seg.thinned {
 			bytes += seg.size
 		}
 	}
@@ -36,8 +36,8 @@ func (s *store) thinnable() (bytes int64) {
 // thinOldest thins the oldest complete segment. It returns false if there is none, or if the disk
 // refuses.
 func (s *store) thinOldest() bool {
-	i := slices.IndexFunc(s.segments, func(seg *segment) bool { return !seg.thin })
-	if i < 0 || s.segments[i].open || s.thinnable() == 0 {
+	i := slices.IndexFunc(s.segments, func(seg *segment) bool { return !seg.thinned })
+	if i < 0 || s.segments[i].open || s.thinnableBytes() == 0 {
 		return false
 	}
 	// What is left joins a small neighbour, because the files would otherwise grow in number alone.
@@ -59,19 +59,19 @@ func (s *store) thinOldest() bool {
 			rows, _ := decodeRows(f) // a segment has decoded each frame once
 			kept = append(kept, slices.DeleteFunc(rows, func(r row) bool { return r.routine() })...)
 		}
-		covers = covers.then(s.segments[at].span)
+		covers = covers.extendedBy(s.segments[at].span)
 	}
-	covers.thin = true
+	covers.thinned = true
 	thin := newSegment(span{from: covers.from, to: covers.from})
 	for thin.to < covers.to {
-		thin, kept = thin.withFirst(s.sum, covers, kept)
+		thin, kept = thin.withFirstRows(s.sum, covers, kept)
 	}
 	thin = thin.finished(s.sum)
 	if err := s.overwrite(thin); err != nil {
 		s.logger.Warn("cannot thin the history; deleting its oldest events instead", "err", err)
 		return false
 	}
-	s.obsolete = slices.DeleteFunc(s.obsolete, func(from int64) bool { return from == thin.from })
+	s.filesToDelete = slices.DeleteFunc(s.filesToDelete, func(from int64) bool { return from == thin.from })
 	if first < i {
 		s.replace(i, nil) // after a crash, a start deletes this file because it overlaps
 	}

@@ -62,7 +62,7 @@ func (l *fakeLog) answer(c net.Conn) { l.Answer(l.t.Context(), c, raftlog.Sender
 func releasedFrames(t *testing.T) (all [][]frame) {
 	paths, _ := filepath.Glob(released + "/history/*")
 	for _, path := range paths {
-		all = append(all, checksumOf(new(fakeLog).ClusterID()).frames(must(os.ReadFile(path))))
+		all = append(all, checksumOf(new(fakeLog).ClusterID()).rowFrames(must(os.ReadFile(path))))
 	}
 	if len(all) < 2 {
 		t.Fatal("the sample is missing")
@@ -74,7 +74,7 @@ func releasedFrames(t *testing.T) (all [][]frame) {
 func releasedImage(t *testing.T) *image.Image {
 	all := slices.Concat(releasedFrames(t)...)
 	edit, end := new(image.Image).Edit(), all[len(all)-1]
-	edit.Advance(end.to, end.epoch, end.last)
+	edit.Advance(end.to, end.epoch, end.maxTime)
 	return edit.Image()
 }
 
@@ -121,7 +121,7 @@ func TestGapIsFilledFromTheRelease(t *testing.T) {
 			for _, frames := range files {
 				if frames[len(frames)-1].to == question[1] {
 					for _, f := range frames {
-						data = sum.append(data, f)
+						data = sum.appendFrame(data, f)
 					}
 				}
 			}
@@ -141,7 +141,7 @@ func TestReleaseGetsTheBytesThatItWouldHaveWritten(t *testing.T) {
 			if len(want.payload) == 0 {
 				continue
 			}
-			got := l.store.sum.frames(must(l.export(t.Context(), want.from, want.to, 0)))
+			got := l.store.sum.rowFrames(must(l.export(t.Context(), want.from, want.to, 0)))
 			if len(got) != 1 || got[0].kind != fullFrame || !bytes.Equal(got[0].payload, want.payload) {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
