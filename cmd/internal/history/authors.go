@@ -1,5 +1,8 @@
 package history
 
+// This file decodes who has sent the records of a batch. The active controller notes that beside the batch, in the
+// raft entry, as a JSON list in the order of the records. docs/formats.md describes it.
+
 import (
 	"bytes"
 	"encoding/json"
@@ -7,81 +10,120 @@ import (
 	"strings"
 )
 
-// author is the sender of some records, as the active controller has noted it. docs/formats.md
-// describes the fields. Batches from Apache's controllers or from a backup have no authors.
+const (
+	// maxClientID limits the bytes that a client can add to each of its events by choosing a long client id.
+	maxClientID = 256
+	// maxCachedAuthors limits the entries of an authorCache.
+	maxCachedAuthors = 1024
+)
+
+// author is the sender of some consecutive records. Batches from Apache's controllers or from a backup have no authors.
 type author struct {
-	Records   int    `json:"n"`
-	API       string `json:"api"`
+	// Records is the number of these records.
+	Records int `json:"n"`
+	// API names the request, or the controller's own task, that has written them.
+	API string `json:"api"`
+	// Principal, ClientID and Host identify the caller. They are empty for the controller's own tasks.
 	Principal string `json:"principal"`
 	ClientID  string `json:"client"`
 	Host      string `json:"host"`
-	Via       string `json:"via"`
-	More      bool   `json:"more"`
-	Earlier   [3]int `json:"earlier"`
-	Unclean   bool   `json:"unclean"`
+	// Via names the principal and the address of a forwarder that has not proved to be a controller, such as a broker.
+	Via string `json:"via"`
+	// More says that the records are a step of a larger operation, and that another step follows.
+	More bool `json:"more"`
+	// Earlier is set in the last step of such an operation. It counts the partitions that the other steps have changed,
+	// those that got a new leader, and those that were left without one.
+	Earlier [3]int `json:"earlier"`
+	// Unclean says that the records register a broker after an unclean shutdown.
+	Unclean bool `json:"unclean"`
 }
 
-// maxClientID limits what a client can add to each of its events.
-const maxClientID = 256
-
-// authorCache has decoded authors by their text. Under load the same few send most requests, and
+// authorCache has decoded authors by their JSON. Under load the same few send most requests, and
 // decoding each again would be a third of the history's work.
 type authorCache map[string][]author
 
-const maxCachedAuthors = 1024
+// of returns the authors of a batch or a transaction that has n records. Their records add up to n. If the list
+// is missing or does not fit the records, it returns one anonymous author, so that nobody is blamed for another's change.
+func (cache authorCache) of(list []byte, n int, transaction bool) []author {
+	anonymous := func() []author { return []author{{Records: n}} }
 
-// nextAuthor cannot occur within a JSON string, because its quotes are not escaped.
-var nextAuthor = []byte(`},{"n":`)
-
-// decode returns the authors in a JSON list, or none if it is invalid.
-func (known authorCache) decode(list []byte) (all []author) {
-	all = make([]author, 0, bytes.Count(list, nextAuthor)+1)
-	rest, opens := bytes.CutPrefix(list, []byte("["))
-	rest, closes := bytes.CutSuffix(rest, []byte("]"))
-	for opens && closes && len(rest) > 0 {
-		text := rest
-		if i := bytes.Index(rest, nextAuthor); i >= 0 {
-			text, rest = rest[:i+len("}")], rest[i+len("},"):]
-		} else {
-			rest = nil
-		}
-		by, ok := known[string(text)]
-		if !ok {
-			var decoded []author
-			if json.Unmarshal(slices.Concat([]byte("["), text, []byte("]")), &decoded) != nil {
-				return nil
-			}
-			if by = decoded; len(known) < maxCachedAuthors {
-				known[string(text)] = by
-			}
-		}
-		all = append(all, by...)
+	authors := cache.decode(list)
+	if len(authors) == 0 {
+		return anonymous()
 	}
-	return all
-}
 
-// of returns authors whose records add up to n.
-func (known authorCache) of(text []byte, n int, transaction bool) []author {
-	all := known.decode(text)
-	if len(all) == 0 {
-		return []author{{Records: n}}
-	}
+	// A transaction has one author, but the list covers only the first of its batches.
 	if transaction {
-		all = all[:1]
-		all[0].Records = n
+		authors = authors[:1]
+		authors[0].Records = n
 	}
-	left := n
-	for i := range all {
-		by := &all[i]
-		if left -= by.Records; by.Records < 0 {
-			return []author{{Records: n}}
+
+	total := 0
+	for i := range authors {
+		by := &authors[i]
+		if by.Records < 0 {
+			return anonymous()
 		}
+		total += by.Records
+
 		if len(by.ClientID) > maxClientID {
 			by.ClientID = strings.ToValidUTF8(by.ClientID[:maxClientID], "") + "…"
 		}
 	}
-	if left != 0 {
-		return []author{{Records: n}}
+	if total != n {
+		return anonymous()
 	}
-	return all
+	return authors
+}
+
+// authorBoundary is where one author of a list ends and the next begins. It cannot occur within a JSON string,
+// because its quotes are not escaped.
+var authorBoundary = []byte(`},{"n":`)
+
+// decode returns the authors in a JSON list, or none if it is invalid. The caller may change them.
+func (cache authorCache) decode(list []byte) []author {
+	rest, opens := bytes.CutPrefix(list, []byte("["))
+	rest, closes := bytes.CutSuffix(rest, []byte("]"))
+	if !opens || !closes {
+		return nil
+	}
+
+	authors := make([]author, 0, bytes.Count(rest, authorBoundary)+1)
+	for len(rest) > 0 {
+		var piece []byte
+		piece, rest = cutAtBoundary(rest)
+
+		decoded, ok := cache.decodePiece(piece)
+		if !ok {
+			return nil
+		}
+		authors = append(authors, decoded...)
+	}
+	return authors
+}
+
+// cutAtBoundary splits the elements of a list at the first authorBoundary, and drops the comma between the two parts.
+func cutAtBoundary(elements []byte) (piece, rest []byte) {
+	i := bytes.Index(elements, authorBoundary)
+	if i < 0 {
+		return elements, nil
+	}
+	return elements[:i+len("}")], elements[i+len("},"):]
+}
+
+// decodePiece decodes what lies between two boundaries. That is one author, unless the list is laid out in another way.
+func (cache authorCache) decodePiece(piece []byte) (authors []author, ok bool) {
+	if cached, ok := cache[string(piece)]; ok {
+		return cached, true
+	}
+
+	var decoded []author
+	list := slices.Concat([]byte("["), piece, []byte("]"))
+	if err := json.Unmarshal(list, &decoded); err != nil {
+		return nil, false
+	}
+	if len(cache) < maxCachedAuthors {
+		cache[string(piece)] = decoded
+	}
+	return decoded, true
 }

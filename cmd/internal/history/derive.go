@@ -10,13 +10,6 @@ import (
 	"yakt/records"
 )
 
-// entry is a committed batch with the authors that its raft entry names.
-type entry struct {
-	batch   records.Batch
-	authors []byte
-	before  *image.Image // only if the previous entry of the queue does not precede this one
-}
-
 // row is an event as it is stored: without ID and Text.
 type row struct {
 	events.Event

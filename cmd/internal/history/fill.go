@@ -1,113 +1,173 @@
 package history
 
+// This file fills the gaps in this node's history from the other controllers. A gap is a range of offsets whose
+// events the node lacks, for example because it got a snapshot instead of those records. export.go is the other side.
+//
+// A node asks for the events of a gap one segment at a time, the newest first:
+//
+//	question   from int64 │ to int64 │ the oldest timestamp of interest int64
+//	answer     length int32; -1: ask again soon │ frames in full │ the same frames as stored
+//
+// Earlier releases send the frames in full alone, and ignore what follows them.
+
 import (
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"time"
 
 	"yakt/cmd/internal/peers"
-	"yakt/raftlog"
 	"yakt/raftlog/link"
 )
 
-// A node asks its peers for the events in a gap, one segment at a time and the newest first:
-//
-//	question   from int64 │ to int64 │ the oldest timestamp of interest int64
-//	answer     length int32; -1: ask again soon │ frames in full │ the same frames as stored
-//
-// Earlier releases send the frames in full alone, and ignore what follows them.
-//
-// Question is the kind of this question on a connection between controllers.
+// Question identifies the request for the events of a gap, on a connection between controllers.
 const Question byte = 129
 
+// gapRequest is the body of Question. Its fields are sent in this order.
+type gapRequest struct {
+	// From is the first offset of the gap, and To is the one after its last.
+	From, To int64
+	// Since is the timestamp before which the sender would not keep events, in milliseconds.
+	Since int64
+}
+
 const (
-	// giveUpTimeout is how long queries wait at a gap while a peer may still answer.
+	// giveUpTimeout is how long queries are made to wait at a gap while a peer fails to answer.
 	giveUpTimeout = 3 * time.Second
-	// The pause between attempts doubles up to one of these: the first while a peer does not answer.
+
+	// initialBackoff is where the pause between two attempts starts. It doubles with each attempt that fills nothing.
+	initialBackoff = 200 * time.Millisecond
+	// maxBackoffAfterFailure limits that pause while a peer does not answer, and so may yet have the events.
 	maxBackoffAfterFailure = time.Minute
-	maxBackoff             = time.Hour
-	initialBackoff         = 200 * time.Millisecond
-	// oldReleaseInterval is the time between questions to a release without a history, which logs each.
+	// maxBackoff limits that pause when all peers have answered.
+	maxBackoff = time.Hour
+	// oldReleaseInterval is the time between two questions to a release without a history, which logs each of them.
 	oldReleaseInterval = 10 * time.Minute
 
+	// maxAnswer limits the bytes of an answer, so that a wrong length cannot exhaust the memory.
 	maxAnswer = 16 << 20
 )
 
+var errNotYet = errors.New("its history has not reached the gap")
+
 // Peers are the other controllers.
 type Peers struct {
+	// Addresses returns HOST:PORT of each of them.
 	Addresses func() []string
 	// Dial returns an authenticated connection, as raftlog.Config.Dial does.
 	Dial link.Dialer
 }
 
-// gapBefore returns the offsets between a segment and the one before it, with the segment's first
-// time.
+// gapBefore returns the offsets between a segment and the one before it, which may be none. The time of a gap
+// is not known, so it gets that at which the segment begins.
 func (v *view) gapBefore(i int) span {
 	seg := v.segments[i]
-	return span{endOf(v.segments[:i]).to, seg.from, seg.epoch, seg.minTime, seg.minTime, false}
+	return span{
+		from:    endOf(v.segments[:i]).to,
+		to:      seg.from,
+		epoch:   seg.epoch,
+		minTime: seg.minTime,
+		maxTime: seg.minTime,
+	}
 }
 
-// wants reports whether the store would keep the events of a gap.
-func (v *view) wants(gap span) bool { return gap.from < gap.to && (gap.from > 0 || v.hasRoom) }
+// wants reports whether the store would keep the events of a gap. A full store does not want those before its
+// oldest segment: it would delete them at once, and then fetch them again.
+func (v *view) wants(gap span) bool {
+	beforeOldest := gap.from <= 0
+	return gap.from < gap.to && (!beforeOldest || v.hasRoom)
+}
 
 // gaps returns the gaps that the store wants to fill, the newest first.
-func (v *view) gaps() (all []span) {
+func (v *view) gaps() []span {
+	var wanted []span
 	for i := range slices.Backward(v.segments) {
 		if gap := v.gapBefore(i); v.wants(gap) {
-			all = append(all, gap)
+			wanted = append(wanted, gap)
 		}
 	}
-	return all
+	return wanted
 }
 
-// mayBeFilledSoon reports whether a gap may be filled soon.
+// mayBeFilledSoon reports whether the store wants a gap, and the peers have not been asked for it in vain.
 func (h *History) mayBeFilledSoon(v *view, gap span) bool {
-	settled := h.givenUpGaps.Load()
-	includes := func(s span) bool { return s.from <= gap.from && gap.to <= s.to }
-	return v.wants(gap) && (settled == nil || !slices.ContainsFunc(*settled, includes))
+	if !v.wants(gap) {
+		return false
+	}
+	givenUp := h.givenUpGaps.Load()
+	if givenUp == nil {
+		return true
+	}
+	includesGap := func(s span) bool { return s.from <= gap.from && gap.to <= s.to }
+	return !slices.ContainsFunc(*givenUp, includesGap)
+}
+
+// backoff spaces out the attempts to fill the same gaps.
+type backoff struct {
+	// pause is the time between the last attempt and the next one.
+	pause time.Duration
+	// began is when the first of these attempts was made.
+	began time.Time
+}
+
+func newBackoff() backoff { return backoff{pause: initialBackoff, began: time.Now()} }
+
+// double doubles the pause, up to a limit that is lower if a peer has failed to answer.
+func (b *backoff) double(peerFailed bool) {
+	limit := maxBackoff
+	if peerFailed {
+		limit = maxBackoffAfterFailure
+	}
+	b.pause = min(2*b.pause, limit)
 }
 
 // fillGaps asks the peers at once for each new gap, and ever more rarely for those that remain.
 func (h *History) fillGaps(ctx context.Context, others Peers) {
-	older := map[string]time.Time{} // by address: when it closed the connection
-	for pause, began := initialBackoff, time.Now(); ctx.Err() == nil; {
+	f := filler{history: h, others: others, refusedAt: map[string]time.Time{}}
+	retry := newBackoff()
+
+	for ctx.Err() == nil {
 		gaps := h.store.view.Load().gaps()
-		filled, failed := h.askAllPeers(ctx, others, gaps, older)
+		var filled, failed bool
+		if len(gaps) > 0 {
+			filled, failed = f.askAllPeers(ctx)
+		}
 		if filled {
-			pause, began = initialBackoff, time.Now()
+			retry = newBackoff()
 			continue
 		}
-		longest := maxBackoff
-		if failed {
-			longest = maxBackoffAfterFailure
-		}
-		if pause = min(2*pause, longest); failed && time.Since(began) < giveUpTimeout {
-			peers.Pause(ctx, pause)
+
+		retry.double(failed)
+		if failed && time.Since(retry.began) < giveUpTimeout {
+			peers.Pause(ctx, retry.pause)
 			continue
 		}
+
 		h.givenUpGaps.Store(&gaps)
-		h.store.change(func() {}) // wakes the queries that wait
-		if h.awaitGap(ctx, pause) {
-			pause, began = initialBackoff, time.Now()
+		h.store.change(func() {}) // The new view wakes the queries that wait at these gaps.
+		if h.awaitNewGap(ctx, retry.pause) {
+			retry = newBackoff()
 		}
 	}
 }
 
-// awaitGap returns true when there is a new gap, or false after a pause.
-func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
-	for timeout := time.After(pause); ; {
+// awaitNewGap returns true as soon as there is a gap that has not been given up, or false after the timeout.
+func (h *History) awaitNewGap(ctx context.Context, timeout time.Duration) bool {
+	timedOut := time.After(timeout)
+	for {
 		v := h.store.view.Load()
-		if slices.ContainsFunc(v.gaps(), func(gap span) bool { return h.mayBeFilledSoon(v, gap) }) {
-			return true
+		for _, gap := range v.gaps() {
+			if h.mayBeFilledSoon(v, gap) {
+				return true
+			}
 		}
+
 		select {
 		case <-v.changed:
-		case <-timeout:
+		case <-timedOut:
 			return false
 		case <-ctx.Done():
 			return false
@@ -115,127 +175,121 @@ func (h *History) awaitGap(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// askAllPeers asks each peer for each gap, until it has no more for that one.
-func (h *History) askAllPeers(ctx context.Context, others Peers, gaps []span, older map[string]time.Time) (
-	filled, failed bool,
-) {
-	if len(gaps) == 0 {
-		return false, false
-	}
-	for _, addr := range others.Addresses() {
-		for ok := time.Since(older[addr]) >= oldReleaseInterval; ok; {
-			seg, err := h.fetch(ctx, others, addr)
-			if ok = seg != nil; ok {
-				h.store.change(func() { h.store.insert(seg) })
-				kept := func(s *segment) bool { return s.from <= seg.from && seg.from < s.to }
-				ok = slices.ContainsFunc(h.store.view.Load().segments, kept)
-				filled = filled || ok
-			}
-			if errors.Is(err, peers.ErrUnknownQuestion) {
-				older[addr] = time.Now()
-			} else if err != nil {
-				h.config.Logger.Debug("cannot fetch events from a controller", "address", addr, "err", err)
-				failed = true
-			}
+// filler fetches segments from the peers.
+type filler struct {
+	history *History
+	others  Peers
+	// refusedAt has, by address, when a peer last showed that it does not know Question.
+	refusedAt map[string]time.Time
+}
+
+// askAllPeers takes from each peer all that it has for the gaps. It reports whether the store has gained a segment,
+// and whether a peer has failed that may do better soon.
+func (f *filler) askAllPeers(ctx context.Context) (filled, failed bool) {
+	for _, addr := range f.others.Addresses() {
+		if time.Since(f.refusedAt[addr]) < oldReleaseInterval {
+			continue
+		}
+
+		gained, err := f.fillFrom(ctx, addr)
+		filled = filled || gained
+		switch {
+		case errors.Is(err, peers.ErrUnknownQuestion):
+			f.refusedAt[addr] = time.Now()
+		case err != nil:
+			f.history.config.Logger.Debug("cannot fetch events from a controller", "address", addr, "err", err)
+			failed = true
 		}
 	}
 	return filled, failed
 }
 
-// fetch returns a segment that a peer has for any gap, or nil.
-func (h *History) fetch(ctx context.Context, others Peers, addr string) (*segment, error) {
-	var later error
-	for _, gap := range h.store.view.Load().gaps() {
-		seg, err := h.ask(ctx, others, addr, gap)
+// fillFrom fetches segments from one peer until it has no more. It reports whether the store has kept any.
+func (f *filler) fillFrom(ctx context.Context, addr string) (filled bool, err error) {
+	store := &f.history.store
+	for {
+		seg, err := f.fetchForAnyGap(ctx, addr)
+		if seg == nil {
+			return filled, err
+		}
+		store.change(func() { store.insert(seg) })
+
+		// If the limits have dropped the segment at once, to go on would fetch it again for ever.
+		coversIt := func(s *segment) bool { return s.from <= seg.from && seg.from < s.to }
+		if !slices.ContainsFunc(store.view.Load().segments, coversIt) {
+			return filled, nil
+		}
+		filled = true
+	}
+}
+
+// fetchForAnyGap returns a segment that a peer has for any of the gaps, or nil.
+func (f *filler) fetchForAnyGap(ctx context.Context, addr string) (*segment, error) {
+	var notYet error
+	for _, gap := range f.history.store.view.Load().gaps() {
+		seg, err := f.fetch(ctx, addr, gap)
 		if errors.Is(err, errNotYet) {
-			later = err
-		} else if seg != nil || err != nil {
+			notYet = err // The peer may still have an older gap.
+			continue
+		}
+		if seg != nil || err != nil {
 			return seg, err
 		}
 	}
-	return nil, later
+	return nil, notYet
 }
 
-var errNotYet = errors.New("its history has not reached the gap")
-
-func (h *History) ask(ctx context.Context, others Peers, addr string, gap span) (*segment, error) {
+// fetch returns the newest segment that a peer has for one gap, or nil.
+func (f *filler) fetch(ctx context.Context, addr string, gap span) (*segment, error) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
+
+	caller := peers.Caller{Connect: peers.Dialing(f.others.Dial)}
+	request := gapRequest{From: gap.from, To: gap.to, Since: cutoff(f.history.config.MaxAge)}
 	var data []byte
-	from := peers.Caller{Connect: peers.Dialing(others.Dial)}
-	question := [3]int64{gap.from, gap.to, cutoff(h.config.MaxAge)}
-	err := peers.Exchange(ctx, from, addr, Question, question, func(answer io.Reader) error {
-		var length int32
-		switch err := binary.Read(answer, binary.BigEndian, &length); {
-		case err != nil:
-			return err
-		case length < 0:
-			return errNotYet
-		case length > maxAnswer:
-			return fmt.Errorf("its answer has %d bytes", length)
-		}
-		data = make([]byte, length)
-		if _, err := io.ReadFull(answer, data); err != nil {
-			return fmt.Errorf("its answer is cut short: %v", err) // so it knows the question
-		}
-		return nil
+	err := peers.Exchange(ctx, caller, addr, Question, request, func(answer io.Reader) (err error) {
+		data, err = readAnswer(answer)
+		return err
 	})
 	if err != nil || len(data) == 0 {
 		return nil, err
 	}
-	frames := h.store.sum.rowFrames(data)
-	if stored := h.store.sum.rowFrames(data[sizeOf(frames):]); stored != nil {
-		frames = stored
-	}
-	seg := segmentOf(h.store.sum, frames)
+
+	seg := segmentOfAnswer(f.history.store.sum, data)
 	if seg == nil || seg.from < gap.from || seg.to > gap.to {
 		return nil, errDamaged
 	}
 	return seg, nil
 }
 
-// Answer is the raftlog.Answerer of Question. Only controllers get an answer.
-func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
-	var question [3]int64
-	if binary.Read(c, binary.BigEndian, &question) != nil {
-		return
+// readAnswer reads the answer to Question, and returns the bytes of its frames.
+func readAnswer(answer io.Reader) ([]byte, error) {
+	var length int32
+	if err := binary.Read(answer, binary.BigEndian, &length); err != nil {
+		return nil, err
 	}
-	data, err := []byte(nil), from.Stranger
-	if err == nil && !from.Unknown {
-		data, err = h.export(ctx, question[0], question[1], question[2])
+	if length < 0 {
+		return nil, errNotYet
 	}
-	length := int32(len(data))
-	if err != nil {
-		length = -1
+	if length > maxAnswer {
+		return nil, fmt.Errorf("its answer has %d bytes", length)
 	}
-	c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(length)), data...)) // the peer notices a failure
+
+	data := make([]byte, length)
+	if _, err := io.ReadFull(answer, data); err != nil {
+		// The error is not wrapped, because a closed connection would pass for a release that lacks the question.
+		return nil, fmt.Errorf("its answer is cut short: %v", err)
+	}
+	return data, nil
 }
 
-// export returns the frames of the newest segment that has a part of a range.
-func (h *History) export(ctx context.Context, from, to, since int64) (data []byte, err error) {
-	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= max(to, 1) })
-	if v == nil {
-		return nil, errors.Join(err, errNotYet)
+// segmentOfAnswer returns the segment in an answer, or nil if that is damaged. It prefers the frames as the peer
+// stores them, which are smaller and have all fields, to the frames in full that precede them.
+func segmentOfAnswer(sum checksum, data []byte) *segment {
+	inFull := sum.rowFrames(data)
+	asStored := sum.rowFrames(data[sizeOf(inFull):])
+	if asStored == nil {
+		return segmentOf(sum, inFull)
 	}
-	for _, seg := range slices.Backward(v.segments) {
-		if max(from, seg.from) >= min(to, seg.to) || seg.maxTime < since {
-			continue
-		}
-		frames, err := h.store.framesOf(seg)
-		if isDamage(err) {
-			h.store.repair(seg)
-		}
-		frames = clip(frames, from, to)
-		var full []frame
-		for size := 0; len(full) < len(frames) && size < maxAnswer/4; { // the peer asks again for the rest
-			f := frames[len(frames)-1-len(full)].inFull()
-			full, size = append(full, f), size+len(f.payload)
-		}
-		slices.Reverse(full)
-		for _, f := range slices.Concat(full, frames[len(frames)-len(full):]) {
-			data = h.store.sum.appendFrame(data, f)
-		}
-		return data, err
-	}
-	return nil, nil
+	return segmentOf(sum, asStored)
 }

@@ -1,29 +1,43 @@
 package history
 
+// This file has the frames that files and transfers between nodes consist of. docs/formats.md describes them too.
+// Their bytes are a stored format, which earlier and later releases read.
+
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"hash/fnv"
-	"math"
-	"slices"
 
 	"yakt/controller/events"
 )
 
-// span is a range of offsets whose events are all known.
+// span is a range of offsets of the metadata log. All events of a frame's or a segment's span are known.
 type span struct {
-	from, to         int64
-	epoch            int32 // of the record before to, or a later one
-	minTime, maxTime int64 // the lowest and highest timestamp, in milliseconds
-	thinned          bool  // routine rows have been dropped
+	// from is the first offset, and to is the one after the last.
+	from, to int64
+	// epoch is the leader epoch of the last record, or a later one.
+	epoch int32
+	// minTime and maxTime are the lowest and the highest timestamp of the records, in milliseconds.
+	minTime, maxTime int64
+	// thinned says that changes of ISRs and leaders have been dropped from the span, to make room.
+	thinned bool
 }
+
+// empty reports whether the span has no offset.
+func (s span) empty() bool { return s.from == s.to }
 
 // extendedBy returns the span that also includes the next one.
 func (s span) extendedBy(next span) span {
-	if s.from == s.to {
+	if s.empty() {
 		return next
 	}
-	return span{s.from, next.to, next.epoch, min(s.minTime, next.minTime), max(s.maxTime, next.maxTime), s.thinned || next.thinned}
+	return span{
+		from:    s.from,
+		to:      next.to,
+		epoch:   next.epoch,
+		minTime: min(s.minTime, next.minTime),
+		maxTime: max(s.maxTime, next.maxTime),
+		thinned: s.thinned || next.thinned,
+	}
 }
 
 // position returns the place of the span's last record.
@@ -31,31 +45,61 @@ func (s span) position() events.Position { return events.Position{Epoch: s.epoch
 
 // frame is the unit of files and of transfers between nodes:
 //
-//	0         4        8      9       17      25      29      37      45
-//	├ CRC-32C ┼ length ┼ kind ┼ from  ┼ to    ┼ epoch ┼ first ┼ last  ┼ payload… ┤
+//	0         4        8      9      17     25      29        37        45
+//	├ CRC-32C ┼ length ┼ kind ┼ from ┼ to   ┼ epoch ┼ minTime ┼ maxTime ┼ payload… ┤
 //
-// The checksum covers the cluster id and the rest of the frame.
+// The length is that of the payload. The checksum covers the cluster id and the rest of the frame.
 type frame struct {
-	kind byte
+	kind frameKind
 	span
 	payload []byte
 }
 
+// These are the positions of the fields in an encoded frame.
 const (
-	rowsFrame    = 'R'
-	fullFrame    = 'E'       // rows that repeat what has not changed, as earlier releases write and read them
-	filterFrame  = 'F'       // follows the rows of a finished segment
-	summaryFrame = 'S'       // may follow the filter, with a copy of the listed rows
-	endFrame     = 'Z'       // comes last; its payload is the size of the frames of filter and summary
-	thinnedBit   = 'a' - 'A' // added to the kind of a frame whose span is thin
-
+	lengthAt    = 4
+	kindAt      = 8
+	fromAt      = 9
+	toAt        = 17
+	epochAt     = 25
+	minTimeAt   = 29
+	maxTimeAt   = 37
 	frameHeader = 45
-	endSize     = frameHeader + 4
-	// targetFramePayload closes a frame. A query decodes whole frames.
-	targetFramePayload = 8 << 10
 )
 
-// checksum is the CRC of a cluster id. With it, the files of another cluster count as damaged.
+// frameKind says what the payload of a frame is.
+type frameKind byte
+
+const (
+	// rowsFrame has rows, each of which stores only how it differs from the one before it.
+	rowsFrame frameKind = 'R'
+	// fullFrame has rows that repeat what has not changed. Earlier releases write and read only these.
+	fullFrame frameKind = 'E'
+	// filterFrame follows the rows of a finished segment, and has a Bloom filter of what they mention.
+	filterFrame frameKind = 'F'
+	// summaryFrame may follow the filter, and has a copy of the rows that a query without a topic sees.
+	summaryFrame frameKind = 'S'
+	// endFrame comes last in a finished segment. Its payload is the size of the frames of filter and summary.
+	endFrame frameKind = 'Z'
+
+	// thinnedBit is set in the stored kind of a frame whose span is thinned. It turns the letter into lower case.
+	thinnedBit = 'a' - 'A'
+)
+
+const (
+	// endPayload is the size of the payload of an endFrame, which is a uint32.
+	endPayload = 4
+	// endSize is the size of a whole endFrame.
+	endSize = frameHeader + endPayload
+
+	// targetFramePayload is the size at which a frame takes no more rows. A query decodes whole frames.
+	targetFramePayload = 8 << 10
+	// usualRowBytes is a guess at the size of an encoded row, for the first size of a buffer.
+	usualRowBytes = 64
+)
+
+// checksum is the CRC of a cluster id, from which the CRC of each frame continues. So the files of another cluster
+// count as damaged, and their events are never shown as this cluster's.
 type checksum uint32
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -64,81 +108,135 @@ func checksumOf(cluster string) checksum {
 	return checksum(crc32.Checksum([]byte(cluster), castagnoli))
 }
 
+// of returns the CRC of an encoded frame, which covers all bytes after the CRC itself.
+func (c checksum) of(encoded []byte) uint32 {
+	return crc32.Update(uint32(c), castagnoli, encoded[lengthAt:])
+}
+
+// appendFrame appends an encoded frame to some bytes.
 func (c checksum) appendFrame(b []byte, f frame) []byte {
-	be, start := binary.BigEndian, len(b)
+	kind := byte(f.kind)
 	if f.thinned {
-		f.kind |= thinnedBit
+		kind |= thinnedBit
 	}
-	b = append(be.AppendUint32(be.AppendUint32(b, 0), uint32(len(f.payload))), f.kind)
-	b = be.AppendUint32(be.AppendUint64(be.AppendUint64(b, uint64(f.from)), uint64(f.to)), uint32(f.epoch))
-	b = append(be.AppendUint64(be.AppendUint64(b, uint64(f.minTime)), uint64(f.maxTime)), f.payload...)
-	be.PutUint32(b[start:], crc32.Update(uint32(c), castagnoli, b[start+4:]))
+
+	start := len(b)
+	b = binary.BigEndian.AppendUint32(b, 0) // The CRC is filled in below.
+	b = binary.BigEndian.AppendUint32(b, uint32(len(f.payload)))
+	b = append(b, kind)
+	b = binary.BigEndian.AppendUint64(b, uint64(f.from))
+	b = binary.BigEndian.AppendUint64(b, uint64(f.to))
+	b = binary.BigEndian.AppendUint32(b, uint32(f.epoch))
+	b = binary.BigEndian.AppendUint64(b, uint64(f.minTime))
+	b = binary.BigEndian.AppendUint64(b, uint64(f.maxTime))
+	b = append(b, f.payload...)
+
+	binary.BigEndian.PutUint32(b[start:], c.of(b[start:]))
 	return b
 }
 
-// cutFrame returns the first frame of some bytes, or false if they do not begin with a valid one.
-func (c checksum) cutFrame(b []byte) (f frame, rest []byte, ok bool) {
-	be := binary.BigEndian
-	if len(b) < frameHeader || int64(be.Uint32(b[4:])) > int64(len(b)-frameHeader) {
-		return f, b, false
+// appendFrames appends encoded frames to some bytes.
+func (c checksum) appendFrames(b []byte, frames []frame) []byte {
+	for _, f := range frames {
+		b = c.appendFrame(b, f)
 	}
-	end := frameHeader + int(be.Uint32(b[4:]))
-	number := func(at int) int64 { return int64(be.Uint64(b[at:])) }
-	covers := span{number(9), number(17), int32(be.Uint32(b[25:])), number(29), number(37), b[8]&thinnedBit != 0}
-	f = frame{b[8] &^ thinnedBit, covers, b[frameHeader:end]}
-	if be.Uint32(b) != crc32.Update(uint32(c), castagnoli, b[4:end]) || f.from < 0 || f.from > f.to {
+	return b
+}
+
+// cutFrame returns the first frame of some bytes and the bytes after it, or false if they do not begin with a
+// valid frame. The payload is no copy.
+func (c checksum) cutFrame(b []byte) (f frame, rest []byte, ok bool) {
+	if len(b) < frameHeader {
 		return frame{}, b, false
 	}
-	return f, b[end:], true
+	end := frameHeader + int64(binary.BigEndian.Uint32(b[lengthAt:]))
+	if end > int64(len(b)) || binary.BigEndian.Uint32(b) != c.of(b[:end]) {
+		return frame{}, b, false
+	}
+
+	covers := span{
+		from:    int64(binary.BigEndian.Uint64(b[fromAt:])),
+		to:      int64(binary.BigEndian.Uint64(b[toAt:])),
+		epoch:   int32(binary.BigEndian.Uint32(b[epochAt:])),
+		minTime: int64(binary.BigEndian.Uint64(b[minTimeAt:])),
+		maxTime: int64(binary.BigEndian.Uint64(b[maxTimeAt:])),
+		thinned: b[kindAt]&thinnedBit != 0,
+	}
+	if covers.from < 0 || covers.from > covers.to {
+		return frame{}, b, false
+	}
+	kind := frameKind(b[kindAt] &^ thinnedBit)
+	return frame{kind: kind, span: covers, payload: b[frameHeader:end]}, b[end:], true
 }
 
 // rowFrames returns the frames with rows at the beginning of some bytes, as long as each continues the
 // one before it.
-func (c checksum) rowFrames(b []byte) (all []frame) {
+func (c checksum) rowFrames(b []byte) []frame {
+	var frames []frame
 	for {
 		f, rest, ok := c.cutFrame(b)
-		if !ok || f.kind != rowsFrame && f.kind != fullFrame || len(all) > 0 && f.from != all[len(all)-1].to {
-			return all
+		hasRows := f.kind == rowsFrame || f.kind == fullFrame
+		continues := len(frames) == 0 || f.from == frames[len(frames)-1].to
+		if !ok || !hasRows || !continues {
+			return frames
 		}
-		all, b = append(all, f), rest
+		frames = append(frames, f)
+		b = rest
 	}
 }
 
-// encode returns a frame with the first rows of a span, and the other rows. Without other rows, the
+// encode returns a frame with the first rows of a span, and the rows that did not fit. If all fit, the
 // frame reaches the end of the span.
-func encode(s span, rows []row) (frame, []row) {
-	c := codec{data: make([]byte, 0, min(64*len(rows), targetFramePayload+512))}
+func encode(covers span, rows []row) (f frame, rest []row) {
+	// The last row of a frame goes beyond the target, so the buffer has room for a few more.
+	capacity := min(usualRowBytes*len(rows), targetFramePayload+8*usualRowBytes)
+	c := codec{data: make([]byte, 0, capacity)}
+
 	for i := range rows {
+		// Rows with the same offset stay together, because a frame has all events of the offsets that it covers.
 		if len(c.data) >= targetFramePayload && rows[i].Offset > c.previous.Offset {
-			s.to = rows[i].Offset
-			return frame{rowsFrame, s, c.data}, rows[i:]
+			covers.to = rows[i].Offset
+			rest = rows[i:]
+			break
 		}
 		c.row(&rows[i])
 	}
-	return frame{rowsFrame, s, c.data}, nil
+	return frame{kind: rowsFrame, span: covers, payload: c.data}, rest
 }
 
-func encodeSome(rows []row, which func(*row) bool) []byte {
+// encodeSome returns the payload of a rowsFrame that has the wanted ones of some rows.
+func encodeSome(rows []row, wanted func(*row) bool) []byte {
 	var c codec
 	for i := range rows {
-		if which(&rows[i]) {
+		if wanted(&rows[i]) {
 			c.row(&rows[i])
 		}
 	}
 	return c.data
 }
 
-// inFull returns a frame that earlier releases can read.
+// validRows returns the rows of a frame of a segment. That cannot fail: a segment takes only frames that this node has
+// encoded or decoded, and the checksum shows that they are still the same.
+func (f frame) validRows() []row {
+	rows, _ := decodeRows(f)
+	return rows
+}
+
+// inFull returns a frame of a segment in the form that earlier releases can read.
 func (f frame) inFull() frame {
-	rows, _ := decodeRows(f) // a segment has decoded each frame once
+	rows := f.validRows()
 	c := codec{full: true}
 	for i := range rows {
 		c.row(&rows[i])
 	}
-	f.kind, f.payload, f.thinned = fullFrame, c.data, false
+
+	f.kind = fullFrame
+	f.payload = c.data
+	f.thinned = false // Earlier releases would take the kind in lower case for damage.
 	return f
 }
 
+// sizeOf returns the size of some frames when they are encoded.
 func sizeOf(frames []frame) (bytes int) {
 	for _, f := range frames {
 		bytes += frameHeader + len(f.payload)
@@ -146,87 +244,22 @@ func sizeOf(frames []frame) (bytes int) {
 	return bytes
 }
 
-// clip returns the part of some frames that lies between two offsets.
-func clip(frames []frame, from, to int64) (clipped []frame) {
+// clip returns the part of a segment's frames that lies between two offsets.
+func clip(frames []frame, from, to int64) []frame {
+	inRange := func(r *row) bool { return from <= r.Offset && r.Offset < to }
+
+	var clipped []frame
 	for _, f := range frames {
 		if f.to <= from || f.from >= to {
 			continue
 		}
 		if f.from < from || f.to > to {
-			rows, _ := decodeRows(f) // a segment has decoded each frame once
-			f.kind, f.payload = rowsFrame, encodeSome(rows, func(r *row) bool { return r.Offset >= from && r.Offset < to })
-			f.from, f.to = max(f.from, from), min(f.to, to)
+			f.payload = encodeSome(f.validRows(), inRange)
+			f.kind = rowsFrame
+			f.from = max(f.from, from)
+			f.to = min(f.to, to)
 		}
 		clipped = append(clipped, f)
 	}
 	return clipped
-}
-
-// key is the hash of a topic, a broker, a principal or a type that a segment mentions.
-type key uint64
-
-func keyOf[T ~string](field byte, value T) key {
-	h := fnv.New64a()
-	h.Write([]byte{field})
-	h.Write([]byte(value))
-	sum := h.Sum64()
-	sum = (sum ^ sum>>32) * 0x9e3779b97f4a7c15 // FNV alone mixes similar names badly
-	return key(sum ^ sum>>29)
-}
-
-func topicKey(name string) key     { return keyOf('t', name) }
-func principalKey(name string) key { return keyOf('p', name) }
-func brokerKey(id int32) key       { return keyOf('b', decimal(id)) }
-func typeKey(kind events.Type) key { return keyOf('y', kind) }
-
-func appendKeys(keys []key, rows []row) []key {
-	var last *row
-	for i := range rows {
-		r := &rows[i]
-		keys = append(keys, topicKey(r.Topic))
-		if last == nil || r.Type != last.Type || r.Principal != last.Principal {
-			keys = append(keys, typeKey(r.Type), principalKey(r.Principal))
-		}
-		if r.Broker != nil && (last == nil || !same(r.Broker, last.Broker)) {
-			keys = append(keys, brokerKey(*r.Broker))
-		}
-		for _, id := range r.Brokers {
-			if last == nil || !slices.Contains(last.Brokers, id) {
-				keys = append(keys, brokerKey(id))
-			}
-		}
-		last = r
-	}
-	return keys
-}
-
-// filter is a Bloom filter of keys. With 10 bits for each, it errs for about one key in a hundred.
-type filter []byte
-
-const filterProbes = 6
-
-func newFilter(keys []key) filter {
-	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	f := make(filter, 8+len(keys)*10/8)
-	for _, k := range keys {
-		for i := range filterProbes {
-			at, bit := f.probe(k, i)
-			f[at] |= bit
-		}
-	}
-	return f
-}
-
-func (f filter) probe(k key, i int) (at uint64, bit byte) {
-	n := (uint64(k&math.MaxUint32) + uint64(i)*uint64(k>>32)) % uint64(8*len(f))
-	return n / 8, 1 << (n % 8)
-}
-
-func (f filter) mayHave(k key) bool {
-	for i := range filterProbes {
-		if at, bit := f.probe(k, i); f[at]&bit == 0 {
-			return false
-		}
-	}
-	return true
 }

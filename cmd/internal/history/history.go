@@ -1,17 +1,22 @@
-// Package history keeps the events of a cluster beyond the life of its log.
+// Package history keeps the events of a cluster, such as "topic t was deleted by alice", for longer than
+// its metadata log lasts. Each node derives the same events from the committed log, and stores them in files.
 //
-//	history.go     History: follows the committed log
-//	derive.go      from a batch and the image before it to events, with records.go, brokers.go
-//	               and partitions.go
-//	authors.go     who has sent the records of a batch
-//	store.go       the folder of segments, and its limits
+//	history.go     the entry points, and the queue of committed batches
+//	follow.go      the goroutine that takes batches from that queue, and stores their events
+//	derive.go      turns a batch and the image before it into events, with records.go, brokers.go and partitions.go
+//	authors.go     says who has sent the records of a batch
+//	store.go       the list of segments, and its limits
 //	thin.go        makes room by dropping old changes of ISRs and leaders
-//	segment.go     one file, with frames.go and codec.go
-//	read.go        queries
-//	fill.go        fetches what this node lacks from the others
+//	load.go        reads the files of the segments, and save.go writes them
+//	segment.go     one segment, with its formats in frames.go, codec.go and filter.go
+//	read.go        answers queries, with scan.go and fold.go
+//	fill.go        fetches the events that this node lacks from other nodes, and export.go sends them
 //
-// The log's apply goroutine only adds each batch to a bounded queue. All other work has goroutines
-// of its own, and no failure leaves the package: what is lost becomes a gap.
+// A row is an event as it is stored, a frame holds some kilobytes of rows, and a segment is a file of frames.
+// A span is a range of offsets whose events are all known, and a gap is a range whose events are not.
+//
+// The history must never delay or stop the controller. So the goroutine that applies the log only adds each
+// batch to a bounded queue, and no failure leaves the package: what is lost becomes a gap.
 package history
 
 import (
@@ -19,14 +24,12 @@ import (
 	"log/slog"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"yakt/controller/image"
-	"yakt/raftlog"
 	"yakt/records"
 )
 
@@ -34,108 +37,110 @@ const (
 	// Folder is the name of the history in a data directory.
 	Folder = "history"
 
-	// maxQueued limits the batches that wait for the follower. The largest transaction fits.
+	// maxQueued limits the bytes of the batches that wait in the queue. The largest transaction fits.
 	maxQueued = 96 << 20
-	// batchDelay is the pause between two rounds of the follower, so that many batches share one.
-	batchDelay = 50 * time.Millisecond
-	// Large batches come from operations such as the fencing of a broker, for which clients wait. The
-	// follower leaves them the processors until none has come for a lull, but at most maxLulls times.
-	largeBatch      = 128 << 10
-	quietPeriod     = 250 * time.Millisecond
-	maxQuietPeriods = 12
-	// maintenanceInterval is the time between two looks at the disk and at the age of events.
-	maintenanceInterval = time.Second
-	// maxRows and maxStates limit the events and their partitions that the follower holds before it
-	// stores them.
-	maxRows   = 4096
-	maxStates = 2048
-	// closeTimeout limits the wait for a disk that does not answer.
+	// closeTimeout limits how long a disk that does not answer can delay the shutdown of the node.
 	closeTimeout = 3 * time.Second
-
-	// logReserve is the space that the log keeps for brokers.
-	logReserve = raftlog.DefaultMinFreeBytes
-	// minBytes is what the history keeps when something else fills the disk.
-	minBytes = 16 << 20
 )
 
 // Config has the settings of a History.
 type Config struct {
-	DataDir  string
-	Fresh    bool // the directory had no log, so any history in it is left over from another one
-	MaxAge   time.Duration
+	// DataDir is the node's data directory.
+	DataDir string
+	// Fresh says that the directory had no log, so any history in it is left over from another one.
+	Fresh bool
+	// MaxAge is how long events are kept.
+	MaxAge time.Duration
+	// MaxBytes limits the size of all files of the history.
 	MaxBytes int64
-	Image    func() *image.Image // returns the committed image
-	Logger   *slog.Logger
+	// Image returns the committed image.
+	Image func() *image.Image
+	// Logger gets all failures, since the history returns none to the node.
+	Logger *slog.Logger
 }
 
 // Log is the metadata log, as the history uses it.
 type Log interface {
+	// ClusterID returns the id of the cluster that the log belongs to.
 	ClusterID() string
 	// FreeBytes returns the free space of the disk, if it is known.
 	FreeBytes() (uint64, bool)
 }
 
 // History implements events.History for one node. Any goroutine may call its methods.
+//
+// It runs two goroutines: the follower, which is in follow.go, and one that fills gaps.
 type History struct {
-	config      Config
-	store       store
-	givenUpGaps atomic.Pointer[[]span] // the gaps that the peers were asked for in vain
+	config Config
+	store  store
 
-	mu            sync.Mutex
-	queue         []entry
-	queuedBytes   int   // bytes
-	nextOffset    int64 // the offset after the queue's last batch; -1: the next entry needs an image
-	sawLargeBatch bool  // such a batch has arrived since the follower last looked
+	// mu guards the four fields below it.
+	mu sync.Mutex
+	// queue has the committed batches whose events the follower has not derived yet.
+	queue []entry
+	// queuedBytes is the size of all entries of the queue.
+	queuedBytes int
+	// nextOffset is the offset after the last batch that was queued, or -1 before the first.
+	nextOffset int64
+	// sawLargeBatch says that a large batch has been queued since the follower last looked.
+	sawLargeBatch bool
 
-	arrived   chan struct{} // holds a token while the queue may have entries
-	urgent    chan struct{} // holds a token while a query waits for them
+	// arrived holds a token while the queue may have entries.
+	arrived chan struct{}
+	// urgent holds a token while a query waits for the follower.
+	urgent chan struct{}
+
+	// stuckView is a view of the store beyond which a query has waited in vain. While it is the current
+	// view, the follower hangs, and further queries do not wait for it.
 	stuckView atomic.Pointer[view]
-	scanSlots chan struct{} // holds a token for each running scan of a segment
+	// scanSlots holds a token for each segment that a query is scanning. Its capacity limits those scans.
+	scanSlots chan struct{}
+	// givenUpGaps has the gaps for which the other nodes were asked in vain. No query waits for these.
+	givenUpGaps atomic.Pointer[[]span]
 
-	// Only the follower uses these.
-	image   *image.Image // before the queue's first entry
+	// image is the metadata before the first entry of the queue. Only the follower uses it.
+	image *image.Image
+	// scratch is memory that the follower reuses.
 	scratch scratch
+	// lastFreeBytes is the free space of the disk when the follower last set the limits of the store.
+	lastFreeBytes uint64
 
+	// stop ends the two goroutines, and running waits for them.
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
+// entry is an element of the queue.
+type entry struct {
+	// batch is a committed batch.
+	batch records.Batch
+	// authors is the JSON in which the batch's raft entry names those who have sent its records.
+	authors []byte
+	// before is the image before the batch. It is nil if the batch continues the one that was queued before it.
+	before *image.Image
+}
+
+// size returns the bytes that an entry takes in the queue.
+func (e entry) size() int { return len(e.batch) + len(e.authors) }
+
 // New returns a history that collects batches until Start. It does not touch the disk.
 func New(config Config) *History {
 	h := &History{
-		config: config, nextOffset: -1, image: new(image.Image),
-		arrived: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		config: config,
+		store: store{
+			dir:    filepath.Join(config.DataDir, Folder),
+			logger: config.Logger,
+			limits: limits{bytes: config.MaxBytes, age: config.MaxAge},
+		},
+		nextOffset: -1,
+		arrived:    make(chan struct{}, 1),
+		urgent:     make(chan struct{}, 1),
+		// Queries get half of the processors at most, so that they cannot starve the controller.
 		scanSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		image:     new(image.Image),
 	}
-	h.store.dir, h.store.logger = filepath.Join(config.DataDir, Folder), config.Logger
-	h.store.limits = limits{bytes: config.MaxBytes, age: config.MaxAge}
 	h.store.publish()
 	return h
-}
-
-// Committed takes a batch just before the controller applies it. It never waits for the follower.
-func (h *History) Committed(b records.Batch, authors []byte) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	e, size := entry{batch: b, authors: authors}, len(b)+len(authors)
-	if h.queuedBytes+size > maxQueued {
-		return
-	}
-	if b.BaseOffset() != h.nextOffset { // after a snapshot, or after batches that had no room
-		if e.before = h.config.Image(); e.before.EndOffset() != b.BaseOffset() {
-			return
-		}
-	}
-	h.queue, h.queuedBytes, h.nextOffset = append(h.queue, e), h.queuedBytes+size, b.EndOffset()
-	h.sawLargeBatch = h.sawLargeBatch || len(b) >= largeBatch
-	signal(h.arrived)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // Start begins to follow the log, and to fill gaps from the peers.
@@ -143,18 +148,21 @@ func (h *History) Start(log Log, peers Peers) {
 	ctx, cancel := context.WithCancel(context.Background())
 	h.stop = cancel
 	h.store.sum = checksumOf(log.ClusterID())
+
 	h.running.Go(func() { h.follow(ctx, log) })
 	h.running.Go(func() { h.fillGaps(ctx, peers) })
 }
 
-// Close stores the last events.
+// Close stores the last events, and ends the goroutines of the history.
 func (h *History) Close() {
 	h.stop()
+
 	done := make(chan struct{})
 	go func() {
 		h.running.Wait()
 		close(done)
 	}()
+
 	select {
 	case <-done:
 	case <-time.After(closeTimeout):
@@ -162,152 +170,57 @@ func (h *History) Close() {
 	}
 }
 
-func (h *History) follow(ctx context.Context, log Log) {
-	h.store.load(h.config.Fresh)
-	defer h.store.close()
-	ticker := time.NewTicker(maintenanceInterval)
-	defer ticker.Stop()
-	var free uint64
-	checkDisk := func() {
-		now, known := log.FreeBytes()
-		h.store.change(func() {
-			if known && now != free { // an old value says nothing about the present size
-				free = now
-				h.store.limits = h.limitsFor(int64(free), h.store.size())
-			}
-		})
+// Committed takes a batch just before the controller applies it. It never waits for the follower. If the queue is
+// full, it drops the batch and leaves a gap, so that a slow disk can neither delay the controller nor fill its memory.
+func (h *History) Committed(b records.Batch, authors []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	e := entry{batch: b, authors: authors}
+	if h.queuedBytes+e.size() > maxQueued {
+		return
 	}
-	for checkDisk(); ctx.Err() == nil; {
-		h.processQueue()
-		select {
-		case <-time.After(batchDelay):
-		case <-h.urgent:
-			continue
-		case <-ctx.Done():
-		}
-		select {
-		case <-h.arrived:
-			h.yieldToLargeBatches(ctx)
-		case <-h.urgent:
-		case <-ticker.C:
-			checkDisk()
-		case <-ctx.Done():
+
+	// After a snapshot or a dropped batch, the follower cannot compute the state before this batch itself.
+	if b.BaseOffset() != h.nextOffset {
+		e.before = h.config.Image()
+		if e.before.EndOffset() != b.BaseOffset() {
+			return // This batch is in the middle of a transaction, and events from another state would be wrong.
 		}
 	}
-	h.processQueue()
-}
 
-// yieldToLargeBatches waits while large batches arrive, unless a query needs them or the queue fills up.
-func (h *History) yieldToLargeBatches(ctx context.Context) {
-	for range maxQuietPeriods {
-		h.mu.Lock()
-		busy := h.sawLargeBatch && h.queuedBytes < maxQueued/4
-		h.sawLargeBatch = false
-		h.mu.Unlock()
-		if !busy {
-			return
-		}
-		select {
-		case <-time.After(quietPeriod):
-		case <-h.urgent:
-			return
-		case <-ctx.Done():
-			return
-		}
+	h.queue = append(h.queue, e)
+	h.queuedBytes += e.size()
+	h.nextOffset = b.EndOffset()
+	if len(b) >= largeBatch {
+		h.sawLargeBatch = true
 	}
+	signal(h.arrived)
 }
 
-// limitsFor leaves the log its reserve, and at least half of the space above that.
-func (h *History) limitsFor(free, size int64) limits {
-	share := max(minBytes, (size+free-logReserve)/2)
-	return limits{bytes: min(h.config.MaxBytes, share), age: h.config.MaxAge, readOnly: free < logReserve}
-}
-
-// take removes the entries below an offset from the queue.
+// take removes the entries that end at or before an offset from the queue, and returns them.
 func (h *History) take(end int64) []entry {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	n := 0
-	for ; n < len(h.queue) && h.queue[n].batch.EndOffset() <= end; n++ {
-		h.queuedBytes -= len(h.queue[n].batch) + len(h.queue[n].authors)
+	for n < len(h.queue) && h.queue[n].batch.EndOffset() <= end {
+		h.queuedBytes -= h.queue[n].size()
+		n++
 	}
 	taken := h.queue[:n]
-	if h.queue = slices.Clone(h.queue[n:]); len(h.queue) > 0 {
-		signal(h.arrived) // the controller is applying them
+	h.queue = slices.Clone(h.queue[n:]) // The copy lets the garbage collector free the batches that were taken.
+
+	if len(h.queue) > 0 {
+		signal(h.arrived) // The controller is still applying these, so the follower has to come back for them.
 	}
 	return taken
 }
 
-// processQueue stores the events up to the controller's image. The next round starts from that image, so
-// the history needs no copy of the metadata.
-func (h *History) processQueue() {
-	img := h.config.Image()
-	entries := h.take(img.EndOffset())
-	if len(entries) > 0 {
-		h.record(entries)
+// signal puts a token into a channel, unless one is there already.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	h.image = img
-	if end := img.EndOffset(); end > h.store.view.Load().end().to { // a snapshot has skipped batches
-		h.store.change(func() { h.store.extendTo(span{to: end, epoch: img.Epoch(), maxTime: img.Timestamp()}) })
-	}
-}
-
-// record derives and stores the events of some entries.
-func (h *History) record(entries []entry) {
-	defer func() {
-		if p := recover(); p != nil {
-			h.config.Logger.Error("cannot derive events; the history will have a gap",
-				"err", p, "stack", string(debug.Stack()))
-		}
-	}()
-	var s *state
-	var covers span
-	rows := h.scratch.rows
-	flush := func() {
-		if covers.to > covers.from {
-			h.store.change(func() { h.store.append(covers, rows) })
-		}
-		clear(rows)
-		covers, rows = span{}, rows[:0]
-		h.scratch.rows, h.scratch.states = rows, h.scratch.states[:0]
-		if cap(rows) > 4*maxRows || cap(h.scratch.states) > 2*maxStates {
-			h.scratch = scratch{} // a large operation leaves no large memory behind
-		}
-	}
-	for len(entries) > 0 {
-		b := entries[0].batch
-		switch {
-		case entries[0].before != nil:
-			flush()
-			s = h.newState(entries[0].before)
-		case s == nil && h.image.EndOffset() == b.BaseOffset():
-			s = h.newState(h.image)
-		case s == nil: // the rest of a transaction that had no room
-			entries = entries[1:]
-			continue
-		}
-		end, newest := h.store.view.Load().end(), entries[len(entries)-1].batch
-		if newest.EndOffset() <= end.to && newest.LeaderEpoch() <= end.epoch {
-			break // a start replays batches whose events are stored
-		}
-		if b.BaseOffset() < end.to && b.LeaderEpoch() > end.epoch {
-			h.config.Logger.Warn("the log has lost records; removing their events", "offset", b.BaseOffset())
-			h.store.change(func() { h.store.truncate(b.BaseOffset()) })
-		}
-		var n int
-		if rows, n = derive(rows, s, entries); n == 0 {
-			entries, s = entries[1:], nil
-			continue
-		}
-		last := entries[n-1].batch
-		passed := span{
-			from: b.BaseOffset(), to: last.EndOffset(), epoch: last.LeaderEpoch(),
-			minTime: b.Timestamp(), maxTime: last.Timestamp(),
-		}
-		covers = covers.extendedBy(passed)
-		if entries = entries[n:]; len(rows) >= maxRows || len(h.scratch.states) >= maxStates {
-			flush()
-		}
-	}
-	flush()
 }

@@ -219,10 +219,10 @@ func FuzzRows(f *testing.F) {
 		Time: timeOf(5), Topic: "t", Broker: new(int32(1)), Values: []events.Value{{Name: "n", After: new("v")}},
 		Partitions: []events.Partition{{After: events.PartitionState{ISR: []int32{1}}}},
 	}}})
-	f.Add(seed.kind, seed.payload)
+	f.Add(byte(seed.kind), seed.payload)
 	f.Add(byte(fullFrame), seed.inFull().payload)
 	f.Fuzz(func(t *testing.T, kind byte, data []byte) {
-		rows, _ := decodeRows(frame{kind: kind, payload: data})
+		rows, _ := decodeRows(frame{kind: frameKind(kind), payload: data})
 		again, rest := encode(span{}, rows)
 		if got, err := decodeRows(again); err != nil || len(got)+len(rest) != len(rows) {
 			t.Errorf("%d rows became %d: %v", len(rows), len(got), err)

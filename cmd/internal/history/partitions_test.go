@@ -239,7 +239,7 @@ func TestNewestEventsNeedNoRowsOfTopics(t *testing.T) {
 		if len(page.Events) != 12 || page.Events[0].Type != events.BrokerFenced || l.files() < 4 {
 			t.Errorf("%d files have %+v", l.files(), page)
 		}
-		if l.store.cache[0].file != nil {
+		if l.store.cache.entries[0].file != nil {
 			t.Error("the query has read a whole file")
 		}
 	})

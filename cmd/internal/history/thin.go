@@ -1,82 +1,112 @@
 package history
 
+// This file makes room in a full history. Changes of ISRs and leaders can be nearly all of it. So the oldest
+// segments first lose these routine rows, and keep the others, which is called thinning. Only when that frees
+// nothing are whole segments deleted.
+//
+//	oldest │ thinned │ thinned │ thinned │ complete │ complete │ open │ newest
+//	                                     └─ at least a quarter ───────┘
+
 import (
 	"os"
 	"path/filepath"
 	"slices"
 )
 
-// Changes of ISRs and leaders can be nearly all of a history. When it is full, the oldest segments
-// therefore lose these routine rows, and keep the others. Only when that frees nothing are whole
-// segments deleted.
-//
-//	oldest │ thin │ thin │ thin │ complete │ complete │ open │ newest
-//	                            └─ at least a quarter ───────┘
-
 const (
-	// completeShare is the part of the limit that is never thinned, so that recent changes of
+	// completeShare divides the limit of the store into the part that is never thinned. So recent changes of
 	// partitions stay known in a history that other events have filled.
 	completeShare = 4
-	// maxThinned limits the segments that one change of the store rewrites. The next one goes on.
+	// maxThinned limits the segments that one change of the store rewrites. The next change goes on.
 	maxThinned = 16
 
-	thinnedName = ".thinned" // of a file that is being written
+	// thinnedName is the name of the file of a thinned segment while it is being written.
+	thinnedName = ".thinned"
 )
 
-// thinnableBytes returns the size of the segments that may be thinned.
-func (s *store) thinnableBytes() (bytes int64) {
+// thinnableBytes returns the size of the complete segments, less the part of the limit that stays complete.
+func (s *store) thinnableBytes() int64 {
+	var complete int64
 	for _, seg := range s.segments {
 		if !seg.thinned {
-			bytes += seg.size
+			complete += seg.size
 		}
 	}
-	return max(0, bytes-s.limits.bytes/completeShare)
+	return max(0, complete-s.limits.bytes/completeShare)
 }
 
-// thinOldest thins the oldest complete segment. It returns false if there is none, or if the disk
-// refuses.
+// thinOldest thins the oldest complete segment, or repairs it if it turns out to be damaged. It returns false if it
+// has changed nothing: no segment may be thinned, or the disk fails.
 func (s *store) thinOldest() bool {
-	i := slices.IndexFunc(s.segments, func(seg *segment) bool { return !seg.thinned })
-	if i < 0 || s.segments[i].open || s.thinnableBytes() == 0 {
+	oldest := slices.IndexFunc(s.segments, func(seg *segment) bool { return !seg.thinned })
+	if oldest < 0 || s.segments[oldest].open || s.thinnableBytes() == 0 {
 		return false
 	}
-	// What is left joins a small neighbour, because the files would otherwise grow in number alone.
-	first := i
-	if i > 0 && s.segments[i-1].size < s.segmentBytes()/4 && s.adjoins(s.segments[i-1].span, s.segments[i].span) {
+	first := oldest
+	if s.joinsPrevious(oldest) {
 		first--
 	}
+
 	var covers span
 	var kept []row
-	for at := first; at <= i; at++ {
-		frames, err := s.framesOf(s.segments[at])
+	for i := first; i <= oldest; i++ {
+		frames, err := s.framesOf(s.segments[i])
 		if isDamage(err) {
-			s.keepIntact(at)
+			s.keepIntact(i)
 			return true
-		} else if err != nil {
+		}
+		if err != nil {
 			return false
 		}
-		for _, f := range frames {
-			rows, _ := decodeRows(f) // a segment has decoded each frame once
-			kept = append(kept, slices.DeleteFunc(rows, func(r row) bool { return r.routine() })...)
-		}
-		covers = covers.extendedBy(s.segments[at].span)
+		kept = appendUnlessRoutine(kept, frames)
+		covers = covers.extendedBy(s.segments[i].span)
 	}
-	covers.thinned = true
-	thin := newSegment(span{from: covers.from, to: covers.from})
-	for thin.to < covers.to {
-		thin, kept = thin.withFirstRows(s.sum, covers, kept)
-	}
-	thin = thin.finished(s.sum)
-	if err := s.overwrite(thin); err != nil {
+
+	thinned := thinnedSegment(s.sum, covers, kept)
+	if err := s.overwrite(thinned); err != nil {
 		s.logger.Warn("cannot thin the history; deleting its oldest events instead", "err", err)
 		return false
 	}
-	s.filesToDelete = slices.DeleteFunc(s.filesToDelete, func(from int64) bool { return from == thin.from })
-	if first < i {
-		s.replace(i, nil) // after a crash, a start deletes this file because it overlaps
+
+	// An earlier file of this name may still wait to be deleted, which would now hit the new one.
+	s.filesToDelete = slices.DeleteFunc(s.filesToDelete, func(from int64) bool { return from == thinned.from })
+	if first < oldest {
+		s.remove(oldest) // If a crash comes first, the next start deletes this file, because it overlaps.
 	}
-	s.segments[first] = &segment{span: thin.span, size: thin.size, file: thin.file}
+	s.segments[first] = thinned.onDisk()
 	return true
+}
+
+// joinsPrevious reports whether what thinning leaves of a segment goes into the file of the one before it.
+// Otherwise the history would come to consist of ever more tiny files.
+func (s *store) joinsPrevious(i int) bool {
+	if i == 0 {
+		return false
+	}
+	previous := s.segments[i-1]
+	return previous.size < s.segmentBytes()/4 && s.adjoins(previous.span, s.segments[i].span)
+}
+
+// appendUnlessRoutine appends the rows of some frames that outlast thinning.
+func appendUnlessRoutine(kept []row, frames []frame) []row {
+	for _, f := range frames {
+		for _, r := range f.validRows() {
+			if !r.routine() {
+				kept = append(kept, r)
+			}
+		}
+	}
+	return kept
+}
+
+// thinnedSegment returns a finished segment that covers a span with the rows that thinning has left.
+func thinnedSegment(sum checksum, covers span, rows []row) *segment {
+	covers.thinned = true
+	seg := newSegment(span{from: covers.from, to: covers.from})
+	for seg.to < covers.to {
+		seg, rows = seg.withFirstRows(sum, covers, rows)
+	}
+	return seg.finished(sum)
 }
 
 // overwrite replaces the file of a segment, so that a crash leaves the old one or the new one.
@@ -89,8 +119,12 @@ func (s *store) overwrite(seg *segment) error {
 	if err := os.Rename(temporary, s.path(seg.from)); err != nil {
 		return err
 	}
-	if dir, err := os.Open(s.dir); err == nil { // before the file that it includes is deleted
-		_, _ = dir.Sync(), dir.Close()
+
+	// The new file may take the place of two. If the deletion of the second reached the disk before the new name,
+	// a power failure would lose its events.
+	if dir, err := os.Open(s.dir); err == nil {
+		_ = dir.Sync()
+		_ = dir.Close()
 	}
 	return nil
 }

@@ -1,0 +1,88 @@
+package history
+
+// This file sends events to another controller that has a gap in its history. fill.go describes the exchange.
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"slices"
+
+	"yakt/raftlog"
+)
+
+// askAgain takes the place of an answer's length if this node cannot answer now.
+const askAgain = -1
+
+// Answer is the raftlog.Answerer of Question. Only controllers get events, because these are not filtered by ACLs.
+func (h *History) Answer(ctx context.Context, c net.Conn, from raftlog.Sender) {
+	var request gapRequest
+	if err := binary.Read(c, binary.BigEndian, &request); err != nil {
+		return
+	}
+
+	var data []byte
+	var err error
+	switch {
+	case from.Stranger != nil:
+		err = from.Stranger
+	case !from.Unknown:
+		data, err = h.export(ctx, request.From, request.To, request.Since)
+	}
+
+	length := int32(len(data))
+	if err != nil {
+		length = askAgain
+	}
+	answer := binary.BigEndian.AppendUint32(nil, uint32(length))
+	answer = append(answer, data...)
+	c.Write(answer) // The peer notices if this fails.
+}
+
+// export returns the encoded frames that the newest suitable segment has between two offsets, or nothing if no
+// segment has any. It leaves out segments whose events are all older than the timestamp since.
+func (h *History) export(ctx context.Context, from, to, since int64) ([]byte, error) {
+	// A history that is behind, or still loading, must not claim that it has nothing. The peer would give the gap up.
+	v, err := h.await(ctx, func(v *view) bool { return v.end().to >= max(to, 1) })
+	if v == nil {
+		return nil, errors.Join(err, errNotYet)
+	}
+
+	for _, seg := range slices.Backward(v.segments) {
+		overlaps := max(from, seg.from) < min(to, seg.to)
+		if !overlaps || seg.maxTime < since {
+			continue
+		}
+
+		frames, err := h.store.framesOf(seg)
+		if isDamage(err) {
+			h.store.repair(seg)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return encodeAnswer(h.store.sum, clip(frames, from, to)), nil
+	}
+	return nil, nil
+}
+
+// encodeAnswer encodes as many of the newest frames as fit well into an answer: first in full, for earlier releases,
+// and then as they are stored. The peer asks again for the rest.
+func encodeAnswer(sum checksum, frames []frame) []byte {
+	var inFull []frame
+	size := 0
+	for _, f := range slices.Backward(frames) {
+		if size >= maxAnswer/4 {
+			break
+		}
+		full := f.inFull()
+		inFull = append(inFull, full)
+		size += len(full.payload)
+	}
+	slices.Reverse(inFull)
+	asStored := frames[len(frames)-len(inFull):]
+
+	data := sum.appendFrames(nil, inFull)
+	return sum.appendFrames(data, asStored)
+}
