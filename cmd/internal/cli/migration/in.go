@@ -123,7 +123,7 @@ func retired(old *migrate.Apache) bool {
 	var e election.Electorate
 	for b, err := range old.Batches() {
 		if err == nil {
-			_ = e.SeeBatch(b) // the log has been replayed
+			_ = e.ApplyBatch(b) // the log has been replayed
 		}
 	}
 	return e.Successor != nil

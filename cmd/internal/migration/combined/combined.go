@@ -219,7 +219,7 @@ func (n *Node) fetch(ctx context.Context) error {
 
 // due reports whether the command has asked for an attempt, or one has to be finished.
 func (n *Node) due() bool {
-	return n.snapshot().attempts > 0 || n.mirror.electorate.Names(n.settings.NodeID) && n.retries.due()
+	return n.snapshot().attempts > 0 || n.mirror.electorate.NamesSuccessor(n.settings.NodeID) && n.retries.due()
 }
 
 func (n *Node) caughtUp() bool {

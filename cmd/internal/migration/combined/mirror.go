@@ -104,7 +104,7 @@ func (m *mirror) load() (err error) {
 		m.tail.start = election.Position{Epoch: old.Checkpoint.Epoch, End: old.Checkpoint.EndOffset}
 	}
 	if voters := img.Voters(); voters != nil {
-		m.electorate.See(voters)
+		m.electorate.Apply(voters)
 	}
 	return m.replay(img, old.Batches())
 }
@@ -113,7 +113,7 @@ func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, erro
 	img, err := datadir.Replay(base, func(yield func(records.Batch, error) bool) {
 		for b, err := range batches {
 			if err == nil {
-				err = m.electorate.SeeBatch(b)
+				err = m.electorate.ApplyBatch(b)
 			}
 			if !yield(b, err) {
 				return

@@ -44,7 +44,7 @@ func start(t *testing.T, dir string) (n *Node, hasData bool) {
 	return n, hasData
 }
 
-// elected returns a node that has won epoch 101 of a static quorum, and has written its Opening.
+// elected returns a node that has won epoch 101 of a static quorum, and has written its retirement.
 func elected(t *testing.T) (*Node, *term) {
 	t.Helper()
 	n, _ := start(t, filepath.Join(t.TempDir(), "yakt"))
@@ -54,7 +54,7 @@ func elected(t *testing.T) (*Node, *term) {
 	won := &term{Caller: Caller{Cluster: m.cluster, Self: voterOf(n.settings, records.UUID{1})}, epoch: 101, voters: m.electorate.Voters}
 	first, err := control(0, 1, []records.ControlRecord{&records.LeaderChange{LeaderID: 1, Voters: []int32{1, 2, 3}}})
 	must(t, err)
-	opening, err := control(1, won.epoch, m.electorate.Opening(won.Self, nil))
+	opening, err := control(1, won.epoch, m.electorate.RetirementRecords(won.Self, nil))
 	must(t, err)
 	must(t, m.write(first, opening))
 	won.rules, won.batches, won.grown = election.Retire([]int32{1, 2, 3}, m.tail.positions()), slices.Clip(m.tail.batches), make(chan struct{})

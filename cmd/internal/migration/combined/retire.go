@@ -65,7 +65,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 	if t.epoch, granted, err = b.win(ctx, last.Epoch, last); err != nil {
 		return err
 	}
-	opening, err := control(last.End, t.epoch, m.electorate.Opening(t.Self, granted))
+	opening, err := control(last.End, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
 	if err == nil {
 		err = m.write(opening)
 	}
@@ -86,7 +86,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 		if overdue {
 			t.rules.Overdue()
 		}
-		from, to, done = t.rules.End(), t.rules.Wants(), t.rules.Done()
+		from, to, done = t.rules.End(), t.rules.NextConfirmationOffset(), t.rules.Done()
 		n.steps(awaited(t.rules))
 		t.mu.Unlock()
 		switch {
@@ -126,7 +126,7 @@ func (n *Node) confirm(t *term, from, to int64) error {
 		batches = append(batches, b.Batch())
 		from = batches[len(batches)-1].EndOffset()
 	}
-	closing, err := control(from, t.epoch, election.Closing(t.Self))
+	closing, err := control(from, t.epoch, election.SoleVoterRecords(t.Self))
 	if batches = append(batches, closing); err == nil {
 		err = n.mirror.write(batches...)
 	}

@@ -63,7 +63,7 @@ func (d *Door) Begin(ctx context.Context, from access.Caller, req kmsg.Request) 
 	counts := d.authorizer.Allowed(d.image(), from, access.ClusterAction, access.Cluster)
 	called := func(id int32) {
 		if counts {
-			t.update(func() { t.rules.Called(id) })
+			t.update(func() { t.rules.BrokerCalled(id) })
 		}
 	}
 	switch r := req.(type) {

@@ -129,7 +129,7 @@ func (b *ballot) win(ctx context.Context, from int32, last election.Position) (e
 	for _, l := range b.lines {
 		epochs = append(epochs, l.epoch)
 	}
-	if epoch, err = election.Stand(len(b.voters), from, epochs); err != nil {
+	if epoch, err = election.CandidateEpoch(len(b.voters), from, epochs); err != nil {
 		return 0, nil, errors.Join(err, b.silent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, voterTimeout)

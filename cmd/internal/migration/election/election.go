@@ -24,8 +24,8 @@ type Electorate struct {
 	retiring bool // the leader of the last epoch is no voter
 }
 
-// See takes the next control record of the log.
-func (e *Electorate) See(record records.ControlRecord) {
+// Apply takes the next control record of the log.
+func (e *Electorate) Apply(record records.ControlRecord) {
 	switch r := record.(type) {
 	case *records.LeaderChange:
 		e.retiring = !slices.Contains(r.Voters, r.LeaderID)
@@ -41,30 +41,32 @@ func (e *Electorate) See(record records.ControlRecord) {
 	}
 }
 
-// SeeBatch takes the next batch of the log.
-func (e *Electorate) SeeBatch(b records.Batch) error {
+// ApplyBatch takes the next batch of the log.
+func (e *Electorate) ApplyBatch(b records.Batch) error {
 	if !b.Control() {
 		return nil
 	}
 	all, err := b.DecodeControl()
 	for _, r := range all {
-		e.See(r)
+		e.Apply(r)
 	}
 	return err
 }
 
-// Names reports whether the log ends with a retirement that a node has begun. That node finishes it
+// NamesSuccessor reports whether the log ends with a retirement that a node has begun. That node finishes it
 // without being asked again, because Apache may no longer be able to elect anybody.
-func (e *Electorate) Names(node int32) bool { return e.Successor != nil && e.Successor.ID == node }
-
-// Opening returns the first records of an epoch in which a node retires the voters.
-func (e *Electorate) Opening(self records.Voter, granted []int32) []records.ControlRecord {
-	change := &records.LeaderChange{LeaderID: self.ID, Voters: IDs(e.Voters), GrantingVoters: granted}
-	return append([]records.ControlRecord{change}, Closing(self)...)
+func (e *Electorate) NamesSuccessor(node int32) bool {
+	return e.Successor != nil && e.Successor.ID == node
 }
 
-// Closing returns the records that leave a node as the only voter.
-func Closing(self records.Voter) []records.ControlRecord {
+// RetirementRecords returns the first records of an epoch in which a node retires the voters.
+func (e *Electorate) RetirementRecords(self records.Voter, granted []int32) []records.ControlRecord {
+	change := &records.LeaderChange{LeaderID: self.ID, Voters: IDs(e.Voters), GrantingVoters: granted}
+	return append([]records.ControlRecord{change}, SoleVoterRecords(self)...)
+}
+
+// SoleVoterRecords returns the records that leave a node as the only voter.
+func SoleVoterRecords(self records.Voter) []records.ControlRecord {
 	return []records.ControlRecord{&records.KRaftVersion{Version: 1}, &records.KRaftVoters{Voters: []records.Voter{self}}}
 }
 
@@ -79,8 +81,8 @@ func IDs(voters []records.Voter) (ids []int32) {
 // Majority reports whether n voters are more than half of all.
 func Majority(n, all int) bool { return 2*n > all }
 
-// lead keeps a candidate's epoch apart from those that voters reach while they are cut off from it.
-const lead = 100
+// epochHeadroom keeps a candidate's epoch apart from those that voters reach while they are cut off from it.
+const epochHeadroom = 100
 
 // The reasons not to stand.
 var (
@@ -88,12 +90,12 @@ var (
 	ErrSuperseded = errors.New("other controllers have continued the log since")
 )
 
-// Stand returns the epoch for an election among this many voters. from is that of the node's log, and
+// CandidateEpoch returns the epoch for an election among this many voters. from is that of the node's log, and
 // answers are the epochs of the voters that it has reached.
 //
 // A majority of the answers includes a voter that knows each earlier win. So no two attempts lead the
 // same epoch, although a node remembers none of them.
-func Stand(voters int, from int32, answers []int32) (int32, error) {
+func CandidateEpoch(voters int, from int32, answers []int32) (int32, error) {
 	if !Majority(len(answers), voters) {
 		return 0, ErrTooFew
 	}
@@ -101,5 +103,5 @@ func Stand(voters int, from int32, answers []int32) (int32, error) {
 	if highest-from >= records.RestoredGap { // a vote above their epoch would cut the brokers off from them
 		return 0, ErrSuperseded
 	}
-	return max(from+lead, highest+1), nil
+	return max(from+epochHeadroom, highest+1), nil
 }

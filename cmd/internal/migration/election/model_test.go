@@ -110,7 +110,7 @@ func (w *world) work() {
 	case 5:
 		w.heartbeat(n)
 	case 6:
-		if w.follow(y); w.electorate(y.log).Names(y.id) || y.quorum != nil && w.IntN(4) == 0 {
+		if w.follow(y); w.electorate(y.log).NamesSuccessor(y.id) || y.quorum != nil && w.IntN(4) == 0 {
 			w.campaign(y)
 		}
 	case 7, 8:
@@ -238,7 +238,7 @@ func (w *world) rescue() {
 func (w *world) settle() {
 	for _, y := range w.yakt {
 		w.retire(y)
-		if w.follow(y); w.electorate(y.log).Names(y.id) && w.IntN(3) == 0 {
+		if w.follow(y); w.electorate(y.log).NamesSuccessor(y.id) && w.IntN(3) == 0 {
 			w.campaign(y)
 		}
 		for _, n := range w.old {
@@ -325,10 +325,10 @@ func TestNoElectionLosesARecord(t *testing.T) {
 func TestCopyOfYaktsLogHasNoVoters(t *testing.T) {
 	w := newWorld(1)
 	y := w.yakt[0]
-	opening := w.electorate(y.log).Opening(y.self(), w.first)
+	opening := w.electorate(y.log).RetirementRecords(y.self(), w.first)
 	y.log = y.log.with(101, 3, opening...)
-	if e := w.electorate(y.log); !e.Names(y.id) || !slices.Equal(IDs(e.Voters), w.first) {
-		t.Errorf("after the Opening: %+v", e)
+	if e := w.electorate(y.log); !e.NamesSuccessor(y.id) || !slices.Equal(IDs(e.Voters), w.first) {
+		t.Errorf("after the retirement: %+v", e)
 	}
 	first := &records.LeaderChange{LeaderID: y.id, Voters: []int32{y.id}, Continues: new(records.Continuation)}
 	y.log = y.log.with(10_000_101, 1, first)

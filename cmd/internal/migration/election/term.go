@@ -28,21 +28,21 @@ type Term struct {
 	log    []Position // after each batch that can be served; the first one is before them
 	voters map[int32]*voter
 
-	retires bool
-	opened  int64 // the end of the Opening
-	want    int64 // the last Closing must end behind this offset
-	margins int
+	retires       bool
+	retirementEnd int64 // the end of the Opening
+	confirmBeyond int64 // the last Closing must end behind this offset
+	margins       int
 }
 
 type voter struct {
-	has, sent int64
-	called    bool
+	stored, offered int64
+	brokerCalled    bool
 }
 
 // Retire begins a term whose log ends with the Opening.
 func Retire(voters []int32, log []Position) *Term {
 	t := GiveBack(voters, log)
-	t.retires, t.opened = true, t.End()
+	t.retires, t.retirementEnd = true, t.End()
 	return t
 }
 
@@ -69,21 +69,21 @@ type Reply struct {
 func (t *Term) Fetch(id int32, at Position) Reply {
 	v := t.voters[id]
 	if i := slices.Index(t.log, at); i >= 0 {
-		v.has, v.sent = at.End, t.End()
+		v.stored, v.offered = at.End, t.End()
 		t.confirm()
 		return Reply{Follows: true, Next: i}
 	}
 	if start := t.log[0]; !t.retires || at.Epoch < start.Epoch || at.End < start.End {
 		return Reply{}
 	}
-	if t.want = max(t.want, at.End); t.End() <= at.End {
+	if t.confirmBeyond = max(t.confirmBeyond, at.End); t.End() <= at.End {
 		return Reply{}
 	}
 	later := slices.IndexFunc(t.log, func(p Position) bool { return p.Epoch > at.Epoch })
 	if later < 0 {
 		return Reply{}
 	}
-	v.called = false
+	v.brokerCalled = false
 	return Reply{Truncate: &t.log[later-1]}
 }
 
@@ -95,23 +95,25 @@ func (t *Term) confirm() {
 	}
 }
 
-func (t *Term) addMargin() { t.want, t.margins = max(t.want, t.End()+Margin), t.margins+1 }
+func (t *Term) addMargin() {
+	t.confirmBeyond, t.margins = max(t.confirmBeyond, t.End()+Margin), t.margins+1
+}
 
-// Called notes a request of a voter's broker. A broker finds the controller among the voters of its
+// BrokerCalled notes a request of a voter's broker. A broker finds the controller among the voters of its
 // log, so that shows that the node obeys the retirement.
-func (t *Term) Called(id int32) {
-	if v := t.voters[id]; v != nil && v.sent > 0 {
-		v.called = true
+func (t *Term) BrokerCalled(id int32) {
+	if v := t.voters[id]; v != nil && v.offered > 0 {
+		v.brokerCalled = true
 	}
 }
 
-// Wants returns the offset at which the node is to append the next Closing, or 0. Records without an
+// NextConfirmationOffset returns the offset at which the node is to append the next Closing, or 0. Records without an
 // effect fill the log up to there.
-func (t *Term) Wants() int64 {
-	if t.want < t.End() {
+func (t *Term) NextConfirmationOffset() int64 {
+	if t.confirmBeyond < t.End() {
 		return 0
 	}
-	return t.want
+	return t.confirmBeyond
 }
 
 // Appended takes the position after a batch that is on disk.
@@ -120,34 +122,36 @@ func (t *Term) Appended(p Position) { t.log = append(t.log, p) }
 // Overdue notes that each broker has had the time to call. A voter whose broker has not gets another
 // Closing. If it does not fetch that, it falls behind a majority, and cannot be elected.
 func (t *Term) Overdue() {
-	if t.retires && t.Wants() == 0 && t.Stored() && !t.Done() {
+	if t.retires && t.NextConfirmationOffset() == 0 && t.Stored() && !t.Done() {
 		t.addMargin()
 	}
 }
 
 // Committed reports whether a majority has the Opening. From then on the retirement can only be finished.
-func (t *Term) Committed() bool { return t.majorityHas(t.opened) }
+func (t *Term) Committed() bool { return t.majorityHas(t.retirementEnd) }
 
 // Stored reports whether a majority has the whole log.
 func (t *Term) Stored() bool { return t.majorityHas(t.End()) }
 
 func (t *Term) majorityHas(end int64) bool {
-	return Majority(len(t.those(func(v *voter) bool { return v.has >= end })), len(t.voters))
+	return Majority(len(t.votersWhere(func(v *voter) bool { return v.stored >= end })), len(t.voters))
 }
 
 // Lacking returns the voters that do not have the whole log.
-func (t *Term) Lacking() []int32 { return t.those(func(v *voter) bool { return v.has < t.End() }) }
+func (t *Term) Lacking() []int32 {
+	return t.votersWhere(func(v *voter) bool { return v.stored < t.End() })
+}
 
 // Silent returns the voters that may have the whole log, and whose brokers have not called.
 func (t *Term) Silent() []int32 {
-	return t.those(func(v *voter) bool { return v.sent == t.End() && !v.called })
+	return t.votersWhere(func(v *voter) bool { return v.offered == t.End() && !v.brokerCalled })
 }
 
-func (t *Term) those(are func(*voter) bool) []int32 {
+func (t *Term) votersWhere(are func(*voter) bool) []int32 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.voters)), func(id int32) bool { return !are(t.voters[id]) })
 }
 
 // Done reports whether the voters are retired for good, so that YAKt may continue the log.
 func (t *Term) Done() bool {
-	return t.margins > 0 && t.Wants() == 0 && t.Stored() && (len(t.Silent()) == 0 || t.margins >= maxMargins)
+	return t.margins > 0 && t.NextConfirmationOffset() == 0 && t.Stored() && (len(t.Silent()) == 0 || t.margins >= maxMargins)
 }

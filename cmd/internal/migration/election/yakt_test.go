@@ -26,7 +26,7 @@ type quorum struct {
 	log    log
 	epoch  int32
 	leader *node
-	opened int64 // the end of the Opening
+	opened int64 // the end of the RetirementRecords
 	serves bool
 	ended  int32 // the epoch of its last entry
 }
@@ -39,7 +39,7 @@ func (w *world) electorate(l log) *Electorate {
 	e := &Electorate{Voters: votersOf(w.first...).Voters}
 	for _, b := range l {
 		for _, r := range b.control {
-			e.See(r)
+			e.Apply(r)
 		}
 	}
 	return e
@@ -85,7 +85,7 @@ func (w *world) campaign(y *node) {
 			answers = append(answers, n.epoch)
 		}
 	}
-	if epoch, err := Stand(len(voters), from, answers); err == nil {
+	if epoch, err := CandidateEpoch(len(voters), from, answers); err == nil {
 		w.logf("node %d stands in epoch %d among %v", y.id, epoch, voters)
 		y.epoch, y.voters = epoch, voters
 	}
@@ -115,7 +115,7 @@ func (w *world) win(y *node) {
 		y.term = GiveBack(y.voters, y.log.positions())
 		return
 	}
-	opening := w.electorate(y.log).Opening(y.self(), y.granted)
+	opening := w.electorate(y.log).RetirementRecords(y.self(), y.granted)
 	y.log = y.log.with(y.epoch, int64(len(opening)), opening...)
 	y.term = Retire(y.voters, y.log.positions())
 }
@@ -144,7 +144,7 @@ func (w *world) serve(y *node, n *combined) (_ response, ok bool) {
 func (w *world) heartbeat(n *combined) {
 	for _, y := range w.yakt {
 		if y.id == n.leader && y.term != nil && n.reaches(&y.machine) && slices.Contains(w.votersKnownTo(n), y.id) {
-			y.term.Called(n.id)
+			y.term.BrokerCalled(n.id)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (w *world) lead(y *node, overdue bool) {
 	if overdue {
 		y.term.Overdue()
 	}
-	switch to := y.term.Wants(); {
+	switch to := y.term.NextConfirmationOffset(); {
 	case y.quorum != nil && (overdue || len(y.term.Lacking()) == 0):
 		for _, n := range w.old { // EndQuorumEpoch
 			n.fetched = n.fetched && !(n.epoch == y.epoch && y.reaches(&n.machine) && slices.Contains(w.votersKnownTo(n), n.id))
@@ -168,7 +168,7 @@ func (w *world) lead(y *node, overdue bool) {
 			y.log = y.log.with(y.epoch, gap)
 			y.term.Appended(y.log.last())
 		}
-		y.log = y.log.with(y.epoch, 2, Closing(y.self())...)
+		y.log = y.log.with(y.epoch, 2, SoleVoterRecords(y.self())...)
 		y.term.Appended(y.log.last())
 	case y.term.Done():
 		w.continueLog(y)
@@ -179,13 +179,13 @@ func (w *world) continueLog(y *node) {
 	w.logf("node %d continues the log at %v", y.id, y.log.last())
 	for _, n := range w.old {
 		obeys := slices.Contains(w.votersKnownTo(n), y.id) && y.log.startsWith(n.log)
-		if !obeys && n.read >= y.term.End() && n.read-y.term.opened > Margin && w.unheard(y, n) {
+		if !obeys && n.read >= y.term.End() && n.read-y.term.retirementEnd > Margin && w.unheard(y, n) {
 			panic(ending{name: endsBeyondMargin})
 		}
 	}
 	epoch := y.epoch + 10_000_000
 	first := &records.LeaderChange{LeaderID: y.id, Voters: []int32{y.id}, Continues: new(records.Continuation)}
-	y.quorum = &quorum{log: y.log.with(epoch, 1, first), epoch: epoch, leader: y, opened: y.term.opened}
+	y.quorum = &quorum{log: y.log.with(epoch, 1, first), epoch: epoch, leader: y, opened: y.term.retirementEnd}
 	w.rounds++
 	y.stop()
 }
@@ -193,7 +193,7 @@ func (w *world) continueLog(y *node) {
 // unheard reports whether a term can know nothing about a node, or has given up waiting for it.
 func (w *world) unheard(y *node, n *combined) bool {
 	v := y.term.voters[n.id]
-	return v == nil || v.sent < y.term.End() || y.term.margins >= maxMargins
+	return v == nil || v.offered < y.term.End() || y.term.margins >= maxMargins
 }
 
 func (w *world) serving() *quorum {
@@ -269,7 +269,7 @@ func (w *world) retire(y *node) {
 		return
 	}
 	for _, n := range w.old {
-		_, err := Stand(1, y.quorum.ended, []int32{n.epoch})
+		_, err := CandidateEpoch(1, y.quorum.ended, []int32{n.epoch})
 		leads := n.matched != nil && n.epoch > y.quorum.ended && n.committed > y.log.last().End
 		if y.reaches(&n.machine) && (leads || err != nil) {
 			y.stop()
