@@ -15,11 +15,11 @@ var defects = []struct {
 }{
 	{harness.Defect{
 		Name: "votes-are-enough", File: here + "term.go",
-		Old: "return t.margins > 0 &&", New: "return t.retires || t.margins > 0 &&",
+		Old: "return confirmed &&", New: "return t.retires || confirmed &&",
 	}, nothingIsLost},
 	{harness.Defect{
 		Name: "a-majority-is-enough", File: here + "term.go",
-		Old: "return t.margins > 0 &&", New: "return t.retires && t.Stored() || t.margins > 0 &&",
+		Old: "return confirmed &&", New: "return t.retires && t.Stored() || confirmed &&",
 	}, nothingIsLost},
 	{harness.Defect{
 		Name: "no-margin", File: here + "term.go",
@@ -31,11 +31,11 @@ var defects = []struct {
 	}, nothingIsLost},
 	{harness.Defect{
 		Name: "truncate-nobody", File: here + "term.go",
-		Old: "!t.retires || at.Epoch", New: "true || at.Epoch",
+		Old: "!t.retires || beforeLog", New: "true || beforeLog",
 	}, noDeadEnd},
 	{harness.Defect{
 		Name: "cross-a-jump", File: here + "election.go",
-		Old: "highest-from >= records.RestoredGap", New: "false",
+		Old: "highest-logEpoch >= records.RestoredGap", New: "false",
 	}, brokersFollow},
 }
 

@@ -1,8 +1,14 @@
-// Package election decides how a node of YAKt leads the voters of Apache's quorum for one short
-// epoch: to retire them, or to give them the log back. It does no I/O. Package combined carries the
-// decisions out, and the tests run them in a model. Decision 35 has the reasons.
+// Package election decides how a node of YAKt leads the voters of Apache Kafka's quorum for one short epoch.
 //
-//	election.go  who votes, and in which epoch a node stands
+// Those voters are combined nodes: broker and controller in one process, which must keep running. To take over from
+// them, the node wins an ordinary KRaft election among them (KIP-595). As their leader it appends a record that names
+// itself as the only voter (KIP-853), which is called the retirement of the old voters. To give them the log back, it
+// wins such an election again, and serves a log whose last batch names them as the voters.
+//
+// The package does no I/O. Package combined carries the decisions out, and the tests run them in a model.
+// Decision 35 has the reasons.
+//
+//	election.go  who votes, and in which epoch a node is a candidate
 //	term.go      what the winner sends to each voter, and when it is done
 package election
 
@@ -13,15 +19,18 @@ import (
 	"yakt/records"
 )
 
-// An Electorate is what a log says about its voters. It starts with those of the checkpoint, or else
-// the static ones.
+// An Electorate is what a log says about its voters. It starts with the voters of the log's checkpoint, or else
+// with those of the static configuration, and then takes the control records of the log in their order.
 type Electorate struct {
-	// Voters elect the next leader of the log. A retirement does not change them until it is finished.
+	// Voters elect the next leader of the log. A retirement does not change them until other controllers have
+	// continued the log. So a node whose retirement has stopped halfway still needs a majority of the old voters,
+	// and cannot elect itself while those may have another leader.
 	Voters []records.Voter
 	// Successor is the node that a retirement at the end of the log names, or nil.
 	Successor *records.Voter
 
-	retiring bool // the leader of the last epoch is no voter
+	// retiring says that the leader of the last epoch is not one of the voters, so it is a node of YAKt.
+	retiring bool
 }
 
 // Apply takes the next control record of the log.
@@ -29,14 +38,18 @@ func (e *Electorate) Apply(record records.ControlRecord) {
 	switch r := record.(type) {
 	case *records.LeaderChange:
 		e.retiring = !slices.Contains(r.Voters, r.LeaderID)
-		if r.Continues != nil { // other controllers have the log now
-			e.Voters, e.Successor = nil, nil
+		if r.Continues != nil {
+			// Other controllers have continued the log, so the old voters have no say any more.
+			e.Voters = nil
+			e.Successor = nil
 		}
+
 	case *records.KRaftVoters:
 		if e.retiring && len(r.Voters) > 0 {
 			e.Successor = &r.Voters[0]
 		} else {
-			e.Voters, e.Successor = r.Voters, nil
+			e.Voters = r.Voters
+			e.Successor = nil
 		}
 	}
 }
@@ -46,32 +59,39 @@ func (e *Electorate) ApplyBatch(b records.Batch) error {
 	if !b.Control() {
 		return nil
 	}
-	all, err := b.DecodeControl()
-	for _, r := range all {
+
+	controlRecords, err := b.DecodeControl()
+	for _, r := range controlRecords {
 		e.Apply(r)
 	}
 	return err
 }
 
-// NamesSuccessor reports whether the log ends with a retirement that a node has begun. That node finishes it
-// without being asked again, because Apache may no longer be able to elect anybody.
+// NamesSuccessor reports whether the log ends with a retirement that this node has begun. The node then finishes it
+// without being asked again, because the old voters may no longer be able to elect anybody.
 func (e *Electorate) NamesSuccessor(node int32) bool {
 	return e.Successor != nil && e.Successor.ID == node
 }
 
-// RetirementRecords returns the first records of an epoch in which a node retires the voters.
+// RetirementRecords returns the first records of an epoch in which a node retires the voters. granted has the ids of
+// those that have voted for it.
 func (e *Electorate) RetirementRecords(self records.Voter, granted []int32) []records.ControlRecord {
 	change := &records.LeaderChange{LeaderID: self.ID, Voters: IDs(e.Voters), GrantingVoters: granted}
 	return append([]records.ControlRecord{change}, SoleVoterRecords(self)...)
 }
 
-// SoleVoterRecords returns the records that leave a node as the only voter.
+// SoleVoterRecords returns the records that leave a node as the only voter. A log can name its voters only with
+// kraft.version 1, so they set that too.
 func SoleVoterRecords(self records.Voter) []records.ControlRecord {
-	return []records.ControlRecord{&records.KRaftVersion{Version: 1}, &records.KRaftVoters{Voters: []records.Voter{self}}}
+	return []records.ControlRecord{
+		&records.KRaftVersion{Version: 1},
+		&records.KRaftVoters{Voters: []records.Voter{self}},
+	}
 }
 
 // IDs returns the node ids of some voters.
-func IDs(voters []records.Voter) (ids []int32) {
+func IDs(voters []records.Voter) []int32 {
+	var ids []int32
 	for _, v := range voters {
 		ids = append(ids, v.ID)
 	}
@@ -81,27 +101,33 @@ func IDs(voters []records.Voter) (ids []int32) {
 // Majority reports whether n voters are more than half of all.
 func Majority(n, all int) bool { return 2*n > all }
 
-// epochHeadroom keeps a candidate's epoch apart from those that voters reach while they are cut off from it.
+// epochHeadroom is how far a candidate's epoch is at least above that of its log. It keeps that epoch apart from those
+// that voters reach with elections of their own while they are cut off from the candidate.
 const epochHeadroom = 100
 
-// The reasons not to stand.
 var (
-	ErrTooFew     = errors.New("no majority of the voters answers")
+	// ErrTooFew means that a node cannot be a candidate, because it has reached too few voters to win.
+	ErrTooFew = errors.New("no majority of the voters answers")
+	// ErrSuperseded means that a node must not be a candidate, because the voters follow controllers that its log
+	// does not know.
 	ErrSuperseded = errors.New("other controllers have continued the log since")
 )
 
-// CandidateEpoch returns the epoch for an election among this many voters. from is that of the node's log, and
-// answers are the epochs of the voters that it has reached.
-//
-// A majority of the answers includes a voter that knows each earlier win. So no two attempts lead the
-// same epoch, although a node remembers none of them.
-func CandidateEpoch(voters int, from int32, answers []int32) (int32, error) {
-	if !Majority(len(answers), voters) {
+// CandidateEpoch returns the epoch in which a node asks for votes. numVoters counts all voters, logEpoch is the last
+// epoch of the node's log, and voterEpochs has the epochs of the voters that it has reached.
+func CandidateEpoch(numVoters int, logEpoch int32, voterEpochs []int32) (int32, error) {
+	// Any majority includes a voter that knows each earlier win. So no two attempts lead the same epoch, with
+	// different records at the same offsets, although a node remembers none of its attempts.
+	if !Majority(len(voterEpochs), numVoters) {
 		return 0, ErrTooFew
 	}
-	highest := slices.Max(answers)
-	if highest-from >= records.RestoredGap { // a vote above their epoch would cut the brokers off from them
+
+	// The epoch jumps when other controllers continue the log. A vote above their epoch would cut the brokers off
+	// from them.
+	highest := slices.Max(voterEpochs)
+	if highest-logEpoch >= records.RestoredGap {
 		return 0, ErrSuperseded
 	}
-	return max(from+epochHeadroom, highest+1), nil
+
+	return max(logEpoch+epochHeadroom, highest+1), nil
 }
