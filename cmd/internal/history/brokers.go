@@ -25,8 +25,8 @@ type storedEvents func(broker int32, before int64) (events.Event, bool)
 
 func (op *operation) brokerEvent(kind events.Type, id int32, cause events.Cause, values ...events.Value) {
 	op.add(events.Event{Type: kind, Broker: &id, Cause: cause, Values: values})
-	if op.broker == 0 {
-		op.broker = len(op.rows)
+	if op.brokerRow == 0 {
+		op.brokerRow = len(op.rows)
 	}
 }
 
@@ -36,9 +36,9 @@ func (op *operation) registration(r *records.RegisterBroker) {
 	if known {
 		endpoints, rack = listeners(b.EndPoints), b.Rack
 	}
-	values := changed(changed(nil, "listeners", endpoints, listeners(r.EndPoints)), "rack", rack, r.Rack)
+	values := appendChange(appendChange(nil, "listeners", endpoints, listeners(r.EndPoints)), "rack", rack, r.Rack)
 	if known && hasOtherDirectories(r, b) {
-		values = changed(values, "logDirs", directories(b.LogDirs), directories(r.LogDirs))
+		values = appendChange(values, "logDirs", directories(b.LogDirs), directories(r.LogDirs))
 	}
 	if known && b.Epoch == r.BrokerEpoch && b.IncarnationID == r.IncarnationID && b.Fenced == r.Fenced && values == nil {
 		return // the same process has repeated its request
@@ -76,18 +76,18 @@ func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
 		op.brokerEvent(events.BrokerStopping, b.ID, events.Shutdown)
 	case len(r.LogDirs) > 0 && len(r.LogDirs) < len(b.LogDirs):
 		op.brokerEvent(events.BrokerChanged, b.ID, events.DirectoryFailed,
-			changed(nil, "logDirs", directories(b.LogDirs), directories(r.LogDirs))...)
+			appendChange(nil, "logDirs", directories(b.LogDirs), directories(r.LogDirs))...)
 	case r.CordonedLogDirs != nil:
-		values := changed(nil, "cordonedLogDirs", directories(b.CordonedLogDirs), directories(r.CordonedLogDirs))
+		values := appendChange(nil, "cordonedLogDirs", directories(b.CordonedLogDirs), directories(r.CordonedLogDirs))
 		if values != nil {
 			op.add(events.Event{Type: events.BrokerChanged, Broker: new(b.ID), Values: values})
 		}
 	}
 }
 
-// earlier iterates backwards over the life of a broker. The history itself is the memory, so the
+// earlierEvents iterates backwards over the life of a broker. The history itself is the memory, so the
 // result outlasts a restart and a change of the active controller.
-func (op *operation) earlier(broker int32) iter.Seq[*events.Event] {
+func (op *operation) earlierEvents(broker int32) iter.Seq[*events.Event] {
 	return func(yield func(*events.Event) bool) {
 		before := op.base
 		for i := len(op.rows) - 1; i >= 0; i-- {
@@ -98,7 +98,7 @@ func (op *operation) earlier(broker int32) iter.Seq[*events.Event] {
 			}
 		}
 		for {
-			e, ok := op.state.stored(broker, before)
+			e, ok := op.state.lastOfBroker(broker, before)
 			if !ok || !yield(&e) {
 				return
 			}
@@ -109,7 +109,7 @@ func (op *operation) earlier(broker int32) iter.Seq[*events.Event] {
 
 // correction returns notCrashed if the last word on a broker's present process is that it crashed.
 func (op *operation) correction(broker int32) []events.Value {
-	for e := range op.earlier(broker) {
+	for e := range op.earlierEvents(broker) {
 		if e.Type == events.BrokerFenced && e.Cause == events.Crashed {
 			return []events.Value{notCrashed}
 		}
@@ -124,7 +124,7 @@ func (op *operation) restarted(broker int32) bool {
 	if known {
 		return unclean
 	}
-	for e := range op.earlier(broker) {
+	for e := range op.earlierEvents(broker) {
 		unclean = slices.ContainsFunc(e.Values, func(v events.Value) bool { return v.Name == uncleanShutdown.Name })
 		if unclean || e.Type == events.BrokerFenced || e.Type == events.BrokerStopping {
 			break

@@ -35,15 +35,15 @@ const (
 	scopeTopic         // one topic's share of such a row, or of a broker's; only for a query by topic
 )
 
-// state is the image before the next record. It replays only when an event needs the image. The
+// replayState is the image before the next record. It replays only when an event needs the image. The
 // creation of a topic and a change of an ISR do not, and the follower soon moves on to the
 // controller's own image.
-type state struct {
+type replayState struct {
 	*scratch
-	edit    *image.Edit
-	pending []records.Batch // wait for their replay
-	authors authorCache
-	stored  storedEvents
+	edit         *image.Edit
+	unreplayed   []records.Batch // wait for their replay
+	authors      authorCache
+	lastOfBroker storedEvents
 
 	// The records of the present batch or transaction follow the pending ones.
 	records  []records.Record
@@ -51,9 +51,9 @@ type state struct {
 	replayed int   // the records before it are in the edit
 
 	// While only partitions change, the image and these make the present state without a replay.
-	changed map[partitionID]*events.PartitionState // nil: another record has come in between
-	topics  map[records.UUID]knownTopic
-	topic   knownTopic // of the last change
+	changedPartitions map[partitionID]*events.PartitionState // nil: another record has come in between
+	topics            map[records.UUID]knownTopic
+	lastTopic         knownTopic // of the last change
 }
 
 // scratch is memory that the follower uses again and again. A returning broker changes so many
@@ -73,24 +73,24 @@ type knownTopic struct {
 
 type partitionID struct{ topic, id int32 }
 
-// maxChanged limits the partitions that a state keeps beside its image.
-const maxChanged = 100_000
+// maxChangedPartitions limits the partitions that a state keeps beside its image.
+const maxChangedPartitions = 100_000
 
-func (h *History) newState(img *image.Image) *state {
-	return &state{scratch: &h.scratch, edit: img.Edit(), authors: authorCache{}, stored: h.lastOfBroker}
+func (h *History) newState(img *image.Image) *replayState {
+	return &replayState{scratch: &h.scratch, edit: img.Edit(), authors: authorCache{}, lastOfBroker: h.lastOfBroker}
 }
 
 // image returns the state after the pending batches, for reading until the next call.
-func (s *state) image() *image.Image {
-	for _, b := range s.pending {
+func (s *replayState) image() *image.Image {
+	for _, b := range s.unreplayed {
 		s.edit.ReplayBatch(b)
 	}
-	s.pending = nil
+	s.unreplayed = nil
 	return s.edit.View()
 }
 
 // imageAt returns the state before an offset of the present records, or a later one that was needed.
-func (s *state) imageAt(offset int64) *image.Image {
+func (s *replayState) imageAt(offset int64) *image.Image {
 	s.image()
 	for ; s.base+int64(s.replayed) < offset; s.replayed++ {
 		s.edit.Replay(s.records[s.replayed], s.base+int64(s.replayed))
@@ -99,13 +99,15 @@ func (s *state) imageAt(offset int64) *image.Image {
 }
 
 // skip passes a batch whose events are not needed.
-func (s *state) skip(b records.Batch) { s.pending, s.changed = append(s.pending, b), nil }
+func (s *replayState) skip(b records.Batch) {
+	s.unreplayed, s.changedPartitions = append(s.unreplayed, b), nil
+}
 
 // derive appends the events of the first batch, or of all batches of a metadata transaction, and
 // returns the number of these batches. It moves the state past them. The result depends on nothing
 // else but earlier events, so all nodes agree. If the transaction does not end in the entries, it
 // takes none.
-func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
+func derive(rows []row, s *replayState, entries []entry) (_ []row, taken int) {
 	first := entries[0].batch
 	if first.Control() {
 		rows = append(rows, controlEvents(s, first)...)
@@ -158,7 +160,7 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 	for _, by := range s.authors.of(entries[0].authors, len(all), transaction) {
 		op = operation{
 			state: s, batch: first, by: by, records: all[:by.Records], base: offset, rows: rows,
-			grown: emptied(op.grown),
+			rowOfGrowth: emptied(op.rowOfGrowth),
 		}
 		rows = op.events()
 		all, offset = all[by.Records:], offset+int64(by.Records)
@@ -168,28 +170,28 @@ func derive(rows []row, s *state, entries []entry) (_ []row, taken int) {
 		return rows, taken
 	}
 	for _, e := range entries[:taken] {
-		s.pending = append(s.pending, e.batch)
+		s.unreplayed = append(s.unreplayed, e.batch)
 	}
 	return rows, taken
 }
 
 // operation derives the events of the records that one request, or one step of it, has written.
 type operation struct {
-	state   *state
+	state   *replayState
 	batch   records.Batch
 	by      author
 	records []records.Record
 	base    int64 // offset of the first record
 	rows    []row
 
-	at       int                                          // the present record
-	grown    map[records.UUID]int                         // the rows of topics that get partitions
-	subjects map[subject]int                              // the rows that collect values
-	acls     map[records.UUID]*records.AccessControlEntry // that the operation removes
-	changes  []change
-	states   []events.Partition // of each change
-	restarts map[int32]bool     // see restarted
-	broker   int                // the row of the broker that has changed, plus one
+	current      int                                          // the present record
+	rowOfGrowth  map[records.UUID]int                         // the rows of topics that get partitions
+	rowOfSubject map[subject]int                              // the rows that collect values
+	removedACLs  map[records.UUID]*records.AccessControlEntry // that the operation removes
+	changes      []change
+	states       []events.Partition // of each change
+	restarts     map[int32]bool     // see restarted
+	brokerRow    int                // the row of the broker that has changed, plus one
 }
 
 // subject is an object whose changes within one operation are one event.
@@ -201,13 +203,13 @@ type subject struct {
 // events appends the events to the rows, by offset.
 func (op *operation) events() []row {
 	first := len(op.rows)
-	for op.at = range op.records {
-		if r, ok := op.records[op.at].(*records.PartitionChange); ok {
+	for op.current = range op.records {
+		if r, ok := op.records[op.current].(*records.PartitionChange); ok {
 			op.partitionChange(r)
 			continue
 		}
-		op.record(op.records[op.at])
-		op.state.changed = nil
+		op.record(op.records[op.current])
+		op.state.changedPartitions = nil
 	}
 	op.partitionEvents()
 	slices.SortStableFunc(op.rows[first:], func(a, b row) int { return cmp.Compare(a.Offset, b.Offset) })
@@ -215,11 +217,11 @@ func (op *operation) events() []row {
 }
 
 // before returns the image before the present record.
-func (op *operation) before() *image.Image { return op.state.imageAt(op.base + int64(op.at)) }
+func (op *operation) before() *image.Image { return op.state.imageAt(op.base + int64(op.current)) }
 
 // add appends an event at the present record. The result is valid until the next call.
 func (op *operation) add(e events.Event) *row {
-	e.Time, e.Offset = timeOf(op.batch.Timestamp()), op.base+int64(op.at)
+	e.Time, e.Offset = timeOf(op.batch.Timestamp()), op.base+int64(op.current)
 	e.Request, e.Principal, e.ClientID, e.Address = op.by.API, op.by.Principal, op.by.ClientID, op.by.Host
 	e.ForwardedBy = op.by.Via
 	op.rows = append(op.rows, row{Event: e, epoch: op.batch.LeaderEpoch()})
@@ -233,11 +235,11 @@ func (op *operation) collect(name string, e events.Event, v events.Value) {
 		return
 	}
 	key := subject{e.Type, name}
-	i, ok := op.subjects[key]
+	i, ok := op.rowOfSubject[key]
 	if !ok {
 		i = len(op.rows)
 		op.add(e)
-		put(&op.subjects, key, i)
+		put(&op.rowOfSubject, key, i)
 	}
 	op.rows[i].Values = append(op.rows[i].Values, v)
 }

@@ -170,7 +170,7 @@ func (h *History) record(entries []entry) {
 type recorder struct {
 	history *History
 	// state is the metadata before the next batch, or nil if that is not known.
-	state *state
+	state *replayState
 	// rows has the events that are not stored yet.
 	rows []row
 	// covers is the span of the batches that these events come from.

@@ -41,7 +41,7 @@ var otherCauses = map[string]events.Cause{
 
 // change is the effect of one record on a partition.
 type change struct {
-	at      int
+	record  int
 	topic   string
 	risk    events.Cause
 	brokers []int32 // that have gained or lost a role; changes share these lists
@@ -49,7 +49,7 @@ type change struct {
 
 // partition notes a record that creates a partition, or replaces one.
 func (op *operation) partition(r *records.Partition) {
-	i, ok := op.grown[r.TopicID]
+	i, ok := op.rowOfGrowth[r.TopicID]
 	if !ok {
 		t, _ := op.before().Topic(r.TopicID)
 		if _, exists := t.Partition(r.PartitionID); exists {
@@ -62,7 +62,7 @@ func (op *operation) partition(r *records.Partition) {
 			return
 		}
 		i = len(op.rows)
-		put(&op.grown, r.TopicID, i)
+		put(&op.rowOfGrowth, r.TopicID, i)
 		count := events.Value{Name: "partitions", Before: new(decimal(t.NumPartitions()))}
 		op.add(events.Event{Type: events.PartitionsAdded, Topic: t.Name, Values: []events.Value{count}})
 	}
@@ -75,14 +75,14 @@ func (op *operation) partition(r *records.Partition) {
 // partitionChange notes a record, if it changes a role or may lose records.
 func (op *operation) partitionChange(r *records.PartitionChange) {
 	if op.states == nil {
-		op.makeRoom(len(op.records) - op.at)
+		op.reserveChanges(len(op.records) - op.current)
 	}
 	now := op.present(r.TopicID, r.PartitionID)
 	p := &op.states[:len(op.states)+1][len(op.states)]
 	p.ID, p.Before = r.PartitionID, *now
 	apply(now, r)
 	p.After = *now
-	c := change{at: op.at, topic: op.state.topic.Name}
+	c := change{record: op.current, topic: op.state.lastTopic.Name}
 	// A leader that changes its ISR, and a broker that hands over to a member of it, risk nothing.
 	if p.Before.Leader == records.NoLeader || r.LeaderRecoveryState == image.Recovering ||
 		r.Leader >= 0 && !slices.Contains(p.Before.ISR, r.Leader) || r.Leader == records.NoLeader && r.Replicas != nil {
@@ -91,7 +91,7 @@ func (op *operation) partitionChange(r *records.PartitionChange) {
 		c.risk = events.RiskOf(&before, r, op.restarted)
 	}
 	var room [8]int32
-	brokers := involved(room[:0], p)
+	brokers := addInvolved(room[:0], p)
 	if len(brokers) == 0 && c.risk == "" && slices.Equal(p.Before.Replicas, p.After.Replicas) &&
 		slices.Equal(p.Before.Adding, p.After.Adding) {
 		return
@@ -104,8 +104,8 @@ func (op *operation) partitionChange(r *records.PartitionChange) {
 	op.changes, op.states = append(op.changes, c), op.states[:len(op.states)+1]
 }
 
-// makeRoom takes the memory for n changes from the scratch.
-func (op *operation) makeRoom(n int) {
+// reserveChanges takes the memory for n changes from the scratch.
+func (op *operation) reserveChanges(n int) {
 	s := op.state
 	if cap(s.states)-len(s.states) < n {
 		s.states = make([]events.Partition, 0, max(n, min(2*cap(s.states), 2*maxStates))) // rows keep the old ones
@@ -119,25 +119,25 @@ func (op *operation) makeRoom(n int) {
 // caller applies the record to it.
 func (op *operation) present(topic records.UUID, id int32) *events.PartitionState {
 	s := op.state
-	if s.changed == nil || len(s.changed) > maxChanged {
+	if s.changedPartitions == nil || len(s.changedPartitions) > maxChangedPartitions {
 		op.before()
-		s.changed, s.topics, s.topic = map[partitionID]*events.PartitionState{}, map[records.UUID]knownTopic{}, knownTopic{}
+		s.changedPartitions, s.topics, s.lastTopic = map[partitionID]*events.PartitionState{}, map[records.UUID]knownTopic{}, knownTopic{}
 	}
-	if s.topic.Topic == nil || s.topic.ID != topic {
-		if s.topic = s.topics[topic]; s.topic.Topic == nil {
+	if s.lastTopic.Topic == nil || s.lastTopic.ID != topic {
+		if s.lastTopic = s.topics[topic]; s.lastTopic.Topic == nil {
 			t, _ := s.edit.View().Topic(topic)
-			s.topic = knownTopic{t, int32(len(s.topics))}
-			s.topics[topic] = s.topic
+			s.lastTopic = knownTopic{t, int32(len(s.topics))}
+			s.topics[topic] = s.lastTopic
 		}
 	}
-	key := partitionID{s.topic.number, id}
-	now := s.changed[key]
+	key := partitionID{s.lastTopic.number, id}
+	now := s.changedPartitions[key]
 	if now == nil {
-		p, _ := s.topic.Partition(id)
+		p, _ := s.lastTopic.Partition(id)
 		now = &events.PartitionState{
 			Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, Adding: p.Adding, Removing: p.Removing,
 		}
-		s.changed[key] = now
+		s.changedPartitions[key] = now
 	}
 	return now
 }
@@ -188,19 +188,19 @@ func (op *operation) partitionEvents() {
 	if len(op.changes) == 0 && earlier[0] == 0 {
 		return
 	}
-	broker, cause := op.cause()
+	broker, cause := op.causeOfChanges()
 	first := len(op.rows)
 	unclean := op.topicEvents(broker, cause)
 	end := len(op.rows)
 	unfinished := inSteps && op.by.More && broker != nil // the last step counts these changes
-	if op.broker == 0 && !unfinished && earlier[0] == 0 && end-first <= maxListed {
+	if op.brokerRow == 0 && !unfinished && earlier[0] == 0 && end-first <= maxListed {
 		return
 	}
 	sums := map[group]int{}
 	sumOf := func(g group, at int64) *row {
 		i, ok := sums[g]
 		if !ok {
-			i, op.at = len(op.rows), int(at-op.base)
+			i, op.current = len(op.rows), int(at-op.base)
 			sums[g] = i
 			op.add(events.Event{Type: g.kind, Broker: broker, Cause: g.cause}).scope = scopeSummary
 		}
@@ -208,22 +208,22 @@ func (op *operation) partitionEvents() {
 	}
 	for i := first; i < end; i++ {
 		r := &op.rows[i]
-		if op.broker > 0 && !unfinished {
-			op.rows[op.broker-1].addCounts([3]int{r.Count, r.Leaders, r.Offline})
+		if op.brokerRow > 0 && !unfinished {
+			op.rows[op.brokerRow-1].addCounts([3]int{r.Count, r.Leaders, r.Offline})
 		}
 		isUnclean := r.Type == events.PartitionsUnclean
 		if isUnclean && unclean <= maxListed {
 			continue
 		}
-		if r.scope = scopeTopic; isUnclean || op.broker == 0 && !unfinished {
+		if r.scope = scopeTopic; isUnclean || op.brokerRow == 0 && !unfinished {
 			include(&sumOf(group{r.Type, r.Cause}, r.Offset).Event, &r.Event)
 		}
 	}
 	last := op.base + int64(len(op.records)-1)
 	switch {
 	case earlier[0] == 0 || unfinished:
-	case op.broker > 0:
-		op.rows[op.broker-1].addCounts(earlier)
+	case op.brokerRow > 0:
+		op.rows[op.brokerRow-1].addCounts(earlier)
 	case end == first || op.rows[end-1].Offset < last || op.rows[end-1].Type == events.PartitionsChanged:
 		sumOf(group{events.PartitionsChanged, cause}, last).addCounts(earlier) // no other event has that id
 	}
@@ -250,7 +250,7 @@ func (op *operation) topicEvents(broker *int32, cause events.Cause) (unclean int
 		}
 		switch {
 		case r == nil || r.Count == maxPartitions:
-			op.at = c.at
+			op.current = c.record
 			r = op.add(events.Event{Type: g.kind, Topic: c.topic, Broker: broker, Cause: g.cause})
 			r.Partitions, r.Brokers = op.states[n:n+1:n+1], c.brokers
 			if c.risk != "" {
@@ -267,10 +267,10 @@ func (op *operation) topicEvents(broker *int32, cause events.Cause) (unclean int
 	return unclean
 }
 
-// cause returns the reason for the operation's changes of partitions.
-func (op *operation) cause() (*int32, events.Cause) {
-	if op.broker > 0 {
-		return op.rows[op.broker-1].Broker, op.rows[op.broker-1].Cause
+// causeOfChanges returns the reason for the operation's changes of partitions.
+func (op *operation) causeOfChanges() (*int32, events.Cause) {
+	if op.brokerRow > 0 {
+		return op.rows[op.brokerRow-1].Broker, op.rows[op.brokerRow-1].Cause
 	}
 	if len(op.changes) == 0 {
 		return nil, ""
@@ -336,18 +336,18 @@ func include(sum, e *events.Event) {
 	sum.Shrank, sum.Grew, sum.Brokers = sum.Shrank+e.Shrank, sum.Grew+e.Grew, union(sum.Brokers, e.Brokers...)
 }
 
-// involved adds the brokers that have gained or lost a role in a partition to a sorted set.
-func involved(set []int32, p *events.Partition) []int32 {
+// addInvolved adds the brokers that have gained or lost a role in a partition to a sorted set.
+func addInvolved(set []int32, p *events.Partition) []int32 {
 	before, after := &p.Before, &p.After
 	if before.Leader != after.Leader {
-		set = inOnlyOne(set, []int32{before.Leader}, []int32{after.Leader})
+		set = addDifference(set, []int32{before.Leader}, []int32{after.Leader})
 	}
-	set = inOnlyOne(inOnlyOne(set, before.Replicas, after.Replicas), before.ISR, after.ISR)
-	return inOnlyOne(inOnlyOne(set, before.ELR, after.ELR), before.Removing, after.Removing)
+	set = addDifference(addDifference(set, before.Replicas, after.Replicas), before.ISR, after.ISR)
+	return addDifference(addDifference(set, before.ELR, after.ELR), before.Removing, after.Removing)
 }
 
-// inOnlyOne adds the brokers that only one of two lists has to a sorted set.
-func inOnlyOne(set, a, b []int32) []int32 {
+// addDifference adds the brokers that only one of two lists has to a sorted set.
+func addDifference(set, a, b []int32) []int32 {
 	if slices.Equal(a, b) {
 		return set
 	}

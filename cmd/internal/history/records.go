@@ -20,7 +20,7 @@ import (
 func (op *operation) record(r records.Record) {
 	switch r := r.(type) {
 	case *records.Topic:
-		put(&op.grown, r.TopicID, len(op.rows))
+		put(&op.rowOfGrowth, r.TopicID, len(op.rows))
 		op.add(events.Event{Type: events.TopicCreated, Topic: r.Name})
 	case *records.RemoveTopic:
 		t, _ := op.before().Topic(r.TopicID)
@@ -48,13 +48,13 @@ func (op *operation) record(r records.Record) {
 		}
 		op.add(events.Event{
 			Type: events.ControllerRegistered, Name: decimal(r.ControllerID),
-			Values: changed(nil, "listeners", before, listeners(r.EndPoints)),
+			Values: appendChange(nil, "listeners", before, listeners(r.EndPoints)),
 		})
 	case *records.UnregisterController:
 		op.add(events.Event{Type: events.ControllerUnregistered, Name: decimal(r.ControllerID)})
 	case *records.FeatureLevel:
 		before := featureLevel(r.Name, op.before().FeatureLevel(r.Name))
-		if values := changed(nil, "level", before, featureLevel(r.Name, r.Level)); values != nil {
+		if values := appendChange(nil, "level", before, featureLevel(r.Name, r.Level)); values != nil {
 			op.add(events.Event{Type: events.FeatureChanged, Name: r.Name, Values: values})
 		}
 	default:
@@ -85,7 +85,7 @@ func (op *operation) config(r *records.Config) {
 	v := events.Value{Name: r.Name, After: r.Value}
 	created := op.createdTopic(r)
 	if created == nil {
-		if e, own := events.OfBalancer(op.before(), r, op.records[op.at+1:], op.by.API); own {
+		if e, own := events.OfBalancer(op.before(), r, op.records[op.current+1:], op.by.API); own {
 			if e != nil {
 				op.add(*e)
 			}
@@ -125,7 +125,7 @@ func (op *operation) config(r *records.Config) {
 // createdTopic returns the event of the topic that a config belongs to, if this operation has just
 // created it.
 func (op *operation) createdTopic(r *records.Config) *row {
-	if len(op.grown) == 0 || r.ResourceType != image.ConfigTopic {
+	if len(op.rowOfGrowth) == 0 || r.ResourceType != image.ConfigTopic {
 		return nil
 	}
 	if last := &op.rows[len(op.rows)-1]; last.Type == events.TopicCreated && last.Topic == r.ResourceName {
@@ -143,19 +143,19 @@ func blank(value *string) *string {
 
 // removedACL finds all ACLs that the operation removes in one pass over the image.
 func (op *operation) removedACL(id records.UUID) *records.AccessControlEntry {
-	if op.acls[id] == nil {
-		for _, r := range op.records[op.at:] {
+	if op.removedACLs[id] == nil {
+		for _, r := range op.records[op.current:] {
 			if r, ok := r.(*records.RemoveAccessControlEntry); ok {
-				put(&op.acls, r.ID, nil)
+				put(&op.removedACLs, r.ID, nil)
 			}
 		}
 		for acl := range op.before().ACLs() {
-			if _, ok := op.acls[acl.ID]; ok {
-				op.acls[acl.ID] = acl
+			if _, ok := op.removedACLs[acl.ID]; ok {
+				op.removedACLs[acl.ID] = acl
 			}
 		}
 	}
-	return op.acls[id]
+	return op.removedACLs[id]
 }
 
 func aclValues(acl *records.AccessControlEntry, created bool) []events.Value {
@@ -170,9 +170,9 @@ func aclValues(acl *records.AccessControlEntry, created bool) []events.Value {
 		{"patternType", kmsg.ACLResourcePatternType(acl.PatternType).String()},
 	} {
 		if created {
-			values = changed(values, field[0], nil, &field[1])
+			values = appendChange(values, field[0], nil, &field[1])
 		} else {
-			values = changed(values, field[0], &field[1], nil)
+			values = appendChange(values, field[0], &field[1], nil)
 		}
 	}
 	return values
@@ -200,7 +200,7 @@ func (op *operation) token(id string, after *records.DelegationToken) {
 		e.Name = t.Owner
 		return new(timeOf(image.TokenExpiry(t)).Format(time.RFC3339))
 	}
-	values := changed(nil, "expiry", expiry(before), expiry(after))
+	values := appendChange(nil, "expiry", expiry(before), expiry(after))
 	if e.Values = values; values != nil {
 		op.add(e)
 	}
@@ -230,10 +230,10 @@ func (op *operation) quota(r *records.ClientQuota) {
 }
 
 // controlEvents returns the events of a control batch.
-func controlEvents(s *state, b records.Batch) []row {
+func controlEvents(s *replayState, b records.Batch) []row {
 	op := operation{batch: b, base: b.BaseOffset()}
 	for i, c := range must(b.DecodeControl()) {
-		op.at = i
+		op.current = i
 		switch c := c.(type) {
 		case *records.LeaderChange:
 			kind := events.ControllerElected
@@ -242,7 +242,7 @@ func controlEvents(s *state, b records.Batch) []row {
 			}
 			op.add(events.Event{Type: kind, Name: decimal(c.LeaderID)})
 		case *records.KRaftVoters:
-			if values := changed(nil, "voters", voters(s.image().Voters()), voters(c)); values != nil {
+			if values := appendChange(nil, "voters", voters(s.image().Voters()), voters(c)); values != nil {
 				op.add(events.Event{Type: events.VotersChanged, Values: values})
 			}
 		}
@@ -250,8 +250,8 @@ func controlEvents(s *state, b records.Batch) []row {
 	return op.rows
 }
 
-// changed appends a value unless it stays the same.
-func changed(values []events.Value, name string, before, after *string) []events.Value {
+// appendChange appends a value unless it stays the same.
+func appendChange(values []events.Value, name string, before, after *string) []events.Value {
 	if same(before, after) {
 		return values
 	}
@@ -260,8 +260,8 @@ func changed(values []events.Value, name string, before, after *string) []events
 
 func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
 
-// list joins the texts of some items. It returns nil for none.
-func list[T any](items []T, text func(T) string) *string {
+// joinTexts joins the texts of some items. It returns nil for none.
+func joinTexts[T any](items []T, text func(T) string) *string {
 	if len(items) == 0 {
 		return nil
 	}
@@ -275,18 +275,18 @@ func list[T any](items []T, text func(T) string) *string {
 // listeners sorts by name, as an image does for brokers.
 func listeners(all []records.Endpoint) *string {
 	byName := func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) }
-	return list(slices.SortedFunc(slices.Values(all), byName), func(e records.Endpoint) string {
+	return joinTexts(slices.SortedFunc(slices.Values(all), byName), func(e records.Endpoint) string {
 		return e.Name + "://" + net.JoinHostPort(e.Host, decimal(e.Port))
 	})
 }
 
-func directories(all []records.UUID) *string { return list(all, records.UUID.String) }
+func directories(all []records.UUID) *string { return joinTexts(all, records.UUID.String) }
 
 func voters(all *records.KRaftVoters) *string {
 	if all == nil {
 		return nil
 	}
-	return list(all.Voters, func(v records.Voter) string {
+	return joinTexts(all.Voters, func(v records.Voter) string {
 		address, _ := all.Address(v.ID)
 		return decimal(v.ID) + "@" + address
 	})
