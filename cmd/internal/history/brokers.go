@@ -1,5 +1,8 @@
 package history
 
+// This file makes the events of brokers. Two things about a broker are in no record: that it has shut down uncleanly,
+// and that it was fenced as crashed. For those the history looks at its own earlier events.
+
 import (
 	"iter"
 	"slices"
@@ -9,10 +12,12 @@ import (
 	"yakt/records"
 )
 
-// These values say what no record does. The sentences of package events know them.
+// The sentences of package events recognize these two values.
 var (
-	uncleanShutdown = events.Value{Name: "previousShutdown", After: new("unclean")} // the last value
-	notCrashed      = events.Value{Name: "crashed", Before: new("true"), After: new("false")}
+	// uncleanShutdown is the last value of a registration that follows an unclean shutdown.
+	uncleanShutdown = events.Value{Name: "previousShutdown", After: new("unclean")}
+	// notCrashed is the value of an unfencing that shows that the process, which was fenced as crashed, still runs.
+	notCrashed = events.Value{Name: "crashed", Before: new("true"), After: new("false")}
 )
 
 // lifeOfBroker has the events that begin or end the service of a broker's process.
@@ -20,9 +25,10 @@ var lifeOfBroker = []events.Type{
 	events.BrokerRegistered, events.BrokerUnfenced, events.BrokerStopping, events.BrokerFenced,
 }
 
-// storedEvents returns the newest stored event of lifeOfBroker before an offset.
+// storedEvents returns the newest stored event of lifeOfBroker that a broker has before an offset, if that is known.
 type storedEvents func(broker int32, before int64) (events.Event, bool)
 
+// brokerEvent adds an event of a broker. The first one of an operation also stands for its changes of partitions.
 func (op *operation) brokerEvent(kind events.Type, id int32, cause events.Cause, values ...events.Value) {
 	op.add(events.Event{Type: kind, Broker: &id, Cause: cause, Values: values})
 	if op.brokerRow == 0 {
@@ -30,19 +36,32 @@ func (op *operation) brokerEvent(kind events.Type, id int32, cause events.Cause,
 	}
 }
 
+// eventOfBroker returns the first event that brokerEvent has added, or nil. It is valid until the next event is added.
+func (op *operation) eventOfBroker() *row {
+	if op.brokerRow == 0 {
+		return nil
+	}
+	return &op.rows[op.brokerRow-1]
+}
+
+// registration adds the event for the registration of a broker, unless the same process has only repeated its request.
 func (op *operation) registration(r *records.RegisterBroker) {
-	var endpoints, rack *string
-	b, known := op.before().Broker(r.BrokerID)
-	if known {
-		endpoints, rack = listeners(b.EndPoints), b.Rack
+	old, known := op.before().Broker(r.BrokerID)
+	if !known {
+		old = new(image.Broker)
 	}
-	values := appendChange(appendChange(nil, "listeners", endpoints, listeners(r.EndPoints)), "rack", rack, r.Rack)
-	if known && hasOtherDirectories(r, b) {
-		values = appendChange(values, "logDirs", directories(b.LogDirs), directories(r.LogDirs))
+
+	values := appendChange(nil, "listeners", listeners(old.EndPoints), listeners(r.EndPoints))
+	values = appendChange(values, "rack", old.Rack, r.Rack)
+	if hasOtherDirectories(r, old) {
+		values = appendChange(values, "logDirs", directories(old.LogDirs), directories(r.LogDirs))
 	}
-	if known && b.Epoch == r.BrokerEpoch && b.IncarnationID == r.IncarnationID && b.Fenced == r.Fenced && values == nil {
-		return // the same process has repeated its request
+
+	sameProcess := known && old.Epoch == r.BrokerEpoch && old.IncarnationID == r.IncarnationID
+	if sameProcess && old.Fenced == r.Fenced && values == nil {
+		return
 	}
+
 	if op.by.Unclean {
 		values = append(values, uncleanShutdown)
 	}
@@ -53,31 +72,40 @@ func (op *operation) registration(r *records.RegisterBroker) {
 // one that it did not have.
 func hasOtherDirectories(r *records.RegisterBroker, old *image.Broker) bool {
 	if len(old.LogDirs) == 0 {
-		return false // metadata.version had no directories yet
+		return false // The broker is new, or metadata.version had no directories yet.
 	}
 	gone := func(dir records.UUID) bool { return !slices.Contains(r.LogDirs, dir) }
 	return len(r.LogDirs) != len(old.LogDirs) || slices.ContainsFunc(old.LogDirs, gone)
 }
 
+// brokerChange adds an event for the most important thing that a record changes in a broker, if it changes any.
 func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
 	b, _ := op.before().Broker(r.BrokerID)
+	fences := r.Fenced > 0 && !b.Fenced
+	unfences := r.Fenced < 0 && b.Fenced
+	beginsShutdown := r.InControlledShutdown > 0 && !b.InControlledShutdown
+	losesDirectory := len(r.LogDirs) > 0 && len(r.LogDirs) < len(b.LogDirs)
+
 	switch {
-	case r.Fenced > 0 && !b.Fenced:
-		cause := events.Fenced
-		if why := brokerCauses[op.by.API]; why == events.SessionExpired || why == events.Crashed {
-			cause = why
-		} else if b.InControlledShutdown {
-			cause = events.Shutdown
+	case fences:
+		op.brokerEvent(events.BrokerFenced, b.ID, op.causeOfFencing(b))
+
+	case unfences:
+		var values []events.Value
+		if op.wasTakenForCrashed(b.ID) {
+			values = append(values, notCrashed)
 		}
-		op.brokerEvent(events.BrokerFenced, b.ID, cause)
-	case r.Fenced < 0 && b.Fenced:
-		op.brokerEvent(events.BrokerUnfenced, b.ID, events.Unfenced, op.correction(b.ID)...)
-	case r.InControlledShutdown > 0 && !b.InControlledShutdown:
+		op.brokerEvent(events.BrokerUnfenced, b.ID, events.Unfenced, values...)
+
+	case beginsShutdown:
 		op.brokerEvent(events.BrokerStopping, b.ID, events.Shutdown)
-	case len(r.LogDirs) > 0 && len(r.LogDirs) < len(b.LogDirs):
-		op.brokerEvent(events.BrokerChanged, b.ID, events.DirectoryFailed,
-			appendChange(nil, "logDirs", directories(b.LogDirs), directories(r.LogDirs))...)
+
+	case losesDirectory:
+		values := appendChange(nil, "logDirs", directories(b.LogDirs), directories(r.LogDirs))
+		op.brokerEvent(events.BrokerChanged, b.ID, events.DirectoryFailed, values...)
+
 	case r.CordonedLogDirs != nil:
+		// Cordoning changes no partition, so this event must not stand for those of the operation.
 		values := appendChange(nil, "cordonedLogDirs", directories(b.CordonedLogDirs), directories(r.CordonedLogDirs))
 		if values != nil {
 			op.add(events.Event{Type: events.BrokerChanged, Broker: new(b.ID), Values: values})
@@ -85,21 +113,37 @@ func (op *operation) brokerChange(r *records.BrokerRegistrationChange) {
 	}
 }
 
-// earlierEvents iterates backwards over the life of a broker. The history itself is the memory, so the
-// result outlasts a restart and a change of the active controller.
+// causeOfFencing says why the operation fences a broker. b is that broker before the record.
+func (op *operation) causeOfFencing(b *image.Broker) events.Cause {
+	cause := brokerCauses[op.by.API]
+	switch {
+	case cause == events.SessionExpired || cause == events.Crashed:
+		return cause
+	case b.InControlledShutdown:
+		return events.Shutdown
+	}
+	return events.Fenced
+}
+
+// earlierEvents yields the events of lifeOfBroker that a broker has had, the newest first, as far as they are known. The
+// history itself is the memory, so the result outlasts a restart and a change of the active controller.
 func (op *operation) earlierEvents(broker int32) iter.Seq[*events.Event] {
 	return func(yield func(*events.Event) bool) {
+		// The newest events are not stored yet.
 		before := op.base
 		for i := len(op.rows) - 1; i >= 0; i-- {
 			e := &op.rows[i].Event
 			before = min(before, e.Offset)
-			if slices.Contains(lifeOfBroker, e.Type) && *e.Broker == broker && !yield(e) {
+
+			ofBroker := slices.Contains(lifeOfBroker, e.Type) && *e.Broker == broker
+			if ofBroker && !yield(e) {
 				return
 			}
 		}
+
 		for {
-			e, ok := op.state.lastOfBroker(broker, before)
-			if !ok || !yield(&e) {
+			e, found := op.state.lastOfBroker(broker, before)
+			if !found || !yield(&e) {
 				return
 			}
 			before = e.Offset
@@ -107,25 +151,25 @@ func (op *operation) earlierEvents(broker int32) iter.Seq[*events.Event] {
 	}
 }
 
-// correction returns notCrashed if the last word on a broker's present process is that it crashed.
-func (op *operation) correction(broker int32) []events.Value {
-	for e := range op.earlierEvents(broker) {
-		if e.Type == events.BrokerFenced && e.Cause == events.Crashed {
-			return []events.Value{notCrashed}
-		}
-		break
+// wasTakenForCrashed reports whether the last event of a broker's life says that its process has crashed.
+func (op *operation) wasTakenForCrashed(broker int32) bool {
+	for newest := range op.earlierEvents(broker) {
+		return newest.Type == events.BrokerFenced && newest.Cause == events.Crashed
 	}
-	return nil
+	return false
 }
 
-// restarted is the argument of events.RiskOf.
+// restarted reports whether a broker has registered after an unclean shutdown, and has not been fenced or begun to stop
+// since. Such a broker may have lost records although it is still in an ISR, which events.RiskOf needs to know.
 func (op *operation) restarted(broker int32) bool {
-	unclean, known := op.restarts[broker]
-	if known {
+	if unclean, cached := op.restarts[broker]; cached {
 		return unclean
 	}
+
+	saysUnclean := func(v events.Value) bool { return v.Name == uncleanShutdown.Name }
+	unclean := false
 	for e := range op.earlierEvents(broker) {
-		unclean = slices.ContainsFunc(e.Values, func(v events.Value) bool { return v.Name == uncleanShutdown.Name })
+		unclean = slices.ContainsFunc(e.Values, saysUnclean)
 		if unclean || e.Type == events.BrokerFenced || e.Type == events.BrokerStopping {
 			break
 		}

@@ -3,7 +3,9 @@
 //
 //	history.go     the entry points, and the queue of committed batches
 //	follow.go      the goroutine that takes batches from that queue, and stores their events
-//	derive.go      turns a batch and the image before it into events, with records.go, brokers.go and partitions.go
+//	derive.go      turns batches into events; replay.go has the metadata before each record
+//	records.go     the event for each kind of record, with brokers.go, security.go and values.go
+//	partitions.go  notes the changes of partitions, and summary.go makes their events
 //	authors.go     says who has sent the records of a batch
 //	store.go       the list of segments, and its limits
 //	thin.go        makes room by dropping old changes of ISRs and leaders
