@@ -24,17 +24,17 @@ func (c Caller) Announce(ctx context.Context, addrs []string, node *controller.C
 	peers.All(addrs, func(addr string) bool {
 		var told int32
 		var asked time.Time
-		c.repeat(ctx, addr, pace/10, func(ctx context.Context, conn net.Conn) error {
+		c.repeat(ctx, addr, pollInterval/10, func(ctx context.Context, conn net.Conn) error {
 			id, epoch := node.Leader()
 			all, img := voters(), node.Image()
 			i := slices.IndexFunc(all, func(v records.Voter) bool { return v.ID == id })
-			if i < 0 || img.Epoch() != epoch || epoch == told && time.Since(asked) < pace {
+			if i < 0 || img.Epoch() != epoch || epoch == told && time.Since(asked) < pollInterval {
 				return nil
 			}
 			told, asked = epoch, time.Now()
 			knows, in, err := wire.AskLeader(ctx, conn)
 			if err == nil && sharesHistory(img, knows, in) && (in < epoch || in == epoch && knows < 0) {
-				_, err = c.begin(ctx, conn, all[i], epoch)
+				_, err = c.beginEpoch(ctx, conn, all[i], epoch)
 			}
 			return err
 		})

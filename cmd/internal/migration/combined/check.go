@@ -37,8 +37,8 @@ const (
 )
 
 const (
-	// attempts is how often a node stands for one command. It loses if a record arrives at the wrong moment.
-	attempts = 3
+	// attemptsPerCommand is how often a node stands for one command. It loses if a record arrives at the wrong moment.
+	attemptsPerCommand = 3
 	// rehearsalPause follows a rehearsal that has failed.
 	rehearsalPause = 5 * time.Second
 )
@@ -60,7 +60,7 @@ type Row struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-func (r Row) with(err error) Row {
+func (r Row) withProblem(err error) Row {
 	if err != nil {
 		r.Problem = oneLine(err)
 	}
@@ -69,14 +69,14 @@ func (r Row) with(err error) Row {
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-func ready(rows []Row) int {
+func countReady(rows []Row) int {
 	return len(slices.DeleteFunc(slices.Clone(rows), func(r Row) bool { return r.Problem != "" }))
 }
 
 // rehearseUntilReady lets the node find its problems long before the command does.
 func (n *Node) rehearseUntilReady(ctx context.Context) {
-	for pause, said := time.Duration(0), ""; peers.Pause(ctx, pause); pause = pace / 5 {
-		if f := n.snapshot(); f.unfollowed != nil || f.attempts > 0 {
+	for pause, said := time.Duration(0), ""; peers.Pause(ctx, pause); pause = pollInterval / 5 {
+		if f := n.snapshot(); f.fetchErr != nil || f.attemptsLeft > 0 {
 			continue
 		}
 		_, err := n.rehearse(ctx)
@@ -98,26 +98,26 @@ func (n *Node) rehearse(ctx context.Context) (notes []string, err error) {
 	n.rehearsing.Lock()
 	defer n.rehearsing.Unlock()
 	f := n.snapshot()
-	if f.unfollowed != nil {
-		return nil, f.unfollowed
+	if f.fetchErr != nil {
+		return nil, f.fetchErr
 	}
-	r, err := rehearsal.OnNode(ctx, n.apache(), n.settings, filepath.Join(n.mirror.dir, "rehearsal"))
+	r, err := rehearsal.OnNode(ctx, n.apacheClient(), n.settings, filepath.Join(n.mirror.dir, "rehearsal"))
 	if err == nil {
-		notes, err = r.Notes, joined(slices.Concat(r.Problems, r.Unreachable, n.checkOwn(f)))
+		notes, err = r.Notes, problemsError(slices.Concat(r.Problems, r.Unreachable, n.checkOwnSettings(f)))
 	}
-	n.update(func(f *facts) { f.unrehearsed = err })
+	n.update(func(f *sharedState) { f.rehearsalErr = err })
 	return notes, err
 }
 
-func joined(problems []string) error {
+func problemsError(problems []string) error {
 	if len(problems) == 0 {
 		return nil
 	}
 	return errors.New(strings.Join(problems, "; "))
 }
 
-// checkOwn compares this node's id and address with the cluster.
-func (n *Node) checkOwn(f facts) (problems []string) {
+// checkOwnSettings compares this node's id and address with the cluster.
+func (n *Node) checkOwnSettings(f sharedState) (problems []string) {
 	s := n.settings
 	if err := datadir.CheckNoBroker(n.mirror.image.Load(), s.NodeID); err != nil {
 		problems = append(problems, err.Error())
@@ -151,13 +151,13 @@ func (n *Node) answer(ctx context.Context, q Question, from raftlog.Sender) *Pla
 		for _, v := range Describe(n.settings, nil).Peers {
 			p.Nodes = append(p.Nodes, Row{ID: v.ID, Address: v.Address})
 		}
-		p.Nodes[0] = p.Nodes[0].with(err)
+		p.Nodes[0] = p.Nodes[0].withProblem(err)
 	case !from.Operator:
 		return &Plan{Problems: []string{"this requires the ALTER permission on the cluster"}}
 	case q == Check || q == Commit:
 		if n.check(ctx, p); p.Ready && q == Commit {
 			n.logger.Info("taking over from the combined nodes")
-			n.update(func(f *facts) { f.attempts, f.failure = attempts, nil })
+			n.update(func(f *sharedState) { f.attemptsLeft, f.attemptErr = attemptsPerCommand, nil })
 		}
 	default:
 		return nil
@@ -168,13 +168,13 @@ func (n *Node) answer(ctx context.Context, q Question, from raftlog.Sender) *Pla
 // check finds out whether this node may stand.
 func (n *Node) check(ctx context.Context, p *Plan) {
 	f := n.snapshot()
-	q, leaderless := n.apache().DescribeOnce(ctx)
+	q, leaderless := n.apacheClient().DescribeOnce(ctx)
 	// Only a later epoch ends an attempt that has stopped halfway, and that must not depend on every node.
-	rescue := f.retired || f.step != "" || leaderless != nil && f.unfollowed != nil
+	rescue := f.retired || f.step != "" || leaderless != nil && f.fetchErr != nil
 	all := Describe(n.settings, nil).Peers
 	p.Nodes = peers.All(all, func(v agreement.Voter) Row {
 		if v.ID != n.settings.NodeID {
-			return Row{ID: v.ID, Address: v.Address}.with(n.checkPeer(ctx, v, all, rescue))
+			return Row{ID: v.ID, Address: v.Address}.withProblem(n.checkPeer(ctx, v, all, rescue))
 		}
 		var err error
 		if rescue {
@@ -182,13 +182,13 @@ func (n *Node) check(ctx context.Context, p *Plan) {
 		} else {
 			p.Notes, err = n.rehearse(ctx)
 		}
-		return Row{ID: v.ID, Address: v.Address}.with(err)
+		return Row{ID: v.ID, Address: v.Address}.withProblem(err)
 	})
 	switch {
 	case rescue:
 		p.Notes = append(p.Notes, "The combined nodes have no leader that works, so only YAKt's nodes were checked. "+
 			"This node wins only if its log is as new as that of a majority, which cannot be checked beforehand.")
-		p.Ready = p.Nodes[0].Problem == "" && election.Majority(ready(p.Nodes), len(all))
+		p.Ready = p.Nodes[0].Problem == "" && election.Majority(countReady(p.Nodes), len(all))
 		return
 	case leaderless != nil:
 		p.Problems = append(p.Problems, leaderless.Error())
@@ -199,17 +199,17 @@ func (n *Node) check(ctx context.Context, p *Plan) {
 		p.Notes = append(p.Notes, fmt.Sprintf("Apache's quorum has %d voters, and YAKt's will have %d, so it survives "+
 			"fewer failures. List more nodes with -e.", len(f.voters), len(all)))
 	}
-	p.Ready = len(p.Problems) == 0 && ready(p.Nodes) == len(p.Nodes) && ready(p.Voters) == len(p.Voters)
+	p.Ready = len(p.Problems) == 0 && countReady(p.Nodes) == len(p.Nodes) && countReady(p.Voters) == len(p.Voters)
 }
 
 // checkWithoutLeader is the part of a rehearsal that needs only the mirror.
-func (n *Node) checkWithoutLeader(f facts) error {
+func (n *Node) checkWithoutLeader(f sharedState) error {
 	if f.epoch == 0 {
-		return fmt.Errorf("it has no copy of the log: %w", f.unfollowed)
+		return fmt.Errorf("it has no copy of the log: %w", f.fetchErr)
 	}
 	old := &migrate.Apache{Voters: &records.KRaftVoters{Voters: f.voters}}
 	r := rehearsal.OfStopped(old, n.mirror.image.Load(), rehearsal.Accepted(n.settings))
-	return joined(append(r.Problems, n.checkOwn(f)...))
+	return problemsError(append(r.Problems, n.checkOwnSettings(f)...))
 }
 
 // checkPeer lets another node of YAKt rehearse. In a rescue it is enough that it waits.
@@ -226,7 +226,7 @@ func (n *Node) checkPeer(ctx context.Context, v agreement.Voter, all []agreement
 	case err != nil:
 		return fmt.Errorf("it does not answer; start it: %w", err)
 	case len(p.Nodes) == 0:
-		return cmp.Or(joined(p.Problems), errors.New("its answer is empty"))
+		return cmp.Or(problemsError(p.Problems), errors.New("its answer is empty"))
 	case p.Nodes[0].ID != v.ID:
 		return fmt.Errorf("node %d answers at its address; correct -e", p.Nodes[0].ID)
 	case own != "" && p.Cluster != "" && p.Cluster != own:
@@ -240,7 +240,7 @@ func (n *Node) checkPeer(ctx context.Context, v agreement.Voter, all []agreement
 }
 
 // checkVoters looks at each of Apache's voters, also at the address that the way back will need.
-func (n *Node) checkVoters(ctx context.Context, f facts, q *client.Quorum) []Row {
+func (n *Node) checkVoters(ctx context.Context, f sharedState, q *client.Quorum) []Row {
 	c := Caller{f.cluster, voterOf(n.settings, records.ZeroUUID), n.security}
 	former := Former(n.mirror.image.Load())
 	return peers.All(q.Voters(), func(m client.Member) Row {
@@ -248,17 +248,17 @@ func (n *Node) checkVoters(ctx context.Context, f facts, q *client.Quorum) []Row
 		i, registered := slices.IndexFunc(f.voters, hasID), slices.IndexFunc(former, hasID)
 		switch {
 		case i < 0 || len(f.voters) != len(q.Voters()):
-			return row.with(errors.New("the voters have just changed; repeat the command"))
+			return row.withProblem(errors.New("the voters have just changed; repeat the command"))
 		case !m.CaughtUp():
-			return row.with(errors.New("it has not caught up with its leader; start it, or wait"))
+			return row.withProblem(errors.New("it has not caught up with its leader; start it, or wait"))
 		case registered < 0:
-			return row.with(errors.New("it is not registered as broker and controller; that needs metadata.version 3.7"))
+			return row.withProblem(errors.New("it is not registered as broker and controller; that needs metadata.version 3.7"))
 		}
 		if _, err := c.verify(ctx, f.voters[i]); err != nil {
-			return row.with(err)
+			return row.withProblem(err)
 		}
 		if _, err := c.verify(ctx, former[registered]); err != nil {
-			return row.with(fmt.Errorf("the way back needs the controller address that it advertises; "+
+			return row.withProblem(fmt.Errorf("the way back needs the controller address that it advertises; "+
 				"correct advertised.listeners: %w", err))
 		}
 		return row

@@ -43,7 +43,7 @@ import (
 // A Node waits beside combined nodes until it has taken over, or can join a peer that has. Any goroutine
 // may call its methods.
 type Node struct {
-	*Door
+	*requestHandler
 	settings config.Settings
 	security *security.Node
 	logger   *slog.Logger
@@ -53,41 +53,41 @@ type Node struct {
 
 	rehearsing sync.Mutex
 
-	mu    sync.Mutex
-	facts facts
+	mu     sync.Mutex
+	shared sharedState
 }
 
-// facts are what the node tells others.
-type facts struct {
-	cluster string
-	voters  []records.Voter // of Apache's quorum
-	epoch   int32           // of the mirror, or the first one of YAKt's log
-	over    bool            // Run has returned
+// sharedState are what the node tells others.
+type sharedState struct {
+	cluster  string
+	voters   []records.Voter // of Apache's quorum
+	epoch    int32           // of the mirror, or the first one of YAKt's log
+	finished bool            // Run has returned
 
-	tried       bool  // to follow, so epoch is as new as it can be
-	unfollowed  error // why the mirror is not up to date
-	unrehearsed error
-	retired     bool   // the mirror ends with a retirement
-	attempts    int    // that the command has left
-	step        string // of the attempt that is running
-	failure     error  // of the last attempt
+	fetchTried   bool  // to follow, so epoch is as new as it can be
+	fetchErr     error // why the mirror is not up to date
+	rehearsalErr error
+	retired      bool   // the mirror ends with a retirement
+	attemptsLeft int    // that the command has left
+	step         string // of the attempt that is running
+	attemptErr   error  // of the last attempt
 }
 
 // New returns a node that has not begun. The settings must have the advertised address.
 func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Node {
 	n := &Node{settings: s, security: secure, logger: logger, mirror: &mirror{listener: s.ListenerName}}
-	n.facts.unfollowed = errors.New("this node is copying the metadata log")
-	n.facts.unrehearsed = errors.New("this node is rehearsing the migration")
+	n.shared.fetchErr = errors.New("this node is copying the metadata log")
+	n.shared.rehearsalErr = errors.New("this node is rehearsing the migration")
 	n.mirror.image.Store(new(image.Image))
 	n.mirror.caughtUp = n.caughtUp
-	n.Door = newDoor(s.Authorizer, n.mirror.image.Load)
+	n.requestHandler = newRequestHandler(s.Authorizer, n.mirror.image.Load)
 	return n
 }
 
 // Run returns once the data directory has a log, or a quorum runs that the node can join. Until then it
 // answers questions at port, and closes that afterwards.
 func (n *Node) Run(ctx context.Context, port net.Listener) (r takeover.Result, err error) {
-	defer n.update(func(f *facts) { f.over = true })
+	defer n.update(func(f *sharedState) { f.finished = true })
 	r.Cluster, r.Peers = n.settings.ClusterID, n.settings.Peers
 	if hasData, err := n.open(); err != nil || hasData {
 		return r, errors.Join(err, port.Close())
@@ -170,16 +170,16 @@ func (n *Node) describeData(dir string) {
 		return
 	}
 	if d, err := datadir.OpenStopped(dir); err == nil { // otherwise the log reports it
-		n.update(func(f *facts) { f.cluster, f.epoch = d.ClusterID(), d.Term() })
+		n.update(func(f *sharedState) { f.cluster, f.epoch = d.ClusterID(), d.Term() })
 		d.Close()
 	}
 }
 
-// apache returns a client for the combined nodes. It starts from the addresses in the file alone, so that a
+// apacheClient returns a client for the combined nodes. It starts from the addresses in the file alone, so that a
 // copy of a cluster does not follow its original.
-func (n *Node) apache() *client.Client {
+func (n *Node) apacheClient() *client.Client {
 	return &client.Client{
-		Servers: n.settings.Beside.Servers, Timeout: callTime, TLS: n.security.TLS, Login: n.security.LoginAtApache(), HasConfig: true,
+		Servers: n.settings.Beside.Servers, Timeout: brokerCallTimeout, TLS: n.security.TLS, Login: n.security.LoginAtApache(), HasConfig: true,
 	}
 }
 
@@ -188,7 +188,7 @@ func (n *Node) apache() *client.Client {
 func (n *Node) follow(ctx context.Context) (won bool) {
 	for said := ""; ctx.Err() == nil; {
 		err := n.fetch(ctx)
-		if n.due() && n.attempt(ctx) {
+		if n.attemptDue() && n.attempt(ctx) {
 			return true
 		}
 		if err != nil && ctx.Err() == nil {
@@ -196,7 +196,7 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 				n.logger.Warn("cannot follow the metadata log of the combined nodes", "err", err)
 				said = reason
 			}
-			peers.Pause(ctx, pace)
+			peers.Pause(ctx, pollInterval)
 		}
 	}
 	return false
@@ -204,39 +204,39 @@ func (n *Node) follow(ctx context.Context) (won bool) {
 
 // fetch follows Apache's leader until an attempt is due, or no leader answers.
 func (n *Node) fetch(ctx context.Context) error {
-	err := n.mirror.mend()
+	err := n.mirror.reopenIfBroken()
 	if err == nil {
-		err = n.apache().Follow(ctx, n.mirror)
+		err = n.apacheClient().Follow(ctx, n.mirror)
 	}
 	n.publish()
 	if err != nil {
-		n.update(func(f *facts) {
-			f.tried, f.unfollowed = true, fmt.Errorf("this node cannot follow the metadata log: %w", err)
+		n.update(func(f *sharedState) {
+			f.fetchTried, f.fetchErr = true, fmt.Errorf("this node cannot follow the metadata log: %w", err)
 		})
 	}
 	return err
 }
 
-// due reports whether the command has asked for an attempt, or one has to be finished.
-func (n *Node) due() bool {
-	return n.snapshot().attempts > 0 || n.mirror.electorate.NamesSuccessor(n.settings.NodeID) && n.retries.due()
+// attemptDue reports whether the command has asked for an attempt, or one has to be finished.
+func (n *Node) attemptDue() bool {
+	return n.snapshot().attemptsLeft > 0 || n.mirror.electorate.NamesSuccessor(n.settings.NodeID) && n.retries.due()
 }
 
 func (n *Node) caughtUp() bool {
 	n.publish()
-	unfit := n.mirror.fit()
+	unfit := n.mirror.checkUsable()
 	if n.mirror.image.Load().InTransaction() { // it ends within moments
 		return false
 	}
-	n.update(func(f *facts) { f.tried, f.unfollowed = true, unfit })
-	return n.due()
+	n.update(func(f *sharedState) { f.fetchTried, f.fetchErr = true, unfit })
+	return n.attemptDue()
 }
 
 // publish shows the state of the mirror to other goroutines.
 func (n *Node) publish() {
 	m := n.mirror
 	n.security.Users.SetStandIn(m.image.Load())
-	n.update(func(f *facts) {
+	n.update(func(f *sharedState) {
 		f.cluster, f.voters, f.epoch = m.cluster, m.electorate.Voters, m.tail.last().Epoch
 		f.retired = m.electorate.Successor != nil
 	})
@@ -251,11 +251,11 @@ func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 		f := n.snapshot()
 		// A node that has missed a hand-back still runs, in an epoch far below Apache's.
 		if s.Role == takeover.Running && s.Cluster != "" && s.Cluster == cmp.Or(f.cluster, s.Cluster) &&
-			f.tried && f.epoch-s.Epoch < records.RestoredGap {
+			f.fetchTried && f.epoch-s.Epoch < records.RestoredGap {
 			return true
 		}
-		if pause = pace; s.Combined != nil && s.Combined.Step != "" {
-			pause = pace / 10
+		if pause = pollInterval; s.Combined != nil && s.Combined.Step != "" {
+			pause = pollInterval / 10
 		}
 	}
 	return false
@@ -265,9 +265,9 @@ func (n *Node) awaitQuorum(ctx context.Context, addr string) bool {
 func (n *Node) Ready() (waits bool, err error) {
 	f := n.snapshot()
 	if f.step != "" {
-		return !f.over, errors.New("this node takes over, and " + f.step)
+		return !f.finished, errors.New("this node takes over, and " + f.step)
 	}
-	return !f.over, cmp.Or(f.unfollowed, f.unrehearsed)
+	return !f.finished, cmp.Or(f.fetchErr, f.rehearsalErr)
 }
 
 // Status returns the answer of this node to takeover.Question, until its log is open.
@@ -283,10 +283,10 @@ func (n *Node) Status() takeover.Status {
 		if err != nil {
 			s.WhyNot = oneLine(err)
 		}
-		if f.failure != nil {
-			s.Combined.Failure = oneLine(f.failure)
+		if f.attemptErr != nil {
+			s.Combined.Failure = oneLine(f.attemptErr)
 		}
-		if f.attempts > 0 {
+		if f.attemptsLeft > 0 {
 			s.Combined.Step = cmp.Or(f.step, "waits for its next attempt")
 		}
 	}
@@ -307,14 +307,14 @@ func Describe(s config.Settings, former []records.Voter) *takeover.Combined {
 	return c
 }
 
-func (n *Node) snapshot() facts {
+func (n *Node) snapshot() sharedState {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.facts
+	return n.shared
 }
 
-func (n *Node) update(change func(*facts)) {
+func (n *Node) update(change func(*sharedState)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	change(&n.facts)
+	change(&n.shared)
 }

@@ -20,8 +20,8 @@ import (
 	"yakt/records"
 )
 
-// turn is the time that a node leaves to another one, and to Apache's election, before it stands.
-const turn = 5 * time.Second
+// turnDelay is the time that a node leaves to another one, and to Apache's election, before it stands.
+const turnDelay = 5 * time.Second
 
 // CheckFormer returns the combined nodes as the voters of a last entry, and whether each one could take the
 // log back. q is YAKt's quorum, whose leader knows their directory ids from their fetches.
@@ -49,7 +49,7 @@ func (c Caller) CheckFormer(ctx context.Context, img *image.Image, q *client.Quo
 	plain = plainBrokers(img, all, problems, len(q.Voters()))
 	for i, v := range all {
 		if !slices.Contains(plain, v.ID) {
-			voters, rows = append(voters, v), append(rows, Row{ID: v.ID, Address: c.addrOf(v)}.with(problems[i]))
+			voters, rows = append(voters, v), append(rows, Row{ID: v.ID, Address: c.addrOf(v)}.withProblem(problems[i]))
 		}
 	}
 	return voters, rows, plain
@@ -75,13 +75,13 @@ func plainBrokers(img *image.Image, former []records.Voter, problems []error, vo
 // A Courier is a node whose quorum has committed a last entry for combined nodes. It brings them that
 // entry's batch, which makes them voters again.
 type Courier struct {
-	*Door
+	*requestHandler
 	caller Caller
 	logger *slog.Logger
 
-	first bool // it goes before the other nodes
-	last  *records.HandBack
-	tail  *tail // nil: this node has missed the end of the log
+	wasLeader bool // it goes before the other nodes
+	lastEntry *records.HandBack
+	tail      *tail // nil: this node has missed the end of the log
 }
 
 // NewCourier reads the log of a stopped node. The settings must have the advertised address.
@@ -98,10 +98,10 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 	secure.Users.SetStandIn(img)
 	directory, _ := records.ParseUUID(h.Directory) // the note is checked
 	c := &Courier{
-		Door: newDoor(s.Authorizer, func() *image.Image { return img }), logger: logger,
-		caller: Caller{h.Cluster, voterOf(s, directory), secure}, first: h.Led, last: records.ParseHandBack(h.Entry),
+		requestHandler: newRequestHandler(s.Authorizer, func() *image.Image { return img }), logger: logger,
+		caller: Caller{h.Cluster, voterOf(s, directory), secure}, wasLeader: h.Led, lastEntry: records.ParseHandBack(h.Entry),
 	}
-	log, whole := c.last.Log(from.Batches(), from.HandBack())
+	log, whole := c.lastEntry.Log(from.Batches(), from.HandBack())
 	if !whole {
 		return c, nil
 	}
@@ -124,13 +124,13 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 // It calls failed after each attempt that has not led there.
 func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
 	var turns backoff
-	if !c.first {
-		turns.wait(turn)
+	if !c.wasLeader {
+		turns.postpone(turnDelay)
 	}
 	var err error
 	began := time.Now() // each look opens connections, so they become rare while the combined nodes are down
-	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = min(pace/5+time.Since(began)/50, voterTimeout) {
-		if turns.due() && c.tail != nil && !c.apacheLeads(ctx) {
+	for pause := time.Duration(0); peers.Pause(ctx, pause); pause = min(pollInterval/5+time.Since(began)/50, voterTimeout) {
+		if turns.due() && c.tail != nil && !c.findApacheLeader(ctx) {
 			if err != nil {
 				failed(err)
 			}
@@ -139,26 +139,26 @@ func (c *Courier) Run(ctx context.Context, failed func(error)) bool {
 			} else if errors.Is(err, election.ErrTooFew) {
 				turns = backoff{}
 			}
-			turns.wait(turn)
+			turns.postpone(turnDelay)
 		}
-		if c.apacheLeads(ctx) {
+		if c.findApacheLeader(ctx) {
 			return true
 		}
 	}
 	return false
 }
 
-// apacheLeads reports whether Apache has continued the log, and then redirects brokers to its leader.
-func (c *Courier) apacheLeads(ctx context.Context) bool {
+// findApacheLeader reports whether Apache has continued the log, and then redirects brokers to its leader.
+func (c *Courier) findApacheLeader(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, voterTimeout)
 	defer cancel()
-	voters := c.last.Last.KRaftVoters().Voters
+	voters := c.lastEntry.Last.KRaftVoters().Voters
 	request := func(ctx context.Context, v records.Voter) *client.Quorum {
 		view, _ := client.ViewOf(peers.Request(ctx, c.caller.dial, c.caller.addrOf(v), peers.ClientID, client.NewDescribeQuorum()))
 		return view.Quorum
 	}
 	for q := range peers.Staggered(ctx, &voters, 0, request) {
-		if q != nil && q.Epoch >= c.last.Epoch && q.End > c.last.Last.EndOffset() {
+		if q != nil && q.Epoch >= c.lastEntry.Epoch && q.End > c.lastEntry.Last.EndOffset() {
 			q.Cluster = c.caller.Cluster
 			if leader, ok := q.LeaderAt(c.caller.Security.ListenerName); ok {
 				c.signpost.Follow(leader)
@@ -172,15 +172,15 @@ func (c *Courier) apacheLeads(ctx context.Context) bool {
 // deliver leads the voters until they have the log, and then resigns. Its error says what was missing, in case
 // they elect nobody. It is nil only if another take-over has continued the log, which Apache must have had.
 func (c *Courier) deliver(ctx context.Context) (err error) {
-	t := &term{Caller: c.caller, voters: c.last.Last.KRaftVoters().Voters, batches: c.tail.batches}
-	b := t.open(ctx, t.voters)
+	t := &term{Caller: c.caller, voters: c.lastEntry.Last.KRaftVoters().Voters, batches: c.tail.batches}
+	b := t.openBallot(ctx, t.voters)
 	defer b.close()
-	if slices.ContainsFunc(b.lines, func(l line) bool { return l.epoch-c.last.Epoch >= 2*records.RestoredGap }) {
+	if slices.ContainsFunc(b.conns, func(l voterConn) bool { return l.epoch-c.lastEntry.Epoch >= 2*records.RestoredGap }) {
 		return nil
-	} else if b.led() {
-		return errLed
+	} else if b.hasLeader() {
+		return errUnreachableLeader
 	}
-	if t.epoch, _, err = b.win(ctx, c.last.Epoch, c.tail.last()); err != nil {
+	if t.epoch, _, err = b.win(ctx, c.lastEntry.Epoch, c.tail.last()); err != nil {
 		return err
 	}
 	c.logger.Info("elected by the combined nodes; giving them the log", "epoch", t.epoch)
@@ -190,8 +190,8 @@ func (c *Courier) deliver(ctx context.Context) (err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		lacking = t.rules.Lacking()
-		reached := func(l line) bool { return slices.Contains(lacking, l.voter.ID) }
-		return overdue || !slices.ContainsFunc(b.lines, reached), nil
+		reached := func(l voterConn) bool { return slices.Contains(lacking, l.voter.ID) }
+		return overdue || !slices.ContainsFunc(b.conns, reached), nil
 	})
 	if err != nil {
 		return err

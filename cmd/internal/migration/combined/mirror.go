@@ -32,13 +32,13 @@ const votersNote = "voters.json"
 type mirror struct {
 	*migrate.Copy          // nil until the cluster is known
 	dir, cluster, listener string
-	reported               map[int32]string // the addresses of the voters, from the last leader
+	reportedVoters         map[int32]string // the addresses of the voters, from the last leader
 	broken                 bool             // a change has failed, so the state in memory may not be that on disk
 
-	tail       tail
-	electorate election.Electorate
-	grown      int
-	image      atomic.Pointer[image.Image] // any goroutine may load it
+	tail          tail
+	electorate    election.Electorate
+	appendedBytes int
+	image         atomic.Pointer[image.Image] // any goroutine may load it
 
 	// caughtUp is called whenever the mirror has all committed records. If it returns true, Follow returns.
 	caughtUp func() bool
@@ -57,14 +57,14 @@ func (m *mirror) Begin(cluster string) (err error) {
 		return err
 	}
 	m.cluster, m.broken = cluster, false
-	if err := migrate.ReadNote(filepath.Join(m.dir, votersNote), &m.reported); err != nil {
-		m.reported = nil // without voters, nobody stands
+	if err := migrate.ReadNote(filepath.Join(m.dir, votersNote), &m.reportedVoters); err != nil {
+		m.reportedVoters = nil // without voters, nobody stands
 	}
 	return m.load()
 }
 
-// mend opens the mirror again after a failure, such as a full disk.
-func (m *mirror) mend() error {
+// reopenIfBroken opens the mirror again after a failure, such as a full disk.
+func (m *mirror) reopenIfBroken() error {
 	if !m.broken {
 		return nil
 	}
@@ -75,17 +75,17 @@ func (m *mirror) mend() error {
 	return m.Begin(m.cluster)
 }
 
-func (m *mirror) failed(err error) error {
+func (m *mirror) noteFailure(err error) error {
 	m.broken = m.broken || err != nil
 	return err
 }
 
 // load reads the mirror from disk.
 func (m *mirror) load() (err error) {
-	defer func() { m.failed(err) }()
+	defer func() { m.noteFailure(err) }()
 	m.tail, m.electorate = tail{}, election.Electorate{}
-	for _, id := range slices.Sorted(maps.Keys(m.reported)) {
-		static := records.Voter{ID: id, Endpoints: []records.VoterEndpoint{endpoint(m.listener, m.reported[id])}}
+	for _, id := range slices.Sorted(maps.Keys(m.reportedVoters)) {
+		static := records.Voter{ID: id, Endpoints: []records.VoterEndpoint{endpoint(m.listener, m.reportedVoters[id])}}
 		m.electorate.Voters = append(m.electorate.Voters, static)
 	}
 	if end, _ := m.End(); end == 0 {
@@ -130,36 +130,36 @@ func (m *mirror) replay(base *image.Image, batches iter.Seq2[records.Batch, erro
 
 // Leader implements wire.MetadataLog.
 func (m *mirror) Leader(q wire.Quorum) error {
-	if maps.Equal(q.Voters, m.reported) {
+	if maps.Equal(q.Voters, m.reportedVoters) {
 		return nil
 	}
 	if err := migrate.WriteNote(filepath.Join(m.dir, votersNote), q.Voters); err != nil {
 		return err
 	}
-	m.reported = q.Voters
+	m.reportedVoters = q.Voters
 	return m.load()
 }
 
 // Replace implements wire.MetadataLog.
 func (m *mirror) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	if err := m.Copy.Replace(offset, epoch, size, file); err != nil {
-		return m.failed(err)
+		return m.noteFailure(err)
 	}
 	return m.load()
 }
 
 // Truncate implements wire.MetadataLog.
 func (m *mirror) Truncate(offset int64, epoch int32) error {
-	return m.failed(errors.Join(m.Copy.Truncate(offset, epoch), m.load()))
+	return m.noteFailure(errors.Join(m.Copy.Truncate(offset, epoch), m.load()))
 }
 
 // Append implements wire.MetadataLog.
 func (m *mirror) Append(data []byte) error {
 	if err := m.Copy.Append(data); err != nil {
-		return m.failed(err)
+		return m.noteFailure(err)
 	}
-	m.grown += len(data)
-	return m.failed(m.replay(m.image.Load(), func(yield func(records.Batch, error) bool) {
+	m.appendedBytes += len(data)
+	return m.noteFailure(m.replay(m.image.Load(), func(yield func(records.Batch, error) bool) {
 		for b, rest, err := records.ParseBatch(data); err == nil && yield(b, nil); {
 			b, rest, err = records.ParseBatch(rest)
 		}
@@ -171,10 +171,10 @@ func (m *mirror) Committed(highWatermark int64) (done bool, err error) {
 	if end, _ := m.End(); highWatermark < 0 || end < highWatermark {
 		return false, nil
 	}
-	if done = m.caughtUp(); done || m.grown < mirrorBytes {
+	if done = m.caughtUp(); done || m.appendedBytes < mirrorBytes {
 		return done, nil
 	}
-	m.grown = -m.grown // the next copy may be as long as this one
+	m.appendedBytes = -m.appendedBytes // the next copy may be as long as this one
 	return false, m.Truncate(0, 0)
 }
 
@@ -185,11 +185,11 @@ func (m *mirror) write(batches ...records.Batch) error {
 			return err
 		}
 	}
-	return m.failed(m.Sync())
+	return m.noteFailure(m.Sync())
 }
 
-// fit returns an error unless YAKt can continue the mirror.
-func (m *mirror) fit() error {
+// checkUsable returns an error unless YAKt can continue the mirror.
+func (m *mirror) checkUsable() error {
 	if m.Copy == nil || m.broken || m.tail.last().End == 0 {
 		return errors.New("this node has no copy of the log")
 	}

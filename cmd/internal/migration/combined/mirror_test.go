@@ -52,12 +52,12 @@ func elected(t *testing.T) (*Node, *term) {
 	must(t, m.Begin("MkU3OEVBNTcwNTJENDM2Qg"))
 	must(t, m.Leader(wire.Quorum{Voters: map[int32]string{1: "a:9093", 2: "b:9093", 3: "c:9093"}}))
 	won := &term{Caller: Caller{Cluster: m.cluster, Self: voterOf(n.settings, records.UUID{1})}, epoch: 101, voters: m.electorate.Voters}
-	first, err := control(0, 1, []records.ControlRecord{&records.LeaderChange{LeaderID: 1, Voters: []int32{1, 2, 3}}})
+	first, err := controlBatch(0, 1, []records.ControlRecord{&records.LeaderChange{LeaderID: 1, Voters: []int32{1, 2, 3}}})
 	must(t, err)
-	opening, err := control(1, won.epoch, m.electorate.RetirementRecords(won.Self, nil))
+	opening, err := controlBatch(1, won.epoch, m.electorate.RetirementRecords(won.Self, nil))
 	must(t, err)
 	must(t, m.write(first, opening))
-	won.rules, won.batches, won.grown = election.Retire([]int32{1, 2, 3}, m.tail.positions()), slices.Clip(m.tail.batches), make(chan struct{})
+	won.rules, won.batches, won.appended = election.Retire([]int32{1, 2, 3}, m.tail.positions()), slices.Clip(m.tail.batches), make(chan struct{})
 	return n, won
 }
 
@@ -67,8 +67,8 @@ func restart(t *testing.T, n *Node) *Node {
 	must(t, n.mirror.Close())
 	n.mirror.Copy = nil
 	n, hasData := start(t, n.settings.DataDir)
-	if ids := election.IDs(n.mirror.electorate.Voters); hasData || !n.due() || !slices.Equal(ids, []int32{1, 2, 3}) {
-		t.Fatalf("the node has data: %t, stands: %t, among %v", hasData, n.due(), ids)
+	if ids := election.IDs(n.mirror.electorate.Voters); hasData || !n.attemptDue() || !slices.Equal(ids, []int32{1, 2, 3}) {
+		t.Fatalf("the node has data: %t, stands: %t, among %v", hasData, n.attemptDue(), ids)
 	}
 	return n
 }
@@ -120,11 +120,11 @@ func TestMirrorRecoversFromAFailedWrite(t *testing.T) {
 	n = restart(t, n) // its next write begins a file
 	inTheWay := filepath.Join(filepath.Dir(segmentOf(t, n.mirror)), "00000000000000000004.log")
 	must(t, os.MkdirAll(filepath.Join(inTheWay, "x"), 0o700))
-	if n.confirm(won, 4, 4) == nil || n.mirror.fit() == nil {
+	if n.confirm(won, 4, 4) == nil || n.mirror.checkUsable() == nil {
 		t.Fatal("a mirror that cannot be written is fit")
 	}
 	must(t, os.RemoveAll(inTheWay))
-	must(t, n.mirror.mend())
+	must(t, n.mirror.reopenIfBroken())
 	must(t, n.confirm(won, 4, 4))
 	if last := restart(t, n).mirror.tail.last(); last.End != 6 {
 		t.Errorf("the log ends at %v", last)
@@ -173,7 +173,7 @@ func TestReleasedNoteOfTheVotersIsRead(t *testing.T) {
 	n, _ := elected(t)
 	must(t, os.WriteFile(filepath.Join(n.mirror.dir, "voters.json"), []byte(released), 0o600))
 
-	if got := restart(t, n).mirror.reported; got[2] != "b:9093" {
+	if got := restart(t, n).mirror.reportedVoters; got[2] != "b:9093" {
 		t.Errorf("the voters are %v", got)
 	}
 }

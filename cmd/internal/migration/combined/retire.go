@@ -23,13 +23,13 @@ const fillerRecords = 10_000
 func (n *Node) attempt(ctx context.Context) bool {
 	err := n.takeOver(ctx)
 	n.publish()
-	n.update(func(f *facts) {
+	n.update(func(f *sharedState) {
 		if err != nil {
-			f.attempts, f.failure, f.step = max(0, f.attempts-1), err, ""
+			f.attemptsLeft, f.attemptErr, f.step = max(0, f.attemptsLeft-1), err, ""
 		}
 	})
 	if err != nil && !errors.Is(err, election.ErrTooFew) {
-		n.retries.wait(pace)
+		n.retries.postpone(pollInterval)
 	}
 	if err != nil && ctx.Err() == nil {
 		n.logger.Warn("this attempt to take over has failed", "err", err)
@@ -39,25 +39,25 @@ func (n *Node) attempt(ctx context.Context) bool {
 
 func (n *Node) takeOver(ctx context.Context) error {
 	m := n.mirror
-	if err := m.fit(); err != nil {
+	if err := m.checkUsable(); err != nil {
 		return err
 	}
 	id, _, err := migrate.ReadIdentity(m.dir)
 	if err != nil {
 		return err
 	}
-	n.steps("asks the old voters for their votes")
+	n.setStep("asks the old voters for their votes")
 	t := &term{Caller: Caller{m.cluster, voterOf(n.settings, id.Directory), n.security}, voters: m.electorate.Voters}
-	b := t.open(ctx, t.voters)
+	b := t.openBallot(ctx, t.voters)
 	defer b.close()
 	// Right after a response of the leader, the mirror is least likely to lack a record of the voters.
-	switch unfollowed := n.snapshot().unfollowed; {
-	case unfollowed != nil && b.led():
-		return errors.Join(errLed, unfollowed)
-	case unfollowed == nil && (n.fetch(ctx) != nil || !n.due()):
+	switch unfollowed := n.snapshot().fetchErr; {
+	case unfollowed != nil && b.hasLeader():
+		return errors.Join(errUnreachableLeader, unfollowed)
+	case unfollowed == nil && (n.fetch(ctx) != nil || !n.attemptDue()):
 		return errors.New("the leader of the combined nodes has changed")
 	}
-	if err := m.fit(); err != nil || !reflect.DeepEqual(m.electorate.Voters, t.voters) {
+	if err := m.checkUsable(); err != nil || !reflect.DeepEqual(m.electorate.Voters, t.voters) {
 		return errors.Join(errors.New("the log has just changed"), err)
 	}
 	last := m.tail.last()
@@ -65,7 +65,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 	if t.epoch, granted, err = b.win(ctx, last.Epoch, last); err != nil {
 		return err
 	}
-	opening, err := control(last.End, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
+	opening, err := controlBatch(last.End, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
 	if err == nil {
 		err = m.write(opening)
 	}
@@ -74,7 +74,9 @@ func (n *Node) takeOver(ctx context.Context) error {
 	}
 	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", last.End, "votes", granted)
 	n.publish()
-	n.update(func(f *facts) { f.unfollowed = errors.New("this node has deposed the leader of the combined nodes") })
+	n.update(func(f *sharedState) {
+		f.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
+	})
 	t.rules, t.batches = election.Retire(election.IDs(t.voters), m.tail.positions()), m.tail.batches
 	var unwritten error
 	return n.lead(ctx, t, func(overdue bool) (done bool, err error) {
@@ -87,13 +89,13 @@ func (n *Node) takeOver(ctx context.Context) error {
 			t.rules.Overdue()
 		}
 		from, to, done = t.rules.End(), t.rules.NextConfirmationOffset(), t.rules.Done()
-		n.steps(awaited(t.rules))
+		n.setStep(describeWait(t.rules))
 		t.mu.Unlock()
 		switch {
 		case done:
 			if unwritten = n.continueLog(); unwritten != nil { // another election would only lengthen the log
 				n.logger.Error("cannot write the data directory; retrying", "err", unwritten)
-				n.steps("cannot write its data directory: " + unwritten.Error())
+				n.setStep("cannot write its data directory: " + unwritten.Error())
 			}
 			return unwritten == nil, nil
 		case to > 0:
@@ -103,10 +105,10 @@ func (n *Node) takeOver(ctx context.Context) error {
 	})
 }
 
-func (n *Node) steps(text string) { n.update(func(f *facts) { f.step = text }) }
+func (n *Node) setStep(text string) { n.update(func(f *sharedState) { f.step = text }) }
 
-// awaited says what a retirement waits for.
-func awaited(t *election.Term) string {
+// describeWait says what a retirement waits for.
+func describeWait(t *election.Term) string {
 	if t.Stored() {
 		return fmt.Sprintf("waits for a heartbeat of the brokers %v", t.Silent())
 	}
@@ -126,7 +128,7 @@ func (n *Node) confirm(t *term, from, to int64) error {
 		batches = append(batches, b.Batch())
 		from = batches[len(batches)-1].EndOffset()
 	}
-	closing, err := control(from, t.epoch, election.SoleVoterRecords(t.Self))
+	closing, err := controlBatch(from, t.epoch, election.SoleVoterRecords(t.Self))
 	if batches = append(batches, closing); err == nil {
 		err = n.mirror.write(batches...)
 	}
@@ -137,7 +139,7 @@ func (n *Node) confirm(t *term, from, to int64) error {
 	return err
 }
 
-func control(offset int64, epoch int32, all []records.ControlRecord) (records.Batch, error) {
+func controlBatch(offset int64, epoch int32, all []records.ControlRecord) (records.Batch, error) {
 	b := records.NewBatchBuilder(offset, epoch, time.Now().UnixMilli())
 	for _, r := range all {
 		if err := b.AddControl(r); err != nil {
@@ -150,7 +152,7 @@ func control(offset int64, epoch int32, all []records.ControlRecord) (records.Ba
 // continueLog writes the data directory. Until that has its name, a restarted node stands again.
 func (n *Node) continueLog() error {
 	s := n.settings
-	n.steps("writes its data directory")
+	n.setStep("writes its data directory")
 	n.logger.Info("the old voters are retired; this node continues the log", "dir", s.DataDir)
 	old, err := n.mirror.Read()
 	if err != nil {

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// pace is the time between two announcements, and the longest wait of a Fetch.
-	pace = 500 * time.Millisecond
-	// callTime is how long a broker may take to call a new controller. It sends a heartbeat every two seconds.
-	callTime = 3 * time.Second
+	// pollInterval is the time between two announcements, and the longest wait of a Fetch.
+	pollInterval = 500 * time.Millisecond
+	// brokerCallTimeout is how long a broker may take to call a new controller. It sends a heartbeat every two seconds.
+	brokerCallTimeout = 3 * time.Second
 )
 
 // A term carries out an election.Term: it announces the epoch, and serves the voters' fetches.
@@ -33,29 +33,29 @@ type term struct {
 	epoch  int32
 	voters []records.Voter
 
-	mu      sync.Mutex
-	rules   *election.Term
-	batches []records.Batch // those between the positions of rules
-	grown   chan struct{}   // closed by the next append
-	news    chan struct{}   // wakes lead
+	mu       sync.Mutex
+	rules    *election.Term
+	batches  []records.Batch // those between the positions of rules
+	appended chan struct{}   // closed by the next append
+	changed  chan struct{}   // wakes lead
 }
 
-// A Door answers Kafka's protocol for a node without a log: as the leader during its term, and
+// A requestHandler answers Kafka's protocol for a node without a log: as the leader during its term, and
 // otherwise as a signpost.
-type Door struct {
+type requestHandler struct {
 	signpost   *controller.Signpost
 	authorizer *access.Authorizer
 	image      func() *image.Image // has the ACLs
-	term       atomic.Pointer[term]
+	activeTerm atomic.Pointer[term]
 }
 
-func newDoor(a *access.Authorizer, img func() *image.Image) *Door {
-	return &Door{signpost: controller.NewSignpost(func(int32, access.Caller) {}), authorizer: a, image: img}
+func newRequestHandler(a *access.Authorizer, img func() *image.Image) *requestHandler {
+	return &requestHandler{signpost: controller.NewSignpost(func(int32, access.Caller) {}), authorizer: a, image: img}
 }
 
 // Begin answers a request like controller.Controller.Begin.
-func (d *Door) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
-	t := d.term.Load()
+func (d *requestHandler) Begin(ctx context.Context, from access.Caller, req kmsg.Request) (func() (kmsg.Response, error), bool) {
+	t := d.activeTerm.Load()
 	if t == nil {
 		return d.signpost.Begin(ctx, from, req)
 	}
@@ -83,17 +83,17 @@ func (t *term) update(change func()) {
 	defer t.mu.Unlock()
 	change()
 	select {
-	case t.news <- struct{}{}:
+	case t.changed <- struct{}{}:
 	default:
 	}
 }
 
 // fetch serves a voter. Any other node waits for the controller, and is told to ask again.
 func (t *term) fetch(ctx context.Context, req *kmsg.FetchRequest, counts bool) *kmsg.FetchResponse {
-	ctx, cancel := context.WithTimeout(ctx, pace)
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if asked, ok := t.ofVoter(req); ok && counts {
+	if asked, ok := t.positionOfVoter(req); ok && counts {
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.RecordBatches = -1, -1, -1, []byte{}
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = t.Self.ID, t.epoch
@@ -109,8 +109,8 @@ func (t *term) fetch(ctx context.Context, req *kmsg.FetchRequest, counts bool) *
 	return resp
 }
 
-// ofVoter returns the position in a Fetch that one of the voters has sent in this epoch.
-func (t *term) ofVoter(req *kmsg.FetchRequest) (election.Position, bool) {
+// positionOfVoter returns the position in a Fetch that one of the voters has sent in this epoch.
+func (t *term) positionOfVoter(req *kmsg.FetchRequest) (election.Position, bool) {
 	if req.Version < 17 || req.ClusterID == nil || *req.ClusterID != t.Cluster ||
 		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return election.Position{}, false
@@ -129,7 +129,7 @@ func (t *term) read(ctx context.Context, id int32, at election.Position, limit i
 		var reply election.Reply
 		var batches []records.Batch
 		var grown <-chan struct{}
-		t.update(func() { reply, batches, grown = t.rules.Fetch(id, at), t.batches, t.grown })
+		t.update(func() { reply, batches, grown = t.rules.Fetch(id, at), t.batches, t.appended })
 		switch {
 		case reply.Truncate != nil:
 			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = reply.Truncate.Epoch, reply.Truncate.End
@@ -158,25 +158,25 @@ func (t *term) append(batches []records.Batch) {
 			t.rules.Appended(positionOf(b))
 		}
 		t.batches = append(t.batches, batches...)
-		close(t.grown)
-		t.grown = make(chan struct{})
+		close(t.appended)
+		t.appended = make(chan struct{})
 	})
 }
 
 // lead runs a term at a door. It calls step whenever something has changed, until that is done, or a voter
 // has a later epoch. overdue tells step that the log has not grown for callTime.
-func (d *Door) lead(ctx context.Context, t *term, step func(overdue bool) (done bool, err error)) error {
-	t.grown, t.news, t.batches = make(chan struct{}), make(chan struct{}, 1), slices.Clip(t.batches)
-	d.term.Store(t)
-	defer d.term.Store(nil)
+func (d *requestHandler) lead(ctx context.Context, t *term, step func(overdue bool) (done bool, err error)) error {
+	t.appended, t.changed, t.batches = make(chan struct{}), make(chan struct{}, 1), slices.Clip(t.batches)
+	d.activeTerm.Store(t)
+	defer d.activeTerm.Store(nil)
 	ctx, end := context.WithCancelCause(ctx)
 	var announcing sync.WaitGroup
 	defer announcing.Wait()
 	defer end(nil)
 	for _, v := range t.voters {
 		announcing.Go(func() {
-			t.repeat(ctx, t.addrOf(v), pace, func(ctx context.Context, conn net.Conn) error {
-				epoch, err := t.begin(ctx, conn, t.Self, t.epoch)
+			t.repeat(ctx, t.addrOf(v), pollInterval, func(ctx context.Context, conn net.Conn) error {
+				epoch, err := t.beginEpoch(ctx, conn, t.Self, t.epoch)
 				if epoch > t.epoch {
 					end(fmt.Errorf("node %d has begun a later epoch; it may be unable to reach %s", v.ID, peers.AddrOf(t.Self)))
 				}
@@ -184,7 +184,7 @@ func (d *Door) lead(ctx context.Context, t *term, step func(overdue bool) (done 
 			})
 		})
 	}
-	timer := time.NewTimer(callTime)
+	timer := time.NewTimer(brokerCallTimeout)
 	defer timer.Stop()
 	for overdue := false; ; {
 		before := len(t.batches) // only step appends
@@ -192,10 +192,10 @@ func (d *Door) lead(ctx context.Context, t *term, step func(overdue bool) (done 
 			return err
 		}
 		if overdue || len(t.batches) > before {
-			timer.Reset(callTime)
+			timer.Reset(brokerCallTimeout)
 		}
 		select {
-		case <-t.news:
+		case <-t.changed:
 			overdue = false
 		case <-timer.C:
 			overdue = true
@@ -215,10 +215,10 @@ func (c Caller) repeat(ctx context.Context, addr string, every time.Duration, se
 			conn, err = c.dial(attempt, addr)
 		}
 		if pause = every; err != nil {
-			conn, pause = nil, pace
+			conn, pause = nil, pollInterval
 		} else if send(attempt, conn) != nil {
 			conn.Close()
-			conn, pause = nil, pace
+			conn, pause = nil, pollInterval
 		}
 		cancel()
 	}

@@ -31,7 +31,7 @@ func TestOnlyVotersOfTheTermCount(t *testing.T) {
 			var err error
 			n.authorizer, err = access.New("User:node", "false")
 			must(t, err)
-			n.term.Store(won)
+			n.activeTerm.Store(won)
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel() // no Fetch waits
 			for i := range won.voters[:2] {

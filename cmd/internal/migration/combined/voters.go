@@ -62,25 +62,25 @@ func (c Caller) dial(ctx context.Context, addr string) (net.Conn, error) {
 // which the voters rarely get a record that the candidate lacks.
 type ballot struct {
 	Caller
-	voters []records.Voter
-	lines  []line // of those that have answered
-	silent error  // about the others
+	voters      []records.Voter
+	conns       []voterConn // of those that have answered
+	unreachable error       // about the others
 }
 
-type line struct {
+type voterConn struct {
 	net.Conn
 	voter         records.Voter
 	leader, epoch int32
 	err           error
 }
 
-// open asks the voters for their epochs.
-func (c Caller) open(ctx context.Context, voters []records.Voter) *ballot {
+// openBallot asks the voters for their epochs.
+func (c Caller) openBallot(ctx context.Context, voters []records.Voter) *ballot {
 	ctx, cancel := context.WithTimeout(ctx, voterTimeout)
 	defer cancel()
 	b := &ballot{Caller: c, voters: voters}
-	for _, l := range peers.All(voters, func(v records.Voter) line {
-		l := line{voter: v}
+	for _, l := range peers.All(voters, func(v records.Voter) voterConn {
+		l := voterConn{voter: v}
 		if l.Conn, l.err = c.dial(ctx, c.addrOf(v)); l.err == nil {
 			if l.leader, l.epoch, l.err = wire.AskLeader(ctx, l); l.err != nil {
 				l.Close()
@@ -89,23 +89,23 @@ func (c Caller) open(ctx context.Context, voters []records.Voter) *ballot {
 		return l
 	}) {
 		if l.err != nil {
-			b.silent = errors.Join(b.silent, fmt.Errorf("node %d: %w", l.voter.ID, l.err))
+			b.unreachable = errors.Join(b.unreachable, fmt.Errorf("node %d: %w", l.voter.ID, l.err))
 			continue
 		}
-		b.lines = append(b.lines, l)
+		b.conns = append(b.conns, l)
 	}
 	return b
 }
 
 func (b *ballot) close() {
-	for _, l := range b.lines {
+	for _, l := range b.conns {
 		l.Close()
 	}
 }
 
-// led reports whether one of the voters leads. A candidate that cannot follow it would only depose it.
-func (b *ballot) led() bool {
-	return slices.ContainsFunc(b.lines, func(l line) bool { return l.leader == l.voter.ID })
+// hasLeader reports whether one of the voters leads. A candidate that cannot follow it would only depose it.
+func (b *ballot) hasLeader() bool {
+	return slices.ContainsFunc(b.conns, func(l voterConn) bool { return l.leader == l.voter.ID })
 }
 
 // backoff spaces the elections that nobody has asked for. Each raises the voters' epoch, which must stay far
@@ -117,8 +117,8 @@ type backoff struct {
 
 func (b *backoff) due() bool { return time.Now().After(b.next) }
 
-// wait doubles the pause, from the given one on. Nodes that take turns get different times.
-func (b *backoff) wait(first time.Duration) {
+// postpone doubles the pause, from the given one on. Nodes that take turns get different times.
+func (b *backoff) postpone(first time.Duration) {
 	b.pause = min(max(2*b.pause, first), 2*time.Minute)
 	b.next = time.Now().Add(b.pause + rand.N(b.pause))
 }
@@ -126,16 +126,16 @@ func (b *backoff) wait(first time.Duration) {
 // win asks for votes for a log. The new epoch is above from.
 func (b *ballot) win(ctx context.Context, from int32, last election.Position) (epoch int32, granted []int32, err error) {
 	var epochs []int32
-	for _, l := range b.lines {
+	for _, l := range b.conns {
 		epochs = append(epochs, l.epoch)
 	}
 	if epoch, err = election.CandidateEpoch(len(b.voters), from, epochs); err != nil {
-		return 0, nil, errors.Join(err, b.silent)
+		return 0, nil, errors.Join(err, b.unreachable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, voterTimeout)
 	defer cancel()
-	lost := b.silent
-	for l := range peers.Staggered(ctx, &b.lines, 0, func(ctx context.Context, l line) line {
+	lost := b.unreachable
+	for l := range peers.Staggered(ctx, &b.conns, 0, func(ctx context.Context, l voterConn) voterConn {
 		l.err = b.vote(ctx, l, l.voter, kmsg.VoteRequestTopicPartition{
 			CandidateEpoch: epoch, LastOffsetEpoch: last.Epoch, LastOffset: last.End,
 		})
@@ -151,8 +151,8 @@ func (b *ballot) win(ctx context.Context, from int32, last election.Position) (e
 }
 
 var (
-	errRefused = errors.New("it has a newer log, or has voted for another node")
-	errLed     = errors.New("the combined nodes have a leader, but this node cannot ask it")
+	errRefused           = errors.New("it has a newer log, or has voted for another node")
+	errUnreachableLeader = errors.New("the combined nodes have a leader, but this node cannot ask it")
 )
 
 // vote returns nil if the vote is granted.
@@ -202,9 +202,9 @@ func (c Caller) verify(ctx context.Context, v records.Voter) (int32, error) {
 	return epoch, err
 }
 
-// begin tells a node the leader of an epoch, and returns the node's own epoch afterwards. The request is
+// beginEpoch tells a node the leader of an epoch, and returns the node's own epoch afterwards. The request is
 // for any node id, because a file may list addresses without ids.
-func (c Caller) begin(ctx context.Context, conn net.Conn, leader records.Voter, epoch int32) (int32, error) {
+func (c Caller) beginEpoch(ctx context.Context, conn net.Conn, leader records.Voter, epoch int32) (int32, error) {
 	req := &kmsg.BeginQuorumEpochRequest{Version: 1, ClusterID: &c.Cluster, VoterID: -1, Topics: []kmsg.BeginQuorumEpochRequestTopic{{
 		Topic:      image.MetadataTopic,
 		Partitions: []kmsg.BeginQuorumEpochRequestTopicPartition{{LeaderID: leader.ID, LeaderEpoch: epoch}},
