@@ -1,52 +1,93 @@
 package combined
 
+// This file keeps the former voters with YAKt's leader after a take-over. A combined node that loses its leader
+// asks only the addresses in its own file. Those are the other combined nodes, none of which would know the new one.
+
 import (
-	"cmp"
 	"context"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"yakt/cmd/internal/datadir"
-	"yakt/cmd/internal/peers"
 	"yakt/controller"
 	"yakt/controller/image"
 	"yakt/records"
 	"yakt/wire"
 )
 
-// Announce tells the combined nodes at some addresses who leads, until ctx ends. They look for a new leader
-// only at each other's addresses, where nobody would know it.
+// Announce tells the combined nodes at some addresses who leads, until ctx ends. node is this node's controller, and
+// voters returns the voters of YAKt's quorum.
 //
 // The addresses must come from this node's own file, so that a copy of a cluster cannot reach its
 // original. Every node announces, because the leader's file may no longer have them.
 func (c Caller) Announce(ctx context.Context, addrs []string, node *controller.Controller, voters func() []records.Voter) {
-	peers.All(addrs, func(addr string) bool {
-		var told int32
-		var asked time.Time
-		c.repeat(ctx, addr, pollInterval/10, func(ctx context.Context, conn net.Conn) error {
-			id, epoch := node.Leader()
-			all, img := voters(), node.Image()
-			i := slices.IndexFunc(all, func(v records.Voter) bool { return v.ID == id })
-			if i < 0 || img.Epoch() != epoch || epoch == told && time.Since(asked) < pollInterval {
-				return nil
-			}
-			told, asked = epoch, time.Now()
-			knows, in, err := wire.AskLeader(ctx, conn)
-			if err == nil && sharesHistory(img, knows, in) && (in < epoch || in == epoch && knows < 0) {
-				_, err = c.beginEpoch(ctx, conn, all[i], epoch)
-			}
-			return err
-		})
-		return true
-	})
+	var announcing sync.WaitGroup
+	for _, addr := range addrs {
+		a := announcer{caller: c, node: node, voters: voters}
+		announcing.Go(func() { c.repeat(ctx, addr, fastPollInterval, a.announce) })
+	}
+	announcing.Wait()
 }
 
-// sharesHistory reports whether a node with this leader and epoch has been retired for the log of an image. One
-// that was formatted again would halt on that log, and a cluster that Apache leads must not be deposed by a
-// restore. A node that has only missed the take-over learns of it from the others.
+// announcer keeps one combined node with YAKt's leader.
+type announcer struct {
+	caller Caller
+	// node is the controller of this node, which knows the leader.
+	node *controller.Controller
+	// voters returns the voters of YAKt's quorum, with their addresses.
+	voters func() []records.Voter
+
+	// checkedEpoch is the epoch of YAKt's leader when the combined node was last asked whom it follows.
+	checkedEpoch int32
+	// checkedAt is when that was.
+	checkedAt time.Time
+}
+
+// announce tells the combined node the leader if it does not know it. It asks at once after an election, and
+// otherwise once in a pollInterval.
+func (a *announcer) announce(ctx context.Context, conn net.Conn) error {
+	leaderID, epoch := a.node.Leader()
+	voters := a.voters()
+	img := a.node.Image()
+
+	// An epoch is announced only once it has a committed record, and its leader a known address.
+	leader := slices.IndexFunc(voters, func(v records.Voter) bool { return v.ID == leaderID })
+	if leader < 0 || img.Epoch() != epoch {
+		return nil
+	}
+	if epoch == a.checkedEpoch && time.Since(a.checkedAt) < pollInterval {
+		return nil
+	}
+	a.checkedEpoch = epoch
+	a.checkedAt = time.Now()
+
+	itsLeader, itsEpoch, err := wire.AskLeader(ctx, conn)
+	if err != nil {
+		return err
+	}
+	lacksLeader := itsEpoch < epoch || (itsEpoch == epoch && itsLeader < 0)
+	if !lacksLeader || !sharesHistory(img, itsLeader, itsEpoch) {
+		return nil
+	}
+	_, err = a.caller.beginEpoch(ctx, conn, voters[leader], epoch)
+	return err
+}
+
+// sharesHistory reports whether a combined node with this leader and epoch has been retired for the log of an image.
+// Only such a node may be told the leader.
 func sharesHistory(img *image.Image, leader, epoch int32) bool {
-	retired := cmp.Or(datadir.LastContinuation(img), new(records.Continuation)).LastEpoch
-	_, apacheLeads := img.Broker(leader)
-	return epoch >= retired && !apacheLeads
+	// A quorum that was restored from a backup must not depose a leader of Apache.
+	if _, apacheLeads := img.Broker(leader); apacheLeads {
+		return false
+	}
+
+	// A node below the epoch of the retirement may have been formatted again, and would halt on this log. One that has
+	// only missed the take-over learns of it from the others.
+	var retirementEpoch int32
+	if continuation := datadir.LastContinuation(img); continuation != nil {
+		retirementEpoch = continuation.LastEpoch
+	}
+	return epoch >= retirementEpoch
 }

@@ -1,17 +1,21 @@
 package combined
 
+// This file takes over from the combined nodes. The node wins an election among them, retires them as their leader by
+// making them store that it is the only voter, and then writes YAKt's data directory from its mirror of their log.
+// Package election decides when they are retired for good.
+
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
-	"strings"
 	"time"
 
 	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/migration/election"
 	"yakt/cmd/internal/progress"
+	"yakt/controller/image"
 	"yakt/raftlog/migrate"
 	"yakt/records"
 )
@@ -20,94 +24,170 @@ import (
 const fillerRecords = 10_000
 
 // attempt tries once to take over, and reports whether the data directory has the log.
-func (n *Node) attempt(ctx context.Context) bool {
+func (n *Node) attempt(ctx context.Context) (won bool) {
 	err := n.takeOver(ctx)
 	n.publish()
-	n.update(func(f *sharedState) {
-		if err != nil {
-			f.attemptsLeft, f.attemptErr, f.step = max(0, f.attemptsLeft-1), err, ""
-		}
+	if err == nil {
+		return true
+	}
+
+	n.update(func(s *sharedState) {
+		s.attemptsLeft = max(0, s.attemptsLeft-1)
+		s.attemptErr = err
+		s.step = ""
 	})
-	if err != nil && !errors.Is(err, election.ErrTooFew) {
+
+	// An attempt that has reached too few voters has asked for no vote, so to repeat it soon disturbs nobody.
+	if !errors.Is(err, election.ErrTooFew) {
 		n.retries.postpone(pollInterval)
 	}
-	if err != nil && ctx.Err() == nil {
+	if ctx.Err() == nil {
 		n.logger.Warn("this attempt to take over has failed", "err", err)
+	}
+	return false
+}
+
+// takeOver wins an election among the old voters and retires them. It returns nil once the data directory has the log.
+func (n *Node) takeOver(ctx context.Context) error {
+	// A node that deposed Apache's leader with a log that YAKt cannot continue would leave the cluster without a controller.
+	if err := n.mirror.checkUsable(); err != nil {
+		return err
+	}
+	t, err := n.newTerm()
+	if err != nil {
+		return err
+	}
+
+	n.setStep("asks the old voters for their votes")
+	b := t.openBallot(ctx, t.voters)
+	defer b.close()
+	if err := n.catchUpBeforeVote(ctx, b); err != nil {
+		return err
+	}
+
+	logEnd := n.mirror.tail.last()
+	epoch, granted, err := b.win(ctx, logEnd.Epoch, logEnd)
+	if err != nil {
+		return err
+	}
+	t.epoch = epoch
+
+	if err := n.beginRetirement(t, logEnd.End, granted); err != nil {
+		return err
+	}
+	r := retirement{node: n, term: t}
+	return n.lead(ctx, t, r.step)
+}
+
+// newTerm returns a term among the voters of the mirror. It has no epoch yet.
+func (n *Node) newTerm() (*term, error) {
+	id, _, err := migrate.ReadIdentity(n.mirror.dir)
+	if err != nil {
+		return nil, err
+	}
+	caller := Caller{Cluster: n.mirror.cluster, Self: voterOf(n.settings, id.Directory), Security: n.security}
+	return &term{Caller: caller, voters: n.mirror.electorate.Voters}, nil
+}
+
+// catchUpBeforeVote fetches once more from Apache's leader, if the node follows one. It returns an error if the
+// election should not take place.
+func (n *Node) catchUpBeforeVote(ctx context.Context, b *ballot) error {
+	fetchErr := n.snapshot().fetchErr
+
+	// Without the leader's newest records this node would lose, and its election would only depose that leader.
+	if fetchErr != nil && b.hasLeader() {
+		return errors.Join(errUnreachableLeader, fetchErr)
+	}
+
+	// Right after a response of the leader, the mirror is least likely to lack a record that the voters have.
+	if fetchErr == nil {
+		err := n.fetch(ctx)
+		if err != nil || !n.attemptDue() {
+			return errors.New("the leader of the combined nodes has changed")
+		}
+	}
+
+	// That fetch may have changed the voters, and a majority of the earlier ones would prove nothing.
+	err := n.mirror.checkUsable()
+	if err != nil || !reflect.DeepEqual(n.mirror.electorate.Voters, b.voters) {
+		return errors.Join(errors.New("the log has just changed"), err)
+	}
+	return nil
+}
+
+// beginRetirement writes the first batch of a term that the node has won, at an offset, and prepares the term to serve
+// it. granted has the voters that have elected the node.
+//
+// The batch is on disk before any voter gets it. Otherwise a crash could leave the voters retired in favour of a node
+// that does not know it, and nobody would lead them again.
+func (n *Node) beginRetirement(t *term, offset int64, granted []int32) error {
+	m := n.mirror
+	batch, err := controlBatch(offset, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
+	if err != nil {
+		return err
+	}
+	if err := m.write(batch); err != nil {
+		return err
+	}
+
+	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", offset, "votes", granted)
+	n.publish()
+	n.update(func(s *sharedState) {
+		s.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
+	})
+
+	t.rules = election.Retire(election.IDs(t.voters), m.tail.positions())
+	t.batches = m.tail.batches
+	return nil
+}
+
+// retirement takes a term from its first batch to the new data directory.
+type retirement struct {
+	node *Node
+	term *term
+	// writeFailed says that the voters are retired, but that the last try to write the data directory has failed.
+	writeFailed bool
+}
+
+// step does what the rules of the term ask for next. It is the stepFunc of the term.
+func (r *retirement) step(overdue bool) (done bool, err error) {
+	if r.writeFailed && !overdue {
+		return false, nil // The disk gets another try after a pause, and not after each Fetch of a voter.
+	}
+
+	t := r.term
+	t.mu.Lock()
+	if overdue {
+		t.rules.Overdue()
+	}
+	logEnd := t.rules.End()
+	confirmAt := t.rules.NextConfirmationOffset()
+	retired := t.rules.Done()
+	r.node.setStep(describeWait(t.rules))
+	t.mu.Unlock()
+
+	switch {
+	case retired:
+		return r.writeDataDirectory(), nil
+	case confirmAt > 0:
+		return false, r.node.confirm(t, logEnd, confirmAt)
+	}
+	return false, nil
+}
+
+// writeDataDirectory reports whether it could write the data directory. A failure does not end the term, because
+// another election would not mend the disk, and would only lengthen the log.
+func (r *retirement) writeDataDirectory() (written bool) {
+	err := r.node.continueLog()
+	r.writeFailed = err != nil
+	if err != nil {
+		r.node.logger.Error("cannot write the data directory; retrying", "err", err)
+		r.node.setStep("cannot write its data directory: " + err.Error())
 	}
 	return err == nil
 }
 
-func (n *Node) takeOver(ctx context.Context) error {
-	m := n.mirror
-	if err := m.checkUsable(); err != nil {
-		return err
-	}
-	id, _, err := migrate.ReadIdentity(m.dir)
-	if err != nil {
-		return err
-	}
-	n.setStep("asks the old voters for their votes")
-	t := &term{Caller: Caller{m.cluster, voterOf(n.settings, id.Directory), n.security}, voters: m.electorate.Voters}
-	b := t.openBallot(ctx, t.voters)
-	defer b.close()
-	// Right after a response of the leader, the mirror is least likely to lack a record of the voters.
-	switch unfollowed := n.snapshot().fetchErr; {
-	case unfollowed != nil && b.hasLeader():
-		return errors.Join(errUnreachableLeader, unfollowed)
-	case unfollowed == nil && (n.fetch(ctx) != nil || !n.attemptDue()):
-		return errors.New("the leader of the combined nodes has changed")
-	}
-	if err := m.checkUsable(); err != nil || !reflect.DeepEqual(m.electorate.Voters, t.voters) {
-		return errors.Join(errors.New("the log has just changed"), err)
-	}
-	last := m.tail.last()
-	var granted []int32
-	if t.epoch, granted, err = b.win(ctx, last.Epoch, last); err != nil {
-		return err
-	}
-	opening, err := controlBatch(last.End, t.epoch, m.electorate.RetirementRecords(t.Self, granted))
-	if err == nil {
-		err = m.write(opening)
-	}
-	if err != nil {
-		return err
-	}
-	n.logger.Info("elected by the old voters; retiring them", "epoch", t.epoch, "offset", last.End, "votes", granted)
-	n.publish()
-	n.update(func(f *sharedState) {
-		f.fetchErr = errors.New("this node has deposed the leader of the combined nodes")
-	})
-	t.rules, t.batches = election.Retire(election.IDs(t.voters), m.tail.positions()), m.tail.batches
-	var unwritten error
-	return n.lead(ctx, t, func(overdue bool) (done bool, err error) {
-		if unwritten != nil && !overdue {
-			return false, nil
-		}
-		var from, to int64
-		t.mu.Lock()
-		if overdue {
-			t.rules.Overdue()
-		}
-		from, to, done = t.rules.End(), t.rules.NextConfirmationOffset(), t.rules.Done()
-		n.setStep(describeWait(t.rules))
-		t.mu.Unlock()
-		switch {
-		case done:
-			if unwritten = n.continueLog(); unwritten != nil { // another election would only lengthen the log
-				n.logger.Error("cannot write the data directory; retrying", "err", unwritten)
-				n.setStep("cannot write its data directory: " + unwritten.Error())
-			}
-			return unwritten == nil, nil
-		case to > 0:
-			return false, n.confirm(t, from, to)
-		}
-		return false, nil
-	})
-}
-
-func (n *Node) setStep(text string) { n.update(func(f *sharedState) { f.step = text }) }
-
-// describeWait says what a retirement waits for.
+// describeWait says what a retirement waits for, as the rest of a sentence about the node.
 func describeWait(t *election.Term) string {
 	if t.Stored() {
 		return fmt.Sprintf("waits for a heartbeat of the brokers %v", t.Silent())
@@ -115,45 +195,58 @@ func describeWait(t *election.Term) string {
 	return fmt.Sprintf("waits until the nodes %v fetch from it; start them, and let them reach its port", t.Lacking())
 }
 
-// confirm fills the log up to an offset, and repeats the retirement there.
-func (n *Node) confirm(t *term, from, to int64) error {
-	var batches []records.Batch
-	for from < to {
-		b := records.NewBatchBuilder(from, t.epoch, time.Now().UnixMilli())
-		for range min(to-from, fillerRecords) {
-			if err := b.Add(new(records.NoOp), 0); err != nil {
-				return err
-			}
-		}
-		batches = append(batches, b.Batch())
-		from = batches[len(batches)-1].EndOffset()
+// confirm fills the log from its end up to an offset, and repeats the retirement there. The voters get these batches
+// only once they are on disk, so that after a crash this node's log is still as new as theirs, and it can win again.
+func (n *Node) confirm(t *term, logEnd, offset int64) error {
+	batches, err := fillerBatches(logEnd, offset, t.epoch)
+	if err != nil {
+		return err
 	}
-	closing, err := controlBatch(from, t.epoch, election.SoleVoterRecords(t.Self))
-	if batches = append(batches, closing); err == nil {
-		err = n.mirror.write(batches...)
+	confirmation, err := controlBatch(offset, t.epoch, election.SoleVoterRecords(t.Self))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		n.logger.Info("confirming the retirement", "offset", from)
-		t.append(batches)
+	batches = append(batches, confirmation)
+
+	if err := n.mirror.write(batches...); err != nil {
+		return err
 	}
-	return err
+	n.logger.Info("confirming the retirement", "offset", offset)
+	t.append(batches)
+	return nil
 }
 
-func controlBatch(offset int64, epoch int32, all []records.ControlRecord) (records.Batch, error) {
-	b := records.NewBatchBuilder(offset, epoch, time.Now().UnixMilli())
-	for _, r := range all {
-		if err := b.AddControl(r); err != nil {
+// fillerBatches returns batches of records without an effect, for the offsets from one to before another.
+func fillerBatches(from, to int64, epoch int32) ([]records.Batch, error) {
+	var batches []records.Batch
+	for base := from; base < to; base += fillerRecords {
+		builder := records.NewBatchBuilder(base, epoch, time.Now().UnixMilli())
+		for range min(to-base, fillerRecords) {
+			if err := builder.Add(new(records.NoOp), 0); err != nil {
+				return nil, err
+			}
+		}
+		batches = append(batches, builder.Batch())
+	}
+	return batches, nil
+}
+
+// controlBatch returns a batch of control records that begins at an offset.
+func controlBatch(offset int64, epoch int32, controlRecords []records.ControlRecord) (records.Batch, error) {
+	builder := records.NewBatchBuilder(offset, epoch, time.Now().UnixMilli())
+	for _, r := range controlRecords {
+		if err := builder.AddControl(r); err != nil {
 			return nil, err
 		}
 	}
-	return b.Batch(), nil
+	return builder.Batch(), nil
 }
 
-// continueLog writes the data directory. Until that has its name, a restarted node stands again.
+// continueLog checks the mirror as it is on disk, and writes the data directory from it.
 func (n *Node) continueLog() error {
-	s := n.settings
 	n.setStep("writes its data directory")
-	n.logger.Info("the old voters are retired; this node continues the log", "dir", s.DataDir)
+	n.logger.Info("the old voters are retired; this node continues the log", "dir", n.settings.DataDir)
+
 	old, err := n.mirror.Read()
 	if err != nil {
 		return err
@@ -162,27 +255,36 @@ func (n *Node) continueLog() error {
 	if err != nil {
 		return err
 	}
-	members := []int32{s.NodeID}
-	for _, p := range s.Peers {
-		members = append(members, p.NodeID)
-	}
-	old.Complete = true
-	first := img.AfterMigration(time.Now())
-	err = old.Continue(s.DataDir, s.NodeID, s.Advertise, first, members)
-	if err == nil {
-		err = datadir.ProtectionOf(img, s.NodeID).Write(migrate.Unfinished(s.DataDir))
-	}
-	if err == nil {
-		err = old.Finish(s.DataDir)
-	}
+	old.Complete = true // A majority of the old voters has stored this log, so it has every committed record.
+
+	firstEpoch, err := n.writeContinuation(old, img)
 	if err != nil {
 		return datadir.WithRemedy(err)
 	}
-	n.mirror.tail = tail{start: election.Position{Epoch: first.Epoch(old.Epoch)}}
+
+	// From now on the node shows its peers the epoch of YAKt's log.
+	n.mirror.tail = tail{start: election.Position{Epoch: firstEpoch}}
 	return nil
 }
 
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
+// writeContinuation writes a data directory that continues Apache's log, and returns its first epoch. The directory
+// gets its name only in the last step. So a node that crashes before that finds no half of one, and is a candidate again.
+func (n *Node) writeContinuation(old *migrate.Apache, img *image.Image) (firstEpoch int32, err error) {
+	s := n.settings
+	var members []int32
+	for _, node := range yaktNodes(s) {
+		members = append(members, node.ID)
+	}
+
+	first := img.AfterMigration(time.Now())
+	if err := old.Continue(s.DataDir, s.NodeID, s.Advertise, first, members); err != nil {
+		return 0, err
+	}
+	if err := datadir.ProtectionOf(img, s.NodeID).Write(migrate.Unfinished(s.DataDir)); err != nil {
+		return 0, err
+	}
+	if err := old.Finish(s.DataDir); err != nil {
+		return 0, err
+	}
+	return first.Epoch(old.Epoch), nil
 }
