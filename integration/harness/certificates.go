@@ -28,13 +28,24 @@ type CA struct {
 	Dir  string
 	Cert *x509.Certificate
 	key  *ecdsa.PrivateKey
+	// life is how long its certificates are valid.
+	life time.Duration
+	// hosts are further names and IP addresses in each certificate.
+	hosts []string
 }
 
 // NewCA returns a new CA with an empty directory.
 func NewCA(t testing.TB) *CA {
 	t.Helper()
-	ca := &CA{Dir: TempDir(t)}
+	return NewCAFor(t, 24*time.Hour)
+}
+
+// NewCAFor is NewCA for certificates with another lifetime, which are also valid for some more hosts.
+func NewCAFor(t testing.TB, life time.Duration, hosts ...string) *CA {
+	t.Helper()
+	ca := &CA{Dir: TempDir(t), life: life, hosts: hosts}
 	template := certificate("example CA")
+	template.NotAfter = time.Now().Add(life)
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign
 	ca.Cert, ca.key = sign(t, template, template, nil)
@@ -93,7 +104,7 @@ func (ca *CA) Stores(t testing.TB, name string) []string {
 // Pair is Issue without a file.
 func (ca *CA) Pair(t testing.TB, name string) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
-	return ca.pairUntil(t, name, time.Now().Add(24*time.Hour))
+	return ca.pairUntil(t, name, time.Now().Add(ca.life))
 }
 
 func (ca *CA) pairUntil(t testing.TB, name string, end time.Time) (*x509.Certificate, *ecdsa.PrivateKey) {
@@ -101,6 +112,13 @@ func (ca *CA) pairUntil(t testing.TB, name string, end time.Time) (*x509.Certifi
 	template := certificate(name)
 	template.NotAfter = end
 	template.DNSNames, template.IPAddresses = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}
+	for _, host := range ca.hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	return sign(t, template, ca.Cert, ca.key)
 }
