@@ -82,12 +82,16 @@ func (c *client) create(name string, partitions ...[]int32) error {
 }
 
 func (c *client) append(page, line string) error {
+	return c.alter(page, kmsg.IncrementalAlterConfigOpAppend, line)
+}
+
+func (c *client) alter(page string, op kmsg.IncrementalAlterConfigOp, line string) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: page,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: linesConfig, Op: kmsg.IncrementalAlterConfigOpAppend, Value: &line},
+			{Name: linesConfig, Op: op, Value: &line},
 		},
 	}}
 	resp, err := c.request(req)
@@ -143,21 +147,42 @@ func lineOf(m *machine, n int) string { return fmt.Sprintf("%d:%d", 100_000_000+
 // its leader epoch remembers each fencing.
 func ownTopic(broker *machine) string { return "only-on-" + broker.name }
 
+// createTopic creates a topic through any controller. It succeeds if the topic exists.
+func (c *cluster) createTopic(name string, partitions ...[]int32) error {
+	var failures []error
+	for _, m := range c.controllers {
+		to := &client{ctx: c.ctx, server: m}
+		err := to.create(name, partitions...)
+		to.close()
+		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+		failures = append(failures, fmt.Errorf("create topic %s at %v: %w", name, m, err))
+	}
+	return errors.Join(failures...)
+}
+
 // createFixedTopics creates the topics that are there from the start.
 func (c *cluster) createFixedTopics() error {
-	through := &client{ctx: c.ctx, server: c.brokers[0]}
-	defer through.close()
-	a, b := c.brokers[0].id, c.brokers[1].id
-	topics := map[string][][]int32{recordsTopic: {{a, b}, {b, a}}, copyPage: nil}
+	topics := map[string][][]int32{copyPage: nil}
 	for _, m := range c.brokers {
 		topics[ownTopic(m)] = [][]int32{{m.id}}
+		partner := without(c.brokers, m)[0]
+		topics[recordsTopic] = append(topics[recordsTopic], []int32{m.id, partner.id})
 	}
 	for name, partitions := range topics {
-		if err := through.create(name, partitions...); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("create topic %s: %w", name, err)
+		if err := c.createTopic(name, partitions...); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// registerStandIn registers a broker without a process, on which a cluster without brokers places its topics.
+func (c *cluster) registerStandIn() error {
+	broker := fmt.Sprintf(`{"brokerId": 101, "brokerHost": %q, "brokerPort": 9101}`, c.network.Outside())
+	_, err := c.controllers[0].request(c.ctx, http.MethodPost, "/register_broker", broker)
+	return err
 }
 
 // write asks one server for changes all the time. With a writer at each controller, the first change
@@ -171,9 +196,11 @@ func (c *cluster) write(m *machine) {
 	var page string
 	var pageCount, lineCount, room int
 	every(c.ctx, pause, func() {
-		if c.ledger.hold.Load() {
+		if m.absent.Load() || !c.ledger.writing.TryRLock() {
 			return
 		}
+		defer c.ledger.writing.RUnlock()
+
 		next := change{by: m, sent: c.now()}
 		var err error
 		if room == 0 {
@@ -204,14 +231,15 @@ func (c *cluster) write(m *machine) {
 }
 
 // useCopy changes a copy of the cluster, as far as it takes changes. The copy must not learn what
-// the original has done since the snapshot, or it has taken a member's place. Apache's controllers
-// give their log to anybody who fetches it.
-func (c *cluster) useCopy(ctx context.Context, m *machine) {
+// the original has done since the snapshot, such as the later change, or it has taken a member's place.
+// Apache's controllers give their log to anybody who fetches it.
+func (c *cluster) useCopy(ctx context.Context, m *machine, later change) {
 	to := &client{ctx: ctx, server: m}
-	later, n := c.ledger.latest(c.controllers), 0
+	n := 0
 	every(ctx, writePause, func() {
 		if to.append(copyPage, lineOf(m, n%pageLength)) == nil {
-			if n++; n == 1 {
+			n++
+			if n == 1 {
 				c.note("%v takes changes", m)
 			}
 		}
@@ -225,6 +253,10 @@ func (c *cluster) useCopy(ctx context.Context, m *machine) {
 func (c *cluster) read(m *machine) {
 	from := &client{ctx: c.ctx, server: m}
 	every(c.ctx, readPause, func() {
+		if m.absent.Load() {
+			return
+		}
+
 		at := c.now()
 		unseen := c.ledger.unseen(m)
 		names := map[string]bool{copyPage: true}
@@ -258,21 +290,34 @@ func (m *machine) partitions(ctx context.Context, topic string) ([]kmsg.Metadata
 
 // get returns the body of a response of YAKt, and an error unless its status is 200.
 func (m *machine) get(ctx context.Context, path string) ([]byte, error) {
+	return m.request(ctx, http.MethodGet, path, "")
+}
+
+func (m *machine) request(ctx context.Context, method, path, content string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 8*time.Second) // a node waits three seconds for others, twice
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+m.address().String()+path, nil)
+
+	scheme := "http://"
+	if m.login.TLS != nil {
+		scheme = "https://"
+	}
+	req, err := http.NewRequestWithContext(ctx, method, scheme+m.address().String()+path, strings.NewReader(content))
 	if err != nil {
 		return nil, err
 	}
-	req.SetBasicAuth("client", password)
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	req.Header.Set("Content-Type", "application/json")
+	if m.login.User != nil {
+		req.SetBasicAuth(clientUser, password)
+	}
+
+	resp, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: m.login.TLS}).RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", resp.Status, strings.Join(strings.Fields(string(body)), " "))
+		return nil, fmt.Errorf("%s: %s", resp.Status, oneLine(string(body)))
 	}
 	return body, err
 }

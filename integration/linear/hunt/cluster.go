@@ -5,10 +5,10 @@ package hunt
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -24,16 +24,41 @@ const (
 	startLimit = 3 * time.Minute
 )
 
-// cluster has three controllers, a spare machine for the copy of each, two brokers, and clients. It
-// lasts for some rounds, or until a finding. Only the test's goroutine causes faults.
+// The hosts of the network: three controllers, a spare machine for the copy of each, and one for a
+// fourth controller.
+const (
+	firstSpareHost = 3
+	newcomerHost   = 6
+	hostCount      = 7
+)
+
+// cluster has controllers, two brokers and clients. It lasts for some rounds, or until a finding. Only
+// the test's goroutine causes faults.
 type cluster struct {
 	*hunt
-	t       *testing.T
-	logs    string // a directory
+	t      *testing.T
+	layout layout
+	// logs is the directory with the output of each server, and the diary.
+	logs    string
 	network *harness.Network
 	names   *nameServer
+	// certificates is nil without TLS.
+	certificates *certificates
 
-	controllers, spares, brokers []*machine
+	// founders are the three usual controllers, and newcomer is the one that an operation may add.
+	founders []*machine
+	newcomer *machine
+	// controllers are the founders, and the newcomer during such an operation.
+	controllers []*machine
+	spares      []*machine
+	brokers     []*machine
+
+	// operatorDir has the operator's backups, and the two files below.
+	operatorDir string
+	// commandConfig is the file with the credentials of commands.
+	commandConfig string
+	// operatorClock is the clock of commands. It is always right.
+	operatorClock harness.WallClock
 
 	// ctx ends at the first finding, which is its cause.
 	ctx        context.Context
@@ -52,27 +77,34 @@ type moment struct{ at, stalls time.Duration }
 func (c *cluster) moment() moment { return moment{c.now(), c.stalls()} }
 
 // newCluster prepares the machines. Their logs are complete once the test has ended.
-func newCluster(t *testing.T, h *hunt, logs string) *cluster {
-	c := &cluster{hunt: h, t: t, logs: logs, ledger: newLedger(), calmSince: moment{h.now(), h.stalls()}}
+func newCluster(t *testing.T, h *hunt, l layout, logs string) *cluster {
+	c := &cluster{hunt: h, t: t, layout: l, logs: logs, ledger: newLedger(), calmSince: moment{h.now(), h.stalls()}}
 	c.ctx, c.found = context.WithCancelCause(t.Context())
+
 	var err error
 	c.diary.file, err = os.Create(filepath.Join(logs, "hunt.log"))
 	c.must(err)
 	t.Cleanup(func() { c.diary.file.Close() })
-	c.network, err = harness.StartNetwork(t, 6)
+	c.network, err = harness.StartNetwork(t, hostCount)
 	c.must(err)
+
 	for i := range 3 {
-		c.controllers = append(c.controllers, c.newMachine("c", i+1, i))
-		c.spares = append(c.spares, c.newMachine("s", i+1, i+3))
+		c.founders = append(c.founders, c.newController("c", i+1, i))
+		c.spares = append(c.spares, c.newController("s", i+1, firstSpareHost+i))
 	}
-	c.brokers = []*machine{c.newMachine("b", 101, -1), c.newMachine("b", 102, -1)}
-	for _, m := range c.servers() {
-		m.voters = c.controllers
+	c.newcomer = c.newController("c", 4, newcomerHost)
+	c.newcomer.absent.Store(true)
+	c.controllers = c.founders
+	if !c.NoBrokers {
+		c.brokers = []*machine{c.newBroker(101), c.newBroker(102)}
 	}
-	c.names, err = startNameServer(c.network.Outside(), slices.Concat(c.controllers, c.spares))
-	c.must(err)
-	t.Cleanup(func() { c.names.conn.Close() })
-	c.must(os.WriteFile(h.resolvConf, []byte("nameserver "+c.network.Outside()+"\n"), 0o644))
+	for _, m := range append(c.servers(), c.newcomer) {
+		m.listed = c.founders
+	}
+
+	hosts := append(slices.Concat(c.founders, c.spares), c.newcomer)
+	c.serveNames(hosts)
+	c.handOutCredentials(hosts)
 	return c
 }
 
@@ -82,54 +114,136 @@ func (c *cluster) newMachine(prefix string, id, host int) *machine {
 	m.journal, err = openJournal(filepath.Join(c.logs, m.name+".log"), c.now)
 	c.must(err)
 	c.t.Cleanup(func() { c.must(m.journal.close()) })
+
 	c.must(os.Mkdir(m.volume(), 0o755))
 	c.must(syscall.Mount("volume", m.volume(), "tmpfs", 0, fmt.Sprint("size=", volumeSize)))
 	c.t.Cleanup(func() { c.must(syscall.Unmount(m.volume(), syscall.MNT_DETACH)) })
-	if m.isBroker() {
-		m.setAddress(fmt.Sprintf("%s:%d", c.network.Outside(), 9000+id))
-		return m
-	}
-	m.setAddress(c.network.Addr(host))
-	m.settings = settings{program: c.Programs.Yakt, sends: password, expects: password}
-	m.disk, m.clock = c.disks[host], harness.WallClock(filepath.Join(m.dir, "clock"))
-	c.must(m.clock.Set(0))
 	return m
+}
+
+func (c *cluster) newBroker(id int) *machine {
+	m := c.newMachine("b", id, -1)
+	m.setAddress(netip.AddrPortFrom(netip.MustParseAddr(c.network.Outside()), uint16(9000+id)))
+
+	// Formatting by hand saves the start of a JVM.
+	identity := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=Directory%[2]dAAAAAAAAAA\n", clusterID, id)
+	c.must(os.Mkdir(m.data(), 0o755))
+	c.must(os.WriteFile(filepath.Join(m.data(), "meta.properties"), []byte(identity), 0o644))
+	return m
+}
+
+func (c *cluster) newController(prefix string, id, host int) *machine {
+	m := c.newMachine(prefix, id, host)
+	m.settings = settings{program: c.Programs.Yakt, sends: password, expects: password}
+	m.disk = c.disks[host]
+	m.clock = harness.WallClock(filepath.Join(m.dir, "clock"))
+	c.must(m.clock.Set(0))
+	c.setPort(m, usualPort)
+
+	if c.layout.route == viaProxy {
+		m.proxy = &proxy{backend: m, spared: netip.MustParseAddr(c.network.Outside())}
+		for _, port := range []uint16{usualPort, otherPort} {
+			listener, err := c.network.Listen(host, port)
+			c.must(err)
+			c.background.Go(func() { m.proxy.serve(c.ctx, listener) })
+		}
+	}
+	return m
+}
+
+func (c *cluster) serveNames(hosts []*machine) {
+	var err error
+	c.names, err = startNameServer(c.network.Outside(), hosts)
+	c.must(err)
+	c.t.Cleanup(func() { c.names.conn.Close() })
+	c.must(os.WriteFile(c.resolvConf, []byte("nameserver "+c.network.Outside()+"\n"), 0o644))
+}
+
+// handOutCredentials equips the clients of some controllers, and the operator.
+func (c *cluster) handOutCredentials(hosts []*machine) {
+	if c.layout.security == mutualTLS {
+		c.certificates = issueCertificates(c.t, hosts)
+	}
+	for _, m := range hosts {
+		m.login = c.clientLogin()
+	}
+
+	c.operatorDir = harness.TempDir(c.t)
+	c.commandConfig = filepath.Join(c.operatorDir, "client.properties")
+	c.must(writeProperties(c.commandConfig, c.commandProperties()))
+	c.operatorClock = harness.WallClock(filepath.Join(c.operatorDir, "clock"))
+	c.must(c.operatorClock.Set(0))
 }
 
 // servers returns the controllers and the brokers.
 func (c *cluster) servers() []*machine { return slices.Concat(c.controllers, c.brokers) }
 
-// boot starts the servers and the clients, and returns when everything works.
-func (c *cluster) boot() error {
-	for _, m := range c.servers() {
-		if m.isBroker() { // this saves the start of a JVM
-			identity := fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=Directory%[2]dAAAAAAAAAA\n", clusterID, m.id)
-			c.must(os.Mkdir(m.data(), 0o755))
-			c.must(os.WriteFile(filepath.Join(m.data(), "meta.properties"), []byte(identity), 0o644))
-		} else if c.Apache {
-			c.must(m.configure())
+// boot starts the servers and the clients, and returns when everything works. The controllers run an
+// earlier release if its commit is given.
+func (c *cluster) boot(release string) error {
+	for i, m := range c.founders {
+		m.founds = i == 0
+		m.waits = i > 0 && c.layout.discovery == adding
+		if release != "" {
+			m.program = c.Programs.Releases[release]
+		}
+		if c.Apache {
+			c.must(c.configure(m))
 			apache.Format(c.t, clusterID, m.file())
 		}
 	}
 	for _, m := range c.servers() {
 		c.start(m)
 	}
-	if err := c.await(startLimit, demand{recovers, c.createFixedTopics}); err != nil {
-		return err
+
+	for _, step := range c.firstCommands() {
+		if err := c.await(startLimit, demand{recovers, step}); err != nil {
+			return err
+		}
 	}
-	for _, m := range c.servers() {
+	for _, m := range append(c.servers(), c.newcomer) {
 		c.background.Go(func() { c.write(m) })
 		c.background.Go(func() { c.read(m) })
 	}
-	c.startProducer()
-	return c.settle(startLimit)
+	if len(c.brokers) > 0 {
+		c.startProducer()
+	}
+	err := c.settle(startLimit, doNothing)
+
+	// From now on, a node with an empty directory must not start another cluster.
+	for _, m := range c.founders {
+		m.founds = false
+		m.waits = false
+	}
+	return err
+}
+
+// firstCommands returns what the operator of a new cluster does, in order.
+func (c *cluster) firstCommands() []func() error {
+	var commands []func() error
+	for _, m := range c.founders {
+		if !m.waits {
+			continue
+		}
+		address := c.listedAs(m)
+		if c.layout.addsByAddress() {
+			address = fmt.Sprint(m.address().Addr(), ":", m.port)
+		}
+		commands = append(commands, func() error { return c.addToQuorum(m, address) })
+	}
+	if len(c.brokers) == 0 {
+		commands = append(commands, c.registerStandIn)
+	}
+	return append(commands, c.createFixedTopics)
 }
 
 // start starts the process of a machine with its present settings, and does not wait.
 func (c *cluster) start(m *machine) {
 	c.note("%v starts at %v", m, m.address())
-	m.stopped, m.startedAt = false, c.now()
-	c.must(m.configure())
+	m.stopped = false
+	m.startedAt = c.now()
+	c.must(c.configure(m))
+
 	if m.isBroker() {
 		// With the JVM's cache of names, each new IP address would be stale DNS for brokers.
 		cmd := apache.ServerCommand(c.t, m.file(), "-Dsun.net.inetaddr.ttl=0", "-Dsun.net.inetaddr.negative.ttl=0")
@@ -137,7 +251,8 @@ func (c *cluster) start(m *machine) {
 		m.process = harness.StartProcess(c.t, m.name, cmd)
 		return
 	}
-	words := []string{m.program, "server", "--config", m.file(), "--cluster-id", clusterID}
+
+	words := c.serverCommand(m)
 	if c.Apache {
 		words = append([]string{"env", "LD_PRELOAD=" + c.Programs.ClockLibrary}, apache.ServerCommand(c.t, m.file()).Args...)
 	}
@@ -147,9 +262,20 @@ func (c *cluster) start(m *machine) {
 	m.process = m.disk.StartProcess(c.t, m.name, cmd)
 }
 
+// setPort sets the port that a controller advertises from its next start on.
+func (c *cluster) setPort(m *machine, port uint16) {
+	m.port = port
+	if c.layout.route == viaProxy {
+		port += behindProxy
+	}
+	ip, _ := c.network.Node(m.host)
+	m.setAddress(netip.AddrPortFrom(netip.MustParseAddr(ip), port))
+}
+
+// renumber gives a controller another IP address.
 func (c *cluster) renumber(m *machine) {
 	c.must(c.network.Renumber(m.host))
-	m.setAddress(c.network.Addr(m.host))
+	c.setPort(m, m.port)
 	m.movedAt = c.now()
 }
 
@@ -186,7 +312,7 @@ func (c *cluster) inspect() {
 			asking.Go(func() {
 				if !c.Apache {
 					body, err := m.get(c.t.Context(), path)
-					c.note("%v answers %s with %s (%v)", m, path, strings.Join(strings.Fields(string(body)), " "), err)
+					c.note("%v answers %s with %s (%v)", m, path, oneLine(string(body)), err)
 				}
 			})
 		}

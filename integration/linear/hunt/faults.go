@@ -3,124 +3,107 @@
 package hunt
 
 import (
-	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
 	"yakt/integration/harness"
 )
 
-// kind is a kind of fault. begin causes it, and returns the function that ends it. That function
-// need not start a process which the fault has ended.
-type kind struct {
-	name   string
-	traits trait
-	begin  func(c *cluster, m *machine) (end func())
-}
-
-// trait is what the schedule and the checks know about a kind of fault.
-type trait uint
-
-const (
-	harmless trait = 1 << iota // the node stays sound
-	routine                    // it is no fault at all, so nobody may log an error
-	stall                      // the controller is only late, so no live broker may be fenced
-	clean                      // other suites cause it alone, so here it comes second
-	halts                      // the process does nothing until the fault ends
-	fatal                      // the process may end by itself
-	blinds                     // the node cannot resolve names
-	copies                     // it runs an earlier snapshot of a volume on a spare machine
-	rewinds                    // it puts such a snapshot back
-	released                   // it runs a released version
-	jumps                      // the wall clock jumps
-	yaktOnly                   // it does not apply to Apache's controllers
-	atAll                      // it hits all controllers
-	atBroker                   // it hits a broker
-)
-
-func (k *kind) String() string    { return k.name }
-func (k *kind) is(t trait) bool   { return k.traits&t != 0 }
-func (k *kind) hitsOneNode() bool { return !k.is(atAll | atBroker) }
-
-func (k *kind) targets() []target {
-	if k.hitsOneNode() {
-		return []target{theLeader, aFollower}
-	}
-	return []target{noTarget}
-}
-
-const (
-	calls    = "-p tcp --dport " + controllerPort
+// These select packets, in the words of iptables.
+var (
+	calls    = fmt.Sprint("-p tcp --dport ", usualPort, ":", otherPort)
 	newCalls = calls + " --syn"
 	// Heartbeats are smaller than this, and so is about half of the ledger's changes.
 	largePackets = "-m length --length 700:65535"
 )
 
-var kinds = []*kind{
-	{"hung-disk", stall, breakDisk(harness.DiskFault{Delay: time.Hour})},
-	{"crawling-disk", stall, breakDisk(harness.DiskFault{Delay: 3 * time.Second})},
-	{"slow-disk", stall | harmless, breakDisk(harness.DiskFault{Delay: 120 * time.Millisecond})},
-	{"read-only-disk", fatal, breakDisk(harness.DiskFault{Error: syscall.EROFS})},
-	{"full-disk", fatal, fillDisk(0)},
-	{"low-disk", 0, fillDisk(32 << 20)}, // less than YAKt's reserve
+// powerCut kills all controllers at once, and starts them again.
+var powerCut = newFault("power-cut", clean|harmless|atAll, (*cluster).cutPower)
 
-	{"stalled-log", stall | harmless, func(_ *cluster, m *machine) func() { return m.journal.stall() }},
-	{"frozen-process", stall | halts, (*cluster).freeze},
+var faults = []*kind{
+	newFault("hung-disk", stall, breakDisk(harness.DiskFault{Delay: time.Hour})),
+	newFault("crawling-disk", stall, breakDisk(harness.DiskFault{Delay: 3 * time.Second})),
+	newFault("slow-disk", stall|harmless, breakDisk(harness.DiskFault{Delay: 120 * time.Millisecond})),
+	newFault("read-only-disk", fatal, breakDisk(harness.DiskFault{Error: syscall.EROFS})),
+	newFault("full-disk", fatal, fillDisk(0)),
+	newFault("low-disk", 0, fillDisk(32<<20)), // less than YAKt's reserve
 
-	{"calls-out-dropped", 0, filter(calls, harness.Sent)},
-	{"calls-in-dropped", 0, filter(calls, harness.Received)},
-	{"new-calls-out-dropped", 0, filter(newCalls, harness.Sent)},
-	{"new-calls-in-dropped", 0, filter(newCalls, harness.Received)},
-	{"large-packets-dropped", 0, filter(largePackets, harness.Sent, harness.Received)},
-	{"slow-link", 0, func(c *cluster, m *machine) func() {
-		c.must(c.network.Slow(m.host, 200))
-		return func() { c.must(c.network.Heal()) }
-	}},
+	newFault("stalled-log", stall|harmless, func(_ *cluster, m *machine) func() { return m.journal.stall() }),
+	newFault("frozen-process", stall|halts, (*cluster).freeze),
 
-	{"dns-refused", blinds | harmless, func(c *cluster, m *machine) func() { return c.names.fail(refuses, m) }},
-	{"dns-silent", blinds | harmless, func(c *cluster, m *machine) func() { return c.names.fail(silent, m) }},
-	{"dns-down-for-all", blinds | harmless | atAll, func(c *cluster, _ *machine) func() {
+	newFault("calls-out-dropped", 0, filter(calls, harness.Sent)),
+	newFault("calls-in-dropped", 0, filter(calls, harness.Received)),
+	newFault("new-calls-out-dropped", 0, filter(newCalls, harness.Sent)),
+	newFault("new-calls-in-dropped", 0, filter(newCalls, harness.Received)),
+	newFault("large-packets-dropped", 0, filter(largePackets, harness.Sent, harness.Received)),
+	newFault("slow-link", 0, (*cluster).slowLink),
+	newFault("network-down-for-all", siteOutage|atAll, (*cluster).separateAll),
+
+	newFault("proxy-hangs-up-in-turn", needsProxy, func(_ *cluster, m *machine) func() {
+		return m.proxy.fail(everySecondCall())
+	}),
+	newFault("proxy-hangs-up-at-random", needsProxy, func(_ *cluster, m *machine) func() {
+		return m.proxy.fail(func(netip.Addr) bool { return rand.IntN(2) == 0 })
+	}),
+
+	newFault("dns-refused", blinds|harmless, func(c *cluster, m *machine) func() { return c.names.fail(refuses, m) }),
+	newFault("dns-silent", blinds|harmless, func(c *cluster, m *machine) func() { return c.names.fail(silent, m) }),
+	newFault("dns-down-for-all", blinds|harmless|siteOutage|atAll, func(c *cluster, _ *machine) func() {
 		return c.names.fail(silent, c.controllers...)
-	}},
-	{"dns-stale", 0, func(c *cluster, m *machine) func() {
+	}),
+	newFault("dns-stale", renumbers, func(c *cluster, m *machine) func() {
 		expire := c.names.cache(m)
 		c.restart(m, func() { c.renumber(m) })
 		return expire
-	}},
-	{"new-ip", routine | harmless, func(c *cluster, m *machine) func() {
+	}),
+	newFault("new-ip", renumbers|routine|harmless, func(c *cluster, m *machine) func() {
 		c.restart(m, func() { c.renumber(m) })
 		return func() {}
-	}},
+	}),
 
-	{"clock-ahead", jumps | harmless, setClock(time.Hour)},
-	{"clock-behind", jumps | harmless, setClock(-time.Hour)},
+	newFault("clock-ahead", jumps|harmless, setClock(time.Hour)),
+	newFault("clock-behind", jumps|harmless, setClock(-time.Hour)),
 
-	{"password-sent-wrong", fatal, reconfigure(func(_ *cluster, s *settings) { s.sends = "wrong" })},
-	{"password-expected-wrong", fatal, reconfigure(func(_ *cluster, s *settings) { s.expects = "wrong" })},
+	newFault("password-sent-wrong", needsPasswords|fatal, func(c *cluster, m *machine) func() {
+		return c.reconfigure(m, &m.sends, "wrong")
+	}),
+	newFault("password-expected-wrong", needsPasswords|fatal, func(c *cluster, m *machine) func() {
+		return c.reconfigure(m, &m.expects, "wrong")
+	}),
 
-	{"copy-with-list", copies | harmless, func(c *cluster, m *machine) func() {
-		voters := slices.Clone(c.controllers)
-		voters[m.host] = c.spares[m.host]
-		return c.runCopies(voters, m)
-	}},
-	{"copy-without-list", copies | harmless | yaktOnly, func(c *cluster, m *machine) func() { return c.runCopies(nil, m) }},
-	{"staging-cluster", copies | harmless | atAll, func(c *cluster, _ *machine) func() {
+	newFault("copy-with-list", copies|harmless, func(c *cluster, m *machine) func() {
+		listed := slices.Clone(c.controllers)
+		listed[m.host] = c.spares[m.host]
+		return c.runCopies(listed, m)
+	}),
+	newFault("copy-without-list", copies|harmless|yaktOnly, func(c *cluster, m *machine) func() {
+		return c.runCopies(nil, m)
+	}),
+	newFault("staging-cluster", copies|harmless|atAll, func(c *cluster, _ *machine) func() {
 		return c.runCopies(c.spares, c.controllers...)
-	}},
-	{"old-volume", rewinds | harmless, (*cluster).rewind},
+	}),
+	newFault("old-volume", rewinds|harmless, (*cluster).rewind),
 
 	release("6b80c1f"),
 	release("d1c5545"),
 
-	{"killed-process", clean | halts, (*cluster).kill},
-	{"restart", clean | routine | harmless, func(c *cluster, m *machine) func() {
+	newFault("killed-process", clean|halts, (*cluster).kill),
+	newFault("restart", clean|routine|harmless, func(c *cluster, m *machine) func() {
 		c.restart(m, func() {})
 		return func() {}
-	}},
-	{"broker-killed", clean | halts | atBroker, (*cluster).kill},
-	{"broker-frozen", clean | halts | atBroker, (*cluster).freeze},
+	}),
+	powerCut,
+	newFault("blackout", clean|halts|atEveryServer, (*cluster).blackOut),
+	newFault("broker-killed", clean|halts|atBroker, (*cluster).kill),
+	newFault("broker-frozen", clean|halts|atBroker, (*cluster).freeze),
+}
+
+func newFault(name string, traits trait, begin func(*cluster, *machine) (end func())) *kind {
+	return &kind{name: name, traits: traits, begin: begin}
 }
 
 func breakDisk(f harness.DiskFault) func(*cluster, *machine) func() {
@@ -163,20 +146,64 @@ func setClock(ahead time.Duration) func(*cluster, *machine) func() {
 	}
 }
 
-// reconfigure restarts a node with other settings, and at the end with those that it had.
-func reconfigure(change func(*cluster, *settings)) func(*cluster, *machine) func() {
-	return func(c *cluster, m *machine) func() {
-		before := m.settings
-		c.restart(m, func() { change(c, &m.settings) })
-		return func() { c.restart(m, func() { m.settings = before }) }
+func (c *cluster) slowLink(m *machine) (end func()) {
+	c.must(c.network.Slow(m.host, 200))
+	return func() { c.must(c.network.Heal()) }
+}
+
+// separateAll drops all calls between controllers.
+func (c *cluster) separateAll(*machine) (end func()) {
+	var ends []func()
+	for _, m := range c.controllers {
+		ends = append(ends, filter(calls, harness.Received)(c, m))
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
 	}
 }
 
-const releasePrefix = "release-"
+// reconfigure restarts a node with another value for a setting, and at the end with the one that it had.
+func (c *cluster) reconfigure(m *machine, setting *string, value string) (end func()) {
+	before := *setting
+	c.restart(m, func() { *setting = value })
+	return func() { c.restart(m, func() { *setting = before }) }
+}
 
+// release returns the fault of a node that runs an earlier release.
 func release(commit string) *kind {
-	run := reconfigure(func(c *cluster, s *settings) { s.program = c.Programs.Releases[commit] })
-	return &kind{releasePrefix + commit, released | harmless | yaktOnly, run}
+	k := newFault("release-"+commit, released|harmless|yaktOnly, func(c *cluster, m *machine) func() {
+		return c.reconfigure(m, &m.program, c.Programs.Releases[commit])
+	})
+	k.release = commit
+	return k
+}
+
+// cutPower kills the controllers that run, and starts them again. Brokers and clients keep their power.
+func (c *cluster) cutPower(*machine) (end func()) {
+	powered := running(c.controllers)
+	killTogether(powered)
+	for _, m := range powered {
+		c.start(m)
+	}
+	return func() {}
+}
+
+// blackOut kills all servers. They stay down until the operator starts them.
+func (c *cluster) blackOut(*machine) (end func()) {
+	killTogether(c.servers())
+	return func() {}
+}
+
+// killTogether leaves no server the time to react to the death of another.
+func killTogether(servers []*machine) {
+	for _, m := range servers {
+		m.process.Signal(syscall.SIGKILL) // It fails if the process has ended.
+	}
+	for _, m := range servers {
+		m.kill()
+	}
 }
 
 func (c *cluster) kill(m *machine) (end func()) {
@@ -194,58 +221,4 @@ func (c *cluster) restart(m *machine, change func()) {
 	m.stop()
 	change()
 	c.start(m)
-}
-
-// rewind puts a node's volume back to its snapshot. If the others commit a change while it is down,
-// both have everything that it forgets. Otherwise the promises about data do not hold.
-func (c *cluster) rewind(m *machine) (end func()) {
-	m.kill()
-	if c.await(10*time.Second, c.changeSucceeds(c.now())) != nil {
-		c.note("%v may have been needed for changes that it now forgets", m)
-		c.ledger.forgive(m.snapshotAt)
-	}
-	c.must(m.restore(m))
-	c.start(m)
-	return func() {}
-}
-
-// runCopies starts the snapshots of some nodes on their spare machines, whose files list the given
-// voters. Clients write to the copies, and an operator restarts them in turn.
-func (c *cluster) runCopies(voters []*machine, originals ...*machine) (end func()) {
-	ctx, cancel := context.WithCancel(c.ctx)
-	var running sync.WaitGroup
-	var started []*machine
-	for _, original := range originals {
-		m := c.spares[original.host]
-		m.voters = voters
-		c.must(m.restore(original))
-		c.start(m)
-		started = append(started, m)
-		running.Go(func() { c.useCopy(ctx, m) })
-	}
-	running.Go(func() {
-		for i := 0; ; i++ {
-			m := started[i%len(started)]
-			if harness.Pause(ctx, c.lifeOfCopy(len(started))); ctx.Err() != nil {
-				return
-			}
-			c.restart(m, func() { harness.Pause(ctx, 2*time.Second) })
-		}
-	})
-	c.background.Go(running.Wait)
-	return func() {
-		cancel()
-		running.Wait()
-		for _, m := range started {
-			m.kill()
-		}
-	}
-}
-
-// lifeOfCopy returns the time between two restarts among n copies. A JVM needs longer to start.
-func (c *cluster) lifeOfCopy(n int) time.Duration {
-	if c.Apache {
-		return 24 * time.Second / time.Duration(n)
-	}
-	return 9 * time.Second / time.Duration(n)
 }

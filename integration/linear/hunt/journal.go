@@ -81,12 +81,12 @@ func (j *journal) stall() (resume func()) {
 	return j.resume
 }
 
-// errorSince returns the first error that was logged after a time, or "".
-func (j *journal) errorSince(at time.Duration) string {
+// errorSince returns the first error with a text that was logged after a time, or "".
+func (j *journal) errorSince(at time.Duration, text string) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range j.errors {
-		if e.at > at {
+		if e.at > at && strings.Contains(e.text, text) {
 			return e.text
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -38,7 +37,8 @@ func (p pages) has(c change) bool {
 
 // ledger compares what servers have acknowledged with what they show. Any goroutine may use it.
 type ledger struct {
-	hold atomic.Bool // the writers pause
+	// writing is read-locked by each writer while its change is on the way.
+	writing sync.RWMutex
 
 	mu      sync.Mutex
 	changes []change           // in the order of their acknowledgements
@@ -63,6 +63,12 @@ type view struct {
 
 func newLedger() *ledger {
 	return &ledger{longest: map[string]version{}, views: map[*machine]*view{}}
+}
+
+// pauseWriters returns when no change is on its way, and holds back further ones.
+func (l *ledger) pauseWriters() (resume func()) {
+	l.writing.Lock()
+	return l.writing.Unlock
 }
 
 func (l *ledger) add(c change) {

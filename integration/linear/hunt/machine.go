@@ -10,7 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,29 +19,57 @@ import (
 )
 
 const (
-	controllerPort = "5010"
-	volumeSize     = 2 << 30 // YAKt warns below 1 GiB
+	// usualPort is the port that a controller advertises, and otherPort the one to which it may move.
+	usualPort uint16 = 5010
+	otherPort uint16 = 5020
+	// behindProxy is added to such a port for the listener of a controller that has a proxy.
+	behindProxy = 1
+
+	// volumeSize is above the 1 GiB below which YAKt warns.
+	volumeSize = 2 << 30
 	// gracePeriod is the time from SIGTERM to SIGKILL.
 	gracePeriod = 10 * time.Second
 )
 
-// machine has a controller, a copy of one, or a broker. Clients use only its name, its id and its
-// address.
+// machine has a controller, a copy of one, or a broker. Clients use only its name, its id, its address
+// and its login.
 type machine struct {
-	name  string // c1 to c3, their spares s1 to s3, b101 and b102
-	id    int32
-	host  int    // index in the network; -1: a broker, which runs beside the hunt
-	dir   string // has the settings, the clock, the volume and its snapshot
-	addr  atomic.Pointer[lease]
-	disk  *harness.Disk // nil for a broker
-	clock harness.WallClock
-	settings
+	// name is c1 to c4 for controllers, s1 to s3 for their copies, and b101 or b102 for brokers.
+	name string
+	id   int32
+	// host is its index in the network, or -1 for a broker, which runs beside the hunt.
+	host int
+	// dir has the settings, the clock, the volume and its snapshot.
+	dir string
+	// addr is where the server itself listens. The hunt's clients go there, past any proxy.
+	addr atomic.Pointer[lease]
+	// port is the one that a controller advertises.
+	port uint16
+	// absent is set while the machine has no member, so that clients leave it alone.
+	absent atomic.Bool
+	// login has the credentials of the hunt's clients.
+	login harness.Login
 
-	journal    *journal
-	process    *harness.Process // the latest
-	stopped    bool             // by the hunt
+	// A broker has no disk, clock or proxy of its own, and a controller has a proxy only in some layouts.
+	disk  *harness.Disk
+	clock harness.WallClock
+	proxy *proxy
+
+	settings
+	// extraProperties are added to its file.
+	extraProperties []string
+
+	journal *journal
+	// process is the latest one, or nil before the first start.
+	process *harness.Process
+	// stopped is set if the hunt has ended that process, or a fault that is allowed to.
+	stopped bool
+	// mayBeSetAside is set while its directory is one of several that were restored side by side.
+	mayBeSetAside bool
+
+	// These are the times of its latest start, of its latest new IP address and of its latest snapshot.
 	startedAt  time.Duration
-	movedAt    time.Duration // when it got its IP address
+	movedAt    time.Duration
 	snapshotAt time.Duration
 }
 
@@ -50,13 +78,6 @@ type lease struct {
 	addr netip.AddrPort
 	ctx  context.Context
 	end  context.CancelFunc
-}
-
-// settings of a controller count from its next start.
-type settings struct {
-	program        string // empty: Apache's
-	sends, expects string // the password of controllers
-	voters         []*machine
 }
 
 func (m *machine) String() string          { return m.name }
@@ -68,20 +89,12 @@ func (m *machine) volume() string          { return filepath.Join(m.dir, "volume
 func (m *machine) data() string            { return filepath.Join(m.volume(), "data") }
 func (m *machine) snapshot() string        { return filepath.Join(m.dir, "snapshot") }
 
-func (m *machine) setAddress(addr string) {
+func (m *machine) setAddress(addr netip.AddrPort) {
 	ctx, end := context.WithCancel(context.Background())
-	if old := m.addr.Swap(&lease{netip.MustParseAddrPort(addr), ctx, end}); old != nil {
+	if old := m.addr.Swap(&lease{addr, ctx, end}); old != nil {
 		old.end()
 	}
 }
-
-// The users of the controllers' listener. Controllers log in to each other, so that a password can
-// work one way.
-const (
-	password    = "secret"
-	loginModule = "listener.name.controller.plain.sasl.jaas.config=" +
-		"org.apache.kafka.common.security.plain.PlainLoginModule required "
-)
 
 // connect opens a connection for Kafka's protocol.
 func (m *machine) connect(ctx context.Context) (*harness.Conn, error) {
@@ -89,64 +102,28 @@ func (m *machine) connect(ctx context.Context) (*harness.Conn, error) {
 	defer cancel()
 	at := m.addr.Load()
 	defer context.AfterFunc(at.ctx, cancel)() // or the wait at an old address would count as an outage
-	return m.login().Connect(ctx, at.addr.String(), "hunt")
-}
-
-func (m *machine) login() harness.Login {
-	if m.isBroker() {
-		return harness.Login{}
-	}
-	return harness.Login{}.WithPlain("client", password)
-}
-
-// configure writes the properties. YAKt and Apache's controller get the same ones.
-func (m *machine) configure(further ...string) error {
-	lines := []string{
-		fmt.Sprint("node.id=", m.id),
-		"log.dirs=" + m.data(),
-		"controller.listener.names=CONTROLLER",
-		"listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
-		"sasl.enabled.mechanisms=PLAIN",
-		"sasl.mechanism.controller.protocol=PLAIN",
-	}
-	if m.isBroker() {
-		lines = append(lines,
-			"process.roles=broker",
-			"listeners=PLAINTEXT://"+m.address().String(),
-			loginModule+fmt.Sprintf("username=%q password=%q;", "broker", password),
-			"controller.socket.timeout.ms=5000", // as docs/operations.md advises
-			"initial.broker.registration.timeout.ms=600000",
-			"log.cleaner.dedupe.buffer.size=2000000",
-			"log.index.size.max.bytes=4096",
-		)
-	} else {
-		lines = append(lines,
-			"process.roles=controller",
-			"listeners=CONTROLLER://:"+controllerPort,
-			"advertised.listeners=CONTROLLER://"+m.hostName()+":"+controllerPort,
-			loginModule+fmt.Sprintf("username=%q password=%q user_controller=%q user_broker=%[4]q user_client=%[4]q;",
-				"controller", m.sends, m.expects, password),
-			"yakt.allow.cleartext.passwords=true",
-			"metadata.log.max.record.bytes.between.snapshots=300000", // about twice a minute
-		)
-	}
-	var voters []string
-	for _, v := range m.voters {
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", v.id, v.hostName(), controllerPort))
-	}
-	if len(voters) > 0 {
-		lines = append(lines, "controller.quorum.voters="+strings.Join(voters, ","))
-	}
-	return os.WriteFile(m.file(), []byte(strings.Join(append(lines, further...), "\n")+"\n"), 0o600)
+	return m.login.Connect(ctx, at.addr.String(), "hunt")
 }
 
 func (m *machine) runs() bool {
+	if m.process == nil {
+		return false
+	}
 	select {
 	case <-m.process.Exited():
 		return false
 	default:
 		return true
 	}
+}
+
+// running returns the machines whose processes have not ended.
+func running(machines []*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return !m.runs() })
+}
+
+func without(machines []*machine, others ...*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return slices.Contains(others, m) })
 }
 
 func (m *machine) kill() {

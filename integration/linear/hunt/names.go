@@ -19,8 +19,8 @@ const (
 	silent
 )
 
-// nameServer answers DNS questions for the names of controllers and their copies. Its faults
-// concern only the questions of controllers, so brokers always get the truth.
+// nameServer answers DNS questions for the full and short names of controllers and their copies. Its
+// faults concern only the questions of controllers, so brokers always get the truth.
 type nameServer struct {
 	conn     *net.UDPConn
 	machines []*machine
@@ -95,7 +95,8 @@ func (s *nameServer) respond(query []byte, from netip.Addr) []byte {
 		labels = append(labels, string(query[end+1:end+1+int(query[end])]))
 		end += 1 + int(query[end])
 	}
-	if end += 5; end > len(query) { // the empty label, the type and the class
+	end += 5 // the empty label, the type and the class
+	if end > len(query) {
 		return nil
 	}
 	response := slices.Clone(query[:end])
@@ -125,7 +126,7 @@ func (s *nameServer) resolve(name string, from netip.Addr) (ip netip.Addr, how t
 		return ip, slices.Max(s.troubles[s.machines[asker]])
 	}
 	for _, m := range s.machines {
-		if m.hostName() != name {
+		if name != m.hostName() && name != m.name {
 			continue
 		}
 		if old, ok := s.cached[m]; ok && asker >= 0 && s.machines[asker] != m {

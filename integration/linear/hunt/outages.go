@@ -31,11 +31,13 @@ type situation struct {
 	paired bool
 }
 
-func (all outages) add(faults []*fault, direct, forwarded outage) {
+// add notes the outage for clients of the controllers, and the one for clients of brokers if there are any.
+func (all outages) add(faults []*fault, direct outage, forwarded []outage) {
 	for _, f := range faults {
 		s := situation{f.blow, len(faults) > 1}
 		row := all[s]
-		row.direct, row.forwarded = append(row.direct, direct), append(row.forwarded, forwarded)
+		row.direct = append(row.direct, direct)
+		row.forwarded = append(row.forwarded, forwarded...)
 		all[s] = row
 	}
 }
@@ -46,7 +48,7 @@ func (all outages) String() string {
 	b.WriteString("| fault | with a second | rounds | median | longest | through a broker: median | longest |\n")
 	b.WriteString("| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, paired := range []bool{false, true} {
-		for _, k := range kinds {
+		for _, k := range allKinds {
 			for _, t := range k.targets() {
 				if row, ok := all[situation{blow{k, t}, paired}]; ok {
 					second := map[bool]string{false: "no", true: "yes"}[paired]
@@ -60,6 +62,9 @@ func (all outages) String() string {
 }
 
 func medianAndLongest(all []outage) string {
+	if len(all) == 0 {
+		return " | "
+	}
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b outage) int { return cmp.Compare(a.length, b.length) })
 	return fmt.Sprintf("%v | %v", sorted[len(sorted)/2], sorted[len(sorted)-1])
 }

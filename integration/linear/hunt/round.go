@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/integration/harness"
@@ -16,38 +17,65 @@ import (
 type round struct {
 	*cluster
 	plan
-	rand     *rand.Rand
-	began    moment
-	unfenced map[*machine]int32 // the result of fencings at that moment
-	faults   []*fault           // in the order of their beginning
+	rand *rand.Rand
+
+	// began is the moment before the first fault.
+	began moment
+	// unfenced is the result of fencings at that moment, and lastCalmChange the latest change until then.
+	unfenced       map[*machine]int32
+	lastCalmChange change
+	// faults are in the order of their beginning.
+	faults []*fault
+
+	// rebuiltAt is when a restore or a recovery has started a new quorum. It is 0 without one.
+	rebuiltAt time.Duration
+	// lastCodes are those that the operator has last seen in `yakt status`.
+	lastCodes string
 }
 
-// fault is a blow that has been struck.
+// fault is a blow that has been struck. Its target is the role that the node really had.
 type fault struct {
-	blow  // its target is the role that the node really had
-	hit   []*machine
-	end   func()
-	ended bool
+	blow
+	hit []*machine
+	// end ends a fault, and finish an operation. Both may be nil.
+	end    func()
+	finish func() error
+	// completed is set for an operation after which the operator has seen the cluster whole.
+	completed bool
+	ended     bool
 }
 
 // errSpent ends a cluster of which nothing more can be demanded. It is no finding.
 var errSpent = errors.New("a voter has forgotten changes that no majority may have")
 
 func (c *cluster) play(p plan) error {
-	r := &round{cluster: c, plan: p, rand: rand.New(rand.NewPCG(p.seed, 0))}
+	r := &round{cluster: c, plan: p, rand: rand.New(rand.NewPCG(p.seed, 0)), began: c.moment()}
 	c.note("round %d: %v", p.number, p)
 	c.diary.turn()
-	for _, step := range []func() error{r.prepare, r.strike, r.judge, r.followCanStop, r.heal, r.review} {
+	c.tally.beginRound()
+	defer c.tally.endRound()
+	c.tally.apply(nothingIsLost, votersAgree) // The readers apply these all the time.
+
+	steps := []func() error{r.prepare, r.strike, r.judge, r.followCanStop, r.heal, r.review, r.demandSteadyHealth}
+	for _, step := range steps {
 		if err := step(); err != nil {
-			return errors.Join(err, r.checkProcesses())
+			return withCause(err, r.checkServers())
 		}
 	}
-	return nil
+	return r.checkServers()
+}
+
+// withCause adds to a finding what may have caused it, unless that is the finding itself.
+func withCause(finding, cause error) error {
+	if cause == nil || strings.Contains(finding.Error(), cause.Error()) {
+		return finding
+	}
+	return errors.Join(finding, cause)
 }
 
 // prepare watches the calm cluster, and takes the snapshots that the faults need. They are out of
 // date before the first fault. Otherwise nobody could tell a copy from a node that has moved.
-func (r *round) prepare() (err error) {
+func (r *round) prepare() error {
 	if r.some(copies | rewinds) {
 		for _, m := range r.controllers {
 			m.snapshotAt = r.now()
@@ -60,7 +88,10 @@ func (r *round) prepare() (err error) {
 	if err := r.await(patience, r.works(r.controllers, r.brokers)...); err != nil {
 		return err
 	}
-	if r.unfenced, err = r.fencings(); err != nil {
+
+	var err error
+	r.unfenced, err = r.fencings()
+	if err != nil {
 		return err
 	}
 	return r.checkCalm()
@@ -69,18 +100,49 @@ func (r *round) prepare() (err error) {
 // strike causes the faults, and gives them time to show.
 func (r *round) strike() error {
 	r.began = r.moment()
+	r.lastCalmChange = r.ledger.latest(r.controllers)
+
 	for i, b := range r.blows {
 		if i > 0 {
 			if err := r.pass(r.pause); err != nil {
 				return err
 			}
 		}
+
 		f := r.aim(b)
 		r.note("%v begins: %v", f.blow, f.hit)
 		r.faults = append(r.faults, f)
-		f.end = f.begin(r.cluster, f.hit[0])
+		if !f.isOperation() {
+			f.end = f.begin(r.cluster, f.hit[0])
+			continue
+		}
+		if err := r.operate(f); err != nil {
+			return err
+		}
 	}
 	return r.pass(timeToShow)
+}
+
+// operate begins an operation. Half of the time the operator then waits for its result, so the next
+// fault comes either in the middle of the operation or after it.
+func (r *round) operate(f *fault) error {
+	var err error
+	f.finish, err = f.procedure(r, f.hit[0])
+	if err != nil {
+		return err
+	}
+
+	canBeWhole := !r.isDisturbed() && !f.is(harmless|halts)
+	waits := f.is(rebuilds) || r.rand.IntN(2) == 0
+	if !canBeWhole || !waits {
+		return nil
+	}
+	if err := r.makeWhole(); err != nil {
+		return err
+	}
+	r.note("%v is complete", f.blow)
+	f.completed = true
+	return nil
 }
 
 // aim finds the machines that a blow hits.
@@ -88,11 +150,16 @@ func (r *round) aim(b blow) *fault {
 	switch {
 	case b.is(atAll):
 		return &fault{blow: b, hit: r.controllers}
+	case b.is(atEveryServer):
+		return &fault{blow: b, hit: r.servers()}
 	case b.is(atBroker):
 		return &fault{blow: b, hit: []*machine{pick(r.rand, r.brokers)}}
+	case b.is(atNewNode):
+		return &fault{blow: b, hit: []*machine{r.newcomer}}
 	}
+
 	var first *machine
-	if len(r.faults) > 0 && r.faults[0].hitsOneNode() {
+	if len(r.faults) > 0 && len(r.faults[0].hit) == 1 {
 		first = r.faults[0].hit[0]
 	}
 	leader := r.leader()
@@ -102,64 +169,59 @@ func (r *round) aim(b blow) *fault {
 	} else if b.target == theLeader && leader != first {
 		m = leader
 	}
-	if b.target = aFollower; m == leader {
+
+	b.target = aFollower
+	if m == leader {
 		b.target = theLeader
 	}
 	return &fault{blow: b, hit: []*machine{m}}
 }
 
-// suffers reports whether a fault that is in force hits a machine, and satisfies a condition.
-func (r *round) suffers(m *machine, such func(*fault) bool) bool {
-	return slices.ContainsFunc(r.faults, func(f *fault) bool { return !f.ended && such(f) && slices.Contains(f.hit, m) })
-}
-
-func having(t trait) func(*fault) bool { return func(f *fault) bool { return f.is(t) } }
-
-// sound returns the machines that have to work. It asks no server, and goes by the faults alone.
-func (r *round) sound(machines []*machine) []*machine {
-	blind := func(m *machine) bool { return r.suffers(m, having(blinds)) }
-	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool {
-		// Without DNS, a new process finds nobody, and nobody finds a new address.
-		lost := blind(m) && m.startedAt > r.began.at || m.movedAt > r.began.at && slices.ContainsFunc(r.controllers, blind)
-		return lost || r.suffers(m, func(f *fault) bool { return !f.is(harmless) })
-	})
-}
-
-// hasMajority reports whether the cluster has to work.
-func (r *round) hasMajority() bool { return len(r.sound(r.controllers)) >= 2 && !r.ledger.doubtful() }
-
 // demandService returns a violation unless the sound part of the cluster works within a limit.
 func (r *round) demandService(limit time.Duration) error {
 	if !r.hasMajority() {
+		r.tally.skip(noMajority, changesSucceed, soundNodesFollow, liveBrokersServe)
+		if len(r.sound(r.brokers)) < len(r.brokers) {
+			r.tally.skip(noMajority, deadBrokersFenced)
+		}
 		return nil
 	}
 	return r.await(limit, r.works(r.sound(r.controllers), r.sound(r.brokers))...)
-}
-
-// witnesses returns the running nodes whose word counts. That of a release does not, and Apache's
-// controllers have none.
-func (r *round) witnesses() []*machine {
-	return slices.DeleteFunc(slices.Clone(r.controllers), func(m *machine) bool {
-		return r.Apache || r.suffers(m, having(released|halts))
-	})
 }
 
 // judge checks the cluster while the faults are in force.
 func (r *round) judge() error {
 	r.note("sound: %v", r.sound(r.servers()))
 	err := r.demandService(patience)
-	if r.hasMajority() {
-		direct, forwarded := r.ledger.outage(r.controllers, r.began.at, r.now()), r.ledger.outage(r.brokers, r.began.at, r.now())
+	if r.hasMajority() && !r.some(rebuilds) {
+		direct := r.ledger.outage(r.controllers, r.began.at, r.now())
+		var forwarded []outage
+		if len(r.brokers) > 0 {
+			forwarded = append(forwarded, r.ledger.outage(r.brokers, r.began.at, r.now()))
+		}
 		r.note("longest time without a change: %v, through a broker %v", direct, forwarded)
 		r.outages.add(r.faults, direct, forwarded)
 	}
-	if err == nil {
-		err = r.checkClaims(r.witnesses())
+	if err != nil {
+		return err
 	}
-	if err == nil && r.ledger.doubtful() {
+
+	if r.Apache {
+		r.tally.skip(apacheLacksIt, okMeansItWorks, yesMeansNoHarm)
+	}
+	if err := r.checkClaims(r.witnesses()); err != nil {
+		return err
+	}
+	if r.ledger.doubtful() {
+		r.tally.skip(votersForgot, checksOfSpentClusters...)
 		return errSpent
 	}
-	return err
+	return nil
+}
+
+// checksOfSpentClusters are those that no longer apply once a voter may have forgotten changes.
+var checksOfSpentClusters = []check{
+	nothingIsLost, votersAgree, processesStayUp, healthyVotersStay, yesMeansNoHarm, recovers, statusStaysOK, canStopStaysYes,
 }
 
 // followCanStop does what an operator would: if can-stop says yes for a controller, it stops it.
@@ -175,13 +237,15 @@ func (r *round) followCanStop() error {
 	}
 	p := pick(r.rand, all)
 	r.note("%v says that %v can stop", p.by, p.to)
-	if err := r.checkProcesses(); err != nil {
+
+	if err := r.checkServers(); err != nil {
 		return err
 	}
 	p.to.stop()
 	if err := r.pass(2 * time.Second); err != nil {
 		return err
 	}
+
 	change := r.changeSucceeds(r.now())
 	return r.await(patience, demand{yesMeansNoHarm, func() error {
 		if err := change.met(); err != nil {
@@ -192,31 +256,67 @@ func (r *round) followCanStop() error {
 }
 
 // heal ends one fault after another, and the cluster has to work in between. So a first fault is
-// also judged if the second has cost the majority. Harmless ones end last: a node must get its place
-// back while its copy still runs.
+// also judged if the second has cost the majority. After the last one, the operator starts only the
+// servers that `yakt status` names.
 func (r *round) heal() error {
-	for _, harmlessOnes := range []bool{false, true} {
-		for _, f := range slices.Backward(r.faults) {
-			if f.is(harmless) != harmlessOnes {
-				continue
-			}
-			if err := r.checkProcesses(); err != nil {
-				return err
-			}
-			r.revive()
-			if err := r.demandService(recoveryLimit); err != nil {
-				return err
-			}
-			r.note("%v ends", f.blow)
-			f.end()
-			if f.is(fatal) {
-				harness.Pause(r.ctx, time.Second) // the process may be just ending
-			}
-			f.ended = true
-			r.revive()
+	for _, f := range r.orderOfEnds() {
+		if err := r.checkServers(); err != nil {
+			return err
+		}
+		r.revive()
+		if err := r.demandService(recoveryLimit); err != nil {
+			return err
+		}
+
+		r.note("%v ends", f.blow)
+		if err := r.end(f); err != nil {
+			return err
 		}
 	}
-	return r.settle(recoveryLimit)
+
+	err := r.makeWhole()
+	for _, m := range r.founders {
+		m.joins = false
+	}
+	return err
+}
+
+// orderOfEnds puts harmless faults after the others: a node must get its place back while its copy
+// still runs. An operation comes last, because an operator finishes it only without faults.
+func (r *round) orderOfEnds() []*fault {
+	rank := func(f *fault) int {
+		switch {
+		case f.isOperation():
+			return 2
+		case f.is(harmless):
+			return 1
+		}
+		return 0
+	}
+	order := slices.Clone(r.faults)
+	slices.Reverse(order)
+	slices.SortStableFunc(order, func(a, b *fault) int { return rank(a) - rank(b) })
+	return order
+}
+
+func (r *round) end(f *fault) error {
+	if f.finish != nil {
+		if err := f.finish(); err != nil {
+			return err
+		}
+	}
+	if f.end != nil {
+		f.end()
+	}
+
+	if f.is(fatal) {
+		harness.Pause(r.ctx, time.Second) // The process may be just ending.
+		for _, m := range without(f.hit, running(f.hit)...) {
+			m.stopped = true
+		}
+	}
+	f.ended = true
+	return nil
 }
 
 // revive starts the servers that are down, unless a fault keeps them down.
@@ -226,46 +326,4 @@ func (r *round) revive() {
 			r.start(m)
 		}
 	}
-}
-
-// review checks what must not have happened at any time of the round.
-func (r *round) review() error {
-	fencings, err := r.fencings()
-	if err != nil {
-		return err
-	}
-	for _, m := range r.brokers {
-		hit := slices.ContainsFunc(r.faults, func(f *fault) bool { return slices.Contains(f.hit, m) })
-		if hit || fencings[m] == r.unfenced[m] {
-			continue
-		}
-		r.note("%v was fenced for a while", m)
-		if r.only(stall|atBroker) && r.stalls()-r.began.stalls < longStall {
-			return stallsFenceNobody.broken("%v was fenced, although it was alive", m)
-		}
-	}
-	if !r.only(routine) {
-		r.calmSince = r.moment()
-	}
-	return errors.Join(r.checkCalm(), r.checkProcesses())
-}
-
-// checkProcesses returns a violation if a server has given up without a fault that allows it.
-func (r *round) checkProcesses() error {
-	if r.ledger.doubtful() {
-		return nil
-	}
-	for _, m := range r.servers() {
-		if !m.runs() && !m.stopped && !r.suffers(m, having(fatal)) {
-			return processesStayUp.broken("the process of %v has ended: %v", m, m.process.Wait(gracePeriod))
-		}
-		if line := m.journal.fault(); line != "" && m.isBroker() {
-			return processesStayUp.broken("%v logs %s", m, line)
-		}
-	}
-	return nil
-}
-
-func without(machines []*machine, others ...*machine) []*machine {
-	return slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return slices.Contains(others, m) })
 }

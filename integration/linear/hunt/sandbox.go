@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -48,10 +47,12 @@ func needSandbox(t *testing.T) {
 
 // runInSandbox builds and downloads what a hunt needs, and runs it in the test of the given name. It
 // returns an error after a finding.
-func runInSandbox(t *testing.T, test string, o orders, output io.Writer) error {
+func runInSandbox(t *testing.T, test string, o orders, catalog []*kind, output io.Writer) error {
 	t.Helper()
-	apache.Classpath(t)
-	o.Programs = build(t, o)
+	if !o.NoBrokers {
+		apache.Classpath(t)
+	}
+	o.Programs = build(t, o, catalog)
 	text, err := json.Marshal(o)
 	if err != nil {
 		t.Fatal(err)
@@ -70,19 +71,19 @@ type programs struct {
 	ClockLibrary string            // for Apache's controllers
 }
 
-func build(t *testing.T, o orders) programs {
+func build(t *testing.T, o orders, catalog []*kind) programs {
 	t.Helper()
 	if o.Apache {
 		return programs{ClockLibrary: harness.WallClockLibrary(t)}
 	}
-	s, err := o.schedule()
+	s, err := newSchedule(o, catalog)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := programs{Yakt: harness.BinaryWithWallClock(t, o.Commit), Releases: map[string]string{}}
 	for _, k := range s.kinds {
-		if commit, ok := strings.CutPrefix(k.name, releasePrefix); ok {
-			p.Releases[commit] = harness.BinaryOf(t, commit)
+		if k.release != "" {
+			p.Releases[k.release] = harness.BinaryOf(t, k.release)
 		}
 	}
 	return p

@@ -1,0 +1,123 @@
+//go:build linux
+
+package hunt
+
+import (
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// anyHarm is for a fault whose consequences depend on timing.
+var anyHarm = []check{
+	copiesStayApart, nothingIsLost, votersAgree, processesStayUp, changesSucceed, soundNodesFollow, liveBrokersServe,
+}
+
+// knownFaults are faults of earlier commits, each with a round that shows it.
+var knownFaults = []struct {
+	name   string
+	orders orders
+	// round is the beginning of that round's description.
+	round string
+	// checks are those of which one has to fire.
+	checks []check
+}{
+	{
+		name:   "brokers stay with a leader whose disk hangs",
+		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "hung-disk", Single: true},
+		round:  "hung-disk at the leader",
+		checks: []check{liveBrokersServe},
+	},
+	{
+		name:   "a stalled log stops all changes",
+		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "stalled-log", Single: true},
+		round:  "stalled-log at the leader",
+		checks: []check{changesSucceed},
+	},
+	{
+		name:   "can-stop counts nodes that cannot call",
+		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "password-sent-wrong"},
+		round:  "password-sent-wrong at a follower, and",
+		checks: []check{yesMeansNoHarm},
+	},
+	{
+		name:   "a staging cluster writes into the original",
+		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "staging-cluster", Single: true},
+		round:  "staging-cluster",
+		checks: anyHarm,
+	},
+	{
+		name:   "late DNS after a power cut loses the quorum",
+		orders: orders{Commit: "4171c717", Cluster: "plain,aliases,voters,direct", Faults: "dns-down,power-cut", NoBrokers: true},
+		round:  "dns-down-for-all, and",
+		checks: []check{changesSucceed, recovers},
+	},
+	{
+		name: "a proxy that hangs up sets a voter aside",
+		orders: orders{
+			Commit: "4171c717", Cluster: "plain,names,join,proxy", Faults: "proxy-hangs-up-in-turn", Single: true, NoBrokers: true,
+		},
+		round:  "proxy-hangs-up-in-turn at a follower",
+		checks: []check{healthyVotersStay},
+	},
+}
+
+// TestKnownFaultsAreFound proves that the checks notice faults. With -seed it takes only one of them.
+func TestKnownFaultsAreFound(t *testing.T) {
+	needSandbox(t)
+	t.Parallel()
+	for i, known := range knownFaults {
+		if flags.Seed != 0 && int(flags.Seed%uint64(len(knownFaults))) != i {
+			continue
+		}
+		t.Run(known.name, func(t *testing.T) {
+			t.Parallel()
+			o := known.orders
+			o.Seed = 1
+			o.Round = findRound(t, o, known.round)
+			finding := mustFind(t, o)
+			if !slices.ContainsFunc(known.checks, func(c check) bool { return c.isIn(finding) }) {
+				t.Errorf("the hunt reports none of %v", known.checks)
+			}
+		})
+	}
+}
+
+// findRound returns the number of the first round whose description begins with a text.
+func findRound(t *testing.T, o orders, description string) int {
+	t.Helper()
+	s, err := newSchedule(o, catalogFor(o))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, p := range s.pass(0) {
+		if strings.HasPrefix(p.String(), description) {
+			return i + 1
+		}
+	}
+	t.Fatalf("a pass has no round with %s", description)
+	return 0
+}
+
+// mustFind repeats a round until it has a finding, and returns the output of the hunt.
+func mustFind(t *testing.T, o orders) string {
+	t.Helper()
+	o.Keep = t.TempDir()
+	o.First = true
+	o.Passes = 4 // Timing may spare the cluster in a round.
+
+	var out bytes.Buffer
+	err := runInSandbox(t, "TestHunt", o, catalogFor(o), io.MultiWriter(&out, t.Output()))
+	if err == nil {
+		t.Fatal("the hunt has found nothing")
+	}
+	if strings.Contains(out.String(), "in the start of the cluster") {
+		t.Fatal("the cluster has failed before the round")
+	}
+	return out.String()
+}
+
+// isIn reports whether the output of a hunt has a violation of the check.
+func (c check) isIn(output string) bool { return strings.Contains(output, "    "+string(c)+": ") }

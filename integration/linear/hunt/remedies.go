@@ -1,0 +1,128 @@
+//go:build linux
+
+package hunt
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// statusInterval is how often the operator looks at `yakt status` while the cluster is not whole.
+const statusInterval = 2 * time.Second
+
+// makeWhole follows the remedies of `yakt status` until the cluster is whole.
+func (r *round) makeWhole() error {
+	nextLook := r.now() + statusInterval
+	return r.settle(recoveryLimit, func() error {
+		if r.now() < nextLook {
+			return nil
+		}
+		err := r.followRemedies()
+		nextLook = r.now() + statusInterval
+		return err
+	})
+}
+
+// followRemedies runs `yakt status` at a controller, and does the steps that it prints.
+func (r *round) followRemedies() error {
+	// Otherwise a remedy would hide a crash or a wrong verdict.
+	if err := r.checkServers(); err != nil {
+		return err
+	}
+
+	up := running(r.controllers)
+	if r.Apache || len(up) == 0 {
+		r.revive() // There is nobody to ask.
+		return nil
+	}
+	at := pick(r.rand, up)
+	status, err := r.status(at)
+	if err != nil {
+		r.note("%v", err)
+		return nil
+	}
+
+	if codes := status.codes(); codes != r.lastCodes {
+		r.note("`yakt status` at %v says %s: %s", at, status.Verdict, codes)
+		r.lastCodes = codes
+	}
+	for _, found := range status.Checks {
+		for _, step := range found.Steps {
+			if err := r.followStep(step); err != nil {
+				return err
+			}
+		}
+		r.confirmMove(found.Remedy)
+	}
+	return nil
+}
+
+// followStep does one step of a remedy. Most actions ask the operator to wait or to repair something,
+// and need nothing once the faults have ended. Others have a condition, such as "if the node has
+// moved", and the operator acts only if it is true. So a cluster that needs such a step without
+// its cause never becomes whole, which is a finding.
+func (r *round) followStep(step remedyStep) error {
+	named := slices.DeleteFunc(r.servers(), func(m *machine) bool { return !slices.Contains(step.IDs, m.id) })
+	switch step.Action {
+	case "start":
+		r.startStopped(named)
+	case "set-aside":
+		return r.replaceDirectories(named)
+	case "reset-metadata":
+		r.resetMetadata(named)
+	}
+	return nil
+}
+
+func (r *round) startStopped(servers []*machine) {
+	for _, m := range servers {
+		if !m.runs() {
+			r.note("the remedy is to start %v", m)
+			r.start(m)
+		}
+	}
+}
+
+// replaceDirectories starts controllers that are set aside with empty directories.
+func (r *round) replaceDirectories(controllers []*machine) error {
+	for _, m := range controllers {
+		if m.mayBeSetAside {
+			r.note("the remedy is to start %v with an empty directory", m)
+			m.stop()
+			r.startEmpty(m)
+		} else if !r.some(rivals) { // There, the status may still describe the previous directory.
+			return healthyVotersStay.broken("`yakt status` says that %v is set aside", m)
+		}
+	}
+	return nil
+}
+
+// resetMetadata lets brokers give up metadata that a restore or a recovery has lost. They stop
+// together, as docs/recovery.md says.
+func (r *round) resetMetadata(brokers []*machine) {
+	// A broker that has started since cannot know lost metadata.
+	brokers = slices.DeleteFunc(brokers, func(m *machine) bool { return m.startedAt > r.rebuiltAt })
+	for _, m := range brokers {
+		r.note("the remedy is to delete the metadata of %v", m)
+		m.kill()
+	}
+	for _, m := range brokers {
+		r.must(os.RemoveAll(filepath.Join(m.data(), "__cluster_metadata-0")))
+		r.start(m)
+	}
+}
+
+// addCommand finds the command that a remedy gives for a controller that has moved.
+var addCommand = regexp.MustCompile("`yakt (quorum add [0-9]+/[a-z0-9.]+:[0-9]+)`")
+
+// confirmMove runs that command as it is printed, if the operator has moved a controller.
+func (r *round) confirmMove(remedy string) {
+	match := addCommand.FindStringSubmatch(remedy)
+	if match != nil && r.some(moves) {
+		r.yaktRemotely(strings.Fields(match[1])...) // After a failure, the status prints it again.
+	}
+}
