@@ -23,7 +23,6 @@ type changes struct {
 	// When each doubtful partition has last changed. newer replaces older after each wait.
 	newer, older map[goals.Partition]time.Time
 	turned       time.Time
-	replaced     map[replica]int32 // the leader epoch, without a leader, in which it got another directory
 }
 
 // Note tells the balancer the records that follow an image. reported marks those of a partition's leader.
@@ -43,30 +42,7 @@ func (b *Balancer) Note(before Cluster, recs []records.Record, reported bool) {
 		if reported && !before.endsSoundly(at, r) || c.left(at, before.Now) > 0 {
 			goals.Put(&c.newer, at, before.Now)
 		}
-		if r.Directories != nil && r.Replicas == nil {
-			c.noteDirectories(&before, at, r.Directories)
-		}
 	}
-}
-
-func (c *changes) noteDirectories(before *Cluster, at goals.Partition, dirs []records.UUID) {
-	_, p := before.partition(at)
-	if p == nil || p.HasLeader() || len(dirs) != len(p.Replicas) {
-		return
-	}
-	for i, id := range p.Replicas {
-		if old, _ := p.Directory(id); !before.online(id, old) && before.online(id, dirs[i]) {
-			goals.Put(&c.replaced, replica{at, id}, p.LeaderEpoch)
-		}
-	}
-}
-
-// isNew reports whether a replica has got a new directory, and has had no leader to copy from since.
-func (c *changes) isNew(log replica, p *image.Partition) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	epoch, replaced := c.replaced[log]
-	return replaced && epoch == p.LeaderEpoch
 }
 
 // endsSoundly reports whether a record ends a reassignment during which the high watermark could move.

@@ -16,7 +16,7 @@
 //	tasks.go      which move may start
 //	moves.go      the stages of a move that has started; pace.go says why it is slow
 //	handover.go   the evidence that a replica has its leader's records; changes.go without the brokers' help
-//	elections.go  the same evidence for an operator's elections, and the best log for an unclean one
+//	elections.go  the same evidence for an operator's elections; unclean.go finds the best log for an unclean one
 package balance
 
 import (

@@ -1,8 +1,6 @@
 package balance
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +12,6 @@ import (
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
-	"yakt/records"
 )
 
 // eachAccess runs a test with brokers that tell their offsets, and with some that do not. The world
@@ -252,57 +249,4 @@ func TestOperatorElectsNoPreferredLeaderThatIsBehind(t *testing.T) {
 		w.elect(false, nil)
 		w.wantPartition("orders", 1, 1, 2)
 	})
-}
-
-// TestUncleanElectionKeepsTheMostRecords has three running replicas. Broker 2 has led last, in epoch 8.
-func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
-	type log struct{ end, newest, epoch int64 } // an end of -1: the broker cannot be asked
-	silent, empty := log{end: -1}, log{0, -1, -1}
-	for name, test := range map[string]struct {
-		logs     [3]log
-		replaced bool // the directory of broker 2
-		named    *int32
-		want     int32
-		says     string
-	}{
-		"the longest":                       {logs: [3]log{{10, 9, 0}, {900, 890, 8}, {1000, 990, 8}}, want: 3, says: "offset 1000 in epoch 8"},
-		"a later epoch beats length":        {logs: [3]log{{5000, 4999, 0}, {10, 9, 0}, {20, 19, 4}}, want: 3, says: "offset 5000 in epoch 0"},
-		"a timestamp from the future":       {logs: [3]log{{5000, 5, 0}, {1000, 5, 0}, {10, 5, 0}}, want: 2, says: "cannot be told"},
-		"that, and an empty leader":         {logs: [3]log{{10, 5, 0}, empty, {1000, 5, 0}}, want: 3, says: "longest"},
-		"the last leader's rest is unknown": {logs: [3]log{{5000, 4999, 4}, {1000, 500, 2}, empty}, want: 2, says: "cannot be told"},
-		"nobody answers":                    {logs: [3]log{silent, silent, silent}, want: 2, says: "last known leader"},
-		"only a stale one answers":          {logs: [3]log{{10, 9, 0}, silent, silent}, want: 2, says: "Not all logs"},
-		"a new directory":                   {logs: [3]log{silent, silent, silent}, replaced: true, want: 1, says: "order"},
-		"the operator's choice":             {logs: [3]log{{10, 9, 0}, {1000, 999, 8}, empty}, named: new(int32(1)), want: 1, says: "broker 2 would"},
-		"a broker without a replica":        {logs: [3]log{{10, 9, 0}, {1000, 999, 8}, empty}, named: new(int32(5)), want: -1, says: "no replica"},
-	} {
-		w := newWorld(t, brokers(5)...)
-		w.write(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
-		w.kill(4)
-		dirs := make([]records.UUID, 4)
-		if test.replaced {
-			dirs[1] = records.DirectoryLost
-		}
-		w.write(&records.Topic{Name: "orders", TopicID: records.UUID{9}}, &records.Partition{
-			TopicID: records.UUID{9}, Replicas: []int32{1, 2, 3, 4}, Leader: -1, LeaderEpoch: 9, Directories: dirs,
-			EligibleLeaderReplicas: []int32{4}, LastKnownELR: []int32{2},
-		})
-		assigned := records.NewPartitionChange(records.UUID{9}, 0)
-		assigned.Directories = make([]records.UUID, 4)
-		w.write(assigned)
-		w.collector.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-			l := test.logs[b.ID-1]
-			p := kmsg.ListOffsetsResponseTopicPartition{Offset: l.end, LeaderEpoch: 9}
-			if l == silent {
-				return nil, errors.New("it has no PLAINTEXT listener")
-			} else if req.Topics[0].Partitions[0].Timestamp == newestRecord {
-				p.Offset, p.LeaderEpoch = l.newest, int32(l.epoch)
-			}
-			topic := kmsg.ListOffsetsResponseTopic{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}
-			return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
-		}
-		if text := w.elect(true, test.named); w.partition("orders", 0).Leader != test.want || !strings.Contains(text, test.says) {
-			t.Errorf("%s: the leader is %d, expected %d: %s", name, w.partition("orders", 0).Leader, test.want, text)
-		}
-	}
 }

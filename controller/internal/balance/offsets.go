@@ -36,6 +36,10 @@ type position struct {
 	epoch  int32 // of the record, for newestRecord
 	err    error
 	mute   bool // the broker cannot be asked, or refuses; any other error passes
+	// responded is set if the broker has sent a response, even one with an error. That shows that it runs.
+	responded bool
+	// noLog is set if the broker has answered that it has no such log, or that its disk has failed.
+	noLog bool
 }
 
 // muteBroker is why the latest question to a broker has failed.
@@ -69,7 +73,7 @@ func (c *Collector) positions(img *image.Image, now time.Time, what int64, logs 
 					p, log := topic.Partitions[i], replica{broker: broker}
 					log.Topic, log.ID = t.ID, p.Partition
 					if _, asked := all[log]; asked {
-						all[log] = positionOf(broker, p)
+						all[log] = positionOf(broker, what, p)
 					}
 				}
 			}
@@ -96,15 +100,34 @@ func offsetsRequest(img *image.Image, what int64, logs []replica) *kmsg.ListOffs
 	return req
 }
 
-func positionOf(broker int32, p kmsg.ListOffsetsResponseTopicPartition) position {
-	switch err := kerr.ErrorForCode(p.ErrorCode); err {
-	case nil:
-		return position{offset: p.Offset, epoch: p.LeaderEpoch}
-	case kerr.TopicAuthorizationFailed:
-		return position{mute: true, err: fmt.Errorf(
-			"broker %d refuses ListOffsets; allow Describe on all topics for the user that asks for sizes", broker)}
+// positionOf reads what a broker has answered about one log.
+func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartition) position {
+	answer := position{responded: true}
+	switch {
+	case p.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		answer.mute = true
+		answer.err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user that asks for sizes", broker)
+	case p.ErrorCode != 0:
+		answer.noLog = p.ErrorCode == kerr.KafkaStorageError.Code || p.ErrorCode == kerr.NotLeaderForPartition.Code
+		answer.err = fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(p.ErrorCode).Message)
+	case p.Offset < 0 && what != newestRecord:
+		// Even an empty log has a start and an end. Taken for an offset, this would be shorter than any other log.
+		answer.err = fmt.Errorf("broker %d knows no offset of it", broker)
 	default:
-		return position{err: fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(p.ErrorCode).Message)}
+		answer.offset = p.Offset
+		answer.epoch = p.LeaderEpoch
+	}
+	return answer
+}
+
+// endBackoff lets the next question reach the brokers of some logs, even if they have just failed to answer.
+func (c *Collector) endBackoff(logs []replica) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, log := range logs {
+		if last, failed := c.mute[log.broker]; failed {
+			c.mute[log.broker] = muteBroker{err: last.err}
+		}
 	}
 }
 
@@ -129,7 +152,7 @@ func (c *Collector) listOffsets(
 	defer c.mu.Unlock()
 	if err == nil {
 		delete(c.mute, broker)
-		return *resp, position{err: fmt.Errorf("broker %d leaves it out of its answer", broker)}
+		return *resp, position{responded: true, err: fmt.Errorf("broker %d leaves it out of its answer", broker)}
 	}
 	missing = position{err: fmt.Errorf("broker %d does not tell its offsets: %w", broker, err), mute: failed || ctx.Err() == nil}
 	last = muteBroker{err: missing.err}

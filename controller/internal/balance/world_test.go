@@ -57,6 +57,9 @@ type world struct {
 	sharing      map[int32]int32 // the broker whose replicas are on the same file system
 	garbage      []garbage
 
+	// deferred is plan.View.Deferred.
+	deferred func(broker int32, epoch int64, partition goals.Partition) (plan.DeferredAssignment, bool)
+
 	beside    sync.WaitGroup
 	mu        sync.Mutex
 	asked     map[int32]int // for their replicas
@@ -119,6 +122,7 @@ func (w *world) do(decide func(*plan.View) plan.Result) (last plan.Result) {
 		last = decide(&plan.View{
 			Image: w.img, Now: w.now, NextOffset: w.img.EndOffset(), Settings: &w.settings, Rand: rand.New(rand.NewPCG(1, 2)),
 			Impaired: func(id int32) bool { return w.conditions[id] != "" },
+			Deferred: w.deferred,
 		})
 		_, reported := last.Response.(*kmsg.AlterPartitionResponse)
 		w.writeFor(reported, last.Records)

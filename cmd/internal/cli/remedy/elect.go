@@ -29,7 +29,7 @@ type Elect struct {
 	Topic     *string `arg:"" optional:"" name:"TOPIC" help:"The name of the topic (default: all topics)."`
 	Partition *int32  `arg:"" optional:"" name:"PARTITION" help:"Its number (default: all partitions)."`
 	Unclean   bool    `help:"Let the running replica with most records lead each offline partition. This loses the others."`
-	Broker    *int32  `placeholder:"ID" help:"With --unclean: let this broker lead instead."`
+	Broker    *int32  `placeholder:"ID" help:"With --unclean: let this broker lead instead, even if the log of another is unknown."`
 	Yes       bool    `help:"Accept that loss. Without this flag, --unclean only shows what is at risk."`
 }
 

@@ -1,0 +1,340 @@
+package balance
+
+// This file chooses the leader of an operator's unclean election. The other replicas then cut their logs to the
+// winner's, which cannot be undone. So a log that is unknown never counts as empty or short: it may have everything.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/query"
+)
+
+// uncleanAttempts is how often the brokers are asked while a log is unknown. A broker opens its listeners a moment
+// after it is unfenced.
+const uncleanAttempts = 4
+
+// obstacle says why a running replica cannot lead now. Its text follows the name of the broker in a sentence.
+type obstacle string
+
+const (
+	noObstacle     obstacle = ""
+	brokerStarting obstacle = "is starting"
+	brokerStopping obstacle = "is shutting down"
+	brokerFenced   obstacle = "runs, but is fenced"
+)
+
+// candidate is a replica of a partition without a leader, on a broker that runs.
+type candidate struct {
+	broker int32
+	// end is where its log ends, and newest is its record with the highest timestamp.
+	end, newest position
+	// isNew is set if its broker no longer has the directory in which the replica was. That makes an empty log
+	// likely, but proves nothing: the operator may have copied the files.
+	isNew bool
+	// obstacle says why it cannot lead now.
+	obstacle obstacle
+}
+
+// known reports whether the broker has told where the log ends.
+func (c candidate) known() bool { return c.end.err == nil }
+
+// empty reports whether the broker has told that the log has no records.
+func (c candidate) empty() bool { return c.known() && c.end.offset == 0 }
+
+func (c candidate) canLead() bool { return c.obstacle == noObstacle }
+
+// offlinePartition is a partition without a leader, with what its running replicas have told.
+type offlinePartition struct {
+	place      image.Place
+	at         goals.Partition
+	state      *image.Partition
+	candidates []candidate
+}
+
+// chooseUnclean adds a choice for each partition of a request. named is the operator's choice, or nil.
+func chooseUnclean(
+	ctx context.Context, look func() Cluster, collector *Collector, req *kmsg.ElectLeadersRequest, named *int32, result Choices,
+) {
+	partitions := askReplicas(look(), collector, req)
+	for range uncleanAttempts - 1 {
+		if named != nil || !slices.ContainsFunc(partitions, offlinePartition.lacksAnswers) {
+			break
+		}
+		select {
+		case <-time.After(askAgain):
+			partitions = askReplicas(look(), collector, req)
+		case <-ctx.Done():
+		}
+	}
+
+	for _, p := range partitions {
+		choice, why := p.choose(named)
+		result.Leaders[p.at] = choice
+		result.Findings[p.place] = query.Finding{Text: strings.TrimSpace(describe(p.candidates) + " " + why)}
+	}
+}
+
+// askReplicas asks for the logs of those partitions of a request that have no leader. It also asks fenced brokers,
+// because one that is only cut off from the controllers still has its records.
+func askReplicas(c Cluster, collector *Collector, req *kmsg.ElectLeadersRequest) []offlinePartition {
+	var partitions []offlinePartition
+	var logs []replica
+	c.eachNamed(req, func(place image.Place, at goals.Partition, p *image.Partition) {
+		if p.HasLeader() {
+			return
+		}
+		partitions = append(partitions, offlinePartition{place: place, at: at, state: p})
+		for _, id := range p.Replicas {
+			logs = append(logs, replica{at, id})
+		}
+	})
+
+	collector.endBackoff(logs)
+	ends := collector.positions(c.Image, c.Now, logEnd, logs)
+	withRecords := slices.DeleteFunc(logs, func(log replica) bool { return ends[log].err != nil || ends[log].offset == 0 })
+	newest := collector.positions(c.Image, c.Now, newestRecord, withRecords)
+
+	for i := range partitions {
+		p := &partitions[i]
+		for _, id := range p.state.Replicas {
+			log := replica{p.at, id}
+			one, runs := c.candidate(p.state, id, ends[log], newest[log])
+			if runs {
+				p.candidates = append(p.candidates, one)
+			}
+		}
+	}
+	return partitions
+}
+
+// candidate describes a replica. runs is false if it is out of reach: nothing shows that its broker runs, or its disk
+// has failed. The operator has accepted the loss of those.
+func (c *Cluster) candidate(p *image.Partition, broker int32, end, newest position) (_ candidate, runs bool) {
+	b, registered := c.Image.Broker(broker)
+	if !registered {
+		return candidate{}, false
+	}
+	dir, _ := p.Directory(broker)
+	one := candidate{broker: broker, end: end, newest: newest, isNew: !b.HasOnlineDir(dir)}
+	if one.isNew && end.noLog {
+		return candidate{}, false
+	}
+
+	condition := c.Accounts[broker].Condition
+	sendsHeartbeats := condition == query.Starting || condition == query.Lagging
+	switch {
+	case b.Fenced && sendsHeartbeats:
+		one.obstacle = brokerStarting
+	case b.Fenced && end.responded:
+		one.obstacle = brokerFenced
+	case b.Fenced:
+		return candidate{}, false
+	case b.InControlledShutdown:
+		one.obstacle = brokerStopping
+	}
+	return one, true
+}
+
+// contested reports whether there is a replica to elect, and another one whose records that could discard.
+func (p offlinePartition) contested() bool {
+	return len(p.candidates) > 1 && slices.ContainsFunc(p.candidates, candidate.canLead)
+}
+
+// lacksAnswers reports whether further answers could change the choice.
+func (p offlinePartition) lacksAnswers() bool {
+	incomplete := func(c candidate) bool { return !c.known() || c.newest.err != nil }
+	return p.contested() && slices.ContainsFunc(p.candidates, incomplete)
+}
+
+// choose returns the leader to elect, or an objection. why says on what that rests, unless the logs show it.
+func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string) {
+	choice.Change = goals.Change{Partition: p.at, Epoch: p.state.PartitionEpoch, Leader: goals.None}
+	if p.contested() {
+		choice.Objection = p.whyIncomparable()
+	}
+	if p.contested() && choice.Objection == "" {
+		choice.Leader, why = bestLog(p.state, p.candidates)
+	}
+
+	if named != nil {
+		return p.overrule(choice, *named)
+	}
+
+	best, found := p.candidateOn(choice.Leader)
+	if found && !best.canLead() {
+		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it serves, "+
+			"or choose another one with --broker.", best.broker, best.obstacle)
+	}
+	return choice, why
+}
+
+// overrule replaces a choice with the broker that the operator has named.
+func (p offlinePartition) overrule(choice goals.Choice, named int32) (_ goals.Choice, why string) {
+	chosen, runs := p.candidateOn(named)
+	switch {
+	case !runs:
+		choice.Objection = fmt.Sprintf("Broker %d has no replica of it that runs.", named)
+		return choice, ""
+	case !chosen.canLead():
+		choice.Objection = fmt.Sprintf("Broker %d cannot lead now, because it %s.", named, chosen.obstacle)
+		return choice, ""
+	case choice.Leader != goals.None && choice.Leader != named:
+		why = fmt.Sprintf("Without your choice, broker %d would lead.", choice.Leader)
+	}
+
+	choice.Leader = named
+	choice.Objection = ""
+	return choice, why
+}
+
+// candidateOn returns the running replica on a broker.
+func (p offlinePartition) candidateOn(broker int32) (_ candidate, found bool) {
+	for _, c := range p.candidates {
+		if c.broker == broker {
+			return c, true
+		}
+	}
+	return candidate{}, false
+}
+
+// whyIncomparable objects to an election that would discard a log unseen, or returns "". Only if the controller
+// can ask none of the replicas, as on a secured cluster without a user for that, does it go by the metadata alone.
+func (p offlinePartition) whyIncomparable() string {
+	someAnswer := slices.ContainsFunc(p.candidates, candidate.known)
+	for _, c := range p.candidates {
+		switch {
+		case c.known():
+		case !c.canLead():
+			return fmt.Sprintf("Broker %d %s, and its log is unknown; try again once it serves, "+
+				"or choose another one with --broker.", c.broker, c.obstacle)
+		case someAnswer || !c.end.mute:
+			return fmt.Sprintf("The log of broker %d is unknown, and may have more records than the others; "+
+				"try again, or choose a leader with --broker.", c.broker)
+		}
+	}
+	return ""
+}
+
+// bestLog returns the candidate that keeps the most records, or None if all are empty, and says on what that
+// rests. Either all logs are known, or none.
+func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
+	if !slices.ContainsFunc(all, candidate.known) {
+		return bestGuess(p, all)
+	}
+
+	// Among equal logs the first one wins, so those that can lead come first.
+	var ready, others []candidate
+	for _, c := range all {
+		switch {
+		case c.empty():
+		case c.canLead():
+			ready = append(ready, c)
+		default:
+			others = append(others, c)
+		}
+	}
+	all = slices.Concat(ready, others)
+
+	if len(all) == 0 {
+		return goals.None, ""
+	}
+	if len(all) == 1 || epochsTell(p, all) {
+		return slices.MaxFunc(all, byLog).broker, ""
+	}
+
+	const cause = "The epochs of the logs cannot be told"
+	if last, found := lastKnownLeader(p, all); found {
+		return last, cause + ", so the last known leader is preferred; --broker chooses another."
+	}
+	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.offset, b.end.offset) })
+	return longest.broker, cause + ", so the longest is preferred; --broker chooses another."
+}
+
+// bestGuess chooses among logs of which none is known. A replica in a new directory comes last.
+func bestGuess(p *image.Partition, all []candidate) (broker int32, why string) {
+	const cause = "No log is known"
+	all = slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return c.isNew })
+	if len(all) == 0 {
+		return goals.None, cause + "; --broker chooses the leader."
+	}
+
+	if last, found := lastKnownLeader(p, all); found {
+		return last, cause + ", so the last known leader is preferred; --broker chooses another."
+	}
+	for _, c := range all {
+		if !slices.Contains(p.Adding, c.broker) {
+			return c.broker, cause + ", so the order of the replicas decides; --broker chooses another."
+		}
+	}
+	return all[0].broker, cause + "; --broker chooses another."
+}
+
+// lastKnownLeader returns the broker that has led last, if it is among some candidates.
+func lastKnownLeader(p *image.Partition, all []candidate) (broker int32, found bool) {
+	for _, c := range all {
+		if slices.Equal(p.LastKnownELR, []int32{c.broker}) {
+			return c.broker, true
+		}
+	}
+	return goals.None, false
+}
+
+func byLog(a, b candidate) int {
+	return cmp.Or(cmp.Compare(a.newest.epoch, b.newest.epoch), cmp.Compare(a.end.offset, b.end.offset))
+}
+
+// epochsTell reports whether the epochs of the newest records rank the logs. A broker tells only the epoch of
+// the record with the highest timestamp, and producers choose those. If that record of a longer log comes
+// no later than that of a shorter one, the rest of the longer log may have any later epoch. That
+// is likely for the rest of the last known leader's log too, unless the best one has its epoch beyond its end.
+func epochsTell(p *image.Partition, all []candidate) bool {
+	best := slices.MaxFunc(all, byLog)
+	for _, long := range all {
+		if long.newest.err != nil || long.newest.epoch < 0 {
+			return false
+		}
+		exact := long.newest.offset == long.end.offset-1 || long.newest.epoch >= p.LeaderEpoch-1
+		overtaken := best.newest.epoch == long.newest.epoch && best.newest.offset >= long.end.offset
+		if !exact && long.broker != best.broker && !overtaken && slices.Equal(p.LastKnownELR, []int32{long.broker}) {
+			return false
+		}
+		for _, short := range all {
+			if !exact && short.end.offset < long.end.offset && long.newest.offset <= short.newest.offset {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// describe gives the figures of each log.
+func describe(all []candidate) string {
+	var parts []string
+	for _, c := range all {
+		switch {
+		case !c.known() && c.isNew:
+			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.err))
+		case !c.known():
+			parts = append(parts, c.end.err.Error())
+		case c.empty():
+			parts = append(parts, fmt.Sprintf("that of broker %d is empty", c.broker))
+		case c.newest.err != nil || c.newest.epoch < 0:
+			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d", c.broker, c.end.offset))
+		default:
+			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d in epoch %d", c.broker, c.end.offset, c.newest.epoch))
+		}
+	}
+	if parts == nil {
+		return ""
+	}
+	return "The logs: " + strings.Join(parts, "; ") + "."
+}

@@ -1,0 +1,243 @@
+package balance
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// scriptedLog is what a broker answers about its replica.
+type scriptedLog struct {
+	end, newest int64
+	epoch       int32
+	// refusal is the broker's answer instead of the offsets.
+	refusal *kerr.Error
+	// closedFor is how long its port refuses connections.
+	closedFor time.Duration
+}
+
+func logOf(end, newest int64, epoch int32) scriptedLog {
+	return scriptedLog{end: end, newest: newest, epoch: epoch}
+}
+
+func (l scriptedLog) after(d time.Duration) scriptedLog {
+	l.closedFor = d
+	return l
+}
+
+var (
+	emptyLog    = logOf(0, -1, -1)
+	staleLog    = logOf(10, 9, 0)
+	completeLog = logOf(1000, 999, 8)
+	silentLog   = completeLog.after(time.Hour)
+)
+
+// uncleanCase is an unclean election among the brokers 1, 2 and 3. Broker 2 has led last, in epoch 8. The only
+// eligible replica, broker 4, is dead.
+type uncleanCase struct {
+	logs [3]scriptedLog
+	// prepare changes the cluster before the election. It may be nil.
+	prepare func(*world)
+	// named is the operator's choice, or 0.
+	named int32
+	// want is the leader afterwards, or -1.
+	want int32
+	// says is a part of what the operator reads.
+	says string
+}
+
+var offlineTopic = records.UUID{9}
+
+// loseDirectory puts the replica of broker 2 into a directory that the broker lacks.
+func loseDirectory(w *world) {
+	change := records.NewPartitionChange(offlineTopic, 0)
+	change.Directories = []records.UUID{{}, records.DirectoryLost, {}, {}}
+	w.write(change)
+}
+
+// replaceDirectory also lets broker 2 report the replica in another directory.
+func replaceDirectory(w *world) {
+	loseDirectory(w)
+	w.deferred = func(broker int32, _ int64, _ goals.Partition) (plan.DeferredAssignment, bool) {
+		return plan.DeferredAssignment{From: records.DirectoryLost, To: records.DirectoryUnassigned}, broker == 2
+	}
+}
+
+// fenceAs fences broker 2, and gives it a condition.
+func fenceAs(condition query.Condition) func(*world) {
+	return func(w *world) {
+		w.kill(2)
+		w.conditions[2] = condition
+	}
+}
+
+func (c uncleanCase) answer(began time.Time, broker int32, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if broker > 3 || time.Since(began) < c.logs[broker-1].closedFor {
+		return nil, errors.New("connection refused")
+	}
+	log := c.logs[broker-1]
+
+	p := kmsg.ListOffsetsResponseTopicPartition{Offset: log.end, LeaderEpoch: 9}
+	if req.Topics[0].Partitions[0].Timestamp == newestRecord {
+		p.Offset = log.newest
+		p.LeaderEpoch = log.epoch
+	}
+	if log.refusal != nil {
+		p.ErrorCode = log.refusal.Code
+	}
+	topic := kmsg.ListOffsetsResponseTopic{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{topic}}, nil
+}
+
+func (c uncleanCase) run(t *testing.T) {
+	w := newWorld(t, brokers(5)...)
+	w.write(&records.FeatureLevel{Name: records.FeatureELRVersion, Level: 1})
+	w.kill(4)
+	w.write(&records.Topic{Name: "orders", TopicID: offlineTopic}, &records.Partition{
+		TopicID: offlineTopic, Replicas: []int32{1, 2, 3, 4}, Leader: -1, LeaderEpoch: 9, Directories: make([]records.UUID, 4),
+		EligibleLeaderReplicas: []int32{4}, LastKnownELR: []int32{2},
+	})
+	if c.prepare != nil {
+		c.prepare(w)
+	}
+	began := time.Now()
+	w.collector.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+		return c.answer(began, b.ID, req)
+	}
+
+	var named *int32
+	if c.named != 0 {
+		named = &c.named
+	}
+	text := w.elect(true, named)
+	if leader := w.partition("orders", 0).Leader; leader != c.want || !strings.Contains(text, c.says) {
+		t.Fatalf("the leader is %d, expected %d and the words %q: %s", leader, c.want, c.says, text)
+	}
+
+	// A refusal that advises --broker must leave that way open.
+	if c.want == -1 && strings.Contains(text, "with --broker") {
+		text = w.elect(true, new(int32(1)))
+		if leader := w.partition("orders", 0).Leader; leader != 1 {
+			t.Errorf("with --broker 1 the leader is %d: %s", leader, text)
+		}
+	}
+}
+
+func runUncleanCases(t *testing.T, cases map[string]uncleanCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, c.run) })
+	}
+}
+
+func TestUncleanElectionKeepsTheMostRecords(t *testing.T) {
+	type logs = [3]scriptedLog
+	runUncleanCases(t, map[string]uncleanCase{
+		"the longest": {
+			logs: logs{staleLog, logOf(900, 890, 8), logOf(1000, 990, 8)}, want: 3, says: "offset 1000 in epoch 8",
+		},
+		"a later epoch beats length": {
+			logs: logs{logOf(5000, 4999, 0), staleLog, logOf(20, 19, 4)}, want: 3, says: "offset 5000 in epoch 0",
+		},
+		"a timestamp from the future": {
+			logs: logs{logOf(5000, 5, 0), logOf(1000, 5, 0), logOf(10, 5, 0)}, want: 2, says: "cannot be told",
+		},
+		"that, and an empty leader": {
+			logs: logs{logOf(10, 5, 0), emptyLog, logOf(1000, 5, 0)}, want: 3, says: "longest",
+		},
+		"the last leader's rest is unknown": {
+			logs: logs{logOf(5000, 4999, 4), logOf(1000, 500, 2), emptyLog}, want: 2, says: "cannot be told",
+		},
+		"a new directory with the copied files": {
+			logs: logs{staleLog, completeLog, emptyLog}, prepare: replaceDirectory, want: 2,
+		},
+		"the operator names a silent replica in a new directory": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: replaceDirectory, named: 2, want: 2,
+		},
+		"the operator's choice": {
+			logs: logs{staleLog, completeLog, emptyLog}, named: 1, want: 1, says: "broker 2 would",
+		},
+		"a broker without a replica": {
+			logs: logs{staleLog, completeLog, emptyLog}, named: 5, want: -1, says: "no replica",
+		},
+	})
+}
+
+func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
+	type logs = [3]scriptedLog
+	const unknown = "The log of broker 3 is unknown"
+	runUncleanCases(t, map[string]uncleanCase{
+		"a port that opens a moment later": {
+			logs: logs{staleLog, staleLog, completeLog.after(time.Second)}, want: 3,
+		},
+		"all ports open a moment later": {
+			logs: logs{staleLog.after(time.Second), staleLog.after(time.Second), completeLog.after(time.Second)}, want: 3,
+		},
+		"a port that stays closed": {
+			logs: logs{staleLog, staleLog, silentLog}, want: -1, says: unknown,
+		},
+		"a broker that refuses the question": {
+			logs: logs{staleLog, staleLog, {refusal: kerr.TopicAuthorizationFailed}}, want: -1, says: unknown,
+		},
+		"a broker that knows no offset": {
+			logs: logs{staleLog, staleLog, logOf(-1, -1, -1)}, want: -1, says: unknown,
+		},
+		"a silent replica in a new directory": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: replaceDirectory, want: -1, says: "broker 2 no longer has its old",
+		},
+		"a silent replica whose directory is missing": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: loseDirectory, want: -1, says: "log of broker 2 is unknown",
+		},
+		"a broker that is starting": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
+		},
+		"that, and nobody answers": {
+			logs: logs{silentLog, silentLog, silentLog}, prepare: fenceAs(query.Starting), want: -1, says: "Broker 2 is starting",
+		},
+		"the operator names that broker": {
+			logs: logs{staleLog, silentLog, emptyLog}, prepare: fenceAs(query.Starting), named: 2, want: -1, says: "cannot lead now",
+		},
+		"a fenced broker with old metadata": {
+			logs:    logs{staleLog, {refusal: kerr.UnknownLeaderEpoch}, emptyLog},
+			prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 runs, but is fenced",
+		},
+		"a fenced broker with the best log": {
+			logs: logs{staleLog, completeLog, emptyLog}, prepare: fenceAs(query.Fenced), want: -1, says: "Broker 2 has the best log",
+		},
+	})
+}
+
+func TestUncleanElectionWaitsForNothingThatCannotHelp(t *testing.T) {
+	type logs = [3]scriptedLog
+	runUncleanCases(t, map[string]uncleanCase{
+		"a dead broker": {
+			logs: logs{emptyLog, silentLog, staleLog}, prepare: fenceAs(query.Fenced), want: 3,
+		},
+		"a fenced broker with an equal log": {
+			logs: logs{emptyLog, completeLog, completeLog}, prepare: fenceAs(query.Fenced), want: 3,
+		},
+		"a failed disk": {
+			logs: logs{emptyLog, {refusal: kerr.KafkaStorageError}, staleLog}, prepare: loseDirectory, want: 3,
+		},
+		"no broker can be asked": {
+			logs: logs{silentLog, silentLog, silentLog}, want: 2, says: "last known leader",
+		},
+		"that, and a new directory": {
+			logs: logs{silentLog, silentLog, silentLog}, prepare: replaceDirectory, want: 1, says: "order",
+		},
+		"that, and a failed disk": {
+			logs: logs{silentLog, silentLog, silentLog}, prepare: loseDirectory, want: 1, says: "order",
+		},
+	})
+}
