@@ -71,8 +71,11 @@ type Config struct {
 	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
 	// fenced only at the end of its session.
 	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// PingBroker calls answered later if a broker answers at one of its listeners; a proxy must not count. It
-	// must not block. With nil, a broker has one session to find a new active controller.
+	// PingRegistered calls answered later if a broker answers at one of its listeners; a proxy or another broker
+	// must not count. It must not block. Without it and PingBroker, a broker has one session to find a new active
+	// controller.
+	PingRegistered func(ctx context.Context, b *image.Broker, answered func())
+	// PingBroker is used if PingRegistered is nil. It gets only the listeners, so it cannot check who answers.
 	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
 	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
 	// With nil, the balancer works by counts.
@@ -82,6 +85,16 @@ type Config struct {
 	// AskOffsets sends ListOffsets to a broker in the same way. With nil, the balancer trusts an ISR once
 	// it has been steady for a while.
 	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+}
+
+// ping returns the function that pings a broker, or nil.
+func (cfg Config) ping() func(context.Context, *image.Broker, func()) {
+	if cfg.PingRegistered != nil || cfg.PingBroker == nil {
+		return cfg.PingRegistered
+	}
+	return func(ctx context.Context, b *image.Broker, answered func()) {
+		cfg.PingBroker(ctx, liveness.Endpoints(b), answered)
+	}
 }
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
@@ -164,7 +177,7 @@ func New(cfg Config) *Controller {
 	c.balancing.preview = make(chan struct{}, 1)
 	c.brokers = liveness.New(liveness.Config{
 		SessionTimeout: cfg.Settings.SessionTimeout, Clock: cfg.Clock, Logger: cfg.Logger,
-		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker, Ping: cfg.PingBroker,
+		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker, Ping: cfg.ping(),
 	})
 	c.writer = writer.New(writer.Config{
 		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,

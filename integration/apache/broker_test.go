@@ -35,6 +35,7 @@ func TestBrokerServesToolsAndClients(t *testing.T) {
 	t.Run("Transactions", func(t *testing.T) { transactions(t, y, b) })
 	t.Run("JavaTransactions", func(t *testing.T) { javaTransactions(t, b) })
 	t.Run("ControllerRestart", func(t *testing.T) { controllerRestart(t, y, b) })
+	t.Run("BelievedOnlyForItself", func(t *testing.T) { believedOnlyForItself(t, y, b) })
 	b.Stop(t)
 	if y.MustMetadata(t).Unfenced(b.ID) {
 		t.Error("the broker is still unfenced after a clean shutdown")
@@ -161,6 +162,7 @@ func TestOlderBrokersOutliveTheLeader(t *testing.T) {
 			createEventually(t, ctx, admin, "after", 3, 1)
 			produce(t, ctx, client, "after", 100)
 			consume(t, ctx, client, 200)
+			believedOnlyForItself(t, q.Nodes[q.Leader(t)], b)
 			b.Stop(t)
 		})
 	}

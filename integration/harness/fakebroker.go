@@ -27,7 +27,7 @@ const fakeHeartbeat = 100 * time.Millisecond
 // reconnects after a restart of the controller.
 type FakeBroker struct {
 	ID    int32
-	Addr  string // advertised; no process listens there
+	Addr  string // advertised; this broker does not listen there
 	stop  context.CancelFunc
 	ended chan struct{}
 
@@ -46,20 +46,27 @@ type FakeBroker struct {
 // StartFakeBroker starts a broker and returns when it is unfenced.
 func StartFakeBroker(t testing.TB, y *Yakt, id int32) *FakeBroker {
 	t.Helper()
-	return startFakeBroker(t, y.Login, y.ClusterID, id, y.Addr)
+	return startFakeBroker(t, y.Login, y.ClusterID, id, fakeAddr(id), y.Addr)
 }
+
+// StartFakeBrokerAt is StartFakeBroker for a broker that advertises an address, such as that of another one.
+func StartFakeBrokerAt(t testing.TB, y *Yakt, id int32, addr string) *FakeBroker {
+	t.Helper()
+	return startFakeBroker(t, y.Login, y.ClusterID, id, addr, y.Addr)
+}
+
+func fakeAddr(id int32) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(20000+int(id))) }
 
 // StartFakeBrokerOf is StartFakeBroker for any cluster, also of Apache controllers, at these
 // addresses.
 func StartFakeBrokerOf(t testing.TB, cluster string, id int32, controllers ...string) *FakeBroker {
 	t.Helper()
-	return startFakeBroker(t, Login{}, cluster, id, controllers...)
+	return startFakeBroker(t, Login{}, cluster, id, fakeAddr(id), controllers...)
 }
 
-func startFakeBroker(t testing.TB, login Login, cluster string, id int32, controllers ...string) *FakeBroker {
+func startFakeBroker(t testing.TB, login Login, cluster string, id int32, addr string, controllers ...string) *FakeBroker {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(20000+int(id)))
 	s := &FakeBroker{ID: id, Addr: addr, stop: cancel, ended: make(chan struct{}), cluster: cluster, login: login}
 	s.epoch.Store(-1)
 	go func() {

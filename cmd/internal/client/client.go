@@ -1,6 +1,8 @@
 // Package client connects commands to running controllers, which may be Apache's or YAKt's. All
 // such commands have the same Flags. A Client sends single requests and describes the quorum.
 // ask.go has how it tries each server, and how it waits for a leader.
+//
+// LogDirs is the client with which a controller asks brokers.
 package client
 
 import (

@@ -2,41 +2,38 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/config"
 	"yakt/cmd/internal/config/source"
-	"yakt/cmd/internal/peers"
 	"yakt/controller/image"
-	"yakt/controller/plan"
-	"yakt/records"
-	"yakt/wire"
 )
 
-// maxListeners limits the connections that one registration can cause.
-const maxListeners = 8
+// Cluster is what LogDirs must know to tell a broker from another one. A *controller.Controller is one.
+type Cluster interface {
+	ClusterID() string
+	Image() *image.Image
+}
 
-// headStart is how long a listener is tried alone. A firewall may drop the packets to the first one.
-const headStart = 100 * time.Millisecond
-
-// LogDirs asks brokers for the sizes and offsets of their replicas. Whoever registers a broker chooses its
-// addresses. So a registration decides neither which listener gets credentials, nor how they travel.
+// LogDirs asks brokers for the sizes and offsets of their replicas, and whether they run. Whoever registers a broker
+// chooses its addresses. So a registration decides neither which listener gets credentials, nor how they travel.
+// Nor does it show who answers there; see identity.go.
 type LogDirs struct {
 	Warnings []string // about the settings
+	// Cluster must be set before the first question.
+	Cluster Cluster
 
 	client   Client
 	listener string // empty: each PLAINTEXT listener, and the client has no credentials
 	protocol string
+	denials  denials
 }
 
 // NewLogDirs reads the file that the settings name. It refuses one whose credentials could reach
@@ -131,77 +128,18 @@ func (l *LogDirs) AskOffsets(
 
 // ask sends a request in the highest version that both sides know, and returns the listener that has answered.
 func (l *LogDirs) ask(ctx context.Context, b *image.Broker, req kmsg.Request, oldest int16) (kmsg.Response, string, error) {
-	c := l.connect(ctx, b)
-	if c.err != nil {
-		return nil, "", c.err
+	c, err := l.connect(ctx, b)
+	if err != nil {
+		return nil, "", err
 	}
-	defer c.conn.Close()
-	i := slices.IndexFunc(c.apis, func(api kmsg.ApiVersionsResponseApiKey) bool { return api.ApiKey == req.Key() })
-	if i < 0 || c.apis[i].MinVersion > req.MaxVersion() || c.apis[i].MaxVersion < oldest {
+	defer c.Close()
+
+	if !c.offers(kmsg.Key(req.Key()), oldest) {
 		return nil, "", fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
 	}
-	req.SetVersion(min(c.apis[i].MaxVersion, req.MaxVersion()))
-	resp, err := wire.Ask(ctx, c.conn, peers.ClientID, req)
+	resp, err := c.request(ctx, req)
 	if err != nil {
 		return nil, "", listenerError(c.listener, err)
 	}
 	return resp, c.listener, nil
-}
-
-// connection is the outcome of trying one listener.
-type connection struct {
-	listener string
-	conn     net.Conn
-	apis     []kmsg.ApiVersionsResponseApiKey
-	err      error
-}
-
-// connect returns a connection to the usable listener that answers first.
-func (l *LogDirs) connect(ctx context.Context, b *image.Broker) connection {
-	if b.Manual() {
-		return connection{err: errors.New("it was registered over HTTP, so it is not asked")}
-	}
-	usable := slices.DeleteFunc(slices.Clone(b.EndPoints), func(e records.Endpoint) bool {
-		return l.listener != "" && e.Name != l.listener ||
-			int(e.SecurityProtocol) != slices.Index(plan.SecurityProtocols[:], l.protocol)
-	})
-	best := connection{
-		err: fmt.Errorf("it has no %s listener; set %s and %s", l.protocol, config.SizesListenerKey, config.SizesConfigKey),
-	}
-	if l.listener != "" {
-		best.err = fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
-			l.listener, l.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
-	}
-	usable = usable[:min(len(usable), maxListeners)]
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for c := range peers.Staggered(ctx, &usable, headStart, l.open) { // to its end, since each result may have a connection
-		switch {
-		case best.err != nil:
-			best = c
-		case c.err == nil:
-			c.conn.Close()
-		}
-		if best.err == nil {
-			cancel()
-		}
-	}
-	return best
-}
-
-func (l *LogDirs) open(ctx context.Context, e records.Endpoint) connection {
-	conn, err := l.client.Dial(ctx, peers.Addr(e.Host, e.Port))
-	if err != nil {
-		return connection{err: listenerError(e.Name, err)}
-	}
-	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
-	if err != nil {
-		conn.Close()
-		return connection{err: listenerError(e.Name, err)}
-	}
-	return connection{listener: e.Name, conn: conn, apis: resp.(*kmsg.ApiVersionsResponse).ApiKeys}
-}
-
-func listenerError(listener string, err error) error {
-	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)
 }

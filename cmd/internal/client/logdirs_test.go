@@ -42,6 +42,8 @@ type mockListener struct {
 	version   int16       // its highest of DescribeLogDirs
 	topics    int
 	errorCode int16
+	// server answers the questions about who it is. With nil, the listener offers none of them.
+	server *mockServer
 
 	port    net.Listener
 	serving sync.WaitGroup
@@ -90,6 +92,10 @@ func (m *mockListener) serve(conn net.Conn) {
 		}
 		conn = tls.Server(conn, secure)
 	}
+	var server *mockServer
+	if m.server != nil {
+		server = m.server.forConnection()
+	}
 	for {
 		var length uint32
 		if binary.Read(conn, binary.BigEndian, &length) != nil || length > 1000 { // such as a TLS handshake
@@ -106,12 +112,18 @@ func (m *mockListener) serve(conn net.Conn) {
 		out := kbin.AppendInt32(make([]byte, 4), r.Int32())
 		if r.NullableString(); req.IsFlexible() {
 			kmsg.SkipTags(&r)
+		}
+		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
 			out = append(out, 0)
 		}
 		if req.ReadFrom(r.Src) != nil {
 			return
 		}
-		out = m.answer(req).AppendTo(out)
+		resp := m.answer(req)
+		if server != nil && !server.complete(req, resp) {
+			return
+		}
+		out = resp.AppendTo(out)
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 		if _, err := conn.Write(out); err != nil {
 			return
@@ -150,7 +162,11 @@ func logDirs(t *testing.T, settings, file string) (*client.LogDirs, error) {
 		}
 		settings += config.SizesConfigKey + "=" + filepath.ToSlash(name) + "\n"
 	}
-	return client.NewLogDirs(cmdtest.Settings(t, settings))
+	l, err := client.NewLogDirs(cmdtest.Settings(t, settings))
+	if err == nil {
+		l.Cluster = clusterOf()
+	}
+	return l, err
 }
 
 func askDirs(t *testing.T, settings, file string, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
@@ -322,6 +338,7 @@ func TestQuestionAboutDisksAsksForNoPartition(t *testing.T) {
 func BenchmarkAskDisks(b *testing.B) {
 	var open mockListener
 	l, _ := client.NewLogDirs(cmdtest.Settings(b, ""))
+	l.Cluster = clusterOf()
 	broker := brokerAt(open.start(b, "A", plaintext))
 	for b.Loop() {
 		if _, err := l.AskDisks(b.Context(), broker); err != nil {

@@ -111,6 +111,7 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	olderCluster := n.stopForOlderCluster()
 	n.controller = controller.New(n.controllerConfig(registration, olderCluster))
 	n.security.Users.SetController(n.controller)
+	n.logDirs.Cluster = n.controller
 	n.newHistory()
 	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
 

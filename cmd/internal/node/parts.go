@@ -105,7 +105,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		HideController: !s.ListController,
 		Lease:          lease(s.LeaderTimeout),
 		AskBroker:      askBroker,
-		PingBroker:     pingBroker,
+		PingRegistered: n.logDirs.Ping,
 		AskLogDirs:     n.logDirs.Ask,
 		AskDisks:       n.logDirs.AskDisks,
 		AskOffsets:     n.logDirs.AskOffsets,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/records"
 )
 
 // A healthy broker gets one probe for each listener and epoch. A probe is a TCP connection without
@@ -39,8 +40,13 @@ type listener struct {
 	pause   time.Duration
 }
 
+// Endpoints returns those listeners of a broker to which this node may connect.
+func Endpoints(b *image.Broker) []records.Endpoint {
+	return b.EndPoints[:min(len(b.EndPoints), maxListeners)]
+}
+
 func listenersOf(b *image.Broker) (listeners []*listener) {
-	for _, e := range b.EndPoints[:min(len(b.EndPoints), maxListeners)] {
+	for _, e := range Endpoints(b) {
 		listeners = append(listeners, &listener{addr: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))})
 	}
 	return listeners

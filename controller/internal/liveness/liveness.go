@@ -23,7 +23,6 @@ import (
 	"yakt/controller/internal/observers"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
-	"yakt/records"
 )
 
 // Stall is the longest gap between two ticks that is normal. After a longer one this process was
@@ -38,7 +37,7 @@ type Config struct {
 	Observers      *observers.Server
 	Active         func() bool // this node is the active controller, and has its majority
 	Probe          func(ctx context.Context, addr string, done func(reached string, err error))
-	Ping           func(ctx context.Context, listeners []records.Endpoint, answered func())
+	Ping           func(ctx context.Context, b *image.Broker, answered func())
 }
 
 // Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick and

@@ -24,7 +24,7 @@ func (t *Tracker) searches(b *image.Broker, s *session, now time.Time) bool {
 	}
 	if now.Sub(s.pings.sent).Abs() >= timeout/4 {
 		s.pings.sent = now
-		t.cfg.Ping(t.life, b.EndPoints[:min(len(b.EndPoints), maxListeners)], func() {
+		t.cfg.Ping(t.life, b, func() {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			s.pings.answered = t.cfg.Clock()
