@@ -33,6 +33,7 @@ func (n local) CheckEntries(req *raft.AppendEntriesRequest) error {
 	committed, binding := l.committedFor(req.Term)
 	if binding {
 		l.checkLeaderEntry(req.Term, committed, entryID{req.PrevLogEntry, req.PrevLogTerm})
+		l.checkFingerprint(req)
 		for _, e := range req.Entries {
 			l.checkLeaderEntry(req.Term, committed, entryID{e.Index, e.Term})
 			l.checkLeaderBatch(req.Term, committed, e)

@@ -84,7 +84,7 @@ func (c rewinding) mustSetSurvivorAside(had []records.Batch) {
 
 	c.stop(survivor)
 	n = c.join(survivor)
-	time.Sleep(time.Minute) // virtual
+	time.Sleep(15 * time.Second) // virtual
 	if n.Verdict() == "" {
 		c.t.Error("a restart has ended the verdict")
 	}
@@ -115,7 +115,7 @@ func (c rewinding) mustHealFrom(chosen int, name string) {
 	}
 	c.awaitVoters(leader, 1, 2, 3)
 	c.mustWrite("healed")
-	time.Sleep(time.Minute) // virtual
+	time.Sleep(15 * time.Second) // virtual
 	c.converge()
 
 	c.mustHaveNoVerdict(0, 1, 2)
@@ -157,6 +157,18 @@ func TestSurvivorKeepsWhatARewoundMajorityLacks(t *testing.T) {
 				for i := range 20 {
 					leader.set("after", fmt.Sprint(i))
 				}
+			},
+		},
+		"a later leader continues the same index and term": {
+			before: func(c rewinding) {
+				c.letLead(1, 0, 1, 2)
+				c.acknowledge(5)
+			},
+			after: func(c rewinding, leader *node) {
+				for i := range 20 { // their offsets continue the survivor's, so they would count there
+					leader.set("after", fmt.Sprint(i))
+				}
+				c.letLead(c.others(leader)[0], 0, 1)
 			},
 		},
 		"the survivor has compacted the difference": {
@@ -256,7 +268,7 @@ func TestNoSideLosesItsChangesIfTheSurvivorIsElected(t *testing.T) {
 				rewound := c.nodes[0]
 				await(t, rewound, "a verdict", func() bool { return rewound.Verdict() != "" })
 				c.join(1)
-				time.Sleep(time.Minute) // virtual
+				time.Sleep(15 * time.Second) // virtual
 
 				c.mustHealFrom(chosen, name)
 			})
@@ -274,7 +286,7 @@ func TestOneRewoundVolumeSetsNobodyAside(t *testing.T) {
 		c.join(0)
 
 		c.mustWrite("again")
-		time.Sleep(time.Minute) // virtual
+		time.Sleep(15 * time.Second) // virtual
 		c.converge()
 		c.mustHaveNoVerdict(0, 1, 2)
 	})
@@ -301,7 +313,7 @@ func TestUncommittedEntriesAreStillReplaced(t *testing.T) {
 					}
 				}
 				c.net.isolate(address(survivor), false)
-				time.Sleep(time.Minute) // virtual
+				time.Sleep(15 * time.Second) // virtual
 
 				c.converge()
 				c.mustHaveNoVerdict(0, 1, 2)

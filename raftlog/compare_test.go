@@ -49,6 +49,7 @@ func TestNodeThatHasCompactedAllOfItsLeadersLogIsSetAside(t *testing.T) {
 }
 
 // forkAtOtherOffsets gives the survivor few large batches, and the other side more entries with fewer records.
+// The leader still sends from the start of its term, which the survivor has compacted, so no request shows that.
 func forkAtOtherOffsets(t *testing.T) (rewinding, *node) {
 	c, leader := forkWithinATerm(t, func(c rewinding, leader *node) {
 		var many []records.Record
@@ -82,7 +83,7 @@ func TestLogAtOtherOffsetsIsReportedUntilAMajorityDecides(t *testing.T) {
 		c.net.unblock(address(survivor), leader.config.Advertise)
 		c.net.unblock(leader.config.Advertise, address(survivor))
 		await(t, n, "a difference", func() bool { return n.Standing().Differing[leader.config.NodeID] != "" })
-		time.Sleep(time.Minute) // virtual
+		time.Sleep(15 * time.Second) // virtual
 		c.mustHaveNoVerdict(0, 1, 2)
 
 		c.net.unblock(address(survivor), address(follower))

@@ -14,6 +14,7 @@
 //	voters.go       the voters' addresses in records
 //	contacts.go     the calls between members, and the verdict that sets a directory aside
 //	committed.go    refuses a leader that lacks committed entries; terms.go lets a snapshot show that
+//	fingerprint.go  refuses a leader that has another entry with the same index and term
 //	requests.go     requests about the quorum on a connection
 //	origin.go       keeps nodes with different logs apart
 //	maintenance.go  snapshots by size and age; a nearly full disk

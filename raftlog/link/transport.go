@@ -47,11 +47,14 @@ type Node interface {
 	Committed(index uint64)
 }
 
-// logGuard is a Node that keeps a leader from replacing its committed entries. One goroutine calls the
-// methods. raft does not see a request for which they return an error.
+// logGuard is a Node that keeps a leader from replacing its committed entries.
 type logGuard interface {
+	// CheckEntries returns an error if raft must not see a request. One goroutine calls it.
 	CheckEntries(req *raft.AppendEntriesRequest) error
+	// CheckSnapshot returns an error if raft must not see a request. The same goroutine calls it.
 	CheckSnapshot(req *raft.InstallSnapshotRequest) error
+	// WithFingerprint returns what a leader sends in the place of a request, for the follower's CheckEntries.
+	WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest
 }
 
 // Transport is raft's transport between the controllers. It wraps raft's network transport and
@@ -351,6 +354,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 		err = cmp.Or(t.maySend(req.Term), t.undelivered.err())
 	} else {
 		err = t.maySendTo(id, req.Term)
+		if guard, guarded := t.node.(logGuard); guarded {
+			sent = guard.WithFingerprint(req)
+		}
 	}
 	if err != nil {
 		return err
