@@ -65,6 +65,9 @@ func (c *cluster) checkLogs(all *checks) {
 			return
 		}
 		for other, how := range byNode(n.Differing) {
+			if its := c.member(other).Node; its != nil && its.SetAside != "" {
+				continue // it is decided, and this node learns that with its next call
+			}
 			differing.addNode("controller", id, fmt.Sprintf("compared with controller %d, %s", other, how))
 		}
 	})

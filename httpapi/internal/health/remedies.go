@@ -10,6 +10,7 @@ type Action string
 
 // The actions. Each has a sentence below.
 const (
+	RestoreQuorum    Action = "restore-quorum"
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
 	SetAside         Action = "set-aside"
@@ -62,13 +63,15 @@ var sentences = []struct {
 	action Action
 	text   string
 }{
+	{RestoreQuorum, "Stop all controllers, keep a copy of each data directory, and run `yakt quorum recover` on the " +
+		`one that you trust; see "After volumes have gone back in time" in docs/recovery.md.`},
 	{ResetMetadata, `Do not restart NODES yet; see "Brokers that know lost metadata" in docs/recovery.md.`},
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
 		"directories aside, and start them with empty directories and -e."},
-	{SetAside, "Stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
+	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
 		"Never delete that directory: it may be the only one with some changes."},
 	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
-		"Meanwhile run `yakt backup`."},
+		"Meanwhile run `yakt backup`. If all run and still differ, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a copy of a cluster, or if all have moved, list only the new addresses in the settings " +
 		"of each controller, and restart NODES."},
 	{AdmitAddress, "If the node has moved, make the change above, and restart NODES."},

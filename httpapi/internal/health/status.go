@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -110,7 +111,22 @@ func (c *cluster) checkMajority(all *checks) {
 		reason = "The voters have not elected a leader"
 		r.hint = "An election takes seconds. If it takes longer, check the controllers' logs, disks and network."
 	}
+	if c.needsRecovery() {
+		reason = "Too many voters are set aside to elect a leader"
+		r = do(RestoreQuorum, "")
+	}
 	all.add("NO_QUORUM", Failure, f, reason+", so no topic, leader or ISR can change. "+known, r)
+}
+
+// needsRecovery reports whether so many voters are set aside for their logs that the rest is no majority.
+// An empty directory cannot replace them then, because only a leader admits a new member. An only voter
+// that is set aside has given way to another restored node, and can join that one.
+func (c *cluster) needsRecovery() bool {
+	voters, _ := c.voters()
+	lost := c.count(func(m Member) bool {
+		return m.Node != nil && m.Node.SetAside != "" && !strings.HasPrefix(m.Node.SetAside, "it is a copy: ")
+	})
+	return voters > 1 && voters-lost < majority(voters)
 }
 
 func (c *cluster) checkOtherClusters(all *checks) {

@@ -1,0 +1,42 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestRecoveryIsAdvisedOnlyIfNoMajorityIsLeft(t *testing.T) {
+	for _, test := range []struct {
+		verdicts []string
+		recover  bool
+	}{
+		{[]string{"it differs"}, false},
+		{[]string{"it differs", "it differs"}, true},
+		{[]string{"it differs", "it is a copy: of 2"}, false},
+	} {
+		w := newWorld(true)
+		w.LeaderID = -1
+		for i, why := range test.verdicts {
+			w.Members[i].Node.SetAside = why
+		}
+
+		text := fmt.Sprint(Status(w.img, w.Facts, seesAll).Checks)
+		if strings.Contains(text, "yakt quorum recover") != test.recover {
+			t.Errorf("with the verdicts %q, the checks are %s", test.verdicts, text)
+		}
+	}
+}
+
+// TestDecidedDifferenceHasOneRemedy asks before the others have heard of a verdict. The remedy of LOGS_DIFFER
+// would forbid what the other one demands.
+func TestDecidedDifferenceHasOneRemedy(t *testing.T) {
+	w := newWorld(true)
+	w.Members[0].Node.Differing = map[int32]string{3: "offsets 3 to 9"}
+	w.Members[2].Node.SetAside = "it differs"
+
+	found := codes(Status(w.img, w.Facts, seesAll).Checks)
+	if !strings.Contains(found, "CONTROLLER_SET_ASIDE") || strings.Contains(found, "LOGS_DIFFER") {
+		t.Errorf("the checks are %s", found)
+	}
+}
