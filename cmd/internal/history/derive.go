@@ -228,7 +228,7 @@ func (op *operation) add(e events.Event) *row {
 	e.Address = op.by.Host
 	e.ForwardedBy = op.by.Via
 
-	op.rows = append(op.rows, row{Event: e, epoch: op.batch.LeaderEpoch()})
+	op.rows = append(op.rows, row{Event: e, epoch: op.batch.LeaderEpoch(), scope: scopeAll})
 	return &op.rows[len(op.rows)-1]
 }
 
