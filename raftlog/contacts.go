@@ -66,6 +66,18 @@ func (n contacted) Open(ctx context.Context, address string) (net.Conn, link.Hel
 	return c, peer, err
 }
 
+// Identify implements contact.Node. It names no server id, because a node refuses a caller with its own.
+func (n contacted) Identify(ctx context.Context, address string) (link.Hello, error) {
+	anonymous := n.hello()
+	anonymous.From = ""
+	c, peer, err := n.conns.Ask(ctx, address, anonymous)
+	if err != nil {
+		return link.Hello{}, err
+	}
+	c.Close()
+	return peer, nil
+}
+
 // Members implements contact.Node.
 func (n contacted) Members() (all []contact.Member) {
 	for _, m := range (local{n.Log}).Latest() {

@@ -107,7 +107,7 @@ func (l *Log) StartsWithOldVoters() bool {
 func (l *Log) MayNameOtherVoters() bool {
 	if l.Replayed() {
 		recorded := l.recordedAt.Load() // usually spares each Metadata request the list of members
-		return (recorded == nil || *recorded != l.config.Advertise) && l.contacts.Moving()
+		return (recorded == nil || *recorded != l.config.Advertise) && l.contacts.AwaitsNewAddress()
 	}
 	leader, _ := l.Leader()
 	return leader >= 0 || l.quorum.OnlyVoter() || l.contacts.Moving()

@@ -181,7 +181,7 @@ func (b *Book) Moving() bool {
 // name may still lead to an IP address that a copy has got since.
 func advertises(peer link.Hello, address string) error {
 	if peer.Process != "" && !sameAddress(peer.Address, address) {
-		return fmt.Errorf("the node there advertises %s", peer.Address)
+		return otherAddressError{peer.Address}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@
 //	question.go  what two nodes tell each other in a call
 //	callers.go   tells members from copies of their directories
 //	moves.go     decides whether a member gets another address
+//	spellings.go recognizes a member under another spelling of its address
 //	compare.go   notices that the committed logs differ
 //	rivals.go    lets only one of several restored nodes serve
 //
@@ -55,6 +56,8 @@ const (
 type Node interface {
 	// Open connects to an address, and begins the question unless an older release answers.
 	Open(ctx context.Context, address string) (net.Conn, link.Hello, error)
+	// Identify returns how the node at an address introduces itself, even if it has this node's ids.
+	Identify(ctx context.Context, address string) (link.Hello, error)
 	// Members returns the members by the newest entry. This node has the address that its log has for it.
 	Members() []Member
 	// Card returns the state of the log. The Book adds its own fields.
@@ -88,6 +91,7 @@ type Member struct {
 type Config struct {
 	Node    Node
 	Address string        // that this node advertises
+	Process string        // the random id of this process, as in link.Hello
 	Listed  []quorum.Peer // the other controllers that its settings name
 	Logger  *slog.Logger
 }
@@ -300,7 +304,7 @@ func (b *Book) connected() bool {
 // Standing is what the calls have shown. Its maps have node ids, and the reasons as text.
 type Standing struct {
 	Connected bool             // it can call, and be called by, a majority
-	Moving    bool             // see Book.Moving
+	Moving    bool             // see Book.AwaitsNewAddress
 	Uncalled  map[int32]string // the voters that this node cannot call
 	Unheard   map[int32]string // those that it can call, but that cannot call it
 	Differing map[int32]string // those with another committed log
@@ -310,7 +314,7 @@ type Standing struct {
 // Standing returns the present evidence.
 func (b *Book) Standing() Standing {
 	s := Standing{
-		Connected: b.connected(), Moving: b.Moving(),
+		Connected: b.connected(), Moving: b.AwaitsNewAddress(),
 		Uncalled: map[int32]string{}, Unheard: map[int32]string{}, Differing: map[int32]string{},
 	}
 	others, _ := b.others()

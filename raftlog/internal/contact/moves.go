@@ -22,7 +22,8 @@ import (
 //   - This node's settings name the address, and no other node leads.
 //   - An operator has told the leader.
 //
-// The other nodes get the address from the leader.
+// The other nodes get the address from the leader. A member that still answers at its address, and only
+// spells it differently, needs none of these; see spellings.go.
 
 const (
 	// strangerShown is how long Standing has a refusal. A node that runs is refused every few seconds.
@@ -70,10 +71,14 @@ var (
 // Move gives a server another address, or returns why not.
 func (b *Book) Move(ctx context.Context, id raft.ServerID, address string, claim Claim) error {
 	own := b.card()
+	var err error
 	if own.Leader != "" && own.Leader != b.self && own.Leader != id {
-		return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeOf(id), address)
+		err = b.judgeAsFollower(ctx, own, id, address)
+	} else {
+		err = b.judge(ctx, own, id, address, claim)
 	}
-	switch err := b.judge(ctx, own, id, address, claim); {
+
+	switch {
 	case err == errUnlisted, errors.As(err, new(copyError)):
 		return b.refuse(id, address, err)
 	case err != nil:
@@ -82,6 +87,15 @@ func (b *Book) Move(ctx context.Context, id raft.ServerID, address string, claim
 	b.transport.Learn(id, address)
 	b.KnowsUs(id)
 	return nil
+}
+
+// judgeAsFollower leaves the decision to the leader. But a leader of an older release does not notice
+// spellings, and its upgraded followers must know each other before it stops.
+func (b *Book) judgeAsFollower(ctx context.Context, own Card, id raft.ServerID, address string) error {
+	if b.runsOlderRelease(own.Leader) && b.isOtherSpelling(ctx, own, id, address) {
+		return nil
+	}
+	return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeOf(id), address)
 }
 
 func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address string, claim Claim) error {
@@ -98,7 +112,7 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 	// Its log shows that it comes from where this node has it. A directory that has served in another
 	// cluster since it was copied does not.
 	fromThere := peer.Process == "" || sameAddress(mover.address(id), known)
-	newer := mover.LastTerm > own.LastTerm || mover.LastTerm == own.LastTerm && mover.Index >= own.Index
+	newer := mover.hasLogAsNewAs(own)
 	measured := leads && progress.Match > 0
 	votes := slices.ContainsFunc(own.Members, func(m Member) bool { return m.ID == id && m.Voter })
 	switch {
@@ -107,7 +121,8 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 	case claim == Ordered,
 		claim == Announced && leads && !votes,
 		claim == Announced && measured && fromThere && mover.Term == own.Term,
-		known == "" && newer && b.isNewcomer(own, mover, id, address):
+		known == "" && newer && b.isNewcomer(own, mover, id, address),
+		b.isOtherSpelling(ctx, own, id, address):
 		return nil
 	case known == "" && !newer && peer.Process != "":
 		return fmt.Errorf("%s is not a member", id)

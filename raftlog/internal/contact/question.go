@@ -30,6 +30,10 @@ type question struct {
 	Back    bool   `json:"back"` // the receiver has called, and waits for this call; so it must not call again
 	Range   Range  `json:"range"`
 	Dropped uint64 `json:"dropped"` // see Node.Dropped
+
+	// Confirm is an address at which the caller has reached the receiver, although that advertises
+	// another one. The receiver checks whether it reaches itself there.
+	Confirm string `json:"confirm,omitempty"`
 }
 
 type answer struct {
@@ -38,6 +42,9 @@ type answer struct {
 	Back     string   `json:"back"`    // why the latest call of the caller has failed
 	Checksum Checksum `json:"checksum"`
 	Counts   bool     `json:"counts"` // the batch that the caller has dropped
+
+	// Confirmed is set if this process has reached itself at the address in question.Confirm.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
 // Card is what a node says about itself.
@@ -73,6 +80,14 @@ func (c Card) address(id raft.ServerID) string {
 		}
 	}
 	return ""
+}
+
+// hasLogAsNewAs compares the last entries of two nodes, as an election does.
+func (c Card) hasLogAsNewAs(other Card) bool {
+	if c.LastTerm != other.LastTerm {
+		return c.LastTerm > other.LastTerm
+	}
+	return c.Index >= other.Index
 }
 
 // ask asks whichever node runs at an address. The answer is nil if that is an older release.
@@ -153,6 +168,9 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 		a.Refusal = refusal.Error()
 	} else if !q.Back {
 		a.Back = b.callBack(ctx, from.From)
+	}
+	if q.Confirm != "" {
+		a.Confirmed = b.leadsToThisProcess(ctx, q.Confirm)
 	}
 	a.Card, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.Counts(q.Dropped)
 	a.Twin = errors.Is(refusal, errTwin)

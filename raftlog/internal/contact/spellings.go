@@ -1,0 +1,127 @@
+package contact
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// A member may advertise another spelling of the address that the quorum has for it: a name for an IP
+// address, or a full name for a short one. It has not moved, so no operator has to admit it. It is
+// recognized by its process, which answers at both addresses. The quorum then records the advertised
+// one, as after a move.
+// See docs/decisions/0015-addresses-in-a-table.md.
+
+// otherAddressError is the failure of a call that has reached a node with the right ids, but with
+// another advertised address.
+type otherAddressError struct{ advertised string }
+
+func (e otherAddressError) Error() string { return "the node there advertises " + e.advertised }
+
+// isOtherSpelling reports whether the process that advertises an address is the member at its known one.
+func (b *Book) isOtherSpelling(ctx context.Context, own Card, id raft.ServerID, address string) bool {
+	// The known address of a member that has really moved may swallow packets. Its admission must not
+	// wait for that timeout, so only a recent call that has reached this node leads to further ones.
+	var reached otherAddressError
+	if !errors.As(b.get(id).err, &reached) || !sameAddress(reached.advertised, address) {
+		return false
+	}
+
+	// A stale name in this node's DNS cache may lead to a copy that has got the member's IP address.
+	// So the other node must find itself at the known address too.
+	known := b.transport.Address(id)
+	atKnown, answer, err := b.ask(ctx, known, question{Back: true, Confirm: known})
+	if err != nil || answer == nil || !answer.Confirmed {
+		return false
+	}
+
+	atAdvertised, _, err := b.call(ctx, id, address, question{Back: true})
+	if err != nil || atAdvertised.Process != atKnown.Process {
+		return false
+	}
+
+	// The name may be stale for both nodes. Then the settings of the copy still give it away.
+	return b.belongsToThisQuorum(own, answer.Card, id)
+}
+
+// belongsToThisQuorum reports whether the node with the second card is set up for this node's quorum,
+// and not for a copy of it.
+func (b *Book) belongsToThisQuorum(own, its Card, id raft.ServerID) bool {
+	var itsMembers []string
+	for _, m := range its.Members {
+		if m.ID != id {
+			itsMembers = append(itsMembers, m.Address)
+		}
+	}
+	itsPeers := its.Listed
+	if len(itsPeers) == 0 {
+		itsPeers = itsMembers
+	}
+
+	ownPeers := append([]string{b.Address}, own.Listed...)
+	for _, m := range own.Members {
+		ownPeers = append(ownPeers, m.Address)
+	}
+	if shareAnAddress(itsPeers, ownPeers) {
+		return true
+	}
+
+	// It names no controller that this node knows, but its list may only be outdated. The list of a copy
+	// names the members in its log once it has served, and until then the copy lacks the latest entries.
+	listIsOutdated := !shareAnAddress(itsPeers, itsMembers)
+	return listIsOutdated && its.hasLogAsNewAs(own)
+}
+
+// shareAnAddress reports whether two lists have an address in common, as far as that shows without DNS.
+func shareAnAddress(a, b []string) bool {
+	for _, address := range a {
+		same := func(other string) bool { return canonical(other) == canonical(address) }
+		if slices.ContainsFunc(b, same) {
+			return true
+		}
+	}
+	return false
+}
+
+// canonical returns the same text for the usual ways to write one host and port.
+func canonical(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
+	}
+
+	ip, err := netip.ParseAddr(host)
+	if err == nil {
+		host = ip.Unmap().String()
+	}
+	if host == "127.0.0.1" || host == "::1" {
+		host = "localhost"
+	}
+	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	return net.JoinHostPort(host, strings.TrimLeft(port, "0"))
+}
+
+// leadsToThisProcess reports whether this node reaches itself at an address.
+func (b *Book) leadsToThisProcess(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
+	defer cancel()
+	peer, err := b.Node.Identify(ctx, address)
+	return err == nil && peer.Process == b.Process
+}
+
+// runsOlderRelease reports whether a member has last answered in the handshake of an older release.
+func (b *Book) runsOlderRelease(id raft.ServerID) bool {
+	c := b.get(id)
+	return c.worked && c.err == nil && c.card == nil
+}
+
+// AwaitsNewAddress reports whether this node is Moving, and no leader has accepted it yet. A leader of
+// an older release that reaches this node under another spelling never corrects the log.
+func (b *Book) AwaitsNewAddress() bool {
+	return b.Moving() && !b.runsOlderRelease(b.Node.Card().Leader)
+}
