@@ -285,6 +285,7 @@ func ofNode(name string) bool {
 	return strings.HasPrefix(name, "jwks-") && strings.HasSuffix(name, ".json") || slices.Contains([]string{
 		store.MetaFile, store.SealedFile, markerPart, movedFile, store.DatabaseDir, store.MetadataDir, "set-aside",
 		"history", "security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json",
+		"advertised.json",
 	}, name)
 }
 

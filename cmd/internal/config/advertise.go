@@ -28,6 +28,9 @@ func (s *Settings) findAdvertised() {
 		if err != nil || port == "0" || first && (s.flags["advertise"] || s.flags["addr"] && len(s.voters) == 0) {
 			continue
 		}
+		if first {
+			s.addressInputs = s.describeAddressInputs()
+		}
 		open := wildcard(host) && (l.Advertise == "" || host == "") // Kafka does not advertise 0.0.0.0
 		switch {
 		case first && len(s.voters) > 0:
@@ -39,6 +42,9 @@ func (s *Settings) findAdvertised() {
 		}
 		if advertised, _, _ := net.SplitHostPort(l.Advertise); open && advertised == "" {
 			l.Advertise = net.JoinHostPort(machineName(), port)
+		}
+		if first {
+			s.keepLastAddress()
 		}
 	}
 }

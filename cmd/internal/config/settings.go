@@ -74,6 +74,10 @@ type Settings struct {
 
 // inputs are the values from which Load derives other settings.
 type inputs struct {
+	// addressInputs describes what the first listener's address was derived from. It is empty if a flag
+	// gives that address.
+	addressInputs string
+
 	ownServer    string // the bootstrap server that is this node, under another name than its address
 	brokerID     int32
 	badListeners bool            // their addresses are only defaults, so comparing them would mislead

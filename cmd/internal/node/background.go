@@ -18,6 +18,7 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 	n.background.Go(func() { n.awaitHandBack(ctx) })
 	n.background.Go(func() { n.oldControllers.Run(ctx, s.DataDir, n.security.TLS, logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
+	n.background.Go(func() { n.rememberAddress(ctx) })
 	if s.Beside != nil {
 		caller := combined.Caller{Cluster: n.log.ClusterID(), Security: n.security}
 		n.background.Go(func() { caller.Announce(ctx, s.Beside.Servers, n.controller, n.voters) })
