@@ -303,7 +303,7 @@ func TestUnknownRequestClosesTheConnection(t *testing.T) {
 		if err != nil || hello.Cluster != c.nodes[0].ClusterID() || hello.From != serverID(c.nodes[0].self) {
 			t.Fatal(hello, err)
 		}
-		_, err = conn.Write([]byte{1, 8}) // a request of an unknown kind
+		_, err = conn.Write([]byte{1, 100}) // a request of an unknown kind
 		if _, readErr := conn.Read(make([]byte, 1)); err != nil || readErr == nil {
 			t.Fatal("the node answers an unknown request:", err)
 		}

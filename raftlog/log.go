@@ -12,6 +12,7 @@
 //	leadership.go   which leader and epoch brokers may see
 //	members.go      the members for quorum, link and the controller
 //	voters.go       the voters' addresses in records
+//	readmit.go      ends the verdict that a node is a copy, for an operator
 //	contacts.go     the calls between members, and the verdict that sets a directory aside
 //	committed.go    refuses a leader that lacks committed entries; terms.go lets a snapshot show that
 //	fingerprint.go  refuses a leader that has another entry with the same index and term
@@ -256,6 +257,9 @@ type Log struct {
 	asked      atomic.Int64              // raft's futures that have not answered yet
 	silent     atomic.Bool               // a write has blocked for too long
 	confirmed  atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it
+
+	// endingVerdict lets one EndVerdict run at a time.
+	endingVerdict sync.Mutex
 
 	mu             sync.Mutex
 	notify         func()

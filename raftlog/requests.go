@@ -52,7 +52,7 @@ func beginRequest(c net.Conn) (kind byte, err error) {
 // readRequest reads what follows the kind.
 func readRequest(r io.Reader, kind byte) (req quorum.Request, err error) {
 	req.Kind = quorum.RequestKind(kind)
-	if req.Kind < quorum.MayJoin || req.Kind > quorum.AmIMember {
+	if req.Kind < quorum.MayJoin || req.Kind > quorum.Readmit {
 		return req, fmt.Errorf("request of an unknown kind %d", kind)
 	}
 	if err := link.ReadStrings(r, &req.Address); err != nil || req.Kind != quorum.Bootstrap {
@@ -161,9 +161,11 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	var reply quorum.Reply
 	if why := denied(from.Sender, req.Kind); why != "" {
 		reply = quorum.Reply{Outcome: quorum.Refused, Why: why}
-		if req.Kind != quorum.Transfer && errors.Is(from.Sender.Stranger, ErrUndecided) {
+		if !isOperators(req.Kind) && errors.Is(from.Sender.Stranger, ErrUndecided) {
 			reply.Outcome = quorum.NotNow
 		}
+	} else if req.Kind == quorum.Readmit {
+		reply = l.answerReadmit(ctx)
 	} else {
 		reply = l.quorum.Answer(ctx, selfOf(from), req)
 	}
@@ -175,13 +177,17 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	}
 }
 
-// denied returns why a sender may not send a request, or nothing. Operators transfer leadership.
-// All other requests belong to controllers.
+// isOperators reports whether operators send a request. All other requests belong to controllers.
+func isOperators(kind quorum.RequestKind) bool {
+	return kind == quorum.Transfer || kind == quorum.Readmit
+}
+
+// denied returns why a sender may not send a request, or nothing.
 func denied(from Sender, kind quorum.RequestKind) string {
 	switch {
-	case kind == quorum.Transfer && !from.Operator:
+	case isOperators(kind) && !from.Operator:
 		return "this requires the ALTER permission on the cluster"
-	case kind != quorum.Transfer && from.Stranger != nil:
+	case !isOperators(kind) && from.Stranger != nil:
 		return from.Stranger.Error()
 	}
 	return ""

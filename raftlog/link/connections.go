@@ -71,6 +71,9 @@ type Connections struct {
 	cancel  context.CancelFunc
 	stopped sync.WaitGroup
 
+	// speaksVersion2 has a key for each dialed address that has last answered in version 2 of the handshake.
+	speaksVersion2 sync.Map
+
 	opening  limit
 	requests limit
 	traffic  traffic

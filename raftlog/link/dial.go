@@ -48,16 +48,30 @@ func (s *Connections) connect(ctx context.Context, id raft.ServerID, address str
 	return c, nil
 }
 
+// hangUpsBeforeDowngrade is how often in a row an address must hang up on version 2, after it has spoken
+// that, until it is taken for an older release. A proxy that drops connections looks the same.
+const hangUpsBeforeDowngrade = 5
+
+// handshakeFunc does the dialer's side of a handshake. It returns the connection to use or to close.
+type handshakeFunc func(net.Conn, Hello) (net.Conn, Hello, error)
+
 // introduce dials an address and does a handshake. If the other end hangs up on version 2, as an older
-// release does, it tries version 1.
-func (s *Connections) introduce(ctx context.Context, address string, hi Hello,
-	handshake func(net.Conn, Hello) (net.Conn, Hello, error)) (net.Conn, Hello, error) {
+// release does, it tries version 1. So an answer without a process does not prove an older release.
+func (s *Connections) introduce(
+	ctx context.Context, address string, hi Hello, handshake handshakeFunc,
+) (net.Conn, Hello, error) {
 	if s.dial == nil {
 		return nil, Hello{}, errors.New("this node was given no dialer")
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
+
+	triesVersion2 := hi.Process != ""
+	attemptsLeft := 1
+	if _, spoken := s.speaksVersion2.Load(address); spoken {
+		attemptsLeft = hangUpsBeforeDowngrade
+	}
 	for {
 		dialed, err := s.dial(ctx, address)
 		if err != nil {
@@ -69,13 +83,30 @@ func (s *Connections) introduce(ctx context.Context, address string, hi Hello,
 			err = fmt.Errorf("handshake: %w", ctx.Err())
 		}
 		if err == nil {
+			if triesVersion2 {
+				s.noteVersion(address, peer)
+			}
 			return c, peer, nil
 		}
 		c.Close()
-		if hi.Process == "" || !broken(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+
+		hungUp := broken(err) && !errors.Is(err, os.ErrDeadlineExceeded)
+		if hi.Process == "" || !hungUp {
 			return nil, Hello{}, err
 		}
-		hi.Process = ""
+		attemptsLeft--
+		if attemptsLeft == 0 {
+			hi.Process = ""
+		}
+	}
+}
+
+// noteVersion remembers in which version of the handshake an address has answered.
+func (s *Connections) noteVersion(address string, peer Hello) {
+	if peer.Process == "" {
+		s.speaksVersion2.Delete(address)
+	} else {
+		s.speaksVersion2.Store(address, true)
 	}
 }
 

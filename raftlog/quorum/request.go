@@ -28,6 +28,7 @@ const (
 	Moved     RequestKind = 5 // I am a member and run at this address now
 	Transfer  RequestKind = 6 // let another voter lead; from a tool
 	AmIMember RequestKind = 7 // from a node that has not heard a leader for long
+	Readmit   RequestKind = 8 // end your verdict that you are a copy; from a tool, and answered by the log
 )
 
 // Reply answers a Request.

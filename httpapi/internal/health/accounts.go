@@ -61,7 +61,7 @@ var controllerConditions = map[query.Condition]meaning{
 	noLeader:       {"knows no leader", Wait},
 	diskFull:       {"has a full disk", FreeDisk},
 	expired:        {"has an expired certificate", RenewCertificate},
-	setAside:       {"has another log than its cluster", SetAside},
+	setAside:       {"is set aside, and takes no part in the quorum", SetAside},
 	stuck:          {"does not get on with its work", CheckDisk},
 	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
 }
@@ -193,7 +193,11 @@ func (c *cluster) ask(r *remedy, action Action, broker int32) {
 
 // bringBack adds to a remedy what a member needs to serve.
 func (c *cluster) bringBack(r *remedy, m Member) {
-	r.add(controllerConditions[c.controllerCondition(m)].action, "controller", m.ID)
+	action := controllerConditions[c.controllerCondition(m)].action
+	if m.Node != nil && takenForCopy(m.Node.SetAside) {
+		action = Readmit
+	}
+	r.add(action, "controller", m.ID)
 }
 
 func (c *cluster) controllerAccount(m Member) Account {

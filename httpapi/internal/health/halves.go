@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"yakt/controller/query"
 )
@@ -54,14 +55,32 @@ func (c *cluster) checkAdmitted(all *checks) {
 		"If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."))
 }
 
+// takenForCopy reports whether a node is set aside as a copy, and not for its log. Each release begins
+// that reason with the same words.
+func takenForCopy(why string) bool { return strings.HasPrefix(why, "it is a copy: ") }
+
 func (c *cluster) checkLogs(all *checks) {
 	var judged, differing finding
-	for id, why := range byNode(c.SetAside) {
+	var r remedy
+	var hints []string
+	addJudged := func(id int32, why string) {
 		judged.addNode("controller", id, why)
+		if takenForCopy(why) {
+			r.add(Readmit, "controller", id)
+			command := query.Command("quorum readmit", []string{fmt.Sprint(id, "/", c.member(id).Address)})
+			hints = append(hints, fmt.Sprintf("For controller %d, that is `%s`.", id, command))
+		} else {
+			r.add(SetAside, "controller", id)
+		}
+	}
+
+	for id, why := range byNode(c.SetAside) { // these are no members, so none can be readmitted
+		judged.addNode("controller", id, why)
+		r.add(SetAside, "controller", id)
 	}
 	c.eachNode(func(id int32, n *Node) {
 		if n.SetAside != "" {
-			judged.addNode("controller", id, n.SetAside)
+			addJudged(id, n.SetAside)
 			return
 		}
 		for other, how := range byNode(n.Differing) {
@@ -72,8 +91,8 @@ func (c *cluster) checkLogs(all *checks) {
 		}
 	})
 	all.add("CONTROLLER_SET_ASIDE", Failure, judged,
-		judged.nodes("has another log than its cluster, and takes", "have another log than their cluster, and take")+
-			" no part in the quorum.", judged.do(SetAside))
+		judged.nodes("is set aside, and takes", "are set aside, and take")+" no part in the quorum.",
+		r.or(strings.Join(hints, " ")))
 	all.add("LOGS_DIFFER", Failure, differing, "The committed logs of the controllers differ.", do(CompareLogs, ""))
 }
 

@@ -26,6 +26,8 @@ func TestStatusNamesEachHalfFault(t *testing.T) {
 	}{
 		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it differs", false },
 			Failure, "CONTROLLER_SET_ASIDE" + next, "Never delete that directory"},
+		{func(w *world, _, n *Node) { n.SetAside, w.Members[2].CaughtUp = "it is a copy: of 3", false },
+			Failure, "CONTROLLER_SET_ASIDE" + next, "`yakt quorum readmit 3/"},
 		{func(_ *world, _, n *Node) { n.Differing = map[int32]string{1: "offsets 3 to 9"} },
 			Failure, "LOGS_DIFFER", "controller 1, offsets 3 to 9"},
 		{func(_ *world, _, n *Node) { n.Stuck = "its disk" }, Warning, "CONTROLLER_STUCK" + next, "its disk"},

@@ -14,6 +14,7 @@ const (
 	ResetMetadata    Action = "reset-metadata"
 	Rejoin           Action = "rejoin"
 	SetAside         Action = "set-aside"
+	Readmit          Action = "readmit"
 	CompareLogs      Action = "compare-logs"
 	AdmitAddress     Action = "admit-address"
 	ListAddresses    Action = "list-addresses"
@@ -70,6 +71,8 @@ var sentences = []struct {
 		"directories aside, and start them with empty directories and -e."},
 	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
 		"Never delete that directory: it may be the only one with some changes."},
+	{Readmit, "If the data directory of NODES is the member's own and no copy, upgrade the node if it runs an older " +
+		"release, and run `yakt quorum readmit ID/HOST:PORT` with its id and address. Stop a node that runs on a copy."},
 	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
 		"Meanwhile run `yakt backup`. If all run and still differ, see LOGS_DIFFER in docs/health.md."},
 	{ListAddresses, "In a copy of a cluster, or if all have moved, list only the new addresses in the settings " +

@@ -74,53 +74,13 @@ func (b *Book) askOthers(ctx context.Context, caller link.Hello) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for i, r := range b.askAll(ctx, members) {
+	for i, r := range b.askAll(ctx, members, question{Back: true}) {
 		if r.answer != nil && r.peer.From == others[i].ID && r.answer.Leader != "" &&
 			!sameAddress(r.answer.address(caller.From), caller.Address) {
 			return fmt.Errorf("node %d at %s has no such member at %s", nodeOf(r.peer.From), r.address, caller.Address)
 		}
 	}
 	return nil
-}
-
-// checkProcess refuses a caller if another process has answered at its address since it first called. If
-// that address cannot be called, a member still has one process at a time: the one that was there first.
-func (b *Book) checkProcess(ctx context.Context, caller link.Hello) (err error) {
-	if b.get(caller.From).process != caller.Process {
-		if c, fresh := b.refresh(ctx, caller.From, patience); fresh && c.err == nil && c.process != caller.Process {
-			b.update(caller.From, func(c *contact) { c.copy = caller.Process })
-		}
-	}
-	b.update(caller.From, func(c *contact) {
-		switch other := c.process != caller.Process; {
-		case other && c.copy == caller.Process:
-			err = errTwin
-		case other && time.Since(c.heard) < lingering:
-			err = errors.New("another process with its ids was running a moment ago")
-		default:
-			c.process, c.heard = caller.Process, time.Now()
-		}
-	})
-	if err == errTwin {
-		return b.refuse(caller.From, caller.Address, err)
-	}
-	return err
-}
-
-// judgeTwin sets this node aside if a majority reaches another process at its address. The members would
-// forget that at a restart, and the copy could be elected while the original is down.
-func (b *Book) judgeTwin() {
-	others, majority := b.others()
-	var witnesses []int32
-	for _, m := range others {
-		if c := b.get(m.ID); m.Voter && c.card != nil && c.card.Twin {
-			witnesses = append(witnesses, nodeOf(m.ID))
-		}
-	}
-	if len(witnesses) >= majority {
-		b.Node.SetAside(fmt.Sprintf("it is a copy: the controllers %v reach another process with its ids at %s. "+
-			"A copy needs addresses of its own", witnesses, b.Address))
-	}
 }
 
 // recognizeOlder judges a caller of an older release, which names no address. An older release must
@@ -132,7 +92,7 @@ func (b *Book) recognizeOlder(ctx context.Context, id raft.ServerID) error {
 		case c.process == "":
 			return nil
 		default:
-			return fmt.Errorf("node %d runs a newer release at %s, so the caller is a copy", nodeOf(id), known)
+			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own", nodeOf(id), known)
 		}
 	}
 	if peer, address := b.findListed(ctx, id); peer.From == id && peer.Process == "" {

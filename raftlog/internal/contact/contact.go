@@ -5,6 +5,7 @@
 //	contact.go   the state of each member, and the calls
 //	question.go  what two nodes tell each other in a call
 //	callers.go   tells members from copies of their directories
+//	twins.go     sets aside a copy that advertises the address of its member, and ends that verdict
 //	moves.go     decides whether a member gets another address
 //	spellings.go recognizes a member under another spelling of its address
 //	compare.go   notices that the committed logs differ
@@ -70,10 +71,12 @@ type Node interface {
 	Counts(index uint64) bool
 	// Removed reports whether a leader has said that this node is no longer a member.
 	Removed() bool
-	// SetAside ends this node's part in the quorum, for as long as it has its directory.
+	// SetAside ends this node's part in the quorum, also after a restart.
 	SetAside(why string)
 	// Verdict returns the reason of SetAside, or nothing.
 	Verdict() string
+	// EndVerdict undoes SetAside, if this is still the reason.
+	EndVerdict(why string) error
 	// MarkInUse makes Card.Brokers last, for as long as this node has its directory.
 	MarkInUse()
 	// Transfer lets another voter lead.
@@ -126,7 +129,20 @@ type contact struct {
 	knowsUs bool      // it has called this node, so it has this node's address
 	card    *Card     // of the latest call; nil: none
 	differs *finding  // in the latest comparison; nil: nothing
+
+	// twinProofs counts the calls in which the member has found another process at this node's address,
+	// since it last accepted this node.
+	twinProofs int
 }
+
+// noteProcess stores a sign of life of the member's process.
+func (c *contact) noteProcess(process string) {
+	c.process = process
+	c.heard = time.Now()
+}
+
+// isRunning reports whether the member's process has given a sign of life lately.
+func (c contact) isRunning() bool { return time.Since(c.heard) < lingering }
 
 // works reports whether the two nodes can call each other.
 func (c contact) works() bool { return c.worked && c.failures <= tolerated }
@@ -224,7 +240,7 @@ func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now
 	case a.Refusal != "":
 		err = errors.New("it refuses this node: " + a.Refusal)
 	case a.Aside:
-		err = errors.New("its directory is set aside")
+		err = errCalleeAside
 	}
 	var was contact
 	b.update(id, func(c *contact) {
@@ -236,11 +252,12 @@ func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now
 		}
 		now = *c
 	})
-	if was.process != now.process {
+	// An answer without a process may follow a broken handshake, which must not end working connections.
+	if was.process != now.process && now.process != "" {
 		b.transport.HangUpOnOthers(id, now.process)
 	}
-	if a != nil && a.Twin {
-		b.judgeTwin()
+	if a != nil && !back { // the member of a callback has not checked who runs at this node's address
+		b.countTwinProof(ctx, id, a)
 	}
 	if was.works() && !now.works() {
 		b.Logger.Warn("raftlog: calls between this node and a member fail", "node", string(id), "out", err, "in", now.back)
@@ -259,7 +276,7 @@ func (c *contact) note(began time.Time, peer link.Hello, a *answer, err error) {
 		c.back, c.card = a.Back, &a.Card
 	}
 	if peer.From != "" {
-		c.process, c.heard = peer.Process, time.Now()
+		c.noteProcess(peer.Process)
 	}
 	pause := callPause
 	if err != nil || c.back != "" {

@@ -63,10 +63,7 @@ type copyError struct{ why string }
 
 func (e copyError) Error() string { return e.why }
 
-var (
-	errUnlisted = errors.New("it could be a copy of that node's directory, and the settings do not name this address")
-	errTwin     = errors.New("another process answers at that address")
-)
+var errUnlisted = errors.New("it could be a copy of that node's directory, and the settings do not name this address")
 
 // Move gives a server another address, or returns why not.
 func (b *Book) Move(ctx context.Context, id raft.ServerID, address string, claim Claim) error {
@@ -208,17 +205,18 @@ type reply struct {
 
 // askListed asks at all addresses that the settings may have for a node.
 func (b *Book) askListed(ctx context.Context, node int32) []reply {
-	return b.askAll(ctx, slices.DeleteFunc(slices.Clone(b.Listed), func(p quorum.Peer) bool { return !fits(p, node) }))
+	listed := slices.DeleteFunc(slices.Clone(b.Listed), func(p quorum.Peer) bool { return !fits(p, node) })
+	return b.askAll(ctx, listed, question{Back: true})
 }
 
 // askAll asks at several addresses at once.
-func (b *Book) askAll(ctx context.Context, peers []quorum.Peer) []reply {
+func (b *Book) askAll(ctx context.Context, peers []quorum.Peer, q question) []reply {
 	replies := make([]reply, len(peers))
 	var asking sync.WaitGroup
 	for i, p := range peers {
 		r := &replies[i]
 		r.address = p.Addr
-		asking.Go(func() { r.peer, r.answer, _ = b.ask(ctx, p.Addr, question{Back: true}) })
+		asking.Go(func() { r.peer, r.answer, _ = b.ask(ctx, p.Addr, q) })
 	}
 	asking.Wait()
 	return replies
@@ -230,7 +228,8 @@ func (b *Book) refuse(id raft.ServerID, address string, why error) error {
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.refused, func(_ raft.ServerID, r refusal) bool { return time.Since(r.at) > strangerShown })
 	if _, known := b.refused[id]; known || len(b.refused) < maxStrangers {
-		b.refused[id] = refusal{Stranger{nodeOf(id), address, why.Error(), why == errUnlisted}, time.Now(), why != errTwin}
+		stranger := Stranger{Node: nodeOf(id), Address: address, Why: why.Error(), Unlisted: why == errUnlisted}
+		b.refused[id] = refusal{Stranger: stranger, at: time.Now(), moves: !errors.As(why, new(twinError))}
 	}
 	return fmt.Errorf("node %d is refused at %s: %w", nodeOf(id), address, why)
 }

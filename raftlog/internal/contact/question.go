@@ -45,6 +45,10 @@ type answer struct {
 
 	// Confirmed is set if this process has reached itself at the address in question.Confirm.
 	Confirmed bool `json:"confirmed,omitempty"`
+	// TwinSeenNow is set if this node has reached another process at the caller's address during this call.
+	TwinSeenNow bool `json:"twinSeenNow,omitempty"`
+	// Acknowledged is the last entry that the member with the caller's ids has stored. Only a leader knows it.
+	Acknowledged uint64 `json:"acknowledged,omitempty"`
 }
 
 // Card is what a node says about itself.
@@ -170,10 +174,14 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 		a.Back = b.callBack(ctx, from.From)
 	}
 	if q.Confirm != "" {
-		a.Confirmed = b.leadsToThisProcess(ctx, q.Confirm)
+		a.Confirmed = b.identify(ctx, q.Confirm).Process == b.Process
 	}
 	a.Card, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.Counts(q.Dropped)
-	a.Twin = errors.Is(refusal, errTwin)
+	var twin twinError
+	a.Twin = errors.As(refusal, &twin)
+	a.TwinSeenNow = twin.seenNow
+	progress, _ := b.transport.Progress(from.From)
+	a.Acknowledged = progress.Match
 	return a
 }
 

@@ -7,8 +7,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"yakt/raftlog/link"
 )
 
 // A member may advertise another spelling of the address that the quorum has for it: a name for an IP
@@ -46,12 +50,12 @@ func (b *Book) isOtherSpelling(ctx context.Context, own Card, id raft.ServerID, 
 	}
 
 	// The name may be stale for both nodes. Then the settings of the copy still give it away.
-	return b.belongsToThisQuorum(own, answer.Card, id)
+	return b.belongsToThisQuorum(ctx, own, answer.Card, id)
 }
 
 // belongsToThisQuorum reports whether the node with the second card is set up for this node's quorum,
 // and not for a copy of it.
-func (b *Book) belongsToThisQuorum(own, its Card, id raft.ServerID) bool {
+func (b *Book) belongsToThisQuorum(ctx context.Context, own, its Card, id raft.ServerID) bool {
 	var itsMembers []string
 	for _, m := range its.Members {
 		if m.ID != id {
@@ -67,7 +71,7 @@ func (b *Book) belongsToThisQuorum(own, its Card, id raft.ServerID) bool {
 	for _, m := range own.Members {
 		ownPeers = append(ownPeers, m.Address)
 	}
-	if shareAnAddress(itsPeers, ownPeers) {
+	if shareAnAddress(itsPeers, ownPeers) || b.anyLeadsToAMember(ctx, itsPeers) {
 		return true
 	}
 
@@ -75,6 +79,24 @@ func (b *Book) belongsToThisQuorum(own, its Card, id raft.ServerID) bool {
 	// names the members in its log once it has served, and until then the copy lacks the latest entries.
 	listIsOutdated := !shareAnAddress(itsPeers, itsMembers)
 	return listIsOutdated && its.hasLogAsNewAs(own)
+}
+
+// anyLeadsToAMember reports whether this process, or the known one of another member, answers at one of
+// some addresses.
+func (b *Book) anyLeadsToAMember(ctx context.Context, addresses []string) bool {
+	var found atomic.Bool
+	var asking sync.WaitGroup
+	for _, address := range addresses {
+		asking.Go(func() {
+			peer := b.identify(ctx, address)
+			isKnown := peer.Process == b.Process || peer.Process == b.get(peer.From).process
+			if peer.Process != "" && isKnown {
+				found.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
 }
 
 // shareAnAddress reports whether two lists have an address in common, as far as that shows without DNS.
@@ -106,12 +128,16 @@ func canonical(address string) string {
 	return net.JoinHostPort(host, strings.TrimLeft(port, "0"))
 }
 
-// leadsToThisProcess reports whether this node reaches itself at an address.
-func (b *Book) leadsToThisProcess(ctx context.Context, address string) bool {
+// identify returns how the node at an address introduces itself, or an empty Hello after a failure. It
+// leaves time to answer a caller that waits for the result.
+func (b *Book) identify(ctx context.Context, address string) link.Hello {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
 	peer, err := b.Node.Identify(ctx, address)
-	return err == nil && peer.Process == b.Process
+	if err != nil {
+		return link.Hello{}
+	}
+	return peer
 }
 
 // runsOlderRelease reports whether a member has last answered in the handshake of an older release.

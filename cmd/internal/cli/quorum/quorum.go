@@ -23,6 +23,7 @@ type Commands struct {
 	Add      Add          `cmd:"" help:"Add a running controller to the quorum, or admit its new address."`
 	Remove   Remove       `cmd:"" help:"Remove a controller from the quorum. Its process keeps running."`
 	Transfer Transfer     `cmd:"" help:"Transfer leadership to another voter."`
+	Readmit  Readmit      `cmd:"" help:"Bring back a voter that was wrongly set aside as a copy."`
 	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`
 }
 

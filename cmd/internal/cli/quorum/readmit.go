@@ -1,0 +1,48 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+
+	"yakt/cmd/internal/cli"
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/raftlog"
+)
+
+// Readmit brings back a voter that was wrongly set aside as a copy.
+type Readmit struct {
+	client.Flags
+	cli.Format
+	Node string `arg:"" name:"ID/HOST:PORT" help:"Id and address of the controller that is set aside."`
+}
+
+// Run implements cli.Command.
+func (c *Readmit) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
+	return within(ctx, c.Flags, c.run)
+}
+
+func (c *Readmit) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
+	node, err := config.ParsePeer(c.Node, "/")
+	if err != nil {
+		return nil, err
+	}
+
+	err = cluster.WithConnection(ctx, node.Addr, func(conn net.Conn) error {
+		return raftlog.AskReadmit(conn, node.NodeID)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("node %d was not readmitted: %w", node.NodeID, err)
+	}
+	return readmitted{node.NodeID}, nil
+}
+
+type readmitted struct {
+	ID int32 `json:"id"`
+}
+
+func (r readmitted) Text(w io.Writer) {
+	fmt.Fprintf(w, "node %d is not set aside, and takes part in its quorum\n", r.ID)
+}

@@ -1,0 +1,71 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"yakt/raftlog/link"
+	"yakt/raftlog/quorum"
+	"yakt/raftlog/store"
+)
+
+// AskReadmit asks the node at the other end of a new connection to end the verdict that it is a copy.
+// It returns nil if that node has no verdict afterwards. The node must have the given id.
+func AskReadmit(c net.Conn, node int32) error {
+	hello, err := link.Greet(c, link.Hello{})
+	if err != nil {
+		return err
+	}
+	answering := selfOf(hello).ID
+	if answering != node {
+		return fmt.Errorf("node %d runs at that address; correct the id or the address", answering)
+	}
+
+	err = c.SetDeadline(time.Now().Add(quorum.AskTimeout))
+	if err != nil {
+		return err
+	}
+	reply, err := exchange(c, quorum.Request{Kind: quorum.Readmit})
+	switch {
+	case errors.Is(err, io.EOF):
+		return errors.New("it has closed the connection, as older releases do; upgrade that node first")
+	case err != nil:
+		return err
+	case reply.Outcome != quorum.Done:
+		return errors.New(reply.Why)
+	}
+	return nil
+}
+
+// answerReadmit answers the request of AskReadmit.
+func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
+	err := l.contacts.Readmit(ctx)
+	if err != nil {
+		return quorum.Reply{Outcome: quorum.Refused, Why: err.Error()}
+	}
+	return quorum.Reply{Outcome: quorum.Done}
+}
+
+// EndVerdict implements contact.Node.
+func (n contacted) EndVerdict(why string) error {
+	// A second request must not erase a verdict that has followed the first one's end.
+	n.endingVerdict.Lock()
+	defer n.endingVerdict.Unlock()
+	if n.Verdict() != why {
+		return errors.New("its verdict has just changed; try again")
+	}
+
+	err := n.store.SetValue(store.KeyVerdict, nil)
+	if err != nil {
+		return err
+	}
+	n.verdict.Store(nil)
+	n.logger.Warn("raftlog: an operator has readmitted this node to its quorum", "verdict", why)
+	n.advanced()
+	n.wake()
+	return nil
+}

@@ -1,0 +1,116 @@
+package raftlog
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var fullNames = []string{"node1.example.:9093", "NODE2.example:9093", "[0:0::3]:9093"}
+
+// respell starts node i where it has always run, but lets it advertise its entry of fullNames. No name
+// resolves while dnsDown is set.
+func (c *cluster) respell(i int, dnsDown *atomic.Bool, list func(*Config)) *node {
+	resolving := dialing(func(_ context.Context, to string) string {
+		if dnsDown.Load() {
+			return "nowhere:1"
+		}
+		if node := slices.Index(fullNames, to); node >= 0 {
+			return address(node)
+		}
+		return to
+	})
+	advertising := func(config *Config) { config.Advertise = fullNames[i] }
+	return c.moveTo(i, address(i), resolving, advertising, list)
+}
+
+// TestQuorumSurvivesOtherSpellingsAndLateDNS has no leader that could admit anybody, and one voter lags.
+func TestQuorumSurvivesOtherSpellingsAndLateDNS(t *testing.T) {
+	for name, list := range map[string]func(*Config){
+		"the old spellings are listed": listing(originalAddrs...),
+		"nothing is listed":            listing(),
+		"only one peer is listed":      func(config *Config) { config.Peers = peersOf(int(config.NodeID) % 3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := threeVoters(t)
+				c.awaitAddresses(originalAddrs...)
+				c.crash(2)
+				c.mustWrite("2")
+				c.crash(1)
+				c.crash(0)
+
+				var dnsDown atomic.Bool
+				dnsDown.Store(true)
+				for i := range c.nodes {
+					c.respell(i, &dnsDown, list)
+				}
+				time.Sleep(10 * time.Second) // virtual
+				dnsDown.Store(false)
+
+				c.mustWrite("3")
+				c.converge()
+				for _, n := range c.nodes {
+					await(t, n, "it calls and is called by all", func() bool {
+						s := n.Standing()
+						return s.Connected && len(s.Uncalled)+len(s.Unheard)+len(s.Strangers) == 0
+					})
+				}
+			})
+		})
+	}
+}
+
+func TestOtherSpellingIsAdmittedDespiteAnOutdatedList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.awaitAddresses(originalAddrs...)
+		c.converge()
+		c.crash(2)
+		c.crash(1)
+		c.crash(0)
+
+		for i := range c.nodes {
+			gone := func(config *Config) { config.Peers = []Peer{{NodeID: 9, Addr: "gone" + address(i)}} }
+			c.respell(i, new(atomic.Bool), gone)
+		}
+		c.mustWrite("2")
+		c.converge()
+	})
+}
+
+// TestNameThatIsStaleForEverybodyGivesACopyNothing lets the copy find itself under its member's name too.
+func TestNameThatIsStaleForEverybodyGivesACopyNothing(t *testing.T) {
+	for _, hasServed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			original, copies := copiedCluster(t)
+			var staleNames atomic.Pointer[map[string]string]
+			staleNames.Store(&map[string]string{})
+			resolving := dialing(func(_ context.Context, to string) string { return cmp.Or((*staleNames.Load())[to], to) })
+			original.restartEach(resolving)
+			original.nodes[0].set("since", "1")
+			original.converge()
+			if hasServed {
+				copies.runAsStaging(stagingAddrs...)
+				copies.stop(0)
+			}
+
+			original.crash(0)
+			staleNames.Store(&map[string]string{address(0): stagingAddrs[0]})
+			copied := copies.moveTo(0, stagingAddrs[0], listing(stagingAddrs...), resolving)
+			time.Sleep(30 * time.Second) // virtual
+
+			original.mustWrite("2")
+			staleNames.Store(&map[string]string{})
+			original.moveTo(0, address(0))
+			original.mustBeWhole(map[string]string{"a": "2", "since": "1"})
+			if copied.machine.get("since") != "" {
+				t.Error("the copy has received entries")
+			}
+		})
+	}
+}
