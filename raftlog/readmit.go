@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"yakt/raftlog/internal/contact"
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
 	"yakt/raftlog/store"
@@ -40,6 +41,9 @@ func AskReadmit(c net.Conn, node int32) error {
 	}
 	return nil
 }
+
+// TakenForCopy reports whether this node has the one kind of Verdict that AskReadmit can end.
+func (l *Log) TakenForCopy() bool { return contact.IsCopyVerdict(l.Verdict()) }
 
 // answerReadmit answers the request of AskReadmit.
 func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {

@@ -18,6 +18,7 @@ import (
 	"yakt/cmd/internal/peers"
 	"yakt/cmd/internal/security"
 	"yakt/controller/access"
+	"yakt/controller/query"
 	"yakt/wire"
 )
 
@@ -77,19 +78,24 @@ func (w *waiting) ready() error { return w.whyNoLog() }
 type serving struct{ *Node }
 
 func (n serving) whyNoLog() error {
-	if why := n.log.Verdict(); why != "" {
-		return setAside(why)
+	why := n.log.Verdict()
+	if why == "" {
+		return nil
 	}
-	return nil
+
+	text := "this node takes no part in its quorum, because " + why +
+		"; see CONTROLLER_SET_ASIDE in docs/health.md, and never delete its data directory"
+	if n.log.TakenForCopy() {
+		command := query.Command("quorum readmit", []string{fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)})
+		text += ". If that directory is the member's own and no copy, run `" + command + "`"
+	}
+	return setAside(text)
 }
 
-// setAside is a verdict as an error. Like the end of a hand-back, it does not pass.
+// setAside is a verdict as an error. Like the end of a hand-back, it does not pass by itself.
 type setAside string
 
-func (why setAside) Error() string {
-	return "this node takes no part in its quorum, because " + string(why) +
-		"; see CONTROLLER_SET_ASIDE in docs/health.md, and never delete its data directory"
-}
+func (text setAside) Error() string { return string(text) }
 
 func (setAside) Is(target error) bool { return target == net.ErrClosed }
 

@@ -26,6 +26,9 @@ const (
 	copyVerdict = "it is a copy: "
 )
 
+// IsCopyVerdict reports whether a node is set aside as a copy, and not for its log.
+func IsCopyVerdict(why string) bool { return strings.HasPrefix(why, copyVerdict) }
+
 // errCalleeAside is the failure of a call of a node that is set aside. Readmit finds its text in the
 // answers of all releases, so that must not change.
 var errCalleeAside = errors.New("its directory is set aside")
@@ -124,7 +127,7 @@ func (b *Book) Readmit(ctx context.Context) error {
 	if verdict == "" {
 		return nil
 	}
-	if !strings.HasPrefix(verdict, copyVerdict) {
+	if !IsCopyVerdict(verdict) {
 		return fmt.Errorf("it was not taken for a copy, but set aside because %s", verdict)
 	}
 
