@@ -28,6 +28,16 @@ func (c *cluster) follows(m *machine, until time.Duration) error {
 	return nil
 }
 
+// catchesUp returns an error unless a server shows a change that was sent after a time, and all before
+// it. Showing all changes until that time would prove nothing if the quorum took none for a while.
+func (c *cluster) catchesUp(m *machine, since time.Duration) error {
+	first, found := c.ledger.firstSentAfter(since)
+	if !found {
+		return fmt.Errorf("%v shows no change since %.2f, because none has succeeded", m, since.Seconds())
+	}
+	return c.follows(m, first.acked)
+}
+
 // works returns the demands on a cluster with a sound majority, from now on.
 func (c *cluster) works(sound, live []*machine) []demand {
 	now := c.now()
@@ -37,7 +47,7 @@ func (c *cluster) works(sound, live []*machine) []demand {
 			if latest := c.ledger.latest(c.controllers); latest.sent > now && !slices.Contains(sound, latest.by) {
 				return nil // a half-dead leader may stay while it commits, even if it cannot reach this node
 			}
-			return c.follows(m, now)
+			return c.catchesUp(m, now)
 		}})
 	}
 	return append(demands, c.brokersWork(live, now)...)
@@ -56,7 +66,7 @@ func (c *cluster) brokersWork(live []*machine, since time.Duration) []demand {
 	}
 	for _, m := range live {
 		demands = append(demands,
-			demand{liveBrokersServe, func() error { return c.follows(m, since) }},
+			demand{liveBrokersServe, func() error { return c.catchesUp(m, since) }},
 			demand{liveBrokersServe, func() error { return c.isFenced(m, m, false) }},
 			demand{liveBrokersServe, func() error { return c.forwards(m, since) }})
 	}

@@ -89,6 +89,17 @@ func (l *ledger) latest(servers []*machine) change {
 	return change{}
 }
 
+// firstSentAfter returns the first acknowledged change among those that were sent after a time.
+func (l *ledger) firstSentAfter(at time.Duration) (first change, found bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.changes, func(c change) bool { return c.sent > at })
+	if i < 0 {
+		return change{}, false
+	}
+	return l.changes[i], true
+}
+
 // forgive gives up the promises for changes after a time.
 func (l *ledger) forgive(from time.Duration) {
 	l.mu.Lock()

@@ -3,6 +3,7 @@
 package hunt
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,20 +12,45 @@ import (
 	"time"
 )
 
-// statusInterval is how often the operator looks at `yakt status` while the cluster is not whole.
-const statusInterval = 2 * time.Second
+const (
+	// statusInterval is how often the operator looks at `yakt status` while the cluster is not whole.
+	statusInterval = 2 * time.Second
+	// maxRemedies is how often the operator acts on it. The worst round needs a remedy for each server.
+	maxRemedies = 8
+)
 
-// makeWhole follows the remedies of `yakt status` until the cluster is whole.
+// errRemedied interrupts a wait after the operator has acted.
+var errRemedied = errors.New("the operator has followed a remedy")
+
+// makeWhole follows the remedies of `yakt status` until the cluster is whole. A remedy may stop a server
+// that has met a demand, so all demands apply anew after each one.
 func (r *round) makeWhole() error {
 	nextLook := r.now() + statusInterval
-	return r.settle(recoveryLimit, func() error {
+	look := func() error {
 		if r.now() < nextLook {
 			return nil
 		}
+		before := r.remedies
 		err := r.followRemedies()
 		nextLook = r.now() + statusInterval
+		if err == nil && r.remedies > before {
+			return errRemedied
+		}
 		return err
-	})
+	}
+
+	for range maxRemedies {
+		if err := r.settle(recoveryLimit, look); !errors.Is(err, errRemedied) {
+			return err
+		}
+	}
+	return recovers.broken("after %d remedies, `yakt status` still says %s", maxRemedies, r.lastCodes)
+}
+
+// noteRemedy records that the operator acts.
+func (r *round) noteRemedy(format string, args ...any) {
+	r.remedies++
+	r.note("the remedy is to "+format, args...)
 }
 
 // followRemedies runs `yakt status` at a controller, and does the steps that it prints.
@@ -81,7 +107,7 @@ func (r *round) followStep(step remedyStep) error {
 func (r *round) startStopped(servers []*machine) {
 	for _, m := range servers {
 		if !m.runs() {
-			r.note("the remedy is to start %v", m)
+			r.noteRemedy("start %v", m)
 			r.start(m)
 		}
 	}
@@ -91,7 +117,7 @@ func (r *round) startStopped(servers []*machine) {
 func (r *round) replaceDirectories(controllers []*machine) error {
 	for _, m := range controllers {
 		if m.mayBeSetAside {
-			r.note("the remedy is to start %v with an empty directory", m)
+			r.noteRemedy("start %v with an empty directory", m)
 			m.stop()
 			r.startEmpty(m)
 		} else if !r.some(rivals) { // There, the status may still describe the previous directory.
@@ -106,11 +132,9 @@ func (r *round) replaceDirectories(controllers []*machine) error {
 func (r *round) resetMetadata(brokers []*machine) {
 	// A broker that has started since cannot know lost metadata.
 	brokers = slices.DeleteFunc(brokers, func(m *machine) bool { return m.startedAt > r.rebuiltAt })
+	killTogether(brokers)
 	for _, m := range brokers {
-		r.note("the remedy is to delete the metadata of %v", m)
-		m.kill()
-	}
-	for _, m := range brokers {
+		r.noteRemedy("delete the metadata of %v", m)
 		r.must(os.RemoveAll(filepath.Join(m.data(), "__cluster_metadata-0")))
 		r.start(m)
 	}
@@ -123,6 +147,7 @@ var addCommand = regexp.MustCompile("`yakt (quorum add [0-9]+/[a-z0-9.]+:[0-9]+)
 func (r *round) confirmMove(remedy string) {
 	match := addCommand.FindStringSubmatch(remedy)
 	if match != nil && r.some(moves) {
+		r.noteRemedy("confirm the move")
 		r.yaktRemotely(strings.Fields(match[1])...) // After a failure, the status prints it again.
 	}
 }

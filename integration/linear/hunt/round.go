@@ -29,6 +29,8 @@ type round struct {
 
 	// rebuiltAt is when a restore or a recovery has started a new quorum. It is 0 without one.
 	rebuiltAt time.Duration
+	// remedies counts the steps that the operator has done because `yakt status` said so.
+	remedies int
 	// lastCodes are those that the operator has last seen in `yakt status`.
 	lastCodes string
 }
