@@ -197,7 +197,7 @@ func (c *cluster) boot(release string) error {
 	}
 
 	for _, step := range c.firstCommands() {
-		if err := c.await(startLimit, demand{recovers, step}); err != nil {
+		if err := c.awaitWhile(startLimit, c.checkAllRun, demand{recovers, step}); err != nil {
 			return err
 		}
 	}
@@ -208,7 +208,7 @@ func (c *cluster) boot(release string) error {
 	if len(c.brokers) > 0 {
 		c.startProducer()
 	}
-	err := c.settle(startLimit, doNothing)
+	err := c.settle(startLimit, c.checkAllRun)
 
 	// From now on, a node with an empty directory must not start another cluster.
 	for _, m := range c.founders {
@@ -216,6 +216,15 @@ func (c *cluster) boot(release string) error {
 		m.waits = false
 	}
 	return err
+}
+
+// checkAllRun returns a violation if a server has refused to start.
+func (c *cluster) checkAllRun() error {
+	ended := without(c.servers(), running(c.servers())...)
+	if len(ended) > 0 {
+		return processesStayUp.broken("the processes of %v have ended", ended)
+	}
+	return nil
 }
 
 // firstCommands returns what the operator of a new cluster does, in order.

@@ -150,7 +150,11 @@ func (c *cluster) serverCommand(m *machine) []string {
 
 	listIsFlag := c.layout.discovery == joining || c.layout.discovery == adding
 	if len(m.listed) > 0 && (listIsFlag || m.joins) {
-		words = append(words, "-e", c.memberList(m.listed, "/"))
+		peers := m.listed
+		if c.layout.naming == byAlias {
+			peers = without(peers, m) // A node refuses an -e that has another spelling of its own address.
+		}
+		words = append(words, "-e", c.memberList(peers, "/"))
 	}
 	if m.waits {
 		words = append(words, "--wait")
