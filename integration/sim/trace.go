@@ -62,6 +62,11 @@ func (l traceLog) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	l.n.w.tracef("%s", b.String())
+
+	// The writer catches this panic of a replay, and only refuses the request.
+	if r.Level >= slog.LevelError && strings.Contains(b.String(), "the records cannot be replayed") {
+		violate("records-replayable", "%s", b.String())
+	}
 	return nil
 }
 
