@@ -35,40 +35,54 @@ import (
 
 // commandLine defines the subcommands and flags. Without a subcommand, yakt runs a server.
 type commandLine struct {
-	Server server           `cmd:"" default:"withargs" help:"Run a controller. This is the default command."`
-	Config settings.Command `cmd:"" help:"Check the settings of a controller without starting it."`
-	Dump   data.Dump        `cmd:"" help:"Print a metadata log, snapshot or record as JSON."`
-	Export data.Export      `cmd:"" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
-	Quorum quorum.Commands  `cmd:"" help:"Show or change the quorum of controllers."`
+	Server server           `cmd:"" group:"run" default:"withargs" help:"Run a controller. This is the default command."`
+	Config settings.Command `cmd:"" group:"run" help:"Check the settings of a controller without starting it."`
+	Probe  probe.Command    `cmd:"" group:"run" help:"Check that the controller on this machine is ready."`
+	Idle   idle             `cmd:"" group:"run" help:"Keep a container running without a controller, to repair its volume."`
 
-	Status  status.Status  `cmd:"" help:"Show whether the cluster is healthy, and what to do if it is not."`
-	Why     status.Why     `cmd:"" help:"Explain why partitions lack a leader or in-sync replicas."`
-	CanStop status.CanStop `cmd:"" help:"Check whether brokers and controllers are safe to stop."`
-	Events  events.Command `cmd:"" help:"Show what has changed, when, and at whose request."`
+	Status  status.Status  `cmd:"" group:"check" help:"Show whether the cluster is healthy, and what to do if it is not."`
+	Why     status.Why     `cmd:"" group:"check" help:"Explain why partitions lack a leader or in-sync replicas."`
+	CanStop status.CanStop `cmd:"" group:"check" help:"Check whether brokers and controllers are safe to stop."`
+	Events  events.Command `cmd:"" group:"check" help:"Show what has changed, when, and at whose request."`
 
-	Drain     balance.Drain     `cmd:"" help:"Move all replicas off running or dead brokers."`
-	Rebalance balance.Rebalance `cmd:"" help:"Fill new brokers, repair racks, and even out replicas, leaders and bytes."`
-	Replicas  balance.Replicas  `cmd:"" help:"Change the replication factor of a topic."`
-	Demote    balance.Demote    `cmd:"" help:"Take the leaders off brokers, and move no data."`
-	Goals     balance.Goals     `cmd:"" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
+	Elect      remedy.Elect      `cmd:"" group:"repair" help:"Elect preferred leaders, or any leader for offline partitions."`
+	Unregister remedy.Unregister `cmd:"" group:"repair" help:"Remove a stopped broker that will not return."`
 
-	Policy  balance.Policy  `cmd:"" help:"Show or set the rules by which the cluster repairs itself and limits new topics."`
-	Protect balance.Protect `cmd:"" help:"Keep topics from being deleted."`
+	Drain     balance.Drain     `cmd:"" group:"balance" help:"Move all replicas off running or dead brokers."`
+	Rebalance balance.Rebalance `cmd:"" group:"balance" help:"Fill new brokers, repair racks, and even out replicas, leaders and bytes."`
+	Replicas  balance.Replicas  `cmd:"" group:"balance" help:"Change the replication factor of a topic."`
+	Demote    balance.Demote    `cmd:"" group:"balance" help:"Take the leaders off brokers, and move no data."`
+	Goals     balance.Goals     `cmd:"" group:"balance" help:"Show, pause or resume the work of drain, rebalance, replicas and demote."`
 
-	Elect      remedy.Elect      `cmd:"" help:"Elect preferred leaders, or any leader for offline partitions."`
-	Unregister remedy.Unregister `cmd:"" help:"Remove a stopped broker that will not return."`
+	Policy  balance.Policy  `cmd:"" group:"policies" help:"Show or set the rules by which the cluster repairs itself and limits new topics."`
+	Protect balance.Protect `cmd:"" group:"policies" help:"Keep topics from being deleted."`
 
-	Backup  data.Backup        `cmd:"" help:"Save the metadata of a running cluster in one file."`
-	Restore data.Restore       `cmd:"" help:"Write the data directory of a new controller from a backup."`
-	Migrate migration.Commands `cmd:"" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
+	Quorum quorum.Commands `cmd:"" group:"quorum" help:"Show or change the quorum of controllers."`
 
-	Signpost migration.Signpost `cmd:"" help:"Redirect brokers from the address of an old controller to the new ones."`
+	Backup  data.Backup  `cmd:"" group:"data" help:"Save the metadata of a running cluster in one file."`
+	Restore data.Restore `cmd:"" group:"data" help:"Write the data directory of a new controller from a backup."`
+	Dump    data.Dump    `cmd:"" group:"data" help:"Print a metadata log, snapshot or record as JSON."`
+	Export  data.Export  `cmd:"" group:"data" help:"Write the metadata log of a stopped controller as files for Kafka's tools."`
 
-	Probe      probe.Command      `cmd:"" help:"Check that the controller on this machine is ready."`
-	Idle       idle               `cmd:"" help:"Keep a container running without a controller, to repair its volume."`
-	Completion completion.Command `cmd:"" help:"Print the script that completes yakt's command lines in a shell."`
+	Migrate  migration.Commands `cmd:"" group:"migrate" help:"Migrate a cluster from Apache's controllers to YAKt, or back."`
+	Signpost migration.Signpost `cmd:"" group:"migrate" help:"Redirect brokers from the address of an old controller to the new ones."`
+
+	Completion completion.Command `cmd:"" group:"shell" help:"Print the script that completes yakt's command lines in a shell."`
 
 	Version kong.VersionFlag `help:"Print the version and exit."`
+}
+
+// commandGroups has the heading of each group of commands in the help.
+var commandGroups = kong.Groups{
+	"run":      "Run a controller:",
+	"check":    "Check a cluster:",
+	"repair":   "Repair a cluster:",
+	"balance":  "Move replicas and leaders:",
+	"policies": "Set policies:",
+	"quorum":   "Change the quorum:",
+	"data":     "Back up and inspect the metadata:",
+	"migrate":  "Migrate:",
+	"shell":    "Set up your shell:",
 }
 
 func main() {
@@ -106,6 +120,7 @@ func newParser() *kong.Kong {
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
+		commandGroups,
 		kong.Vars{"version": version.Current().String()},
 		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
