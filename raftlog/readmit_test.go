@@ -124,6 +124,22 @@ func TestOnlyAnOperatorEndsAWrongVerdict(t *testing.T) {
 	})
 }
 
+// TestACLsReadmitNobody has a caller whom only the node's own ACLs allow, and those may be outdated.
+func TestACLsReadmitNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := threeVoters(t)
+		c.stop(2)
+		n := c.moveTo(2, address(2), func(config *Config) {
+			config.Sender = func(net.Conn) Sender { return Sender{Operator: true} }
+		})
+		contacted{n.Log}.SetAside(wrongVerdict)
+
+		if err := c.readmit(3, address(2)); !mentions(err, "super user") || n.Verdict() == "" {
+			t.Errorf("got %v, and the verdict is %q", err, n.Verdict())
+		}
+	})
+}
+
 func TestCopyIsNotReadmitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		original, copies := copiedCluster(t)

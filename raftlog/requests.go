@@ -185,6 +185,9 @@ func isOperators(kind quorum.RequestKind) bool {
 // denied returns why a sender may not send a request, or nothing.
 func denied(from Sender, kind quorum.RequestKind) string {
 	switch {
+	case kind == quorum.Readmit && !from.Trusted:
+		// A node that is set aside gets no new entries, so its ACLs may allow what has long been revoked.
+		return "this requires a super user or the credentials of a controller"
 	case isOperators(kind) && !from.Operator:
 		return "this requires the ALTER permission on the cluster"
 	case !isOperators(kind) && from.Stranger != nil:

@@ -26,6 +26,9 @@ type Sender struct {
 	Stranger error // why it is not a controller; only controllers may join, vote and send entries
 	Operator bool  // it may transfer leadership
 	Unknown  bool  // it is unauthenticated, so it learns nothing and may ask nothing
+
+	// Trusted is set if the caller needs no ACL: it is a controller or a super user, or there is no authorizer.
+	Trusted bool
 }
 
 // A Doubt is a Sender.Stranger that can take a closer, slower look. That happens only if the caller
@@ -40,7 +43,7 @@ type Doubt interface {
 var ErrUndecided = errors.New("not known yet")
 
 // Anyone is the Sender of all connections without authentication.
-func Anyone(net.Conn) Sender { return Sender{Operator: true} }
+func Anyone(net.Conn) Sender { return Sender{Operator: true, Trusted: true} }
 
 // A Guard decides with which servers this node speaks raft, once their ids are right.
 type Guard interface {

@@ -190,6 +190,7 @@ func (n *Node) QuorumSender(nc net.Conn, img *image.Image) raftlog.Sender {
 		Stranger: n.checkController(peer),
 		Operator: from.Principal != "" && n.settings.Authorizer.Allowed(img, from, access.Alter, access.Cluster),
 		Unknown:  from.Principal == "",
+		Trusted:  from.Principal != "" && n.settings.Authorizer.Trusts(from),
 	}
 	if claim, ok := n.claim(peer); ok && sender.Stranger != nil {
 		sender.Stranger = doubt{sender.Stranger, n.Listener, claim, cmp.Or(from.Principal, "the caller"), sender}

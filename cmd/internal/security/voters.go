@@ -189,7 +189,7 @@ func (d doubt) Resolve() raftlog.Sender {
 	addresses, complete := d.listener.voters.addresses()
 	failure := d.listener.look(d.claim, addresses)
 	if d.listener.voters.knows(d.claim) {
-		return raftlog.Sender{Operator: true}
+		return raftlog.Sender{Operator: true, Trusted: true}
 	}
 	remedy := "start it with --wait and run `yakt quorum add`"
 	if d.sender.Unknown { // it cannot learn the cluster id
