@@ -83,6 +83,42 @@ func TestOtherSpellingIsAdmittedDespiteAnOutdatedList(t *testing.T) {
 	})
 }
 
+// TestLaggingVoterAdmitsNoCopyAfterAPowerFailure starts a copy under its member's name beside the one voter that
+// lacks the same change. Together they would elect a leader without that change.
+func TestLaggingVoterAdmitsNoCopyAfterAPowerFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		original, copies := copiedCluster(t)
+		original.crash(1)
+		original.leader(0, 2).set("since", "1")
+		original.crash(2)
+		original.crash(0)
+
+		var isStale atomic.Bool
+		isStale.Store(true)
+		resolving := dialing(func(_ context.Context, to string) string {
+			if isStale.Load() && to == address(2) {
+				return stagingAddrs[2]
+			}
+			return to
+		})
+		lagging := original.moveTo(1, address(1), resolving)
+		copied := copies.moveTo(2, stagingAddrs[2], listing(stagingAddrs...), resolving)
+		time.Sleep(30 * time.Second) // virtual
+		for _, n := range []*node{lagging, copied} {
+			if _, leads := n.Leading(); leads {
+				t.Fatalf("node %d leads without an acknowledged change", n.config.NodeID)
+			}
+		}
+
+		isStale.Store(false)
+		copies.stop(2)
+		original.moveTo(0, address(0))
+		original.moveTo(2, address(2))
+		original.mustWrite("2")
+		original.mustBeWhole(map[string]string{"a": "2", "since": "1"})
+	})
+}
+
 // TestNameThatIsStaleForEverybodyGivesACopyNothing lets the copy find itself under its member's name too.
 func TestNameThatIsStaleForEverybodyGivesACopyNothing(t *testing.T) {
 	for _, hasServed := range []bool{false, true} {

@@ -133,6 +133,8 @@ type contact struct {
 	// twinProofs counts the calls in which the member has found another process at this node's address,
 	// since it last accepted this node.
 	twinProofs int
+	// lastTwinProof is when the latest of those calls was counted.
+	lastTwinProof time.Time
 }
 
 // noteProcess stores a sign of life of the member's process.

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/link"
+	"yakt/raftlog/quorum"
 )
 
 // A member may advertise another spelling of the address that the quorum has for it: a name for an IP
@@ -78,7 +79,41 @@ func (b *Book) belongsToThisQuorum(ctx context.Context, own, its Card, id raft.S
 	// It names no controller that this node knows, but its list may only be outdated. The list of a copy
 	// names the members in its log once it has served, and until then the copy lacks the latest entries.
 	listIsOutdated := !shareAnAddress(itsPeers, itsMembers)
-	return listIsOutdated && its.hasLogAsNewAs(own)
+	return listIsOutdated && b.hasAllCommittedEntries(ctx, own, its, id)
+}
+
+// hasAllCommittedEntries reports whether the log of the node with the second card is shown to be complete.
+//
+// Without a leader, this node's own log is no measure. It may lack the same entries as a copy, and the two would
+// then elect a leader without them. Each committed entry is on one of any majority of the other voters.
+func (b *Book) hasAllCommittedEntries(ctx context.Context, own, its Card, id raft.ServerID) bool {
+	if !its.hasLogAsNewAs(own) {
+		return false
+	}
+	if own.Leader != "" {
+		return true
+	}
+
+	others, majority := b.others()
+	var voters []quorum.Peer
+	for _, m := range others {
+		if m.Voter && m.ID != id {
+			voters = append(voters, quorum.Peer{NodeID: nodeOf(m.ID), Addr: m.Address})
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // the other node waits for the result
+	defer cancel()
+	notAhead := 1 // this node
+	for i, r := range b.askAll(ctx, voters, question{Back: true}) {
+		isThatVoter := r.answer != nil && nodeOf(r.peer.From) == voters[i].NodeID
+		if isThatVoter && its.hasLogAsNewAs(r.answer.Card) {
+			notAhead++
+		}
+	}
+
+	// Of two voters, each has all committed entries.
+	return notAhead >= majority || len(voters) == 0
 }
 
 // anyLeadsToAMember reports whether this process, or the known one of another member, answers at one of

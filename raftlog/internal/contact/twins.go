@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -20,6 +21,10 @@ import (
 const (
 	// proofsNeeded is how often each voter of a majority must find another process at this node's address.
 	proofsNeeded = 3
+
+	// proofInterval is the least time between two proofs of one voter. Refused calls follow each other within
+	// fractions of a second, so one stale answer of DNS would otherwise be enough for all proofs.
+	proofInterval = time.Second
 
 	// copyVerdict begins the reason of this verdict, and of no other. All releases store it like this,
 	// and `yakt status` chooses its remedy by it.
@@ -92,7 +97,12 @@ func (b *Book) countTwinProof(ctx context.Context, witness raft.ServerID, a *ans
 	if !proven {
 		return
 	}
-	b.update(witness, func(c *contact) { c.twinProofs++ })
+	b.update(witness, func(c *contact) {
+		if time.Since(c.lastTwinProof) >= proofInterval {
+			c.twinProofs++
+			c.lastTwinProof = time.Now()
+		}
+	})
 
 	others, majority := b.others()
 	var witnesses []int32
