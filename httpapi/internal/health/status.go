@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"yakt/controller/image"
@@ -124,7 +123,7 @@ func (c *cluster) checkMajority(all *checks) {
 func (c *cluster) needsRecovery() bool {
 	voters, _ := c.voters()
 	lost := c.count(func(m Member) bool {
-		return m.Node != nil && m.Node.SetAside != "" && !strings.HasPrefix(m.Node.SetAside, "it is a copy: ")
+		return m.Node != nil && m.Node.SetAside != "" && !takenForCopy(m.Node.SetAside)
 	})
 	return voters > 1 && voters-lost < majority(voters)
 }
