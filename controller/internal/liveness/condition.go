@@ -163,7 +163,7 @@ func (t *Tracker) Describe(b *image.Broker, now time.Time) query.Account {
 	defer t.mu.Unlock()
 	if s := t.sessionOf(b.ID, b.Epoch); s != nil {
 		facts.FailedDirs = len(s.failedDirs)
-		facts.NewDirectory = len(s.deferred) > 0 && len(s.failedDirs) == 0
+		facts.NewDirectory = len(t.deferredOf(b.ID, b.Epoch)) > 0 && len(s.failedDirs) == 0
 	}
 	if p := t.processOf(b.ID, b.Epoch); p != nil {
 		facts.Unreachable = p.unreachable

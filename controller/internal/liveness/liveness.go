@@ -72,6 +72,9 @@ type broker struct {
 	// awaitedUntil is the end of the session of a broker that was taken for crashed. It outlasts the
 	// registration of the next process.
 	awaitedUntil time.Time
+	// deferred has the assignments of new replicas that the broker has reported, and that had to wait.
+	// It is nil without any.
+	deferred *deferredAssignments
 
 	// These outlive a term, as operations and the harm of a wrong guess do.
 	holds         int    // operations in the writer that may change its state

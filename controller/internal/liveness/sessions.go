@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
@@ -26,9 +25,6 @@ type session struct {
 	failedDirs     [][16]byte // of the latest heartbeat
 	pings          pings
 	activity
-
-	// deferred has the assignments of new replicas that the broker has reported, and that had to wait.
-	deferred map[goals.Partition]plan.DeferredAssignment
 }
 
 // sessionOf returns the session of a broker in this epoch, or nil. The caller holds mu.
@@ -105,7 +101,9 @@ func (t *Tracker) Hold(id int32, done func(writer.Outcome)) func(writer.Outcome)
 // The caller holds mu.
 func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 	for _, r := range t.brokers {
-		r.session, r.awaitedUntil = nil, time.Time{}
+		r.session = nil
+		r.awaitedUntil = time.Time{}
+		r.deferred = nil
 	}
 	for b := range t.writer.Head().Brokers() {
 		if !b.Fenced {
@@ -155,25 +153,7 @@ func (t *Tracker) ChangeSession(c *plan.SessionChange, end int64) {
 	case c.EndShutdown:
 		s.shutdownOffset = -1
 	}
-
-	for partition, assignment := range c.Deferred {
-		if s.deferred[partition] != assignment {
-			goals.Put(&s.deferred, partition, assignment)
-			t.writer.WantLeaders() // a topic with unclean elections may now elect this replica
-		}
-	}
-}
-
-// deferredAssignment is plan.View.Deferred.
-func (t *Tracker) deferredAssignment(id int32, epoch int64, partition goals.Partition) (plan.DeferredAssignment, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.sessionOf(id, epoch)
-	if s == nil {
-		return plan.DeferredAssignment{}, false
-	}
-	assignment, found := s.deferred[partition]
-	return assignment, found
+	t.noteDeferred(c)
 }
 
 // Alive implements plan.Sessions.
