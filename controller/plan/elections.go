@@ -178,10 +178,12 @@ func (c *partitionChange) record() *records.PartitionChange {
 		}
 	}
 	unclean = unclean && elected
-	if leader != records.NoLeader {
-		if !c.old.HasLeader() {
-			c.acceptNewReplicas()
-		}
+	hasLeader := leader != records.NoLeader
+	if hasLeader && !c.old.HasLeader() {
+		c.acceptNewReplicas()
+	}
+	// Only among new replicas does one stay eligible. If the old leader goes with this record, it has the records.
+	if hasLeader || c.old.HasLeader() {
 		c.dropNewFromELR()
 	}
 	if unclean || !c.elrOn {

@@ -112,3 +112,34 @@ func TestOperatorCanElectANewReplica(t *testing.T) {
 		t.Errorf("the partition is %+v, expected that broker 2 recovers it in the new directory", p)
 	}
 }
+
+// TestNewReplicaLosesItsClaimWhileItsLeaderShutsDown reports the new replica between two steps of a controlled
+// shutdown. The partition still has a leader then, so the assignment is accepted, but that leader cannot stay.
+func TestNewReplicaLosesItsClaimWhileItsLeaderShutsDown(t *testing.T) {
+	s := newStory(t)
+	s.startBrokers(2)
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 2}}
+	create.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}}
+	request(s, CreateTopics, create)
+	topic, _ := s.image.TopicByName("orders")
+
+	// Broker 2 is eligible, and has restarted cleanly without the disk of its replica.
+	eligible := records.NewPartitionChange(topic.ID, 0)
+	eligible.Leader = 1
+	eligible.ISR = []int32{1}
+	eligible.EligibleLeaderReplicas = []int32{2}
+	second, _ := s.image.Broker(2)
+	withoutDisk := &records.BrokerRegistrationChange{BrokerID: 2, BrokerEpoch: second.Epoch, LogDirs: []records.UUID{dirID("new")}}
+	first, _ := s.image.Broker(1)
+	shuttingDown := &records.BrokerRegistrationChange{BrokerID: 1, BrokerEpoch: first.Epoch, InControlledShutdown: 1}
+	s.do(func(*View) Result { return Result{Records: []records.Record{eligible, withoutDisk, shuttingDown}} })
+
+	reportNewReplicas(s, topic.ID, []int32{0})
+	request(s, FenceBroker, 1)
+
+	topic, _ = s.image.TopicByName("orders")
+	if p, _ := topic.Partition(0); p.Leader == 2 {
+		t.Errorf("the empty replica leads: %+v", p)
+	}
+}

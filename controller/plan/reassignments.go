@@ -131,6 +131,13 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 		return refuse(kerr.InvalidReplicaAssignment,
 			"Partition %d has no earlier replicas to return to; assign replicas instead.", c.partition)
 	}
+	// The last member of the ISR may be empty, and the added replicas would delete the only logs with its records.
+	waitsForLostDisk := !c.old.HasLeader() && len(c.isr) > 0 && c.lostDirectory(c.isr[0])
+	if waitsForLostDisk && len(c.adding) > 0 {
+		return refuse(kerr.InvalidReplicaAssignment,
+			"Broker %d lacks the log directory of partition %d, so the added replicas may be the only ones with "+
+				"its records; elect a leader first.", c.isr[0], c.partition)
+	}
 	if len(c.isr) == 0 {
 		if !c.rules.unclean {
 			return refuse(kerr.InvalidReplicaAssignment,

@@ -233,9 +233,17 @@ func (o *oracle) checkReassignment(
 	case code == kerr.NoReassignmentInProgress.Code && cancels:
 		o.checkClaim(k, "there is no reassignment", notReassigning)
 	case code == kerr.InvalidReplicaAssignment.Code && cancels:
-		o.checkClaim(k, "no earlier replica is in sync", partition.is(func(p *image.Partition) bool {
-			return len(without(p.ISR, p.Adding)) == 0 || len(without(p.Replicas, p.Adding)) == 0
-		}))
+		o.checkClaim(k, "no earlier replica is in sync", func(s state) bool {
+			p, ok := partition(s)
+			if !ok {
+				return false
+			}
+			inSync := without(p.ISR, p.Adding)
+			if len(inSync) == 0 || len(without(p.Replicas, p.Adding)) == 0 {
+				return true
+			}
+			return !p.HasLeader() && lacksDirectory(s.Image, &p, inSync[0])
+		})
 	case code == kerr.InvalidReplicaAssignment.Code:
 		o.checkClaim(k, "a new replica's broker takes no replicas", anyUnassignable(asked.Replicas))
 	case code == kerr.InvalidReplicationFactor.Code && !req.AllowReplicationFactorChange:
