@@ -12,7 +12,7 @@ import (
 // drop all its later changes. This file has the part of that check that needs no broker.
 
 // plainConfigs defines the dynamic broker configs whose validity follows from the value alone. The
-// defaults of topic configs are missing, because they have the rules of those configs.
+// defaults of topic configs are missing where they have the rules of those configs.
 var plainConfigs = map[string]Def{
 	"errors.deadletterqueue.auto.create.topics.enable": {Type: boolean},
 	"errors.deadletterqueue.topic.name.prefix":         {Type: text},
@@ -27,6 +27,7 @@ var plainConfigs = map[string]Def{
 	"log.cleaner.io.buffer.load.factor":                {Type: double},
 	"log.cleaner.io.buffer.size":                       {Type: integer, rule: atLeast(0)},
 	"log.cleaner.io.max.bytes.per.second":              {Type: double},
+	"log.cleanup.policy":                               {Type: list, rule: defaultCleanupPolicy},
 	"log.retention.ms":                                 {Type: long, rule: retentionTime},
 	"max.connection.creation.rate":                     {Type: integer, rule: atLeast(1)},
 	"max.connections":                                  {Type: integer, rule: atLeast(1)},
@@ -42,6 +43,11 @@ var plainConfigs = map[string]Def{
 	"share.coordinator.cached.buffer.max.bytes":        {Type: integer, rule: atLeast(512 << 10)},
 	"transaction.partition.verification.enable":        {Type: boolean},
 }
+
+// defaultCleanupPolicy is stricter than the rule of the topic config, which may repeat a policy.
+var defaultCleanupPolicy = rule{"a list of any of compact, delete, without repeated elements", func(v any) bool {
+	return subsetOf("compact", "delete").ok(v) && distinct.ok(v)
+}}
 
 var retentionTime = rule{"1 or more, or -1 for no limit", func(v any) bool { return v.(int64) >= 1 || v.(int64) == -1 }}
 

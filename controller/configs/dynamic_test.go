@@ -78,3 +78,11 @@ func TestOnlyPasswordsAmongDynamicConfigsAreHidden(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultCleanupPolicyNamesNoPolicyTwice(t *testing.T) {
+	for value, want := range map[string]bool{"compact,delete": true, "": true, "delete, delete": false} {
+		if wrong := CheckDynamic("log.cleanup.policy", value, true); (wrong == "") != want {
+			t.Errorf("log.cleanup.policy=%q: the answer is %q, want accepted=%v", value, wrong, want)
+		}
+	}
+}

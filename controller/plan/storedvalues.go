@@ -3,16 +3,21 @@ package plan
 import (
 	"strings"
 
+	"yakt/controller/configs"
 	"yakt/controller/image"
 )
 
-// Brokers parse the configs that throttle replication (KIP-73) twice: by their type, and then more
-// strictly from the stored text, in TopicConfigHandler and BrokerConfigHandler. With a space or an
-// empty element, the second step fails and the throttle has no effect.
+// Brokers parse some configs twice: by their type, and then more strictly from the stored text. With a
+// space or an empty element, the second step fails and the config has no effect. That concerns the
+// throttles of replication (TopicConfigHandler, BrokerConfigHandler), and the configs of groups that
+// a broker keeps within its limits (GroupConfig.evaluate).
 
 // storedValue returns the text to store for a config. It has the meaning of the requested one, and
 // differs from it only if brokers could not read that.
 func storedValue(kind int8, key, requested string) string {
+	if kind == image.ConfigGroup && len(configs.GroupBounds(key)) > 0 {
+		return javaTrim(requested)
+	}
 	switch key {
 	case "leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
 		if kind == image.ConfigTopic {

@@ -8,8 +8,9 @@ import (
 	"yakt/controller/image"
 )
 
-func TestThrottlesAreStoredAsBrokersCanReadThem(t *testing.T) {
+func TestConfigsAreStoredAsBrokersCanReadThem(t *testing.T) {
 	const replicas, rate = "leader.replication.throttled.replicas", "follower.replication.throttled.rate"
+	const session = "consumer.session.timeout.ms"
 	for _, c := range []struct{ key, requested, stored string }{
 		{replicas, "0:1, 1:2", "0:1,1:2"},
 		{replicas, "0:1 ,,1:2", "0:1,1:2"},
@@ -18,6 +19,7 @@ func TestThrottlesAreStoredAsBrokersCanReadThem(t *testing.T) {
 		{replicas, "*,", "*"},
 		{replicas, ", ,", ""},
 		{rate, " 100\n", "100"},
+		{session, "50000 ", "50000"},
 
 		// Brokers read these, so they stay as they are.
 		{replicas, " 0:1,1:2, ", " 0:1,1:2, "},
@@ -25,9 +27,14 @@ func TestThrottlesAreStoredAsBrokersCanReadThem(t *testing.T) {
 		{"retention.ms", " 100 ", " 100 "},
 	} {
 		s := largeTopic(t, 1, 1)
-		kind, name := image.ConfigTopic, "large"
-		if c.key == rate {
-			kind, name = image.ConfigBroker, ""
+		kind := image.ConfigTopic
+		name := "large"
+		switch c.key {
+		case rate:
+			kind = image.ConfigBroker
+			name = ""
+		case session:
+			kind = image.ConfigGroup
 		}
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
