@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
@@ -18,36 +20,59 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/controller/query"
+	"yakt/integration/harness/generator"
+	"yakt/integration/harness/replay"
 	"yakt/records"
 )
 
-var generateFlag = flag.Duration("generate", time.Second, "length of TestGeneratedRequests")
+var (
+	generateFlag = flag.Duration("generate", time.Second, "how long tests send generated requests")
+	seedFlag     = flag.Uint64("seed", 0, "seed of the first cluster that gets generated requests; 0: a random one")
+)
 
 // requestsPerCluster limits the requests before a worker starts again with a new cluster.
 const requestsPerCluster = 2000
 
 // TestGeneratedRequests sends random requests of all APIs and versions from several callers through
-// decoder, authorizer, plan and query. Nothing may panic, and no caller may write a record without
-// a right to it. The seed is in the message of a failure.
+// decoder, authorizer, plan and query. Nothing may panic, no plan may contradict the metadata, and no
+// caller may write a record without a right to it. The seed is in the message of a failure.
 func TestGeneratedRequests(t *testing.T) {
-	var done atomic.Int64
+	generate(t, func(*generated) {})
+}
+
+// TestKafkaReplaysGeneratedLogs also passes the log of each cluster to Kafka's own code.
+func TestKafkaReplaysGeneratedLogs(t *testing.T) {
+	jvm := replay.Start(t)
+	generate(t, func(g *generated) {
+		for _, finding := range jvm.Replay(t, replay.Log{Batches: g.log.batches}, replay.Broker{ID: 1}) {
+			t.Errorf("seed %d: %s", g.seed, finding)
+		}
+	})
+}
+
+// generate sends requests to one cluster after another, and then passes each of them to check. The
+// clusters have consecutive seeds.
+func generate(t *testing.T, check func(*generated)) {
+	first := cmp.Or(*seedFlag, uint64(rand.Uint32()))
 	stop := time.Now().Add(*generateFlag)
+	var clusters atomic.Uint64
+	var wrote sync.Map // has the keys of the APIs that wrote records
 	var workers sync.WaitGroup
-	var wrote sync.Map // names of the APIs that wrote records
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for time.Now().Before(stop) && !t.Failed() {
-				g := newGenerated(t, rand.Uint64())
-				g.wrote = &wrote
+			for more := true; more; more = time.Now().Before(stop) && !t.Failed() {
+				g := newGenerated(t, first+clusters.Add(1)-1, &wrote)
 				g.run()
-				done.Add(requestsPerCluster)
+				check(g)
 			}
 		})
 	}
 	workers.Wait()
-	t.Logf("%d requests", done.Load())
-	if *generateFlag < 10*time.Second {
-		return // too few requests for the rest
+	t.Logf("%d clusters from seed %d, with %d requests each", clusters.Load(), first, requestsPerCluster)
+
+	const enoughClusters = 20 // with fewer, an API can be missed by chance
+	if clusters.Load() < enoughClusters {
+		return
 	}
 	for _, row := range apis {
 		if _, ok := wrote.Load(row.key); !ok && row.plan != nil {
@@ -59,26 +84,31 @@ func TestGeneratedRequests(t *testing.T) {
 // generated is a cluster that gets random requests.
 type generated struct {
 	testing.TB
-	seed   uint64
-	c      *Controller
-	random generator
-	rows   []*api
-	wrote  *sync.Map
+	seed     uint64
+	c        *Controller
+	log      *instantLog
+	random   *rand.Rand
+	requests *generator.Generator
+	wrote    *sync.Map
 }
 
 // instantLog commits each batch at the next step of its writer.
-type instantLog struct{ w *writer.Writer }
+type instantLog struct {
+	w       *writer.Writer
+	batches []byte
+}
 
-func (l instantLog) Append(b records.Batch, _ []byte, done func(error)) {
+func (l *instantLog) Append(b records.Batch, _ []byte, done func(error)) {
+	l.batches = append(l.batches, b...)
 	l.w.Post(func() {
 		l.w.Apply([]records.Batch{b})
 		done(nil)
 	})
 }
 
-func (l instantLog) Barrier(done func(error)) { l.w.Post(func() { done(nil) }) }
-func (l instantLog) Verify(done func(error))  { l.Barrier(done) }
-func (l instantLog) Leading() (int32, bool)   { return 1, true }
+func (l *instantLog) Barrier(done func(error)) { l.w.Post(func() { done(nil) }) }
+func (l *instantLog) Verify(done func(error))  { l.Barrier(done) }
+func (l *instantLog) Leading() (int32, bool)   { return 1, true }
 
 // callers have the rights of generatedACLs.
 var callers = []access.Caller{
@@ -108,70 +138,84 @@ func generatedACLs() (all []records.Record) {
 	return all
 }
 
-func newGenerated(t testing.TB, seed uint64) *generated {
-	cfg := testConfig()
-	random := rand.New(rand.NewPCG(seed, 0))
-	cfg.Rand = random
-	var err error
-	cfg.Settings.Authorizer, err = access.New("User:admin", "")
+// generatedConfig returns the configuration of a cluster that gets random requests.
+func generatedConfig(t testing.TB, random *rand.Rand) Config {
+	authorizer, err := access.New("User:admin", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Settings.MetadataVersion = records.LatestMetadataVersion // it has the most APIs
-	cfg.Settings.ControllerIDs = func(id int32) bool { return id == generatedController }
-	cfg.Settings.TokenKey, cfg.Settings.TokenMaxLifetime, cfg.Settings.TokenExpiry = tokenKey, time.Hour, time.Minute
+	cfg := testConfig()
+	cfg.Rand = random
 	cfg.Clock = func() time.Time { return time.UnixMilli(1_700_000_000_000) }
-	c := New(cfg)
-	g := &generated{TB: t, seed: seed, c: c, random: generator{Rand: random}}
-	c.writer.Attach(instantLog{c.writer})
+	cfg.Settings.Authorizer = authorizer
+	cfg.Settings.ControllerIDs = func(id int32) bool { return id == generator.ControllerID }
+	cfg.Settings.TokenKey = image.Secret(generator.TokenKey)
+	cfg.Settings.TokenMaxLifetime = time.Hour
+	cfg.Settings.TokenExpiry = time.Minute
+
+	cfg.Settings.MetadataVersion = records.LatestMetadataVersion // it has the most APIs
+	if random.IntN(3) == 0 {
+		const older = int(records.LatestMetadataVersion - records.MinMetadataVersion)
+		cfg.Settings.MetadataVersion = records.MinMetadataVersion + records.MetadataVersion(random.IntN(older))
+	}
+	return cfg
+}
+
+func newGenerated(t testing.TB, seed uint64, wrote *sync.Map) *generated {
+	random := rand.New(rand.NewPCG(seed, 0))
+	c := New(generatedConfig(t, random))
+	g := &generated{TB: t, seed: seed, c: c, log: &instantLog{w: c.writer}, random: random, wrote: wrote}
+	c.writer.Attach(g.log)
 	opening := func() []records.ControlRecord { return []records.ControlRecord{&records.LeaderChange{LeaderID: 1}} }
 	c.writer.Activate(1, opening, func(error) {})
 	for c.Step() {
 	}
-	for _, row := range apis {
-		if row.plan != nil || row.query != nil {
-			g.rows = append(g.rows, row)
+	g.do(&writer.Operation{Name: "ACLs", Plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
+
+	cluster := generator.Cluster{Image: c.Image}
+	for _, v := range Versions() {
+		if row := apis[v.Key]; row.plan != nil || row.query != nil {
+			cluster.APIs = append(cluster.APIs, generator.API{Key: v.Key, MinVersion: v.Min, MaxVersion: v.Max})
 		}
 	}
-	g.do(&writer.Operation{Name: "ACLs", Plan: func(*plan.View) plan.Result { return plan.Result{Records: generatedACLs()} }})
-	for g.random.broker = 1; g.random.broker <= 3; g.random.broker++ {
-		g.random.image = g.c.Image()
-		registration := kmsg.NewPtrBrokerRegistrationRequest()
-		g.random.register(registration)
-		g.send(callers[0], registration)
-		heartbeat := kmsg.NewPtrBrokerHeartbeatRequest()
-		heartbeat.BrokerID, heartbeat.BrokerEpoch = g.random.broker, g.random.image.EndOffset()
-		heartbeat.CurrentMetadataOffset = heartbeat.BrokerEpoch
-		g.send(callers[0], heartbeat)
-	}
-	topics := createTopics("orders", "stock")
-	for i := range topics.Topics {
-		topics.Topics[i].ReplicationFactor = 3
-	}
-	g.send(callers[0], topics)
+	g.requests = generator.New(seed, cluster)
+	g.requests.Populate(func(req kmsg.Request) { g.send(callers[0], req) })
 	return g
 }
 
-// run sends requestsPerCluster random requests.
+// run sends requestsPerCluster random requests. Some of them have damaged bytes.
 func (g *generated) run() {
-	var last string
+	var req kmsg.Request
+	var body []byte
 	defer func() {
 		if p := recover(); p != nil {
-			g.Errorf("seed %d: %s: %v", g.seed, last, p)
+			g.Errorf("seed %d: %T %x: %v", g.seed, req, body, p)
 			panic(p)
 		}
 	}()
 	for range requestsPerCluster {
-		g.random.image = g.c.Image()
-		row := g.rows[g.random.IntN(len(g.rows))]
-		version, body := g.random.request(row)
-		req := kmsg.RequestForKey(row.key)
-		req.SetVersion(version)
-		last = fmt.Sprintf("%s v%d %x", kmsg.NameForKey(row.key), version, body)
+		original := g.requests.Request()
+		body = original.AppendTo(nil)
+		if len(body) > 0 && g.random.IntN(8) == 0 {
+			for range 1 + g.random.IntN(3) {
+				body[g.random.IntN(len(body))] = byte(g.random.Uint32())
+			}
+		}
+
+		req = kmsg.RequestForKey(original.Key())
+		req.SetVersion(original.GetVersion())
 		if req.ReadFrom(body) == nil {
-			g.send(callers[g.random.IntN(len(callers))], req)
+			g.send(g.caller(), req)
 		}
 	}
+}
+
+// caller returns the sender of a request. Mostly it is the one who may do everything.
+func (g *generated) caller() access.Caller {
+	if g.random.IntN(2) == 0 {
+		return callers[0]
+	}
+	return callers[g.random.IntN(len(callers))]
 }
 
 // send handles a request as Controller.begin and the writer do, but on one goroutine.
@@ -182,14 +226,19 @@ func (g *generated) send(from access.Caller, req kmsg.Request) {
 		return
 	}
 	if row.query != nil {
-		q := &query.Context{Caller: from, Authorizer: authorizer, Image: img, NodeID: 1, TokenKey: tokenKey}
+		q := &query.Context{Caller: from, Authorizer: authorizer, Image: img, NodeID: 1, TokenKey: g.c.settings.TokenKey}
 		row.query(q, req).AppendTo(nil)
 		return
 	}
 	g.c.writer.IndexToken(from, req)
 	op := &writer.Operation{Caller: from, Request: req}
 	op.Plan = g.checked(op, func(v *plan.View) plan.Result { return row.plan(v, req) })
-	g.do(op).Response.AppendTo(nil)
+	outcome := g.do(op)
+	if refused := outcome.Refusal(); refused != nil && refused.Err == kerr.UnknownServerError {
+		g.Errorf("seed %d: the writer has refused the plan of %T %+v: %v", g.seed, req, req, refused)
+		return
+	}
+	outcome.Response.AppendTo(nil)
 }
 
 // do runs all steps of an operation.
@@ -208,7 +257,7 @@ func (g *generated) checked(op *writer.Operation, step func(*plan.View) plan.Res
 		for _, r := range result.Records {
 			g.checkRight(v.Image, op, r)
 		}
-		if len(result.Records) > 0 && g.wrote != nil {
+		if len(result.Records) > 0 {
 			g.wrote.Store(op.Request.Key(), true)
 		}
 		if result.Rest != nil {

@@ -287,6 +287,7 @@ var mayImport = map[string][]string{
 
 	"integration/harness/replication": {},
 	"integration/oddrequests":         {"records", "integration/harness", "integration/harness/replay"},
+	"integration/harness/generator":   {"records", "controller/configs", "controller/image"},
 	"integration/harness/replay":      {"records", "controller/image", "integration/apache", "integration/harness"},
 }
 

@@ -42,9 +42,15 @@ type Yakt struct {
 // returns when the server is ready.
 func StartYakt(t testing.TB, args ...string) *Yakt {
 	t.Helper()
-	y := &Yakt{Addr: FreeAddr(t), Dir: filepath.Join(TempDir(t), "yakt"), Args: args, life: t}
+	y := NewYakt(t, args...)
 	y.Start(t)
 	return y
+}
+
+// NewYakt is StartYakt without the start, for a test that sets further fields first.
+func NewYakt(t testing.TB, args ...string) *Yakt {
+	t.Helper()
+	return &Yakt{Addr: FreeAddr(t), Dir: filepath.Join(TempDir(t), "yakt"), Args: args, life: t}
 }
 
 // StartWaiting is like StartYakt for a server that waits until it is added to a quorum. The server

@@ -18,6 +18,7 @@ import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.security.auth.*;
 import org.apache.kafka.common.security.scram.internals.ScramMechanism;
+import org.apache.kafka.common.security.token.delegation.DelegationToken;
 import org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.common.utils.internals.*;
@@ -59,8 +60,8 @@ public class Replay {
     /** A broker takes a snapshot after this many batches, so that short-lived states are written too. */
     static final int BATCHES_PER_SNAPSHOT = 100;
 
-    /** Later findings mostly repeat the first ones. */
-    static final int MAX_FINDINGS = 20;
+    /** A bad config is reported again with each later change of its resource, so findings can be many. */
+    static final int MAX_FINDINGS = 200;
 
     static final MetadataRecordSerde SERDE = MetadataRecordSerde.INSTANCE;
     static final SupportedConfigChecker CONFIG_CHECKER = new DefaultSupportedConfigChecker();
@@ -170,10 +171,19 @@ public class Replay {
                 new DynamicConfigPublisher(config, FAULTS, configHandlers(withBrokerConfigs), "broker"),
                 new DynamicClientQuotaPublisher(id, FAULTS, "broker", new ClientQuotaMetadataManager(quotas, connections)),
                 new ScramPublisher(id, FAULTS, "broker", new CredentialProvider(ScramMechanism.mechanismNames(), tokens)),
-                new DelegationTokenPublisher(id, FAULTS, "broker",
-                    new DelegationTokenManager(new DelegationTokenManagerConfigs(config), tokens)),
+                new DelegationTokenPublisher(id, FAULTS, "broker", tokenManager(tokens)),
                 new AclPublisher(id, FAULTS, "broker", Optional.of(plugin)));
             loader = new MetadataBatchLoader(new LogContext(), Time.SYSTEM, FAULTS, this::publish, CONFIG_CHECKER);
+        }
+
+        /** Derives no SCRAM credentials from the secret of a token. That cannot fail, and would take most of the time. */
+        DelegationTokenManager tokenManager(DelegationTokenCache tokens) {
+            return new DelegationTokenManager(new DelegationTokenManagerConfigs(config), tokens) {
+                @Override
+                public void updateToken(DelegationToken token) {
+                    tokens.updateCache(token, Map.of());
+                }
+            };
         }
 
         scala.collection.immutable.Map<ConfigType, ConfigHandler> configHandlers(boolean withBrokerConfigs) {

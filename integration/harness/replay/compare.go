@@ -32,8 +32,11 @@ func comparePartitions(log Log, brokerSnapshot [][]byte) error {
 		}
 		id := partitionID{got.TopicID, got.PartitionID}
 		want, ok := expected[id]
-		if !ok || fmt.Sprint(*got) != fmt.Sprint(*want) { // as text, an empty list equals a missing one
-			return fmt.Errorf("the broker has the partition %+v, and the controller %+v", got, want)
+		if !ok {
+			return fmt.Errorf("the controller lacks the broker's partition %s", describe(got))
+		}
+		if describe(got) != describe(want) {
+			return fmt.Errorf("the broker has the partition %s, and the controller %s", describe(got), describe(want))
 		}
 		delete(expected, id)
 	}
@@ -41,6 +44,22 @@ func comparePartitions(log Log, brokerSnapshot [][]byte) error {
 		return fmt.Errorf("the broker lacks %d of the controller's partitions", len(expected))
 	}
 	return nil
+}
+
+// describe returns a partition as text, in which an empty list equals a missing one.
+//
+// MIGRATING and UNASSIGNED both mean that the broker has yet to report a directory. A replica that was
+// added before metadata.version tracked directories has the first in a broker and the second in the controller.
+func describe(p *records.Partition) string {
+	plain := *p
+	plain.Directories = nil
+	for _, dir := range p.Directories {
+		if dir == records.DirectoryMigrating {
+			dir = records.DirectoryUnassigned
+		}
+		plain.Directories = append(plain.Directories, dir)
+	}
+	return fmt.Sprintf("%+v", plain)
 }
 
 type partitionID struct {

@@ -1,9 +1,11 @@
 package replay
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"yakt/controller/image"
 	"yakt/integration/harness"
@@ -51,7 +53,11 @@ func TestEachPartOfTheBrokerReportsItsFindings(t *testing.T) {
 		r.Replicas = replicas
 		return r
 	}
-	host := "host.invalid"
+	ipQuota := func(address string) records.Record {
+		entity := []records.QuotaEntity{{Type: image.QuotaIP, Name: &address}}
+		return &records.ClientQuota{Entity: entity, Key: "connection_creation_rate", Value: 1}
+	}
+	const throttled = "leader.replication.throttled.replicas"
 	cases := []struct {
 		record records.Record
 		want   string
@@ -62,10 +68,11 @@ func TestEachPartOfTheBrokerReportsItsFindings(t *testing.T) {
 		{config(image.ConfigBroker, "", "log.retention.ms", "long"), "log.retention.ms"},
 		{config(image.ConfigGroup, "g", "consumer.session.timeout.ms", "long"), "Error updating group"},
 		{config(image.ConfigClientMetrics, "m", "match", "client_id=("), "Error updating client metrics"},
-		{
-			&records.ClientQuota{Entity: []records.QuotaEntity{{Type: "ip", Name: &host}}, Key: "connection_creation_rate", Value: 1},
-			"client quota changes",
-		},
+		{config(image.ConfigTopic, "orders", throttled, "0:2, 1:1"), "NumberFormatException"},
+		{config(image.ConfigTopic, "orders", throttled, "0:2147483648"), "NumberFormatException"},
+		{config(image.ConfigBroker, "1", "leader.replication.throttled.rate", " 100"), "NumberFormatException"},
+		{ipQuota("fe80::1%none0"), "client quota changes"},
+		{ipQuota("::ffff:192.0.2.1%1"), "client quota changes"},
 		{
 			&records.AccessControlEntry{
 				ID: records.UUID{1}, ResourceType: 2, ResourceName: "orders", PatternType: 3, Principal: "alice", Host: "*",
@@ -95,15 +102,21 @@ func TestLogThatBeginsWithASnapshotIsReplayed(t *testing.T) {
 	y := harness.StartYakt(t, "--override", "metadata.log.max.record.bytes.between.snapshots=1")
 	harness.StartFakeBroker(t, y, 101)
 
-	var log Log
-	harness.Eventually(t, replayTimeout, "a snapshot", func() error {
-		log = Fetch(t, y)
-		if len(log.Checkpoint) == 0 {
-			return os.ErrNotExist
-		}
-		return nil
-	})
+	log := awaitSnapshot(t, y)
 	if findings := jvm.Replay(t, log, Broker{ID: 101}); len(findings) > 0 {
 		t.Errorf("the log of a healthy server has the findings %q", findings)
 	}
+}
+
+// awaitSnapshot returns the log of a server as soon as it begins with a snapshot.
+func awaitSnapshot(t *testing.T, y *harness.Yakt) (log Log) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "a snapshot", func() error {
+		log = Fetch(t, y)
+		if len(log.Checkpoint) == 0 {
+			return errors.New("the log still begins at offset 0")
+		}
+		return nil
+	})
+	return log
 }
