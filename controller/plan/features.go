@@ -219,14 +219,14 @@ func (v *View) enableELR() []records.Record {
 	return recs
 }
 
-// disableELR returns the record that clears all ELRs, if there are any.
+// disableELR returns the record that clears all ELRs and last known leaders, if there are any.
 //
 // While the feature is off, leaders may acknowledge writes without these replicas. Apache Kafka
 // keeps the old ELRs. If the feature is turned on again, it can elect such a replica and lose data.
 func (v *View) disableELR() []records.Record {
 	var recs []records.Record
 	v.Image.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
-		if len(p.ELR) == 0 {
+		if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
 			return true
 		}
 		recs = []records.Record{&records.ClearELR{}}
