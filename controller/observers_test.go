@@ -20,7 +20,10 @@ import (
 	"yakt/records"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The harness starts the JVM of the replay from a thread that lasts as long as the process.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("yakt/integration/harness.newThread.func1"))
+}
 
 // start runs a controller on a fakeLog until the test ends, and waits until it is active.
 func start(t testing.TB) (*Controller, *fakeLog) {
