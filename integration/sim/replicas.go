@@ -181,6 +181,9 @@ func (b *broker) follow(r *replica) {
 	if r.state.Replicas == nil || !r.state.HasLeader() || r.state.Leader == b.id {
 		return
 	}
+	if named, _ := r.state.Directory(b.id); b.w.scenario == Disks && named != r.dir {
+		return // The promise of that scenario covers only records in directories that the controllers know.
+	}
 	leader := b.w.broker(r.state.Leader)
 	from := leader.storage.replica(r.key)
 	if !leader.serves() || from == nil || from.followers == nil || from.state.LeaderEpoch != r.state.LeaderEpoch {
