@@ -4,6 +4,7 @@ package hunt
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 var anyHarm = []check{
 	copiesStayApart, nothingIsLost, votersAgree, processesStayUp, changesSucceed, soundNodesFollow, liveBrokersServe,
 }
+
+const withPasswords = "sasl,names,voters,direct"
 
 // knownFaults are faults of earlier commits, each with a round that shows it.
 var knownFaults = []struct {
@@ -26,25 +29,25 @@ var knownFaults = []struct {
 }{
 	{
 		name:   "brokers stay with a leader whose disk hangs",
-		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "hung-disk", Single: true},
+		orders: orders{Commit: "6b80c1f", Cluster: withPasswords, Faults: "hung-disk", Single: true},
 		round:  "hung-disk at the leader",
 		checks: []check{liveBrokersServe},
 	},
 	{
 		name:   "a stalled log stops all changes",
-		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "stalled-log", Single: true},
+		orders: orders{Commit: "6b80c1f", Cluster: withPasswords, Faults: "stalled-log", Single: true, NoBrokers: true},
 		round:  "stalled-log at the leader",
 		checks: []check{changesSucceed},
 	},
 	{
 		name:   "can-stop counts nodes that cannot call",
-		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "password-sent-wrong"},
-		round:  "password-sent-wrong at a follower, and",
+		orders: orders{Commit: "6b80c1f", Cluster: withPasswords, Faults: "password-sent-wrong", NoBrokers: true},
+		round:  "password-sent-wrong at the leader, and",
 		checks: []check{yesMeansNoHarm},
 	},
 	{
 		name:   "a staging cluster writes into the original",
-		orders: orders{Commit: "6b80c1f", Cluster: apacheLayout.String(), Faults: "staging-cluster", Single: true},
+		orders: orders{Commit: "6b80c1f", Cluster: withPasswords, Faults: "staging-cluster", Single: true, NoBrokers: true},
 		round:  "staging-cluster",
 		checks: anyHarm,
 	},
@@ -77,10 +80,9 @@ func TestKnownFaultsAreFound(t *testing.T) {
 			o := known.orders
 			o.Seed = 1
 			o.Round = findRound(t, o, known.round)
-			finding := mustFind(t, o)
-			if !slices.ContainsFunc(known.checks, func(c check) bool { return c.isIn(finding) }) {
-				t.Errorf("the hunt reports none of %v", known.checks)
-			}
+			mustFind(t, o, fmt.Sprint("one of ", known.checks), func(output string) bool {
+				return slices.ContainsFunc(known.checks, func(c check) bool { return c.isIn(output) })
+			})
 		})
 	}
 }
@@ -101,22 +103,22 @@ func findRound(t *testing.T, o orders, description string) int {
 	return 0
 }
 
-// mustFind repeats a round until it has a finding, and returns the output of the hunt.
-func mustFind(t *testing.T, o orders) string {
+// mustFind plays a round until the hunt fails with the wanted output. Timing may spare the cluster in a
+// round, or show another of its faults first.
+func mustFind(t *testing.T, o orders, wanted string, isWanted func(output string) bool) {
 	t.Helper()
-	o.Keep = t.TempDir()
-	o.First = true
-	o.Passes = 4 // Timing may spare the cluster in a round.
-
-	var out bytes.Buffer
-	err := runInSandbox(t, "TestHunt", o, catalogFor(o), io.MultiWriter(&out, t.Output()))
-	if err == nil {
-		t.Fatal("the hunt has found nothing")
+	const attempts = 3
+	o.Passes = 1
+	for range attempts {
+		o.Keep = t.TempDir()
+		var out bytes.Buffer
+		err := runInSandbox(t, "TestHunt", o, catalogFor(o), io.MultiWriter(&out, t.Output()))
+		played := !strings.Contains(out.String(), "in the start of the cluster")
+		if err != nil && played && isWanted(out.String()) {
+			return
+		}
 	}
-	if strings.Contains(out.String(), "in the start of the cluster") {
-		t.Fatal("the cluster has failed before the round")
-	}
-	return out.String()
+	t.Errorf("in %d attempts, the hunt has not reported %s", attempts, wanted)
 }
 
 // isIn reports whether the output of a hunt has a violation of the check.

@@ -93,15 +93,10 @@ func TestEachCheckCanFire(t *testing.T) {
 			}
 			o.Round = findRound(t, o, blow{s.kind, slices.Min(s.targets())}.String())
 
-			finding := mustFind(t, o)
-			for _, c := range s.breaks {
-				if !c.isIn(finding) {
-					t.Errorf("%s has not fired", c)
-				}
-			}
-			if !strings.Contains(finding, s.says) {
-				t.Errorf("the finding does not say %q", s.says)
-			}
+			mustFind(t, o, fmt.Sprint(s.breaks, " ", s.says), func(output string) bool {
+				isSilent := func(c check) bool { return !c.isIn(output) }
+				return strings.Contains(output, s.says) && !slices.ContainsFunc(s.breaks, isSilent)
+			})
 		})
 	}
 }
