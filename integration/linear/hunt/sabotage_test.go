@@ -40,7 +40,7 @@ var sabotages = []sabotage{
 	{kind: newFault("restart-logs-error", routine|harmless, logError), breaks: []check{calmLogsNoError}},
 	{kind: newFault("member-is-restored", 0, restoreBesideQuorum), breaks: []check{healthyVotersStay}},
 	{kind: &kind{name: "backup-has-no-room", traits: harmless | atAll, procedure: blockBackup}, breaks: []check{operationsSucceed}},
-	{kind: newFault("followers-stay-apart", atAll, separateFollowers), breaks: []check{statusStaysOK, canStopStaysYes}},
+	{kind: newFault("member-stays-removed", 0, dropMember), breaks: []check{statusStaysOK, canStopStaysYes}},
 	{kind: newFault("proxy-keeps-failing", needsProxy, flapProxy), says: "has turned from good to bad"},
 
 	{
@@ -107,10 +107,11 @@ func cutForEver(c *cluster, m *machine) (end func()) {
 	return func() {}
 }
 
-// separateFollowers does not end either. All nodes still serve, since each reaches the leader.
-func separateFollowers(c *cluster, _ *machine) (end func()) {
-	followers := without(c.controllers, c.leader())
-	c.must(c.network.Drop(followers[0].host, followers[1].host))
+// dropMember does not end either. The two voters that are left serve, but neither may stop.
+func dropMember(c *cluster, m *machine) (end func()) {
+	c.must(c.insist(func() error { return c.removeFromQuorum(m) }))
+	m.stop()
+	c.controllers = without(c.controllers, m)
 	return func() {}
 }
 
