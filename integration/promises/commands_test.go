@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z]+)?)  +[A-Z]`)
+	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z-]+)?)  +[A-Z]`)
 	helpFlag     = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)(=?)`)
 	helpArgument = regexp.MustCompile(`(?m)^  \[?<`)
 )
@@ -20,7 +20,7 @@ func TestReleasedCommandsAndFlagsAreAccepted(t *testing.T) { eachRelease(t, acce
 func acceptsCommands(t *testing.T, commit string) {
 	old, current := programOf(t, commit), todaysProgram(t)
 	commands := helpCommand.FindAllStringSubmatch(old.run(t, "--help"), -1)
-	if want := map[string]int{released: 16, withHistory: 24, withBalancer: 32, withPolicies: 38}[commit]; len(commands) != want {
+	if want := map[string]int{released: 16, withHistory: 24, withBalancer: 32, withPolicies: 37}[commit]; len(commands) != want {
 		t.Fatalf("found %d commands in the released help, want %d", len(commands), want)
 	}
 	if version := current.run(t, "--version"); !strings.HasPrefix(version, "yakt") {
