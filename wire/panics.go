@@ -18,10 +18,16 @@ import (
 // errPanicked is the error of a request whose Handler has panicked.
 var errPanicked = errors.New("internal error")
 
-// catchPanic recovers from a panic and sets err, if the server has Config.OnPanic. It must be
+// CatchPanics lets a panic of the Handler or its response close only the connection of that request, instead of
+// ending the process. report runs before the stack is unwound, so it can call debug.Stack. Call it before Serve.
+func (s *Server) CatchPanics(report func(request, principal, host string, value any)) {
+	s.onPanic = report
+}
+
+// catchPanic recovers from a panic and sets err, if the server catches panics. It must be
 // deferred directly.
 func (c *conn) catchPanic(key int16, err *error) {
-	report := c.server.config.OnPanic
+	report := c.server.onPanic
 	if report == nil {
 		return
 	}

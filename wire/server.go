@@ -114,10 +114,6 @@ type Config struct {
 	Handler Handler
 	Logger  *slog.Logger // discards by default; must limit the rate of warnings, which peers can cause
 
-	// OnPanic is told when the Handler or its response panics. The request then closes its connection.
-	// It runs before the stack is unwound, so it can call debug.Stack. With nil, a panic ends the process.
-	OnPanic func(request, principal, host string, value any)
-
 	MaxConnections int // one more closes the one that has been idle longest; default 4096
 	MaxInFlight    int // requests of one connection without a response; default 64, at least 2
 	MaxFrameBytes  int // a longer request closes its connection; default 8 MiB
@@ -160,6 +156,9 @@ func (c Config) withDefaults() Config {
 
 // Server serves the connections of its listeners. Any goroutine may call its methods.
 type Server struct {
+	// onPanic is the function of CatchPanics, or nil.
+	onPanic func(request, principal, host string, value any)
+
 	config   Config
 	versions map[int16]APIVersions // by API key
 	receive  *shares.Shares        // MaxReceiveBytes

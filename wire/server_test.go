@@ -104,8 +104,13 @@ func listen(t testing.TB) net.Listener {
 // start runs a server on loopback until the test ends. It returns the server and its address.
 func start(t testing.TB, config Config) (*Server, string) {
 	t.Helper()
+	return startServer(t, NewServer(config))
+}
+
+// startServer is start for a server that the test has prepared.
+func startServer(t testing.TB, s *Server) (*Server, string) {
+	t.Helper()
 	l := listen(t)
-	s := NewServer(config)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {

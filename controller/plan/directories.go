@@ -46,7 +46,7 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 	if len(a.deferred) == 0 {
 		return result
 	}
-	result.Session = &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, Deferred: a.deferred}
+	result.Session = &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, Deferred: &a.deferred}
 
 	// A broker repeats single refused assignments ten times a second, and logs each of them. It backs
 	// off only if the whole request fails.

@@ -177,8 +177,9 @@ type SessionChange struct {
 	// another process. A broker that may stop keeps its session until the timeout, as in Apache
 	// Kafka, because its process may still run.
 	End bool
-	// Deferred adds assignments to those that [View.Deferred] returns.
-	Deferred map[goals.Partition]DeferredAssignment
+	// Deferred adds assignments to those that [View.Deferred] returns. It is a pointer, which may be
+	// nil, because programs may compare two SessionChanges.
+	Deferred *map[goals.Partition]DeferredAssignment
 }
 
 // Result is the decision of a plan.

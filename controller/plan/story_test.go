@@ -100,8 +100,10 @@ func (s *storySessions) touch(id int32, epoch, metadataOffset int64) {
 }
 
 func (s *storySessions) change(c *SessionChange, end int64) {
-	for partition, assignment := range c.Deferred {
-		goals.Put(&s.deferred, deferredKey{c.BrokerID, c.Epoch, partition}, assignment)
+	if c.Deferred != nil {
+		for partition, assignment := range *c.Deferred {
+			goals.Put(&s.deferred, deferredKey{c.BrokerID, c.Epoch, partition}, assignment)
+		}
 	}
 	if !s.is(c.BrokerID, c.Epoch) {
 		return

@@ -80,14 +80,15 @@ func (n *Node) sender(nc net.Conn) raftlog.Sender {
 }
 
 func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger, panics *panicRecorder) *wire.Server {
-	return wire.NewServer(wire.Config{
+	server := wire.NewServer(wire.Config{
 		Handler:        h,
 		Logger:         logger,
-		OnPanic:        panics.record,
 		MaxConnections: s.MaxConnections,
 		MaxFrameBytes:  min(int(s.MaxFrameBytes), maxFirstFrame),
 		IdleTimeout:    s.IdleTimeout,
 	})
+	server.CatchPanics(panics.record)
+	return server
 }
 
 // lease is twice the time after which the log gives up a leader without a majority. A confirmation

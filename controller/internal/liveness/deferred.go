@@ -22,11 +22,14 @@ func (t *Tracker) noteDeferred(c *plan.SessionChange) {
 	if r.deferred != nil && r.deferred.epoch != c.Epoch {
 		r.deferred = nil
 	}
+	if c.Deferred == nil {
+		return
+	}
+	if r.deferred == nil {
+		r.deferred = &deferredAssignments{epoch: c.Epoch}
+	}
 
-	for partition, assignment := range c.Deferred {
-		if r.deferred == nil {
-			r.deferred = &deferredAssignments{epoch: c.Epoch}
-		}
+	for partition, assignment := range *c.Deferred {
 		if r.deferred.byPartition[partition] != assignment {
 			goals.Put(&r.deferred.byPartition, partition, assignment)
 			t.writer.WantLeaders() // a topic with unclean elections may now elect this replica

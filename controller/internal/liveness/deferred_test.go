@@ -16,7 +16,7 @@ func TestDeferredAssignmentsOutlastAFencingButNotTheirProcess(t *testing.T) {
 	partition := goals.Partition{Topic: records.UUID{1}}
 	deferred := map[goals.Partition]plan.DeferredAssignment{partition: {From: records.UUID{2}, To: records.UUID{3}}}
 
-	tracker.ChangeSession(&plan.SessionChange{BrokerID: 1, Epoch: 7, Deferred: deferred}, 0)
+	tracker.ChangeSession(&plan.SessionChange{BrokerID: 1, Epoch: 7, Deferred: &deferred}, 0)
 	tracker.ChangeSession(&plan.SessionChange{BrokerID: 1, Epoch: 7, End: true}, 0)
 
 	if _, found := tracker.deferredAssignment(1, 7, partition); !found {
