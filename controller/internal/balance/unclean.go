@@ -58,6 +58,8 @@ type offlinePartition struct {
 	at         goals.Partition
 	state      *image.Partition
 	candidates []candidate
+	// outOfReach lists the brokers of the other replicas. They do not run, or their disks have failed.
+	outOfReach []int32
 }
 
 // chooseUnclean adds a choice for each partition of a request. named is the operator's choice, or nil.
@@ -79,7 +81,7 @@ func chooseUnclean(
 	for _, p := range partitions {
 		choice, why := p.choose(named)
 		result.Leaders[p.at] = choice
-		result.Findings[p.place] = query.Finding{Text: strings.TrimSpace(describe(p.candidates) + " " + why)}
+		result.Findings[p.place] = query.Finding{Text: strings.TrimSpace(p.describe() + " " + why)}
 	}
 }
 
@@ -110,6 +112,8 @@ func askReplicas(c Cluster, collector *Collector, req *kmsg.ElectLeadersRequest)
 			one, runs := c.candidate(p.state, id, ends[log], newest[log])
 			if runs {
 				p.candidates = append(p.candidates, one)
+			} else {
+				p.outOfReach = append(p.outOfReach, id)
 			}
 		}
 	}
@@ -169,12 +173,24 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 		return p.overrule(choice, *named)
 	}
 
+	// A broker that has only frozen looks like one that is gone. It would cut its whole log to match an empty one.
+	if p.hasOnlyEmptyNewDisks() && len(p.outOfReach) > 0 {
+		choice.Objection = fmt.Sprintf("Only empty replicas on new disks run, so all records would be lost; "+
+			"bring back broker %d, or add --broker %d to give them up.", p.outOfReach[0], p.candidates[0].broker)
+	}
+
 	best, found := p.candidateOn(choice.Leader)
 	if found && !best.canLead() {
 		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it serves, "+
 			"or choose another one with --broker.", best.broker, best.obstacle)
 	}
 	return choice, why
+}
+
+// hasOnlyEmptyNewDisks reports whether some replicas run, and each of them is empty after its disk was replaced.
+func (p offlinePartition) hasOnlyEmptyNewDisks() bool {
+	mayHaveRecords := func(c candidate) bool { return !c.isNew || !c.empty() }
+	return len(p.candidates) > 0 && !slices.ContainsFunc(p.candidates, mayHaveRecords)
 }
 
 // overrule replaces a choice with the broker that the operator has named.
@@ -316,10 +332,10 @@ func epochsTell(p *image.Partition, all []candidate) bool {
 	return true
 }
 
-// describe gives the figures of each log.
-func describe(all []candidate) string {
+// describe gives the figures of each log, and names the logs that the election gives up unseen.
+func (p offlinePartition) describe() string {
 	var parts []string
-	for _, c := range all {
+	for _, c := range p.candidates {
 		switch {
 		case !c.known() && c.isNew:
 			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.err))
@@ -335,6 +351,10 @@ func describe(all []candidate) string {
 	}
 	if parts == nil {
 		return ""
+	}
+
+	for _, id := range p.outOfReach {
+		parts = append(parts, fmt.Sprintf("that of broker %d is out of reach", id))
 	}
 	return "The logs: " + strings.Join(parts, "; ") + "."
 }

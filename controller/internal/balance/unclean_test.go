@@ -75,6 +75,13 @@ func replaceDirectory(w *world) {
 	}
 }
 
+// leaveOnlyNewDisk also fences the brokers of the other replicas.
+func leaveOnlyNewDisk(w *world) {
+	w.kill(1)
+	w.kill(3)
+	replaceDirectory(w)
+}
+
 // fenceAs fences broker 2, and gives it a condition.
 func fenceAs(condition query.Condition) func(*world) {
 	return func(w *world) {
@@ -183,6 +190,13 @@ func TestUncleanElectionDiscardsNoLogUnseen(t *testing.T) {
 		},
 		"all ports open a moment later": {
 			logs: logs{staleLog.after(time.Second), staleLog.after(time.Second), completeLog.after(time.Second)}, want: 3,
+		},
+		"an empty new disk beside frozen brokers": {
+			logs: logs{silentLog, emptyLog, silentLog}, prepare: leaveOnlyNewDisk, want: -1, says: "add --broker 2",
+		},
+		"the operator gives up the frozen brokers": {
+			logs: logs{silentLog, emptyLog, silentLog}, prepare: leaveOnlyNewDisk, named: 2, want: 2,
+			says: "that of broker 3 is out of reach",
 		},
 		"a port that stays closed": {
 			logs: logs{staleLog, staleLog, silentLog}, want: -1, says: unknown,
