@@ -39,7 +39,8 @@ func (c *cluster) describeNew(p *partition) string {
 			dirs = append(dirs, dir.String())
 		}
 		old, _ := p.Directory(id)
-		text += fmt.Sprintf(" Broker %d no longer has log directory %v, and its replica in the new directory %s may be empty.",
+		text += fmt.Sprintf(" Broker %d no longer has log directory %v, and its replica in the new directory %s may be empty. "+
+			"If the old disk still exists, restart the broker with it.",
 			id, old, joined(dirs, "or"))
 	}
 	return text

@@ -70,7 +70,8 @@ var sentences = []struct {
 	{Rejoin, "Keep the cluster that your brokers use. Stop the controllers of the other ones, set their data " +
 		"directories aside, and start them with empty directories and -e."},
 	{SetAside, "If there is an active controller to join, stop NODES, set the data directory aside, and start the node with an empty one and -e. " +
-		"Never delete that directory: it may be the only one with some changes."},
+		"Never delete that directory: it may be the only one with some changes. " +
+		"To keep those instead of the quorum's, see docs/recovery.md."},
 	{Readmit, "If the data directory of NODES is the member's own and no copy, upgrade the node if it runs an older " +
 		"release, and run `yakt quorum readmit ID/HOST:PORT` with its id and address. Stop a node that runs on a copy."},
 	{CompareLogs, "Stop no controller, and bring back those that are down, so that a majority can decide. " +
