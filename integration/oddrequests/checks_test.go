@@ -114,6 +114,8 @@ func checkLog(lines string) []finding {
 		switch {
 		case strings.HasPrefix(rest, `level=ERROR msg="request panicked"`):
 			all = append(all, finding{kind: panicCaught, detail: strings.ReplaceAll(rest, `\n`, "\n")})
+		case strings.HasPrefix(rest, `level=ERROR msg="broker knows records that are lost;`):
+			// A Fetch with an odd offset claims just that, and the controller has to take its word.
 		case strings.HasPrefix(rest, "level=ERROR "):
 			all = append(all, finding{kind: errorLogged, detail: rest})
 		}
