@@ -262,10 +262,16 @@ public class Replay {
             RequestContext client = new RequestContext(new RequestHeader(ApiKeys.METADATA, (short) 1, "client", 1), "1",
                 InetAddress.getByName("192.0.2.1"), new KafkaPrincipal("User", "alice"), listener,
                 SecurityProtocol.PLAINTEXT, ClientInformation.EMPTY, false);
-            for (var acl : cache.currentImage().acls().acls().values()) {
+
+            // Each ACL is tried alone, so that no other one decides before it has been parsed.
+            var acls = cache.currentImage().acls().acls();
+            for (var entry : acls.entrySet()) {
+                var acl = entry.getValue();
+                authorizer.loadSnapshot(java.util.Map.of(entry.getKey(), acl));
                 ResourcePattern resource = new ResourcePattern(acl.resourceType(), acl.resourceName(), PatternType.LITERAL);
                 authorizer.authorize(client, List.of(new Action(AclOperation.DESCRIBE, resource, 1, false, false)));
             }
+            authorizer.loadSnapshot(acls);
         }
 
         @Override
