@@ -71,7 +71,7 @@ func BenchmarkShutdown(b *testing.B) {
 		v := s.view()
 		for next := plan; next != nil; next = sink.Rest {
 			sink = next(v)
-			v = v.after(sink.Records)
+			v = v.afterRecords(sink.Records)
 		}
 		if n := v.Image.NumLed(4); n > 0 {
 			b.Fatalf("the broker still leads %d partitions", n)

@@ -72,7 +72,7 @@ func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Pla
 			v, session = v.afterCrash(old), endSession(old)
 		}
 		var left *image.Place
-		if recs, left = v.forgetIncarnation(req.BrokerID, clean, from); left != nil {
+		if recs, left = v.removeIncarnation(req.BrokerID, clean, from); left != nil {
 			return Result{Records: recs, Rest: func(v *View) Result { return registerBroker(v, req, *left) }}
 		}
 	}
@@ -113,18 +113,18 @@ func stoppedCleanly(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool
 	return req.Version >= 3 && req.PreviousBrokerEpoch == old.Epoch
 }
 
-// forgetIncarnation removes the previous process of a broker from ISRs and, if need be, ELRs. left
+// removeIncarnation removes the previous process of a broker from ISRs and, if need be, ELRs. left
 // is the place to continue, or nil if that is complete and leaves room for the registration.
-func (v *View) forgetIncarnation(
+func (v *View) removeIncarnation(
 	broker int32, clean bool, from image.Place,
 ) (recs []records.Record, left *image.Place) {
-	moving := leaving(broker)
+	moving := brokerLeaving(broker)
 	which := inSync(broker)
 	if v.Image.ELREnabled() && !clean {
-		moving = lost(broker)
+		moving = brokerLost(broker)
 		which = inSyncOrEligible(broker)
 	}
-	recs, left = v.moveLeaders(nil, maxRecords, moving, v.partitionsFrom(from, broker, which))
+	recs, left = v.appendTransition(nil, maxRecords, moving, v.partitionsFrom(from, broker, which))
 	if len(recs) == maxRecords {
 		left = cmp.Or(left, &from)
 	}
@@ -353,7 +353,7 @@ func UnregisterBroker(v *View, req *kmsg.UnregisterBrokerRequest) Result {
 		return refused(refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID))
 	}
 	limit := v.atomicLimit()
-	recs, left := v.moveLeaders(nil, limit, leaving(b.ID), v.partitionsOf(b.ID, inSyncOrEligible(b.ID)))
+	recs, left := v.appendTransition(nil, limit, brokerLeaving(b.ID), v.partitionsOf(b.ID, inSyncOrEligible(b.ID)))
 	if left != nil || len(recs) == limit {
 		return refused(refuse(kerr.PolicyViolation,
 			"Broker %d is in sync with more partitions than one operation may change; "+

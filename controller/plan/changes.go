@@ -29,7 +29,7 @@ func (o *orderedChanges) partition(t *image.Topic, id int32) (image.Partition, b
 
 // add appends the record of a change, unless it changes nothing.
 func (o *orderedChanges) add(c *partitionChange) {
-	r := c.record()
+	r := c.buildRecord()
 	if r == nil {
 		return
 	}

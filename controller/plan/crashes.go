@@ -44,7 +44,7 @@ func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
 		return nil
 	}
 	v = v.afterCrash(b)
-	v.eachChange(leaving(crashed), v.partitionsOf(crashed, inSyncOrEligible(crashed)),
+	v.eachChange(brokerLeaving(crashed), v.partitionsOf(crashed, inSyncOrEligible(crashed)),
 		func(_ *image.Topic, c *partitionChange) bool {
 			awaited = c.awaitedSuccessors()
 			return awaited == nil
@@ -56,11 +56,11 @@ func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
 // become its last one. If none stays, one member of the ELR is elected, and a survivor comes first.
 func (c *partitionChange) awaitedSuccessors() (awaited []int32) {
 	for _, id := range c.isr {
-		if !c.succeeds(id) {
+		if !c.isProvenSuccessor(id) {
 			awaited = append(awaited, id)
 		}
 	}
-	if len(c.isr) > 0 || slices.ContainsFunc(c.elr, c.succeeds) {
+	if len(c.isr) > 0 || slices.ContainsFunc(c.elr, c.isProvenSuccessor) {
 		return awaited
 	}
 	for _, id := range c.elr {
@@ -71,9 +71,9 @@ func (c *partitionChange) awaitedSuccessors() (awaited []int32) {
 	return awaited
 }
 
-// succeeds reports whether a broker has outlived the crash, and its replica works. A heartbeat that
+// isProvenSuccessor reports whether a broker has outlived the crash, and its replica works. A heartbeat that
 // reports a failed directory may still be in the writer's queue.
-func (c *partitionChange) succeeds(broker int32) bool {
+func (c *partitionChange) isProvenSuccessor(broker int32) bool {
 	v := c.view
 	if !v.survived(broker) || !c.canLead(broker) {
 		return false
@@ -100,10 +100,10 @@ func (c *partitionChange) awaitedReplica() int32 {
 		return records.NoLeader
 	}
 	for _, id := range c.old.Replicas {
-		if id == c.moving.returning || !v.Awaited(id) {
+		if id == c.transition.returning || !v.Awaited(id) {
 			continue
 		}
-		if b, ok := v.Image.Broker(id); ok && (b.Fenced || v.crashed(b) || id == c.moving.leaving) {
+		if b, ok := v.Image.Broker(id); ok && (b.Fenced || v.crashed(b) || id == c.transition.leaving) {
 			return id
 		}
 	}

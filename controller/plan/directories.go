@@ -12,8 +12,8 @@ import (
 const (
 	// maxAssignments is the number of replicas in one request, because each may take two records.
 	maxAssignments = maxRecords / 2
-	// fullRequest is the number of replicas that a broker puts into one request at most.
-	fullRequest = 2250
+	// fullRequestAssignments is the number of replicas that a broker puts into one request at most.
+	fullRequestAssignments = 2250
 )
 
 // AssignReplicasToDirs (v0, KIP-858) records which log directories hold a broker's replicas.
@@ -33,7 +33,7 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 	}
 
 	total := countAssignments(req)
-	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), full: total >= fullRequest}
+	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), full: total >= fullRequestAssignments}
 	for _, rd := range req.Directories {
 		out := kmsg.AssignReplicasToDirsResponseDirectory{ID: rd.ID}
 		for _, rt := range rd.Topics {
@@ -42,7 +42,7 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 		resp.Directories = append(resp.Directories, out)
 	}
 
-	result := Result{Response: resp, Records: a.leaveFailed()}
+	result := Result{Response: resp, Records: a.finalRecords()}
 	if len(a.deferred) == 0 {
 		return result
 	}
@@ -148,7 +148,7 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 	case !p.HasReplica(a.broker.ID):
 		return kerr.NotLeaderForPartition
 	}
-	c := a.view.change(t, partition, &p, rules)
+	c := a.view.newPartitionChange(t, partition, &p, rules)
 	c.election = electOnline
 	c.directories = map[int32]records.UUID{a.broker.ID: dir}
 
@@ -184,13 +184,13 @@ func (a *dirAssignment) postpone(partition goals.Partition, assignment DeferredA
 	return kerr.LeaderNotAvailable
 }
 
-// leaveFailed returns all records of the request. The last ones take the replicas in failed
+// finalRecords returns all records of the request. The last ones take the replicas in failed
 // directories out of the ISRs.
-func (a *dirAssignment) leaveFailed() []records.Record {
+func (a *dirAssignment) finalRecords() []records.Record {
 	if len(a.failed) == 0 {
 		return a.changes.records
 	}
-	after := a.view.after(a.changes.records)
+	after := a.view.afterRecords(a.changes.records)
 	each := func(yield func(*image.Topic, int32, *image.Partition) bool) {
 		seen := make(map[topicPartition]bool, len(a.failed))
 		for _, at := range a.failed {
@@ -205,6 +205,6 @@ func (a *dirAssignment) leaveFailed() []records.Record {
 			}
 		}
 	}
-	recs, _ := after.moveLeaders(a.changes.records, maxRecords, leaving(a.broker.ID), each)
+	recs, _ := after.appendTransition(a.changes.records, maxRecords, brokerLeaving(a.broker.ID), each)
 	return recs
 }

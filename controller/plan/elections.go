@@ -56,19 +56,19 @@ type transition struct {
 
 var noTransition = transition{leaving: records.NoLeader, returning: records.NoLeader, lost: records.NoLeader}
 
-func leaving(broker int32) transition {
+func brokerLeaving(broker int32) transition {
 	t := noTransition
 	t.leaving = broker
 	return t
 }
 
-func returning(broker int32) transition {
+func brokerReturning(broker int32) transition {
 	t := noTransition
 	t.returning = broker
 	return t
 }
 
-func lost(broker int32) transition {
+func brokerLost(broker int32) transition {
 	t := noTransition
 	t.lost = broker
 	return t
@@ -115,18 +115,18 @@ func (v *View) topicConfig(topic, key string) (string, bool) {
 // partitionChange is the wanted state of one partition. [View.change] returns the present state.
 // Set the fields that should differ, then call record once.
 type partitionChange struct {
-	view      *View
-	topic     records.UUID
-	partition int32
-	old       *image.Partition
-	rules     topicRules
-	elrOn     bool
-	level     records.MetadataVersion
+	view       *View
+	topic      records.UUID
+	partition  int32
+	old        *image.Partition
+	rules      topicRules
+	elrEnabled bool
+	level      records.MetadataVersion
 
-	moving   transition
-	election election
-	asked    bool  // an operator has asked for an unclean election
-	chosen   int32 // wins if the election admits it; NoLeader: none
+	transition       transition
+	election         election
+	uncleanRequested bool  // an operator has asked for an unclean election
+	chosenLeader     int32 // wins if the election admits it; NoLeader: none
 
 	// The wanted state. Replace these lists instead of writing to them, because the image may share
 	// them.
@@ -140,10 +140,10 @@ type partitionChange struct {
 	elr []int32 // the present ELR until record computes the new one
 }
 
-// change returns the present state of a partition. Its election is unclean if the topic allows
+// newPartitionChange returns the present state of a partition. Its election is unclean if the topic allows
 // that.
-func (v *View) change(t *image.Topic, partition int32, p *image.Partition, rules topicRules) *partitionChange {
-	c := &partitionChange{view: v, elrOn: v.Image.ELREnabled(), level: v.level()}
+func (v *View) newPartitionChange(t *image.Topic, partition int32, p *image.Partition, rules topicRules) *partitionChange {
+	c := &partitionChange{view: v, elrEnabled: v.Image.ELREnabled(), level: v.level()}
 	c.reset(t, partition, p, rules)
 	return c
 }
@@ -152,8 +152,8 @@ func (v *View) change(t *image.Topic, partition int32, p *image.Partition, rules
 func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partition, rules topicRules) {
 	*c = partitionChange{
 		view: c.view, topic: t.ID, partition: partition, old: p, rules: rules,
-		elrOn: c.elrOn, level: c.level,
-		moving: noTransition, chosen: records.NoLeader,
+		elrEnabled: c.elrEnabled, level: c.level,
+		transition: noTransition, chosenLeader: records.NoLeader,
 		isr: p.ISR, replicas: p.Replicas, removing: p.Removing, adding: p.Adding, recovery: p.RecoveryState,
 		elr: p.ELR,
 	}
@@ -162,11 +162,11 @@ func (c *partitionChange) reset(t *image.Topic, partition int32, p *image.Partit
 	}
 }
 
-// record returns the record that leads to the wanted state, or nil if nothing changes.
-func (c *partitionChange) record() *records.PartitionChange {
+// buildRecord returns the record that leads to the wanted state, or nil if nothing changes.
+func (c *partitionChange) buildRecord() *records.PartitionChange {
 	r := records.NewPartitionChange(c.topic, c.partition)
 	c.completeReassignment()
-	c.keepEligible()
+	c.updateELR()
 
 	leader, unclean := c.elect()
 	elected := leader != c.old.Leader
@@ -186,18 +186,18 @@ func (c *partitionChange) record() *records.PartitionChange {
 	if hasLeader || c.old.HasLeader() {
 		c.dropNewFromELR()
 	}
-	if unclean || !c.elrOn {
+	if unclean || !c.elrEnabled {
 		c.elr = nil // an unclean election discards the log that made replicas eligible
 	}
 
 	if !sameMembers(c.elr, c.old.ELR) {
 		r.EligibleLeaderReplicas = orEmpty(c.elr)
 	}
-	if !slices.Equal(c.isr, c.old.ISR) && (len(c.isr) > 0 || c.elrOn) {
+	if !slices.Equal(c.isr, c.old.ISR) && (len(c.isr) > 0 || c.elrEnabled) {
 		r.ISR = orEmpty(c.isr)
 	}
 	c.raiseLeaderEpoch(r)
-	if c.elrOn {
+	if c.elrEnabled {
 		switch {
 		case r.Leader == records.NoLeader && len(c.old.LastKnownELR) == 0 && c.old.HasLeader():
 			r.LastKnownELR = []int32{c.old.Leader}
@@ -205,7 +205,7 @@ func (c *partitionChange) record() *records.PartitionChange {
 			r.LastKnownELR = []int32{}
 		}
 	}
-	c.assign(r)
+	c.recordReplicas(r)
 	switch {
 	case unclean && c.old.RecoveryState != image.Recovering:
 		r.LeaderRecoveryState = image.Recovering
@@ -241,10 +241,10 @@ func (c *partitionChange) completeReassignment() {
 	c.adding = nil
 }
 
-// keepEligible sets the ELR. While the ISR is too small to acknowledge writes, a replica that
+// updateELR sets the ELR. While the ISR is too small to acknowledge writes, a replica that
 // leaves it still has every acknowledged record.
-func (c *partitionChange) keepEligible() {
-	if !c.elrOn {
+func (c *partitionChange) updateELR() {
+	if !c.elrEnabled {
 		return
 	}
 	if len(c.isr) >= c.rules.minISR {
@@ -252,7 +252,7 @@ func (c *partitionChange) keepEligible() {
 		return
 	}
 	elr := without(slices.Concat(c.elr, c.old.ISR), c.isr...)
-	elr = without(elr, c.moving.lost)
+	elr = without(elr, c.transition.lost)
 	// Apache Kafka keeps replicas that a reassignment has removed. Their logs are deleted, so they
 	// would return without any record.
 	elr = slices.DeleteFunc(elr, func(id int32) bool { return !slices.Contains(c.replicas, id) })
@@ -262,8 +262,8 @@ func (c *partitionChange) keepEligible() {
 
 // elect returns the new leader, or NoLeader. unclean reports whether it may lack records.
 func (c *partitionChange) elect() (leader int32, unclean bool) {
-	if c.eligible(c.chosen) {
-		return c.chosen, false
+	if c.eligible(c.chosenLeader) {
+		return c.chosenLeader, false
 	}
 	if c.eligible(c.old.Leader) {
 		if c.election == electPreferred && len(c.replicas) > 0 {
@@ -277,7 +277,7 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 	// Kafka writes one last known replica, the last leader. Among several, the one with most
 	// records is unknown.
 	known := c.old.LastKnownELR
-	if c.elrOn && len(c.isr) == 0 && len(c.elr) == 0 && len(known) == 1 && c.canLead(known[0]) {
+	if c.elrEnabled && len(c.isr) == 0 && len(c.elr) == 0 && len(known) == 1 && c.canLead(known[0]) {
 		return known[0], true
 	}
 	if c.election == electUnclean && c.awaitedReplica() == records.NoLeader {
@@ -290,8 +290,8 @@ func (c *partitionChange) elect() (leader int32, unclean bool) {
 // uncleanLeader returns the winner of an unclean election, or NoLeader. A new replica is probably
 // empty, so it wins only if the operator has chosen it, or if no other replica is online.
 func (c *partitionChange) uncleanLeader() int32 {
-	if c.canLead(c.chosen) || c.canLeadAsNew(c.chosen) {
-		return c.chosen
+	if c.canLead(c.chosenLeader) || c.canLeadAsNew(c.chosenLeader) {
+		return c.chosenLeader
 	}
 	if slices.ContainsFunc(c.replicas, c.canLead) {
 		return c.view.bestLeader(c.uncleanCandidates(), c.canLead)
@@ -307,7 +307,7 @@ func (v *View) bestLeader(brokers []int32, possible func(int32) bool) int32 {
 		if !possible(id) {
 			continue
 		}
-		doubts := 2 * v.doubts(id)
+		doubts := 2 * v.doubtWeight(id)
 		if v.isDemoted(id) {
 			doubts++
 		}
@@ -321,9 +321,9 @@ func (v *View) bestLeader(brokers []int32, possible func(int32) bool) int32 {
 	return best
 }
 
-// doubts weighs what speaks against a broker as a new leader. A missing proof of life after a crash
+// doubtWeight weighs what speaks against a broker as a new leader. A missing proof of life after a crash
 // weighs most, because it can cost records.
-func (v *View) doubts(broker int32) (weight int) {
+func (v *View) doubtWeight(broker int32) (weight int) {
 	if v.survivors != nil && !v.survived(broker) {
 		weight += 2
 	}
@@ -351,11 +351,11 @@ func (c *partitionChange) canLead(broker int32) bool {
 
 // onlineBroker returns the broker if it is active after the transition, and otherwise nil.
 func (c *partitionChange) onlineBroker(id int32) *image.Broker {
-	if id == c.moving.leaving || id == c.moving.lost {
+	if id == c.transition.leaving || id == c.transition.lost {
 		return nil
 	}
 	b, registered := c.view.Image.Broker(id)
-	if registered && (b.Active() || id == c.moving.returning) {
+	if registered && (b.Active() || id == c.transition.returning) {
 		return b
 	}
 	return nil
@@ -374,8 +374,8 @@ func (c *partitionChange) raiseLeaderEpoch(r *records.PartitionChange) {
 	}
 }
 
-// assign sets the replicas and their directories in the record, where they change.
-func (c *partitionChange) assign(r *records.PartitionChange) {
+// recordReplicas sets the replicas and their directories in the record, where they change.
+func (c *partitionChange) recordReplicas(r *records.PartitionChange) {
 	moved := !slices.Equal(c.replicas, c.old.Replicas)
 	same := len(c.directories) == 0 && !moved && len(c.replicas) == len(c.old.Directories)
 	if len(c.replicas) > 0 && c.level.HasDirectories() && !same {
@@ -431,11 +431,11 @@ func changesNothing(r *records.PartitionChange) bool {
 		r.EligibleLeaderReplicas == nil && r.LastKnownELR == nil
 }
 
-// eachPartition iterates over partitions of the image, as [image.Image.EachPartition] does.
-type eachPartition func(yield func(t *image.Topic, partition int32, p *image.Partition) bool)
+// partitionIterator iterates over partitions of the image, as [image.Image.EachPartition] does.
+type partitionIterator func(yield func(t *image.Topic, partition int32, p *image.Partition) bool)
 
 // moreThan reports whether there are more than n partitions.
-func (each eachPartition) moreThan(n int) bool {
+func (each partitionIterator) moreThan(n int) bool {
 	each(func(*image.Topic, int32, *image.Partition) bool {
 		n--
 		return n >= 0
@@ -444,13 +444,13 @@ func (each eachPartition) moreThan(n int) bool {
 }
 
 // partitionsOf iterates over the broker's partitions that satisfy which.
-func (v *View) partitionsOf(broker int32, which func(p *image.Partition) bool) eachPartition {
+func (v *View) partitionsOf(broker int32, which func(p *image.Partition) bool) partitionIterator {
 	return v.partitionsFrom(image.Place{}, broker, which)
 }
 
 // partitionsFrom iterates over the same partitions, from a place to the end and then from the
 // beginning.
-func (v *View) partitionsFrom(from image.Place, broker int32, which func(p *image.Partition) bool) eachPartition {
+func (v *View) partitionsFrom(from image.Place, broker int32, which func(p *image.Partition) bool) partitionIterator {
 	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
 		v.Image.EachPartitionOfBrokerFrom(from, broker, func(t *image.Topic, id int32, p *image.Partition) bool {
 			return !which(p) || yield(t, id, p)
@@ -470,17 +470,17 @@ func inSyncOrEligible(broker int32) func(p *image.Partition) bool {
 
 // eachChange yields the wanted state of partitions in a transition, without the leaving broker in
 // their ISRs.
-func (v *View) eachChange(moving transition, each eachPartition, yield func(*image.Topic, *partitionChange) bool) {
+func (v *View) eachChange(moving transition, each partitionIterator, yield func(*image.Topic, *partitionChange) bool) {
 	var last *image.Topic
 	var rules topicRules
-	c := &partitionChange{view: v, elrOn: v.Image.ELREnabled(), level: v.level()}
+	c := &partitionChange{view: v, elrEnabled: v.Image.ELREnabled(), level: v.level()}
 	each(func(t *image.Topic, id int32, p *image.Partition) bool {
 		if t != last {
 			last = t
 			rules = v.topicRules(t)
 		}
 		c.reset(t, id, p, rules)
-		c.moving = moving
+		c.transition = moving
 		if p.InISR(moving.leaving) || p.InISR(moving.lost) {
 			c.isr = without(p.ISR, moving.leaving, moving.lost)
 		}
@@ -488,17 +488,17 @@ func (v *View) eachChange(moving transition, each eachPartition, yield func(*ima
 	})
 }
 
-// moveLeaders appends the changes of partitions that follow from a transition. A leaving
+// appendTransition appends the changes of partitions that follow from a transition. A leaving
 // broker is removed from the ISRs, and the partitions elect new leaders where necessary.
 //
 // It stops at limit records. left is then the place of the first remaining partition, otherwise
 // nil. Any iteration over an image with these records finds the remaining partitions again. One
 // that starts at that place finds them soonest.
-func (v *View) moveLeaders(
-	recs []records.Record, limit int, moving transition, each eachPartition,
+func (v *View) appendTransition(
+	recs []records.Record, limit int, moving transition, each partitionIterator,
 ) (_ []records.Record, left *image.Place) {
 	v.eachChange(moving, each, func(t *image.Topic, c *partitionChange) bool {
-		r := c.record()
+		r := c.buildRecord()
 		if r == nil {
 			return true
 		}
@@ -523,17 +523,17 @@ func (v *View) moveLeaders(
 func ElectLeaderless(v *View) Result { return electLeaderlessFrom(v, image.Place{}) }
 
 func electLeaderlessFrom(v *View, from image.Place) Result {
-	recs, left := v.electSome(nil, noTransition, from)
+	recs, left := v.appendElectionStep(nil, noTransition, from)
 	if left == nil {
 		return Result{Records: recs}
 	}
 	return Result{Records: recs, Rest: func(v *View) Result { return electLeaderlessFrom(v, *left) }}
 }
 
-// electSome appends one step of elections for the partitions without a leader, from a place on.
+// appendElectionStep appends one step of elections for the partitions without a leader, from a place on.
 // left is the place of the next step, or nil after the last partition. Partitions that stay without
 // a leader count too, so a step is short even if a million of them are offline.
-func (v *View) electSome(
+func (v *View) appendElectionStep(
 	recs []records.Record, moving transition, from image.Place,
 ) (_ []records.Record, left *image.Place) {
 	room := v.stepRecords() - len(recs)
@@ -551,7 +551,7 @@ func (v *View) electSome(
 		}
 		v.Image.EachPartitionOfBrokerFrom(from, records.NoLeader, visit)
 	}
-	recs, _ = v.moveLeaders(recs, math.MaxInt, moving, each)
+	recs, _ = v.appendTransition(recs, math.MaxInt, moving, each)
 	return recs, left
 }
 

@@ -40,11 +40,11 @@ func drawElectionCase(t *rapid.T) electionCase {
 	anyBroker := rapid.SampledFrom([]int32{1, 2, 3, 4, 5})
 	switch rapid.IntRange(0, 3).Draw(t, "moving") {
 	case 0:
-		c.moving = leaving(anyBroker.Draw(t, "leaving"))
+		c.moving = brokerLeaving(anyBroker.Draw(t, "leaving"))
 	case 1:
-		c.moving = returning(anyBroker.Draw(t, "returning"))
+		c.moving = brokerReturning(anyBroker.Draw(t, "returning"))
 	case 2:
-		c.moving = lost(anyBroker.Draw(t, "lost"))
+		c.moving = brokerLost(anyBroker.Draw(t, "lost"))
 	default:
 		c.moving = noTransition
 	}
@@ -204,11 +204,11 @@ func TestElectionsMatchTheReference(t *testing.T) {
 		topic, _ := v.Image.TopicByName("t")
 		p, _ := topic.Partition(0)
 
-		change := v.change(topic, 0, &p, topicRules{minISR: c.minISR})
-		change.election, change.moving = c.election, c.moving
+		change := v.newPartitionChange(topic, 0, &p, topicRules{minISR: c.minISR})
+		change.election, change.transition = c.election, c.moving
 		change.isr = without(p.ISR, c.moving.leaving, c.moving.lost)
 		got := p
-		r := change.record()
+		r := change.buildRecord()
 		if r != nil {
 			edit := v.Image.Edit()
 			edit.Replay(r, v.Image.EndOffset())

@@ -13,8 +13,8 @@ import (
 
 // The election types of an ElectLeaders request.
 const (
-	electionPreferred int8 = 0
-	electionUnclean   int8 = 1
+	electionTypePreferred int8 = 0
+	electionTypeUnclean   int8 = 1
 )
 
 // ElectLeaders (v0–2) elects leaders on request.
@@ -30,11 +30,11 @@ func ElectLeaders(v *View, req *kmsg.ElectLeadersRequest) Result { return ElectC
 // ElectChosen is ElectLeaders with evidence about the logs, for a request that names its partitions. With
 // choices, a partition gives up a leader only as its choice says. Only the controller passes any.
 func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Partition]goals.Choice) Result {
-	e := elector{view: v, unclean: req.ElectionType == electionUnclean, choices: choices}
-	if req.ElectionType != electionPreferred && !e.unclean {
+	e := elector{view: v, unclean: req.ElectionType == electionTypeUnclean, choices: choices}
+	if req.ElectionType != electionTypePreferred && !e.unclean {
 		return refuseElections(req, refuse(kerr.InvalidRequest,
 			"There is no election type %d; use %d (preferred) or %d (unclean).",
-			req.ElectionType, electionPreferred, electionUnclean))
+			req.ElectionType, electionTypePreferred, electionTypeUnclean))
 	}
 	if req.Topics == nil {
 		return electAll(v, req, image.Place{}, nil, 0)
@@ -54,7 +54,7 @@ func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Parti
 func electAll(
 	v *View, req *kmsg.ElectLeadersRequest, from image.Place, topics []kmsg.ElectLeadersResponseTopic, failed int,
 ) Result {
-	e := elector{view: v, unclean: req.ElectionType == electionUnclean}
+	e := elector{view: v, unclean: req.ElectionType == electionTypeUnclean}
 	topics = slices.Clone(topics)
 	if n := len(topics); n > 0 {
 		topics[n-1].Partitions = slices.Clip(topics[n-1].Partitions)
@@ -170,7 +170,7 @@ func (e *elector) electOnce(id int32, elected map[topicPartition]bool) *Refusal 
 	case !ok:
 		return unknownPartition(e.topic, id)
 	case elected[at]:
-		return errElected
+		return errElectionNotNeeded
 	}
 	r := e.elect(id, &p)
 	elected[at] = r == nil
@@ -178,7 +178,7 @@ func (e *elector) electOnce(id int32, elected map[topicPartition]bool) *Refusal 
 }
 
 var (
-	errElected = refuse(kerr.ElectionNotNeeded,
+	errElectionNotNeeded = refuse(kerr.ElectionNotNeeded,
 		"The partition already has such a leader; it needs no election.")
 	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
 		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
@@ -191,19 +191,19 @@ var (
 // elect elects a leader for one partition of the current topic.
 func (e *elector) elect(id int32, p *image.Partition) *Refusal {
 	if e.unclean && p.HasLeader() || !e.unclean && p.Leader == p.Preferred() {
-		return errElected
+		return errElectionNotNeeded
 	}
-	c := e.view.change(e.topic, id, p, e.rules)
+	c := e.view.newPartitionChange(e.topic, id, p, e.rules)
 	c.election = electPreferred
 	if e.unclean {
-		c.election, c.asked = electUnclean, true
+		c.election, c.uncleanRequested = electUnclean, true
 	}
 	choice, made := e.choices[goals.Partition{Topic: e.topic.ID, ID: id}]
 	holds := made && choice.Holds(p, e.view.Now)
 	if e.unclean && holds {
-		c.chosen = choice.Leader
+		c.chosenLeader = choice.Leader
 	}
-	r := c.record()
+	r := c.buildRecord()
 	if r != nil && r.Leader == records.NoLeader && p.HasLeader() {
 		r = nil // Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
 	}

@@ -74,7 +74,7 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 	if t == nil || !wanted.Holds(&p, v.Now) {
 		return nil
 	}
-	c := v.change(t, wanted.ID, &p, v.topicRules(t))
+	c := v.newPartitionChange(t, wanted.ID, &p, v.topicRules(t))
 	c.election = electOnline
 	switch wanted.Kind {
 	case goals.Cancel:
@@ -82,24 +82,24 @@ func (v *View) balancePartition(wanted goals.Change, throttled []string) *record
 			return nil
 		}
 	case goals.Start:
-		if !throttles(throttled, goals.Entry(wanted.ID, wanted.Replicas[len(wanted.Replicas)-1])) {
+		if !isThrottled(throttled, goals.Entry(wanted.ID, wanted.Replicas[len(wanted.Replicas)-1])) {
 			return nil
 		}
 		c.moveTo(wanted.Replicas)
 	case goals.Set:
 		c.replicas, c.isr = wanted.Replicas, without(p.ISR, without(p.Replicas, wanted.Replicas...)...)
-		if c.chosen = wanted.Leader; !c.eligible(c.chosen) {
+		if c.chosenLeader = wanted.Leader; !c.eligible(c.chosenLeader) {
 			return nil
 		}
 	}
-	r := c.record()
+	r := c.buildRecord()
 	if r != nil && r.Leader == records.NoLeader {
 		return nil // a broker is leaving in steps, and has yet to reach this partition
 	}
 	return r
 }
 
-func throttles(list []string, entry string) bool {
+func isThrottled(list []string, entry string) bool {
 	return slices.Contains(list, entry) || slices.Contains(list, "*")
 }
 
@@ -129,7 +129,7 @@ func (v *View) throttleReplicas(before, after map[goals.Partition]goals.Move) (r
 			}
 			m.Listed = was.Listed
 			entry := goals.Entry(at.ID, m.Add)
-			if !throttles(list, entry) && length+len(entry) < configs.MaxValue {
+			if !isThrottled(list, entry) && length+len(entry) < configs.MaxValue {
 				list, length, m.Listed = append(list, entry), length+1+len(entry), true
 			}
 			after[at] = m
@@ -182,14 +182,14 @@ func (c *partitionChange) uncleanCandidates() []int32 {
 	if !ours || m.Stage(c.old) != goals.Copying {
 		return c.replicas
 	}
-	if old := without(c.replicas, m.Add); !c.asked || slices.ContainsFunc(old, c.canLead) {
+	if old := without(c.replicas, m.Add); !c.uncleanRequested || slices.ContainsFunc(old, c.canLead) {
 		return old
 	}
 	return c.replicas
 }
 
-// demoted has the demoted brokers of the image that ends before the offset next.
-type demoted struct {
+// demotedCache has the demoted brokers of the image that ends before the offset next.
+type demotedCache struct {
 	next    int64
 	brokers map[int32]bool
 }
@@ -198,7 +198,7 @@ type demoted struct {
 // each image, because one plan may hold thousands of elections.
 func (v *View) isDemoted(broker int32) bool {
 	if next := v.Image.EndOffset() + 1; v.demoted.next != next {
-		v.demoted = demoted{next, goals.OfBrokers(v.Image).Demote}
+		v.demoted = demotedCache{next, goals.OfBrokers(v.Image).Demote}
 	}
 	return v.demoted.brokers[broker]
 }

@@ -17,10 +17,10 @@ import (
 type brokerState int8
 
 const (
-	fenced             brokerState = iota
-	unfenced                       // leads, follows and gets new replicas
-	controlledShutdown             // leads nothing, but other brokers have not yet seen that
-	shutdownNow                    // fenced and free to stop
+	stateFenced             brokerState = iota
+	stateUnfenced                       // leads, follows and gets new replicas
+	stateControlledShutdown             // leads nothing, but other brokers have not yet seen that
+	stateShutdownNow                    // fenced and free to stop
 )
 
 // Heartbeat (v0–2) moves a broker through its states. It also records failed log directories (v1,
@@ -63,10 +63,10 @@ func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Resu
 	var recs []records.Record
 	var left *image.Place
 	switch {
-	case next == controlledShutdown:
+	case next == stateControlledShutdown:
 		recs, left, session.BeginShutdown = v.beginShutdown(b, state, from)
 	case next == state:
-	case next == unfenced:
+	case next == stateUnfenced:
 		recs = v.unfence(b)
 	default:
 		recs, left = v.fence(b, from)
@@ -112,8 +112,8 @@ func heartbeatResponse(
 ) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.RegistrationOffset
-	resp.IsFenced = next == fenced || next == shutdownNow
-	resp.ShouldShutdown = next == shutdownNow
+	resp.IsFenced = next == stateFenced || next == stateShutdownNow
+	resp.ShouldShutdown = next == stateShutdownNow
 	return resp
 }
 
@@ -131,27 +131,27 @@ func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (
 	shutdownOffset, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
 	switch {
 	case b.Fenced && req.WantShutdown:
-		return fenced, shutdownNow
+		return stateFenced, stateShutdownNow
 	case b.Fenced && !req.WantFence && req.CurrentMetadataOffset >= b.RegistrationOffset:
-		return fenced, unfenced
+		return stateFenced, stateUnfenced
 	case b.Fenced:
-		return fenced, fenced
+		return stateFenced, stateFenced
 	case shuttingDown:
 		// The shutdown offset is an end offset, but brokers report the last offset that they have.
 		if v.Image.NumLed(b.ID) > 0 || v.lowestActiveOffset() < shutdownOffset-1 {
-			return controlledShutdown, controlledShutdown
+			return stateControlledShutdown, stateControlledShutdown
 		}
-		return controlledShutdown, shutdownNow
+		return stateControlledShutdown, stateShutdownNow
 	case req.WantFence && req.WantShutdown:
-		return unfenced, shutdownNow
+		return stateUnfenced, stateShutdownNow
 	case req.WantFence:
-		return unfenced, fenced
+		return stateUnfenced, stateFenced
 	case req.WantShutdown && v.Image.NumLed(b.ID) > 0:
-		return unfenced, controlledShutdown
+		return stateUnfenced, stateControlledShutdown
 	case req.WantShutdown:
-		return unfenced, shutdownNow
+		return stateUnfenced, stateShutdownNow
 	}
-	return unfenced, unfenced
+	return stateUnfenced, stateUnfenced
 }
 
 // lowestActiveOffset returns the offset up to which every active broker has read the log. It
@@ -175,36 +175,36 @@ func (v *View) lowestActiveOffset() int64 {
 // then the place to continue, and the broker is not fenced yet. The last step looks at all
 // partitions again, because other operations may have returned the broker to an ISR meanwhile.
 func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, left *image.Place) {
-	recs, left = v.vacate(nil, b.ID, from)
+	recs, left = v.leavePartitions(nil, b.ID, from)
 	if left != nil || len(recs) == v.stepRecords() { // no room for the record that fences
 		return recs, cmp.Or(left, &from)
 	}
 	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1}), nil
 }
 
-// vacate appends a step of the changes that take a broker out of its partitions. left is the place
+// leavePartitions appends a step of the changes that take a broker out of its partitions. left is the place
 // of the next step, or nil.
 //
 // If it takes several steps, the partitions that the broker leads come first: they serve nobody,
 // while the others still serve consumers.
-func (v *View) vacate(recs []records.Record, broker int32, from image.Place) (_ []records.Record, left *image.Place) {
+func (v *View) leavePartitions(recs []records.Record, broker int32, from image.Place) (_ []records.Record, left *image.Place) {
 	limit, all := v.stepRecords(), v.partitionsFrom(from, broker, inSync(broker))
 	if v.Image.NumLed(broker) == 0 || !all.moreThan(limit-len(recs)) {
-		return v.moveLeaders(recs, limit, leaving(broker), all)
+		return v.appendTransition(recs, limit, brokerLeaving(broker), all)
 	}
 	leads := func(p *image.Partition) bool { return p.Leader == broker }
-	if recs, left = v.moveLeaders(recs, limit, leaving(broker), v.partitionsFrom(from, broker, leads)); left != nil {
+	if recs, left = v.appendTransition(recs, limit, brokerLeaving(broker), v.partitionsFrom(from, broker, leads)); left != nil {
 		return recs, left
 	}
 	follows := func(p *image.Partition) bool { return p.Leader != broker && p.InISR(broker) }
-	return v.moveLeaders(recs, limit, leaving(broker), v.partitionsFrom(from, broker, follows))
+	return v.appendTransition(recs, limit, brokerLeaving(broker), v.partitionsFrom(from, broker, follows))
 }
 
 // unfence returns the records that unfence a broker, followed by elections of partitions that it
 // may now lead. [ElectLeaderless] does those that do not fit into the operation.
 func (v *View) unfence(b *image.Broker) []records.Record {
 	recs := []records.Record{&records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}}
-	recs, _ = v.electSome(recs, returning(b.ID), image.Place{})
+	recs, _ = v.appendElectionStep(recs, brokerReturning(b.ID), image.Place{})
 	return recs
 }
 
@@ -218,14 +218,14 @@ func (v *View) beginShutdown(
 	b *image.Broker, now brokerState, from image.Place,
 ) (recs []records.Record, left *image.Place, moved bool) {
 	if !b.InControlledShutdown {
-		recs = append(recs, startShutdown(b))
+		recs = append(recs, controlledShutdownRecord(b))
 	}
-	recs, left = v.vacate(recs, b.ID, from)
-	return recs, left, now != controlledShutdown || len(recs) > 0
+	recs, left = v.leavePartitions(recs, b.ID, from)
+	return recs, left, now != stateControlledShutdown || len(recs) > 0
 }
 
-// startShutdown returns the record that starts the controlled shutdown of a broker.
-func startShutdown(b *image.Broker) records.Record {
+// controlledShutdownRecord returns the record that starts the controlled shutdown of a broker.
+func controlledShutdownRecord(b *image.Broker) records.Record {
 	return &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1}
 }
 
@@ -260,12 +260,12 @@ func (v *View) failedDirectories(b *image.Broker, req *kmsg.BrokerHeartbeatReque
 func (v *View) takeOffline(
 	recs []records.Record, b *image.Broker, gone map[records.UUID]bool, from image.Place,
 ) (_ []records.Record, left *image.Place) {
-	v = v.after(recs)
+	v = v.afterRecords(recs)
 	failed := func(p *image.Partition) bool {
 		dir, ok := p.Directory(b.ID)
 		return ok && gone[dir]
 	}
-	recs, left = v.moveLeaders(recs, maxRecords, leaving(b.ID), v.partitionsFrom(from, b.ID, failed))
+	recs, left = v.appendTransition(recs, maxRecords, brokerLeaving(b.ID), v.partitionsFrom(from, b.ID, failed))
 	if left != nil || len(recs) >= maxRecords {
 		return recs, cmp.Or(left, &from)
 	}
@@ -284,8 +284,8 @@ func (v *View) changesCordon(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) 
 	return b.CordonedLogDirs == nil || !sameDirectories(uuids(req.CordonedLogDirs), b.CordonedLogDirs)
 }
 
-// after returns the view after these records.
-func (v *View) after(recs []records.Record) *View {
+// afterRecords returns the view after these records.
+func (v *View) afterRecords(recs []records.Record) *View {
 	if len(recs) == 0 {
 		return v
 	}

@@ -77,7 +77,7 @@ func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
-	b, err := v.registered(broker)
+	b, err := v.registeredBroker(broker)
 	if err != nil {
 		return refuseManual(err)
 	}
@@ -91,8 +91,8 @@ func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
 	}, result
 }
 
-// registered returns the broker with this id, or a refusal.
-func (v *View) registered(broker int32) (*image.Broker, *Refusal) {
+// registeredBroker returns the broker with this id, or a refusal.
+func (v *View) registeredBroker(broker int32) (*image.Broker, *Refusal) {
 	b, ok := v.Image.Broker(broker)
 	if !ok {
 		return nil, refuse(kerr.BrokerIDNotRegistered, "Broker %d is not registered; check the id.", broker)
@@ -199,14 +199,14 @@ func RegisterManually(v *View, m ManualBroker) (ManualResponse, Result) {
 	var result Result
 	if known {
 		var left *image.Place
-		result.Records, left = v.forgetIncarnation(m.BrokerID, old.Manual(), image.Place{})
+		result.Records, left = v.removeIncarnation(m.BrokerID, old.Manual(), image.Place{})
 		if left != nil {
 			rest := func(v *View) (ManualResponse, Result) { return RegisterManually(v, m) }
 			return ManualResponse{Rest: rest}, result
 		}
 		result.Session = endSession(old)
 	}
-	result.Records = v.electLeaderless(append(result.Records, reg))
+	result.Records = v.appendElectionsAfter(append(result.Records, reg))
 	return ManualResponse{BrokerEpoch: reg.BrokerEpoch}, result
 }
 
@@ -309,7 +309,7 @@ func ChangeRegistration(v *View, c RegistrationChange) (ManualResponse, Result) 
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
-	b, err := v.registered(c.BrokerID)
+	b, err := v.registeredBroker(c.BrokerID)
 	if err == nil {
 		err = v.checkRegistrationChange(b, c)
 	}
@@ -332,7 +332,7 @@ func ChangeRegistration(v *View, c RegistrationChange) (ManualResponse, Result) 
 // next operation continues, nil at the end.
 func (c *RegistrationChange) apply(v *View) (recs []records.Record, left *image.Place) {
 	for _, part := range c.parts() {
-		w := v.after(recs)
+		w := v.afterRecords(recs)
 		b, _ := w.Image.Broker(c.BrokerID)
 		more, at := part(w, b)
 		if len(recs)+len(more) > maxRecords {
@@ -405,16 +405,16 @@ func (c *RegistrationChange) changeFence(v *View, b *image.Broker) (recs []recor
 		return v.fence(b, c.from)
 	}
 	unfence := &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}
-	return v.electLeaderless([]records.Record{unfence}), nil
+	return v.appendElectionsAfter([]records.Record{unfence}), nil
 }
 
 // shutDown starts a controlled shutdown: the broker leaves its ISRs and leads nothing until it
 // registers again.
 func (c *RegistrationChange) shutDown(v *View, b *image.Broker) (recs []records.Record, left *image.Place) {
 	if !b.InControlledShutdown {
-		recs = append(recs, startShutdown(b))
+		recs = append(recs, controlledShutdownRecord(b))
 	}
-	return v.moveLeaders(recs, maxRecords, leaving(b.ID), v.partitionsFrom(c.from, b.ID, inSync(b.ID)))
+	return v.appendTransition(recs, maxRecords, brokerLeaving(b.ID), v.partitionsFrom(c.from, b.ID, inSync(b.ID)))
 }
 
 // changeDirectories replaces the broker's directories. Replicas in removed directories leave the
@@ -429,20 +429,20 @@ func (c *RegistrationChange) changeDirectories(v *View, b *image.Broker) (recs [
 		dir, ok := p.Directory(b.ID)
 		return ok && !changed.HasOnlineDir(dir) && p.InISR(b.ID)
 	}
-	recs, left = v.moveLeaders(nil, maxRecords, leaving(b.ID), v.partitionsFrom(c.from, b.ID, removed))
+	recs, left = v.appendTransition(nil, maxRecords, brokerLeaving(b.ID), v.partitionsFrom(c.from, b.ID, removed))
 	if left != nil || len(recs) == maxRecords {
 		return recs, cmp.Or(left, &c.from)
 	}
 	recs = append(recs, &records.BrokerRegistrationChange{
 		BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: slices.Clone(c.LogDirs),
 	})
-	return v.electLeaderless(recs), nil
+	return v.appendElectionsAfter(recs), nil
 }
 
-// electLeaderless appends elections for partitions that can have a leader once recs are written.
+// appendElectionsAfter appends elections for partitions that can have a leader once recs are written.
 // [ElectLeaderless] does those that do not fit.
-func (v *View) electLeaderless(recs []records.Record) []records.Record {
-	recs, _ = v.after(recs).electSome(recs, noTransition, image.Place{})
+func (v *View) appendElectionsAfter(recs []records.Record) []records.Record {
+	recs, _ = v.afterRecords(recs).appendElectionStep(recs, noTransition, image.Place{})
 	return recs
 }
 
@@ -453,7 +453,7 @@ func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
 	if denied := v.needs(access.Alter, access.Cluster); denied != nil {
 		return refuseManual(denied)
 	}
-	b, err := v.registered(broker)
+	b, err := v.registeredBroker(broker)
 	switch {
 	case err != nil && v.isController(broker):
 		err = refuse(err.Err, "Node %d is a controller; remove it with `yakt quorum remove %[1]d`.", broker)
@@ -478,7 +478,7 @@ func RetireBroker(v *View, broker int32) (ManualResponse, Result) {
 func (v *View) checkOtherCopies(broker int32) *Refusal {
 	serves := map[int32]bool{}
 	for b := range v.Image.Brokers() {
-		serves[b.ID] = b.ID != broker && b.Active() && v.doubts(b.ID) == 0
+		serves[b.ID] = b.ID != broker && b.Active() && v.doubtWeight(b.ID) == 0
 	}
 	count, example, topic := 0, "", "TOPIC"
 	v.Image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {

@@ -45,7 +45,7 @@ func replacedDisk(t *testing.T, partitions int32) (*story, records.UUID) {
 // to make. Like Kafka's broker, it always sends the first of them.
 func reportNewReplicas(s *story, topic records.UUID, waiting []int32) []int32 {
 	sent := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: topic}
-	for _, id := range waiting[:min(len(waiting), fullRequest)] {
+	for _, id := range waiting[:min(len(waiting), fullRequestAssignments)] {
 		sent.Partitions = append(sent.Partitions, kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: id})
 	}
 	b, _ := s.image.Broker(2)
@@ -68,7 +68,7 @@ func reportNewReplicas(s *story, topic records.UUID, waiting []int32) []int32 {
 }
 
 func TestManyDeferredAssignmentsHoldUpNoOthers(t *testing.T) {
-	const partitions = fullRequest + 10
+	const partitions = fullRequestAssignments + 10
 	s, topic := replacedDisk(t, partitions)
 	var waiting []int32
 	for id := range int32(partitions) {
@@ -83,7 +83,7 @@ func TestManyDeferredAssignmentsHoldUpNoOthers(t *testing.T) {
 	}
 
 	// An election accepts only the new replicas that the controller has heard of.
-	request(s, ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionUnclean})
+	request(s, ElectLeaders, &kmsg.ElectLeadersRequest{ElectionType: electionTypeUnclean})
 	s.image.EachPartition(func(_ *image.Topic, id int32, p *image.Partition) bool {
 		if dir, _ := p.Directory(2); p.Leader != 1 || dir != dirID("new") {
 			t.Fatalf("partition %d is %+v, expected leader 1 and the new directory", id, *p)
@@ -103,7 +103,7 @@ func TestOperatorCanElectANewReplica(t *testing.T) {
 
 	at := goals.Partition{Topic: topic}
 	choice := goals.Choice{Change: goals.Change{Partition: at, Epoch: partition().PartitionEpoch, Leader: 2}}
-	req := &kmsg.ElectLeadersRequest{ElectionType: electionUnclean}
+	req := &kmsg.ElectLeadersRequest{ElectionType: electionTypeUnclean}
 	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}
 	s.do(func(v *View) Result { return ElectChosen(v, req, map[goals.Partition]goals.Choice{at: choice}) })
 

@@ -88,13 +88,13 @@ func (v *View) alterPartition(
 		return partitionError(err), nil
 	}
 
-	c := v.change(t, rp.Partition, &p, rules)
+	c := v.newPartitionChange(t, rp.Partition, &p, rules)
 	c.isr = make([]int32, len(isr))
 	for i, m := range isr {
 		c.isr[i] = m.BrokerID
 	}
 	c.recovery = rp.LeaderRecoveryState
-	r := c.record()
+	r := c.buildRecord()
 	if r != nil && r.Leader != records.LeaderUnchanged && r.Leader != req.BrokerID {
 		// The end of a reassignment may remove the sender from the replicas. The change is valid,
 		// but the sender gets an error, because it must wait for the new metadata.

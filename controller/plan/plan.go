@@ -89,7 +89,7 @@ type View struct {
 	Denied access.Denial
 
 	survivors map[int32]int64 // of the crash that the plan deals with; nil: there is none
-	demoted   demoted
+	demoted   demotedCache
 	pool      *pool // nil until the plan places a partition
 }
 

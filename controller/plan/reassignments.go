@@ -73,7 +73,7 @@ func (v *View) reassign(
 	if !ok {
 		return unknownPartition(t, rp.Partition)
 	}
-	c := v.change(t, rp.Partition, &p, rules)
+	c := v.newPartitionChange(t, rp.Partition, &p, rules)
 
 	if rp.Replicas == nil {
 		if r := c.cancelReassignment(); r != nil {

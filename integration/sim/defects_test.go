@@ -51,8 +51,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "forget-elr", // a fenced broker does not stay eligible
 		File: "controller/plan/elections.go",
-		Old:  "elr = without(elr, c.moving.lost)\n",
-		New:  "elr = without(without(elr, c.moving.lost), c.moving.leaving)\n",
+		Old:  "elr = without(elr, c.transition.lost)\n",
+		New:  "elr = without(without(elr, c.transition.lost), c.transition.leaving)\n",
 	}, "elr-keeps-leaving-replicas"},
 	{harness.Defect{
 		Name: "keep-partition-epoch", // a change leaves the partition epoch as it was
