@@ -23,7 +23,7 @@ const confirmations = 10
 // admitHeartbeat answers a heartbeat that changes nothing, and passes any other one to the writer.
 func admitHeartbeat(c *Controller, op writer.Operation) {
 	req := op.Request.(*kmsg.BrokerHeartbeatRequest)
-	op.Done = c.brokers.Heard(op.Ctx, req.BrokerID, req.BrokerEpoch, true, op.Done)
+	op.Done = c.brokers.TrackRequest(op.Ctx, req.BrokerID, req.BrokerEpoch, true, op.Done)
 	if resp := c.steadyHeartbeat(op.Ctx, req, op.Caller.Host, op.Arrived); resp != nil {
 		op.Done(writer.Outcome{Response: resp})
 		return
@@ -76,7 +76,7 @@ func letStop(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 // admitBroker admits a request that names the epoch of its broker.
 func admitBroker(c *Controller, op writer.Operation) {
 	id, epoch := brokerEpochOf(op.Request)
-	op.Done = c.brokers.Heard(op.Ctx, id, epoch, false, op.Done)
+	op.Done = c.brokers.TrackRequest(op.Ctx, id, epoch, false, op.Done)
 	if c.observers.FromWaitingBroker(op.Request, op.Arrived) {
 		op.Done(writer.Outcome{Err: errNotController})
 		return

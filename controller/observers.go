@@ -14,7 +14,7 @@ import (
 // fetch serves Fetch v4–18.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
 	c.noteOtherCluster(from, req)
-	ctx, answered := c.brokers.Fetched(ctx, observers.ReplicaID(req))
+	ctx, answered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
 		defer answered()
 		return redirectIf(c.observers.Fetch(ctx, from, req))

@@ -111,7 +111,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "end-session-early", // any process may take the id of a broker that was fenced early
 		File: "controller/internal/liveness/sessions.go",
-		Old:  " && r.awaitedUntil.IsZero() {",
+		Old:  " && r.sessionEndAfterCrash.IsZero() {",
 		New:  " {",
 	}, "crashed-brokers-keep-their-id"},
 	{harness.Defect{

@@ -14,8 +14,8 @@ import (
 // broker stays in its ISRs for a while after it has died, and for ever if it only gets no metadata.
 
 const (
-	// maxPatience limits the time for which a broker may send nothing, however long its session is.
-	maxPatience = 5 * time.Second
+	// maxSilence limits the time for which a broker may send nothing, however long its session is.
+	maxSilence = 5 * time.Second
 	// longestFetch is more than the time for which a Fetch waits for records.
 	longestFetch = 2 * time.Second
 )
@@ -48,8 +48,8 @@ type lastFetch struct {
 	conn <-chan struct{}
 }
 
-// patience is how long a broker may send nothing and still count as serving.
-func (t *Tracker) patience() time.Duration { return min(t.cfg.SessionTimeout/2, maxPatience) }
+// silenceLimit is how long a broker may send nothing and still count as serving.
+func (t *Tracker) silenceLimit() time.Duration { return min(t.cfg.SessionTimeout/2, maxSilence) }
 
 // noteActivity takes a heartbeat, while the session still has the contact before it. The caller holds mu.
 func (t *Tracker) noteActivity(
@@ -60,7 +60,7 @@ func (t *Tracker) noteActivity(
 		t.heardAny.Store(true)
 		s.expectedEnd, s.expectedSince = committedEnd, now
 	} else if !b.Fenced { // a broker that starts is quicker
-		s.interval = max(now.Sub(s.contact), s.interval-s.interval/8)
+		s.interval = max(now.Sub(s.lastContact), s.interval-s.interval/8)
 	}
 	s.reconnects, s.heartbeatConn = ended(s.heartbeatConn), ctx.Done()
 	s.leaving = req.WantShutdown
@@ -69,7 +69,7 @@ func (t *Tracker) noteActivity(
 	}
 
 	// Fetching takes milliseconds. Applying a change of many partitions may take seconds.
-	limit := t.patience()
+	limit := t.silenceLimit()
 	if fetchedEnd >= s.expectedEnd {
 		limit *= 2
 	}
@@ -96,14 +96,14 @@ func (a *activity) noteFetch(conn <-chan struct{}, now time.Time) {
 }
 
 func (t *Tracker) stoppedFetching(s *session, now time.Time) bool {
-	return !s.fetch.at.IsZero() && now.Sub(s.fetch.at) > max(t.patience(), longestFetch)
+	return !s.fetch.at.IsZero() && now.Sub(s.fetch.at) > max(t.silenceLimit(), longestFetch)
 }
 
 // silent reports whether a heartbeat is overdue. A broker may be set to send them rarely.
 func (t *Tracker) silent(s *session, now time.Time) bool {
-	silence := now.Sub(s.contact)
+	silence := now.Sub(s.lastContact)
 	switch {
-	case silence <= t.patience():
+	case silence <= t.silenceLimit():
 		return false
 	case t.stoppedFetching(s, now):
 		return true
@@ -123,7 +123,7 @@ func (t *Tracker) observedCondition(b *image.Broker, now time.Time) query.Condit
 		return query.Crashed
 	case waits:
 		return query.KnowsLostRecords
-	case s == nil || s.contact.IsZero():
+	case s == nil || s.lastContact.IsZero():
 		return query.Unheard
 	case t.silent(s, now):
 		return query.Silent

@@ -41,9 +41,9 @@ func (t *Tracker) watched(id int32) *image.Broker {
 	return nil
 }
 
-// Heard notes an authorized request that names the epoch of a broker. ctx ends with its connection.
+// TrackRequest notes an authorized request that names the epoch of a broker. ctx ends with its connection.
 // The result replaces the callback of the request, and notes the response.
-func (t *Tracker) Heard(
+func (t *Tracker) TrackRequest(
 	ctx context.Context, id int32, epoch int64, heartbeat bool, done func(writer.Outcome),
 ) func(writer.Outcome) {
 	b := t.watched(id)
@@ -59,7 +59,7 @@ func (t *Tracker) Heard(
 			"broker", id, "epoch", epoch)
 	}
 	return func(o writer.Outcome) {
-		t.answered(c)
+		t.noteResponse(c)
 		done(o)
 	}
 }
@@ -70,7 +70,7 @@ func (t *Tracker) noteRequest(ctx context.Context, b *image.Broker, heartbeat bo
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	p := t.openProcess(b)
+	p := t.ensureProcess(b)
 	if p == nil {
 		return nil, false
 	}
@@ -81,15 +81,15 @@ func (t *Tracker) noteRequest(ctx context.Context, b *image.Broker, heartbeat bo
 	p.crashed = 0
 	p.heard = true
 
-	c = t.requested(ctx, p)
+	c = t.noteConnection(ctx, p)
 	c.named = true
 	return c, mistaken
 }
 
-// Fetched notes a Fetch with the id of any observer. It may come from the next process of a broker: it
+// TrackFetch notes a Fetch with the id of any observer. It may come from the next process of a broker: it
 // stops a fencing, but the old process stays crashed. The Fetch must not wait for records beyond the
 // end of wait. Call answered before the response leaves.
-func (t *Tracker) Fetched(ctx context.Context, id int32) (wait context.Context, answered func()) {
+func (t *Tracker) TrackFetch(ctx context.Context, id int32) (wait context.Context, answered func()) {
 	b, now := t.watched(id), t.cfg.Clock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,12 +98,12 @@ func (t *Tracker) Fetched(ctx context.Context, id int32) (wait context.Context, 
 	}
 	var p *process
 	if b != nil {
-		p = t.openProcess(b)
+		p = t.ensureProcess(b)
 	}
 	if p == nil {
 		return ctx, func() {}
 	}
-	c := t.requested(ctx, p)
+	c := t.noteConnection(ctx, p)
 	if c != p.fetcher {
 		p.fetcher, p.heartbeats = c, 0
 	}
@@ -114,30 +114,30 @@ func (t *Tracker) Fetched(ctx context.Context, id int32) (wait context.Context, 
 	}
 	return wait, func() {
 		hurry()
-		t.answered(c)
+		t.noteResponse(c)
 	}
 }
 
-// openProcess returns the process of a registration, or nil if a later one is known. The caller holds
+// ensureProcess returns the process of a registration, or nil if a later one is known. The caller holds
 // mu.
-func (t *Tracker) openProcess(b *image.Broker) *process {
-	if r := t.recordOf(b.ID); r.process == nil || r.process.epoch < b.Epoch {
+func (t *Tracker) ensureProcess(b *image.Broker) *process {
+	if r := t.ensureRecord(b.ID); r.process == nil || r.process.epoch < b.Epoch {
 		r.process = &process{id: b.ID, epoch: b.Epoch, listeners: listenersOf(b)}
 	}
 	return t.processOf(b.ID, b.Epoch)
 }
 
-// requested notes a request, and returns its connection. The caller holds mu.
-func (t *Tracker) requested(ctx context.Context, p *process) *connection {
+// noteConnection notes a request, and returns its connection. The caller holds mu.
+func (t *Tracker) noteConnection(ctx context.Context, p *process) *connection {
 	p.requests++
 	p.reconnected()
 	done := ctx.Done()
 	if c := p.open[done]; c != nil {
 		if c.alive < t.lastCrash && c.answered > t.lastCrash {
-			for id := range t.needProof {
-				t.wake(id, 0)
+			for id := range t.awaitingProof {
+				t.examineLater(id, 0)
 			}
-			clear(t.needProof) // one examination sees all proofs that arrive until it begins
+			clear(t.awaitingProof) // one examination sees all proofs that arrive until it begins
 		}
 		c.alive, c.provedAt = c.answered, t.cfg.Clock()
 		return c
@@ -158,7 +158,7 @@ func (t *Tracker) requested(ctx context.Context, p *process) *connection {
 	return c
 }
 
-func (t *Tracker) answered(c *connection) {
+func (t *Tracker) noteResponse(c *connection) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.answered, c.hurry = t.nextMoment(), nil

@@ -23,12 +23,12 @@ type moment uint64
 
 // nextMoment returns a moment after all earlier ones. The caller holds mu.
 func (t *Tracker) nextMoment() moment {
-	t.latest++
-	return t.latest
+	t.latestMoment++
+	return t.latestMoment
 }
 
-// evidence is the reason to believe that a process has ended.
-type evidence struct {
+// crashEvidence is the reason to believe that a process has ended.
+type crashEvidence struct {
 	listener     string    // the registered address that refuses
 	accepted     time.Time // when it accepted a connection
 	disconnected time.Time // when the last connection to this controller was found closed
@@ -48,15 +48,15 @@ type process struct {
 	heartbeats int                             // since another connection has fetched
 	heard      bool                            // a request has named this epoch
 
-	requests     uint64    // a probe proves nothing if this changes while it runs
-	disconnected time.Time // zero since the latest request
-	evidence     *evidence // nil since the latest request
-	crashed      moment    // of the latest evidence; 0 if the epoch was heard since
+	requests     uint64         // a probe proves nothing if this changes while it runs
+	disconnected time.Time      // zero since the latest request
+	evidence     *crashEvidence // nil since the latest request
+	crashed      moment         // of the latest evidence; 0 if the epoch was heard since
 }
 
 // findCrash starts the probes of a broker that are due. It returns evidence while both signs hold.
 // news is true the first time. The caller holds mu.
-func (t *Tracker) findCrash(b *image.Broker, now time.Time) (_ *evidence, news bool) {
+func (t *Tracker) findCrash(b *image.Broker, now time.Time) (_ *crashEvidence, news bool) {
 	p := t.processOf(b.ID, b.Epoch)
 	if p == nil || p.open == nil || !p.heard {
 		return nil, false
@@ -75,13 +75,13 @@ func (t *Tracker) findCrash(b *image.Broker, now time.Time) (_ *evidence, news b
 		t.askForProofs(p.crashed)
 	}
 	if !b.Fenced {
-		t.needProof[p.id] = true
+		t.awaitingProof[p.id] = true
 	}
 	return p.evidence, news
 }
 
-// wake lets the run loop examine a broker after a time.
-func (t *Tracker) wake(id int32, after time.Duration) {
+// examineLater lets the run loop examine a broker after a time.
+func (t *Tracker) examineLater(id int32, after time.Duration) {
 	if t.timers {
 		time.AfterFunc(after, func() { t.examineSoon(id) })
 	}
@@ -96,7 +96,7 @@ func (t *Tracker) processOf(id int32, epoch int64) *process {
 }
 
 // stillHolds reports whether no request has arrived since findCrash returned this evidence.
-func (t *Tracker) stillHolds(id int32, epoch int64, e *evidence) bool {
+func (t *Tracker) stillHolds(id int32, epoch int64, e *crashEvidence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.processOf(id, epoch)

@@ -18,7 +18,7 @@ type deferredAssignments struct {
 
 // noteDeferred adds the assignments that a plan has deferred. The caller holds mu.
 func (t *Tracker) noteDeferred(c *plan.SessionChange) {
-	r := t.recordOf(c.BrokerID)
+	r := t.ensureRecord(c.BrokerID)
 	if r.deferred != nil && r.deferred.epoch != c.Epoch {
 		r.deferred = nil
 	}

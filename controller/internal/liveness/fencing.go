@@ -33,7 +33,7 @@ func (t *Tracker) FenceDue(now time.Time) {
 			t.cfg.Logger.Warn("broker session expired; fencing the broker",
 				"broker", b.ID, "timeout", t.cfg.SessionTimeout)
 		}
-		t.fence("BrokerSessionExpiry", whileSilent(b.ID, b.Epoch), func() {})
+		t.fence("BrokerSessionExpiry", expiryFencing(b.ID, b.Epoch), func() {})
 	}
 }
 
@@ -47,8 +47,8 @@ func (t *Tracker) sweep(head *image.Image, now time.Time) (waitEnded bool) {
 		if _, registered := head.Broker(id); !registered {
 			r.process = nil
 		}
-		if !r.awaitedUntil.IsZero() && !now.Before(r.awaitedUntil) && r.holds == 0 {
-			r.awaitedUntil, waitEnded = time.Time{}, true
+		if !r.sessionEndAfterCrash.IsZero() && !now.Before(r.sessionEndAfterCrash) && r.holds == 0 {
+			r.sessionEndAfterCrash, waitEnded = time.Time{}, true
 		}
 		t.dropIfEmpty(id)
 	}
@@ -62,16 +62,16 @@ func (t *Tracker) checkSessions(head *image.Image, now time.Time) (expired []*im
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for b := range head.Brokers() {
-		if r := t.brokers[b.ID]; b.Manual() || r != nil && r.fencing {
+		if r := t.brokers[b.ID]; b.Manual() || r != nil && r.fencingQueued {
 			continue
 		}
 		if !b.Fenced {
-			s := t.openSession(b.ID, b.Epoch)
-			if s.contact = cmp.Or(s.contact, now); t.searches(b, s, now) {
+			s := t.ensureSession(b.ID, b.Epoch)
+			if s.lastContact = cmp.Or(s.lastContact, now); t.pingIfUnheard(b, s, now) {
 				continue
 			}
 		}
-		if s := t.sessionOf(b.ID, b.Epoch); s != nil && !s.contact.IsZero() && !t.lasts(s, now) {
+		if s := t.sessionOf(b.ID, b.Epoch); s != nil && !s.lastContact.IsZero() && !t.sessionValid(s, now) {
 			expired = append(expired, b)
 		}
 	}
@@ -80,42 +80,42 @@ func (t *Tracker) checkSessions(head *image.Image, now time.Time) (expired []*im
 
 // fencing is an operation that fences a broker without its request.
 type fencing struct {
-	id    int32
-	epoch int64
-	gone  func(*plan.View) bool // the reason still holds
+	id       int32
+	epoch    int64
+	stillDue func(*plan.View) bool // the reason still holds
 }
 
-// whileSilent returns the fencing of a broker whose session has ended.
-func whileSilent(id int32, epoch int64) fencing {
+// expiryFencing returns the fencing of a broker whose session has ended.
+func expiryFencing(id int32, epoch int64) fencing {
 	silent := func(v *plan.View) bool { return !v.Sessions.Alive(id, epoch, v.Now) }
-	return fencing{id: id, epoch: epoch, gone: silent}
+	return fencing{id: id, epoch: epoch, stillDue: silent}
 }
 
 // fence queues a fencing. The heartbeats of the broker wait for the writer until it has settled.
 func (t *Tracker) fence(name string, f fencing, settled func()) {
 	t.mu.Lock()
-	r := t.recordOf(f.id)
-	r.fencing = true
+	r := t.ensureRecord(f.id)
+	r.fencingQueued = true
 	r.holds++
 	t.mu.Unlock()
 	t.cfg.Observers.ForgetBroker(f.id)
 	first := func(v *plan.View) plan.Result { return plan.FenceBroker(v, f.id) }
-	t.writer.Schedule(&writer.Operation{Name: name, Plan: f.whileGone(first, false), Done: func(writer.Outcome) {
+	t.writer.Schedule(&writer.Operation{Name: name, Plan: f.guardedPlan(first, false), Done: func(writer.Outcome) {
 		t.mu.Lock()
-		r.fencing = false
+		r.fencingQueued = false
 		r.holds--
 		t.mu.Unlock()
 		settled()
 	}})
 }
 
-// whileGone returns a plan that runs decide, and its later steps, only while the broker stays
+// guardedPlan returns a plan that runs decide, and its later steps, only while the broker stays
 // away. A heartbeat or a new registration may arrive while the operation is in the queue. If it
 // arrives after the first step (begun), partitions may lack a leader, so the plan elects them.
-func (f fencing) whileGone(decide func(*plan.View) plan.Result, begun bool) func(*plan.View) plan.Result {
+func (f fencing) guardedPlan(decide func(*plan.View) plan.Result, begun bool) func(*plan.View) plan.Result {
 	return func(v *plan.View) plan.Result {
 		b, ok := v.Image.Broker(f.id)
-		heard := !ok || b.Epoch != f.epoch || !f.gone(v)
+		heard := !ok || b.Epoch != f.epoch || !f.stillDue(v)
 		switch {
 		case heard && begun:
 			return plan.ElectLeaderless(v)
@@ -124,7 +124,7 @@ func (f fencing) whileGone(decide func(*plan.View) plan.Result, begun bool) func
 		}
 		result := decide(v)
 		if result.Rest != nil {
-			result.Rest = f.whileGone(result.Rest, true)
+			result.Rest = f.guardedPlan(result.Rest, true)
 		}
 		return result
 	}
@@ -171,7 +171,7 @@ func (t *Tracker) resumeEarlyFencing(now time.Time) {
 			l.domain = domainOf(b)
 		}
 		l.until = now.Add(t.cfg.SessionTimeout)
-		t.recordOf(b.ID).awaitedUntil = l.until
+		t.ensureRecord(b.ID).sessionEndAfterCrash = l.until
 	}
 }
 
@@ -187,7 +187,7 @@ func (t *Tracker) examineSoon(id int32) {
 // examine fences a broker if its process has ended, and both the limits and its partitions allow it.
 func (t *Tracker) examine(b *image.Broker, now time.Time) {
 	// While this process stood still, brokers gave up their connections to it. That is no evidence.
-	if now.Sub(t.lastTick) > Stall || now.Before(t.examineAfter) {
+	if now.Sub(t.lastTick) > Stall || now.Before(t.noEvidenceBefore) {
 		return
 	}
 	found, news := t.suspect(b, now)
@@ -198,7 +198,7 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 		"broker", b.ID, "epoch", b.Epoch, "disconnected", now.Sub(found.disconnected), "refusing", found.listener,
 		"accepted", found.accepted,
 	}
-	switch reason := t.obstacle(b, now); {
+	switch reason := t.whyNoEarlyFencing(b, now); {
 	case reason == "":
 		t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", facts...)
 		t.fenceCrashed(b, found)
@@ -209,25 +209,25 @@ func (t *Tracker) examine(b *image.Broker, now time.Time) {
 
 // suspect is findCrash for a broker that could be fenced early. After a crash, it lets unclean
 // elections wait until the session ends.
-func (t *Tracker) suspect(b *image.Broker, now time.Time) (_ *evidence, news bool) {
+func (t *Tracker) suspect(b *image.Broker, now time.Time) (_ *crashEvidence, news bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.lasts(t.sessionOf(b.ID, b.Epoch), now) {
+	if !t.sessionValid(t.sessionOf(b.ID, b.Epoch), now) {
 		return nil, false
 	}
 	r := t.brokers[b.ID]
 	found, news := t.findCrash(b, now)
-	if found == nil || !b.Active() || r.fencing {
+	if found == nil || !b.Active() || r.fencingQueued {
 		return nil, false
 	}
-	r.awaitedUntil = r.session.contact.Add(t.cfg.SessionTimeout)
+	r.sessionEndAfterCrash = r.session.lastContact.Add(t.cfg.SessionTimeout)
 	return found, news
 }
 
-// obstacle returns the reason why a crashed broker may not be fenced early now, or nothing.
-func (t *Tracker) obstacle(b *image.Broker, now time.Time) string {
+// whyNoEarlyFencing returns the reason why a crashed broker may not be fenced early now, or nothing.
+func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
 	t.mu.Lock()
-	epoch := t.brokers[b.ID].fencedEarlyIn
+	epoch := t.brokers[b.ID].fencedEarlyEpoch
 	t.mu.Unlock()
 	if epoch != nil && *epoch == b.Epoch {
 		return "it was already fenced early in this epoch"
@@ -243,10 +243,10 @@ func (t *Tracker) obstacle(b *image.Broker, now time.Time) string {
 }
 
 // fenceCrashed fences a broker, unless a request of it arrives first.
-func (t *Tracker) fenceCrashed(b *image.Broker, found *evidence) {
+func (t *Tracker) fenceCrashed(b *image.Broker, found *crashEvidence) {
 	l, id, epoch := &t.limit, b.ID, b.Epoch
 	t.mu.Lock()
-	t.brokers[id].fencedEarlyIn = &epoch
+	t.brokers[id].fencedEarlyEpoch = &epoch
 	t.mu.Unlock()
 	l.domain = domainOf(b)
 	l.open++
@@ -258,7 +258,7 @@ func (t *Tracker) fenceCrashed(b *image.Broker, found *evidence) {
 		begun = begun || v.NextOffset == examined || plan.AwaitedSuccessors(v, id) == nil
 		return begun && t.stillHolds(id, epoch, found)
 	}
-	t.fence("BrokerCrash", fencing{id: id, epoch: epoch, gone: gone}, func() {
+	t.fence("BrokerCrash", fencing{id: id, epoch: epoch, stillDue: gone}, func() {
 		l.open--
 		l.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
 	})

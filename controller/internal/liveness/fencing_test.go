@@ -40,19 +40,19 @@ func TestHeartbeatBetweenFencingStepsRestoresLeaders(t *testing.T) {
 		return result
 	}
 	fence := func(v *plan.View) plan.Result { return plan.FenceBroker(v, 1) }
-	r := step(whileSilent(1, 1).whileGone(fence, false))
+	r := step(expiryFencing(1, 1).guardedPlan(fence, false))
 	r = step(r.Rest)
 	if led() != 1 || r.Rest == nil {
 		t.Fatalf("the broker leads %d partitions after two steps; another step: %v", led(), r.Rest != nil)
 	}
-	s.openSession(1, 1).contact = now
+	s.ensureSession(1, 1).lastContact = now
 	for r.Rest != nil {
 		r = step(r.Rest)
 	}
 	if led() != 5 {
 		t.Errorf("the broker leads %d partitions after its heartbeat", led())
 	}
-	if r = step(whileSilent(1, 0).whileGone(fence, false)); len(r.Records) != 0 {
+	if r = step(expiryFencing(1, 0).guardedPlan(fence, false)); len(r.Records) != 0 {
 		t.Error("the end of an earlier session fences the broker")
 	}
 }

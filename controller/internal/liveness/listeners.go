@@ -88,7 +88,7 @@ func (t *Tracker) searchListeners(p *process, now time.Time) {
 
 func (t *Tracker) search(p *process, l *listener) {
 	l.probing = true
-	t.cfg.Probe(t.life, l.addr, func(reached string, err error) {
+	t.cfg.Probe(t.probeCtx, l.addr, func(reached string, err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.probing = false
@@ -97,14 +97,14 @@ func (t *Tracker) search(p *process, l *listener) {
 			return
 		}
 		l.reached, l.accepted = reached, t.cfg.Clock()
-		t.wake(p.id, 0)
+		t.examineLater(p.id, 0)
 	})
 }
 
 // checkListeners probes the listeners of a broker without connections, and returns the evidence of
 // its crash or nil. A port-forward can end before its broker, and a load balancer accepts for a dead
 // one. So if the listeners disagree, the broker gets time to reconnect. The caller holds mu.
-func (t *Tracker) checkListeners(p *process, now time.Time) *evidence {
+func (t *Tracker) checkListeners(p *process, now time.Time) *crashEvidence {
 	first := p.disconnected.IsZero()
 	if first {
 		p.disconnected = now
@@ -129,7 +129,7 @@ func (t *Tracker) checkListeners(p *process, now time.Time) *evidence {
 	if refusing == nil || !unanimous && now.Sub(p.disconnected) < reconnectTime {
 		return nil
 	}
-	return &evidence{listener: refusing.addr, accepted: refusing.accepted, disconnected: p.disconnected}
+	return &crashEvidence{listener: refusing.addr, accepted: refusing.accepted, disconnected: p.disconnected}
 }
 
 // check finds out whether a listener refuses. Any other failure, such as a timeout, says nothing
@@ -137,7 +137,7 @@ func (t *Tracker) checkListeners(p *process, now time.Time) *evidence {
 func (t *Tracker) check(p *process, l *listener) {
 	l.probing = true
 	requests := p.requests
-	t.cfg.Probe(t.life, l.reached, func(_ string, err error) {
+	t.cfg.Probe(t.probeCtx, l.reached, func(_ string, err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.probing = false
@@ -146,7 +146,7 @@ func (t *Tracker) check(p *process, l *listener) {
 			return
 		}
 		l.refuses = true
-		t.wake(p.id, 0)
+		t.examineLater(p.id, 0)
 	})
 }
 
@@ -154,5 +154,5 @@ func (t *Tracker) check(p *process, l *listener) {
 func (t *Tracker) retry(p *process, l *listener, first, most time.Duration) {
 	l.pause = min(max(2*l.pause, first), most)
 	l.next = t.cfg.Clock().Add(l.pause)
-	t.wake(p.id, l.pause)
+	t.examineLater(p.id, l.pause)
 }

@@ -47,44 +47,44 @@ type Tracker struct {
 
 	cfg      Config
 	writer   *writer.Writer
-	life     context.Context // ends the probes
+	probeCtx context.Context // ends the probes
 	timers   bool            // see UseTimers
 	heardAny atomic.Bool
 	refused  refusedBrokers
 
-	mu        sync.Mutex
-	brokers   map[int32]*broker
-	latest    moment
-	lastCrash moment
-	needProof map[int32]bool // crashed brokers to examine when another one shows that it is alive
+	mu            sync.Mutex
+	brokers       map[int32]*brokerRecord
+	latestMoment  moment
+	lastCrash     moment
+	awaitingProof map[int32]bool // crashed brokers to examine when another one shows that it is alive
 
 	// The run loop alone uses these.
-	lastTick     time.Time
-	examineAfter time.Time // closed connections are no evidence before
-	limit        domainLimit
+	lastTick         time.Time
+	noEvidenceBefore time.Time // closed connections are no evidence before
+	limit            domainLimit
 }
 
-// broker is all that is known about one broker id. The zero value is nothing.
-type broker struct {
+// brokerRecord is all that is known about one broker id. The zero value is nothing.
+type brokerRecord struct {
 	// These end with the term.
 	session *session // nil: none
 	process *process // nil without early fencing
-	// awaitedUntil is the end of the session of a broker that was taken for crashed. It outlasts the
+	// sessionEndAfterCrash is the end of the session of a broker that was taken for crashed. It outlasts the
 	// registration of the next process.
-	awaitedUntil time.Time
+	sessionEndAfterCrash time.Time
 	// deferred has the assignments of new replicas that the broker has reported, and that had to wait.
 	// It is nil without any.
 	deferred *deferredAssignments
 
 	// These outlive a term, as operations and the harm of a wrong guess do.
-	holds         int    // operations in the writer that may change its state
-	fencing       bool   // one of them fences it
-	fencedEarlyIn *int64 // the epoch of its latest early fencing
+	holds            int    // operations in the writer that may change its state
+	fencingQueued    bool   // one of them fences it
+	fencedEarlyEpoch *int64 // the epoch of its latest early fencing
 }
 
 // New returns a Tracker that knows no broker. Call Attach next.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, life: context.Background(), brokers: map[int32]*broker{}, needProof: map[int32]bool{}}
+	return &Tracker{cfg: cfg, probeCtx: context.Background(), brokers: map[int32]*brokerRecord{}, awaitingProof: map[int32]bool{}}
 }
 
 // Attach connects the writer, whose images have the registrations and which runs the fencings.
@@ -92,13 +92,13 @@ func (t *Tracker) Attach(w *writer.Writer) { t.writer = w }
 
 // UseTimers lets the Tracker examine a broker as soon as there is news of it. Without this call it
 // starts no goroutine and no timer, and learns everything at the ticks. Probes end with ctx.
-func (t *Tracker) UseTimers(ctx context.Context) { t.life, t.timers = ctx, true }
+func (t *Tracker) UseTimers(ctx context.Context) { t.probeCtx, t.timers = ctx, true }
 
-// recordOf returns the record of a broker, and creates a missing one. The caller holds mu.
-func (t *Tracker) recordOf(id int32) *broker {
+// ensureRecord returns the record of a broker, and creates a missing one. The caller holds mu.
+func (t *Tracker) ensureRecord(id int32) *brokerRecord {
 	r := t.brokers[id]
 	if r == nil {
-		r = new(broker)
+		r = new(brokerRecord)
 		t.brokers[id] = r
 	}
 	return r
@@ -106,7 +106,7 @@ func (t *Tracker) recordOf(id int32) *broker {
 
 // dropIfEmpty removes a record that says nothing, because a request can name any id. The caller holds mu.
 func (t *Tracker) dropIfEmpty(id int32) {
-	if *t.brokers[id] == (broker{}) {
+	if *t.brokers[id] == (brokerRecord{}) {
 		delete(t.brokers, id)
 	}
 }
@@ -115,7 +115,7 @@ func (t *Tracker) dropIfEmpty(id int32) {
 func (t *Tracker) Activate(now time.Time) (unfenced int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lastTick, t.examineAfter = now, time.Time{}
+	t.lastTick, t.noEvidenceBefore = now, time.Time{}
 	unfenced = t.restartSessions(now)
 	if t.cfg.Probe != nil {
 		t.resumeEarlyFencing(now)
@@ -128,7 +128,7 @@ func (t *Tracker) Activate(now time.Time) (unfenced int) {
 func (t *Tracker) Tick(now time.Time, sendsAway bool) {
 	if gap := now.Sub(t.lastTick); gap > Stall || sendsAway {
 		t.extendSessions(gap, now)
-		t.examineAfter = now.Add(Stall)
+		t.noEvidenceBefore = now.Add(Stall)
 	}
 	t.lastTick = now
 }

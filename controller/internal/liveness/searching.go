@@ -15,16 +15,16 @@ const maxSearchSessions = 3
 // pings is what this node knows of a broker that has sent it no heartbeat yet.
 type pings struct{ sent, answered time.Time }
 
-// searches reports whether a broker runs, and may still be looking for this controller. It pings the
+// pingIfUnheard reports whether a broker runs, and may still be looking for this controller. It pings the
 // broker well before the session ends, so that a dead or frozen one is fenced on time. The caller holds mu.
-func (t *Tracker) searches(b *image.Broker, s *session, now time.Time) bool {
-	timeout, silence := t.cfg.SessionTimeout, now.Sub(s.contact)
+func (t *Tracker) pingIfUnheard(b *image.Broker, s *session, now time.Time) bool {
+	timeout, silence := t.cfg.SessionTimeout, now.Sub(s.lastContact)
 	if t.cfg.Ping == nil || s.heard || silence < timeout/2 || silence >= maxSearchSessions*timeout {
 		return false
 	}
 	if now.Sub(s.pings.sent).Abs() >= timeout/4 {
 		s.pings.sent = now
-		t.cfg.Ping(t.life, b, func() {
+		t.cfg.Ping(t.probeCtx, b, func() {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			s.pings.answered = t.cfg.Clock()

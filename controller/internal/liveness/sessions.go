@@ -17,7 +17,7 @@ import (
 // session is what the requests of a broker have shown in one epoch.
 type session struct {
 	epoch          int64
-	contact        time.Time  // of the latest heartbeat
+	lastContact    time.Time  // of the latest heartbeat
 	host           string     // IP address that sent it
 	metadataOffset int64      // -1: unknown
 	applies        bool       // at the latest heartbeat, the broker had published all that it had fetched
@@ -35,19 +35,19 @@ func (t *Tracker) sessionOf(id int32, epoch int64) *session {
 	return nil
 }
 
-// openSession is sessionOf, but creates a missing session.
-func (t *Tracker) openSession(id int32, epoch int64) *session {
+// ensureSession is sessionOf, but creates a missing session.
+func (t *Tracker) ensureSession(id int32, epoch int64) *session {
 	s := t.sessionOf(id, epoch)
 	if s == nil {
 		s = &session{epoch: epoch, metadataOffset: -1, shutdownOffset: -1}
-		t.recordOf(id).session = s
+		t.ensureRecord(id).session = s
 	}
 	return s
 }
 
-// lasts reports whether there is a session whose latest heartbeat is within the timeout.
-func (t *Tracker) lasts(s *session, now time.Time) bool {
-	return s != nil && !s.contact.IsZero() && now.Sub(s.contact) < t.cfg.SessionTimeout
+// sessionValid reports whether there is a session whose latest heartbeat is within the timeout.
+func (t *Tracker) sessionValid(s *session, now time.Time) bool {
+	return s != nil && !s.lastContact.IsZero() && now.Sub(s.lastContact) < t.cfg.SessionTimeout
 }
 
 // Heartbeat notes a heartbeat of a registered broker from an address. ctx ends with its connection.
@@ -63,12 +63,12 @@ func (t *Tracker) Heartbeat(
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.openSession(b.ID, b.Epoch)
+	s := t.ensureSession(b.ID, b.Epoch)
 	if active {
 		t.noteActivity(ctx, s, b, req, committedEnd, fetchedEnd, now)
 	}
-	if now.After(s.contact) {
-		s.contact, s.host = now, host
+	if now.After(s.lastContact) {
+		s.lastContact, s.host = now, host
 	}
 	if published >= 0 {
 		s.metadataOffset, s.applies = published, fetchedEnd >= 0 && published >= fetchedEnd-1
@@ -84,7 +84,7 @@ func (t *Tracker) Heartbeat(
 func (t *Tracker) Hold(id int32, done func(writer.Outcome)) func(writer.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recordOf(id).holds++
+	t.ensureRecord(id).holds++
 	return func(o writer.Outcome) {
 		t.mu.Lock()
 		t.brokers[id].holds--
@@ -102,12 +102,12 @@ func (t *Tracker) Hold(id int32, done func(writer.Outcome)) func(writer.Outcome)
 func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 	for _, r := range t.brokers {
 		r.session = nil
-		r.awaitedUntil = time.Time{}
+		r.sessionEndAfterCrash = time.Time{}
 		r.deferred = nil
 	}
 	for b := range t.writer.Head().Brokers() {
 		if !b.Fenced {
-			t.openSession(b.ID, b.Epoch).contact = now
+			t.ensureSession(b.ID, b.Epoch).lastContact = now
 			unfenced++
 		}
 	}
@@ -125,9 +125,9 @@ func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.brokers {
-		postpone(&r.awaitedUntil, now.Add(t.cfg.SessionTimeout))
+		postpone(&r.sessionEndAfterCrash, now.Add(t.cfg.SessionTimeout))
 		if s := r.session; s != nil {
-			for _, at := range []*time.Time{&s.contact, &s.fetch.at, &s.newFetch.at, &s.expectedSince, &s.pings.answered} {
+			for _, at := range []*time.Time{&s.lastContact, &s.fetch.at, &s.newFetch.at, &s.expectedSince, &s.pings.answered} {
 				postpone(at, now)
 			}
 		}
@@ -141,12 +141,12 @@ func (t *Tracker) ChangeSession(c *plan.SessionChange, end int64) {
 	if c.End {
 		// The session of a crashed broker goes on, and keeps other processes from its id. That includes
 		// its registration, whose batch may get lost.
-		if r := t.brokers[c.BrokerID]; t.sessionOf(c.BrokerID, c.Epoch) != nil && r.awaitedUntil.IsZero() {
+		if r := t.brokers[c.BrokerID]; t.sessionOf(c.BrokerID, c.Epoch) != nil && r.sessionEndAfterCrash.IsZero() {
 			r.session = nil
 		}
 		return
 	}
-	s := t.openSession(c.BrokerID, c.Epoch)
+	s := t.ensureSession(c.BrokerID, c.Epoch)
 	switch {
 	case c.BeginShutdown:
 		s.shutdownOffset = end
@@ -160,7 +160,7 @@ func (t *Tracker) ChangeSession(c *plan.SessionChange, end int64) {
 func (t *Tracker) Alive(id int32, epoch int64, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.lasts(t.sessionOf(id, epoch), now)
+	return t.sessionValid(t.sessionOf(id, epoch), now)
 }
 
 // MetadataOffset implements plan.Sessions. A broker that keeps up publishes records a moment after
@@ -202,7 +202,7 @@ func (t *Tracker) isAwaited(id int32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.brokers[id]
-	return r != nil && !r.awaitedUntil.IsZero()
+	return r != nil && !r.sessionEndAfterCrash.IsZero()
 }
 
 // HasHost reports whether a broker that is alive has sent its latest heartbeat from this address.
@@ -210,7 +210,7 @@ func (t *Tracker) HasHost(host string, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, r := range t.brokers {
-		if r.session != nil && r.session.host == host && t.lasts(r.session, now) {
+		if r.session != nil && r.session.host == host && t.sessionValid(r.session, now) {
 			return true
 		}
 	}
@@ -223,8 +223,8 @@ func (t *Tracker) Silences(now time.Time) map[int32]time.Duration {
 	defer t.mu.Unlock()
 	all := make(map[int32]time.Duration, len(t.brokers))
 	for id, r := range t.brokers {
-		if r.session != nil && !r.session.contact.IsZero() {
-			all[id] = now.Sub(r.session.contact)
+		if r.session != nil && !r.session.lastContact.IsZero() {
+			all[id] = now.Sub(r.session.lastContact)
 		}
 	}
 	return all

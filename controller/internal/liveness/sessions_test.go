@@ -14,8 +14,8 @@ func TestPauseExtendsNoSessionBeyondNow(t *testing.T) {
 	const timeout = 9 * time.Second
 	s := New(Config{SessionTimeout: timeout})
 	began := time.UnixMilli(0)
-	s.openSession(1, 1).contact = began
-	s.openSession(2, 1).contact = began.Add(pause - time.Second)
+	s.ensureSession(1, 1).lastContact = began
+	s.ensureSession(2, 1).lastContact = began.Add(pause - time.Second)
 	now := began.Add(pause)
 	s.extendSessions(pause, now)
 	for id := int32(1); id <= 2; id++ {
