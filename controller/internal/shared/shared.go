@@ -30,8 +30,8 @@ const ShortRead = 64 << 10
 // collector frees a slice after the last response. The zero value is ready, and any goroutine may
 // use it.
 type Cache[K comparable] struct {
-	mu sync.Mutex
-	by map[K]weakBytes
+	mu      sync.Mutex
+	entries map[K]weakBytes
 }
 
 type weakBytes struct {
@@ -44,34 +44,34 @@ type weakBytes struct {
 func (s *Cache[K]) Get(key K, load func() ([]byte, error)) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if b := s.known(key); b != nil {
+	if b := s.lookup(key); b != nil {
 		return b, nil
 	}
 	b, err := load()
 	if err != nil || len(b) == 0 {
 		return nil, err
 	}
-	s.keep(key, b)
+	s.store(key, b)
 	return b, nil
 }
 
-// known returns the slice of a key while a response uses it, and nil otherwise. The caller holds
+// lookup returns the slice of a key while a response uses it, and nil otherwise. The caller holds
 // mu.
-func (s *Cache[K]) known(key K) []byte {
-	w := s.by[key]
+func (s *Cache[K]) lookup(key K) []byte {
+	w := s.entries[key]
 	if first := w.first.Value(); first != nil {
-		return unsafe.Slice(first, w.length) // the slice that keep received
+		return unsafe.Slice(first, w.length) // the slice that store received
 	}
 	return nil
 }
 
-// keep remembers a slice, and forgets those that no response uses. The caller holds mu.
-func (s *Cache[K]) keep(key K, b []byte) {
-	if s.by == nil {
-		s.by = map[K]weakBytes{}
+// store remembers a slice, and forgets those that no response uses. The caller holds mu.
+func (s *Cache[K]) store(key K, b []byte) {
+	if s.entries == nil {
+		s.entries = map[K]weakBytes{}
 	}
-	maps.DeleteFunc(s.by, func(_ K, w weakBytes) bool { return w.first.Value() == nil })
-	s.by[key] = weakBytes{weak.Make(&b[0]), len(b)}
+	maps.DeleteFunc(s.entries, func(_ K, w weakBytes) bool { return w.first.Value() == nil })
+	s.entries[key] = weakBytes{weak.Make(&b[0]), len(b)}
 }
 
 // Log is the part of controller.Log that a Reader needs.
@@ -122,7 +122,7 @@ func (s *Reader) ReadTo(log Log, offset, end int64, maxBytes int) ([]byte, error
 			return r.batches, nil
 		}
 	}
-	if b := s.long.known(offset); b != nil {
+	if b := s.long.lookup(offset); b != nil {
 		return b, nil
 	}
 	b, err := log.Read(offset, min(maxBytes, ShortRead))
@@ -130,30 +130,30 @@ func (s *Reader) ReadTo(log Log, offset, end int64, maxBytes int) ([]byte, error
 		return nil, err
 	}
 	if len(b) <= ShortRead {
-		b = before(end, b)
+		b = batchesBefore(end, b)
 		s.recent[s.reads%len(s.recent)] = shortRead{offset, end, b}
 		s.reads++
 		return b, nil
 	}
 	base := records.Batch(b).BaseOffset()
-	if known := s.long.known(base); known != nil { // offset lies within the batch
+	if known := s.long.lookup(base); known != nil { // offset lies within the batch
 		return known, nil
 	}
 	if cap(b) > len(b)+len(b)/8 {
 		b = bytes.Clone(b)
 	}
-	s.long.keep(base, b)
+	s.long.store(base, b)
 	return b, nil
 }
 
-// before returns the first batch, and the others that begin before an offset.
-func before(end int64, batches []byte) []byte {
+// batchesBefore returns the first batch, and the others that begin before an offset.
+func batchesBefore(end int64, batches []byte) []byte {
 	n := 0
 	for n < len(batches) && (n == 0 || records.Batch(batches[n:]).BaseOffset() < end) {
-		n += lengthEnd + int(records.Batch(batches[n:]).LengthField())
+		n += batchPrefixSize + int(records.Batch(batches[n:]).LengthField())
 	}
 	return batches[:n:n]
 }
 
-// lengthEnd is the size of a batch's base offset and length.
-const lengthEnd = 12
+// batchPrefixSize is the size of a batch's base offset and length.
+const batchPrefixSize = 12

@@ -75,7 +75,7 @@ func TestUnusedLongBatchIsFreed(t *testing.T) {
 	runtime.GC()
 	r.long.mu.Lock()
 	defer r.long.mu.Unlock()
-	if b := r.long.known(long); b != nil {
+	if b := r.long.lookup(long); b != nil {
 		t.Errorf("%d bytes are still in memory", len(b))
 	}
 }
