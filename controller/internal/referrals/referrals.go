@@ -61,19 +61,19 @@ type Config struct {
 type Referrals struct {
 	cfg Config
 
-	mu     sync.Mutex
-	since  map[<-chan struct{}]time.Time // of the first such request, by the end of its connection
-	relays int
-	away   map[sentAway]chan struct{} // closed after returnDelay
+	mu          sync.Mutex
+	askingSince map[<-chan struct{}]time.Time // of the first such request, by the end of its connection
+	relays      int
+	delayed     map[clientKey]chan struct{} // closed after returnDelay
 }
 
 // New returns Referrals that know no connection.
 func New(cfg Config) *Referrals {
-	return &Referrals{cfg: cfg, since: map[<-chan struct{}]time.Time{}, away: map[sentAway]chan struct{}{}}
+	return &Referrals{cfg: cfg, askingSince: map[<-chan struct{}]time.Time{}, delayed: map[clientKey]chan struct{}{}}
 }
 
-// sentAway identifies a client across connections, also before it has authenticated.
-type sentAway struct{ host, clientID string }
+// clientKey identifies a client across connections, also before it has authenticated.
+type clientKey struct{ host, clientID string }
 
 // Referral is the way in which one request gets to a broker.
 type Referral struct {
@@ -170,7 +170,7 @@ func (r *Referrals) refer(ctx context.Context, img *image.Image, from access.Cal
 	if relays {
 		r.relay(plain[rand.IntN(len(plain))], from.ClientID, relayed)
 	}
-	if !r.overdue(ctx, r.cfg.Clock(), relays) {
+	if !r.noteRequest(ctx, r.cfg.Clock(), relays) {
 		return Referral{ByClient: !relays}
 	}
 	r.cfg.Logger.Warn("a client keeps asking for a topic that only a broker creates; closing its connection",
@@ -201,42 +201,42 @@ func (r *Referrals) relay(to records.Endpoint, clientID string, req kmsg.Request
 	}()
 }
 
-// overdue notes a request, and reports whether its connection has been asking for too long. ctx
+// noteRequest notes a request, and reports whether its connection has been asking for too long. ctx
 // ends with the connection.
-func (r *Referrals) overdue(ctx context.Context, now time.Time, relayed bool) bool {
+func (r *Referrals) noteRequest(ctx context.Context, now time.Time, relayed bool) bool {
 	conn := ctx.Done()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	since, known := r.since[conn]
+	since, known := r.askingSince[conn]
 	switch waited := now.Sub(since); {
 	case !known:
 		context.AfterFunc(ctx, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			delete(r.since, conn)
+			delete(r.askingSince, conn)
 		})
 	case !relayed:
 		return waited >= referralGrace
 	case waited < relayMemory:
 		return waited >= RelayGrace
 	}
-	r.since[conn] = now
+	r.askingSince[conn] = now
 	return false
 }
 
 // sendAway delays the next connections of a client.
 func (r *Referrals) sendAway(from access.Caller) {
-	client, over := sentAway{from.Host, from.ClientID}, make(chan struct{})
+	client, over := clientKey{from.Host, from.ClientID}, make(chan struct{})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.away[client] != nil {
+	if r.delayed[client] != nil {
 		return
 	}
-	r.away[client] = over
+	r.delayed[client] = over
 	time.AfterFunc(returnDelay, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.away, client)
+		delete(r.delayed, client)
 		close(over)
 	})
 }
@@ -249,5 +249,5 @@ func (r *Referrals) Delay(from access.Caller, req kmsg.Request) <-chan struct{} 
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.away[sentAway{from.Host, from.ClientID}]
+	return r.delayed[clientKey{from.Host, from.ClientID}]
 }

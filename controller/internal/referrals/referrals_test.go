@@ -11,13 +11,13 @@ func TestClosedConnectionIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New(Config{})
 		conn, disconnect := context.WithCancel(t.Context())
-		r.overdue(conn, time.Now(), false)
-		if len(r.since) != 1 {
+		r.noteRequest(conn, time.Now(), false)
+		if len(r.askingSince) != 1 {
 			t.Error("an open connection is not remembered")
 		}
 		disconnect()
 		synctest.Wait()
-		if len(r.since) != 0 {
+		if len(r.askingSince) != 0 {
 			t.Error("a closed connection is remembered")
 		}
 	})
