@@ -13,16 +13,16 @@ import (
 // the order of its records. The list travels in the extensions of the raft entry and never in the
 // batch, because brokers must not see it.
 type author struct {
-	Records   int    `json:"n"`
-	API       string `json:"api"`
-	Principal string `json:"principal,omitempty"`
-	ClientID  string `json:"client,omitempty"`
-	Host      string `json:"host,omitempty"`
-	Via       string `json:"via,omitempty"`     // who claims to speak for the principal
-	Begin     int64  `json:"begin,omitempty"`   // offset where the metadata transaction of the records begins
-	More      bool   `json:"more,omitempty"`    // another step of the operation follows
-	Earlier   tally  `json:"earlier,omitzero"`  // in the last step: see authorOf
-	Unclean   bool   `json:"unclean,omitempty"` // registers a broker after an unclean shutdown
+	Records   int             `json:"n"`
+	API       string          `json:"api"`
+	Principal string          `json:"principal,omitempty"`
+	ClientID  string          `json:"client,omitempty"`
+	Host      string          `json:"host,omitempty"`
+	Via       string          `json:"via,omitempty"`     // who claims to speak for the principal
+	Begin     int64           `json:"begin,omitempty"`   // offset where the metadata transaction of the records begins
+	More      bool            `json:"more,omitempty"`    // another step of the operation follows
+	Earlier   partitionCounts `json:"earlier,omitzero"`  // in the last step: see authorOf
+	Unclean   bool            `json:"unclean,omitempty"` // registers a broker after an unclean shutdown
 }
 
 // author returns the author of n records that the operation wrote.
@@ -44,18 +44,18 @@ func encodeAuthors(a []author) []byte {
 	return b
 }
 
-// tally counts changes of partitions: all, those to a new leader, and those to no leader.
-type tally [3]int
+// partitionCounts counts changes of partitions: all, those to a new leader, and those to no leader.
+type partitionCounts [3]int
 
 // levelKeepsLeader is the metadata.version from which a smaller ISR does not repeat the leader.
 const levelKeepsLeader = 12
 
-// authorOf returns the author of one step. The last step has the tally of the earlier ones, so that
+// noteStep returns the author of one step. The last step has the tally of the earlier ones, so that
 // every node can make one event of the operation from that step alone.
-func (op *Operation) authorOf(step plan.Result, before *image.Image) author {
+func (op *Operation) noteStep(step plan.Result, before *image.Image) author {
 	by := op.author(len(step.Records))
 	if by.More = step.Rest != nil; !by.More {
-		by.Earlier = op.changed
+		by.Earlier = op.earlierChanges
 		_, by.Unclean = op.afterUncleanShutdown(step, before)
 		return by
 	}
@@ -64,12 +64,12 @@ func (op *Operation) authorOf(step plan.Result, before *image.Image) author {
 		if !ok {
 			continue
 		}
-		op.changed[0]++
+		op.earlierChanges[0]++
 		switch {
 		case c.Leader == records.NoLeader:
-			op.changed[2]++
+			op.earlierChanges[2]++
 		case c.Leader != records.LeaderUnchanged && !repeatsLeader(before, c):
-			op.changed[1]++
+			op.earlierChanges[1]++
 		}
 	}
 	return by

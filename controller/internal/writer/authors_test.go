@@ -43,7 +43,7 @@ func TestAuthorOfARegistrationNamesAnUncleanShutdown(t *testing.T) {
 			Version: c.version, BrokerID: c.broker, IncarnationID: [16]byte{c.process}, PreviousBrokerEpoch: c.previous,
 		}}
 		step := plan.Result{Records: []records.Record{new(records.RegisterBroker)}}
-		got := string(encodeAuthors([]author{op.authorOf(step, edit.Image())}))
+		got := string(encodeAuthors([]author{op.noteStep(step, edit.Image())}))
 		if strings.Contains(got, `"unclean":true`) != c.want {
 			t.Errorf("%s: %s", c.name, got)
 		}

@@ -20,10 +20,10 @@ type proposal struct {
 	result *image.Image
 }
 
-// largeBytes is the size of batches that readers do not wait for, see committed.
-const largeBytes = 64 << 10
+// largeApplyBytes is the size of batches that readers do not wait for, see committed.
+const largeApplyBytes = 64 << 10
 
-// committed turns batches into published images. It adopts the image of this node's own batch and
+// publisher turns batches into published images. It adopts the image of this node's own batch and
 // replays any other batch.
 //
 // A batch is this node's own if it matches the oldest open proposal in offset, epoch, length and
@@ -39,26 +39,26 @@ const largeBytes = 64 << 10
 // one it gets the image before the batch.
 //
 // The log's apply goroutine calls Apply and Restore. The writer calls propose and abandon.
-type committed struct {
+type publisher struct {
 	published atomic.Pointer[image.Image] // nil: no reader has asked since the last replay
 	counters  *Counters
 	start     time.Time // of the process
 
-	mu        sync.Mutex
-	applied   *image.Image // nil: the edit is further
-	edit      *image.Edit  // of the replayed batches; nil after an own batch
-	proposals []proposal
-	foreign   func() // called after the loss of open proposals
+	mu              sync.Mutex
+	applied         *image.Image // nil: the edit is further
+	edit            *image.Edit  // of the replayed batches; nil after an own batch
+	proposals       []proposal
+	onProposalsLost func() // called after the loss of open proposals
 }
 
-func newCommitted(counters *Counters, start time.Time, foreign func()) *committed {
-	c := &committed{applied: new(image.Image), counters: counters, start: start, foreign: foreign}
+func newPublisher(counters *Counters, start time.Time, foreign func()) *publisher {
+	c := &publisher{applied: new(image.Image), counters: counters, start: start, onProposalsLost: foreign}
 	c.published.Store(c.applied)
 	return c
 }
 
 // Image returns the image of everything that is applied. Any goroutine may call it.
-func (c *committed) Image() *image.Image {
+func (c *publisher) Image() *image.Image {
 	if img := c.published.Load(); img != nil {
 		return img
 	}
@@ -66,21 +66,21 @@ func (c *committed) Image() *image.Image {
 }
 
 // Applied is Image for callers that must not miss batches in the middle of Apply.
-func (c *committed) Applied() *image.Image {
+func (c *publisher) Applied() *image.Image {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.publish()
 }
 
 // publish makes the image of everything that is applied available to readers.
-func (c *committed) publish() *image.Image {
+func (c *publisher) publish() *image.Image {
 	img := c.current()
 	c.published.Store(img)
 	return img
 }
 
 // current returns the image of everything that is applied, without publishing it.
-func (c *committed) current() *image.Image {
+func (c *publisher) current() *image.Image {
 	if c.applied == nil {
 		c.applied = c.edit.Image()
 	}
@@ -88,50 +88,50 @@ func (c *committed) current() *image.Image {
 }
 
 // propose adds a batch that the writer is about to append.
-func (c *committed) propose(p proposal) {
+func (c *publisher) propose(p proposal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.proposals = append(c.proposals, p)
 }
 
 // abandon removes all open proposals.
-func (c *committed) abandon() {
+func (c *publisher) abandon() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.proposals = nil
 }
 
 // Apply adds batches to the image.
-func (c *committed) Apply(batches []records.Batch) {
+func (c *publisher) Apply(batches []records.Batch) {
 	size := 0
 	for _, b := range batches {
 		size += len(b)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if size >= largeBytes {
+	if size >= largeApplyBytes {
 		c.publish()
 	}
 	before := c.elections()
 	for _, b := range batches {
 		c.advance(b)
 	}
-	c.counters.elected(before, c.elections(), batches, c.start)
-	if c.edit == nil || size >= largeBytes {
+	c.counters.countElections(before, c.elections(), batches, c.start)
+	if c.edit == nil || size >= largeApplyBytes {
 		c.publish()
 	} else {
 		c.published.Store(nil)
 	}
 }
 
-func (c *committed) elections() image.Elections {
+func (c *publisher) elections() image.Elections {
 	if c.applied == nil {
 		return c.edit.View().Elections()
 	}
 	return c.applied.Elections()
 }
 
-func (c *committed) advance(b records.Batch) {
+func (c *publisher) advance(b records.Batch) {
 	next, ok := c.adopt(b)
 	if ok {
 		c.applied, c.edit = next, nil
@@ -144,12 +144,12 @@ func (c *committed) advance(b records.Batch) {
 	c.applied = nil // else it would keep old nodes in memory
 	if len(c.proposals) > 0 {
 		c.proposals = nil
-		c.foreign()
+		c.onProposalsLost()
 	}
 }
 
 // Restore publishes the image of a checkpoint.
-func (c *committed) Restore(img *image.Image) {
+func (c *publisher) Restore(img *image.Image) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.applied, c.edit = img, nil
@@ -157,12 +157,12 @@ func (c *committed) Restore(img *image.Image) {
 	c.publish()
 	if len(c.proposals) > 0 {
 		c.proposals = nil
-		c.foreign()
+		c.onProposalsLost()
 	}
 }
 
 // adopt returns the image of the oldest proposal if b is its batch.
-func (c *committed) adopt(b records.Batch) (*image.Image, bool) {
+func (c *publisher) adopt(b records.Batch) (*image.Image, bool) {
 	if len(c.proposals) == 0 {
 		return nil, false
 	}

@@ -13,7 +13,7 @@ import (
 // TestReadersKeepTheirImage reads the image of a standby between the batches that it replays. An
 // edit changes its nodes in place, but never those that a reader has.
 func TestReadersKeepTheirImage(t *testing.T) {
-	c := newCommitted(new(Counters), time.Time{}, func() { t.Error("lost a proposal, though there was none") })
+	c := newPublisher(new(Counters), time.Time{}, func() { t.Error("lost a proposal, though there was none") })
 	checkpoint := func(i *image.Image) string {
 		var b bytes.Buffer
 		if err := i.WriteCheckpoint(&b, 0); err != nil {

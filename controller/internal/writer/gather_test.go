@@ -21,7 +21,7 @@ func TestBatchesGatherWhileOthersAreInFlight(t *testing.T) {
 		for _, n := range c.inFlight {
 			w.flights = append(w.flights, &flight{operations: make([]*Operation, n)})
 		}
-		if got := w.gathered(c.waiting); got != c.starts {
+		if got := w.batchMayStart(c.waiting); got != c.starts {
 			t.Errorf("%s: with %v in flight and %d waiting, it starts: %v", c.name, c.inFlight, c.waiting, got)
 		}
 	}

@@ -25,9 +25,9 @@ type leaderSearch struct {
 // searchName names the operation in logs and authors.
 const searchName = "ElectLeaderless"
 
-// note takes a step of an operation into account. before is the number of partitions that had no
+// noteStep takes a step of an operation into account. before is the number of partitions that had no
 // leader before the step, and after is the image that includes it.
-func (s *leaderSearch) note(op *Operation, step plan.Result, before int, after *image.Image) {
+func (s *leaderSearch) noteStep(op *Operation, step plan.Result, before int, after *image.Image) {
 	if op.Name == searchName {
 		return
 	}

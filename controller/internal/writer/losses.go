@@ -12,25 +12,25 @@ import (
 	"yakt/records"
 )
 
-// maxNamed limits the partitions that one warning names. The history has all of them.
-const maxNamed = 10
+// maxNamedPartitions limits the partitions that one warning names. The history has all of them.
+const maxNamedPartitions = 10
 
-// atRisk counts partitions that may lose records, and names the first ones.
-type atRisk struct {
+// partitionsAtRisk counts partitions that may lose records, and names the first ones.
+type partitionsAtRisk struct {
 	cause events.Cause
 	count int
 	names []string
 }
 
-func (a *atRisk) add(t *image.Topic, id int32) {
-	if a.count++; a.count <= maxNamed {
+func (a *partitionsAtRisk) add(t *image.Topic, id int32) {
+	if a.count++; a.count <= maxNamedPartitions {
 		a.names = append(a.names, fmt.Sprintf("%s-%d", t.Name, id))
 	}
 }
 
 // warnOfLosses logs the changes of a step that may lose records, with one line for each cause.
 func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Image) {
-	var all []atRisk
+	var all []partitionsAtRisk
 	for _, r := range step.Records {
 		// Any other change keeps two replicas in sync, or the same one. That spares most changes
 		// of a failover the search for their topic.
@@ -47,9 +47,9 @@ func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Ima
 		if cause == "" {
 			continue
 		}
-		i := slices.IndexFunc(all, func(a atRisk) bool { return a.cause == cause })
+		i := slices.IndexFunc(all, func(a partitionsAtRisk) bool { return a.cause == cause })
 		if i < 0 {
-			i, all = len(all), append(all, atRisk{cause: cause})
+			i, all = len(all), append(all, partitionsAtRisk{cause: cause})
 		}
 		all[i].add(t, c.PartitionID)
 	}
@@ -66,7 +66,7 @@ func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Ima
 // member of its ISRs. Its election will then look clean, perhaps to another active controller, so
 // the warning about those partitions comes now.
 func (w *Writer) warnOfShutdown(broker int32, before *image.Image) {
-	var alone atRisk
+	var alone partitionsAtRisk
 	if !before.ELREnabled() {
 		before.EachPartitionOfBroker(broker, func(t *image.Topic, id int32, p *image.Partition) bool {
 			if len(p.ISR) == 1 && p.ISR[0] == broker {

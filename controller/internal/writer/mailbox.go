@@ -19,11 +19,11 @@ const (
 
 // mailbox passes work from other goroutines to the writer.
 type mailbox struct {
-	gate   sync.Mutex // of Submit: the writer never waits for more than one client at mu
-	mu     sync.Mutex
-	events []func()
-	queue  *fair.Queue[Operation]
-	wake   chan struct{} // holds one token while there is mail
+	submitMu sync.Mutex // of Submit: the writer never waits for more than one client at mu
+	mu       sync.Mutex
+	events   []func()
+	queue    *fair.Queue[Operation]
+	wake     chan struct{} // holds one token while there is mail
 }
 
 // Post lets the writer call event.
@@ -48,8 +48,8 @@ func (w *Writer) Submit(op *Operation) {
 
 // push adds an operation to the queue. It returns false if the queue is full.
 func (m *mailbox) push(op *Operation) bool {
-	m.gate.Lock()
-	defer m.gate.Unlock()
+	m.submitMu.Lock()
+	defer m.submitMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.queue.Push(op, op.Source)
@@ -104,7 +104,7 @@ func (m *mailbox) next(spent time.Duration) *Operation {
 	defer m.mu.Unlock()
 	op, lastTurn := m.queue.Next(spent)
 	if op != nil {
-		op.slow = op.Source.Share == ShareClients && lastTurn >= slowPlan
+		op.fromSlowClient = op.Source.Share == ShareClients && lastTurn >= slowPlan
 	}
 	return op
 }
@@ -112,7 +112,7 @@ func (m *mailbox) next(spent time.Duration) *Operation {
 // slowPlan is a time in which the quorum could commit a batch, or several.
 const slowPlan = 5 * time.Millisecond
 
-// gathered reports whether the next batch should start now. waiting is the number of queued
+// batchMayStart reports whether the next batch should start now. waiting is the number of queued
 // operations.
 //
 // While batches are in flight, the next one waits for as many operations as they have, or for
@@ -121,7 +121,7 @@ const slowPlan = 5 * time.Millisecond
 //
 // A single client never waits. Neither do the steps of a large operation, because a flight with
 // one operation does not count.
-func (w *Writer) gathered(waiting int) bool {
+func (w *Writer) batchMayStart(waiting int) bool {
 	if len(w.flights) >= MaxInFlight {
 		return false
 	}
@@ -129,16 +129,16 @@ func (w *Writer) gathered(waiting int) bool {
 	for _, f := range w.flights {
 		inFlight += max(0, len(f.operations)-1)
 	}
-	return waiting >= inFlight || len(w.pieces) > 0
+	return waiting >= inFlight || len(w.transaction) > 0
 }
 
-// mustWait reports whether the operation of a slow client waits until quick changes are committed.
+// yieldsToQuickChange reports whether the operation of a slow client waits until quick changes are committed.
 // open is the flight of the present round, or nil.
 //
 // The writer neither appends nor settles while it plans. Without this rule, a quick change would
 // wait for three slow plans: before its own, before its append, and before its response. No other
 // operation passes the waiting one, so it waits for one commit.
-func (w *Writer) mustWait(op *Operation, open *flight) bool {
-	quick := func(f *flight) bool { return f != nil && f.quick }
-	return op.slow && (quick(open) || slices.ContainsFunc(w.flights, quick))
+func (w *Writer) yieldsToQuickChange(op *Operation, open *flight) bool {
+	quick := func(f *flight) bool { return f != nil && f.hasQuickChange }
+	return op.fromSlowClient && (quick(open) || slices.ContainsFunc(w.flights, quick))
 }

@@ -16,29 +16,29 @@ type Counters struct {
 	Unclean, FromELR     atomic.Uint64
 }
 
-// planned notes that a flight has the plans of its operations.
-func (c *Counters) planned(f *flight) {
+// observeQueueTimes notes that a flight has the plans of its operations.
+func (c *Counters) observeQueueTimes(f *flight) {
 	for _, op := range f.operations {
 		if !op.Arrived.IsZero() {
-			c.Queued.ObserveTime(max(0, f.planned.Sub(op.Arrived))) // it may arrive during the round
-			op.Arrived = time.Time{}                                // later steps do not count
+			c.Queued.ObserveTime(max(0, f.plannedAt.Sub(op.Arrived))) // it may arrive during the round
+			op.Arrived = time.Time{}                                  // later steps do not count
 		}
 	}
 }
 
-// settled notes that the operations of a flight get their responses.
-func (c *Counters) settled(f *flight, now time.Time) {
-	if f.planned.IsZero() { // the controller's own records
+// observeProcessingTimes notes that the operations of a flight get their responses.
+func (c *Counters) observeProcessingTimes(f *flight, now time.Time) {
+	if f.plannedAt.IsZero() { // the controller's own records
 		return
 	}
 	for range f.operations {
-		c.Processed.ObserveTime(now.Sub(f.planned))
+		c.Processed.ObserveTime(now.Sub(f.plannedAt))
 	}
 }
 
-// elected counts the elections between two images. It ignores batches from before the start, which
+// countElections counts the elections between two images. It ignores batches from before the start, which
 // a restarted node reads again.
-func (c *Counters) elected(then, now image.Elections, batches []records.Batch, start time.Time) {
+func (c *Counters) countElections(then, now image.Elections, batches []records.Batch, start time.Time) {
 	if then == now || len(batches) == 0 {
 		return
 	}
@@ -59,8 +59,8 @@ type progress struct {
 	at atomic.Pointer[time.Time]
 
 	// The run loop alone uses these, as they were at the last tick.
-	oldest *flight
-	pieces int
+	oldest             *flight
+	transactionBatches int
 }
 
 // Tick notes the progress, and allows a search for leaders that has failed to begin again. A run loop
@@ -72,10 +72,10 @@ func (w *Writer) Tick(now time.Time) {
 	if len(w.flights) > 0 {
 		oldest = w.flights[0]
 	}
-	if oldest == nil || oldest != p.oldest || len(w.pieces) != p.pieces {
+	if oldest == nil || oldest != p.oldest || len(w.transaction) != p.transactionBatches {
 		p.at.Store(&now)
 	}
-	p.oldest, p.pieces = oldest, len(w.pieces)
+	p.oldest, p.transactionBatches = oldest, len(w.transaction)
 }
 
 // Stuck reports whether the writer has not got on with its work for StuckAfter.

@@ -24,7 +24,7 @@ func TestOnlyNewUncleanElectionsCount(t *testing.T) {
 		if err := b.Add(unclean, 0); err != nil {
 			t.Fatal(err)
 		}
-		c.elected(before.Elections(), edit.Image().Elections(), []records.Batch{b.Batch()}, start)
+		c.countElections(before.Elections(), edit.Image().Elections(), []records.Batch{b.Batch()}, start)
 		if want := uint64(timestamp - 999); c.Unclean.Load() != want {
 			t.Errorf("%d unclean elections after a batch at %d, want %d", c.Unclean.Load(), timestamp, want)
 		}
@@ -38,7 +38,7 @@ func TestLaterStepsAreNotQueuedChanges(t *testing.T) {
 	op := &Operation{Arrived: arrived}
 	var c Counters
 	for _, ms := range []time.Duration{3, 5000} {
-		c.planned(&flight{operations: []*Operation{op}, planned: arrived.Add(ms * time.Millisecond)})
+		c.observeQueueTimes(&flight{operations: []*Operation{op}, plannedAt: arrived.Add(ms * time.Millisecond)})
 	}
 	if v := c.Queued.Values(); v.Count != 1 || v.Sum != 3000 {
 		t.Errorf("%d changes waited for %d µs, want one for 3000 µs", v.Count, v.Sum)

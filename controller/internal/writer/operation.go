@@ -31,15 +31,15 @@ type Operation struct {
 
 	Done func(Outcome) // called exactly once; may be nil
 
-	response kmsg.Response
-	begun    bool          // the first step is planned
-	end      int64         // end offset of the first image that has its records
-	refusal  *plan.Refusal // It is set if the plan has panicked, or its records could not be written.
-	ahead    int           // steps that have not settled, without the latest one
-	failed   error         // of the first step that failed
-	changed  tally         // by the steps before the last one
+	response       kmsg.Response
+	begun          bool            // the first step is planned
+	end            int64           // end offset of the first image that has its records
+	refusal        *plan.Refusal   // It is set if the plan has panicked, or its records could not be written.
+	unsettledSteps int             // steps that have not settled, without the latest one
+	firstErr       error           // of the first step that failed
+	earlierChanges partitionCounts // by the steps before the last one
 
-	slow bool // the latest plan for its client or connection was slow, see mustWait
+	fromSlowClient bool // the latest plan for its client or connection was slow, see mustWait
 }
 
 // Outcome is how an operation has ended.
@@ -60,22 +60,22 @@ func (op *Operation) decide(v *plan.View) plan.Result {
 // fromCaller reports whether the operation is somebody's request, and not the controller's own work.
 func (op *Operation) fromCaller() bool { return op.Ctx != nil }
 
-// gone reports whether the client left before the writer began with its request. Later steps go on
+// clientLeft reports whether the client left before the writer began with its request. Later steps go on
 // without the client, because a part of the work may be harmful.
-func (op *Operation) gone() bool { return !op.begun && op.Ctx != nil && op.Ctx.Err() != nil }
+func (op *Operation) clientLeft() bool { return !op.begun && op.Ctx != nil && op.Ctx.Err() != nil }
 
 // finish ends one step. The call for the last step calls Done, and reports the first
 // failure of any step. After a loss of leadership, the call for a waiting step can come before the
 // calls for steps in flight.
 func (op *Operation) finish(err error) {
-	if op.failed == nil {
-		op.failed = err
+	if op.firstErr == nil {
+		op.firstErr = err
 	}
-	if op.ahead > 0 {
-		op.ahead--
+	if op.unsettledSteps > 0 {
+		op.unsettledSteps--
 		return
 	}
-	err = op.failed
+	err = op.firstErr
 	if err == nil && op.refusal != nil {
 		err = op.refusal
 	}

@@ -95,16 +95,16 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 	return errUnwritable
 }
 
-// mustSpare reports whether the writer refuses a planned operation, because the disk has only its
+// deniesReserve reports whether the writer refuses a planned operation, because the disk has only its
 // reserve left. An operation that has begun goes on, because a part of the work may be harmful.
-func (w *Writer) mustSpare(op *Operation, result plan.Result) bool {
+func (w *Writer) deniesReserve(op *Operation, result plan.Result) bool {
 	disk, ok := w.log.(interface{ Full() bool })
 	writes := len(result.Records) > 0 || result.Rest != nil
-	return ok && disk.Full() && writes && !op.begun && !op.usesReserve()
+	return ok && disk.Full() && writes && !op.begun && !op.mayUseReserve()
 }
 
-// usesReserve reports whether an operation keeps the brokers' data available.
-func (op *Operation) usesReserve() bool {
+// mayUseReserve reports whether an operation keeps the brokers' data available.
+func (op *Operation) mayUseReserve() bool {
 	switch op.api() {
 	case "BrokerRegistration", "BrokerHeartbeat", "ControllerRegistration", "AlterPartition", "ElectLeaders",
 		"AssignReplicasToDirs", "AllocateProducerIDs", "InitProducerId",

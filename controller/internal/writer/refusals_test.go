@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestRequestsThatUseTheReserve keeps the names in usesReserve in step with those of Kafka's APIs.
+// TestRequestsThatUseTheReserve keeps the names in mayUseReserve in step with those of Kafka's APIs.
 func TestRequestsThatUseTheReserve(t *testing.T) {
 	want := []kmsg.Key{
 		kmsg.DeleteTopics, kmsg.ElectLeaders, kmsg.AlterPartition, kmsg.BrokerRegistration, kmsg.BrokerHeartbeat,
@@ -18,8 +18,8 @@ func TestRequestsThatUseTheReserve(t *testing.T) {
 			continue
 		}
 		op := &Operation{Ctx: t.Context(), Request: kmsg.RequestForKey(key)}
-		if op.usesReserve() != slices.Contains(want, kmsg.Key(key)) {
-			t.Errorf("%s uses the reserve: %t", op.api(), op.usesReserve())
+		if op.mayUseReserve() != slices.Contains(want, kmsg.Key(key)) {
+			t.Errorf("%s uses the reserve: %t", op.api(), op.mayUseReserve())
 		}
 	}
 }

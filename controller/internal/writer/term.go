@@ -59,12 +59,12 @@ func (w *Writer) openEpoch(opening func() []records.ControlRecord, end func(Outc
 				end(o)
 			}
 		}
-		w.write(&Operation{Name: "Activation", Done: end}, first)
+		w.appendOwnRecords(&Operation{Name: "Activation", Done: end}, first)
 	}
 }
 
-// write appends records of the controller's own as one batch.
-func (w *Writer) write(op *Operation, rs []records.Record) {
+// appendOwnRecords appends records of the controller's own as one batch.
+func (w *Writer) appendOwnRecords(op *Operation, rs []records.Record) {
 	parent := w.head
 	b := w.newBatch(w.cfg.Clock())
 	if err := w.add(b, parent.MetadataVersion(), rs, records.MaxBatchBytes); err != nil {

@@ -17,7 +17,7 @@ func TestManyBatchesAreNotAWrongClock(t *testing.T) {
 		if b.Timestamp() != now.UnixMilli()+i {
 			t.Fatalf("batch %d has timestamp %d", i, b.Timestamp())
 		}
-		w.stamped(b.Timestamp())
+		w.noteTimestamp(b.Timestamp())
 		w.head = replay(w.head, b)
 	}
 }

@@ -31,17 +31,17 @@ import (
 // operations wait for it.
 const MaxTransactionBytes = 64 << 20
 
-// piece is one batch of a metadata transaction, with the images before and after it.
-type piece struct {
+// transactionBatch is one batch of a metadata transaction, with the images before and after it.
+type transactionBatch struct {
 	batch          records.Batch
 	parent, result *image.Image
 	authors        []byte
 	flight         *flight
 }
 
-// transact turns an operation that was planned on the head into a metadata transaction. After an
+// prepareTransaction turns an operation that was planned on the head into a metadata transaction. After an
 // error nothing has changed.
-func (w *Writer) transact(op *Operation, result plan.Result, now time.Time) error {
+func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.Time) error {
 	level := w.head.MetadataVersion()
 	if !level.HasTransactions() {
 		return records.ErrBatchFull
@@ -51,40 +51,40 @@ func (w *Writer) transact(op *Operation, result plan.Result, now time.Time) erro
 	all = append(all, &records.BeginTransaction{Name: &name})
 	all = append(all, result.Records...)
 	all = append(all, &records.EndTransaction{})
-	batches, err := w.split(all, level, now)
+	batches, err := w.splitIntoBatches(all, level, now)
 	if err != nil {
 		return err
 	}
 	w.warnOfLosses(op, result, w.head)
-	by := op.authorOf(result, w.head)
+	by := op.noteStep(result, w.head)
 	by.Begin = w.head.EndOffset()
 	edit := w.head.Edit()
 	for _, b := range batches {
 		by.Records = b.Count()
-		p := piece{batch: b, parent: edit.Image(), authors: encodeAuthors([]author{by}), flight: new(flight)}
+		p := transactionBatch{batch: b, parent: edit.Image(), authors: encodeAuthors([]author{by}), flight: new(flight)}
 		for i, r := range all[:b.Count()] {
 			edit.Replay(r, b.BaseOffset()+int64(i))
 		}
 		edit.Advance(b.EndOffset(), b.LeaderEpoch(), b.Timestamp())
 		p.result = edit.Image()
-		w.pieces = append(w.pieces, p)
+		w.transaction = append(w.transaction, p)
 		all = all[b.Count():]
 	}
-	last := w.pieces[len(w.pieces)-1].flight
-	last.operations, last.planned = []*Operation{op}, now
-	w.Counters.planned(last)
+	last := w.transaction[len(w.transaction)-1].flight
+	last.operations, last.plannedAt = []*Operation{op}, now
+	w.Counters.observeQueueTimes(last)
 	w.head = edit.Image()
 	op.end = w.head.EndOffset()
-	last.note(op, result)
-	w.keep(result, op.end)
+	last.noteUrgency(op, result)
+	w.applySoftState(result, op.end)
 	w.cfg.Logger.Info("metadata transaction",
 		"operation", op, "offset", batches[0].BaseOffset(), "end", op.end, "batches", len(batches))
 	return nil
 }
 
-// split distributes records over batches. The first one is the next batch of the log.
-func (w *Writer) split(rs []records.Record, level records.MetadataVersion, now time.Time) ([]records.Batch, error) {
-	limit := min(w.cfg.MaxBatch, sealBytes)
+// splitIntoBatches distributes records over batches. The first one is the next batch of the log.
+func (w *Writer) splitIntoBatches(rs []records.Record, level records.MetadataVersion, now time.Time) ([]records.Batch, error) {
+	limit := min(w.cfg.MaxBatch, fullBatchBytes)
 	b := w.newBatch(now)
 	var batches []records.Batch
 	bytes := 0
@@ -111,21 +111,21 @@ func (w *Writer) split(rs []records.Record, level records.MetadataVersion, now t
 	return append(batches, b.Batch()), nil
 }
 
-// appendPiece appends the next batch of the transaction.
-func (w *Writer) appendPiece() {
-	p := w.pieces[0]
-	w.pieces[0] = piece{} // it may be large
-	w.pieces = w.pieces[1:]
+// appendTransactionBatch appends the next batch of the transaction.
+func (w *Writer) appendTransactionBatch() {
+	p := w.transaction[0]
+	w.transaction[0] = transactionBatch{} // it may be large
+	w.transaction = w.transaction[1:]
 	w.propose(p.batch, p.parent, p.result, p.authors, p.flight)
 }
 
-// dropPieces discards the rest of a transaction and refuses its operation.
-func (w *Writer) dropPieces() {
-	if len(w.pieces) == 0 {
+// dropTransaction discards the rest of a transaction and refuses its operation.
+func (w *Writer) dropTransaction() {
+	if len(w.transaction) == 0 {
 		return
 	}
-	operations := w.pieces[len(w.pieces)-1].flight.operations
-	w.pieces = nil
+	operations := w.transaction[len(w.transaction)-1].flight.operations
+	w.transaction = nil
 	for _, op := range operations {
 		op.finish(errNotActive)
 	}

@@ -32,9 +32,9 @@ import (
 )
 
 const (
-	// sealBytes closes a batch: it takes no further operation once it is as large as this. The
+	// fullBatchBytes closes a batch: it takes no further operation once it is as large as this. The
 	// batches of a metadata transaction have the same limit.
-	sealBytes = 512 << 10
+	fullBatchBytes = 512 << 10
 	// MaxInFlight limits the batches that wait for their commit. Operations gather meanwhile and
 	// share the next batch.
 	MaxInFlight = 4
@@ -52,18 +52,18 @@ const (
 // flight is a group of operations whose responses wait for one event. The event is the commit of
 // their batch or, without records, a confirmation of the leadership.
 type flight struct {
-	operations []*Operation
-	batch      bool
-	quick      bool  // it has a batch, and an operation that took less than slowPlan
-	urgent     int64 // the end of its last operation that brokers must learn of at once; 0: none
-	settled    bool
-	err        error
-	planned    time.Time
+	operations     []*Operation
+	hasBatch       bool
+	hasQuickChange bool  // it has a batch, and an operation that took less than slowPlan
+	urgentEnd      int64 // the end of its last operation that brokers must learn of at once; 0: none
+	settled        bool
+	err            error
+	plannedAt      time.Time
 }
 
-// note makes a flight urgent if an operation changes a broker or a partition, because clients wait
+// noteUrgency makes a flight urgent if an operation changes a broker or a partition, because clients wait
 // for that. They do not wait when a leader changes its own ISR.
-func (f *flight) note(op *Operation, result plan.Result) {
+func (f *flight) noteUrgency(op *Operation, result plan.Result) {
 	for _, r := range result.Records {
 		switch r := r.(type) {
 		case *records.PartitionChange:
@@ -74,7 +74,7 @@ func (f *flight) note(op *Operation, result plan.Result) {
 		default:
 			continue
 		}
-		f.urgent = op.end
+		f.urgentEnd = op.end
 		return
 	}
 }
@@ -114,27 +114,27 @@ type Config struct {
 // and call IndexToken and Stuck.
 type Writer struct {
 	mailbox
-	*committed
+	*publisher
 	Counters Counters
 
 	cfg       Config
 	log       Log
 	mutations mutationBuckets
 	tokens    atomic.Pointer[image.TokenIndex]
-	indexing  sync.Mutex // held during an update of tokens
+	tokensMu  sync.Mutex // held during an update of tokens
 	progress  progress
 
-	active     bool  // this node is the active controller, so operations are planned
-	term       int32 // of the present leadership or activation; 0 on a standby
-	head       *image.Image
-	abandoning bool          // the head was abandoned, and flights have not settled
-	postponed  *Operation    // did not fit or had to wait, and is the first of the next round
-	spent      time.Duration // on the latest operation
-	pieces     []piece       // of a metadata transaction, still to append
-	stamps     stamps
-	proposed   time.Time // of the latest batch
-	flights    []*flight
-	search     leaderSearch
+	active         bool  // this node is the active controller, so operations are planned
+	term           int32 // of the present leadership or activation; 0 on a standby
+	head           *image.Image
+	abandoning     bool               // the head was abandoned, and flights have not settled
+	postponed      *Operation         // did not fit or had to wait, and is the first of the next round
+	planTime       time.Duration      // on the latest operation
+	transaction    []transactionBatch // of a metadata transaction, still to append
+	timestamps     timestampState
+	lastProposedAt time.Time // of the latest batch
+	flights        []*flight
+	search         leaderSearch
 }
 
 // New returns a writer on a standby. Call Attach next.
@@ -143,7 +143,7 @@ func New(cfg Config) *Writer {
 		cfg: cfg, mutations: newMutationBuckets(), search: leaderSearch{vacating: map[*Operation]bool{}},
 		mailbox: mailbox{queue: fair.NewQueue[Operation](numShares), wake: make(chan struct{}, 1)},
 	}
-	w.committed = newCommitted(&w.Counters, cfg.Clock(), func() {
+	w.publisher = newPublisher(&w.Counters, cfg.Clock(), func() {
 		w.Post(func() {
 			if !w.abandoning {
 				w.abandon()
@@ -162,7 +162,7 @@ func (w *Writer) Attach(log Log) { w.log = log }
 func (w *Writer) Head() *image.Image { return w.head }
 
 // Proposed returns the time of the latest batch.
-func (w *Writer) Proposed() time.Time { return w.proposed }
+func (w *Writer) Proposed() time.Time { return w.lastProposedAt }
 
 // Step handles all events and appends at most one batch. It returns false if there was nothing to
 // do.
@@ -178,30 +178,30 @@ func (w *Writer) Step() bool {
 	if !w.abandoning {
 		w.searchLeaders()
 	}
-	ready := !w.abandoning && w.gathered(w.Waiting())
+	ready := !w.abandoning && w.batchMayStart(w.Waiting())
 	return ready && w.proceed() || len(events) > 0
 }
 
 // proceed appends the next batch. It returns false if there is nothing to append.
 func (w *Writer) proceed() bool {
-	if len(w.pieces) > 0 {
-		w.appendPiece()
+	if len(w.transaction) > 0 {
+		w.appendTransactionBatch()
 		return true
 	}
-	return w.round()
+	return w.runRound()
 }
 
-// next returns the operation whose turn it is, or nil. It skips requests whose connection is
+// nextOperation returns the operation whose turn it is, or nil. It skips requests whose connection is
 // closed.
-func (w *Writer) next() *Operation {
+func (w *Writer) nextOperation() *Operation {
 	if op := w.postponed; op != nil {
 		w.postponed = nil
 		return op
 	}
 	for {
-		op := w.mailbox.next(w.spent)
-		w.spent = 0
-		if op == nil || !op.gone() {
+		op := w.mailbox.next(w.planTime)
+		w.planTime = 0
+		if op == nil || !op.clientLeft() {
 			return op
 		}
 		op.finish(ErrGone)
@@ -218,36 +218,36 @@ type round struct {
 	flight  *flight
 }
 
-// round plans waiting operations until a batch is full or the time is over, and appends the batch.
+// runRound plans waiting operations until a batch is full or the time is over, and appends the batch.
 // It returns false if it can plan no operation now.
-func (w *Writer) round() bool {
-	op := w.next()
+func (w *Writer) runRound() bool {
+	op := w.nextOperation()
 	if op == nil {
 		return false
 	}
 	now := w.cfg.Clock()
-	if w.mustWait(op, nil) || len(w.flights) > 0 && w.clockIsBehind(now) {
+	if w.yieldsToQuickChange(op, nil) || len(w.flights) > 0 && w.clockIsBehind(now) {
 		w.postponed = op
 		return false
 	}
-	r := &round{now: now, edit: w.head.Edit(), flight: &flight{planned: now}, view: w.View(now)}
-	for latest := now; op != nil; op = w.next() {
-		if w.mustWait(op, r.flight) {
+	r := &round{now: now, edit: w.head.Edit(), flight: &flight{plannedAt: now}, view: w.View(now)}
+	for latest := now; op != nil; op = w.nextOperation() {
+		if w.yieldsToQuickChange(op, r.flight) {
 			w.postponed = op
 			break
 		}
-		more := w.plan(r, op)
+		more := w.planOperation(r, op)
 		end := w.cfg.Clock()
 		if r.batch != nil && end.Sub(latest) < slowPlan {
-			r.flight.quick = true
+			r.flight.hasQuickChange = true
 		}
-		w.spent, latest = w.spent+end.Sub(latest), end // a postponed operation is planned twice
+		w.planTime, latest = w.planTime+end.Sub(latest), end // a postponed operation is planned twice
 		if !more || end.Sub(now) >= maxRound {
 			break
 		}
 	}
 	if len(r.flight.operations) > 0 {
-		w.seal(r)
+		w.endRound(r)
 	}
 	return true
 }
@@ -260,10 +260,10 @@ func (w *Writer) View(now time.Time) plan.View {
 	return v
 }
 
-// plan plans an operation in the round. It returns false if the round takes no further one. If the
+// planOperation plans an operation in the round. It returns false if the round takes no further one. If the
 // operation does not fit, the next round plans it again. If it does not fit into an empty batch
 // either, it becomes a metadata transaction.
-func (w *Writer) plan(r *round, op *Operation) bool {
+func (w *Writer) planOperation(r *round, op *Operation) bool {
 	f := r.flight
 	if op.Control != nil { // control records have a batch of their own
 		if r.batch != nil {
@@ -276,19 +276,19 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 	}
 	leaderless := r.edit.View().NumLeaderless()
 	result := w.decide(r, op)
-	if w.mustSpare(op, result) {
+	if w.deniesReserve(op, result) {
 		op.refusal, result = ErrDiskFull, plan.Result{}
 	}
-	err := w.take(r, op, result)
+	err := w.addToRound(r, op, result)
 	if errors.Is(err, records.ErrBatchFull) {
 		if len(f.operations) > 0 {
 			w.postponed = op
 			return false
 		}
-		err = w.transact(op, result, r.now)
+		err = w.prepareTransaction(op, result, r.now)
 		if err == nil {
-			w.search.note(op, result, leaderless, w.head)
-			w.queueRest(op, result)
+			w.search.noteStep(op, result, leaderless, w.head)
+			w.queueNextStep(op, result)
 			return false
 		}
 	}
@@ -299,25 +299,25 @@ func (w *Writer) plan(r *round, op *Operation) bool {
 	if err != nil {
 		op.refusal = w.refuseUnwritable(op, len(result.Records), err)
 	}
-	w.search.note(op, result, leaderless, r.edit.View())
-	w.queueRest(op, result)
+	w.search.noteStep(op, result, leaderless, r.edit.View())
+	w.queueNextStep(op, result)
 	op.end = r.edit.View().EndOffset()
-	f.note(op, result)
+	f.noteUrgency(op, result)
 	f.operations = append(f.operations, op)
 	if result.Rest != nil {
 		return false // the commit of this step and the plan of the next one overlap
 	}
-	return r.batch == nil || r.batch.Size() < sealBytes
+	return r.batch == nil || r.batch.Size() < fullBatchBytes
 }
 
-// seal appends the batch of the round. Without records, the responses wait for a confirmation of
+// endRound appends the batch of the round. Without records, the responses wait for a confirmation of
 // the leadership.
-func (w *Writer) seal(r *round) {
+func (w *Writer) endRound(r *round) {
 	f := r.flight
-	w.Counters.planned(f)
+	w.Counters.observeQueueTimes(f)
 	if r.batch == nil || r.batch.Len() == 0 {
 		w.flights = append(w.flights, f)
-		w.log.Verify(w.verified(f))
+		w.log.Verify(w.verifyCallback(f))
 		return
 	}
 	parent := w.head
@@ -340,8 +340,8 @@ func (w *Writer) decide(r *round, op *Operation) plan.Result {
 	return result
 }
 
-// take adds the result of a plan to the round. After an error nothing has changed.
-func (w *Writer) take(r *round, op *Operation, result plan.Result) error {
+// addToRound adds the result of a plan to the round. After an error nothing has changed.
+func (w *Writer) addToRound(r *round, op *Operation, result plan.Result) error {
 	head := r.edit.View()
 	next, n := head.EndOffset(), len(result.Records)
 	if n > 0 {
@@ -355,18 +355,18 @@ func (w *Writer) take(r *round, op *Operation, result plan.Result) error {
 		if err := w.add(r.batch, head.MetadataVersion(), result.Records, w.cfg.MaxBatch); err != nil {
 			return err
 		}
-		r.authors = append(r.authors, op.authorOf(result, head))
+		r.authors = append(r.authors, op.noteStep(result, head))
 		w.warnOfLosses(op, result, head)
 		w.cfg.Planned(op.Request, result.Records, head)
 		r.edit = changed
 	}
-	w.keep(result, next+int64(n))
+	w.applySoftState(result, next+int64(n))
 	return nil
 }
 
-// keep applies the changes of soft state that belong to a plan. end is the end offset of its
+// applySoftState applies the changes of soft state that belong to a plan. end is the end offset of its
 // records.
-func (w *Writer) keep(result plan.Result, end int64) {
+func (w *Writer) applySoftState(result plan.Result, end int64) {
 	if result.Session != nil {
 		w.cfg.ChangeSession(result.Session, end)
 	}
@@ -375,11 +375,11 @@ func (w *Writer) keep(result plan.Result, end int64) {
 	}
 }
 
-// queueRest queues the next step of an operation. It does not wait for the commit of this one. If
+// queueNextStep queues the next step of an operation. It does not wait for the commit of this one. If
 // this one is lost, the next one finds its work undone and does it.
-func (w *Writer) queueRest(op *Operation, step plan.Result) {
+func (w *Writer) queueNextStep(op *Operation, step plan.Result) {
 	if step.Rest != nil && op.refusal == nil {
-		op.Plan, op.begun, op.ahead = step.Rest, true, op.ahead+1
+		op.Plan, op.begun, op.unsettledSteps = step.Rest, true, op.unsettledSteps+1
 		w.mailbox.queueStep(op)
 	}
 }
@@ -441,31 +441,31 @@ func (w *Writer) append(b records.Batch, parent *image.Image, authors []byte, f 
 
 // propose passes the batch of a flight to the log.
 func (w *Writer) propose(b records.Batch, parent, result *image.Image, authors []byte, f *flight) {
-	f.batch = true
+	f.hasBatch = true
 	w.flights = append(w.flights, f)
-	w.stamped(b.Timestamp())
-	w.proposed = w.cfg.Clock()
-	w.committed.propose(proposal{
+	w.noteTimestamp(b.Timestamp())
+	w.lastProposedAt = w.cfg.Clock()
+	w.publisher.propose(proposal{
 		base: b.BaseOffset(), epoch: b.LeaderEpoch(), length: len(b), crc: b.CRC(), parent: parent, result: result,
 	})
-	w.log.Append(b, authors, w.settler(f))
+	w.log.Append(b, authors, w.settleCallback(f))
 }
 
-// settler returns the callback for the outcome of a flight.
-func (w *Writer) settler(f *flight) func(error) {
+// settleCallback returns the callback for the outcome of a flight.
+func (w *Writer) settleCallback(f *flight) func(error) {
 	return func(err error) {
-		if err == nil && f.urgent > 0 {
-			w.cfg.Hurry(f.urgent) // here, because the writer may be planning the next step
+		if err == nil && f.urgentEnd > 0 {
+			w.cfg.Hurry(f.urgentEnd) // here, because the writer may be planning the next step
 		}
 		w.Post(func() { w.settle(f, err) })
 	}
 }
 
-// verified returns the callback for a confirmation of leadership. The confirmation counts only in
+// verifyCallback returns the callback for a confirmation of leadership. The confirmation counts only in
 // the term in which the responses were planned. This node may have lost the leadership and won it
 // again before the writer noticed. Another leader may have written in between.
-func (w *Writer) verified(f *flight) func(error) {
-	settle, planned := w.settler(f), w.term
+func (w *Writer) verifyCallback(f *flight) func(error) {
+	settle, planned := w.settleCallback(f), w.term
 	return func(err error) {
 		if term, leading := w.log.Leading(); err == nil && (!leading || term != planned) {
 			err = errNotActive
@@ -486,10 +486,10 @@ func (w *Writer) settle(f *flight, err error) {
 		first := w.flights[0]
 		w.flights[0] = nil // its requests and responses may be large
 		w.flights = w.flights[1:]
-		if first.err == nil && w.abandoning && !first.batch {
+		if first.err == nil && w.abandoning && !first.hasBatch {
 			first.err = errAbandoned
 		}
-		w.Counters.settled(first, w.cfg.Clock())
+		w.Counters.observeProcessingTimes(first, w.cfg.Clock())
 		for _, op := range first.operations {
 			op.finish(first.err)
 		}
@@ -502,9 +502,9 @@ func (w *Writer) settle(f *flight, err error) {
 
 // abandon discards all planned work that is not committed.
 func (w *Writer) abandon() {
-	w.dropPieces()
+	w.dropTransaction()
 	w.abandoning = len(w.flights) > 0
-	w.committed.abandon()
+	w.publisher.abandon()
 	w.resetHead()
 	w.search.wanted = true // elections may be among the lost records, or those of the previous leader
 }
@@ -548,7 +548,7 @@ func (w *Writer) IndexToken(from access.Caller, req kmsg.Request) {
 	if _, known := w.tokens.Load().ID(secret); known || !from.MayUseTokens() {
 		return
 	}
-	w.indexing.Lock()
-	defer w.indexing.Unlock()
+	w.tokensMu.Lock()
+	defer w.tokensMu.Unlock()
 	w.tokens.Store(w.tokens.Load().Update(w.Image()))
 }

@@ -40,7 +40,7 @@ func TestOnlyTheSameTermConfirmsLeadership(t *testing.T) {
 			Done:    func(o Outcome) { ended = &o },
 		}}}
 		w.flights = append(w.flights, f)
-		done := w.verified(f)
+		done := w.verifyCallback(f)
 		log.term = test.term
 		done(nil)
 		w.Step()
