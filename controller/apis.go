@@ -17,9 +17,9 @@ import (
 
 // api is one row of the table of APIs. It has either plan, or query, or begin.
 type api struct {
-	key, min, max int16
-	forwardable   bool // brokers may send it in an envelope, for their clients
-	ready         bool // the finish of begin never waits
+	key, minVersion, maxVersion int16
+	forwardable                 bool // brokers may send it in an envelope, for their clients
+	neverWaits                  bool // the finish of begin never waits
 
 	// permission is the operation on the cluster that a caller needs for any such request. If it is 0,
 	// the function below checks the permissions, or the response reveals and changes nothing.
@@ -34,11 +34,11 @@ type api struct {
 	// query answers from the published image.
 	query func(*query.Context, kmsg.Request) kmsg.Response
 	// begin serves everything else, such as a request that waits. See Controller.Begin.
-	begin func(*Controller, context.Context, access.Caller, kmsg.Request) finish
+	begin func(*Controller, context.Context, access.Caller, kmsg.Request) finishFunc
 }
 
-// finish returns the answer to a request that has begun. It may wait for it.
-type finish func() (answer, error)
+// finishFunc returns the answer to a request that has begun. It may wait for it.
+type finishFunc func() (answer, error)
 
 // answer is the response to a request.
 type answer struct {
@@ -63,68 +63,68 @@ var apis = map[int16]*api{}
 
 func init() { // a variable's initial value could not refer to envelope, which reads the table
 	for _, row := range []*api{
-		beginning(4, 18, fetch).needs(access.ClusterAction),
-		serving(0, 13, metadata).withoutWaiting(),
-		serving(0, 6, findCoordinator).withoutWaiting(),
-		asking(0, 5, query.ListGroups),
-		asking(0, 1, query.SASLHandshake),
-		asking(0, 5, query.APIVersions),
-		changing(2, 7, plan.CreateTopics, refuseCreateTopics).forwarded(),
-		changing(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwarded(),
-		beginning(0, 5, initProducerID),
-		asking(1, 3, query.DescribeACLs).needs(access.Describe),
-		changing(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwarded().needs(access.Alter),
-		changing(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwarded().needs(access.Alter),
-		asking(1, 4, query.DescribeConfigs),
-		changing(0, 2, plan.AlterConfigs, refuseAlterConfigs).forwarded(),
-		asking(0, 2, query.SASLAuthenticate),
-		asking(1, 5, query.DescribeLogDirs).needs(access.Describe),
-		changing(0, 3, plan.CreatePartitions, refuseCreatePartitions).forwarded(),
-		changing(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded(),
-		changing(1, 3, plan.CreateDelegationToken, refuseRequest).forwarded(),
-		changing(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().through(admitToken),
-		changing(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().through(admitToken),
-		asking(1, 3, query.DescribeDelegationToken),
-		changing(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter),
-		changing(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
+		twoPhaseAPI(4, 18, fetch).needs(access.ClusterAction),
+		handlerAPI(0, 13, metadata).withoutWaiting(),
+		handlerAPI(0, 6, findCoordinator).withoutWaiting(),
+		queryAPI(0, 5, query.ListGroups),
+		queryAPI(0, 1, query.SASLHandshake),
+		queryAPI(0, 5, query.APIVersions),
+		changeAPI(2, 7, plan.CreateTopics, refuseCreateTopics).forwarded(),
+		changeAPI(1, 6, plan.DeleteTopics, refuseDeleteTopics).forwarded(),
+		twoPhaseAPI(0, 5, initProducerID),
+		queryAPI(1, 3, query.DescribeACLs).needs(access.Describe),
+		changeAPI(1, 3, plan.CreateACLs, plan.CreateACLsRefusal).forwarded().needs(access.Alter),
+		changeAPI(1, 3, plan.DeleteACLs, plan.DeleteACLsRefusal).forwarded().needs(access.Alter),
+		queryAPI(1, 4, query.DescribeConfigs),
+		changeAPI(0, 2, plan.AlterConfigs, refuseAlterConfigs).forwarded(),
+		queryAPI(0, 2, query.SASLAuthenticate),
+		queryAPI(1, 5, query.DescribeLogDirs).needs(access.Describe),
+		changeAPI(0, 3, plan.CreatePartitions, refuseCreatePartitions).forwarded(),
+		changeAPI(0, 1, plan.IncrementalAlterConfigs, refuseIncrementalAlterConfigs).forwarded(),
+		changeAPI(1, 3, plan.CreateDelegationToken, refuseRequest).forwarded(),
+		changeAPI(1, 2, plan.RenewDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
+		changeAPI(1, 2, plan.ExpireDelegationToken, refuseRequest).forwarded().admittedBy(admitToken),
+		queryAPI(1, 3, query.DescribeDelegationToken),
+		changeAPI(0, 2, plan.ElectLeaders, plan.ElectLeadersRefusal).forwarded().needs(access.Alter),
+		changeAPI(0, 1, plan.AlterPartitionAssignments, plan.AlterPartitionAssignmentsRefusal).
 			forwarded().needs(access.Alter),
-		asking(0, 0, query.ListPartitionReassignments).forwarded().needs(access.Describe),
-		serving(0, 2, describeQuorum).forwarded().needs(access.Describe),
-		asking(0, 1, query.DescribeClientQuotas).needs(access.DescribeConfigs),
-		changing(0, 1, plan.AlterClientQuotas, plan.AlterClientQuotasRefusal).forwarded().needs(access.AlterConfigs),
-		asking(0, 0, query.DescribeUserScramCredentials).needs(access.Describe),
-		changing(0, 0, plan.AlterUserScramCredentials, plan.AlterUserScramCredentialsRefusal).
+		queryAPI(0, 0, query.ListPartitionReassignments).forwarded().needs(access.Describe),
+		handlerAPI(0, 2, describeQuorum).forwarded().needs(access.Describe),
+		queryAPI(0, 1, query.DescribeClientQuotas).needs(access.DescribeConfigs),
+		changeAPI(0, 1, plan.AlterClientQuotas, plan.AlterClientQuotasRefusal).forwarded().needs(access.AlterConfigs),
+		queryAPI(0, 0, query.DescribeUserScramCredentials).needs(access.Describe),
+		changeAPI(0, 0, plan.AlterUserScramCredentials, plan.AlterUserScramCredentialsRefusal).
 			forwarded().needs(access.Alter),
-		serving(0, 2, vote).needs(access.ClusterAction).withoutWaiting(),
-		changing(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction).through(admitBroker),
-		changing(0, 2, plan.UpdateFeatures, refuseRequest).forwarded().needs(access.Alter),
-		beginning(0, 0, envelope).needs(access.ClusterAction),
-		serving(0, 1, fetchSnapshot).needs(access.ClusterAction),
-		serving(0, 2, describeCluster),
-		changing(0, 4, plan.RegisterBroker, refuseRequest).needs(access.ClusterAction).through(admitRegistration),
-		changing(0, 2, plan.Heartbeat, refuseRequest).needs(access.ClusterAction).through(admitHeartbeat),
-		changing(0, 0, plan.UnregisterBroker, refuseRequest).forwarded().needs(access.Alter),
-		asking(0, 2, query.ListTransactions),
-		changing(0, 0, plan.AllocateProducerIDs, refuseRequest).needs(access.ClusterAction).through(admitBroker),
-		asking(0, 1, query.ConsumerGroupHeartbeat),
-		changing(0, 0, plan.RegisterController, refuseRequest).needs(access.ClusterAction).through(admitRegistration),
-		changing(0, 0, plan.AssignReplicasToDirs, refuseRequest).needs(access.ClusterAction).through(admitBroker),
-		asking(0, 1, query.ListConfigResources).needs(access.DescribeConfigs),
-		asking(0, 0, query.DescribeTopicPartitions),
-		serving(0, 1, addVoter).forwarded().needs(access.Alter),
-		serving(0, 0, removeVoter).forwarded().needs(access.Alter),
-		changing(0, 0, plan.UnregisterController, refuseRequest).forwarded().needs(access.Alter),
+		handlerAPI(0, 2, vote).needs(access.ClusterAction).withoutWaiting(),
+		changeAPI(2, 3, plan.AlterPartition, refuseRequest).needs(access.ClusterAction).admittedBy(admitBroker),
+		changeAPI(0, 2, plan.UpdateFeatures, refuseRequest).forwarded().needs(access.Alter),
+		twoPhaseAPI(0, 0, envelope).needs(access.ClusterAction),
+		handlerAPI(0, 1, fetchSnapshot).needs(access.ClusterAction),
+		handlerAPI(0, 2, describeCluster),
+		changeAPI(0, 4, plan.RegisterBroker, refuseRequest).needs(access.ClusterAction).admittedBy(admitRegistration),
+		changeAPI(0, 2, plan.Heartbeat, refuseRequest).needs(access.ClusterAction).admittedBy(admitHeartbeat),
+		changeAPI(0, 0, plan.UnregisterBroker, refuseRequest).forwarded().needs(access.Alter),
+		queryAPI(0, 2, query.ListTransactions),
+		changeAPI(0, 0, plan.AllocateProducerIDs, refuseRequest).needs(access.ClusterAction).admittedBy(admitBroker),
+		queryAPI(0, 1, query.ConsumerGroupHeartbeat),
+		changeAPI(0, 0, plan.RegisterController, refuseRequest).needs(access.ClusterAction).admittedBy(admitRegistration),
+		changeAPI(0, 0, plan.AssignReplicasToDirs, refuseRequest).needs(access.ClusterAction).admittedBy(admitBroker),
+		queryAPI(0, 1, query.ListConfigResources).needs(access.DescribeConfigs),
+		queryAPI(0, 0, query.DescribeTopicPartitions),
+		handlerAPI(0, 1, addVoter).forwarded().needs(access.Alter),
+		handlerAPI(0, 0, removeVoter).forwarded().needs(access.Alter),
+		changeAPI(0, 0, plan.UnregisterController, refuseRequest).forwarded().needs(access.Alter),
 	} {
 		apis[row.key] = row
-		versions = append(versions, query.APIVersion{Key: row.key, Min: row.min, Max: row.max})
+		versions = append(versions, query.APIVersion{Key: row.key, Min: row.minVersion, Max: row.maxVersion})
 	}
 	slices.SortFunc(versions, func(a, b query.APIVersion) int { return cmp.Compare(a.Key, b.Key) })
 	isVote := func(v query.APIVersion) bool { return v.Key == kmsg.Vote.Int16() }
 	versionsWithoutVote = slices.DeleteFunc(slices.Clone(versions), isVote)
 }
 
-// changing returns the row of an API that changes metadata.
-func changing[Q kmsg.Request, R kmsg.Response](
+// changeAPI returns the row of an API that changes metadata.
+func changeAPI[Q kmsg.Request, R kmsg.Response](
 	min, max int16, decide func(*plan.View, Q) plan.Result, refuse func(Q, *plan.Refusal) R,
 ) *api {
 	row := newAPI[Q](min, max)
@@ -134,29 +134,29 @@ func changing[Q kmsg.Request, R kmsg.Response](
 	return row
 }
 
-// asking returns the row of an API that reads metadata.
-func asking[Q kmsg.Request](min, max int16, respond func(*query.Context, Q) kmsg.Response) *api {
+// queryAPI returns the row of an API that reads metadata.
+func queryAPI[Q kmsg.Request](min, max int16, respond func(*query.Context, Q) kmsg.Response) *api {
 	row := newAPI[Q](min, max)
 	row.query = func(q *query.Context, req kmsg.Request) kmsg.Response { return respond(q, req.(Q)) }
 	return row
 }
 
-// serving returns the row of an API that is neither a plan nor a query alone, and does all its work
+// handlerAPI returns the row of an API that is neither a plan nor a query alone, and does all its work
 // when it finishes.
-func serving[Q kmsg.Request](
+func handlerAPI[Q kmsg.Request](
 	min, max int16, serve func(*Controller, context.Context, access.Caller, Q) (answer, error),
 ) *api {
-	return beginning(min, max, func(c *Controller, ctx context.Context, from access.Caller, req Q) finish {
+	return twoPhaseAPI(min, max, func(c *Controller, ctx context.Context, from access.Caller, req Q) finishFunc {
 		return func() (answer, error) { return serve(c, ctx, from, req) }
 	})
 }
 
-// beginning is serving for an API that does a part of its work in the order of arrival.
-func beginning[Q kmsg.Request](
-	min, max int16, begin func(*Controller, context.Context, access.Caller, Q) finish,
+// twoPhaseAPI is serving for an API that does a part of its work in the order of arrival.
+func twoPhaseAPI[Q kmsg.Request](
+	min, max int16, begin func(*Controller, context.Context, access.Caller, Q) finishFunc,
 ) *api {
 	row := newAPI[Q](min, max)
-	row.begin = func(c *Controller, ctx context.Context, from access.Caller, req kmsg.Request) finish {
+	row.begin = func(c *Controller, ctx context.Context, from access.Caller, req kmsg.Request) finishFunc {
 		return begin(c, ctx, from, req.(Q))
 	}
 	return row
@@ -164,7 +164,7 @@ func beginning[Q kmsg.Request](
 
 func newAPI[Q kmsg.Request](min, max int16) *api {
 	var req Q // nil has a key, too
-	return &api{key: req.Key(), min: min, max: max, refuse: refuseRequest[kmsg.Request]}
+	return &api{key: req.Key(), minVersion: min, maxVersion: max, refuse: refuseRequest[kmsg.Request]}
 }
 
 // needs sets the operation on the cluster that a caller needs for any such request.
@@ -173,7 +173,7 @@ func (row *api) needs(permission access.Operation) *api {
 	return row
 }
 
-func (row *api) through(admit func(*Controller, writer.Operation)) *api {
+func (row *api) admittedBy(admit func(*Controller, writer.Operation)) *api {
 	row.admit = admit
 	return row
 }
@@ -184,7 +184,7 @@ func (row *api) forwarded() *api {
 }
 
 func (row *api) withoutWaiting() *api {
-	row.ready = true
+	row.neverWaits = true
 	return row
 }
 

@@ -277,7 +277,7 @@ func (c *Controller) elect(
 	choices balance.Choices, dryRun bool,
 ) (Elections, error) {
 	var planned plan.Result
-	done, err := c.manual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
+	done, err := c.runManual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
 		if planned = plan.ElectChosen(v, req, choices.Leaders); dryRun {
 			return plan.ManualResponse{}, plan.Result{}
 		}

@@ -69,7 +69,7 @@ func BenchmarkReadTopics(b *testing.B) {
 	describeOne.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: name}}
 	for _, shared := range []bool{false, true} {
 		if shared {
-			q.Encoded = new(Controller).encoded.For(q.Image)
+			q.Encoded = new(Controller).encodedTopics.For(q.Image)
 		}
 		for _, c := range []struct {
 			name    string

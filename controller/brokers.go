@@ -16,9 +16,9 @@ import (
 	"yakt/controller/query"
 )
 
-// confirmations is the number of times in a session that a majority must confirm the leader of a
+// confirmationsPerSession is the number of times in a session that a majority must confirm the leader of a
 // steady heartbeat. So a deposed leader responds for at most a tenth of a session.
-const confirmations = 10
+const confirmationsPerSession = 10
 
 // admitHeartbeat answers a heartbeat that changes nothing, and passes any other one to the writer.
 func admitHeartbeat(c *Controller, op writer.Operation) {
@@ -54,20 +54,20 @@ func (c *Controller) steadyHeartbeat(
 	b, ok := c.Image().Broker(req.BrokerID)
 	if !ok || b.Epoch != req.BrokerEpoch {
 		if req.WantShutdown && c.observers.IsWaiting(req.BrokerID, now) { // its registration is among the lost records
-			return letStop(req)
+			return shutDownNowResponse(req)
 		}
 		return nil
 	}
 	held := c.brokers.Heartbeat(ctx, b, req, host, now)
-	if held || !c.log.Confirmed(c.settings.SessionTimeout/confirmations) || !c.leads(term) {
+	if held || !c.log.Confirmed(c.settings.SessionTimeout/confirmationsPerSession) || !c.leads(term) {
 		return nil
 	}
 	// This image is newer than the last operation that held the broker.
 	return plan.SteadyHeartbeat(&plan.View{Image: c.Image(), Sessions: c.brokers}, req)
 }
 
-// letStop returns the response that ends the controlled shutdown of a broker at once.
-func letStop(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
+// shutDownNowResponse returns the response that ends the controlled shutdown of a broker at once.
+func shutDownNowResponse(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
 	resp.IsFenced, resp.ShouldShutdown = true, true
 	return resp

@@ -33,7 +33,7 @@ func recordCallers(t *testing.T, seen map[int16]access.Caller) {
 				return req.ResponseKind()
 			}
 		case key != kmsg.Envelope.Int16():
-			row.begin = func(_ *Controller, _ context.Context, from access.Caller, req kmsg.Request) finish {
+			row.begin = func(_ *Controller, _ context.Context, from access.Caller, req kmsg.Request) finishFunc {
 				return func() (answer, error) {
 					seen[key] = from
 					return answer{response: req.ResponseKind()}, nil
@@ -50,7 +50,7 @@ func TestEveryDecisionKnowsItsCaller(t *testing.T) {
 	recordCallers(t, direct)
 	for key, row := range apis {
 		req := kmsg.RequestForKey(key)
-		req.SetVersion(row.max)
+		req.SetVersion(row.maxVersion)
 		if key == kmsg.Envelope.Int16() {
 			continue // it decides nothing itself
 		}
@@ -74,7 +74,7 @@ func TestEveryDecisionKnowsItsCaller(t *testing.T) {
 			continue
 		}
 		req := kmsg.RequestForKey(key)
-		req.SetVersion(row.max)
+		req.SetVersion(row.maxVersion)
 		envelope := forward(req)
 		envelope.RequestPrincipal = append(append([]byte{0, 0, 5}, "User\x06alice"...), 1, 0)
 		envelope.ClientHostAddress = []byte{192, 0, 2, 7}
@@ -91,7 +91,7 @@ func TestEveryDecisionKnowsItsCaller(t *testing.T) {
 func TestManualOperationsKnowTheirCaller(t *testing.T) {
 	c, _ := start(t)
 	var first, rest access.Caller
-	_, err := c.manual(t.Context(), alice, "Test", func(v *plan.View) (plan.ManualResponse, plan.Result) {
+	_, err := c.runManual(t.Context(), alice, "Test", func(v *plan.View) (plan.ManualResponse, plan.Result) {
 		first = v.Caller
 		return plan.ManualResponse{Rest: func(v *plan.View) (plan.ManualResponse, plan.Result) {
 			rest = v.Caller

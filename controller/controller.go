@@ -100,37 +100,37 @@ func (cfg Config) ping() func(context.Context, *image.Broker, func()) {
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
 // Tick.
 type Controller struct {
-	nodeID       int32
-	listenerName string
-	ownEndpoints []records.VoterEndpoint
-	ownVoter     atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
-	hidden       bool
-	clusterID    string
-	logger       *slog.Logger
-	onPanic      func(request, principal, host string, value any)
-	clock        func() time.Time
-	log          Log
-	reader       shared.Reader // of the log
-	timeline     changes.Timeline
-	building     fair.Gate // for large responses
-	encoded      shared.Topics
-	settings     *plan.Settings
-	writer       *writer.Writer
-	brokers      *liveness.Tracker
-	observers    *observers.Server
-	producerIDs  producerIDs
-	referrals    *referrals.Referrals
-	activeTerm   atomic.Int32 // the term in which this node is the active controller; 0: it is not
-	lease        lease
-	changing     sync.Mutex   // held during a change of the quorum
-	busy         atomic.Int64 // nanoseconds in which the run loop has worked
-	balancing    balancing
-	directWaits  atomic.Int32 // see maxDirectWaits
+	nodeID         int32
+	listenerName   string
+	ownEndpoints   []records.VoterEndpoint
+	ownVoter       atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
+	hideController bool
+	clusterID      string
+	logger         *slog.Logger
+	onPanic        func(request, principal, host string, value any)
+	clock          func() time.Time
+	log            Log
+	logReader      shared.Reader // of the log
+	timeline       changes.Timeline
+	largeResponses fair.Gate // for large responses
+	encodedTopics  shared.Topics
+	settings       *plan.Settings
+	writer         *writer.Writer
+	brokers        *liveness.Tracker
+	observers      *observers.Server
+	producerIDs    producerIDs
+	referrals      *referrals.Referrals
+	activeTerm     atomic.Int32 // the term in which this node is the active controller; 0: it is not
+	lease          lease
+	quorumChange   sync.Mutex   // held during a change of the quorum
+	busyNanos      atomic.Int64 // nanoseconds in which the run loop has worked
+	balancing      balancing
+	directWaits    atomic.Int32 // see maxDirectWaits
 
 	// The run loop alone uses these.
-	tasks           []*periodicTask // of the present term
-	reportingVoters bool
-	failed          failedActivation
+	tasks            []*periodicTask // of the present term
+	reportingVoters  bool
+	failedActivation failedActivation
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -151,22 +151,22 @@ func New(cfg Config) *Controller {
 		cfg.MaxBatch = records.MaxBatchBytes
 	}
 	c := &Controller{
-		nodeID:       cfg.NodeID,
-		listenerName: cfg.ListenerName,
-		hidden:       cfg.HideController,
-		logger:       cfg.Logger,
-		onPanic:      cfg.OnPanic,
-		clock:        cfg.Clock,
-		settings:     &cfg.Settings,
+		nodeID:         cfg.NodeID,
+		listenerName:   cfg.ListenerName,
+		hideController: cfg.HideController,
+		logger:         cfg.Logger,
+		onPanic:        cfg.OnPanic,
+		clock:          cfg.Clock,
+		settings:       &cfg.Settings,
 	}
-	c.lease.limit = cfg.Lease
-	c.lease.end()
+	c.lease.duration = cfg.Lease
+	c.lease.expire()
 	c.observers = observers.New(observers.Config{
-		NodeID: cfg.NodeID, Reader: &c.reader, Clock: cfg.Clock, Logger: cfg.Logger,
+		NodeID: cfg.NodeID, Reader: &c.logReader, Clock: cfg.Clock, Logger: cfg.Logger,
 		Node: observers.Node{
 			Image: c.Image, Active: c.Active, Leads: c.leads, Voters: c.voters, VoterEndpoint: c.voterEndpoint,
 		},
-		SessionTimeout: cfg.Settings.SessionTimeout, ConfirmedWithin: cfg.Settings.SessionTimeout / confirmations,
+		SessionTimeout: cfg.Settings.SessionTimeout, ConfirmedWithin: cfg.Settings.SessionTimeout / confirmationsPerSession,
 		StoreWaiting: cfg.StoreWaiting, Waiting: cfg.Waiting, OlderCluster: cfg.OlderCluster,
 	})
 	if self := cfg.Settings.Self; self != nil {
@@ -200,7 +200,7 @@ func (c *Controller) Attach(log Log) {
 	c.log = log
 	c.writer.Attach(log)
 	c.clusterID, c.settings.ClusterID = log.ClusterID(), log.ClusterID()
-	c.timeline.Log, c.timeline.Reader = log, &c.reader
+	c.timeline.Log, c.timeline.Reader = log, &c.logReader
 	c.observers.Attach(log)
 	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
 	c.balancing.sizes.Beside = c.balancing.beside
@@ -232,7 +232,7 @@ func (c *Controller) run(ctx context.Context) {
 		if c.Step() {
 			next = always // no work of the writer keeps the other cases from running
 		}
-		c.busy.Add(int64(time.Since(woken)))
+		c.busyNanos.Add(int64(time.Since(woken)))
 		select {
 		case <-ctx.Done():
 			c.standDown()
@@ -320,7 +320,7 @@ func (c *Controller) Metrics() Metrics {
 	w := &c.writer.Counters
 	m := Metrics{
 		Active: c.Active(), Waiting: c.writer.Waiting(), Overloaded: w.Overloaded.Load(),
-		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(c.busy.Load()),
+		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(c.busyNanos.Load()),
 		Expired: c.brokers.Expired.Load(), Observers: c.observers.Count(), Restored: w.Restored.Load(),
 		Elections: image.Elections{Unclean: w.Unclean.Load(), FromELR: w.FromELR.Load()}, Crashed: c.brokers.FencedEarly.Load(),
 	}

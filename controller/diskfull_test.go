@@ -74,7 +74,7 @@ func TestTakeoverOnAFullDiskBacksOff(t *testing.T) {
 		l.mu.Lock()
 		l.refuse = nil
 		l.mu.Unlock()
-		time.Sleep(maxActivationPause + 2*tickInterval)
+		time.Sleep(maxActivationBackoff + 2*tickInterval)
 		if !c.Active() {
 			t.Error("the disk has space, but the node did not take over")
 		}

@@ -22,26 +22,26 @@ import (
 //
 // A panic becomes an error of the envelope. After a closed connection the broker would repeat the
 // request until its timeout, and the requests of all its other clients would wait behind it.
-func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finish {
+func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finishFunc {
 	failed := func() (answer, error) {
 		return answer{response: refuseRequest(req, writer.ErrPanicked)}, nil
 	}
 
-	var opened finish
-	if c.panics(from, func() { opened = c.openEnvelope(ctx, from, req) }) {
+	var opened finishFunc
+	if c.catchPanic(from, func() { opened = c.openEnvelope(ctx, from, req) }) {
 		return failed
 	}
 
 	return func() (a answer, err error) {
-		if c.panics(from, func() { a, err = opened() }) {
+		if c.catchPanic(from, func() { a, err = opened() }) {
 			return failed()
 		}
 		return a, err
 	}
 }
 
-// panics does a part of the work for an envelope, and reports whether it has caught a panic.
-func (c *Controller) panics(broker access.Caller, work func()) (caught bool) {
+// catchPanic does a part of the work for an envelope, and reports whether it has caught a panic.
+func (c *Controller) catchPanic(broker access.Caller, work func()) (caught bool) {
 	if c.onPanic != nil {
 		defer func() {
 			value := recover()
@@ -57,9 +57,9 @@ func (c *Controller) panics(broker access.Caller, work func()) (caught bool) {
 }
 
 // openEnvelope begins the request inside an envelope.
-func (c *Controller) openEnvelope(ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finish {
+func (c *Controller) openEnvelope(ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finishFunc {
 	resp := req.ResponseKind().(*kmsg.EnvelopeResponse)
-	refuse := func(e *kerr.Error, err error) finish {
+	refuse := func(e *kerr.Error, err error) finishFunc {
 		c.logger.Warn("envelope refused", "broker", from.Host, "err", err)
 		resp.ErrorCode = e.Code
 		return func() (answer, error) { return answer{response: resp}, nil }
@@ -114,16 +114,16 @@ type envelopeResponse struct {
 // Forwarded returns the response to the client.
 func (r *envelopeResponse) Forwarded() kmsg.Response { return r.inner }
 
-// forwarded is a request inside an envelope:
+// forwardedRequest is a request inside an envelope:
 //
 //	┌───────┬─────────┬───────────────┬─────────────────────┬──────────────┬──────┐
 //	│ key   │ version │ correlation   │ client id           │ tags         │ body │
 //	│ int16 │ int16   │ int32         │ int16 length, bytes │ if flexible  │      │
 //	└───────┴─────────┴───────────────┴─────────────────────┴──────────────┴──────┘
-type forwarded struct {
-	correlation int32
-	clientID    string
-	request     kmsg.Request
+type forwardedRequest struct {
+	correlationID int32
+	clientID      string
+	request       kmsg.Request
 }
 
 var errShortHeader = errors.New("the header of the forwarded request is cut off")
@@ -133,10 +133,10 @@ const maxString = math.MaxInt16
 
 // decodeForwarded decodes the request in an envelope. It refuses what package wire would refuse in a
 // request that was sent directly.
-func decodeForwarded(b []byte) (*forwarded, error) {
+func decodeForwarded(b []byte) (*forwardedRequest, error) {
 	r := kbin.Reader{Src: b}
 	key, version := r.Int16(), r.Int16()
-	f := &forwarded{correlation: r.Int32()}
+	f := &forwardedRequest{correlationID: r.Int32()}
 	if id := r.NullableString(); id != nil {
 		f.clientID = *id
 	}
@@ -144,7 +144,7 @@ func decodeForwarded(b []byte) (*forwarded, error) {
 		return nil, errShortHeader
 	}
 	row, ok := apis[key]
-	if !ok || version < row.min || version > row.max {
+	if !ok || version < row.minVersion || version > row.maxVersion {
 		return nil, fmt.Errorf("%s v%d is not supported", kmsg.NameForKey(key), version)
 	}
 	f.request = kmsg.RequestForKey(key)
@@ -168,8 +168,8 @@ func decodeForwarded(b []byte) (*forwarded, error) {
 
 // encode returns the response with its header, as the broker sends it to the client. It returns nil if
 // the response cannot be encoded.
-func (f *forwarded) encode(resp kmsg.Response) []byte {
-	out := binary.BigEndian.AppendUint32(nil, uint32(f.correlation))
+func (f *forwardedRequest) encode(resp kmsg.Response) []byte {
+	out := binary.BigEndian.AppendUint32(nil, uint32(f.correlationID))
 	if resp.IsFlexible() {
 		out = append(out, 0)
 	}

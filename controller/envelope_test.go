@@ -75,7 +75,7 @@ func TestEnvelopeNamesAnotherController(t *testing.T) {
 			continue
 		}
 		req := kmsg.RequestForKey(key)
-		req.SetVersion(row.max)
+		req.SetVersion(row.maxVersion)
 		if key == kmsg.DescribeQuorum.Int16() {
 			req = describeQuorumRequest()
 		}

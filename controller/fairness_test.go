@@ -29,7 +29,7 @@ func slowClient(t *testing.T, c *Controller) (planned *atomic.Int32, leave func(
 	}
 	for port := range 170 {
 		for range 20 {
-			go c.manual(ctx, access.Caller{Host: "192.0.2.66", Port: uint16(port)}, "slow", slow)
+			go c.runManual(ctx, access.Caller{Host: "192.0.2.66", Port: uint16(port)}, "slow", slow)
 		}
 	}
 	time.Sleep(100 * time.Millisecond)

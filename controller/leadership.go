@@ -20,8 +20,8 @@ func (c *Controller) leadershipChanged() {
 	term, leading := c.log.Leading()
 	switch {
 	case leading && term != w.Term():
-		since := c.clock().Sub(c.failed.at)
-		if term == c.failed.term && since >= 0 && since < c.failed.pause {
+		since := c.clock().Sub(c.failedActivation.at)
+		if term == c.failedActivation.term && since >= 0 && since < c.failedActivation.backoff {
 			return
 		}
 		c.standDown()
@@ -36,7 +36,7 @@ func (c *Controller) leadershipChanged() {
 // activate makes this node the active controller of the term for which it is elected.
 func (c *Controller) activate(term int32) {
 	c.logger.Info("elected; taking over", "epoch", term)
-	c.writer.Activate(term, c.opening, func(err error) {
+	c.writer.Activate(term, c.openingRecords, func(err error) {
 		if err != nil {
 			c.activationFailed(term, err)
 		} else {
@@ -45,9 +45,9 @@ func (c *Controller) activate(term int32) {
 	})
 }
 
-// opening returns the control records that open an epoch. Beside LeaderChange they are KRaftVersion
+// openingRecords returns the control records that open an epoch. Beside LeaderChange they are KRaftVersion
 // and KRaftVoters, if the log lacks them or has other values.
-func (c *Controller) opening() []records.ControlRecord {
+func (c *Controller) openingRecords() []records.ControlRecord {
 	head := c.writer.Head()
 	voters := c.raftVoters(head)
 	ids := make([]int32, 0, len(voters))
@@ -67,25 +67,25 @@ func (c *Controller) opening() []records.ControlRecord {
 	return out
 }
 
-// maxActivationPause limits the pause between two attempts to activate. Each attempt may leave a
+// maxActivationBackoff limits the pause between two attempts to activate. Each attempt may leave a
 // LeaderChange in the log.
-const maxActivationPause = 10 * time.Second
+const maxActivationBackoff = 10 * time.Second
 
 // failedActivation is the latest attempt that failed.
 type failedActivation struct {
-	term  int32
-	at    time.Time
-	pause time.Duration // before the next attempt
+	term    int32
+	at      time.Time
+	backoff time.Duration // before the next attempt
 }
 
 // activationFailed lets a later tick try again, as long as this node is elected. The pause doubles
 // each time.
 func (c *Controller) activationFailed(term int32, err error) {
-	if c.failed.term != term {
-		c.failed = failedActivation{term: term, pause: tickInterval / 2}
+	if c.failedActivation.term != term {
+		c.failedActivation = failedActivation{term: term, backoff: tickInterval / 2}
 	}
-	c.failed.at, c.failed.pause = c.clock(), min(2*c.failed.pause, maxActivationPause)
-	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", c.failed.pause, "err", err)
+	c.failedActivation.at, c.failedActivation.backoff = c.clock(), min(2*c.failedActivation.backoff, maxActivationBackoff)
+	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", c.failedActivation.backoff, "err", err)
 }
 
 // activated lets requests reach the writer. Each unfenced broker gets a full session.
@@ -115,19 +115,21 @@ func (c *Controller) standDown() {
 // lease lets an elected node act as the leader only while a majority has recently confirmed it. The
 // log's own state is no evidence: while a disk hangs, the log cannot learn that it was deposed.
 type lease struct {
-	limit time.Duration                 // 0: the log's state is enough
-	ended atomic.Pointer[chan struct{}] // closed and replaced when the confirmation is overdue
+	duration time.Duration                 // 0: the log's state is enough
+	expired  atomic.Pointer[chan struct{}] // closed and replaced when the confirmation is overdue
 }
 
-// end releases the requests that wait for the writer, so that their clients ask another node.
-func (l *lease) end() {
-	if old := l.ended.Swap(new(make(chan struct{}))); old != nil {
+// expire releases the requests that wait for the writer, so that their clients ask another node.
+func (l *lease) expire() {
+	if old := l.expired.Swap(new(make(chan struct{}))); old != nil {
 		close(*old)
 	}
 }
 
 // confirmed reports whether this node, if it is elected, may act as the leader.
-func (c *Controller) confirmed() bool { return c.lease.limit == 0 || c.log.Confirmed(c.lease.limit) }
+func (c *Controller) confirmed() bool {
+	return c.lease.duration == 0 || c.log.Confirmed(c.lease.duration)
+}
 
 // leads reports whether this node still leads the epoch.
 func (c *Controller) leads(epoch int32) bool {

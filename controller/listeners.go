@@ -16,9 +16,9 @@ import (
 
 // listener is a listener of this node.
 type listener struct {
-	name     string
-	protocol int16 // the number of its security protocol in records
-	further  bool  // not the first one
+	name       string
+	protocol   int16 // the number of its security protocol in records
+	additional bool  // not the first one
 }
 
 // listenerOf returns the listener that received a request, or the first one for requests of this
@@ -48,14 +48,14 @@ func (c *Controller) raftVoters(img *image.Image) []records.Voter {
 			registered = plan.ControllerRecord(self) // also without a registration yet
 		}
 		if registered != nil && len(registered.EndPoints) > 1 {
-			v.Endpoints = withFurther(v.Endpoints, registered)
+			v.Endpoints = withRegisteredEndpoints(v.Endpoints, registered)
 		}
 	}
 	return voters
 }
 
-// withFurther returns the endpoints of a voter, and those of its registration with other names.
-func withFurther(known []records.VoterEndpoint, registered *records.RegisterController) []records.VoterEndpoint {
+// withRegisteredEndpoints returns the endpoints of a voter, and those of its registration with other names.
+func withRegisteredEndpoints(known []records.VoterEndpoint, registered *records.RegisterController) []records.VoterEndpoint {
 	all := slices.Clone(known)
 	for _, e := range registered.VoterEndpoints() {
 		if !slices.ContainsFunc(known, func(k records.VoterEndpoint) bool { return k.Name == e.Name }) {
@@ -69,7 +69,7 @@ func withFurther(known []records.VoterEndpoint, registered *records.RegisterCont
 func (c *Controller) voterEndpoint(id int32, from access.Caller) (records.VoterEndpoint, bool) {
 	at := c.listenerOf(from)
 	if self := c.ownVoter.Load(); self != nil && id == c.nodeID {
-		return self.Endpoint(at.name, at.further)
+		return self.Endpoint(at.name, at.additional)
 	}
 	for i, voters := range [][]records.Voter{c.raftVoters(c.Image()), c.voters()} {
 		for _, v := range voters {
@@ -79,7 +79,7 @@ func (c *Controller) voterEndpoint(id int32, from access.Caller) (records.VoterE
 			if id == c.nodeID && i == 0 { // a record may have an old address
 				c.ownVoter.Store(&v)
 			}
-			if e, ok := v.Endpoint(at.name, at.further); ok {
+			if e, ok := v.Endpoint(at.name, at.additional); ok {
 				return e, true
 			}
 		}

@@ -17,7 +17,7 @@ func (c *Controller) maintain() {
 	unconfirmed := c.writer.Active() && !c.confirmed()
 	c.brokers.Tick(now, unconfirmed)
 	if unconfirmed {
-		c.lease.end()
+		c.lease.expire()
 	}
 	if !c.writer.Active() || unconfirmed {
 		return

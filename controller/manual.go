@@ -21,26 +21,26 @@ import (
 func (c *Controller) RegisterManually(
 	ctx context.Context, from access.Caller, b plan.ManualBroker,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "RegisterManually", planOf(plan.RegisterManually, b))
+	return c.runManual(ctx, from, "RegisterManually", planOf(plan.RegisterManually, b))
 }
 
 // ChangeRegistration changes the state of a registered broker, and elects leaders if necessary.
 func (c *Controller) ChangeRegistration(
 	ctx context.Context, from access.Caller, r plan.RegistrationChange,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "ChangeRegistration", planOf(plan.ChangeRegistration, r))
+	return c.runManual(ctx, from, "ChangeRegistration", planOf(plan.ChangeRegistration, r))
 }
 
 // UnregisterManually removes a broker from the cluster, after other brokers lead its partitions.
 func (c *Controller) UnregisterManually(
 	ctx context.Context, from access.Caller, broker int32,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "UnregisterManually", planOf(plan.UnregisterManually, broker))
+	return c.runManual(ctx, from, "UnregisterManually", planOf(plan.UnregisterManually, broker))
 }
 
 // RetireBroker is UnregisterManually, unless the broker runs or a partition depends on it.
 func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broker int32) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "UnregisterManually", planOf(plan.RetireBroker, broker))
+	return c.runManual(ctx, from, "UnregisterManually", planOf(plan.RetireBroker, broker))
 }
 
 // PlanElections returns the response and the records of a request that names its partitions, and
@@ -56,14 +56,14 @@ func (c *Controller) PlanElections(
 func (c *Controller) CreatePartition(
 	ctx context.Context, from access.Caller, r plan.NewPartition,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "CreatePartition", planOf(plan.CreatePartition, r))
+	return c.runManual(ctx, from, "CreatePartition", planOf(plan.CreatePartition, r))
 }
 
 // ChangeTopic changes the configs of a topic and adds partitions, all or nothing.
 func (c *Controller) ChangeTopic(
 	ctx context.Context, from access.Caller, r plan.TopicChange,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "ChangeTopic", planOf(plan.ChangeTopic, r))
+	return c.runManual(ctx, from, "ChangeTopic", planOf(plan.ChangeTopic, r))
 }
 
 // AllocateProducerIDsFor assigns the next block of producer ids to a broker, without a check of its
@@ -71,7 +71,7 @@ func (c *Controller) ChangeTopic(
 func (c *Controller) AllocateProducerIDsFor(
 	ctx context.Context, from access.Caller, broker int32,
 ) (plan.ManualResponse, error) {
-	return c.manual(ctx, from, "AllocateProducerIDsFor", planOf(plan.AllocateProducerIDsFor, broker))
+	return c.runManual(ctx, from, "AllocateProducerIDsFor", planOf(plan.AllocateProducerIDsFor, broker))
 }
 
 // manualPlan decides on one step of a manual operation.
@@ -82,8 +82,8 @@ func planOf[Q any](decide func(*plan.View, Q) (plan.ManualResponse, plan.Result)
 	return func(v *plan.View) (plan.ManualResponse, plan.Result) { return decide(v, req) }
 }
 
-// manual runs an operation with all its steps, and waits for the commit.
-func (c *Controller) manual(
+// runManual runs an operation with all its steps, and waits for the commit.
+func (c *Controller) runManual(
 	ctx context.Context, from access.Caller, name string, first manualPlan,
 ) (plan.ManualResponse, error) {
 	var resp plan.ManualResponse // of the latest step; only the run loop uses it until the outcome

@@ -155,7 +155,7 @@ func TestUnwritableRecordsAreRefused(t *testing.T) {
 		kerr.InvalidRequest:  {config(strings.Repeat("x", 1<<16), text)},
 		kerr.PolicyViolation: tooMany,
 	} {
-		resp, err := c.manual(t.Context(), script, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
+		resp, err := c.runManual(t.Context(), script, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
 			return plan.ManualResponse{}, plan.Result{Records: recs}
 		})
 		if err != nil || resp.Refusal == nil || resp.Refusal.Err != want {

@@ -12,7 +12,7 @@ import (
 )
 
 // fetch serves Fetch v4–18.
-func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finish {
+func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finishFunc {
 	c.noteOtherCluster(from, req)
 	ctx, answered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {

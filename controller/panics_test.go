@@ -163,7 +163,7 @@ func TestPanicInALaterStepEndsTheOperation(t *testing.T) {
 		return plan.ManualResponse{Rest: second}, plan.Result{Records: []records.Record{&records.NoOp{}}}
 	}
 
-	resp, err := c.manual(t.Context(), access.Caller{}, "TwoSteps", first)
+	resp, err := c.runManual(t.Context(), access.Caller{}, "TwoSteps", first)
 
 	if err != nil || resp.Refusal != writer.ErrPanicked {
 		t.Errorf("%+v, %v", resp, err)

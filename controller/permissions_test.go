@@ -164,7 +164,7 @@ func TestDeniedTopicsStayUnknown(t *testing.T) {
 		grow := kmsg.NewPtrCreatePartitionsRequest()
 		grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 100_000}}
 		for _, req := range []kmsg.Request{metadata, describe, deletion, grow} {
-			req.SetVersion(apis[req.Key()].max)
+			req.SetVersion(apis[req.Key()].maxVersion)
 			resp, err := c.Handle(t.Context(), access.Caller{Principal: "User:stranger"}, req)
 			if err != nil {
 				t.Fatal(err)
@@ -204,7 +204,7 @@ func TestForwardedClientHasItsOwnAddress(t *testing.T) {
 			Principal: "User:ANONYMOUS", Host: "192.0.2.1", Operation: int8(access.Alter), PermissionType: 3,
 		}}}
 	}
-	if _, err := c.manual(t.Context(), admin, "grant", grant); err != nil {
+	if _, err := c.runManual(t.Context(), admin, "grant", grant); err != nil {
 		t.Fatal(err)
 	}
 	for last, want := range map[byte]int16{

@@ -56,7 +56,7 @@ func (p *producerIDs) fill(first int64, count int32) {
 // ask the coordinator of their id, which is a broker.
 func initProducerID(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.InitProducerIDRequest,
-) finish {
+) finishFunc {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	refused := func() (answer, error) { return answer{response: resp}, nil }
@@ -69,7 +69,7 @@ func initProducerID(
 		resp.ErrorCode = kerr.NotCoordinator.Code
 		return refused
 	}
-	if denied := c.mayProduce(from); denied != nil {
+	if denied := c.checkMayProduce(from); denied != nil {
 		resp.ErrorCode = denied.Code
 		return refused
 	}

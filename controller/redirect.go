@@ -46,7 +46,7 @@ func describeCluster(
 		c.awaitLeader(ctx)
 	}
 	respond := func(q *query.Context) kmsg.Response { return query.DescribeCluster(q, req) }
-	return redirectIf(c.ask(ctx, from, respond), c.redirects(controllers))
+	return redirectIf(c.runQuery(ctx, from, respond), c.shouldAskAnotherNode(controllers))
 }
 
 // metadata serves Metadata v0–13.
@@ -56,7 +56,7 @@ func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 		q.HideController = q.HideController || referred.ByClient
 		return query.Metadata(q, req)
 	}
-	return redirectIf(c.ask(ctx, from, respond), c.redirects(false) || referred.Disconnect)
+	return redirectIf(c.runQuery(ctx, from, respond), c.shouldAskAnotherNode(false) || referred.Disconnect)
 }
 
 // findCoordinator serves FindCoordinator v0–6.
@@ -64,12 +64,12 @@ func findCoordinator(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
 ) (answer, error) {
 	respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
-	return redirectIf(c.ask(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
+	return redirectIf(c.runQuery(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
 }
 
-// redirects reports whether the client should look elsewhere. Controllers tells whether it looks
+// shouldAskAnotherNode reports whether the client should look elsewhere. Controllers tells whether it looks
 // for controllers, not for brokers.
-func (c *Controller) redirects(controllers bool) bool {
+func (c *Controller) shouldAskAnotherNode(controllers bool) bool {
 	return !c.knowsLeader() && (controllers || !c.isVoter())
 }
 

@@ -51,7 +51,7 @@ func TestEveryChangeCanBeRefused(t *testing.T) {
 			continue
 		}
 		req := kmsg.RequestForKey(key)
-		for version := row.min; version <= row.max; version++ {
+		for version := row.minVersion; version <= row.maxVersion; version++ {
 			req.SetVersion(version)
 			if fill := filled[key]; fill != nil {
 				fill(req)

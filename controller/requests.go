@@ -58,13 +58,13 @@ func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
 }
 
 // begin is Begin with the whole answer, which an envelope needs.
-func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Request) (_ finish, ready bool) {
+func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Request) (_ finishFunc, ready bool) {
 	row, ok := apis[req.Key()]
-	if !ok || req.GetVersion() < row.min || req.GetVersion() > row.max {
+	if !ok || req.GetVersion() < row.minVersion || req.GetVersion() > row.maxVersion {
 		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
 		return func() (answer, error) { return answer{}, err }, true
 	}
-	if refusal := c.missingPermission(row, from); refusal != nil {
+	if refusal := c.checkClusterPermission(row, from); refusal != nil {
 		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
@@ -74,7 +74,7 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 	}
 	switch {
 	case row.begin != nil:
-		return row.begin(c, ctx, from, req), row.ready
+		return row.begin(c, ctx, from, req), row.neverWaits
 	case row.query != nil:
 		delay := c.referrals.Delay(from, req)
 		return func() (answer, error) {
@@ -85,10 +85,10 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 				}
 			}
 			respond := func(q *query.Context) kmsg.Response { return row.query(q, req) }
-			return answer{response: c.ask(ctx, from, respond)}, nil
+			return answer{response: c.runQuery(ctx, from, respond)}, nil
 		}, delay == nil
 	}
-	outcomes, deposed := make(chan writer.Outcome, 1), *c.lease.ended.Load()
+	outcomes, deposed := make(chan writer.Outcome, 1), *c.lease.expired.Load()
 	c.admit(ctx, row, from, req, func(o writer.Outcome) { outcomes <- o })
 	return func() (answer, error) {
 		select {
@@ -127,7 +127,7 @@ func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(k
 	if !ok || row.plan == nil {
 		return fmt.Errorf("controller: %s does not change metadata", kmsg.NameForKey(req.Key()))
 	}
-	if refusal := c.missingPermission(row, from); refusal != nil {
+	if refusal := c.checkClusterPermission(row, from); refusal != nil {
 		respond(row.refuse(req, refusal))
 		return nil
 	}
@@ -200,17 +200,17 @@ func brokerIDOf(from access.Caller) int32 {
 	return int32(id)
 }
 
-// smallResponse is the size up to which the response to a query is built at once.
-const smallResponse = 256 << 10
+// smallResponseBytes is the size up to which the response to a query is built at once.
+const smallResponseBytes = 256 << 10
 
-// ask answers a query. It does not build a large response yet, because that can take 500 MiB and
+// runQuery answers a query. It does not build a large response yet, because that can take 500 MiB and
 // thousands of clients may ask at the same time. The response does so when it is encoded, and waits
 // for its turn first.
-func (c *Controller) ask(
+func (c *Controller) runQuery(
 	ctx context.Context, from access.Caller, respond func(*query.Context) kmsg.Response,
 ) kmsg.Response {
-	q := c.context(from)
-	q.MaxResponseBytes, q.OnlyComplete = smallResponse, true
+	q := c.queryContext(from)
+	q.MaxResponseBytes, q.OnlyComplete = smallResponseBytes, true
 	resp := respond(q)
 	writer.LogDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
 	if !q.Exceeded() {
@@ -222,13 +222,13 @@ func (c *Controller) ask(
 		Response: empty,
 		Ctx:      ctx,
 		Host:     shares.HostOf(from.Host),
-		Gate:     &c.building,
-		Build:    func() kmsg.Response { return respond(c.context(from)) }, // keeps no old image meanwhile
+		Gate:     &c.largeResponses,
+		Build:    func() kmsg.Response { return respond(c.queryContext(from)) }, // keeps no old image meanwhile
 	}
 }
 
-// context returns the input of a query.
-func (c *Controller) context(from access.Caller) *query.Context {
+// queryContext returns the input of a query.
+func (c *Controller) queryContext(from access.Caller) *query.Context {
 	leader, _ := c.Leader()
 	img := c.Image()
 	listener := c.listenerOf(from)
@@ -236,16 +236,16 @@ func (c *Controller) context(from access.Caller) *query.Context {
 		Caller:           from,
 		Authorizer:       c.settings.Authorizer,
 		Image:            img,
-		Encoded:          c.encoded.For(img),
+		Encoded:          c.encodedTopics.For(img),
 		ClusterID:        c.clusterID,
 		NodeID:           c.nodeID,
 		LeaderID:         leader,
 		Listener:         listener.name,
-		OnlyListener:     listener.further,
+		OnlyListener:     listener.additional,
 		SecurityProtocol: listener.protocol,
 		Voters:           func() []records.Voter { return c.raftVoters(img) },
 		OwnEndpoints:     c.ownEndpoints,
-		HideController:   c.hidden,
+		HideController:   c.hideController,
 		Properties:       c.settings.Properties,
 		SecretProperties: c.settings.SecretProperties,
 		TokenKey:         c.settings.TokenKey,

@@ -63,7 +63,7 @@ func TestSignpostRefusesChanges(t *testing.T) {
 	s := NewSignpost(nil)
 	for _, row := range apis {
 		req := kmsg.RequestForKey(row.key)
-		req.SetVersion(row.max)
+		req.SetVersion(row.maxVersion)
 		if row.plan == nil && row.key != int16(kmsg.Envelope) {
 			continue
 		}

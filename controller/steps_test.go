@@ -44,7 +44,7 @@ func begin(
 	<-hangs
 	responses = make(chan plan.ManualResponse, 1)
 	go func() {
-		resp, err := c.manual(t.Context(), alice, "test", decide)
+		resp, err := c.runManual(t.Context(), alice, "test", decide)
 		if err != nil {
 			t.Error(err)
 		}

@@ -26,7 +26,7 @@ func TestRecordsThatBrokersCannotReplayAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c, _ := start(t)
 			write := func(recs ...records.Record) *plan.Refusal {
-				resp, err := c.manual(t.Context(), alice, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
+				resp, err := c.runManual(t.Context(), alice, "test", func(*plan.View) (plan.ManualResponse, plan.Result) {
 					return plan.ManualResponse{}, plan.Result{Records: recs}
 				})
 				if err != nil {

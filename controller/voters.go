@@ -49,7 +49,7 @@ func addVoter(c *Controller, ctx context.Context, from access.Caller, req *kmsg.
 			return refuseVoter(kerr.InvalidRequest,
 				"The request has no endpoint named %s; add the endpoint of the controller listener.", c.listenerName)
 		}
-		return c.add(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
+		return c.addToQuorum(ctx, key, address, req.Version < 1 || req.AckWhenCommitted)
 	})
 	return c.voterAnswer(from, req, key, refused), nil
 }
@@ -61,7 +61,7 @@ func removeVoter(
 	key := records.ReplicaKey{ID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 	ctx, cancel := context.WithTimeout(ctx, removeVoterWait)
 	defer cancel()
-	refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.remove(ctx, key) })
+	refused := c.changeVoters(req.ClusterID, key, func() *plan.Refusal { return c.removeFromQuorum(ctx, key) })
 	return c.voterAnswer(from, req, key, refused), nil
 }
 
@@ -102,10 +102,10 @@ func (c *Controller) changeVoters(
 
 // oneAtATime makes a change if no other one is in progress.
 func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
-	if !c.changing.TryLock() {
+	if !c.quorumChange.TryLock() {
 		return refuseVoter(kerr.RequestTimedOut, "Another change of the quorum is in progress; try again later.")
 	}
-	defer c.changing.Unlock()
+	defer c.quorumChange.Unlock()
 	switch {
 	case !c.Active():
 		return refuseVoter(kerr.RequestTimedOut, "This node has just been elected and is taking over; try again.")
@@ -115,12 +115,12 @@ func (c *Controller) oneAtATime(change func() *plan.Refusal) *plan.Refusal {
 	return change()
 }
 
-// add adds a voter. It waits until the node votes, if the request wants that.
-func (c *Controller) add(ctx context.Context, key records.ReplicaKey, address string, wait bool) *plan.Refusal {
+// addToQuorum adds a voter. It waits until the node votes, if the request wants that.
+func (c *Controller) addToQuorum(ctx context.Context, key records.ReplicaKey, address string, wait bool) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		for _, v := range c.Image().Voters().Voters {
 			if known, _ := c.Image().Voters().Address(v.ID); voterWith(key)(v) && known != address {
-				return c.move(ctx, key, address)
+				return c.moveVoter(ctx, key, address)
 			} else if v.ID == key.ID {
 				return refuseVoter(kerr.DuplicateVoter,
 					"Node %d is already a voter, with directory %s; to add it with another directory, remove it first.",
@@ -130,30 +130,30 @@ func (c *Controller) add(ctx context.Context, key records.ReplicaKey, address st
 		if err := c.log.AddVoter(ctx, key.ID, key.DirectoryID, address); err != nil {
 			return c.voterRefusal(err)
 		}
-		if wait && !c.reported(ctx, func(v []records.Voter) bool { return slices.ContainsFunc(v, voterWith(key)) }) {
-			return c.unreported(
+		if wait && !c.awaitVotersRecord(ctx, func(v []records.Voter) bool { return slices.ContainsFunc(v, voterWith(key)) }) {
+			return c.uncommittedRefusal(
 				"Node %d is now a member. It votes when it has caught up; no further request is necessary.", key.ID)
 		}
 		return nil
 	})
 }
 
-// move gives a voter another address. Apache's controller cannot, and its error stands for each failure.
-func (c *Controller) move(ctx context.Context, key records.ReplicaKey, address string) *plan.Refusal {
+// moveVoter gives a voter another address. Apache's controller cannot, and its error stands for each failure.
+func (c *Controller) moveVoter(ctx context.Context, key records.ReplicaKey, address string) *plan.Refusal {
 	if err := c.log.AddVoter(ctx, key.ID, key.DirectoryID, address); err != nil {
 		return refuseVoter(kerr.DuplicateVoter, "Node %d is already a voter, and cannot move to %s: %v.", key.ID, address, err)
 	}
 	recorded := func(v []records.Voter) bool {
 		return sameVoters(&records.KRaftVoters{Voters: v}, c.raftVoters(c.Image()))
 	}
-	if !c.reported(ctx, recorded) {
-		return c.unreported("Node %d has moved, but the record of that is not committed yet.", key.ID)
+	if !c.awaitVotersRecord(ctx, recorded) {
+		return c.uncommittedRefusal("Node %d has moved, but the record of that is not committed yet.", key.ID)
 	}
 	return nil
 }
 
-// remove removes a member, which need not vote.
-func (c *Controller) remove(ctx context.Context, key records.ReplicaKey) *plan.Refusal {
+// removeFromQuorum removes a member, which need not vote.
+func (c *Controller) removeFromQuorum(ctx context.Context, key records.ReplicaKey) *plan.Refusal {
 	return c.oneAtATime(func() *plan.Refusal {
 		member, others := false, 0
 		c.log.Progress(func(id int32, directory records.UUID, voter bool, _ int64, _, _ time.Time) {
@@ -173,16 +173,16 @@ func (c *Controller) remove(ctx context.Context, key records.ReplicaKey) *plan.R
 		if err := c.log.RemoveVoter(ctx, key.ID, key.DirectoryID); err != nil {
 			return c.voterRefusal(err)
 		}
-		if !c.reported(ctx, func(v []records.Voter) bool { return !slices.ContainsFunc(v, voterWith(key)) }) {
-			return c.unreported("Node %d was removed, but the record of that is not committed yet.", key.ID)
+		if !c.awaitVotersRecord(ctx, func(v []records.Voter) bool { return !slices.ContainsFunc(v, voterWith(key)) }) {
+			return c.uncommittedRefusal("Node %d was removed, but the record of that is not committed yet.", key.ID)
 		}
 		return nil
 	})
 }
 
-// reported waits for a KRaftVoters record that meets a condition. It returns false if ctx ends
+// awaitVotersRecord waits for a KRaftVoters record that meets a condition. It returns false if ctx ends
 // first or another node leads.
-func (c *Controller) reported(ctx context.Context, meets func([]records.Voter) bool) bool {
+func (c *Controller) awaitVotersRecord(ctx context.Context, meets func([]records.Voter) bool) bool {
 	for {
 		leader, epoch := c.log.Leader()
 		end := c.log.EndOffset()
@@ -200,11 +200,11 @@ func (c *Controller) voterRefusal(err error) *plan.Refusal {
 	if errors.Is(err, fs.ErrInvalid) {
 		return refuseVoter(kerr.InvalidRequest, "%v", err)
 	}
-	return c.unreported("%v", err)
+	return c.uncommittedRefusal("%v", err)
 }
 
-// unreported returns the refusal for a change whose record is not committed.
-func (c *Controller) unreported(format string, args ...any) *plan.Refusal {
+// uncommittedRefusal returns the refusal for a change whose record is not committed.
+func (c *Controller) uncommittedRefusal(format string, args ...any) *plan.Refusal {
 	if _, leading := c.log.Leading(); !leading {
 		return refuseVoter(kerr.NotLeaderForPartition, "This node no longer leads the quorum; ask the new leader.")
 	}

@@ -163,12 +163,12 @@ func TestVoterRequestsAreRefused(t *testing.T) {
 		}
 	}
 	l.denied = nil
-	c.changing.Lock()
+	c.quorumChange.Lock()
 	why, err := changeVoters(t, c, addVoterRequest(3))
 	if err != kerr.RequestTimedOut || !strings.Contains(why, "in progress") {
 		t.Error(err, why)
 	}
-	c.changing.Unlock()
+	c.quorumChange.Unlock()
 	if got := loggedVoters(c); !slices.Equal(got, []int32{1, 2}) {
 		t.Error("the refused requests changed the voters:", got)
 	}

@@ -20,7 +20,7 @@ import (
 var deliberatePanics = harness.Defect{
 	Name: "deliberate-panics",
 	File: "controller/apis.go",
-	Old:  "// changing returns the row",
+	Old:  "// changeAPI returns the row",
 	New: `func init() {
 		metadata, create, remove := apis[3], apis[19], apis[20]
 		begin, decide := metadata.begin, create.plan
@@ -29,7 +29,7 @@ var deliberatePanics = harness.Defect{
 				panic("deliberate")
 			}
 		}
-		metadata.begin = func(c *Controller, ctx context.Context, from access.Caller, req kmsg.Request) finish {
+		metadata.begin = func(c *Controller, ctx context.Context, from access.Caller, req kmsg.Request) finishFunc {
 			for _, t := range req.(*kmsg.MetadataRequest).Topics {
 				explode(t.Topic)
 			}
@@ -49,7 +49,7 @@ var deliberatePanics = harness.Defect{
 		}
 	}
 
-	// changing returns the row`,
+	// changeAPI returns the row`,
 }
 
 // buildWith returns the program with a defect.
