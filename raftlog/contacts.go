@@ -59,7 +59,7 @@ var _ contact.Node = contacted{}
 func (n contacted) Open(ctx context.Context, address string) (net.Conn, link.Hello, error) {
 	c, peer, err := n.conns.Ask(ctx, address, n.hello())
 	if err == nil && peer.Process != "" {
-		if err = BeginQuestion(c, contact.Question); err != nil {
+		if err = BeginQuestion(c, contact.RPCKind); err != nil {
 			c.Close()
 		}
 	}
@@ -92,14 +92,14 @@ func (n contacted) Members() (all []contact.Member) {
 	return all
 }
 
-// Card implements contact.Node.
-func (n contacted) Card() contact.Card {
+// State implements contact.Node.
+func (n contacted) State() contact.NodeState {
 	self := local{n.Log}
-	committed := n.commitIndex() // before the term, see Card.Committed
-	card := contact.Card{Term: self.Term(), Replayed: n.Replayed(), Full: n.Full()}
-	card.Committed = committed
+	committed := n.commitIndex() // before the term, see contact.NodeState.CommitIndex
+	card := contact.NodeState{Term: self.Term(), Replayed: n.Replayed(), DiskFull: n.Full()}
+	card.CommitIndex = committed
 	card.Applied = n.offsets.extent()
-	card.Index, card.LastTerm = self.LastEntry()
+	card.LastIndex, card.LastTerm = self.LastEntry()
 	if _, leads := n.Leading(); leads {
 		card.Leader = self.ID()
 	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < hearing && n.Verdict() == "" {
@@ -109,7 +109,7 @@ func (n contacted) Card() contact.Card {
 	if card.Restored = n.restored; n.restored != nil {
 		since = n.restored.Offset
 	}
-	card.Brokers = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
+	card.UsedByBroker = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
 	return card
 }
 
@@ -123,11 +123,11 @@ func (n contacted) MarkInUse() {
 // Checksum implements contact.Node.
 func (n contacted) Checksum(r contact.Range) contact.Checksum { return n.offsets.checksum(r) }
 
-// Dropped implements contact.Node.
-func (n contacted) Dropped() uint64 { return n.dropped.Load() }
+// LastDroppedIndex implements contact.Node.
+func (n contacted) LastDroppedIndex() uint64 { return n.dropped.Load() }
 
-// Counts implements contact.Node.
-func (n contacted) Counts(index uint64) bool { return n.offsets.has(index) }
+// HasBatch implements contact.Node.
+func (n contacted) HasBatch(index uint64) bool { return n.offsets.has(index) }
 
 // Removed implements contact.Node.
 func (n contacted) Removed() bool { return n.quorum.Removed() }
@@ -143,11 +143,11 @@ func (n contacted) Transfer(to raft.ServerID) error {
 
 // move is quorum.Config.Move.
 func (l *Log) move(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
-	claim := contact.Announced
+	claim := contact.ByAnnouncement
 	if ordered {
-		claim = contact.Ordered
+		claim = contact.ByOperator
 	}
-	return l.contacts.Move(ctx, serverID(server), address, claim)
+	return l.contacts.ChangeAddress(ctx, serverID(server), address, claim)
 }
 
 // Verdict returns why the directory of this node must be set aside, or nothing. Such a node does not
@@ -204,15 +204,15 @@ func (l *Log) contest() (err error) {
 		}
 	}
 	if origin.Epoch > 0 {
-		l.restored = &contact.Rank{Offset: origin.Offset, ID: serverID(l.self)}
+		l.restored = &contact.RestoreRank{Offset: origin.Offset, ID: serverID(l.self)}
 	}
 	if l.restored == nil || origin.Epoch != l.openedIn {
 		l.listen(l.hello())
 		return nil
 	}
-	l.contacts.Undecided(*l.restored)
+	l.contacts.MarkUndecided(*l.restored)
 	l.listen(l.hello())
 	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
 	defer l.config.Awaits("")
-	return l.contacts.Contest(l.config.Context)
+	return l.contacts.ResolveRestoreConflict(l.config.Context)
 }

@@ -205,8 +205,8 @@ type Log struct {
 	process   string               // see link.Hello
 	known     *records.KRaftVoters // in the log at start; nil: none
 	openedIn  int32                // the term at start
-	restored  *contact.Rank        // nil unless it may have rivals
-	contacts  *contact.Book
+	restored  *contact.RestoreRank // nil unless it may have rivals
+	contacts  *contact.Monitor
 	lock      *pebble.Lock
 	store     *store.Store
 	snapshots *snapshot.Store

@@ -387,5 +387,5 @@ func (n local) Reach(ctx context.Context, server records.ReplicaKey, address str
 // Learn implements quorum.Network.
 func (n local) Learn(server records.ReplicaKey, address string) {
 	n.l.transport.Learn(serverID(server), address)
-	n.l.contacts.KnowsUs(serverID(server))
+	n.l.contacts.NoteKnowsOurAddress(serverID(server))
 }

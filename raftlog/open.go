@@ -55,7 +55,7 @@ func Open(config Config) (*Log, error) {
 	l.config.Peers = voters.Peers
 	l.quorum = quorum.New(l.ctx, voters, local{l}, local{l})
 	l.contacts = contact.New(contact.Config{
-		Node: contacted{l}, Address: config.Advertise, Process: l.process, Listed: voters.Peers, Logger: config.Logger,
+		Node: contacted{l}, Address: config.Advertise, ProcessID: l.process, ListedPeers: voters.Peers, Logger: config.Logger,
 	})
 	err := store.CatchPanic(l.openDirectory)
 	if err == nil {

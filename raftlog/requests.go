@@ -143,8 +143,8 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	case kind == originQuestion:
 		l.answerOrigin(ctx, c, from.Sender)
 		return
-	case kind == contact.Question:
-		l.contacts.Answer(ctx, c, from)
+	case kind == contact.RPCKind:
+		l.contacts.ServeRPC(ctx, c, from)
 		return
 	default:
 		req, err = readRequest(c, kind)

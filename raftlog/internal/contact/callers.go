@@ -24,7 +24,7 @@ import (
 var errAside = errors.New("the directory of this node is set aside")
 
 // CheckCaller implements link.Guard.
-func (b *Book) CheckCaller(ctx context.Context, caller link.Hello) error {
+func (b *Monitor) CheckCaller(ctx context.Context, caller link.Hello) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	select {
@@ -40,7 +40,7 @@ func (b *Book) CheckCaller(ctx context.Context, caller link.Hello) error {
 
 // recognize returns nil if a caller is the member that it names. Without mayCall it judges by the
 // address alone.
-func (b *Book) recognize(ctx context.Context, caller link.Hello, mayCall bool) (err error) {
+func (b *Monitor) recognize(ctx context.Context, caller link.Hello, mayCall bool) (err error) {
 	switch known := b.transport.Address(caller.From); {
 	case !b.isMember(b.self), b.Node.Removed():
 		if mayCall && caller.Process != "" && !sameAddress(known, caller.Address) {
@@ -51,19 +51,19 @@ func (b *Book) recognize(ctx context.Context, caller link.Hello, mayCall bool) (
 	case !sameAddress(known, caller.Address) && !mayCall:
 		return fmt.Errorf("node %d is not known at %s", nodeOf(caller.From), caller.Address)
 	case !sameAddress(known, caller.Address):
-		err = b.Move(ctx, caller.From, caller.Address, Called)
+		err = b.ChangeAddress(ctx, caller.From, caller.Address, ByHandshake)
 	case mayCall:
 		err = b.checkProcess(ctx, caller)
 	}
 	if err == nil {
-		b.KnowsUs(caller.From)
+		b.NoteKnowsOurAddress(caller.From)
 	}
 	return err
 }
 
 // askOthers judges an unknown caller of a node that waits to be added, and so has an outdated log. A member
 // at its known address that has a leader knows better.
-func (b *Book) askOthers(ctx context.Context, caller link.Hello) error {
+func (b *Monitor) askOthers(ctx context.Context, caller link.Hello) error {
 	if b.lists(nodeOf(caller.From), caller.Address) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (b *Book) askOthers(ctx context.Context, caller link.Hello) error {
 
 // recognizeOlder judges a caller of an older release, which names no address. An older release must
 // answer at the member's address too.
-func (b *Book) recognizeOlder(ctx context.Context, id raft.ServerID) error {
+func (b *Monitor) recognizeOlder(ctx context.Context, id raft.ServerID) error {
 	if known := b.transport.Address(id); known != "" {
 		switch c, fresh := b.refresh(ctx, id, callTimeout/2); {
 		case !fresh || c.err != nil:
@@ -96,23 +96,25 @@ func (b *Book) recognizeOlder(ctx context.Context, id raft.ServerID) error {
 		}
 	}
 	if peer, address := b.findListed(ctx, id); peer.From == id && peer.Process == "" {
-		return b.Move(ctx, id, address, Called)
+		return b.ChangeAddress(ctx, id, address, ByHandshake)
 	}
 	return fmt.Errorf("node %d of an older release answers neither at its address nor at one in the settings", nodeOf(id))
 }
 
 // refresh calls a member while another node waits. fresh is false if that has taken too long.
-func (b *Book) refresh(ctx context.Context, id raft.ServerID, timeout time.Duration) (_ contact, fresh bool) {
+func (b *Monitor) refresh(ctx context.Context, id raft.ServerID, timeout time.Duration) (_ contact, fresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return b.callMember(ctx, id, true)
 }
 
-// KnowsUs notes that a server has this node's address.
-func (b *Book) KnowsUs(id raft.ServerID) { b.update(id, func(c *contact) { c.knowsUs = true }) }
+// NoteKnowsOurAddress notes that a server has this node's address.
+func (b *Monitor) NoteKnowsOurAddress(id raft.ServerID) {
+	b.update(id, func(c *contact) { c.knowsUs = true })
+}
 
 // CheckCallee implements link.Guard.
-func (b *Book) CheckCallee(callee link.Hello, address string) error {
+func (b *Monitor) CheckCallee(callee link.Hello, address string) error {
 	switch {
 	case b.Node.Verdict() != "":
 		return errAside
@@ -125,15 +127,15 @@ func (b *Book) CheckCallee(callee link.Hello, address string) error {
 
 // mayBeCopy reports whether a member's address may belong to the original of this node's cluster. This
 // node has just moved, or its settings have the address of another member, but not that one.
-func (b *Book) mayBeCopy(address string) bool {
+func (b *Monitor) mayBeCopy(address string) bool {
 	others, _ := b.others()
 	listed := func(m Member) bool { return b.lists(quorum.AnyNode, m.Address) }
 	return b.Moving() || slices.ContainsFunc(others, listed) && !b.lists(quorum.AnyNode, address)
 }
 
 // Moving reports whether this node's log has it at another address than the one that it advertises.
-func (b *Book) Moving() bool {
-	logged := Card{Members: b.Node.Members()}.address(b.self)
+func (b *Monitor) Moving() bool {
+	logged := NodeState{Members: b.Node.Members()}.address(b.self)
 	return logged != "" && !sameAddress(logged, b.Address)
 }
 
@@ -146,8 +148,8 @@ func advertises(peer link.Hello, address string) error {
 	return nil
 }
 
-func (b *Book) isMember(id raft.ServerID) bool {
-	return Card{Members: b.Node.Members()}.address(id) != ""
+func (b *Monitor) isMember(id raft.ServerID) bool {
+	return NodeState{Members: b.Node.Members()}.address(id) != ""
 }
 
 // nodeOf returns the node id in a server id, or -1.

@@ -72,21 +72,21 @@ func (f finding) String() string {
 }
 
 // difference returns what an answer shows, or nil.
-func (b *Book) difference(q question, a *answer) *finding {
+func (b *Monitor) difference(q question, a *answer) *finding {
 	own := b.Node.Checksum(a.Checksum.Range)
 	switch {
 	case a.Counts:
 		return &finding{dropped: q.Dropped}
 	case own.Range == a.Checksum.Range && own.Sum != a.Checksum.Sum:
 		return &finding{theirs: a.Checksum}
-	case b.Node.Card().Applied.contradicts(a.Applied):
+	case b.Node.State().Applied.contradicts(a.Applied):
 		return &finding{theirs: a.Checksum, shifted: true}
 	}
 	return nil
 }
 
 // compare notes whether a member has another log. It also judges this node, if there is time for more calls.
-func (b *Book) compare(ctx context.Context, id raft.ServerID, q question, a *answer, hasTime bool) {
+func (b *Monitor) compare(ctx context.Context, id raft.ServerID, q question, a *answer, hasTime bool) {
 	found := b.difference(q, a)
 	b.update(id, func(c *contact) { c.differs = found })
 	if !hasTime || b.Node.Verdict() != "" {
@@ -97,11 +97,11 @@ func (b *Book) compare(ctx context.Context, id raft.ServerID, q question, a *ans
 		b.judgeByMajority(ctx, q)
 		b.judging.Store(false)
 	}
-	b.judgeByLeader(ctx, id, a.Card)
+	b.judgeByLeader(ctx, id, a.NodeState)
 }
 
 // judgeByMajority sets this node aside if a majority of the voters agrees on another log.
-func (b *Book) judgeByMajority(ctx context.Context, q question) {
+func (b *Monitor) judgeByMajority(ctx context.Context, q question) {
 	others, majority := b.others()
 	var differing []Member
 	var contacts []contact
@@ -162,8 +162,8 @@ func commonRange(own Range, differing []contact) Range {
 // judgeByLeader sets this node aside if a leader's whole log ends before an entry that is committed here.
 // If this node has compacted all that the leader has, raft refuses each of its requests except heartbeats.
 // The node would then serve its own metadata for ever, and look like a follower.
-func (b *Book) judgeByLeader(ctx context.Context, id raft.ServerID, first Card) {
-	own := b.Node.Card()
+func (b *Monitor) judgeByLeader(ctx context.Context, id raft.ServerID, first NodeState) {
+	own := b.Node.State()
 	if !first.leadsWithout(id, own) {
 		return
 	}
@@ -181,8 +181,8 @@ func (b *Book) judgeByLeader(ctx context.Context, id raft.ServerID, first Card) 
 
 // leadsWithout reports whether this is the card of a leader that lacks committed entries of another node.
 // A deposed leader may lack them.
-func (c Card) leadsWithout(id raft.ServerID, other Card) bool {
-	return c.Leader == id && c.Term >= other.Term && c.Index < other.Committed
+func (c NodeState) leadsWithout(id raft.ServerID, other NodeState) bool {
+	return c.Leader == id && c.Term >= other.Term && c.LastIndex < other.CommitIndex
 }
 
 // LeaderLacksChanges returns the verdict on a node whose committed entries the leader of a term lacks.

@@ -61,14 +61,14 @@ type Node interface {
 	Identify(ctx context.Context, address string) (link.Hello, error)
 	// Members returns the members by the newest entry. This node has the address that its log has for it.
 	Members() []Member
-	// Card returns the state of the log. The Book adds its own fields.
-	Card() Card
+	// State returns the state of the log. The Book adds its own fields.
+	State() NodeState
 	// Checksum returns that of the part of a range which the committed log has.
 	Checksum(Range) Checksum
-	// Dropped returns the index of the last committed entry whose batch has not counted here, or 0.
-	Dropped() uint64
-	// Counts reports whether the committed log has the batch of an entry.
-	Counts(index uint64) bool
+	// LastDroppedIndex returns the index of the last committed entry whose batch has not counted here, or 0.
+	LastDroppedIndex() uint64
+	// HasBatch reports whether the committed log has the batch of an entry.
+	HasBatch(index uint64) bool
 	// Removed reports whether a leader has said that this node is no longer a member.
 	Removed() bool
 	// SetAside ends this node's part in the quorum, also after a restart.
@@ -92,22 +92,22 @@ type Member struct {
 
 // Config has the settings of a Book.
 type Config struct {
-	Node    Node
-	Address string        // that this node advertises
-	Process string        // the random id of this process, as in link.Hello
-	Listed  []quorum.Peer // the other controllers that its settings name
-	Logger  *slog.Logger
+	Node        Node
+	Address     string        // that this node advertises
+	ProcessID   string        // the random id of this process, as in link.Hello
+	ListedPeers []quorum.Peer // the other controllers that its settings name
+	Logger      *slog.Logger
 }
 
-// Book has the latest evidence about each member.
-type Book struct {
+// Monitor has the latest evidence about each member.
+type Monitor struct {
 	Config
 	self      raft.ServerID   // set by Run
 	transport *link.Transport // set by Run
 	running   chan struct{}   // closed by Run
 
-	undecided atomic.Pointer[Rank] // see Contest
-	judging   atomic.Bool          // see compare
+	undecided atomic.Pointer[RestoreRank] // see Contest
+	judging   atomic.Bool                 // see compare
 
 	mu      sync.Mutex
 	of      map[raft.ServerID]contact
@@ -123,12 +123,12 @@ type contact struct {
 	failures int       // calls in a row with one of these two
 	worked   bool      // there was a call with neither
 
-	process string    // that has answered last at its address, or else has called; empty: none, or an older release
-	heard   time.Time // when that one has last answered or called
-	copy    string    // another process that has claimed to be the one at that address
-	knowsUs bool      // it has called this node, so it has this node's address
-	card    *Card     // of the latest call; nil: none
-	differs *finding  // in the latest comparison; nil: nothing
+	process string     // that has answered last at its address, or else has called; empty: none, or an older release
+	heard   time.Time  // when that one has last answered or called
+	copy    string     // another process that has claimed to be the one at that address
+	knowsUs bool       // it has called this node, so it has this node's address
+	card    *NodeState // of the latest call; nil: none
+	differs *finding   // in the latest comparison; nil: nothing
 
 	// twinProofs counts the calls in which the member has found another process at this node's address,
 	// since it last accepted this node.
@@ -150,20 +150,20 @@ func (c contact) isRunning() bool { return time.Since(c.heard) < lingering }
 func (c contact) works() bool { return c.worked && c.failures <= tolerated }
 
 // New returns an empty Book. It answers questions at once, but admits nobody before Run.
-func New(config Config) *Book {
-	return &Book{
+func New(config Config) *Monitor {
+	return &Monitor{
 		Config: config, running: make(chan struct{}),
 		of: map[raft.ServerID]contact{}, refused: map[raft.ServerID]refusal{},
 	}
 }
 
-func (b *Book) get(id raft.ServerID) contact {
+func (b *Monitor) get(id raft.ServerID) contact {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.of[id]
 }
 
-func (b *Book) update(id raft.ServerID, change func(*contact)) {
+func (b *Monitor) update(id raft.ServerID, change func(*contact)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := b.of[id]
@@ -172,7 +172,7 @@ func (b *Book) update(id raft.ServerID, change func(*contact)) {
 }
 
 // Run calls the members until ctx ends. start runs a function on a goroutine.
-func (b *Book) Run(ctx context.Context, self raft.ServerID, transport *link.Transport, start func(func())) {
+func (b *Monitor) Run(ctx context.Context, self raft.ServerID, transport *link.Transport, start func(func())) {
 	b.self, b.transport = self, transport
 	close(b.running)
 	start(func() {
@@ -199,7 +199,7 @@ func (b *Book) Run(ctx context.Context, self raft.ServerID, transport *link.Tran
 }
 
 // others returns the members without this node, and the number of voters that make a majority.
-func (b *Book) others() (others []Member, majority int) {
+func (b *Monitor) others() (others []Member, majority int) {
 	voters := 0
 	for _, m := range b.Node.Members() {
 		if m.Voter {
@@ -213,7 +213,7 @@ func (b *Book) others() (others []Member, majority int) {
 }
 
 // due returns the members to call now.
-func (b *Book) due() (ids []raft.ServerID) {
+func (b *Monitor) due() (ids []raft.ServerID) {
 	if !b.isMember(b.self) || b.Node.Removed() {
 		return nil
 	}
@@ -231,9 +231,9 @@ func (b *Book) due() (ids []raft.ServerID) {
 
 // callMember calls a server at its address, and returns what is known afterwards. back marks a call for
 // which that server waits. A call that the end of ctx cuts short shows nothing.
-func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now contact, ended bool) {
+func (b *Monitor) callMember(ctx context.Context, id raft.ServerID, back bool) (now contact, ended bool) {
 	began := time.Now()
-	q := question{Back: back, Range: b.Node.Checksum(everything).Range, Dropped: b.Node.Dropped()}
+	q := question{Back: back, Range: b.Node.Checksum(everything).Range, Dropped: b.Node.LastDroppedIndex()}
 	peer, a, err := b.call(ctx, id, b.transport.Address(id), q)
 	switch {
 	case ctx.Err() != nil:
@@ -265,7 +265,7 @@ func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now
 		b.Logger.Warn("raftlog: calls between this node and a member fail", "node", string(id), "out", err, "in", now.back)
 	}
 	if err == nil && a != nil {
-		b.learnFrom(id, a.Card)
+		b.learnFrom(id, a.NodeState)
 		b.compare(ctx, id, q, a, !back)
 	}
 	return now, true
@@ -275,7 +275,7 @@ func (b *Book) callMember(ctx context.Context, id raft.ServerID, back bool) (now
 func (c *contact) note(began time.Time, peer link.Hello, a *answer, err error) {
 	c.began, c.err, c.back, c.card = began, err, "", nil
 	if a != nil {
-		c.back, c.card = a.Back, &a.Card
+		c.back, c.card = a.Back, &a.NodeState
 	}
 	if peer.From != "" {
 		c.noteProcess(peer.Process)
@@ -295,8 +295,8 @@ func (c *contact) note(began time.Time, peer link.Hello, a *answer, err error) {
 
 // betterLeader returns a voter that is in contact with a majority and has a sound disk, if this node leads
 // and lacks one of these. Brokers that connect anew would probably not reach a leader that is cut off.
-func (b *Book) betterLeader() (best raft.ServerID, found bool) {
-	own := b.Node.Card()
+func (b *Monitor) betterLeader() (best raft.ServerID, found bool) {
+	own := b.Node.State()
 	if own.Leader != b.self {
 		return "", false
 	}
@@ -304,18 +304,18 @@ func (b *Book) betterLeader() (best raft.ServerID, found bool) {
 	others, _ := b.others()
 	for _, m := range others {
 		c := b.get(m.ID)
-		if !m.Voter || c.card == nil || !c.card.Connected || c.card.Aside || c.card.Full || c.card.Index <= index {
+		if !m.Voter || c.card == nil || !c.card.Connected || c.card.Aside || c.card.DiskFull || c.card.LastIndex <= index {
 			continue
 		}
-		if cutOff && c.failures > tolerated || own.Full && c.works() {
-			best, found, index = m.ID, true, c.card.Index
+		if cutOff && c.failures > tolerated || own.DiskFull && c.works() {
+			best, found, index = m.ID, true, c.card.LastIndex
 		}
 	}
 	return best, found
 }
 
 // connected reports whether this node can call, and be called by, a majority that includes itself.
-func (b *Book) connected() bool {
+func (b *Monitor) connected() bool {
 	others, majority := b.others()
 	return len(slices.DeleteFunc(others, func(m Member) bool { return !m.Voter || !b.get(m.ID).works() }))+1 >= majority
 }
@@ -331,7 +331,7 @@ type Standing struct {
 }
 
 // Standing returns the present evidence.
-func (b *Book) Standing() Standing {
+func (b *Monitor) Standing() Standing {
 	s := Standing{
 		Connected: b.connected(), Moving: b.AwaitsNewAddress(),
 		Uncalled: map[int32]string{}, Unheard: map[int32]string{}, Differing: map[int32]string{},

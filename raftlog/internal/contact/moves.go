@@ -33,14 +33,14 @@ const (
 	recentAnswer = time.Second
 )
 
-// Claim is how this node has heard of another address.
-type Claim int
+// AddressSource is how this node has heard of another address.
+type AddressSource int
 
 // Claims.
 const (
-	Called    Claim = iota // a node has used it in a handshake
-	Announced              // a node has asked to be known there
-	Ordered                // an operator has asked for that
+	ByHandshake    AddressSource = iota // a node has used it in a handshake
+	ByAnnouncement                      // a node has asked to be known there
+	ByOperator                          // an operator has asked for that
 )
 
 // Stranger is a node with the ids of a member that is refused at an address.
@@ -65,8 +65,8 @@ func (e copyError) Error() string { return e.why }
 
 var errUnlisted = errors.New("it could be a copy of that node's directory, and the settings do not name this address")
 
-// Move gives a server another address, or returns why not.
-func (b *Book) Move(ctx context.Context, id raft.ServerID, address string, claim Claim) error {
+// ChangeAddress gives a server another address, or returns why not.
+func (b *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address string, claim AddressSource) error {
 	own := b.card()
 	var err error
 	if own.Leader != "" && own.Leader != b.self && own.Leader != id {
@@ -82,20 +82,20 @@ func (b *Book) Move(ctx context.Context, id raft.ServerID, address string, claim
 		return err
 	}
 	b.transport.Learn(id, address)
-	b.KnowsUs(id)
+	b.NoteKnowsOurAddress(id)
 	return nil
 }
 
 // judgeAsFollower leaves the decision to the leader. But a leader of an older release does not notice
 // spellings, and its upgraded followers must know each other before it stops.
-func (b *Book) judgeAsFollower(ctx context.Context, own Card, id raft.ServerID, address string) error {
+func (b *Monitor) judgeAsFollower(ctx context.Context, own NodeState, id raft.ServerID, address string) error {
 	if b.runsOlderRelease(own.Leader) && b.isOtherSpelling(ctx, own, id, address) {
 		return nil
 	}
 	return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeOf(id), address)
 }
 
-func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address string, claim Claim) error {
+func (b *Monitor) judge(ctx context.Context, own NodeState, id raft.ServerID, address string, claim AddressSource) error {
 	known := b.transport.Address(id)
 	progress, _ := b.transport.Progress(id)
 	leads := own.Leader == b.self
@@ -113,11 +113,11 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 	measured := leads && progress.Match > 0
 	votes := slices.ContainsFunc(own.Members, func(m Member) bool { return m.ID == id && m.Voter })
 	switch {
-	case measured && mover.Index < progress.Match:
+	case measured && mover.LastIndex < progress.Match:
 		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeOf(id), known)}
-	case claim == Ordered,
-		claim == Announced && leads && !votes,
-		claim == Announced && measured && fromThere && mover.Term == own.Term,
+	case claim == ByOperator,
+		claim == ByAnnouncement && leads && !votes,
+		claim == ByAnnouncement && measured && fromThere && mover.Term == own.Term,
 		known == "" && newer && b.isNewcomer(own, mover, id, address),
 		b.isOtherSpelling(ctx, own, id, address):
 		return nil
@@ -133,28 +133,28 @@ func (b *Book) judge(ctx context.Context, own Card, id raft.ServerID, address st
 
 // stillAnswers reports whether a member runs at its address, and takes this node for a member too. If it
 // does not, both this node and the mover may be copies.
-func (b *Book) stillAnswers(ctx context.Context, id raft.ServerID) bool {
+func (b *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
 	c, fresh := b.refresh(ctx, id, patience)
 	return fresh && c.err == nil && c.card != nil
 }
 
 // askMover returns the card of the server at an address. An older release only tells its position.
-func (b *Book) askMover(ctx context.Context, id raft.ServerID, address string) (link.Hello, Card, error) {
+func (b *Monitor) askMover(ctx context.Context, id raft.ServerID, address string) (link.Hello, NodeState, error) {
 	peer, a, err := b.call(ctx, id, address, question{Back: true})
 	if err != nil {
-		return peer, Card{}, err
+		return peer, NodeState{}, err
 	}
 	if a != nil {
-		return peer, a.Card, nil
+		return peer, a.NodeState, nil
 	}
-	var card Card
-	card.Term, card.Index, err = b.transport.Position(ctx, id, address)
+	var card NodeState
+	card.Term, card.LastIndex, err = b.transport.Position(ctx, id, address)
 	return peer, card, err
 }
 
 // isNewcomer reports whether an unknown server has joined this quorum while this node was away. It has
 // not moved since, and has a majority of the voters where this node has them. A copied cluster has not.
-func (b *Book) isNewcomer(own, its Card, id raft.ServerID, address string) bool {
+func (b *Monitor) isNewcomer(own, its NodeState, id raft.ServerID, address string) bool {
 	_, missing := b.others()
 	for _, m := range own.Members {
 		if m.Voter && sameAddress(its.address(m.ID), m.Address) {
@@ -166,7 +166,7 @@ func (b *Book) isNewcomer(own, its Card, id raft.ServerID, address string) bool 
 
 // listsAlias reports whether the settings have another name for a mover's address. A stale name may lead
 // to a copy, so it must not be the address that the member leaves, and both must list the same quorum.
-func (b *Book) listsAlias(ctx context.Context, peer link.Hello, mover Card, known string) bool {
+func (b *Monitor) listsAlias(ctx context.Context, peer link.Hello, mover NodeState, known string) bool {
 	shared := func(address string) bool { return b.lists(quorum.AnyNode, address) || sameAddress(address, b.Address) }
 	if !slices.ContainsFunc(mover.Listed, shared) {
 		return false
@@ -176,8 +176,8 @@ func (b *Book) listsAlias(ctx context.Context, peer link.Hello, mover Card, know
 }
 
 // lists reports whether the settings have an address for a node, which may be quorum.AnyNode.
-func (b *Book) lists(node int32, address string) bool {
-	return slices.ContainsFunc(b.Listed, func(p quorum.Peer) bool { return fits(p, node) && sameAddress(p.Addr, address) })
+func (b *Monitor) lists(node int32, address string) bool {
+	return slices.ContainsFunc(b.ListedPeers, func(p quorum.Peer) bool { return fits(p, node) && sameAddress(p.Addr, address) })
 }
 
 func fits(p quorum.Peer, node int32) bool {
@@ -185,7 +185,7 @@ func fits(p quorum.Peer, node int32) bool {
 }
 
 // findListed returns the address in the settings at which a server answers, or nothing.
-func (b *Book) findListed(ctx context.Context, id raft.ServerID) (link.Hello, string) {
+func (b *Monitor) findListed(ctx context.Context, id raft.ServerID) (link.Hello, string) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, r := range b.askListed(ctx, nodeOf(id)) {
@@ -204,13 +204,13 @@ type reply struct {
 }
 
 // askListed asks at all addresses that the settings may have for a node.
-func (b *Book) askListed(ctx context.Context, node int32) []reply {
-	listed := slices.DeleteFunc(slices.Clone(b.Listed), func(p quorum.Peer) bool { return !fits(p, node) })
+func (b *Monitor) askListed(ctx context.Context, node int32) []reply {
+	listed := slices.DeleteFunc(slices.Clone(b.ListedPeers), func(p quorum.Peer) bool { return !fits(p, node) })
 	return b.askAll(ctx, listed, question{Back: true})
 }
 
 // askAll asks at several addresses at once.
-func (b *Book) askAll(ctx context.Context, peers []quorum.Peer, q question) []reply {
+func (b *Monitor) askAll(ctx context.Context, peers []quorum.Peer, q question) []reply {
 	replies := make([]reply, len(peers))
 	var asking sync.WaitGroup
 	for i, p := range peers {
@@ -223,7 +223,7 @@ func (b *Book) askAll(ctx context.Context, peers []quorum.Peer, q question) []re
 }
 
 // refuse notes a stranger, and returns the error for it.
-func (b *Book) refuse(id raft.ServerID, address string, why error) error {
+func (b *Monitor) refuse(id raft.ServerID, address string, why error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.refused, func(_ raft.ServerID, r refusal) bool { return time.Since(r.at) > strangerShown })
@@ -236,8 +236,8 @@ func (b *Book) refuse(id raft.ServerID, address string, why error) error {
 
 // learnFrom takes all addresses from the leader. A node that hears none may have missed its move, and
 // takes its address from a member that hears it.
-func (b *Book) learnFrom(id raft.ServerID, its Card) {
-	own := b.Node.Card()
+func (b *Monitor) learnFrom(id raft.ServerID, its NodeState) {
+	own := b.Node.State()
 	if its.Term < own.Term || its.Leader == "" {
 		return
 	}

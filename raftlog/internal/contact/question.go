@@ -14,8 +14,8 @@ import (
 	"yakt/raftlog/link"
 )
 
-// Question is the kind of the question, see raftlog.BeginQuestion. It and its answer are JSON.
-const Question = 162
+// RPCKind is the kind of the question, see raftlog.BeginQuestion. It and its answer are JSON.
+const RPCKind = 162
 
 // maxMessage leaves room for 255 members.
 const maxMessage = 256 << 10
@@ -37,7 +37,7 @@ type question struct {
 }
 
 type answer struct {
-	Card
+	NodeState
 	Refusal  string   `json:"refusal"` // why the caller does not count as a member
 	Back     string   `json:"back"`    // why the latest call of the caller has failed
 	Checksum Checksum `json:"checksum"`
@@ -51,21 +51,21 @@ type answer struct {
 	Acknowledged uint64 `json:"acknowledged,omitempty"`
 }
 
-// Card is what a node says about itself.
-type Card struct {
-	Members  []Member      `json:"members"` // see Node.Members
-	Leader   raft.ServerID `json:"leader"`  // that it has just heard, or itself; empty: none
-	Term     uint64        `json:"term"`
-	Index    uint64        `json:"index"` // of its last entry
-	LastTerm uint64        `json:"lastTerm"`
-	Replayed bool          `json:"replayed"`
-	Full     bool          `json:"full"`     // its disk is nearly full
-	Brokers  bool          `json:"brokers"`  // one has used it; that never reverts while it is alone
-	Restored *Rank         `json:"restored"` // nil: its log has not been restored
-	Listed   []string      `json:"listed"`   // the addresses in its settings
+// NodeState is what a node says about itself.
+type NodeState struct {
+	Members      []Member      `json:"members"` // see Node.Members
+	Leader       raft.ServerID `json:"leader"`  // that it has just heard, or itself; empty: none
+	Term         uint64        `json:"term"`
+	LastIndex    uint64        `json:"index"` // of its last entry
+	LastTerm     uint64        `json:"lastTerm"`
+	Replayed     bool          `json:"replayed"`
+	DiskFull     bool          `json:"full"`     // its disk is nearly full
+	UsedByBroker bool          `json:"brokers"`  // one has used it; that never reverts while it is alone
+	Restored     *RestoreRank  `json:"restored"` // nil: its log has not been restored
+	Listed       []string      `json:"listed"`   // the addresses in its settings
 
-	// Committed is the last entry that it knows to be committed, in Term or an earlier one.
-	Committed uint64 `json:"committed"`
+	// CommitIndex is the last entry that it knows to be committed, in Term or an earlier one.
+	CommitIndex uint64 `json:"committed"`
 	// Applied says how far it has applied its log.
 	Applied Extent `json:"applied"`
 
@@ -77,7 +77,7 @@ type Card struct {
 }
 
 // address returns where the node has a member, or nothing.
-func (c Card) address(id raft.ServerID) string {
+func (c NodeState) address(id raft.ServerID) string {
 	for _, m := range c.Members {
 		if m.ID == id {
 			return m.Address
@@ -87,15 +87,15 @@ func (c Card) address(id raft.ServerID) string {
 }
 
 // hasLogAsNewAs compares the last entries of two nodes, as an election does.
-func (c Card) hasLogAsNewAs(other Card) bool {
+func (c NodeState) hasLogAsNewAs(other NodeState) bool {
 	if c.LastTerm != other.LastTerm {
 		return c.LastTerm > other.LastTerm
 	}
-	return c.Index >= other.Index
+	return c.LastIndex >= other.LastIndex
 }
 
 // ask asks whichever node runs at an address. The answer is nil if that is an older release.
-func (b *Book) ask(ctx context.Context, address string, q question) (link.Hello, *answer, error) {
+func (b *Monitor) ask(ctx context.Context, address string, q question) (link.Hello, *answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, peer, err := b.Node.Open(ctx, address)
@@ -122,7 +122,7 @@ func (b *Book) ask(ctx context.Context, address string, q question) (link.Hello,
 
 // call is ask for a server that must advertise this address, and have an open log. The Hello is empty
 // if another one answers.
-func (b *Book) call(
+func (b *Monitor) call(
 	ctx context.Context, id raft.ServerID, address string, q question,
 ) (link.Hello, *answer, error) {
 	peer, a, err := b.ask(ctx, address, q)
@@ -148,15 +148,15 @@ func write[Message question | answer](c net.Conn, m Message) error {
 	return err
 }
 
-// Answer reads the rest of the question, and answers it.
-func (b *Book) Answer(ctx context.Context, c net.Conn, from link.Hello) {
+// ServeRPC reads the rest of the question, and answers it.
+func (b *Monitor) ServeRPC(ctx context.Context, c net.Conn, from link.Hello) {
 	var q question
 	if json.NewDecoder(io.LimitReader(c, maxMessage)).Decode(&q) == nil {
 		_ = write(c, b.answer(ctx, q, from)) // the caller asks again
 	}
 }
 
-func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
+func (b *Monitor) answer(ctx context.Context, q question, from link.Hello) answer {
 	if err := from.Sender.Stranger; err != nil {
 		return answer{Refusal: err.Error()}
 	}
@@ -164,7 +164,7 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 	case <-b.running:
 	default:
 		rank := b.undecided.Load()
-		return answer{Card: Card{Starting: true, Undecided: rank != nil, Restored: rank}}
+		return answer{NodeState: NodeState{Starting: true, Undecided: rank != nil, Restored: rank}}
 	}
 	var a answer
 	refusal := b.recognize(ctx, from, !q.Back)
@@ -174,9 +174,9 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 		a.Back = b.callBack(ctx, from.From)
 	}
 	if q.Confirm != "" {
-		a.Confirmed = b.identify(ctx, q.Confirm).Process == b.Process
+		a.Confirmed = b.identify(ctx, q.Confirm).Process == b.ProcessID
 	}
-	a.Card, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.Counts(q.Dropped)
+	a.NodeState, a.Checksum, a.Counts = b.card(), b.Node.Checksum(q.Range), b.Node.HasBatch(q.Dropped)
 	var twin twinError
 	a.Twin = errors.As(refusal, &twin)
 	a.TwinSeenNow = twin.seenNow
@@ -186,7 +186,7 @@ func (b *Book) answer(ctx context.Context, q question, from link.Hello) answer {
 }
 
 // callBack returns why this node cannot call a member that has just called it, or nothing.
-func (b *Book) callBack(ctx context.Context, id raft.ServerID) string {
+func (b *Monitor) callBack(ctx context.Context, id raft.ServerID) string {
 	c := b.get(id)
 	if c.err != nil || c.back != "" {
 		c, _ = b.refresh(ctx, id, patience)
@@ -197,10 +197,10 @@ func (b *Book) callBack(ctx context.Context, id raft.ServerID) string {
 	return c.err.Error()
 }
 
-func (b *Book) card() Card {
-	card := b.Node.Card()
+func (b *Monitor) card() NodeState {
+	card := b.Node.State()
 	card.Members, card.Aside, card.Connected = b.Node.Members(), b.Node.Verdict() != "", b.connected()
-	for _, p := range b.Listed {
+	for _, p := range b.ListedPeers {
 		card.Listed = append(card.Listed, p.Addr)
 	}
 	return card

@@ -19,30 +19,30 @@ import (
 // learns of the other. If they meet only later, one that no broker has used gives way then. Both
 // decide by facts that never revert, so they cannot both give way.
 
-// Rank orders restored nodes.
-type Rank struct {
+// RestoreRank orders restored nodes.
+type RestoreRank struct {
 	Offset int64         `json:"offset"` // the end of the restored log
 	ID     raft.ServerID `json:"id"`
 }
 
 // beats reports whether a node has restored the longer log, or else has the lower id.
-func (r Rank) beats(other Rank) bool {
+func (r RestoreRank) beats(other RestoreRank) bool {
 	return cmp.Or(
 		cmp.Compare(other.Offset, r.Offset), cmp.Compare(nodeOf(r.ID), nodeOf(other.ID)), cmp.Compare(r.ID, other.ID),
 	) < 0
 }
 
-// Undecided makes this node a rival of others. Call it before the first question can arrive, and then Contest.
-func (b *Book) Undecided(rank Rank) { b.undecided.Store(&rank) }
+// MarkUndecided makes this node a rival of others. Call it before the first question can arrive, and then Contest.
+func (b *Monitor) MarkUndecided(rank RestoreRank) { b.undecided.Store(&rank) }
 
-// Contest returns when it is decided whether this node may lead. If not, it has a Verdict.
-func (b *Book) Contest(ctx context.Context) error {
+// ResolveRestoreConflict returns when it is decided whether this node may lead. If not, it has a Verdict.
+func (b *Monitor) ResolveRestoreConflict(ctx context.Context) error {
 	own := *b.undecided.Load()
 	for {
 		wait := false
 		for _, r := range b.askRivals(ctx) {
-			its := r.answer.Card
-			if its.Undecided && its.Restored.beats(own) || its.serves() && (its.Restored != nil || its.Brokers) {
+			its := r.answer.NodeState
+			if its.Undecided && its.Restored.beats(own) || its.serves() && (its.Restored != nil || its.UsedByBroker) {
 				b.giveWay(r, "")
 				b.undecided.Store(nil)
 				return nil
@@ -63,16 +63,16 @@ func (b *Book) Contest(ctx context.Context) error {
 
 // WatchRivals goes on asking for as long as this node is the only member of a restored cluster, and no
 // broker has used it.
-func (b *Book) WatchRivals(ctx context.Context) {
+func (b *Monitor) WatchRivals(ctx context.Context) {
 	for own := b.card(); own.Restored != nil && own.alone(b.self) && !own.Aside; own = b.card() {
-		if own.Brokers {
+		if own.UsedByBroker {
 			b.Node.MarkInUse()
 			return
 		}
 		for _, r := range b.askRivals(ctx) {
-			own, its := b.card(), r.answer.Card
-			if own.alone(b.self) && own.Replayed && !own.Brokers && its.serves() && its.address(b.self) == "" &&
-				(its.Brokers || its.Restored != nil && (!its.alone(r.peer.From) || its.Restored.beats(*own.Restored))) {
+			own, its := b.card(), r.answer.NodeState
+			if own.alone(b.self) && own.Replayed && !own.UsedByBroker && its.serves() && its.address(b.self) == "" &&
+				(its.UsedByBroker || its.Restored != nil && (!its.alone(r.peer.From) || its.Restored.beats(*own.Restored))) {
 				b.giveWay(r, fmt.Sprintf(". It has served alone, so only it has the changes since offset %d", own.Restored.Offset))
 			}
 		}
@@ -85,7 +85,7 @@ func (b *Book) WatchRivals(ctx context.Context) {
 }
 
 // askRivals returns the answers of the listed nodes that have a log of this cluster, and may serve it.
-func (b *Book) askRivals(ctx context.Context) (rivals []reply) {
+func (b *Monitor) askRivals(ctx context.Context) (rivals []reply) {
 	for _, r := range b.askListed(ctx, quorum.AnyNode) {
 		if r.answer != nil && r.peer.Cluster != "" && !r.answer.Aside && (!r.answer.Undecided || r.answer.Restored != nil) {
 			rivals = append(rivals, r)
@@ -94,11 +94,11 @@ func (b *Book) askRivals(ctx context.Context) (rivals []reply) {
 	return rivals
 }
 
-func (c Card) serves() bool { return c.Leader != "" && c.Replayed }
+func (c NodeState) serves() bool { return c.Leader != "" && c.Replayed }
 
-func (c Card) alone(id raft.ServerID) bool { return len(c.Members) == 1 && c.Members[0].ID == id }
+func (c NodeState) alone(id raft.ServerID) bool { return len(c.Members) == 1 && c.Members[0].ID == id }
 
-func (b *Book) giveWay(to reply, warning string) {
+func (b *Monitor) giveWay(to reply, warning string) {
 	b.Node.SetAside(fmt.Sprintf("it was restored as a cluster of its own, but node %d at %s continues that cluster too%s",
 		nodeOf(to.peer.From), to.address, warning))
 }

@@ -29,7 +29,7 @@ type otherAddressError struct{ advertised string }
 func (e otherAddressError) Error() string { return "the node there advertises " + e.advertised }
 
 // isOtherSpelling reports whether the process that advertises an address is the member at its known one.
-func (b *Book) isOtherSpelling(ctx context.Context, own Card, id raft.ServerID, address string) bool {
+func (b *Monitor) isOtherSpelling(ctx context.Context, own NodeState, id raft.ServerID, address string) bool {
 	// The known address of a member that has really moved may swallow packets. Its admission must not
 	// wait for that timeout, so only a recent call that has reached this node leads to further ones.
 	var reached otherAddressError
@@ -51,12 +51,12 @@ func (b *Book) isOtherSpelling(ctx context.Context, own Card, id raft.ServerID, 
 	}
 
 	// The name may be stale for both nodes. Then the settings of the copy still give it away.
-	return b.belongsToThisQuorum(ctx, own, answer.Card, id)
+	return b.belongsToThisQuorum(ctx, own, answer.NodeState, id)
 }
 
 // belongsToThisQuorum reports whether the node with the second card is set up for this node's quorum,
 // and not for a copy of it.
-func (b *Book) belongsToThisQuorum(ctx context.Context, own, its Card, id raft.ServerID) bool {
+func (b *Monitor) belongsToThisQuorum(ctx context.Context, own, its NodeState, id raft.ServerID) bool {
 	var itsMembers []string
 	for _, m := range its.Members {
 		if m.ID != id {
@@ -86,7 +86,7 @@ func (b *Book) belongsToThisQuorum(ctx context.Context, own, its Card, id raft.S
 //
 // Without a leader, this node's own log is no measure. It may lack the same entries as a copy, and the two would
 // then elect a leader without them. Each committed entry is on one of any majority of the other voters.
-func (b *Book) hasAllCommittedEntries(ctx context.Context, own, its Card, id raft.ServerID) bool {
+func (b *Monitor) hasAllCommittedEntries(ctx context.Context, own, its NodeState, id raft.ServerID) bool {
 	if !its.hasLogAsNewAs(own) {
 		return false
 	}
@@ -107,7 +107,7 @@ func (b *Book) hasAllCommittedEntries(ctx context.Context, own, its Card, id raf
 	notAhead := 1 // this node
 	for i, r := range b.askAll(ctx, voters, question{Back: true}) {
 		isThatVoter := r.answer != nil && nodeOf(r.peer.From) == voters[i].NodeID
-		if isThatVoter && its.hasLogAsNewAs(r.answer.Card) {
+		if isThatVoter && its.hasLogAsNewAs(r.answer.NodeState) {
 			notAhead++
 		}
 	}
@@ -118,13 +118,13 @@ func (b *Book) hasAllCommittedEntries(ctx context.Context, own, its Card, id raf
 
 // anyLeadsToAMember reports whether this process, or the known one of another member, answers at one of
 // some addresses.
-func (b *Book) anyLeadsToAMember(ctx context.Context, addresses []string) bool {
+func (b *Monitor) anyLeadsToAMember(ctx context.Context, addresses []string) bool {
 	var found atomic.Bool
 	var asking sync.WaitGroup
 	for _, address := range addresses {
 		asking.Go(func() {
 			peer := b.identify(ctx, address)
-			isKnown := peer.Process == b.Process || peer.Process == b.get(peer.From).process
+			isKnown := peer.Process == b.ProcessID || peer.Process == b.get(peer.From).process
 			if peer.Process != "" && isKnown {
 				found.Store(true)
 			}
@@ -165,7 +165,7 @@ func canonical(address string) string {
 
 // identify returns how the node at an address introduces itself, or an empty Hello after a failure. It
 // leaves time to answer a caller that waits for the result.
-func (b *Book) identify(ctx context.Context, address string) link.Hello {
+func (b *Monitor) identify(ctx context.Context, address string) link.Hello {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
 	defer cancel()
 	peer, err := b.Node.Identify(ctx, address)
@@ -176,13 +176,13 @@ func (b *Book) identify(ctx context.Context, address string) link.Hello {
 }
 
 // runsOlderRelease reports whether a member has last answered in the handshake of an older release.
-func (b *Book) runsOlderRelease(id raft.ServerID) bool {
+func (b *Monitor) runsOlderRelease(id raft.ServerID) bool {
 	c := b.get(id)
 	return c.worked && c.err == nil && c.card == nil
 }
 
 // AwaitsNewAddress reports whether this node is Moving, and no leader has accepted it yet. A leader of
 // an older release that reaches this node under another spelling never corrects the log.
-func (b *Book) AwaitsNewAddress() bool {
-	return b.Moving() && !b.runsOlderRelease(b.Node.Card().Leader)
+func (b *Monitor) AwaitsNewAddress() bool {
+	return b.Moving() && !b.runsOlderRelease(b.Node.State().Leader)
 }

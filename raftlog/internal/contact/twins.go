@@ -48,7 +48,7 @@ func (twinError) Error() string { return "another process answers at that addres
 
 // checkProcess refuses a caller if another process has answered at its address since it first called. If
 // that address cannot be called, a member still has one process at a time: the one that was there first.
-func (b *Book) checkProcess(ctx context.Context, caller link.Hello) error {
+func (b *Monitor) checkProcess(ctx context.Context, caller link.Hello) error {
 	seenNow := b.findsAnotherProcess(ctx, caller)
 
 	var err error
@@ -76,7 +76,7 @@ func (b *Book) checkProcess(ctx context.Context, caller link.Hello) error {
 // findsAnotherProcess calls the address of a caller that is not the known process there. It reports
 // whether a process has answered that names itself, and is not the caller. The handshake of older
 // releases names none, and a broken connection makes any node fall back to it.
-func (b *Book) findsAnotherProcess(ctx context.Context, caller link.Hello) bool {
+func (b *Monitor) findsAnotherProcess(ctx context.Context, caller link.Hello) bool {
 	if b.get(caller.From).process == caller.Process {
 		return false
 	}
@@ -87,7 +87,7 @@ func (b *Book) findsAnotherProcess(ctx context.Context, caller link.Hello) bool 
 
 // countTwinProof notes what a member's answer shows about the process at this node's address. It sets this
 // node aside once a majority has found another one often enough.
-func (b *Book) countTwinProof(ctx context.Context, witness raft.ServerID, a *answer) {
+func (b *Monitor) countTwinProof(ctx context.Context, witness raft.ServerID, a *answer) {
 	if a.Refusal == "" {
 		b.update(witness, func(c *contact) { c.twinProofs = 0 })
 		return
@@ -118,15 +118,15 @@ func (b *Book) countTwinProof(ctx context.Context, witness raft.ServerID, a *ans
 }
 
 // leadsToTwin reports whether this node reaches another process with its ids at an address.
-func (b *Book) leadsToTwin(ctx context.Context, address string) bool {
+func (b *Monitor) leadsToTwin(ctx context.Context, address string) bool {
 	peer := b.identify(ctx, address)
-	return peer.From == b.self && peer.Process != "" && peer.Process != b.Process
+	return peer.From == b.self && peer.Process != "" && peer.Process != b.ProcessID
 }
 
 // Readmit ends the verdict that this node is a copy, for an operator. The operator may be mistaken, so
 // this node and the voters that reach this very process at its address must be a majority, and no member
 // may object. Readmit ends no other verdict, and does nothing without one.
-func (b *Book) Readmit(ctx context.Context) error {
+func (b *Monitor) Readmit(ctx context.Context) error {
 	select {
 	case <-b.running:
 	default:
@@ -158,7 +158,7 @@ func (b *Book) Readmit(ctx context.Context) error {
 }
 
 // checkIsTheMember asks all members who runs at the address of this node, which is set aside.
-func (b *Book) checkIsTheMember(ctx context.Context) error {
+func (b *Monitor) checkIsTheMember(ctx context.Context) error {
 	others, majority := b.others()
 	var members []quorum.Peer
 	for _, m := range others {
@@ -174,7 +174,7 @@ func (b *Book) checkIsTheMember(ctx context.Context) error {
 			return fmt.Errorf("controller %d refuses it: %s", nodeOf(r.peer.From), r.answer.Refusal)
 		}
 		// A copy that has taken the place of its original must not vote without what that one has stored.
-		if r.answer.Acknowledged > b.Node.Card().Index {
+		if r.answer.Acknowledged > b.Node.State().LastIndex {
 			return errors.New("it lacks entries that the member has acknowledged, so it is a copy")
 		}
 		if others[i].Voter && r.answer.Back == errCalleeAside.Error() {
