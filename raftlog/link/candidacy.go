@@ -55,7 +55,7 @@ func (t *Transport) yields(epoch int32, since time.Time) bool {
 	if c == nil || c.term <= uint64(epoch) || c.at.Before(since) {
 		return false
 	}
-	for c.behind && t.node.Term() < c.term && time.Since(c.at) < t.patience {
+	for c.behind && t.node.Term() < c.term && time.Since(c.at) < t.leaderTimeout {
 		if !t.pause(probePause) {
 			return true
 		}

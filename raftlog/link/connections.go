@@ -77,8 +77,8 @@ type Connections struct {
 	// speaksVersion2 has a key for each dialed address that has last answered in version 2 of the handshake.
 	speaksVersion2 sync.Map
 
-	opening  limit
-	requests limit
+	opening  connLimit
+	requests connLimit
 	traffic  traffic
 
 	mu   sync.Mutex
@@ -98,7 +98,7 @@ func ListenGuarded(l net.Listener, dial Dialer, self Hello, serve func(context.C
 	s := &Connections{
 		listener: l, dial: dial, serve: serve, sender: sender, guard: guard, logger: logger,
 		ready: make(chan net.Conn), lost: make(chan raft.ServerID, maxLost), open: map[*conn]struct{}{},
-		opening: limit{most: maxOpening}, requests: limit{most: maxRequests},
+		opening: connLimit{capacity: maxOpening}, requests: connLimit{capacity: maxRequests},
 	}
 	s.Become(self)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -279,24 +279,24 @@ func (c *conn) Close() error {
 	return err
 }
 
-// limit bounds the connections whose purpose is not known yet. When it is full, it closes the
+// connLimit bounds the connections whose purpose is not known yet. When it is full, it closes the
 // oldest one and admits the new one. Silent clients therefore cannot keep others out. A real peer
 // is done long before its turn.
-type limit struct {
-	most int
-	mu   sync.Mutex
-	open []*admitted // oldest first
+type connLimit struct {
+	capacity int
+	mu       sync.Mutex
+	open     []*admitted // oldest first
 }
 
 type admitted struct{ evict func() }
 
 // enter admits a connection. evict must close it. The caller calls leave, once or more, when the
 // connection has ended or needs no limit any more.
-func (l *limit) enter(evict func()) (leave func()) {
+func (l *connLimit) enter(evict func()) (leave func()) {
 	a := &admitted{evict}
 	l.mu.Lock()
 	var oldest *admitted
-	if len(l.open) >= l.most {
+	if len(l.open) >= l.capacity {
 		oldest = l.open[0]
 		l.open = slices.Delete(l.open, 0, 1)
 	}

@@ -20,9 +20,9 @@ import (
 // docs/decisions/0011.
 
 const (
-	// probes is how often a port is tried. A dying process may still listen when its first
+	// portProbes is how often a port is tried. A dying process may still listen when its first
 	// connection ends.
-	probes = 4
+	portProbes = 4
 	// probePause is the time between two probes.
 	probePause = 20 * time.Millisecond
 	// probeTimeout bounds one probe. A machine that answers refuses at once.
@@ -38,7 +38,7 @@ func (t *Transport) detect() {
 		select {
 		case from := <-t.conns.lost:
 			leader, epoch := t.node.LastLeader()
-			if leader == from && from != t.node.ID() && epoch > handled && t.ended(leader, epoch, probes) {
+			if leader == from && from != t.node.ID() && epoch > handled && t.leaderProcessEnded(leader, epoch, portProbes) {
 				handled = epoch
 				t.succeed(leader, epoch)
 			}
@@ -54,9 +54,9 @@ func (t *Transport) detect() {
 	}
 }
 
-// ended reports whether the leader of an epoch refuses connections. It probes the port several
+// leaderProcessEnded reports whether the leader of an epoch refuses connections. It probes the port several
 // times, with pauses.
-func (t *Transport) ended(leader raft.ServerID, epoch int32, tries int) bool {
+func (t *Transport) leaderProcessEnded(leader raft.ServerID, epoch int32, tries int) bool {
 	address := t.Address(leader)
 	if address == "" || t.conns.dial == nil {
 		return false

@@ -44,7 +44,7 @@ func TestRefusedPortShowsAnEndedLeader(t *testing.T) {
 				return conn, nil
 			}
 			node := &Transport{node: follower{}, conns: &Connections{dial: dial}, done: make(chan struct{})}
-			if got := node.ended("1:a", 7, probes); got != c.want || len(dials) > 0 {
+			if got := node.leaderProcessEnded("1:a", 7, portProbes); got != c.want || len(dials) > 0 {
 				t.Errorf("%s: %v, and %d probes are left", c.name, got, len(dials))
 			}
 		})

@@ -72,12 +72,12 @@ func TestSuccessorGetsTheVotesOfAMajority(t *testing.T) {
 	servers = append(servers, raft.Server{ID: "8:h", Suffrage: raft.Nonvoter})
 	a := newAnnouncement("2:b", 4, "1:a", servers)
 	for _, id := range []raft.ServerID{"1:a", "2:b", "8:h", "5:e", "5:e"} {
-		if a.answered(id); enough(a) {
+		if a.noteAnswer(id); enough(a) {
 			t.Errorf("after the answer of %s, three of seven voters are a majority", id)
 		}
 	}
-	a.answered("3:c")
-	a.answered("4:d")
+	a.noteAnswer("3:c")
+	a.noteAnswer("4:d")
 	if !enough(a) {
 		t.Error("four of seven voters are no majority")
 	}
@@ -201,7 +201,7 @@ func TestSilentConnectionBlocksNoOther(t *testing.T) {
 }
 
 func TestFullLimitEvictsTheOldest(t *testing.T) {
-	l := limit{most: 2}
+	l := connLimit{capacity: 2}
 	var evicted []int
 	enter := func(i int) (leave func()) { return l.enter(func() { evicted = append(evicted, i) }) }
 	first := enter(1)
@@ -219,14 +219,14 @@ func TestFullLimitEvictsTheOldest(t *testing.T) {
 }
 
 func TestOnlyAnotherAddressIsAMove(t *testing.T) {
-	a := addresses{known: map[raft.ServerID]string{}}
+	a := addressTable{known: map[raft.ServerID]string{}}
 	if !a.learn("1:a", "configured:1", "moved:1") || a.learn("1:a", "configured:1", "moved:1") {
 		t.Error("only the first report is news")
 	}
 	if a.learn("2:b", "", "new:1") {
 		t.Error("a new member counts as moved")
 	}
-	if at := a.of("1:a", "configured:1"); at != "moved:1" {
+	if at := a.lookup("1:a", "configured:1"); at != "moved:1" {
 		t.Errorf("the member is at %s", at)
 	}
 }
@@ -234,17 +234,17 @@ func TestOnlyAnotherAddressIsAMove(t *testing.T) {
 // TestFailedResponseShowsNoEntries covers a follower that lacks everything. Its progress must not
 // look like some.
 func TestFailedResponseShowsNoEntries(t *testing.T) {
-	p := progress{lastIndex: func() uint64 { return 9 }, known: map[raft.ServerID]Progress{}}
+	p := progressTracker{lastIndex: func() uint64 { return 9 }, known: map[raft.ServerID]Progress{}}
 	request := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 9}
-	p.answered("2:b", time.Now(), request, &raft.AppendEntriesResponse{})
+	p.noteResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{})
 	if got := p.known["2:b"]; got.Match != 0 || got.Answered.IsZero() || !got.CaughtUp.IsZero() {
 		t.Errorf("after a failure: %+v", got)
 	}
-	p.answered("2:b", time.Now(), request, &raft.AppendEntriesResponse{Success: true})
+	p.noteResponse("2:b", time.Now(), request, &raft.AppendEntriesResponse{Success: true})
 	if got := p.known["2:b"]; got.Match != 9 || got.CaughtUp.IsZero() {
 		t.Errorf("after a success: %+v", got)
 	}
-	p.enter(4)
+	p.enterTerm(4)
 	if len(p.known) != 0 {
 		t.Error("a new term keeps the old progress")
 	}

@@ -16,15 +16,15 @@ type Progress struct {
 	Followed time.Time // the last request whose response showed that it followed the leader
 }
 
-// progress keeps the Progress of each follower.
-type progress struct {
+// progressTracker keeps the Progress of each follower.
+type progressTracker struct {
 	lastIndex func() uint64
 	mu        sync.Mutex
 	term      uint64 // of the responses
 	known     map[raft.ServerID]Progress
 }
 
-func (p *progress) answered(id raft.ServerID, asked time.Time, req *raft.AppendEntriesRequest,
+func (p *progressTracker) noteResponse(id raft.ServerID, asked time.Time, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) {
 	now := time.Now()
 	p.mu.Lock()
@@ -32,7 +32,7 @@ func (p *progress) answered(id raft.ServerID, asked time.Time, req *raft.AppendE
 	if req.Term < p.term {
 		return
 	}
-	p.enter(req.Term)
+	p.enterTerm(req.Term)
 	k := p.known[id]
 	k.Answered = now
 	if resp.Term == req.Term && asked.After(k.Followed) {
@@ -48,9 +48,9 @@ func (p *progress) answered(id raft.ServerID, asked time.Time, req *raft.AppendE
 	p.known[id] = k
 }
 
-// enter forgets the responses to earlier terms. Entries that matched then may have been replaced
+// enterTerm forgets the responses to earlier terms. Entries that matched then may have been replaced
 // since.
-func (p *progress) enter(term uint64) {
+func (p *progressTracker) enterTerm(term uint64) {
 	if term > p.term {
 		p.term = term
 		clear(p.known)
@@ -69,7 +69,7 @@ func (t *Transport) Progress(id raft.ServerID) (p Progress, ok bool) {
 func (t *Transport) EnterTerm(term uint64) {
 	t.progress.mu.Lock()
 	defer t.progress.mu.Unlock()
-	t.progress.enter(term)
+	t.progress.enterTerm(term)
 }
 
 // Confirmed returns the latest time at which a majority followed this node. Their responses belong
@@ -100,12 +100,12 @@ type pipeline struct {
 	once    sync.Once
 }
 
-func (p *pipeline) relay(id raft.ServerID, progress *progress, traffic *traffic) {
+func (p *pipeline) relay(id raft.ServerID, progress *progressTracker, traffic *traffic) {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
 			if f.Error() == nil {
-				progress.answered(id, f.Start(), f.Request(), f.Response())
+				progress.noteResponse(id, f.Start(), f.Request(), f.Response())
 				traffic.responses.Add(1)
 			}
 			select {

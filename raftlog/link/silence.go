@@ -99,7 +99,7 @@ func (t *Transport) supported(leader raft.ServerID, epoch int32) bool {
 			})
 		}
 	}
-	late := time.After(t.patience / 2)
+	late := time.After(t.leaderTimeout / 2)
 	missing := voters / 2
 	for ; missing > 0 && open >= missing; open-- {
 		select {

@@ -59,7 +59,7 @@ func newStalePool(t *testing.T) *stalePool {
 	}
 	p := &stalePool{server: Listen(l, nil, Hello{Cluster: "c", From: "2:b"}, nil, Anyone, logger)}
 	p.gone.Store(new(atomic.Bool))
-	receiver := raft.NewNetworkTransportWithLogger(layer{Connections: p.server}, 0, 0, NewRaftLogger(logger))
+	receiver := raft.NewNetworkTransportWithLogger(streamLayer{Connections: p.server}, 0, 0, NewRaftLogger(logger))
 	t.Cleanup(func() { receiver.Close() })
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", address)

@@ -68,7 +68,7 @@ func (t *Transport) watchInstall(rpc *raft.RPC) (end func()) {
 	rpc.Reader = r
 	done := make(chan struct{})
 	t.stopped.Go(func() {
-		r.watch(t.patience, done, func() {
+		r.watch(t.leaderTimeout, done, func() {
 			t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections", "leader", string(req.ID))
 			t.conns.closeIf(func(c *conn) bool { return c.peer == raft.ServerID(req.ID) })
 		})

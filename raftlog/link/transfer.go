@@ -59,8 +59,8 @@ func newAnnouncement(to raft.ServerID, term uint64, self raft.ServerID, servers 
 	return a
 }
 
-// answered notes that a server has accepted a heartbeat with the announcement.
-func (a *announcement) answered(id raft.ServerID) {
+// noteAnswer notes that a server has accepted a heartbeat with the announcement.
+func (a *announcement) noteAnswer(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.unaware[id] {
@@ -123,5 +123,5 @@ func (t *Transport) leaderYields(candidate raft.ServerID) bool {
 	if epoch == 0 || leader == t.node.ID() {
 		return false
 	}
-	return len(t.conns.openedBy(leader)) == 0 || t.ended(leader, epoch, 2)
+	return len(t.conns.openedBy(leader)) == 0 || t.leaderProcessEnded(leader, epoch, 2)
 }

@@ -77,15 +77,15 @@ type logGuard interface {
 // nodes would lead T+1. The price is that a slow disk delays a follower's response to a heartbeat.
 // Pre-vote keeps that from causing an election.
 type Transport struct {
-	inner    *raft.NetworkTransport
-	conns    *Connections
-	node     Node
-	address  raft.ServerAddress
-	patience time.Duration // with a silent leader
-	logger   *slog.Logger
+	inner         *raft.NetworkTransport
+	conns         *Connections
+	node          Node
+	address       raft.ServerAddress
+	leaderTimeout time.Duration // with a silent leader
+	logger        *slog.Logger
 
-	addresses   addresses
-	progress    progress
+	addresses   addressTable
+	progress    progressTracker
 	reach       reach
 	transfer    transfer
 	installed   installed
@@ -105,7 +105,7 @@ var (
 	_ raft.WithPreVote           = (*Transport)(nil)
 	_ raft.WithClose             = (*Transport)(nil)
 	_ raft.ServerAddressProvider = (*Transport)(nil)
-	_ raft.StreamLayer           = layer{}
+	_ raft.StreamLayer           = streamLayer{}
 )
 
 var (
@@ -120,15 +120,15 @@ var (
 func NewTransport(conns *Connections, address string, node Node, patience time.Duration,
 	logger *slog.Logger) *Transport {
 	t := &Transport{
-		conns: conns, node: node, address: raft.ServerAddress(address), patience: patience, logger: logger,
-		addresses: addresses{known: map[raft.ServerID]string{}},
-		progress:  progress{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
+		conns: conns, node: node, address: raft.ServerAddress(address), leaderTimeout: patience, logger: logger,
+		addresses: addressTable{known: map[raft.ServerID]string{}},
+		progress:  progressTracker{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
 		reach:     reach{silent: map[raft.ServerID]chan struct{}{}},
 		silence:   silence{due: make(chan struct{}, 1)},
 		rpcs:      make(chan raft.RPC), ready: make(chan struct{}), done: make(chan struct{}),
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer{conns, t}, ServerAddressProvider: t,
+		Stream: streamLayer{conns, t}, ServerAddressProvider: t,
 		MaxPool: maxPool, Timeout: 10 * time.Second, Logger: NewRaftLogger(logger), MsgpackUseNewTimeFormat: true,
 	})
 	t.stopped.Go(t.pump)
@@ -141,14 +141,14 @@ func (t *Transport) Start() {
 	t.stopped.Go(t.detect)
 }
 
-// layer is raft's StreamLayer. raft names a server by its id where it usually has an address.
-type layer struct {
+// streamLayer is raft's StreamLayer. raft names a server by its id where it usually has an address.
+type streamLayer struct {
 	*Connections
 	t *Transport
 }
 
 // Dial implements raft.StreamLayer.
-func (l layer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l streamLayer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	select {
 	case <-l.t.ready:
 	default:
@@ -170,7 +170,7 @@ func (t *Transport) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 }
 
 // Address returns the host:port at which a member is reached now.
-func (t *Transport) Address(id raft.ServerID) string { return t.addresses.of(id, t.configured(id)) }
+func (t *Transport) Address(id raft.ServerID) string { return t.addresses.lookup(id, t.configured(id)) }
 
 // configured returns the address that the newest configuration has for a server.
 func (t *Transport) configured(id raft.ServerID) string {
@@ -365,11 +365,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, 
 	err = t.deliver(id, func() error { return t.inner.AppendEntries(id, address, sent, resp) })
 	t.reach.note(id, req, err)
 	if err == nil {
-		t.progress.answered(id, start, req, resp)
+		t.progress.noteResponse(id, start, req, resp)
 		t.conns.traffic.responses.Add(1)
 	}
 	if err == nil && announced != nil && resp.Term == req.Term {
-		announced.answered(id)
+		announced.noteAnswer(id)
 	}
 	return err
 }

@@ -62,12 +62,12 @@ func (t *Transport) watchEntries(tick time.Duration) {
 	if u.waited += tick; match != u.match || match >= t.node.LastIndex() || onlySlow {
 		u.match, u.waited, u.passed = match, 0, nil
 	}
-	if u.waited <= t.patience/4 {
+	if u.waited <= t.leaderTimeout/4 {
 		u.halfway = time.Now()
 	} else if u.passed == nil {
 		u.passed = t.probeLinks(followers)
 	}
-	tooLong := u.waited > t.patience/2 && answering > (len(matches)+1)/2
+	tooLong := u.waited > t.leaderTimeout/2 && answering > (len(matches)+1)/2
 	if was := u.tooLong.Swap(tooLong); tooLong && !was {
 		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected", "after", u.match)
 	}
