@@ -27,17 +27,17 @@ import (
 // raft 1.8.0 reads that one without a lock.
 
 const (
-	// announcePause is how often a member without a leader tells the others its address.
-	announcePause = time.Second
-	// recentAnswer is how long a follower counts as up after a response.
-	recentAnswer = time.Second
+	// announceInterval is how often a member without a leader tells the others its address.
+	announceInterval = time.Second
+	// recentResponse is how long a follower counts as up after a response.
+	recentResponse = time.Second
 )
 
 // announcer tells the other members where this node runs, while no leader reaches it.
 func (q *Quorum) announcer() {
 	logged := time.Now()
 	warn := func(msg string, err error) {
-		if err != nil && time.Since(logged) > reminder {
+		if err != nil && time.Since(logged) > waitLogInterval {
 			logged = time.Now()
 			q.logger.Warn(msg, "address", q.config.Advertise, "err", err)
 		}
@@ -47,7 +47,7 @@ func (q *Quorum) announcer() {
 		switch {
 		case leads:
 			warn("raftlog: cannot correct this leader's address", q.correctAddress())
-		case time.Since(q.log.LastContact()) < recentAnswer, q.removed.Load(), !q.belongs():
+		case time.Since(q.log.LastContact()) < recentResponse, q.removed.Load(), !q.belongs():
 			logged = time.Now()
 		default:
 			told, err := q.announce()
@@ -57,7 +57,7 @@ func (q *Quorum) announcer() {
 				warn("raftlog: no other member can be found. If they have moved, name them with -e or in the list of controllers", err)
 			}
 		}
-		if !q.pause(announcePause) {
+		if !q.sleep(announceInterval) {
 			return
 		}
 	}
@@ -79,7 +79,7 @@ func (q *Quorum) belongs() bool {
 //
 // The address alone counts, because members may have traded theirs.
 func (q *Quorum) announce() (told int, err error) {
-	ctx, cancel := context.WithTimeout(q.ctx, signOfLife)
+	ctx, cancel := context.WithTimeout(q.ctx, livenessTimeout)
 	defer cancel()
 	var addresses []string
 	for _, p := range q.config.Peers {
@@ -99,7 +99,7 @@ func (q *Quorum) announce() (told int, err error) {
 	}
 	asked.Wait()
 	for _, err := range errs {
-		if err == nil || errors.As(err, new(errNotNow)) {
+		if err == nil || errors.As(err, new(retryableError)) {
 			told++
 		}
 	}
@@ -117,7 +117,7 @@ func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, addres
 	_, leads := q.log.Leading()
 	leader, _ := q.log.Leader()
 	silence := time.Since(q.log.LastContact())
-	follows := !leads && leader >= 0 && silence < signOfLife
+	follows := !leads && leader >= 0 && silence < livenessTimeout
 	if follows && leader != server.ID {
 		return q.nameLeader()
 	}
@@ -125,7 +125,7 @@ func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, addres
 		if m.ReplicaKey != server || m.Address == address {
 			continue
 		}
-		if leads && q.answeredWithin(server, recentAnswer) || follows && silence < recentAnswer {
+		if leads && q.answeredWithin(server, recentResponse) || follows && silence < recentResponse {
 			return notNow("node %d still answers at %s: if it runs there, too, stop one of the two",
 				server.ID, m.Address)
 		}

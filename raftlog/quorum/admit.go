@@ -159,11 +159,11 @@ func (q *Quorum) replace(old []Member, server records.ReplicaKey, address string
 // alive waits for a response of a member. known is false if the wait was cut short.
 func (q *Quorum) alive(ctx context.Context, server records.ReplicaKey) (up, known bool) {
 	asked := time.Now()
-	for time.Since(asked) < signOfLife {
+	for time.Since(asked) < livenessTimeout {
 		if p, ok := q.log.Progress(server); ok && p.Answered.After(asked) {
 			return true, true
 		}
-		if ctx.Err() != nil || !q.pause(promotionTick) {
+		if ctx.Err() != nil || !q.sleep(progressPollInterval) {
 			return false, false
 		}
 	}

@@ -29,9 +29,9 @@ import (
 // joined says so. The first node stores the list with its identity, and later that a majority has
 // voted. After a crash it keeps waiting.
 
-// signOfLife is how long a node may take to answer before it counts as down. A follower answers
+// livenessTimeout is how long a node may take to answer before it counts as down. A follower answers
 // several heartbeats a second.
-const signOfLife = 3 * time.Second
+const livenessTimeout = 3 * time.Second
 
 // waiting is the state of a node with an empty directory that was told of others.
 type waiting struct {
@@ -51,7 +51,7 @@ func (w *waiting) onlyOne(server records.ReplicaKey) bool {
 	if w.asked == nil {
 		w.asked = map[records.ReplicaKey]time.Time{}
 	}
-	maps.DeleteFunc(w.asked, func(_ records.ReplicaKey, at time.Time) bool { return time.Since(at) > signOfLife })
+	maps.DeleteFunc(w.asked, func(_ records.ReplicaKey, at time.Time) bool { return time.Since(at) > livenessTimeout })
 	w.asked[server] = time.Now()
 	return len(w.asked) == 1
 }
@@ -117,7 +117,7 @@ func (q *Quorum) SetEmpty(empty bool, became func()) {
 // given cluster id.
 func (q *Quorum) mayBootstrap(cluster string, replies []error, asked time.Time) (of string, bootstrap bool, err error) {
 	c := q.config
-	if len(c.Voters) == 0 || c.Voters[0].NodeID != c.NodeID || time.Since(asked) > signOfLife {
+	if len(c.Voters) == 0 || c.Voters[0].NodeID != c.NodeID || time.Since(asked) > livenessTimeout {
 		return "", false, nil
 	}
 	return agreedCluster(cluster, replies)
@@ -128,7 +128,7 @@ func (q *Quorum) mayBootstrap(cluster string, replies []error, asked time.Time) 
 func agreedCluster(cluster string, replies []error) (of string, agreed bool, err error) {
 	from := "this node"
 	for _, err := range replies {
-		var w errWaiting
+		var w consentError
 		if !errors.As(err, &w) {
 			return "", false, nil
 		}
@@ -187,7 +187,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	if err != nil || done {
 		return err
 	}
-	check := time.NewTicker(promotionTick)
+	check := time.NewTicker(progressPollInterval)
 	defer check.Stop()
 	defer q.awaits("")
 	for logged := time.Now(); ; {
@@ -197,7 +197,7 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 			return q.log.SetMark(Bootstrapped)
 		}
 		q.awaits(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))
-		if time.Since(logged) > reminder {
+		if time.Since(logged) > waitLogInterval {
 			logged = time.Now()
 			q.logger.Warn("raftlog: waiting for a majority of the listed voters", "listed", listed, "missing", missing)
 		}

@@ -38,7 +38,7 @@ func (q *Quorum) Add(ctx context.Context, server records.ReplicaKey, address str
 	case Done:
 		return nil
 	case Refused:
-		return errRefused{reply.Why}
+		return refusedError{reply.Why}
 	case AskLeader:
 		return errNotLeading
 	}
@@ -62,8 +62,8 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 	members, version := q.log.Members()
 	err = q.mayRemove(members, server)
 	// The members need a moment to answer a new leader.
-	for start := time.Now(); errors.Is(err, errFewAnswer) && time.Since(start) < recentAnswer; {
-		if !q.pause(5 * time.Millisecond) {
+	for start := time.Now(); errors.Is(err, errNoMajorityLeft) && time.Since(start) < recentResponse; {
+		if !q.sleep(5 * time.Millisecond) {
 			break
 		}
 		err = q.mayRemove(members, server)
@@ -75,7 +75,7 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 		if err := q.TransferToBest(); err != nil {
 			return err
 		}
-		q.awaitLeaderAfter(epoch, recentAnswer)
+		q.awaitLeaderAfter(epoch, recentResponse)
 		return errNotLeading
 	}
 	q.logger.Info("raftlog: removing a member", "node", server.String())
@@ -85,8 +85,8 @@ func (q *Quorum) Remove(ctx context.Context, server records.ReplicaKey) error {
 	return nil
 }
 
-// errFewAnswer is the reason for keeping a voter until others are up.
-var errFewAnswer = errors.New("which is not a majority: start the others, or remove them first")
+// errNoMajorityLeft is the reason for keeping a voter until others are up.
+var errNoMajorityLeft = errors.New("which is not a majority: start the others, or remove them first")
 
 // mayRemove returns an error if the remaining members would not form a working quorum.
 func (q *Quorum) mayRemove(members []Member, server records.ReplicaKey) error {
@@ -98,18 +98,18 @@ func (q *Quorum) mayRemove(members []Member, server records.ReplicaKey) error {
 			found, votes = true, m.Voter
 		case m.Voter:
 			left++
-			if m.ReplicaKey == q.key() || q.answeredWithin(m.ReplicaKey, signOfLife) {
+			if m.ReplicaKey == q.key() || q.answeredWithin(m.ReplicaKey, livenessTimeout) {
 				up++
 			}
 		}
 	}
 	switch {
 	case !found:
-		return errRefused{fmt.Sprintf("%s is not a member of the quorum", server)}
+		return refusedError{fmt.Sprintf("%s is not a member of the quorum", server)}
 	case left == 0:
-		return errRefused{fmt.Sprintf("%s is the only voter", server)}
+		return refusedError{fmt.Sprintf("%s is the only voter", server)}
 	case votes && up < left/2+1:
-		return fmt.Errorf("raftlog: try again later: only %d of the %d remaining voters answer, %w", up, left, errFewAnswer)
+		return fmt.Errorf("raftlog: try again later: only %d of the %d remaining voters answer, %w", up, left, errNoMajorityLeft)
 	}
 	return nil
 }

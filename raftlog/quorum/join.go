@@ -29,10 +29,10 @@ const (
 	// AskTimeout bounds one request. The leader may wait that long for a sign of life from an old
 	// member.
 	AskTimeout = 30 * time.Second
-	// askPause is the longest pause between two rounds of requests.
-	askPause = time.Second
-	// reminder is how often a waiting node logs why it waits.
-	reminder = 10 * time.Second
+	// maxRetryBackoff is the longest pause between two rounds of requests.
+	maxRetryBackoff = time.Second
+	// waitLogInterval is how often a waiting node logs why it waits.
+	waitLogInterval = 10 * time.Second
 	// adviceToWait is in the reply to a node that only an operator can add. A node that follows the
 	// advice needs nothing but the cluster id.
 	adviceToWait = "--wait"
@@ -87,7 +87,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 	defer q.awaits("")
 	var logged time.Time
 	since := time.Now()
-	for pause := askPause / 16; ; pause = min(2*pause, askPause) {
+	for pause := maxRetryBackoff / 16; ; pause = min(2*pause, maxRetryBackoff) {
 		if kind == Join && q.log.LastIndex() > 0 {
 			kind = Rejoin
 		}
@@ -121,7 +121,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 			errs = append(errs, err)
 		}
 		q.awaits(q.awaited(errs))
-		if ctx.Err() == nil && time.Since(logged) > reminder {
+		if ctx.Err() == nil && time.Since(logged) > waitLogInterval {
 			logged = time.Now()
 			q.logger.Warn("raftlog: not in the quorum yet; asking again",
 				append([]any{"err", errors.Join(errs...)}, q.adviceOnStandalone(kind)...)...)
@@ -139,7 +139,7 @@ func (q *Quorum) ask(ctx context.Context, kind RequestKind, self Self) (cluster 
 func (q *Quorum) awaited(replies []error) string {
 	peers := slices.Clone(q.config.Peers)
 	for _, err := range replies {
-		if w, ok := errors.AsType[errWaiting](err); ok {
+		if w, ok := errors.AsType[consentError](err); ok {
 			peers = slices.DeleteFunc(peers, func(p Peer) bool { return p == w.peer })
 		}
 	}
@@ -180,11 +180,11 @@ func (q *Quorum) askThrough(ctx context.Context, p Peer, kind RequestKind, self 
 	case Done:
 		return cluster, nil
 	case Refused:
-		return "", errRefused{why}
+		return "", refusedError{why}
 	case Waiting:
-		return "", errWaiting{p, reply.Cluster}
+		return "", consentError{p, reply.Cluster}
 	}
-	return "", errNotNow{why}
+	return "", retryableError{why}
 }
 
 func (q *Quorum) askPeer(ctx context.Context, p Peer, kind RequestKind,

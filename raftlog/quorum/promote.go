@@ -11,10 +11,10 @@ import (
 // logs could become the majority.
 
 const (
-	// promotionTick is how often the leader checks the progress of non-voters.
-	promotionTick = 100 * time.Millisecond
-	// promotionLag is how far a member may be behind the leader, in time, to become a voter.
-	promotionLag = time.Second
+	// progressPollInterval is how often the leader checks the progress of non-voters.
+	progressPollInterval = 100 * time.Millisecond
+	// maxPromotionLag is how far a member may be behind the leader, in time, to become a voter.
+	maxPromotionLag = time.Second
 )
 
 // promoter makes voters of non-voters that have caught up, while this node leads.
@@ -25,7 +25,7 @@ func (q *Quorum) promoter() {
 		if _, leads := q.log.Leading(); leads && q.hasNonVoters() {
 			seen.note(time.Now(), q.log.LastIndex())
 			q.promote(&seen)
-			tick = time.After(promotionTick)
+			tick = time.After(progressPollInterval)
 		} else {
 			seen = lag{}
 		}
@@ -70,7 +70,7 @@ func (q *Quorum) promote(seen *lag) {
 // promotionLag.
 func (q *Quorum) hasCaughtUp(server records.ReplicaKey, seen *lag) bool {
 	p, ok := q.log.Progress(server)
-	return ok && p.Match > 0 && time.Since(p.Answered) <= promotionLag && seen.within(p.Match)
+	return ok && p.Match > 0 && time.Since(p.Answered) <= maxPromotionLag && seen.within(p.Match)
 }
 
 // lag remembers where the log ended lately. It turns an index into a delay.
@@ -85,7 +85,7 @@ type logEnd struct {
 
 func (g *lag) note(now time.Time, index uint64) {
 	g.ends = append(g.ends, logEnd{now, index})
-	for len(g.ends) > 1 && now.Sub(g.ends[0].at) > promotionLag {
+	for len(g.ends) > 1 && now.Sub(g.ends[0].at) > maxPromotionLag {
 		g.ends = g.ends[1:]
 	}
 }

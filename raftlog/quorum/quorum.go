@@ -203,8 +203,8 @@ func (q *Quorum) awaits(reason string) {
 	}
 }
 
-// pause waits. It returns false when Run's context has ended.
-func (q *Quorum) pause(d time.Duration) bool {
+// sleep waits. It returns false when Run's context has ended.
+func (q *Quorum) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true

@@ -281,7 +281,7 @@ func TestRemovedNodeFindsOut(t *testing.T) {
 		w.mu.Lock()
 		w.members = slices.DeleteFunc(w.members, func(m Member) bool { return m.ID == 3 })
 		w.mu.Unlock()
-		time.Sleep(2 * leaderlessCheck) // virtual
+		time.Sleep(2 * leaderlessTimeout) // virtual
 		synctest.Wait()
 		if n.IsMember(n.self.ReplicaKey) || w.IsVoter(n.self.ReplicaKey) {
 			t.Error("it is still a member")

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// removalCheck is how often a node checks that it is still a member.
-	removalCheck = time.Second
-	// leaderlessCheck is how long a voter hears no leader before it asks whether it is still a
+	// removalCheckInterval is how often a node checks that it is still a member.
+	removalCheckInterval = time.Second
+	// leaderlessTimeout is how long a voter hears no leader before it asks whether it is still a
 	// member, and how often it asks.
-	leaderlessCheck = 10 * time.Second
+	leaderlessTimeout = 10 * time.Second
 )
 
 // notAMember ends the leader's reply to a node that was removed. The outcome alone does not tell:
@@ -22,12 +22,12 @@ const notAMember = " is not a member of the quorum"
 // watchRemoval logs once when this node is no longer a member.
 func (q *Quorum) watchRemoval() {
 	member, asked := q.IsMember(q.key()), time.Now()
-	for q.pause(removalCheck) {
+	for q.sleep(removalCheckInterval) {
 		if q.hearsLeader() {
 			q.removed.Store(false)
 			asked = time.Now()
-		} else if member && time.Since(asked) > leaderlessCheck {
-			q.removed.Store(q.toldRemoved())
+		} else if member && time.Since(asked) > leaderlessTimeout {
+			q.removed.Store(q.leaderSaysRemoved())
 			asked = time.Now()
 		}
 		was := member
@@ -42,16 +42,16 @@ func (q *Quorum) watchRemoval() {
 // hearsLeader reports whether this node leads or has heard a leader within the last seconds.
 func (q *Quorum) hearsLeader() bool {
 	_, leads := q.log.Leading()
-	return leads || time.Since(q.log.LastContact()) < signOfLife
+	return leads || time.Since(q.log.LastContact()) < livenessTimeout
 }
 
-// toldRemoved asks the others whether this node is a member. It returns true if a leader says no.
-func (q *Quorum) toldRemoved() bool {
+// leaderSaysRemoved asks the others whether this node is a member. It returns true if a leader says no.
+func (q *Quorum) leaderSaysRemoved() bool {
 	for _, m := range q.log.Latest() {
 		if m.ReplicaKey == q.key() {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(q.ctx, signOfLife) // one that hangs leaves time for the others
+		ctx, cancel := context.WithTimeout(q.ctx, livenessTimeout) // one that hangs leaves time for the others
 		by, _, reply, err := q.askLeader(ctx, Peer{m.ID, m.Address}, AmIMember, *q.self.Load())
 		cancel()
 		switch {

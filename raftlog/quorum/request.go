@@ -60,26 +60,26 @@ func notNow(format string, args ...any) Reply {
 	return Reply{Outcome: NotNow, Why: fmt.Sprintf(format, args...)}
 }
 
-// errRefused is a refusal of this node or another one. It is os.ErrInvalid.
-type errRefused struct{ why string }
+// refusedError is a refusal of this node or another one. It is os.ErrInvalid.
+type refusedError struct{ why string }
 
-func (e errRefused) Error() string { return e.why }
+func (e refusedError) Error() string { return e.why }
 
 // Is makes a refusal an os.ErrInvalid.
-func (errRefused) Is(target error) bool { return target == os.ErrInvalid }
+func (refusedError) Is(target error) bool { return target == os.ErrInvalid }
 
-// errNotNow is the reply of a node that may be asked again.
-type errNotNow struct{ why string }
+// retryableError is the reply of a node that may be asked again.
+type retryableError struct{ why string }
 
-func (e errNotNow) Error() string { return e.why }
+func (e retryableError) Error() string { return e.why }
 
-// errWaiting is the reply of a node that agrees to a new quorum.
-type errWaiting struct {
+// consentError is the reply of a node that agrees to a new quorum.
+type consentError struct {
 	peer    Peer
 	cluster string // the id that it was given
 }
 
-func (e errWaiting) Error() string {
+func (e consentError) Error() string {
 	return fmt.Sprintf("node %v: its directory is empty, too", e.peer)
 }
 

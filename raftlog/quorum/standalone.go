@@ -25,7 +25,7 @@ var ErrAbsent = errors.New("no other node runs there")
 func (q *Quorum) mayStartAlone(cluster string, replies []error, since, asked time.Time) (string, bool, error) {
 	var present []error
 	for _, err := range replies {
-		if !errors.Is(err, ErrAbsent) || asked.Sub(since) < signOfLife {
+		if !errors.Is(err, ErrAbsent) || asked.Sub(since) < livenessTimeout {
 			present = append(present, err)
 		}
 	}
@@ -37,7 +37,7 @@ func (q *Quorum) mayStartAlone(cluster string, replies []error, since, asked tim
 		return "", false, fmt.Errorf("cluster %s exists, so this node starts no new one", w.met)
 	}
 	for _, at := range w.asked {
-		agreed = agreed && asked.Sub(at) > signOfLife
+		agreed = agreed && asked.Sub(at) > livenessTimeout
 	}
 	w.starts = agreed
 	return cluster, agreed, err

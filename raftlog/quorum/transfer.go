@@ -12,9 +12,9 @@ import (
 // A leader transfers leadership before it stops, when its disk is nearly full, before it is
 // removed, and on request. Meanwhile the log refuses new entries.
 
-// electionPatience is how long a request waits for the next leader. A slow disk or a split vote can
+// electionWait is how long a request waits for the next leader. A slow disk or a split vote can
 // take several seconds. The reply must leave within AskTimeout.
-const electionPatience = AskTimeout * 2 / 3
+const electionWait = AskTimeout * 2 / 3
 
 var errNoSuccessor = errors.New("raftlog: no other voter answers; start one first")
 
@@ -31,7 +31,7 @@ func (q *Quorum) TransferToBest() error {
 func (q *Quorum) successor() (best records.ReplicaKey, found bool) {
 	var match uint64
 	for _, m := range q.log.Latest() {
-		if !m.Voter || m.ReplicaKey == q.key() || !q.answeredWithin(m.ReplicaKey, recentAnswer) {
+		if !m.Voter || m.ReplicaKey == q.key() || !q.answeredWithin(m.ReplicaKey, recentResponse) {
 			continue
 		}
 		if p, _ := q.log.Progress(m.ReplicaKey); !found || p.Match > match {
@@ -53,7 +53,7 @@ func (q *Quorum) Resign() {
 		return
 	}
 	// The next leader may need this node's vote, so it stays until that leader is heard.
-	q.awaitLeaderAfter(epoch, recentAnswer)
+	q.awaitLeaderAfter(epoch, recentResponse)
 }
 
 // awaitLeaderAfter waits for the leader of a later epoch.
@@ -62,7 +62,7 @@ func (q *Quorum) awaitLeaderAfter(epoch int32, patience time.Duration) (heard bo
 		if id, now := q.log.Leader(); id >= 0 && now > epoch {
 			return true
 		}
-		if !q.pause(5 * time.Millisecond) {
+		if !q.sleep(5 * time.Millisecond) {
 			break
 		}
 	}
@@ -100,7 +100,7 @@ func (q *Quorum) answerTransfer(ctx context.Context, to string) Reply {
 	if err := q.log.Transfer(next); err != nil {
 		return notNow("%v", err)
 	}
-	if !q.awaitLeaderAfter(epoch, electionPatience) {
+	if !q.awaitLeaderAfter(epoch, electionWait) {
 		return notNow("this node no longer leads, and the next leader is not known yet; see `yakt quorum status`")
 	}
 	if _, leads := q.log.Leading(); leads {
@@ -129,7 +129,7 @@ func (q *Quorum) chooseNext(to string) (records.ReplicaKey, *Reply) {
 		case strconv.Itoa(int(m.ID)) != to || !m.Voter:
 		case m.ReplicaKey == q.key():
 			return fail(refuse("node %s is already the leader", to))
-		case !q.answeredWithin(m.ReplicaKey, recentAnswer):
+		case !q.answeredWithin(m.ReplicaKey, recentResponse):
 			return fail(notNow("node %s does not answer", to))
 		default:
 			return m.ReplicaKey, nil

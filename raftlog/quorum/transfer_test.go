@@ -64,7 +64,7 @@ func TestOnlyTheLeadersWordMeansRemoval(t *testing.T) {
 			config := Config{Logger: slog.New(slog.DiscardHandler)}
 			q := New(t.Context(), config, nodes[1], refusing{reply: reply})
 			q.Become(self)
-			return q.toldRemoved()
+			return q.leaderSaysRemoved()
 		}
 		if told(nodes[1].self, refuse("User:c2 is no controller; if it should be one, add it")) {
 			t.Error("a node without permission takes itself for removed")
