@@ -23,14 +23,14 @@ type aclKey struct {
 // key returns the key of an ACL in this shape.
 func (s aclShape) key(a *records.AccessControlEntry) aclKey {
 	return aclKey{s, aclContent{
-		aclPattern{only(s.resourceType, a.ResourceType), only(s.patternType, a.PatternType), only(s.name, a.ResourceName)},
-		only(s.principal, a.Principal), only(s.host, a.Host),
-		only(s.operation, a.Operation), only(s.permission, a.PermissionType),
+		aclPattern{valueOrZero(s.resourceType, a.ResourceType), valueOrZero(s.patternType, a.PatternType), valueOrZero(s.name, a.ResourceName)},
+		valueOrZero(s.principal, a.Principal), valueOrZero(s.host, a.Host),
+		valueOrZero(s.operation, a.Operation), valueOrZero(s.permission, a.PermissionType),
 	}}
 }
 
-// only returns the value if it is wanted, else zero.
-func only[T any](wanted bool, value T) (zero T) {
+// valueOrZero returns the value if it is wanted, else zero.
+func valueOrZero[T any](wanted bool, value T) (zero T) {
 	if wanted {
 		return value
 	}

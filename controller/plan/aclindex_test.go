@@ -90,10 +90,10 @@ func TestACLIndexFindsAllMatches(t *testing.T) {
 		for i := range filters {
 			f, missing := (*access.Filter)(&filters[i]), 0
 			for acl := range v.Image.ACLs() {
-				missing += only(f.Matches(acl), 1)
+				missing += valueOrZero(f.Matches(acl), 1)
 			}
 			for acl := range x.candidates(f) {
-				missing -= only(f.Matches(acl), 1)
+				missing -= valueOrZero(f.Matches(acl), 1)
 			}
 			if missing != 0 {
 				t.Fatalf("filter %d lacks %d ACLs", i, missing)

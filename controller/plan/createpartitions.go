@@ -43,12 +43,12 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 			times[name] = 0
 		}
 	}
-	var quota *mutations
+	var quota *mutationQuota
 	if !req.ValidateOnly {
-		quota = v.mutations(req.Version >= 3)
+		quota = v.newMutationQuota(req.Version >= 3)
 	}
 	excess := v.checkGrowth(req.Topics, times)
-	limits := v.limits()
+	limits := v.newPartitionLimits()
 	var recs []records.Record
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -69,8 +69,8 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 	if req.ValidateOnly {
 		recs = nil
 	}
-	resp.ThrottleMillis = quota.throttle()
-	return Result{Response: resp, Records: recs, Bucket: quota.result()}
+	resp.ThrottleMillis = quota.throttleMillis()
+	return Result{Response: resp, Records: recs, Bucket: quota.finishBucket()}
 }
 
 // checkGrowth refuses a request for too many partitions before the plan builds their records.
@@ -95,7 +95,7 @@ func checkNewPartitions(total int64) *Refusal {
 }
 
 // growTopic returns the records that add partitions to one topic.
-func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations, limits *limits) ([]records.Record, *Refusal) {
+func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutationQuota, limits *partitionLimits) ([]records.Record, *Refusal) {
 	topic, ok := v.Image.TopicByName(t.Topic)
 	if !ok {
 		return nil, unknownTopic(t.Topic)
@@ -123,8 +123,8 @@ func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutations,
 	if r != nil {
 		return nil, r
 	}
-	if limits = limits.on(topic.Name); t.Assignment == nil {
-		v.avoid(replicas, limits)
+	if limits = limits.forTopic(topic.Name); t.Assignment == nil {
+		v.avoidFullBrokers(replicas, limits)
 	}
 	recs, partitions := make([]records.Record, additional), make([]*records.Partition, additional)
 	for i := range recs {
@@ -155,7 +155,7 @@ func (v *View) newReplicas(
 		if r := v.checkAssignment(id, a.Replicas, factor); r != nil {
 			return nil, r
 		}
-		if !slices.ContainsFunc(a.Replicas, v.active) {
+		if !slices.ContainsFunc(a.Replicas, v.isActiveBroker) {
 			return nil, noActiveReplica(id, a.Replicas)
 		}
 		out[i] = slices.Clone(a.Replicas)
@@ -163,8 +163,8 @@ func (v *View) newReplicas(
 	return out, nil
 }
 
-// active reports whether the broker exists and may lead partitions.
-func (v *View) active(broker int32) bool {
+// isActiveBroker reports whether the broker exists and may lead partitions.
+func (v *View) isActiveBroker(broker int32) bool {
 	b, ok := v.Image.Broker(broker)
 	return ok && b.Active()
 }

@@ -29,7 +29,7 @@ func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 		names: map[string]int{},
 		ids:   map[records.UUID]int{},
 		all:   v.allowed(access.Delete, access.Cluster),
-		quota: v.mutations(req.Version >= 5),
+		quota: v.newMutationQuota(req.Version >= 5),
 
 		protection: newProtection(goals.Protections(v.Image)),
 	}
@@ -45,8 +45,8 @@ func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
 		}
 		return Result{Response: d.resp}
 	}
-	d.resp.ThrottleMillis = d.quota.throttle()
-	return Result{Response: d.resp, Records: d.recs, Bucket: d.quota.result()}
+	d.resp.ThrottleMillis = d.quota.throttleMillis()
+	return Result{Response: d.resp, Records: d.recs, Bucket: d.quota.finishBucket()}
 }
 
 // topicDeletion collects the answers and records of one DeleteTopics request.
@@ -56,7 +56,7 @@ type topicDeletion struct {
 	recs []records.Record
 	all  bool // the caller may delete every topic
 
-	quota      *mutations
+	quota      *mutationQuota
 	protection protection
 
 	// How often the request contains a name or an id, or answered after a repeated one.

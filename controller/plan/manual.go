@@ -82,7 +82,7 @@ func AllocateProducerIDsFor(v *View, broker int32) (ManualResponse, Result) {
 		return refuseManual(err)
 	}
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
-	result := v.nextProducerIDs(resp, b.ID, b.Epoch)
+	result := v.assignProducerIDBlock(resp, b.ID, b.Epoch)
 	return ManualResponse{
 		Refusal:          result.Refusal,
 		BrokerEpoch:      b.Epoch,
@@ -134,12 +134,12 @@ func CreatePartition(v *View, p NewPartition) (ManualResponse, Result) {
 	if p.Replicas != nil {
 		t.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: p.Replicas}}
 	}
-	quota := v.mutations(true)
-	recs, err := v.growTopic(&t, quota, v.limits())
+	quota := v.newMutationQuota(true)
+	recs, err := v.growTopic(&t, quota, v.newPartitionLimits())
 	if err != nil {
 		return refuseManual(err)
 	}
-	return ManualResponse{TopicID: topic.ID, PartitionID: next}, Result{Records: recs, Bucket: quota.result()}
+	return ManualResponse{TopicID: topic.ID, PartitionID: next}, Result{Records: recs, Bucket: quota.finishBucket()}
 }
 
 // findTopic returns the topic with this name, this id, or both.
@@ -520,14 +520,14 @@ func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
 	if refused != nil {
 		return refuseManual(refused)
 	}
-	var quota *mutations
+	var quota *mutationQuota
 	if c.NumPartitions != nil && int(*c.NumPartitions) != topic.NumPartitions() {
 		if excess := checkNewPartitions(int64(*c.NumPartitions) - int64(topic.NumPartitions())); excess != nil {
 			return refuseManual(excess)
 		}
-		quota = v.mutations(true)
+		quota = v.newMutationQuota(true)
 		grown := kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions}
-		added, refused := v.growTopic(&grown, quota, v.limits())
+		added, refused := v.growTopic(&grown, quota, v.newPartitionLimits())
 		if refused != nil {
 			return refuseManual(refused)
 		}
@@ -536,7 +536,7 @@ func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
 	if excess := checkRecordCount(recs); excess != nil {
 		return refuseManual(excess)
 	}
-	return ManualResponse{TopicID: topic.ID}, Result{Records: recs, Bucket: quota.result()}
+	return ManualResponse{TopicID: topic.ID}, Result{Records: recs, Bucket: quota.finishBucket()}
 }
 
 // topicToChange checks the permissions first, so that a refusal does not tell whether the topic

@@ -22,9 +22,9 @@ type MutationBucket struct {
 	Full   time.Time // then the bucket is full again, like a new one
 }
 
-// mutations counts the partitions that one request creates and deletes. Nil means that its sender
+// mutationQuota counts the partitions that one request creates and deletes. Nil means that its sender
 // has no quota.
-type mutations struct {
+type mutationQuota struct {
 	strict   bool // refuse changes while the bucket has a debt
 	rate     float64
 	window   time.Duration
@@ -32,15 +32,15 @@ type mutations struct {
 	exceeded bool
 }
 
-// mutations returns the quota for the sender of a request. Older clients do not know the error, so
+// newMutationQuota returns the quota for the sender of a request. Older clients do not know the error, so
 // for them a quota only sets the throttle time of the response.
-func (v *View) mutations(strict bool) *mutations {
+func (v *View) newMutationQuota(strict bool) *mutationQuota {
 	rate, key := v.mutationRate()
 	if rate == 0 {
 		return nil
 	}
 	window := v.Settings.MutationWindow
-	m := &mutations{strict: strict, rate: rate, window: window, bucket: MutationBucket{Key: key, Time: v.Now}}
+	m := &mutationQuota{strict: strict, rate: rate, window: window, bucket: MutationBucket{Key: key, Time: v.Now}}
 	m.bucket.Tokens = rate * window.Seconds()
 	if old, ok := v.Mutations[key]; ok {
 		elapsed := max(0, v.Now.Sub(old.Time)) // the clock can go back
@@ -87,35 +87,35 @@ func quotaChoices(kind, name string) [][]records.QuotaEntity {
 }
 
 // take counts a change of some partitions, or refuses it.
-func (m *mutations) take(partitions int) *Refusal {
+func (m *mutationQuota) take(partitions int) *Refusal {
 	if m == nil {
 		return nil
 	}
 	if m.strict && m.bucket.Tokens < 0 {
 		m.exceeded = true
 		return refuse(kerr.ThrottlingQuotaExceeded,
-			"The quota %s of this user or client is exceeded; retry in %d ms.", MutationRate, m.wait())
+			"The quota %s of this user or client is exceeded; retry in %d ms.", MutationRate, m.waitMillis())
 	}
 	m.bucket.Tokens -= float64(partitions)
 	m.exceeded = !m.strict && m.bucket.Tokens < 0
 	return nil
 }
 
-// wait returns the time until the bucket has no debt, in milliseconds.
-func (m *mutations) wait() int32 {
+// waitMillis returns the time until the bucket has no debt, in milliseconds.
+func (m *mutationQuota) waitMillis() int32 {
 	return int32(min(math.MaxInt32, math.Round(max(0, -m.bucket.Tokens)/m.rate*1000)))
 }
 
-// throttle returns the throttle time for the response.
-func (m *mutations) throttle() int32 {
+// throttleMillis returns the throttle time for the response.
+func (m *mutationQuota) throttleMillis() int32 {
 	if m == nil || !m.exceeded {
 		return 0
 	}
-	return m.wait()
+	return m.waitMillis()
 }
 
-// result returns the bucket after the request.
-func (m *mutations) result() *MutationBucket {
+// finishBucket returns the bucket after the request.
+func (m *mutationQuota) finishBucket() *MutationBucket {
 	if m == nil {
 		return nil
 	}

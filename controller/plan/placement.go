@@ -47,7 +47,7 @@ func (v *View) place(topic *image.Topic, partitions, replicas int) ([][]int32, *
 			replicas, amount(len(all.brokers), "broker"))
 	}
 	p := v.pool.placer(topic, partitions, replicas, v.Rand)
-	placed := make([][]*placeable, partitions)
+	placed := make([][]*placementBroker, partitions)
 	for i := range placed {
 		if i%p.leaders == 0 {
 			p.arrange(replicas)
@@ -68,9 +68,9 @@ func (v *View) place(topic *image.Topic, partitions, replicas int) ([][]int32, *
 	return out, nil
 }
 
-// avoid passes the replicas that place has just put on a broker at its limit, and then those on one that is
+// avoidFullBrokers passes the replicas that place has just put on a broker at its limit, and then those on one that is
 // filling up, to better brokers. A replica without a better place stays.
-func (v *View) avoid(placed [][]int32, limits *limits) {
+func (v *View) avoidFullBrokers(placed [][]int32, limits *partitionLimits) {
 	near := func(id int32) bool { return v.Filling[id] || limits.exceeds(id, len(placed)) }
 	if len(v.Filling) == 0 && limits == nil ||
 		!slices.ContainsFunc(placed, func(replicas []int32) bool { return slices.ContainsFunc(replicas, near) }) {
@@ -85,19 +85,19 @@ func (v *View) avoid(placed [][]int32, limits *limits) {
 		all.find(id).room--
 		all.find(id).had++
 	}
-	all.pass(placed, func(b *placeable) bool { return b.room < 0 }, func(a, b *placeable) int { return b.room - a.room })
-	all.pass(placed, func(b *placeable) bool { return b.filling }, emptier)
+	all.pass(placed, func(b *placementBroker) bool { return b.room < 0 }, func(a, b *placementBroker) int { return b.room - a.room })
+	all.pass(placed, func(b *placementBroker) bool { return b.filling }, emptier)
 }
 
-func (all *pool) find(id int32) *placeable {
-	i, _ := slices.BinarySearchFunc(all.brokers, id, func(b placeable, id int32) int { return cmp.Compare(b.id, id) })
+func (all *placementPool) find(id int32) *placementBroker {
+	i, _ := slices.BinarySearchFunc(all.brokers, id, func(b placementBroker, id int32) int { return cmp.Compare(b.id, id) })
 	return &all.brokers[i]
 }
 
 // pass takes replicas off bad brokers, and gives each to the first in an order that has room. Each partition
 // stays as well spread over the racks.
-func (all *pool) pass(placed [][]int32, bad func(*placeable) bool, order func(a, b *placeable) int) {
-	var takers []*placeable
+func (all *placementPool) pass(placed [][]int32, bad func(*placementBroker) bool, order func(a, b *placementBroker) int) {
+	var takers []*placementBroker
 	for i := range all.brokers {
 		if b := &all.brokers[i]; !b.fenced && !bad(b) && b.room > 0 {
 			takers = append(takers, b)
@@ -106,7 +106,7 @@ func (all *pool) pass(placed [][]int32, bad func(*placeable) bool, order func(a,
 	inRack := make([]int, len(all.unfenced))
 	for _, replicas := range placed {
 		for i, id := range replicas {
-			from, best := all.find(id), (*placeable)(nil)
+			from, best := all.find(id), (*placementBroker)(nil)
 			if !bad(from) {
 				continue
 			}
@@ -129,23 +129,23 @@ func (all *pool) pass(placed [][]int32, bad func(*placeable) bool, order func(a,
 	}
 }
 
-func (b *placeable) gain(n int32) {
+func (b *placementBroker) gain(n int32) {
 	b.total += n
 	b.had += n
 	b.room -= int(n)
 }
 
-// pool has the brokers that can take replicas. It lasts for a request, so that each of its topics
+// placementPool has the brokers that can take replicas. It lasts for a request, so that each of its topics
 // sees what the earlier ones have got.
-type pool struct {
+type placementPool struct {
 	offset   int64 // of its image
-	brokers  []placeable
+	brokers  []placementBroker
 	unfenced []int // by rack; there is at least one element
 	drained  int   // brokers that are missing only because of a drain
 }
 
-// placeable is a broker that can take replicas.
-type placeable struct {
+// placementBroker is a broker that can take replicas.
+type placementBroker struct {
 	id, rack         int32 // brokers without a rack share one
 	total, preferred int32 // its replicas, and those that are the first of their partition
 	had              int32 // replicas of the current topic before this request
@@ -156,8 +156,8 @@ type placeable struct {
 	fenced, chosen   bool // chosen: it has a replica of the current partition
 }
 
-func newPool(i *image.Image) *pool {
-	p := &pool{offset: i.EndOffset(), brokers: make([]placeable, 0, i.NumBrokers()), unfenced: []int{0}}
+func newPool(i *image.Image) *placementPool {
+	p := &placementPool{offset: i.EndOffset(), brokers: make([]placementBroker, 0, i.NumBrokers()), unfenced: []int{0}}
 	drains := goals.OfBrokers(i).Drain
 	racks, unnamed := map[string]int32{}, map[string]int32{} // an empty name differs from no rack
 	for b := range i.Brokers() {
@@ -182,16 +182,16 @@ func newPool(i *image.Image) *pool {
 		}
 		total, preferred := i.NumReplicas(b.ID)
 		p.brokers = append(p.brokers,
-			placeable{id: b.ID, rack: rack, total: int32(total), preferred: int32(preferred), fenced: b.Fenced})
+			placementBroker{id: b.ID, rack: rack, total: int32(total), preferred: int32(preferred), fenced: b.Fenced})
 	}
 	return p
 }
 
 // emptier orders brokers by their claim to a replica.
-func emptier(a, b *placeable) int {
+func emptier(a, b *placementBroker) int {
 	switch {
 	case a.fenced != b.fenced:
-		return only(a.fenced, 2) - 1
+		return valueOrZero(a.fenced, 2) - 1
 	case a.had != b.had:
 		return int(a.had - b.had)
 	case a.total != b.total:
@@ -203,20 +203,20 @@ func emptier(a, b *placeable) int {
 // placer places the partitions of one topic.
 type placer struct {
 	rand    *rand.Rand
-	racks   [][]*placeable // the emptiest broker first
-	brokers []*placeable   // those of all racks; the earlier of two equal ones is chosen
-	leaders int            // how many of them are unfenced
-	equal   bool           // all racks have as many unfenced brokers
-	inRack  []int          // replicas of the current partition by rack
-	owed    []int          // replicas that each unequal rack must still get, if the topic is to be even
-	left    int            // partitions to place
+	racks   [][]*placementBroker // the emptiest broker first
+	brokers []*placementBroker   // those of all racks; the earlier of two equal ones is chosen
+	leaders int                  // how many of them are unfenced
+	equal   bool                 // all racks have as many unfenced brokers
+	inRack  []int                // replicas of the current partition by rack
+	owed    []int                // replicas that each unequal rack must still get, if the topic is to be even
+	left    int                  // partitions to place
 }
 
 // placer takes only as many of the emptiest brokers of each rack as the topic can use, so that a
 // small topic costs little in a large cluster.
-func (all *pool) placer(topic *image.Topic, partitions, replicas int, rand *rand.Rand) *placer {
+func (all *placementPool) placer(topic *image.Topic, partitions, replicas int, rand *rand.Rand) *placer {
 	n := len(all.unfenced)
-	p := &placer{rand: rand, racks: make([][]*placeable, n), inRack: make([]int, n), owed: make([]int, n), left: partitions}
+	p := &placer{rand: rand, racks: make([][]*placementBroker, n), inRack: make([]int, n), owed: make([]int, n), left: partitions}
 	p.equal = slices.Min(all.unfenced) == slices.Max(all.unfenced)
 	var had map[int32]int32
 	if topic != nil {
@@ -262,8 +262,8 @@ func (p *placer) arrange(replicas int) {
 			b.lot = p.rand.Uint32()
 		}
 		if p.equal {
-			order = func(a, b *placeable) int {
-				return cmp.Or(only(a.fenced, 1)-only(b.fenced, 1), cmp.Compare(a.lot, b.lot))
+			order = func(a, b *placementBroker) int {
+				return cmp.Or(valueOrZero(a.fenced, 1)-valueOrZero(b.fenced, 1), cmp.Compare(a.lot, b.lot))
 			}
 		}
 	}
@@ -275,17 +275,17 @@ func (p *placer) arrange(replicas int) {
 		slices.SortFunc(p.racks[i], order)
 	}
 	last := p.left * replicas % p.leaders / len(p.racks) // the place in each rack at which the round ends
-	slices.SortFunc(p.racks, func(a, b []*placeable) int { return order(a[last], b[last]) })
+	slices.SortFunc(p.racks, func(a, b []*placementBroker) int { return order(a[last], b[last]) })
 	for i := range p.leaders {
 		p.brokers[i] = p.racks[i%len(p.racks)][i/len(p.racks)]
 	}
 }
 
 // next chooses the replicas of one partition.
-func (p *placer) next(replicas int) []*placeable {
-	out := make([]*placeable, replicas)
+func (p *placer) next(replicas int) []*placementBroker {
+	out := make([]*placementBroker, replicas)
 	for i := range out {
-		var best *placeable
+		var best *placementBroker
 		for _, b := range p.brokers {
 			if !b.chosen && (best == nil || p.better(b, best, i == 0)) {
 				best = b
@@ -305,7 +305,7 @@ func (p *placer) next(replicas int) []*placeable {
 }
 
 // better reports whether a should get the next replica rather than b.
-func (p *placer) better(a, b *placeable, leader bool) bool {
+func (p *placer) better(a, b *placementBroker, leader bool) bool {
 	switch {
 	case p.inRack[a.rack] != p.inRack[b.rack]:
 		return p.inRack[a.rack] < p.inRack[b.rack]
@@ -321,7 +321,7 @@ func (p *placer) better(a, b *placeable, leader bool) bool {
 
 // passLead gives the lead to the replica that leads least in all, where that keeps the topic even.
 // Otherwise an empty broker would lead every small topic until it has its share of the replicas.
-func passLead(brokers []*placeable) {
+func passLead(brokers []*placementBroker) {
 	for i, b := range brokers {
 		if leader := brokers[0]; !b.fenced && b.leads < leader.leads && b.preferred+b.leads+1 < leader.preferred+leader.leads {
 			leader.leads--

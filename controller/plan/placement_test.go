@@ -202,7 +202,7 @@ func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
 		var racks []string
 		var rackOf []int
 		for rack, size := range test.sizes {
-			label := only(name != "some without" || rack > 0, fmt.Sprint("r", rack))
+			label := valueOrZero(name != "some without" || rack > 0, fmt.Sprint("r", rack))
 			racks = append(racks, slices.Repeat([]string{label}, size)...)
 			rackOf = append(rackOf, slices.Repeat([]int{rack}, size)...)
 		}
@@ -215,7 +215,7 @@ func TestSmallTopicsSpreadOverUnevenRacks(t *testing.T) {
 					for i, id := range p {
 						rack := rackOf[id]
 						replicas[rack] += 1 / float64(test.sizes[rack])
-						leaders[rack] += only(i == 0, 1/float64(test.sizes[rack]))
+						leaders[rack] += valueOrZero(i == 0, 1/float64(test.sizes[rack]))
 					}
 				}
 			}

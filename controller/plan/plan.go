@@ -90,7 +90,7 @@ type View struct {
 
 	survivors map[int32]int64 // of the crash that the plan deals with; nil: there is none
 	demoted   demotedCache
-	pool      *pool // nil until the plan places a partition
+	pool      *placementPool // nil until the plan places a partition
 }
 
 // Settings are the active controller's own settings. The comments give their names in Apache's

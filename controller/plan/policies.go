@@ -147,8 +147,8 @@ func (p protection) check(topic string) *Refusal {
 		topic, shell.Command("protect", entries, "--undo"))
 }
 
-// limits checks the new partitions of one request against the policies. Nil allows everything.
-type limits struct {
+// partitionLimits checks the new partitions of one request against the policies. Nil allows everything.
+type partitionLimits struct {
 	image                                *image.Image
 	factor, perTopic, perBroker, cluster int
 
@@ -168,12 +168,12 @@ func (l *load) add(replicas ...int32) {
 	}
 }
 
-func (v *View) limits() *limits {
+func (v *View) newPartitionLimits() *partitionLimits {
 	if v.Image.NumConfigs(image.ConfigBroker, goals.Resource) == 0 {
 		return nil
 	}
 	of := func(p goals.Policy) int { return int(p.In(v.Image)) }
-	return &limits{
+	return &partitionLimits{
 		image:  v.Image,
 		factor: of(goals.MinFactor), perTopic: of(goals.MaxPerTopic),
 		perBroker: of(goals.MaxPerBroker), cluster: of(goals.MaxPartitions),
@@ -187,15 +187,15 @@ const remoteLogMetadataTopic = "__remote_log_metadata"
 // them no group or transaction starts, and a broker with tiered storage shuts down.
 var brokersOwnTopics = append(image.InternalTopics(), remoteLogMetadataTopic)
 
-// on returns the limits that apply to a topic.
-func (l *limits) on(topic string) *limits {
+// forTopic returns the limits that apply to a topic.
+func (l *partitionLimits) forTopic(topic string) *partitionLimits {
 	if slices.Contains(brokersOwnTopics, topic) {
 		return nil
 	}
 	return l
 }
 
-func (l *limits) exempt() *load {
+func (l *partitionLimits) exempt() *load {
 	if l.internal == nil {
 		l.internal = new(load)
 		for _, name := range brokersOwnTopics {
@@ -211,7 +211,7 @@ func (l *limits) exempt() *load {
 }
 
 // exceeds reports whether a broker would have too many replicas with some more.
-func (l *limits) exceeds(broker int32, more int) bool {
+func (l *partitionLimits) exceeds(broker int32, more int) bool {
 	if l == nil || l.perBroker == 0 {
 		return false
 	}
@@ -220,7 +220,7 @@ func (l *limits) exceeds(broker int32, more int) bool {
 }
 
 // room returns the replicas that a broker may still get.
-func (l *limits) room(broker int32) int {
+func (l *partitionLimits) room(broker int32) int {
 	if l == nil || l.perBroker == 0 {
 		return math.MaxInt32
 	}
@@ -229,7 +229,7 @@ func (l *limits) room(broker int32) int {
 }
 
 // check refuses the new partitions of a topic, which may have some already.
-func (l *limits) check(topic string, had int, partitions []*records.Partition) *Refusal {
+func (l *partitionLimits) check(topic string, had int, partitions []*records.Partition) *Refusal {
 	if l == nil {
 		return nil
 	}
@@ -266,7 +266,7 @@ func (l *limits) check(topic string, had int, partitions []*records.Partition) *
 }
 
 // count notes partitions that the request creates.
-func (l *limits) count(partitions []*records.Partition) {
+func (l *partitionLimits) count(partitions []*records.Partition) {
 	if l == nil {
 		return
 	}

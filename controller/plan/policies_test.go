@@ -150,7 +150,7 @@ func TestNewPartitionsAvoidFillingBrokersAsFarAsRacksAllow(t *testing.T) {
 		if refusal != nil {
 			t.Fatal(refusal)
 		}
-		v.avoid(placed, nil)
+		v.avoidFullBrokers(placed, nil)
 		checkPlacement(t, racks, nil, placed, factor)
 		for _, replicas := range placed {
 			for _, id := range replicas {

@@ -20,7 +20,7 @@ func AllocateProducerIDs(v *View, req *kmsg.AllocateProducerIDsRequest) Result {
 		resp.ErrorCode = err.Err.Code
 		return Result{Response: resp, Refusal: err}
 	}
-	return v.nextProducerIDs(resp, b.ID, b.Epoch)
+	return v.assignProducerIDBlock(resp, b.ID, b.Epoch)
 }
 
 // noBrokerEpoch is the epoch in a record for a node that is not a broker.
@@ -30,11 +30,11 @@ const noBrokerEpoch = -1
 // controller serves them to producers that ask it for an id. The response is that of
 // [AllocateProducerIDs].
 func OwnProducerIDs(v *View, controller int32) Result {
-	return v.nextProducerIDs(kmsg.NewPtrAllocateProducerIDsResponse(), controller, noBrokerEpoch)
+	return v.assignProducerIDBlock(kmsg.NewPtrAllocateProducerIDsResponse(), controller, noBrokerEpoch)
 }
 
-// nextProducerIDs assigns the next block of producer ids to a node.
-func (v *View) nextProducerIDs(resp *kmsg.AllocateProducerIDsResponse, node int32, epoch int64) Result {
+// assignProducerIDBlock assigns the next block of producer ids to a node.
+func (v *View) assignProducerIDBlock(resp *kmsg.AllocateProducerIDsResponse, node int32, epoch int64) Result {
 	first := v.Image.NextProducerID()
 	if first > math.MaxInt64-producerIDBlock {
 		err := refuse(kerr.UnknownServerError,

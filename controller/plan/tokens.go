@@ -86,7 +86,7 @@ func RenewDelegationToken(v *View, req *kmsg.RenewDelegationTokenRequest) Result
 		resp.ErrorCode, resp.ExpiryTimestamp = kerr.DelegationTokenRequestNotAllowed.Code, noTime
 		return Result{Response: resp}
 	}
-	t, err := v.token(req.HMAC)
+	t, err := v.tokenBySecret(req.HMAC)
 	switch {
 	case err != nil:
 	case image.TokenExpired(t, v.Now):
@@ -110,7 +110,7 @@ func ExpireDelegationToken(v *View, req *kmsg.ExpireDelegationTokenRequest) Resu
 		return Result{Response: resp}
 	}
 	remove := req.ExpiryPeriodMillis < 0
-	t, err := v.token(req.HMAC)
+	t, err := v.tokenBySecret(req.HMAC)
 	switch {
 	case err != nil:
 	case !v.ownsOrRenews(t):
@@ -174,8 +174,8 @@ func (v *View) checkTokensEnabled() *kerr.Error {
 	return nil
 }
 
-// token returns the token with this secret.
-func (v *View) token(secret image.Secret) (*records.DelegationToken, *kerr.Error) {
+// tokenBySecret returns the token with this secret.
+func (v *View) tokenBySecret(secret image.Secret) (*records.DelegationToken, *kerr.Error) {
 	if err := v.checkTokensEnabled(); err != nil {
 		return nil, err
 	}

@@ -37,12 +37,12 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 	})
 	var recs []records.Record
 	var defaults []kmsg.CreateTopicsResponseTopicConfig
-	var quota *mutations
+	var quota *mutationQuota
 	if !req.ValidateOnly {
-		quota = v.mutations(req.Version >= 6)
+		quota = v.newMutationQuota(req.Version >= 6)
 	}
 	excess := v.checkPartitionCount(once)
-	all, limits := v.allowed(access.Create, access.Cluster), v.limits()
+	all, limits := v.allowed(access.Create, access.Cluster), v.newPartitionLimits()
 	for i := 0; excess == nil && i < len(once); i++ {
 		t := &once[i]
 		if !all {
@@ -51,7 +51,7 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 				continue
 			}
 		}
-		out, created, refused := v.createTopic(t, req.Version, &defaults, quota, limits.on(t.Topic))
+		out, created, refused := v.createTopic(t, req.Version, &defaults, quota, limits.forTopic(t.Topic))
 		if refused != nil {
 			out = RefusedTopic(t.Topic, refused)
 		}
@@ -80,8 +80,8 @@ func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
 	if req.ValidateOnly {
 		recs = nil
 	}
-	resp.ThrottleMillis = quota.throttle()
-	return Result{Response: resp, Records: recs, Bucket: quota.result()}
+	resp.ThrottleMillis = quota.throttleMillis()
+	return Result{Response: resp, Records: recs, Bucket: quota.finishBucket()}
 }
 
 // RefusedTopic returns the answer for a topic that a request could not create.
@@ -123,7 +123,7 @@ func checkRecordCount(recs []records.Record) *Refusal {
 // own configs share the list defaults, which the first of them sets. A request can have thousands.
 func (v *View) createTopic(
 	t *kmsg.CreateTopicsRequestTopic, version int16, defaults *[]kmsg.CreateTopicsResponseTopicConfig,
-	quota *mutations, limits *limits,
+	quota *mutationQuota, limits *partitionLimits,
 ) (kmsg.CreateTopicsResponseTopic, []records.Record, *Refusal) {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	if r := v.checkNewTopicName(t.Topic); r != nil {
@@ -228,7 +228,7 @@ func newTopicConfigs(asked []kmsg.CreateTopicsRequestTopicConfig) (map[string]st
 
 // newTopicPartitions returns the partitions of a new topic, by id. There is at least one.
 func (v *View) newTopicPartitions(
-	t *kmsg.CreateTopicsRequestTopic, id records.UUID, limits *limits,
+	t *kmsg.CreateTopicsRequestTopic, id records.UUID, limits *partitionLimits,
 ) ([]*records.Partition, *Refusal) {
 	if len(t.ReplicaAssignment) > 0 {
 		return v.assignedPartitions(t, id)
@@ -253,7 +253,7 @@ func (v *View) newTopicPartitions(
 	if r != nil {
 		return nil, r
 	}
-	v.avoid(placed, limits)
+	v.avoidFullBrokers(placed, limits)
 	out := make([]*records.Partition, partitions)
 	for i, replicas := range placed {
 		out[i] = v.newPartition(id, int32(i), replicas)
@@ -344,7 +344,7 @@ func (v *View) checkAssignment(partition int32, replicas []int32, factor int, pr
 func (v *View) newPartition(topic records.UUID, partition int32, replicas []int32) *records.Partition {
 	p := &records.Partition{PartitionID: partition, TopicID: topic, Replicas: replicas}
 	for _, id := range replicas {
-		if v.active(id) {
+		if v.isActiveBroker(id) {
 			p.ISR = append(p.ISR, id)
 		}
 	}
