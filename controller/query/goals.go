@@ -196,7 +196,7 @@ func goalOf(img *image.Image, key, value string) (Goal, bool) {
 	for id := range s.Demote {
 		return Goal{Kind: GoalDemote, Broker: &id}, true
 	}
-	return Goal{Kind: GoalRebalance, Topics: s.Scope.Topics, Except: s.Scope.Except}, s.Even
+	return Goal{Kind: GoalRebalance, Topics: s.Scope.Topics, Except: s.Scope.Except}, s.Rebalance
 }
 
 // Throttling reports whether the balancer has set throttles that it has yet to remove. Apache's

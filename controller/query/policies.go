@@ -30,7 +30,7 @@ func PoliciesOf(img *image.Image, now time.Time, visible func(topic string) bool
 		}
 	}
 	p.Protected = slices.DeleteFunc(append([]string{}, goals.Protections(img)...), func(t string) bool { return !visible(t) })
-	if s.Policies.Held(now) > 0 {
+	if s.Policies.HoldLeft(now) > 0 {
 		p.HeldUntil = time.UnixMilli(s.Policies[goals.HoldUntil]).UTC()
 	}
 	return p

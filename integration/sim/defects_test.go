@@ -166,7 +166,7 @@ var defects = []struct {
 		Name: "drop-in-one-step", // the record that adds the new replica to the ISR also drops the leader
 		File: "controller/internal/balance/tasks.go",
 		Old:  "r.change(at, p, goals.Start, append(slices.Clone(p.Replicas), m.Add))",
-		New:  "m.Then = nil; r.step.After.Moves[at] = m; r.change(at, p, goals.Start, append(without(p.Replicas, m.Remove), m.Add))",
+		New:  "m.FinalReplicas = nil; r.step.After.Moves[at] = m; r.change(at, p, goals.Start, append(without(p.Replicas, m.Remove), m.Add))",
 	}, "goals-lose-no-records"},
 	{harness.Defect{
 		Name: "progress-by-sizes", // retention at the leader makes a move look slow

@@ -149,9 +149,9 @@ func (r *round) endGoals() {
 		open[at.Topic] = true
 	}
 	maps.DeleteFunc(s.Factors, func(topic records.UUID, _ int) bool { return !open[topic] })
-	if s.Even && b.plan.waits == "" && len(b.plan.tasks)+len(r.state.Moves) == 0 {
+	if s.Rebalance && b.plan.waits == "" && len(b.plan.tasks)+len(r.state.Moves) == 0 {
 		reason, unfinished := r.doubtsPlan()
-		s.Even, r.progress.Reason = unfinished, cmp.Or(reason, r.progress.Reason)
+		s.Rebalance, r.progress.Reason = unfinished, cmp.Or(reason, r.progress.Reason)
 	}
 }
 

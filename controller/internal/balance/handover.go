@@ -117,7 +117,7 @@ func (k *checker) check(c *Cluster, all []*handover) {
 				heir, leader.offset-lowest.offset)
 			k.changes.doubt(at, c.Now) // in case the next question fails
 		case err == nil:
-			h.change.Until = end.at.Add(fresh)
+			h.change.ValidUntil = end.at.Add(fresh)
 		case !mute:
 			h.objection = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", h.heirs[0], err)
 		default:

@@ -44,7 +44,7 @@ func (r *round) superviseMoves() {
 		case goals.Added:
 			o = r.finish(t, at, p, m)
 		case goals.Ended:
-			if m.Then == nil && !r.paused && wanted(r.state, t, m) {
+			if m.FinalReplicas == nil && !r.paused && wanted(r.state, t, m) {
 				o = r.elect(at, p)
 			}
 		}
@@ -61,7 +61,7 @@ func hardLimit(s goals.State) int { return (s.DiskLimit() + 100) / 2 }
 // wanted reports whether a goal may still need a move.
 func wanted(s goals.State, t *image.Topic, m goals.Move) bool {
 	return !s.Drain[m.Add] && (s.Drain[m.Remove] || s.IsAutomatic(m.Remove) ||
-		s.Evens(t.Name) && m.Remove != goals.None || s.Factors[t.ID] != 0)
+		s.Rebalances(t.Name) && m.Remove != goals.None || s.Factors[t.ID] != 0)
 }
 
 // list adds a move to the running ones.
@@ -102,7 +102,7 @@ func (r *round) finish(t *image.Topic, at goals.Partition, p *image.Partition, m
 	missing := r.missing(p, m.Remove, m.Add)
 	var reason string
 	switch {
-	case !p.HasReplica(m.Remove) && (unwanted || !p.InISR(m.Then[0])): // only the order is left
+	case !p.HasReplica(m.Remove) && (unwanted || !p.InISR(m.FinalReplicas[0])): // only the order is left
 		return outcome{status: done}
 	case r.unheardOf(p.ISR...):
 		return outcome{status: unheard}
@@ -111,7 +111,7 @@ func (r *round) finish(t *image.Topic, at goals.Partition, p *image.Partition, m
 	case unwanted && p.Leader != m.Add && r.missing(p, m.Add, m.Remove) == goals.None:
 		return r.set(at, p, p.Leader, old)
 	case missing == goals.None:
-		return r.set(at, p, r.successor(r.state, m.Then, p), m.Then)
+		return r.set(at, p, r.successor(r.state, m.FinalReplicas, p), m.FinalReplicas)
 	case missing != m.Add && r.state.Drain[missing] && !r.paused: // the new replica replaces that one instead
 		return r.set(at, p, p.Leader, without(p.Replicas, missing))
 	default:
@@ -162,7 +162,7 @@ func (r *round) moveLeaders() {
 		v.misled = v.misled[1:]
 		t, p := r.partition(at)
 		if _, moving := r.step.After.Moves[at]; p == nil || r.changed[at] || moving && !r.state.Demote[p.Leader] ||
-			!r.misled(r.state, p, evens && r.state.Evens(t.Name)) {
+			!r.misled(r.state, p, evens && r.state.Rebalances(t.Name)) {
 			continue
 		}
 		r.balancer.worked = true

@@ -58,7 +58,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 	if !v.needsPlan(s) {
 		return w
 	}
-	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Even, Sized: w.sized}
+	in := planner.Cluster{Brokers: c.brokers(s), Even: s.Rebalance, Sized: w.sized}
 	limit := s.DiskLimit()
 	for id := range s.Repair {
 		if v.holding[id] { // until then, nothing but repairs can run
@@ -67,7 +67,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 	}
 	for i := range in.Brokers {
 		b := &in.Brokers[i]
-		if s.Even && !b.Live && !b.Drain { // its share would have to move a second time
+		if s.Rebalance && !b.Live && !b.Drain { // its share would have to move a second time
 			w.waits = absentNote(b.ID)
 		}
 		if b.Drain && !v.holding[b.ID] { // that goal is reached, and no reason to even out leaders again
@@ -84,7 +84,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 			}
 		}
 	}
-	if ids := query.WithoutRack(c.Image, s.Drain); ids != nil && s.Even {
+	if ids := query.WithoutRack(c.Image, s.Drain); ids != nil && s.Rebalance {
 		w.waits = racklessNote(ids)
 	}
 	in.Even = in.Even && w.waits == ""
@@ -92,7 +92,7 @@ func (c *Cluster) plan(s goals.State, v *survey) workPlan {
 	in.Topics = make([]planner.Topic, 0, c.Image.NumTopics())
 	for t := range c.Image.Topics() {
 		topic := planner.Topic{
-			Factor: s.Factors[t.ID], Exempt: !s.Evens(t.Name), Partitions: make([]planner.Partition, t.NumPartitions()),
+			Factor: s.Factors[t.ID], Exempt: !s.Rebalances(t.Name), Partitions: make([]planner.Partition, t.NumPartitions()),
 		}
 		for id, p := range t.Partitions() {
 			at := goals.Partition{Topic: t.ID, ID: id}

@@ -125,7 +125,7 @@ func (w *watching) endAutomaticGoals() {
 		if len(s.Moves) > 0 { // a dip of retention must not take a move back
 			margin *= 4
 		}
-		if w.relieved = w.Now; settled(id, r, margin) || replicas == 0 || s.Even || s.Drain[id] {
+		if w.relieved = w.Now; settled(id, r, margin) || replicas == 0 || s.Rebalance || s.Drain[id] {
 			s.EndRelief(id)
 		}
 	}
@@ -135,7 +135,7 @@ func (w *watching) endAutomaticGoals() {
 // restraint says why no automatic move may start now, or "". repairs is the broker that may be down, or None.
 // v may be nil, and then brokers that are no longer registered go unnoticed.
 func (c *Cluster) restraint(s goals.State, repairs int32, v *survey) string {
-	switch held := s.Policies.Held(c.Now); {
+	switch held := s.Policies.HoldLeft(c.Now); {
 	case s.PoliciesPaused(c.Image):
 		return "Automatic moves wait for `yakt goals --resume`, as after a pause, a restore or a migration."
 	case held > 0:

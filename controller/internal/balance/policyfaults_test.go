@@ -82,7 +82,7 @@ func TestReliefWaitsForTheSpaceOfARebalance(t *testing.T) {
 	w.topic("small", 30*mib, slices.Repeat([][]int32{{1}}, 30)...)
 	w.store(query.GoalChange{Add: []query.Goal{rebalance}})
 	w.set("relieve.above=85%")
-	w.until("the rebalance ends", func() bool { return !goals.Read(w.img).Even })
+	w.until("the rebalance ends", func() bool { return !goals.Read(w.img).Rebalance })
 	moves := w.moves()
 	w.pass(10 * time.Minute)
 	if w.moves() > moves {

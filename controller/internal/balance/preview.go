@@ -68,7 +68,7 @@ func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) 
 	note(w.waits != "", "%s", w.waits)
 	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
 	p.Notes = append(p.Notes, w.warnings...)
-	if s.Even && w.sized && w.waits == "" {
+	if s.Rebalance && w.sized && w.waits == "" {
 		p.Uneven = c.uneven(s, w, p.Brokers)
 		note(p.Uneven != "", "%s", p.Uneven)
 	}

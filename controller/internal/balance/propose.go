@@ -51,14 +51,14 @@ func Propose(c Cluster, collector *Collector, change query.GoalChange) (Proposal
 	if !agrees && !change.AcceptStalls && change.DiskLimit == 0 { // these let further partitions move
 		p.Throttled = nil
 	}
-	if before.Even && s.Even && before.Scope != s.Scope {
+	if before.Rebalance && s.Rebalance && before.Scope != s.Scope {
 		p.Preview.Notes = append(p.Preview.Notes, fmt.Sprintf("This replaces the stored `%s`, with its limits.",
 			query.Goal{Kind: query.GoalRebalance, Topics: before.Scope.Topics, Except: before.Scope.Except}))
 	}
 	if refusal := c.checkPossible(s, change.Add, w); refusal != nil {
 		return Proposal{}, refusal
 	}
-	if first := p.Preview.Stalling.First; len(first) > 0 && len(change.Add) > 0 && change.Store && !s.Stalls {
+	if first := p.Preview.Stalling.First; len(first) > 0 && len(change.Add) > 0 && change.Store && !s.AcceptStalls {
 		return Proposal{}, refuse(kerr.PolicyViolation, "Partition %s-%d has fewer replicas than its "+
 			"min.insync.replicas, so it takes no writes with acks=all while it moves (%d in all); "+
 			"lower that config, or add --accept-stalls.",
@@ -141,9 +141,9 @@ func (c *Cluster) apply(s *goals.State, change query.GoalChange) *plan.Refusal {
 		s.Rate = change.Rate
 	}
 	if change.DiskLimit != 0 {
-		s.Fill = change.DiskLimit
+		s.MaxFillPercent = change.DiskLimit
 	}
-	s.Stalls = change.AcceptStalls || s.Stalls && len(change.Add) == 0 // a new goal needs its own consent
+	s.AcceptStalls = change.AcceptStalls || s.AcceptStalls && len(change.Add) == 0 // a new goal needs its own consent
 	return nil
 }
 
@@ -152,7 +152,7 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	ofBroker := g.Kind == query.GoalDrain || g.Kind == query.GoalDemote
 	ofTopic := g.Kind == query.GoalReplicas
 	t, exists := c.Image.TopicByName(g.Topic)
-	had := s.Even
+	had := s.Rebalance
 	switch {
 	case !ofBroker && !ofTopic && g.Kind != query.GoalRebalance:
 		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
@@ -180,9 +180,9 @@ func (c *Cluster) set(s *goals.State, g query.Goal, on bool) *plan.Refusal {
 	case !ofTopic && !on && had && g.Topics+g.Except != "" && s.Scope != goals.Scope{Topics: g.Topics, Except: g.Except}:
 		return refuse(kerr.InvalidRequest, "The stored rebalance has other limits; to undo it, leave out --topics and --except.")
 	case !ofTopic && !on:
-		s.Even, s.Scope = false, goals.Scope{}
+		s.Rebalance, s.Scope = false, goals.Scope{}
 	case !ofTopic:
-		s.Even, s.Scope = true, goals.Scope{Topics: g.Topics, Except: g.Except}
+		s.Rebalance, s.Scope = true, goals.Scope{Topics: g.Topics, Except: g.Except}
 		return c.checkScope(s.Scope)
 	case !exists:
 		return refuse(kerr.UnknownTopicOrPartition, "Topic %.300q does not exist; check the name.", g.Topic)

@@ -156,7 +156,7 @@ func (s *story) checkedStep() {
 		}
 		return true
 	})
-	if reached && (s.rate() != "777000000" || state.Even || len(state.Factors) > 0) {
+	if reached && (s.rate() != "777000000" || state.Rebalance || len(state.Factors) > 0) {
 		s.Fatalf("the rate is %q, and the goals are %+v", s.rate(), state)
 	}
 }

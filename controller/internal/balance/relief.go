@@ -48,7 +48,7 @@ func (w *watching) considerRelief() {
 		case runs:
 		case restraint != "":
 			intent.Reason, intent.Held = restraint, true
-		case w.state.Even:
+		case w.state.Rebalance:
 			intent.Reason, intent.Held = "It waits for the end of the rebalance.", true
 		case w.Now.Sub(w.shrank[d.Broker]).Abs() < deletionDelay:
 			intent.Reason = waitsForDeletion

@@ -84,7 +84,7 @@ func evenedTopics(s goals.State) func(*image.Topic) bool {
 	var evens bool
 	return func(t *image.Topic) bool {
 		if t != last {
-			last, evens = t, s.Evens(t.Name)
+			last, evens = t, s.Rebalances(t.Name)
 		}
 		return evens
 	}
@@ -115,7 +115,7 @@ func (c *Cluster) misled(s goals.State, p *image.Partition, evens bool) bool {
 // needsPlan reports whether a goal may need other replicas. A drain that is reached needs none, so
 // it causes no work while it waits for the broker to be unregistered.
 func (v *survey) needsPlan(s goals.State) bool {
-	return s.Even || len(s.Factors)+len(v.holding)+len(s.Relieve) > 0
+	return s.Rebalance || len(s.Factors)+len(v.holding)+len(s.Relieve) > 0
 }
 
 // goesBySizes reports whether a plan evens out bytes. Sizes that arrive after a preview by counts

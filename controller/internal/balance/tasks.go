@@ -101,7 +101,7 @@ func (r *round) next(p *image.Partition, to []int32) (best goals.Move, replicas 
 		replicas = to
 	}
 	if best.Add != goals.None && !slices.Equal(replicas, append(slices.Clone(p.Replicas), best.Add)) {
-		best.Then = replicas
+		best.FinalReplicas = replicas
 	}
 	return best, replicas
 }
@@ -112,7 +112,7 @@ func (r *round) holdsAll(p *image.Partition, m goals.Move) string {
 	_, lacks := r.lacks(p, goals.None)
 	repairs := lacks && (!p.InISR(m.Remove) || !r.live(m.Remove))
 	switch {
-	case m.Then != nil && len(r.Outdated) > 0:
+	case m.FinalReplicas != nil && len(r.Outdated) > 0:
 		return outdatedNote(r.Outdated[0])
 	case r.automaticWait(m) != "":
 		return r.automaticWait(m)
@@ -170,7 +170,7 @@ func (r *round) danger(
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
 	case r.stalls(t, p) && r.state.IsAutomatic(m.Remove):
 		return fmt.Sprintf("%s No policy accepts that; to do so, run `yakt drain %d --accept-stalls`.", stallReason, m.Remove)
-	case r.stalls(t, p) && !r.state.Stalls:
+	case r.stalls(t, p) && !r.state.AcceptStalls:
 		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
 	case r.state.Planned.Sized && !(known && r.sizes.complete()):
 		return noSizes(r.sizes)

@@ -34,14 +34,14 @@ const (
 	None = -1
 
 	prefix = Feature + "."
-	// repairs is the value of a drain that a policy has set.
-	repairs = "repair"
+	// repairValue is the value of a drain that a policy has set.
+	repairValue = "repair"
 )
 
 // State is all that the balancer stores. The zero value is none.
 type State struct {
 	Drain, Demote map[int32]bool
-	Even          bool
+	Rebalance     bool
 	Scope         Scope                // of Even
 	Factors       map[records.UUID]int // by topic
 	Return        map[int32]bool       // brokers whose demotion is undone, until they have their leaders back
@@ -53,11 +53,11 @@ type State struct {
 	Policies        Policies // Records leaves them as they are
 	PolicyConfirmed int32    // as Confirmed, for the policies that move replicas
 
-	Rate      int64 // bytes a second; 0: the default
-	Fill      int   // percent of a log directory that moves may fill; 0: the default
-	Stalls    bool  // partitions may move although they take no writes meanwhile
-	Confirmed int32 // the leader epoch in which an operator last asked for the goals; 0: paused
-	Planned   Work  // at that time
+	Rate           int64 // bytes a second; 0: the default
+	MaxFillPercent int   // percent of a log directory that moves may fill; 0: the default
+	AcceptStalls   bool  // partitions may move although they take no writes meanwhile
+	Confirmed      int32 // the leader epoch in which an operator last asked for the goals; 0: paused
+	Planned        Work  // at that time
 
 	Moves    map[Partition]Move
 	Throttle Throttle
@@ -149,21 +149,21 @@ func OfBrokers(img *image.Image) State {
 
 // HasGoal reports whether an operator or a policy has asked for anything.
 func (s State) HasGoal() bool {
-	return len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0 || s.Even
+	return len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0 || s.Rebalance
 }
 
-// Evens reports whether a rebalance covers a topic.
-func (s State) Evens(topic string) bool { return s.Even && s.Scope.Covers(topic) }
+// Rebalances reports whether a rebalance covers a topic.
+func (s State) Rebalances(topic string) bool { return s.Rebalance && s.Scope.Covers(topic) }
 
 // BytesPerSecond returns what each broker may receive.
 func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, s.Policies[MoveRate], defaultRate) }
 
 // DiskLimit returns the percentage of a log directory that moves may fill. By default, no move causes a relief.
-func (s State) DiskLimit() int { return cmp.Or(s.Fill, s.PolicyLimit()) }
+func (s State) DiskLimit() int { return cmp.Or(s.MaxFillPercent, s.PolicyLimit()) }
 
 // PolicyLimit is DiskLimit for the moves of a policy. An operator's goal can lower it, but not raise it.
 func (s State) PolicyLimit() int {
-	return min(cmp.Or(s.Fill, 100), int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit)
+	return min(cmp.Or(s.MaxFillPercent, 100), int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit)
 }
 
 // Throttling reports whether moves or throttles remain.
@@ -200,7 +200,7 @@ func (s *State) Decode(key, value string) {
 	var relief Relief
 	switch {
 	case kind == "drain" && scan(name, "%d", &id):
-		if Put(&s.Drain, id, true); value == repairs {
+		if Put(&s.Drain, id, true); value == repairValue {
 			Put(&s.Repair, id, true)
 		}
 	case kind == "relieve" && scan(name, "%d", &id) && relief.decode(value):
@@ -218,16 +218,16 @@ func (s *State) Decode(key, value string) {
 	case kind == "move" && scan(partition, "%d", &id) && m.decode(value):
 		Put(&s.Moves, Partition{topic, id}, m)
 	case key == "even":
-		s.Even = true
+		s.Rebalance = true
 	case key == "even.in": // level 1 would take a scope under the key "even" for all topics
-		s.Even = true
+		s.Rebalance = true
 		s.Scope.Topics, s.Scope.Except, _ = strings.Cut(value, " ")
 	case key == "stalls":
-		s.Stalls = true
+		s.AcceptStalls = true
 	case key == "rate":
 		scan(value, "%d", &s.Rate)
 	case key == "fill":
-		scan(value, "%d", &s.Fill)
+		scan(value, "%d", &s.MaxFillPercent)
 	case key == "confirmed":
 		scan(value, "%d", &s.Confirmed)
 	case key == "planned":
@@ -261,7 +261,7 @@ func (s State) encode() map[string]string {
 	}
 	for id := range s.Drain {
 		all[fmt.Sprint("drain.", id)] = "true"
-		set(s.Repair[id], fmt.Sprint("drain.", id), repairs)
+		set(s.Repair[id], fmt.Sprint("drain.", id), repairValue)
 	}
 	for id, r := range s.Relieve {
 		all[fmt.Sprint("relieve.", id)] = r.encode()
@@ -282,13 +282,13 @@ func (s State) encode() map[string]string {
 	for at, m := range s.Moves {
 		all[at.key()] = m.encode()
 	}
-	set(s.Even && s.Scope == Scope{}, "even", "true")
-	set(s.Even && s.Scope != Scope{}, "even.in", s.Scope.Topics+" "+s.Scope.Except)
+	set(s.Rebalance && s.Scope == Scope{}, "even", "true")
+	set(s.Rebalance && s.Scope != Scope{}, "even.in", s.Scope.Topics+" "+s.Scope.Except)
 	set(s.Throttle.Ours != "", "throttle", s.Throttle.Ours+" "+s.Throttle.Previous)
 	if s.HasGoal() {
-		set(s.Stalls, "stalls", "true")
+		set(s.AcceptStalls, "stalls", "true")
 		set(s.Rate != 0, "rate", fmt.Sprint(s.Rate))
-		set(s.Fill != 0, "fill", fmt.Sprint(s.Fill))
+		set(s.MaxFillPercent != 0, "fill", fmt.Sprint(s.MaxFillPercent))
 		set(s.Confirmed != 0, "confirmed", fmt.Sprint(s.Confirmed))
 		w := s.Planned
 		set(w != Work{}, "planned", fmt.Sprint(w.Moves, w.Bytes, w.Sized, w.Offset))

@@ -15,8 +15,8 @@ import (
 type Move struct {
 	Add, Remove int32 // Remove may be None
 	Listed      bool  // the balancer has put the new replica into the topic's list of throttled ones
-	// Then is the list after the second step, or nil if the reassignment does everything. Level 1 knows only that.
-	Then []int32
+	// FinalReplicas is the list after the second step, or nil if the reassignment does everything. Level 1 knows only that.
+	FinalReplicas []int32
 }
 
 // Stage is how far a move is.
@@ -34,15 +34,15 @@ const (
 // Stage reads from a partition how far its move is.
 func (m Move) Stage(p *image.Partition) Stage {
 	switch {
-	case p.Reassigning() && m.runs(p):
+	case p.Reassigning() && m.isReassigning(p):
 		return Copying
 	case p.Reassigning():
 		return Replaced
 	case !p.HasReplica(m.Add):
 		return Announced
-	case m.Then == nil || slices.Equal(p.Replicas, m.Then):
+	case m.FinalReplicas == nil || slices.Equal(p.Replicas, m.FinalReplicas):
 		return Ended
-	case !m.fits(p):
+	case !m.onlyRemovalLeft(p):
 		return Replaced
 	case p.InISR(m.Add):
 		return Added
@@ -56,31 +56,31 @@ func (m Move) Begun(p *image.Partition) bool {
 	return stage == Copying || stage == Added
 }
 
-// runs reports whether the first step is the reassignment of a partition.
-func (m Move) runs(p *image.Partition) bool {
+// isReassigning reports whether the first step is the reassignment of a partition.
+func (m Move) isReassigning(p *image.Partition) bool {
 	switch {
 	case !slices.Equal(p.Adding, []int32{m.Add}):
 		return false
-	case m.Then != nil:
-		return len(p.Removing) == 0 && m.fits(p)
+	case m.FinalReplicas != nil:
+		return len(p.Removing) == 0 && m.onlyRemovalLeft(p)
 	case m.Remove == None:
 		return len(p.Removing) == 0
 	}
 	return slices.Equal(p.Removing, []int32{m.Remove})
 }
 
-// fits reports whether the second step would only drop Remove from a partition.
-func (m Move) fits(p *image.Partition) bool {
+// onlyRemovalLeft reports whether the second step would only drop Remove from a partition.
+func (m Move) onlyRemovalLeft(p *image.Partition) bool {
 	kept := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == m.Remove })
 	slices.Sort(kept)
-	return slices.Equal(kept, slices.Sorted(slices.Values(m.Then)))
+	return slices.Equal(kept, slices.Sorted(slices.Values(m.FinalReplicas)))
 }
 
 // Target returns the replicas that a partition has once its reassignment or this move has ended. Without
 // a move, use the zero value.
 func (m Move) Target(p *image.Partition) []int32 {
-	if m.Then != nil && m.Begun(p) {
-		return m.Then
+	if m.FinalReplicas != nil && m.Begun(p) {
+		return m.FinalReplicas
 	}
 	// The log of an older release can mark all replicas of a partition as leaving. Then none ever does.
 	leaves := func(id int32) bool { return slices.Contains(p.Removing, id) }
@@ -92,12 +92,12 @@ func (m Move) Target(p *image.Partition) []int32 {
 
 // Equal reports whether two moves are stored in the same way.
 func (m Move) Equal(o Move) bool {
-	return m.Add == o.Add && m.Remove == o.Remove && m.Listed == o.Listed && slices.Equal(m.Then, o.Then)
+	return m.Add == o.Add && m.Remove == o.Remove && m.Listed == o.Listed && slices.Equal(m.FinalReplicas, o.FinalReplicas)
 }
 
 func (m Move) encode() string {
 	text := fmt.Sprint(m.Add, m.Remove, m.Listed)
-	for _, id := range m.Then {
+	for _, id := range m.FinalReplicas {
 		text += " " + strconv.Itoa(int(id))
 	}
 	return text
@@ -113,7 +113,7 @@ func (m *Move) decode(text string) bool {
 		if err != nil {
 			return false
 		}
-		m.Then = append(m.Then, int32(id))
+		m.FinalReplicas = append(m.FinalReplicas, int32(id))
 	}
 	return true
 }

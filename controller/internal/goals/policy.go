@@ -145,8 +145,8 @@ func (p Policies) Threshold() int {
 	return int(cmp.Or(p[WarnAbove], min(cmp.Or(p[RelieveAbove], 100), defaultWarnAbove)))
 }
 
-// Held returns for how long automatic moves are still held off.
-func (p Policies) Held(now time.Time) time.Duration {
+// HoldLeft returns for how long automatic moves are still held off.
+func (p Policies) HoldLeft(now time.Time) time.Duration {
 	return max(time.UnixMilli(p[HoldUntil]).Sub(now), 0)
 }
 

@@ -43,16 +43,16 @@ type Step struct {
 // Change is a change of one partition. The writer drops it if the partition has a later epoch.
 type Change struct {
 	Partition
-	Epoch    int32
-	Kind     ChangeKind
-	Replicas []int32   // for Start and Set
-	Leader   int32     // for Set
-	Until    time.Time // when the evidence for it expires; zero: never
+	Epoch      int32
+	Kind       ChangeKind
+	Replicas   []int32   // for Start and Set
+	Leader     int32     // for Set
+	ValidUntil time.Time // when the evidence for it expires; zero: never
 }
 
 // Holds reports whether the decision is still valid.
 func (c Change) Holds(p *image.Partition, now time.Time) bool {
-	return p.PartitionEpoch == c.Epoch && (c.Until.IsZero() || !now.After(c.Until))
+	return p.PartitionEpoch == c.Epoch && (c.ValidUntil.IsZero() || !now.After(c.ValidUntil))
 }
 
 // ChangeKind is the kind of a Change.
