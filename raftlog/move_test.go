@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -429,9 +430,12 @@ func TestRemovedNodeStaysOutAfterMoving(t *testing.T) {
 func TestHostNameIsResolvedAtEachDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := oneNodeCluster(t)
-		at := "node2:9093"
+		// The first node keeps dialing while the name gets its new address.
+		var resolved atomic.Pointer[string]
+		resolved.Store(new("node2:9093"))
 		named := func(config *Config) {
-			config.Listener, config.Peers = c.net.listen(at), peersOf(0)
+			config.Listener = c.net.listen(*resolved.Load())
+			config.Peers = peersOf(0)
 			config.Advertise = "name:9093"
 		}
 		c.stop(0)
@@ -439,7 +443,7 @@ func TestHostNameIsResolvedAtEachDial(t *testing.T) {
 			dial := config.Dial
 			config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
 				if to == "name:9093" {
-					to = at
+					to = *resolved.Load()
 				}
 				return dial(ctx, to)
 			}
@@ -453,7 +457,7 @@ func TestHostNameIsResolvedAtEachDial(t *testing.T) {
 		c.awaitVoters(c.nodes[0], 1, 2)
 		c.mustWrite("1")
 		c.stop(1)
-		at = "elsewhere:9093"
+		resolved.Store(new("elsewhere:9093"))
 		if _, err := c.tryStart(1, named); err != nil {
 			t.Fatal(err)
 		}
