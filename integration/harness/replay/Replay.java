@@ -271,7 +271,16 @@ public class Replay {
                 ResourcePattern resource = new ResourcePattern(acl.resourceType(), acl.resourceName(), PatternType.LITERAL);
                 authorizer.authorize(client, List.of(new Action(AclOperation.DESCRIBE, resource, 1, false, false)));
             }
+
+            // Then all of them decide together, on each resource that has a plain name.
             authorizer.loadSnapshot(acls);
+            for (var acl : acls.values()) {
+                if (!acl.resourceName().matches("[A-Za-z0-9._-]+")) {
+                    continue;
+                }
+                ResourcePattern resource = new ResourcePattern(acl.resourceType(), acl.resourceName(), PatternType.LITERAL);
+                authorizer.authorize(client, List.of(new Action(AclOperation.DESCRIBE, resource, 1, false, false)));
+            }
         }
 
         @Override
