@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	parts    = 8 // buckets for each power of two
-	partBits = 3
+	subBuckets    = 8 // buckets for each power of two
+	subBucketBits = 3
 	// maxBits is the length of the largest value with a bucket of its own. In microseconds, that is
 	// more than an hour.
-	maxBits = 32
-	buckets = (maxBits - partBits + 1) * parts
+	maxBits     = 32
+	bucketCount = (maxBits - subBucketBits + 1) * subBuckets
 )
 
 // Histogram counts values from any goroutine. The zero value is empty.
 type Histogram struct {
-	counts [buckets]atomic.Uint64
+	counts [bucketCount]atomic.Uint64
 	sum    atomic.Uint64
 }
 
@@ -40,27 +40,27 @@ func (h *Histogram) ObserveTime(d time.Duration) { h.Observe(int64(d / time.Micr
 func bucketOf(v uint64) int {
 	n := bits.Len64(v)
 	switch {
-	case n <= partBits:
+	case n <= subBucketBits:
 		return int(v)
 	case n > maxBits:
-		return buckets - 1
+		return bucketCount - 1
 	}
-	shift := n - partBits - 1
-	return (shift+1)*parts + int(v>>shift)&(parts-1)
+	shift := n - subBucketBits - 1
+	return (shift+1)*subBuckets + int(v>>shift)&(subBuckets-1)
 }
 
-// lowest returns the smallest value of a bucket.
-func lowest(bucket int) float64 {
-	if bucket < parts {
+// lowerBound returns the smallest value of a bucket.
+func lowerBound(bucket int) float64 {
+	if bucket < subBuckets {
 		return float64(bucket)
 	}
-	shift := bucket/parts - 1
-	return float64(uint64(parts+bucket%parts) << shift)
+	shift := bucket/subBuckets - 1
+	return float64(uint64(subBuckets+bucket%subBuckets) << shift)
 }
 
 // Values returns the values that the histogram has counted so far.
 func (h *Histogram) Values() Values {
-	v := Values{counts: make([]uint64, buckets), Sum: h.sum.Load()}
+	v := Values{counts: make([]uint64, bucketCount), Sum: h.sum.Load()}
 	for i := range h.counts {
 		v.counts[i] = h.counts[i].Load()
 		v.Count += v.counts[i]
@@ -80,7 +80,7 @@ func (v Values) Since(earlier Values) Values {
 	if earlier.Count == 0 {
 		return v
 	}
-	added := Values{Count: v.Count - earlier.Count, Sum: v.Sum - earlier.Sum, counts: make([]uint64, buckets)}
+	added := Values{Count: v.Count - earlier.Count, Sum: v.Sum - earlier.Sum, counts: make([]uint64, bucketCount)}
 	for i := range added.counts {
 		added.counts[i] = v.counts[i] - earlier.counts[i]
 	}
@@ -89,7 +89,7 @@ func (v Values) Since(earlier Values) Values {
 
 // Plus returns the values of two histograms together.
 func (v Values) Plus(other Values) Values {
-	sum := Values{Count: v.Count + other.Count, Sum: v.Sum + other.Sum, counts: make([]uint64, buckets)}
+	sum := Values{Count: v.Count + other.Count, Sum: v.Sum + other.Sum, counts: make([]uint64, bucketCount)}
 	copy(sum.counts, v.counts)
 	for i, n := range other.counts {
 		sum.counts[i] += n
@@ -99,7 +99,7 @@ func (v Values) Plus(other Values) Values {
 
 // Zeros returns the content of a histogram that has counted n zeros.
 func Zeros(n uint64) Values {
-	v := Values{Count: n, counts: make([]uint64, buckets)}
+	v := Values{Count: n, counts: make([]uint64, bucketCount)}
 	v.counts[0] = n
 	return v
 }
@@ -108,7 +108,7 @@ func Zeros(n uint64) Values {
 func (v Values) Max() float64 {
 	for b := len(v.counts) - 1; b >= 0; b-- {
 		if v.counts[b] > 0 {
-			return lowest(b+1) - 1
+			return lowerBound(b+1) - 1
 		}
 	}
 	return math.NaN()
@@ -137,9 +137,9 @@ func (v Values) Quantiles(ranks ...float64) []float64 {
 			below += v.counts[bucket]
 			bucket++
 		}
-		all[i] = lowest(bucket)
-		if bucket >= parts { // the middle of a wider bucket
-			all[i] = (all[i] + lowest(bucket+1)) / 2
+		all[i] = lowerBound(bucket)
+		if bucket >= subBuckets { // the middle of a wider bucket
+			all[i] = (all[i] + lowerBound(bucket+1)) / 2
 		}
 	}
 	return all

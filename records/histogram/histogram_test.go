@@ -9,13 +9,13 @@ import (
 )
 
 func TestBucketsAscendWithoutGaps(t *testing.T) {
-	for b := range buckets - 1 {
-		first, next := uint64(lowest(b)), uint64(lowest(b+1))
+	for b := range bucketCount - 1 {
+		first, next := uint64(lowerBound(b)), uint64(lowerBound(b+1))
 		if bucketOf(first) != b || bucketOf(next-1) != b || next <= first {
 			t.Errorf("bucket %d has the values from %d to %d", b, first, next-1)
 		}
 	}
-	if bucketOf(math.MaxUint64) != buckets-1 {
+	if bucketOf(math.MaxUint64) != bucketCount-1 {
 		t.Error("the largest value is in no bucket")
 	}
 }
