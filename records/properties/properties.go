@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 )
 
-// maxSize is far above any real file, and keeps a wrong one from filling the memory.
-const maxSize = 1 << 20
+// maxFileSize is far above any real file, and keeps a wrong one from filling the memory.
+const maxFileSize = 1 << 20
 
 // Property is one assignment. If a key occurs twice, the later one counts.
 type Property struct {
@@ -45,8 +45,8 @@ func ReadFile(path string) ([]byte, error) {
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("this is a directory; name a file")}
 	}
-	content, err := io.ReadAll(io.LimitReader(f, maxSize+1))
-	if err == nil && len(content) > maxSize {
+	content, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if err == nil && len(content) > maxFileSize {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errTooLarge}
 	}
 	return content, err
@@ -57,7 +57,7 @@ var errTooLarge = errors.New("the file is larger than 1 MiB, too large for setti
 // Parse returns the properties in their order. An error names each line with a mistake, but quotes
 // no value, because that may be a password.
 func Parse(content []byte, encoding Encoding) ([]Property, error) {
-	if len(content) > maxSize {
+	if len(content) > maxFileSize {
 		return nil, errTooLarge
 	}
 	text, err := decode(content, encoding)
@@ -68,8 +68,8 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 	var problems []error
 	controls := 0
 	for _, l := range logicalLines(text) {
-		key, value := split(l.text)
-		if controls += countControls(key); controls > maxControls {
+		key, value := splitKeyValue(l.text)
+		if controls += countControlChars(key); controls > maxControlChars {
 			return nil, fmt.Errorf("line %d has binary data or another encoding; "+
 				"use a text file in ISO 8859-1, UTF-8 or UTF-16", l.number)
 		}
@@ -87,10 +87,10 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 	return all, nil
 }
 
-// maxControls is how many control characters the keys of a text file may have by accident.
-const maxControls = 3
+// maxControlChars is how many control characters the keys of a text file may have by accident.
+const maxControlChars = 3
 
-func countControls(key string) (n int) {
+func countControlChars(key string) (n int) {
 	for _, c := range []byte(key) {
 		if c < ' ' && c != '\t' && c != '\f' {
 			n++
@@ -157,14 +157,14 @@ func decodeUTF16(content []byte, order binary.ByteOrder) (string, error) {
 // blanks are the characters that Java skips around a key.
 const blanks = " \t\f"
 
-type line struct {
+type logicalLine struct {
 	text   string
 	number int
 }
 
 // logicalLines drops comments and blank lines, and joins a line that ends in a backslash with the
 // next one.
-func logicalLines(text string) (all []line) {
+func logicalLines(text string) (all []logicalLine) {
 	var joined strings.Builder
 	first := 0
 	for number := 1; text != ""; number++ {
@@ -189,18 +189,18 @@ func logicalLines(text string) (all []line) {
 		}
 		joined.WriteString(part)
 		if !continues || isLast {
-			all = append(all, line{joined.String(), first})
+			all = append(all, logicalLine{joined.String(), first})
 			joined.Reset()
 		}
 	}
 	if joined.Len() > 0 {
-		all = append(all, line{joined.String(), first})
+		all = append(all, logicalLine{joined.String(), first})
 	}
 	return all
 }
 
-// split cuts a line at its first =, : or blank without a backslash.
-func split(line string) (key, value string) {
+// splitKeyValue cuts a line at its first =, : or blank without a backslash.
+func splitKeyValue(line string) (key, value string) {
 	for i := 0; i < len(line); i++ {
 		if line[i] == '\\' {
 			i++

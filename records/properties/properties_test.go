@@ -64,7 +64,7 @@ func TestOtherContentIsRefusedWithItsLine(t *testing.T) {
 		{"a=1\n" + wide, "line 2 has binary data or another encoding"},
 		{wide + "ssl.client.auth=required\n", "ends in another encoding"},
 		{wide + "ssl.client.auth=required\r\n", "ends in another encoding"},
-		{strings.Repeat("#", maxSize+1), "larger than 1 MiB"},
+		{strings.Repeat("#", maxFileSize+1), "larger than 1 MiB"},
 	} {
 		_, err := Parse([]byte(c.content), Latin1)
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "secret") {
@@ -76,12 +76,12 @@ func TestOtherContentIsRefusedWithItsLine(t *testing.T) {
 func TestReadFileStopsAtItsLimit(t *testing.T) {
 	dir := t.TempDir()
 	full, over := filepath.Join(dir, "full"), filepath.Join(dir, "over")
-	for path, size := range map[string]int{full: maxSize, over: maxSize + 1} {
+	for path, size := range map[string]int{full: maxFileSize, over: maxFileSize + 1} {
 		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if content, err := ReadFile(full); err != nil || len(content) != maxSize {
+	if content, err := ReadFile(full); err != nil || len(content) != maxFileSize {
 		t.Errorf("a file of 1 MiB: %d bytes, %v", len(content), err)
 	}
 	refused := map[string]string{over: "larger than 1 MiB", dir: "is a directory"}
