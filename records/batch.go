@@ -48,8 +48,8 @@ const (
 	atBaseSequence    = 53
 	atCount           = 57
 	atRecords         = 61
-	beforeLength      = 12 // number of bytes that the length field does not count
-	leastLengthField  = 14 // Apache treats a smaller length as corrupt
+	batchPrefixSize   = 12 // number of bytes that the length field does not count
+	minLengthField    = 14 // Apache treats a smaller length as corrupt
 )
 
 const (
@@ -138,11 +138,11 @@ func ParseBatch(b []byte) (first Batch, rest []byte, err error) {
 
 // batchSize returns the size of the batch that begins with b. It needs the first atMagic+1 bytes.
 func batchSize(b []byte) (int, error) {
-	if len(b) < beforeLength {
+	if len(b) < batchPrefixSize {
 		return 0, io.ErrUnexpectedEOF
 	}
 	length := int32(binary.BigEndian.Uint32(b[atLength:]))
-	if length < leastLengthField {
+	if length < minLengthField {
 		return 0, fmt.Errorf("the batch's length field is %d", length)
 	}
 	if len(b) <= atMagic {
@@ -151,7 +151,7 @@ func batchSize(b []byte) (int, error) {
 	if b[atMagic] != batchMagic {
 		return 0, fmt.Errorf("the batch's magic is %d, not %d", int8(b[atMagic]), batchMagic)
 	}
-	return int(length) + beforeLength, nil
+	return int(length) + batchPrefixSize, nil
 }
 
 // checkHeader checks a batch whose slice has the length that its header declares.
@@ -277,9 +277,9 @@ func envelopeBytes(b []byte, pos int) ([]byte, int, error) {
 	return b[pos : pos+int(length) : pos+int(length)], pos + int(length), nil
 }
 
-// leastRecord is about the smallest size of a record. Decode uses it to limit its first allocation,
+// minRecordSize is about the smallest size of a record. Decode uses it to limit its first allocation,
 // because the header can declare any number of records.
-const leastRecord = 10
+const minRecordSize = 10
 
 // Decode returns the records of a data batch. It accepts the same batches as Apache's reader. The
 // records do not refer to the batch.
@@ -294,7 +294,7 @@ func (b Batch) DecodeUsing(spare []PartitionChange) ([]Record, error) {
 	c := newCodec()
 	defer c.free()
 	c.spare = spare
-	records := make([]Record, 0, min(b.Count(), len(b)/leastRecord+1))
+	records := make([]Record, 0, min(b.Count(), len(b)/minRecordSize+1))
 	for raw, err := range b.Records() {
 		if err != nil {
 			return nil, err

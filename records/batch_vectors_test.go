@@ -176,7 +176,7 @@ func rebuild(t *testing.T, line int, content batchContent) Batch {
 			t.Fatalf("line %d: %v", line, err)
 		}
 	}
-	if builder.Len() != content.RecordCount || builder.Size() != int(content.BatchLength)+beforeLength {
+	if builder.Len() != content.RecordCount || builder.Size() != int(content.BatchLength)+batchPrefixSize {
 		t.Errorf("line %d: %d records, %d bytes", line, builder.Len(), builder.Size())
 	}
 	return builder.Batch()

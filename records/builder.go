@@ -15,7 +15,7 @@ var ErrBatchFull = fmt.Errorf("records: a batch holds at most %d bytes", MaxBatc
 // batch as it was. A builder serves one goroutine.
 type BatchBuilder struct {
 	buf     []byte
-	value   codec // encodes the next value, because its length precedes it in the batch
+	encoder codec // encodes the next value, because its length precedes it in the batch
 	count   int32
 	control bool
 	sealed  bool
@@ -48,21 +48,21 @@ func (b *BatchBuilder) begin(baseOffset int64, epoch int32, timestampMs int64) {
 
 // Add appends a metadata record. After ErrBatchFull the record belongs in the next batch.
 func (b *BatchBuilder) Add(r Record, version int16) error {
-	b.value.buf = b.value.buf[:0]
-	if err := b.value.appendRecord(r, version); err != nil {
+	b.encoder.output = b.encoder.output[:0]
+	if err := b.encoder.appendRecord(r, version); err != nil {
 		return err
 	}
-	return b.add(false, nil, b.value.buf)
+	return b.add(false, nil, b.encoder.output)
 }
 
 // AddControl appends a control record.
 func (b *BatchBuilder) AddControl(r ControlRecord) error {
-	b.value.buf = b.value.buf[:0]
-	if err := b.value.appendControl(r); err != nil {
+	b.encoder.output = b.encoder.output[:0]
+	if err := b.encoder.appendControl(r); err != nil {
 		return err
 	}
 	var key [controlKeySize]byte
-	return b.add(true, AppendControlKey(key[:0], r.ControlType()), b.value.buf)
+	return b.add(true, AppendControlKey(key[:0], r.ControlType()), b.encoder.output)
 }
 
 func (b *BatchBuilder) add(control bool, key, value []byte) error {
@@ -76,7 +76,7 @@ func (b *BatchBuilder) add(control bool, key, value []byte) error {
 	if len(b.buf)+varintSize(int32(length))+length > MaxBatchBytes {
 		return ErrBatchFull
 	}
-	if need := length + maxVarint; need > cap(b.buf)-len(b.buf) {
+	if need := length + maxVarintSize; need > cap(b.buf)-len(b.buf) {
 		b.buf = slices.Grow(b.buf, max(need, len(b.buf)))
 	}
 	b.buf = appendEnvelope(b.buf, b.count, key, value)
@@ -135,13 +135,13 @@ func (b *BatchBuilder) Mark() BatchMark { return BatchMark{len(b.buf), b.count} 
 func (b *BatchBuilder) Rollback(m BatchMark) {
 	b.buf = b.buf[:m.size]
 	b.count = m.count
-	if cap(b.buf) > 4*m.size+wasteful {
+	if cap(b.buf) > 4*m.size+maxUnusedBytes {
 		b.buf = append(make([]byte, 0, 2*m.size), b.buf...)
 	}
 }
 
-// wasteful is the unused memory in bytes above which Rollback copies the batch.
-const wasteful = 64 << 10
+// maxUnusedBytes is the unused memory in bytes above which Rollback copies the batch.
+const maxUnusedBytes = 64 << 10
 
 // Batch seals the batch and returns it, or nil if it has no records.
 func (b *BatchBuilder) Batch() Batch {
@@ -150,7 +150,7 @@ func (b *BatchBuilder) Batch() Batch {
 	}
 	if !b.sealed {
 		b.sealed = true
-		binary.BigEndian.PutUint32(b.buf[atLength:], uint32(len(b.buf)-beforeLength))
+		binary.BigEndian.PutUint32(b.buf[atLength:], uint32(len(b.buf)-batchPrefixSize))
 		if b.control {
 			binary.BigEndian.PutUint16(b.buf[atAttributes:], controlAttribute)
 		}

@@ -21,7 +21,7 @@ func TestRollbackFreesMemory(t *testing.T) {
 		}
 	}
 	b.Rollback(mark)
-	if b.Len() != 1 || cap(b.buf) > wasteful {
+	if b.Len() != 1 || cap(b.buf) > maxUnusedBytes {
 		t.Errorf("%d records in %d bytes", b.Len(), cap(b.buf))
 	}
 	if err := b.Add(r, 0); err != nil {
@@ -41,7 +41,7 @@ func TestBatchBuilderRefusesWrongRecords(t *testing.T) {
 	if err := b.Add(&NoOp{}, 1); err == nil {
 		t.Error("accepted version 1 of NoOpRecord")
 	}
-	value := strings.Repeat("v", maxString)
+	value := strings.Repeat("v", maxStringBytes)
 	record := &Config{ResourceType: 2, Name: "n", Value: &value}
 	var err error
 	for err == nil {
@@ -55,7 +55,7 @@ func TestBatchBuilderRefusesWrongRecords(t *testing.T) {
 	}
 	n, size := b.Len(), b.Size()
 	batch := b.Batch()
-	if len(batch) != size || batch.Count() != n || size > MaxBatchBytes || size < MaxBatchBytes-2*maxString {
+	if len(batch) != size || batch.Count() != n || size > MaxBatchBytes || size < MaxBatchBytes-2*maxStringBytes {
 		t.Errorf("%d bytes, %d records", len(batch), batch.Count())
 	}
 	if err := batch.Check(); err != nil {

@@ -47,9 +47,9 @@ func ParseSnapshotFileName(name string) (SnapshotID, bool) {
 	return SnapshotID{EndOffset: end, Epoch: int32(epoch)}, err1 == nil && err2 == nil
 }
 
-// checkpointGroup is the number of records that the writer keeps in one batch, as in Apache's
+// recordsPerGroup is the number of records that the writer keeps in one batch, as in Apache's
 // writer.
-const checkpointGroup = 1024
+const recordsPerGroup = 1024
 
 // CheckpointWriter writes a checkpoint. All calls after an error return that error. A writer serves
 // one goroutine.
@@ -57,14 +57,14 @@ const checkpointGroup = 1024
 // It reuses the memory of one batch and one group of records. New memory for each batch would make
 // the garbage collector slow down the controller.
 type CheckpointWriter struct {
-	w         io.Writer
-	epoch     int32
-	timestamp int64
-	offset    int64 // of the next batch
-	batch     *BatchBuilder
-	group     codec // its buffer holds the values of the group's records
-	ends      []int // the end of each value in that buffer
-	err       error
+	file       io.Writer
+	epoch      int32
+	timestamp  int64
+	nextOffset int64 // of the next batch
+	batch      *BatchBuilder
+	group      codec // its buffer holds the values of the group's records
+	valueEnds  []int // the end of each value in that buffer
+	err        error
 }
 
 // NewCheckpointWriter returns a writer and writes the header. The checkpoint's batches get the
@@ -81,7 +81,7 @@ func NewCheckpointWriter(
 func (r *SnapshotHeader) NewWriter(
 	w io.Writer, id SnapshotID, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
 ) *CheckpointWriter {
-	cw := &CheckpointWriter{w: w, epoch: id.Epoch, timestamp: nowMs, batch: NewBatchBuilder(0, id.Epoch, nowMs)}
+	cw := &CheckpointWriter{file: w, epoch: id.Epoch, timestamp: nowMs, batch: NewBatchBuilder(0, id.Epoch, nowMs)}
 	header := []ControlRecord{r}
 	if kraft != nil {
 		header = append(header, kraft)
@@ -89,11 +89,11 @@ func (r *SnapshotHeader) NewWriter(
 	if voters != nil {
 		header = append(header, voters)
 	}
-	cw.control(header...)
+	cw.writeControlBatch(header...)
 	return cw
 }
 
-func (w *CheckpointWriter) control(records ...ControlRecord) {
+func (w *CheckpointWriter) writeControlBatch(records ...ControlRecord) {
 	for _, r := range records {
 		if err := w.batch.AddControl(r); err != nil && w.err == nil {
 			w.err = err
@@ -111,8 +111,8 @@ func (w *CheckpointWriter) Append(records []Record, level MetadataVersion) error
 		if w.err = w.group.appendRecord(r, VersionOf(r, level)); w.err != nil {
 			break
 		}
-		w.ends = append(w.ends, len(w.group.buf))
-		if len(w.ends) == checkpointGroup || len(w.group.buf) >= MaxBatchBytes {
+		w.valueEnds = append(w.valueEnds, len(w.group.output))
+		if len(w.valueEnds) == recordsPerGroup || len(w.group.output) >= MaxBatchBytes {
 			w.endGroup()
 		}
 	}
@@ -126,8 +126,8 @@ func (w *CheckpointWriter) endGroup() {
 		w.flush()
 	}
 	start := 0
-	for _, end := range w.ends {
-		value := w.group.buf[start:end]
+	for _, end := range w.valueEnds {
+		value := w.group.output[start:end]
 		err := w.batch.add(false, nil, value)
 		if err == ErrBatchFull && w.batch.Len() > 0 {
 			w.flush()
@@ -138,13 +138,13 @@ func (w *CheckpointWriter) endGroup() {
 		}
 		start = end
 	}
-	w.group.buf, w.ends = w.group.buf[:0], w.ends[:0]
+	w.group.output, w.valueEnds = w.group.output[:0], w.valueEnds[:0]
 }
 
 // groupSize returns the number of bytes that the group adds to the current batch.
 func (w *CheckpointWriter) groupSize() int {
 	size, start := 0, 0
-	for i, end := range w.ends {
+	for i, end := range w.valueEnds {
 		n := envelopeSize(int32(w.batch.Len()+i), nil, end-start)
 		size += varintSize(int32(n)) + n
 		start = end
@@ -155,10 +155,10 @@ func (w *CheckpointWriter) groupSize() int {
 // flush writes the current batch and begins the next one.
 func (w *CheckpointWriter) flush() {
 	if b := w.batch.Batch(); b != nil && w.err == nil {
-		w.offset = b.EndOffset()
-		_, w.err = w.w.Write(b)
+		w.nextOffset = b.EndOffset()
+		_, w.err = w.file.Write(b)
 	}
-	w.batch.begin(w.offset, w.epoch, w.timestamp)
+	w.batch.begin(w.nextOffset, w.epoch, w.timestamp)
 }
 
 // Close writes the remaining records and the footer. It does not close the underlying writer.
@@ -166,7 +166,7 @@ func (w *CheckpointWriter) Close() error {
 	if w.err == nil {
 		w.endGroup()
 		w.flush()
-		w.control(&SnapshotFooter{})
+		w.writeControlBatch(&SnapshotFooter{})
 	}
 	if w.err != nil {
 		return fmt.Errorf("records: writing a checkpoint: %w", w.err)
@@ -184,15 +184,15 @@ type CheckpointReader struct {
 	KRaft  *KRaftVersion // nil if the checkpoint has none
 	Voters *KRaftVoters  // nil if the checkpoint has none
 
-	batches *BatchReader
-	next    int64
-	done    bool
+	batches    *BatchReader
+	nextOffset int64
+	done       bool
 }
 
 // ReadCheckpoint reads the header of a checkpoint and returns a reader for the rest.
 func ReadCheckpoint(r io.Reader) (*CheckpointReader, error) {
 	cr := &CheckpointReader{batches: NewBatchReader(r)}
-	b, err := cr.batch()
+	b, err := cr.readBatch()
 	if err == io.EOF {
 		return nil, errors.New("records: the checkpoint is empty")
 	}
@@ -227,8 +227,8 @@ func ReadCheckpoint(r io.Reader) (*CheckpointReader, error) {
 	return cr, nil
 }
 
-// batch returns the next batch. Its offset must follow the previous batch.
-func (r *CheckpointReader) batch() (Batch, error) {
+// readBatch returns the next batch. Its offset must follow the previous batch.
+func (r *CheckpointReader) readBatch() (Batch, error) {
 	pos := r.batches.Position()
 	b, err := r.batches.Next()
 	if err != nil {
@@ -237,11 +237,11 @@ func (r *CheckpointReader) batch() (Batch, error) {
 	if pos == 0 {
 		r.Epoch = b.LeaderEpoch()
 	}
-	if b.BaseOffset() != r.next || b.LeaderEpoch() != r.Epoch {
+	if b.BaseOffset() != r.nextOffset || b.LeaderEpoch() != r.Epoch {
 		return nil, fmt.Errorf("records: byte %d: the checkpoint continues with offset %d, epoch %d instead of %d, %d",
-			pos, b.BaseOffset(), b.LeaderEpoch(), r.next, r.Epoch)
+			pos, b.BaseOffset(), b.LeaderEpoch(), r.nextOffset, r.Epoch)
 	}
-	r.next = b.EndOffset()
+	r.nextOffset = b.EndOffset()
 	return b, nil
 }
 
@@ -251,7 +251,7 @@ func (r *CheckpointReader) NextBatch() (Batch, error) {
 	if r.done {
 		return nil, io.EOF
 	}
-	b, err := r.batch()
+	b, err := r.readBatch()
 	if err == io.EOF {
 		return nil, fmt.Errorf("records: the checkpoint has no footer: %w", io.ErrUnexpectedEOF)
 	}

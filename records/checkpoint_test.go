@@ -100,7 +100,7 @@ func TestApacheSnapshotFilesAreReadAndRewritten(t *testing.T) {
 
 func batchStart(v batchVector, i int) (pos int) {
 	for _, c := range v.Content[:i] {
-		pos += int(c.BatchLength) + beforeLength
+		pos += int(c.BatchLength) + batchPrefixSize
 	}
 	return pos
 }

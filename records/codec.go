@@ -24,20 +24,20 @@ type codec struct {
 	version int16 // of the message; negative versions, which Apache's reader accepts, count as 0
 	err     error
 
-	buf []byte // writing and printing: the output
+	output []byte // writing and printing: the output
 
-	in  []byte // reading: the whole input, never retained
-	off int    // reading: the position of the next byte
+	input []byte // reading: the whole input, never retained
+	pos   int    // reading: the position of the next byte
 
 	hasMember bool // printing: the current object already has a member
 
-	object map[string]json.RawMessage // parsing: the members of the current object that are left
+	members map[string]json.RawMessage // parsing: the members of the current object that are left
 
-	pending uint32 // writing: set of the tags whose value differs from the default
-	tag     uint32 // writingTags: the tag to write; readingTags: the tag that was read
-	size    uint32 // readingTags: its declared size
-	left    int32  // readingTags: number of tagged fields left, including the current one
-	unknown *[]UnknownTag
+	pendingTags uint32 // writing: set of the tags whose value differs from the default
+	tag         uint32 // writingTags: the tag to write; readingTags: the tag that was read
+	tagSize     uint32 // readingTags: its declared size
+	tagsLeft    int32  // readingTags: number of tagged fields left, including the current one
+	unknown     *[]UnknownTag
 
 	spare []PartitionChange // see Batch.DecodeUsing
 }
@@ -58,26 +58,26 @@ const (
 // noTag is a tag number that no schema uses.
 const noTag = 1 << 31
 
-// fielder is a struct that lists its fields.
-type fielder interface {
+// fieldLister is a struct that lists its fields.
+type fieldLister interface {
 	fields(c *codec)
 }
 
-// codecs holds codecs for reuse. Without it each call of fields through the interface would
+// codecPool holds codecs for reuse. Without it each call of fields through the interface would
 // allocate a codec.
-var codecs = sync.Pool{New: func() any { return new(codec) }}
+var codecPool = sync.Pool{New: func() any { return new(codec) }}
 
-func newCodec() *codec { return codecs.Get().(*codec) }
+func newCodec() *codec { return codecPool.Get().(*codec) }
 
 // free returns the codec to the pool, without references to its caller's memory.
 func (c *codec) free() {
-	c.buf, c.in, c.unknown, c.err, c.spare = nil, nil, nil, nil, nil
-	codecs.Put(c)
+	c.output, c.input, c.unknown, c.err, c.spare = nil, nil, nil, nil, nil
+	codecPool.Put(c)
 }
 
 // begin prepares the codec for one message.
 func (c *codec) begin(version int16) {
-	c.version, c.err, c.off = version, nil, 0
+	c.version, c.err, c.pos = version, nil, 0
 }
 
 // fail records the first error and ends reading.
@@ -87,15 +87,15 @@ func (c *codec) fail(name, format string, args ...any) {
 	}
 	c.err = fmt.Errorf("%s "+format, append([]any{name}, args...)...)
 	if c.mode == reading || c.mode == readingTags {
-		c.err = fmt.Errorf("byte %d: %w", c.off, c.err)
-		c.off = len(c.in)
+		c.err = fmt.Errorf("byte %d: %w", c.pos, c.err)
+		c.pos = len(c.input)
 	}
 }
 
-// since reports whether the message's version has a field that was added in the given version.
+// checkFieldVersion reports whether the message's version has a field that was added in the given version.
 // Like Apache's writer, it fails if the field has a value (set) and the version does not have the
 // field.
-func (c *codec) since(version int16, name string, set bool) bool {
+func (c *codec) checkFieldVersion(version int16, name string, set bool) bool {
 	if c.version >= version {
 		return true
 	}
@@ -105,25 +105,25 @@ func (c *codec) since(version int16, name string, set bool) bool {
 	return false
 }
 
-// skips reports whether a tagged field has nothing to do in this walk. It is a cheap test for the
+// skipsTagged reports whether a tagged field has nothing to do in this walk. It is a cheap test for the
 // modes that need speed.
-func (c *codec) skips(tag uint32, set bool) bool {
+func (c *codec) skipsTagged(tag uint32, set bool) bool {
 	return c.mode == writing && !set || c.mode == writingTags && tag != c.tag
 }
 
-// tagged handles the tag of a tagged field. If it returns true, the caller codes the value like an
-// untagged one and then calls tagEnd. The value differs from its default if set is true, and takes
+// beginTagged handles the tag of a tagged field. If it returns true, the caller codes the value like an
+// untagged one and then calls endTagged. The value differs from its default if set is true, and takes
 // size bytes.
-func (c *codec) tagged(tag uint32, since int16, name string, set bool, size int) bool {
+func (c *codec) beginTagged(tag uint32, since int16, name string, set bool, size int) bool {
 	switch c.mode {
 	case writing:
-		if set && c.since(since, name, true) {
-			c.pending |= 1 << tag
+		if set && c.checkFieldVersion(since, name, true) {
+			c.pendingTags |= 1 << tag
 		}
 	case writingTags:
 		if tag == c.tag {
-			c.buf = appendUvarint(c.buf, tag)
-			c.buf = appendUvarint(c.buf, uint32(size))
+			c.output = appendUvarint(c.output, tag)
+			c.output = appendUvarint(c.output, uint32(size))
 			c.mode = writing
 			return true
 		}
@@ -137,26 +137,26 @@ func (c *codec) tagged(tag uint32, since int16, name string, set bool, size int)
 			return true
 		}
 	case listingTags:
-		c.pending |= 1 << tag
+		c.pendingTags |= 1 << tag
 	case printing:
-		return set && c.since(since, name, true)
+		return set && c.checkFieldVersion(since, name, true)
 	case parsing:
-		_, ok := c.object[name]
+		_, ok := c.members[name]
 		return ok && c.version >= since // otherwise parse fails on the member that is left
 	}
 	return false
 }
 
-// tagEnd ends a tagged field and selects the next tag.
-func (c *codec) tagEnd() {
+// endTagged ends a tagged field and selects the next tag.
+func (c *codec) endTagged() {
 	switch c.mode {
 	case writing:
 		c.mode = writingTags
-		c.pending &^= 1 << c.tag
-		c.nextPending()
+		c.pendingTags &^= 1 << c.tag
+		c.selectPendingTag()
 	case reading:
 		c.mode = readingTags
-		c.nextTag()
+		c.advanceToNextTag()
 	}
 }
 
@@ -165,50 +165,50 @@ func (c *codec) tagEnd() {
 func (c *codec) unknownTags(p *[]UnknownTag) { c.unknown = p }
 
 // write appends the struct: its untagged fields, then its tagged section.
-func (c *codec) write(r fielder) {
-	pending, unknown := c.pending, c.unknown
-	c.mode, c.pending, c.unknown = writing, 0, nil
+func (c *codec) write(r fieldLister) {
+	pending, unknown := c.pendingTags, c.unknown
+	c.mode, c.pendingTags, c.unknown = writing, 0, nil
 	r.fields(c)
-	if c.pending == 0 && (c.unknown == nil || len(*c.unknown) == 0) {
-		c.buf = append(c.buf, 0)
+	if c.pendingTags == 0 && (c.unknown == nil || len(*c.unknown) == 0) {
+		c.output = append(c.output, 0)
 	} else {
 		c.writeTags(r)
 	}
-	c.mode, c.pending, c.unknown = writing, pending, unknown
+	c.mode, c.pendingTags, c.unknown = writing, pending, unknown
 }
 
 // writeTags writes the tagged section: known and unknown fields, merged in ascending order.
-func (c *codec) writeTags(r fielder) {
+func (c *codec) writeTags(r fieldLister) {
 	var unknown []UnknownTag
 	if c.unknown != nil {
 		unknown = *c.unknown
 	}
-	c.buf = appendUvarint(c.buf, uint32(bits.OnesCount32(c.pending)+len(unknown)))
+	c.output = appendUvarint(c.output, uint32(bits.OnesCount32(c.pendingTags)+len(unknown)))
 	if len(unknown) > 0 {
-		c.checkUnknown(r, unknown)
+		c.checkUnknownTags(r, unknown)
 	}
 	for _, u := range unknown {
 		var after uint32 // the pending tags with a larger number
 		if u.Tag < 32 {
-			after = c.pending &^ (1<<u.Tag - 1)
+			after = c.pendingTags &^ (1<<u.Tag - 1)
 		}
-		c.pending &^= after
-		c.writePending(r)
-		c.pending = after
-		c.buf = appendUvarint(c.buf, u.Tag)
-		c.buf = appendUvarint(c.buf, uint32(len(u.Data)))
-		c.buf = append(c.buf, u.Data...)
+		c.pendingTags &^= after
+		c.writePendingTags(r)
+		c.pendingTags = after
+		c.output = appendUvarint(c.output, u.Tag)
+		c.output = appendUvarint(c.output, uint32(len(u.Data)))
+		c.output = append(c.output, u.Data...)
 	}
-	c.writePending(r)
+	c.writePendingTags(r)
 }
 
-// checkUnknown fails on unknown tags that a reader would not return as unknown tags.
-func (c *codec) checkUnknown(r fielder, unknown []UnknownTag) {
-	pending := c.pending
-	c.mode, c.pending = listingTags, 0
+// checkUnknownTags fails on unknown tags that a reader would not return as unknown tags.
+func (c *codec) checkUnknownTags(r fieldLister, unknown []UnknownTag) {
+	pending := c.pendingTags
+	c.mode, c.pendingTags = listingTags, 0
 	r.fields(c)
-	known := c.pending
-	c.pending = pending
+	known := c.pendingTags
+	c.pendingTags = pending
 	last := -1
 	for _, u := range unknown {
 		switch {
@@ -221,88 +221,88 @@ func (c *codec) checkUnknown(r fielder, unknown []UnknownTag) {
 	}
 }
 
-// writePending writes the pending tagged fields in ascending order.
-func (c *codec) writePending(r fielder) {
+// writePendingTags writes the pending tagged fields in ascending order.
+func (c *codec) writePendingTags(r fieldLister) {
 	c.mode = writingTags
-	c.nextPending()
-	for c.pending != 0 && c.err == nil {
+	c.selectPendingTag()
+	for c.pendingTags != 0 && c.err == nil {
 		r.fields(c)
 	}
 }
 
-func (c *codec) nextPending() {
+func (c *codec) selectPendingTag() {
 	c.tag = noTag
-	if c.pending != 0 {
-		c.tag = uint32(bits.TrailingZeros32(c.pending))
+	if c.pendingTags != 0 {
+		c.tag = uint32(bits.TrailingZeros32(c.pendingTags))
 	}
 }
 
 // read fills the struct, which must be new.
-func (c *codec) read(r fielder) {
+func (c *codec) read(r fieldLister) {
 	unknown := c.unknown
 	c.mode, c.unknown = reading, nil
 	r.fields(c)
 	// Apache's reader treats a count of more than 31 bits as 0.
-	if count := int32(c.uvarint("count of tagged fields")); count > 0 {
+	if count := int32(c.takeUvarint("count of tagged fields")); count > 0 {
 		c.readTags(r, count)
 	}
 	c.mode, c.unknown = reading, unknown
 }
 
-func (c *codec) readTags(r fielder, count int32) {
+func (c *codec) readTags(r fieldLister, count int32) {
 	c.mode = readingTags
-	c.left = count
-	c.readTag()
-	for c.left > 0 && c.err == nil {
-		left := c.left
+	c.tagsLeft = count
+	c.readTagHeader()
+	for c.tagsLeft > 0 && c.err == nil {
+		left := c.tagsLeft
 		r.fields(c)
-		if c.left == left && c.err == nil { // no field in the list has this tag
-			data := c.take("unknown tagged field", int(c.size))
+		if c.tagsLeft == left && c.err == nil { // no field in the list has this tag
+			data := c.take("unknown tagged field", int(c.tagSize))
 			if c.err == nil && c.unknown != nil {
 				if *c.unknown == nil {
 					const least = 2 // bytes of the smallest tagged field
-					*c.unknown = make([]UnknownTag, 0, min(int(c.left), (len(c.in)-c.off)/least+1))
+					*c.unknown = make([]UnknownTag, 0, min(int(c.tagsLeft), (len(c.input)-c.pos)/least+1))
 				}
 				*c.unknown = append(*c.unknown, UnknownTag{Tag: c.tag, Data: append([]byte{}, data...)})
 			}
-			c.nextTag()
+			c.advanceToNextTag()
 		}
 	}
 }
 
-// nextTag reads the head of the next tagged field, if one is left.
-func (c *codec) nextTag() {
-	c.left--
+// advanceToNextTag reads the head of the next tagged field, if one is left.
+func (c *codec) advanceToNextTag() {
+	c.tagsLeft--
 	c.tag = noTag
-	if c.left > 0 {
-		c.readTag()
+	if c.tagsLeft > 0 {
+		c.readTagHeader()
 	}
 }
 
-// readTag reads the head of a tagged field. Like Apache's reader, the codec uses the size only for
+// readTagHeader reads the head of a tagged field. Like Apache's reader, the codec uses the size only for
 // unknown fields.
-func (c *codec) readTag() {
-	c.tag = c.uvarint("tag")
-	c.size = c.uvarint("size of a tagged field")
+func (c *codec) readTagHeader() {
+	c.tag = c.takeUvarint("tag")
+	c.tagSize = c.takeUvarint("size of a tagged field")
 }
 
 // print appends the struct as a JSON object.
-func (c *codec) print(r fielder) {
+func (c *codec) print(r fieldLister) {
 	has := c.hasMember
 	c.mode, c.hasMember = printing, false
-	c.buf = append(c.buf, '{')
+	c.output = append(c.output, '{')
 	r.fields(c)
-	c.buf = append(c.buf, '}')
+	c.output = append(c.output, '}')
 	c.hasMember = has
 }
 
 // printName begins a member of the current JSON object.
 func (c *codec) printName(name string) {
 	if c.hasMember {
-		c.buf = append(c.buf, ',')
+		c.output = append(c.output, ',')
 	}
 	c.hasMember = true
-	c.buf = append(c.buf, '"')
-	c.buf = append(c.buf, name...)
-	c.buf = append(c.buf, '"', ':')
+	c.output = append(c.output, '"')
+	c.output = append(c.output, name...)
+	c.output = append(c.output, '"', ':')
 }

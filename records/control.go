@@ -179,7 +179,7 @@ func (v *Voter) fields(c *codec) {
 	c.int32("voterId", &v.ID)
 	c.uuid("voterDirectoryId", &v.DirectoryID)
 	structs(c, "endpoints", &v.Endpoints)
-	c.inner("kRaftVersionFeature", (*voterFeature)(v))
+	c.nestedStruct("kRaftVersionFeature", (*voterFeature)(v))
 }
 
 // voterFeature is the part of a Voter that is a separate struct on disk.
@@ -252,15 +252,15 @@ func AppendControlKey(dst []byte, t ControlType) []byte {
 func AppendControl(dst []byte, r ControlRecord) ([]byte, error) {
 	c := newCodec()
 	defer c.free()
-	c.buf = dst
+	c.output = dst
 	if err := c.appendControl(r); err != nil {
 		return dst, err
 	}
-	return c.buf, nil
+	return c.output, nil
 }
 
 func (c *codec) appendControl(r ControlRecord) error {
-	f, ok := r.(fielder)
+	f, ok := r.(fieldLister)
 	if !ok {
 		return fmt.Errorf("records: %T is not a control record", r)
 	}
@@ -286,8 +286,8 @@ func ReadControl(key, value []byte) (ControlRecord, error) {
 	c := newCodec()
 	defer c.free()
 	c.begin(0)
-	c.in = value
-	c.read(r.(fielder))
+	c.input = value
+	c.read(r.(fieldLister))
 	if c.err != nil {
 		return nil, fmt.Errorf("records: %v: %w", t, c.err)
 	}

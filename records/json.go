@@ -21,7 +21,7 @@ func MarshalControlJSON(r ControlRecord) ([]byte, error) { return AppendControlJ
 // 2^53.
 func AppendJSON(dst []byte, r Record, version int16) ([]byte, error) {
 	k := r.APIKey()
-	f, ok := r.(fielder)
+	f, ok := r.(fieldLister)
 	if !ok {
 		return dst, fmt.Errorf("records: %T is not a metadata record", r)
 	}
@@ -33,23 +33,23 @@ func AppendJSON(dst []byte, r Record, version int16) ([]byte, error) {
 
 // AppendControlJSON appends the control record as Apache's JSON converter prints it.
 func AppendControlJSON(dst []byte, r ControlRecord) ([]byte, error) {
-	f, ok := r.(fielder)
+	f, ok := r.(fieldLister)
 	if !ok {
 		return dst, fmt.Errorf("records: %T is not a control record", r)
 	}
 	return appendJSON(dst, f, r.ControlType(), 0)
 }
 
-func appendJSON(dst []byte, f fielder, name fmt.Stringer, version int16) ([]byte, error) {
+func appendJSON(dst []byte, f fieldLister, name fmt.Stringer, version int16) ([]byte, error) {
 	c := newCodec()
 	defer c.free()
 	c.begin(version)
-	c.buf = dst
+	c.output = dst
 	c.print(f)
 	if c.err != nil {
 		return dst, fmt.Errorf("records: %v version %d to JSON: %w", name, version, c.err)
 	}
-	return c.buf, nil
+	return c.output, nil
 }
 
 // shortEscapes has the letters of the control characters that JSON writes without \u.

@@ -13,25 +13,25 @@ func (c *codec) int32s(name string, p *[]int32) { c.int32List(name, p, false) }
 
 // tagInt32sOrNull codes a tagged list whose default is null.
 func (c *codec) tagInt32sOrNull(tag uint32, since int16, name string, p *[]int32) {
-	if c.skips(tag, *p != nil) {
+	if c.skipsTagged(tag, *p != nil) {
 		return
 	}
-	if c.tagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+4*len(*p)) {
+	if c.beginTagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+4*len(*p)) {
 		c.int32List(name, p, true)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 func (c *codec) int32List(name string, p *[]int32, nullable bool) {
 	switch c.mode {
 	case writing:
-		buf := appendUvarint(c.buf, uint32(len(*p))+1)
+		buf := appendUvarint(c.output, uint32(len(*p))+1)
 		for _, v := range *p {
 			buf = binary.BigEndian.AppendUint32(buf, uint32(v))
 		}
-		c.buf = buf
+		c.output = buf
 	case reading:
-		n := c.length(name, nullable)
+		n := c.takeLength(name, nullable)
 		*p = emptyOrNil[int32](n, nullable)
 		if n <= 0 {
 			return
@@ -46,50 +46,50 @@ func (c *codec) int32List(name string, p *[]int32, nullable bool) {
 		}
 		*p = s
 	case printing:
-		printList(c, name, *p, nullable, func(v *int32) { c.buf = strconv.AppendInt(c.buf, int64(*v), 10) })
+		printList(c, name, *p, nullable, func(v *int32) { c.output = strconv.AppendInt(c.output, int64(*v), 10) })
 	case parsing:
 		*p = parseList(c, name, nullable, parseInt[int32])
 	}
 }
 
 func (c *codec) uuidsSince(version int16, name string, p *[]UUID) {
-	if c.since(version, name, len(*p) > 0) {
+	if c.checkFieldVersion(version, name, len(*p) > 0) {
 		c.uuidList(name, p, false)
 	}
 }
 
 // tagUUIDs codes a tagged list whose default is empty.
 func (c *codec) tagUUIDs(tag uint32, since int16, name string, p *[]UUID) {
-	if c.skips(tag, len(*p) > 0) {
+	if c.skipsTagged(tag, len(*p) > 0) {
 		return
 	}
-	if c.tagged(tag, since, name, len(*p) > 0, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
+	if c.beginTagged(tag, since, name, len(*p) > 0, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
 		c.uuidList(name, p, false)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 // tagUUIDsOrNull codes a tagged list whose default is null.
 func (c *codec) tagUUIDsOrNull(tag uint32, since int16, name string, p *[]UUID) {
-	if c.skips(tag, *p != nil) {
+	if c.skipsTagged(tag, *p != nil) {
 		return
 	}
-	if c.tagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
+	if c.beginTagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
 		c.uuidList(name, p, true)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 func (c *codec) uuidList(name string, p *[]UUID, nullable bool) {
 	switch c.mode {
 	case writing:
-		buf := appendUvarint(c.buf, uint32(len(*p))+1)
+		buf := appendUvarint(c.output, uint32(len(*p))+1)
 		for i := range *p {
 			buf = append(buf, (*p)[i][:]...)
 		}
-		c.buf = buf
+		c.output = buf
 	case reading:
-		n := c.length(name, nullable)
+		n := c.takeLength(name, nullable)
 		*p = emptyOrNil[UUID](n, nullable)
 		if n <= 0 {
 			return
@@ -104,7 +104,7 @@ func (c *codec) uuidList(name string, p *[]UUID, nullable bool) {
 		}
 		*p = s
 	case printing:
-		printList(c, name, *p, nullable, func(v *UUID) { c.buf = appendJSONUUID(c.buf, *v) })
+		printList(c, name, *p, nullable, func(v *UUID) { c.output = appendJSONUUID(c.output, *v) })
 	case parsing:
 		*p = parseList(c, name, nullable, (*codec).parseUUID)
 	}
@@ -113,14 +113,14 @@ func (c *codec) uuidList(name string, p *[]UUID, nullable bool) {
 func (c *codec) strings(name string, p *[]string) {
 	switch c.mode {
 	case writing:
-		c.buf = appendUvarint(c.buf, uint32(len(*p))+1)
+		c.output = appendUvarint(c.output, uint32(len(*p))+1)
 		for _, s := range *p {
 			c.writeString(name, s)
 		}
 	case reading:
-		*p = readList(c, name, leastString, (*codec).readString)
+		*p = readList(c, name, minStringSize, (*codec).readString)
 	case printing:
-		printList(c, name, *p, false, func(v *string) { c.buf = appendJSONString(c.buf, *v) })
+		printList(c, name, *p, false, func(v *string) { c.output = appendJSONString(c.output, *v) })
 	case parsing:
 		*p = parseList(c, name, false, (*codec).parseString)
 	}
@@ -129,16 +129,16 @@ func (c *codec) strings(name string, p *[]string) {
 // structs codes a list of structs, each with its own tagged section.
 func structs[T any, P interface {
 	*T
-	fielder
+	fieldLister
 }](c *codec, name string, p *[]T) {
 	switch c.mode {
 	case writing:
-		c.buf = appendUvarint(c.buf, uint32(len(*p))+1)
+		c.output = appendUvarint(c.output, uint32(len(*p))+1)
 		for i := range *p {
 			c.write(P(&(*p)[i]))
 		}
 	case reading:
-		*p = readList(c, name, leastStruct, func(c *codec, _ string, v *T) { c.read(P(v)) })
+		*p = readList(c, name, minStructSize, func(c *codec, _ string, v *T) { c.read(P(v)) })
 	case printing:
 		printList(c, name, *p, false, func(v *T) { c.print(P(v)) })
 	case parsing:
@@ -149,8 +149,8 @@ func structs[T any, P interface {
 	}
 }
 
-// inner codes one struct inside another.
-func (c *codec) inner(name string, r fielder) {
+// nestedStruct codes one struct inside another.
+func (c *codec) nestedStruct(name string, r fieldLister) {
 	switch c.mode {
 	case writing:
 		c.write(r)
@@ -160,20 +160,20 @@ func (c *codec) inner(name string, r fielder) {
 		c.printName(name)
 		c.print(r)
 	case parsing:
-		c.parse(name, c.member(name), r)
+		c.parse(name, c.takeMember(name), r)
 	}
 }
 
 // The smallest elements of lists, in bytes. readList compares the declared length of a list with
 // the rest of the input before it allocates.
 const (
-	leastString = 1 // the length of an empty string
-	leastStruct = 3 // the lengths of two fields and an empty tagged section
+	minStringSize = 1 // the length of an empty string
+	minStructSize = 3 // the lengths of two fields and an empty tagged section
 )
 
 // readList reads a list that cannot be null. Each element takes at least the given number of bytes.
 func readList[T any](c *codec, name string, least int, value func(*codec, string, *T)) []T {
-	n, left := c.length(name, false), len(c.in)-c.off
+	n, left := c.takeLength(name, false), len(c.input)-c.pos
 	if n > left/least {
 		c.fail(name, "has %d elements in %d bytes", n, left)
 	}
@@ -194,17 +194,17 @@ func readList[T any](c *codec, name string, least int, value func(*codec, string
 func printList[T any](c *codec, name string, list []T, nullable bool, value func(*T)) {
 	c.printName(name)
 	if list == nil && nullable {
-		c.buf = append(c.buf, "null"...)
+		c.output = append(c.output, "null"...)
 		return
 	}
-	c.buf = append(c.buf, '[')
+	c.output = append(c.output, '[')
 	for i := range list {
 		if i > 0 {
-			c.buf = append(c.buf, ',')
+			c.output = append(c.output, ',')
 		}
 		value(&list[i])
 	}
-	c.buf = append(c.buf, ']')
+	c.output = append(c.output, ']')
 }
 
 // emptyOrNil returns the list for a length of 0 or -1. Only nullable lists distinguish the two.

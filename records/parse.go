@@ -18,7 +18,7 @@ func UnmarshalJSON(k Key, version int16, data []byte) (Record, error) {
 	if !ok || version > HighestVersion(k) {
 		return nil, fmt.Errorf("records: %v has no version %d", k, version)
 	}
-	if err := unmarshalJSON(r.(fielder), k, version, data); err != nil {
+	if err := unmarshalJSON(r.(fieldLister), k, version, data); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -30,13 +30,13 @@ func UnmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unmarshalJSON(r.(fielder), t, 0, data); err != nil {
+	if err := unmarshalJSON(r.(fieldLister), t, 0, data); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func unmarshalJSON(f fielder, name fmt.Stringer, version int16, data []byte) error {
+func unmarshalJSON(f fieldLister, name fmt.Stringer, version int16, data []byte) error {
 	c := newCodec()
 	defer c.free()
 	c.begin(version)
@@ -48,27 +48,27 @@ func unmarshalJSON(f fielder, name fmt.Stringer, version int16, data []byte) err
 }
 
 // parse fills the struct, which must be new, from a JSON object.
-func (c *codec) parse(name string, text []byte, r fielder) {
-	outer := c.object
-	defer func() { c.object = outer }()
-	c.mode, c.object = parsing, nil
-	if err := json.Unmarshal(text, &c.object); err != nil || c.object == nil {
+func (c *codec) parse(name string, text []byte, r fieldLister) {
+	outer := c.members
+	defer func() { c.members = outer }()
+	c.mode, c.members = parsing, nil
+	if err := json.Unmarshal(text, &c.members); err != nil || c.members == nil {
 		c.fail(name, "is %.40q, not a JSON object", text)
 		return
 	}
 	r.fields(c)
-	if len(c.object) > 0 {
-		c.fail(slices.Min(slices.Collect(maps.Keys(c.object))), "is not a field of version %d", c.version)
+	if len(c.members) > 0 {
+		c.fail(slices.Min(slices.Collect(maps.Keys(c.members))), "is not a field of version %d", c.version)
 	}
 }
 
-// member removes a member from the current object and returns its value.
-func (c *codec) member(name string) []byte {
-	text, ok := c.object[name]
+// takeMember removes a member from the current object and returns its value.
+func (c *codec) takeMember(name string) []byte {
+	text, ok := c.members[name]
 	if !ok {
 		c.fail(name, "is missing")
 	}
-	delete(c.object, name)
+	delete(c.members, name)
 	return text
 }
 
@@ -134,7 +134,7 @@ func (c *codec) parseBytes(name string, text []byte) []byte {
 
 // parseList reads a member that is a JSON array, or null if the list is nullable.
 func parseList[T any](c *codec, name string, nullable bool, value func(*codec, string, []byte) T) []T {
-	text := c.member(name)
+	text := c.takeMember(name)
 	if nullable && isNull(text) {
 		return nil
 	}

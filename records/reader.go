@@ -13,13 +13,13 @@ const maxReadBytes = 8 * MaxBatchBytes
 // BatchReader reads batches from a stream: a log segment or a checkpoint. It holds one batch at a
 // time and serves one goroutine.
 type BatchReader struct {
-	r   io.Reader
-	pos int64
+	stream io.Reader
+	pos    int64
 }
 
 // NewBatchReader returns a reader of the batches in r. Its reads are few and large, so r needs no
 // buffer.
-func NewBatchReader(r io.Reader) *BatchReader { return &BatchReader{r: r} }
+func NewBatchReader(r io.Reader) *BatchReader { return &BatchReader{stream: r} }
 
 // Position returns the position of the next batch in the stream. After an error, this is the
 // position of the damaged batch.
@@ -29,7 +29,7 @@ func (r *BatchReader) Position() int64 { return r.pos }
 // returns io.EOF. If the stream ends within a batch, the error wraps io.ErrUnexpectedEOF.
 func (r *BatchReader) Next() (Batch, error) {
 	head := make([]byte, atRecords)
-	n, err := io.ReadFull(r.r, head)
+	n, err := io.ReadFull(r.stream, head)
 	if err == io.EOF {
 		return nil, io.EOF
 	}
@@ -49,7 +49,7 @@ func (r *BatchReader) Next() (Batch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("records: byte %d: %w", r.pos, err)
 	}
-	b, err := readUpTo(r.r, head, size)
+	b, err := readUpTo(r.stream, head, size)
 	if err != nil {
 		return nil, fmt.Errorf("records: byte %d: the batch should have %d bytes: %w", r.pos, size, err)
 	}

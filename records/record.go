@@ -56,36 +56,36 @@ var recordTypes = [...]struct {
 	highest int16  // highest version; all types begin at version 0
 	new     func() Record
 }{
-	KeyRegisterBroker:            {"RegisterBrokerRecord", 4, empty[RegisterBroker]},
-	KeyUnregisterBroker:          {"UnregisterBrokerRecord", 0, empty[UnregisterBroker]},
-	KeyTopic:                     {"TopicRecord", 0, empty[Topic]},
-	KeyPartition:                 {"PartitionRecord", 2, empty[Partition]},
-	KeyConfig:                    {"ConfigRecord", 0, empty[Config]},
+	KeyRegisterBroker:            {"RegisterBrokerRecord", 4, newEmpty[RegisterBroker]},
+	KeyUnregisterBroker:          {"UnregisterBrokerRecord", 0, newEmpty[UnregisterBroker]},
+	KeyTopic:                     {"TopicRecord", 0, newEmpty[Topic]},
+	KeyPartition:                 {"PartitionRecord", 2, newEmpty[Partition]},
+	KeyConfig:                    {"ConfigRecord", 0, newEmpty[Config]},
 	KeyPartitionChange:           {"PartitionChangeRecord", 2, func() Record { return NewPartitionChange(UUID{}, 0) }},
-	KeyFenceBroker:               {"FenceBrokerRecord", 0, empty[FenceBroker]},
-	KeyUnfenceBroker:             {"UnfenceBrokerRecord", 0, empty[UnfenceBroker]},
-	KeyRemoveTopic:               {"RemoveTopicRecord", 0, empty[RemoveTopic]},
-	KeyDelegationToken:           {"DelegationTokenRecord", 0, empty[DelegationToken]},
-	KeyUserScramCredential:       {"UserScramCredentialRecord", 0, empty[UserScramCredential]},
-	KeyFeatureLevel:              {"FeatureLevelRecord", 0, empty[FeatureLevel]},
-	KeyClientQuota:               {"ClientQuotaRecord", 0, empty[ClientQuota]},
-	KeyProducerIDs:               {"ProducerIdsRecord", 0, empty[ProducerIDs]},
-	KeyBrokerRegistrationChange:  {"BrokerRegistrationChangeRecord", 3, empty[BrokerRegistrationChange]},
-	KeyAccessControlEntry:        {"AccessControlEntryRecord", 0, empty[AccessControlEntry]},
-	KeyRemoveAccessControlEntry:  {"RemoveAccessControlEntryRecord", 0, empty[RemoveAccessControlEntry]},
-	KeyNoOp:                      {"NoOpRecord", 0, empty[NoOp]},
-	KeyZkMigrationState:          {"ZkMigrationStateRecord", 0, empty[ZkMigrationState]},
-	KeyRemoveUserScramCredential: {"RemoveUserScramCredentialRecord", 0, empty[RemoveUserScramCredential]},
-	KeyBeginTransaction:          {"BeginTransactionRecord", 0, empty[BeginTransaction]},
-	KeyEndTransaction:            {"EndTransactionRecord", 0, empty[EndTransaction]},
-	KeyAbortTransaction:          {"AbortTransactionRecord", 0, empty[AbortTransaction]},
-	KeyRemoveDelegationToken:     {"RemoveDelegationTokenRecord", 0, empty[RemoveDelegationToken]},
-	KeyRegisterController:        {"RegisterControllerRecord", 0, empty[RegisterController]},
-	KeyClearELR:                  {"ClearElrRecord", 0, empty[ClearELR]},
-	KeyUnregisterController:      {"UnregisterControllerRecord", 0, empty[UnregisterController]},
+	KeyFenceBroker:               {"FenceBrokerRecord", 0, newEmpty[FenceBroker]},
+	KeyUnfenceBroker:             {"UnfenceBrokerRecord", 0, newEmpty[UnfenceBroker]},
+	KeyRemoveTopic:               {"RemoveTopicRecord", 0, newEmpty[RemoveTopic]},
+	KeyDelegationToken:           {"DelegationTokenRecord", 0, newEmpty[DelegationToken]},
+	KeyUserScramCredential:       {"UserScramCredentialRecord", 0, newEmpty[UserScramCredential]},
+	KeyFeatureLevel:              {"FeatureLevelRecord", 0, newEmpty[FeatureLevel]},
+	KeyClientQuota:               {"ClientQuotaRecord", 0, newEmpty[ClientQuota]},
+	KeyProducerIDs:               {"ProducerIdsRecord", 0, newEmpty[ProducerIDs]},
+	KeyBrokerRegistrationChange:  {"BrokerRegistrationChangeRecord", 3, newEmpty[BrokerRegistrationChange]},
+	KeyAccessControlEntry:        {"AccessControlEntryRecord", 0, newEmpty[AccessControlEntry]},
+	KeyRemoveAccessControlEntry:  {"RemoveAccessControlEntryRecord", 0, newEmpty[RemoveAccessControlEntry]},
+	KeyNoOp:                      {"NoOpRecord", 0, newEmpty[NoOp]},
+	KeyZkMigrationState:          {"ZkMigrationStateRecord", 0, newEmpty[ZkMigrationState]},
+	KeyRemoveUserScramCredential: {"RemoveUserScramCredentialRecord", 0, newEmpty[RemoveUserScramCredential]},
+	KeyBeginTransaction:          {"BeginTransactionRecord", 0, newEmpty[BeginTransaction]},
+	KeyEndTransaction:            {"EndTransactionRecord", 0, newEmpty[EndTransaction]},
+	KeyAbortTransaction:          {"AbortTransactionRecord", 0, newEmpty[AbortTransaction]},
+	KeyRemoveDelegationToken:     {"RemoveDelegationTokenRecord", 0, newEmpty[RemoveDelegationToken]},
+	KeyRegisterController:        {"RegisterControllerRecord", 0, newEmpty[RegisterController]},
+	KeyClearELR:                  {"ClearElrRecord", 0, newEmpty[ClearELR]},
+	KeyUnregisterController:      {"UnregisterControllerRecord", 0, newEmpty[UnregisterController]},
 }
 
-func empty[T any, P interface {
+func newEmpty[T any, P interface {
 	*T
 	Record
 }]() Record {
@@ -152,10 +152,10 @@ const frameVersion = 1
 // damaged log can have a negative version. AppendRecord writes it back unchanged.
 func AppendRecord(dst []byte, r Record, version int16) ([]byte, error) {
 	c := newCodec()
-	c.buf = dst
+	c.output = dst
 	err := c.appendRecord(r, version)
 	if err == nil {
-		dst = c.buf
+		dst = c.output
 	}
 	c.free()
 	return dst, err
@@ -163,7 +163,7 @@ func AppendRecord(dst []byte, r Record, version int16) ([]byte, error) {
 
 func (c *codec) appendRecord(r Record, version int16) error {
 	k := r.APIKey()
-	f, ok := r.(fielder)
+	f, ok := r.(fieldLister)
 	if !ok || !k.known() {
 		return fmt.Errorf("records: %T is not a metadata record", r)
 	}
@@ -171,8 +171,8 @@ func (c *codec) appendRecord(r Record, version int16) error {
 		return errNoVersion(k, int32(version))
 	}
 	c.begin(version)
-	c.buf = append(c.buf, frameVersion, byte(k)) // both are below 128
-	c.buf = appendUvarint(c.buf, uint32(int32(version)))
+	c.output = append(c.output, frameVersion, byte(k)) // both are below 128
+	c.output = appendUvarint(c.output, uint32(int32(version)))
 	c.write(f)
 	if c.err != nil {
 		return fmt.Errorf("records: %v version %d: %w", k, version, c.err)
@@ -196,15 +196,15 @@ func ReadRecord(value []byte) (Record, int16, error) {
 
 func (c *codec) readRecord(value []byte) (Record, int16, error) {
 	c.begin(0)
-	c.mode, c.in = reading, value
-	if v := c.uvarint("frame version"); v != frameVersion {
+	c.mode, c.input = reading, value
+	if v := c.takeUvarint("frame version"); v != frameVersion {
 		c.fail("frame version", "is %d, not %d", v, frameVersion)
 	}
-	key := c.uvarint("api key")
+	key := c.takeUvarint("api key")
 	if key >= uint32(len(recordTypes)) || !Key(key).known() {
 		c.fail("api key", "%d is unknown", key)
 	}
-	v := int32(c.uvarint("version"))
+	v := int32(c.takeUvarint("version"))
 	if c.err != nil {
 		return nil, 0, fmt.Errorf("records: %w", c.err)
 	}
@@ -220,12 +220,12 @@ func (c *codec) readRecord(value []byte) (Record, int16, error) {
 	} else {
 		r = recordTypes[k].new()
 	}
-	if change, ok := r.(*PartitionChange); ok && c.version >= 0 && change.readOnlyISR(value[c.off:]) {
+	if change, ok := r.(*PartitionChange); ok && c.version >= 0 && change.readOnlyISR(value[c.pos:]) {
 		return r, c.version, nil
 	}
-	c.read(r.(fielder))
-	if c.err == nil && c.off < len(value) {
-		c.fail("value", "has %d bytes too many", len(value)-c.off)
+	c.read(r.(fieldLister))
+	if c.err == nil && c.pos < len(value) {
+		c.fail("value", "has %d bytes too many", len(value)-c.pos)
 	}
 	if c.err != nil {
 		return nil, 0, fmt.Errorf("records: %v version %d: %w", k, c.version, c.err)
@@ -250,7 +250,7 @@ func SetUnknownTags(r Record, tags []UnknownTag) {
 }
 
 func unknownTagsOf(r Record) *[]UnknownTag {
-	f, ok := r.(fielder)
+	f, ok := r.(fieldLister)
 	if !ok {
 		return nil
 	}

@@ -46,7 +46,7 @@ func TestWriterRefusesValuesThatTheVersionHasNoFieldFor(t *testing.T) {
 }
 
 func TestWriterRefusesStringsThatReadersWouldChange(t *testing.T) {
-	long, broken := strings.Repeat("x", maxString+1), "caf\xe9"
+	long, broken := strings.Repeat("x", maxStringBytes+1), "caf\xe9"
 	for _, r := range []Record{
 		&Topic{Name: long},
 		&Topic{Name: broken},

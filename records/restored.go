@@ -14,26 +14,26 @@ const RestoredGap = 10_000
 // The first epoch after a change of controllers is the time in seconds plus a multiple of epochStep.
 const (
 	epochStep = 10_000_000
-	// leastStep keeps an old controller behind for five months, if it tries an election every 1.5 s.
-	leastStep = 9_000_000
-	// maxSteps allows ten migrations in and out below the highest term that a node accepts. That
+	// minEpochJump keeps an old controller behind for five months, if it tries an election every 1.5 s.
+	minEpochJump = 9_000_000
+	// maxEpochSteps allows ten migrations in and out below the highest term that a node accepts. That
 	// term rises with the time too.
-	maxSteps = 20
+	maxEpochSteps = 20
 )
 
-// epochsSince is the second that the time in an epoch counts from.
-var epochsSince = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+// epochClockStart is the second that the time in an epoch counts from.
+var epochClockStart = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // Lost records may have given out producer ids, and so may another attempt to continue the same log.
 // A broker would drop the messages of a second owner as duplicates. So each new epoch has a range of
 // its own. The ids stay below 2⁵³, which JSON readers keep exact.
 const (
-	producerIDsPerEpoch = 1 << 22
-	leastSkippedIDs     = 1 << 32
+	producerIDsPerEpoch   = 1 << 22
+	minSkippedProducerIDs = 1 << 32
 )
 
-// restoredBytes is the size of a batch in a Restoration, as on a busy leader.
-const restoredBytes = 512 << 10
+// restorationBatchBytes is the size of a batch in a Restoration, as on a busy leader.
+const restorationBatchBytes = 512 << 10
 
 // Restoration begins the epoch in which other controllers continue a log.
 type Restoration struct {
@@ -51,10 +51,10 @@ type Restoration struct {
 // The result rises by one each second. So if a migration or a restore is done again, the second
 // cluster gets higher epochs than the first one had, and brokers follow it.
 func (r Restoration) Epoch(last int32) int32 {
-	seconds := int64(r.Time.Sub(epochsSince) / time.Second)
-	highest := max(epochStep, seconds+maxSteps*epochStep)
+	seconds := int64(r.Time.Sub(epochClockStart) / time.Second)
+	highest := max(epochStep, seconds+maxEpochSteps*epochStep)
 	epoch := max(0, seconds) + epochStep
-	for epoch < int64(last)+leastStep {
+	for epoch < int64(last)+minEpochJump {
 		epoch += epochStep
 	}
 	return int32(min(max(min(epoch, highest), int64(last)+2*RestoredGap), math.MaxInt32))
@@ -80,7 +80,7 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 	}
 	finish()
 	if r.NextProducerID != nil {
-		next := max(int64(epoch)*producerIDsPerEpoch, *r.NextProducerID+leastSkippedIDs)
+		next := max(int64(epoch)*producerIDsPerEpoch, *r.NextProducerID+minSkippedProducerIDs)
 		if err := b.Add(&ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}, 0); err != nil {
 			return nil, err
 		}
@@ -90,7 +90,7 @@ func (r Restoration) Batches(offset int64, epoch, node int32) ([]Batch, error) {
 		return all, nil
 	}
 	for record := range r.Records {
-		if b.Size() >= restoredBytes {
+		if b.Size() >= restorationBatchBytes {
 			finish()
 		}
 		if err := b.Add(record, VersionOf(record, r.Level)); err != nil {
@@ -149,7 +149,7 @@ func (c *codec) continuations(p **Continuation) {
 		}
 		c.unknownTags(&[]UnknownTag{{Tag: continuationTag, Data: data}})
 	case c.mode == readingTags && c.tag == continuationTag:
-		data := c.take("continuations", int(c.size))
+		data := c.take("continuations", int(c.tagSize))
 		for ; len(data) >= continuationSize; data = data[continuationSize:] {
 			epoch := func(at int) int32 { return int32(binary.BigEndian.Uint32(data[at:])) }
 			*p = &Continuation{
@@ -157,6 +157,6 @@ func (c *codec) continuations(p **Continuation) {
 			}
 			p = &(*p).Earlier
 		}
-		c.nextTag()
+		c.advanceToNextTag()
 	}
 }

@@ -13,7 +13,7 @@ func TestEpochsOfControllersAreFarApart(t *testing.T) {
 		last := int32(7)
 		for move := range 20 {
 			epoch := Restoration{Time: now}.Epoch(last)
-			if epoch-last < leastStep {
+			if epoch-last < minEpochJump {
 				t.Errorf("%d, move %d: epoch %d follows %d", year, move, epoch, last)
 			}
 			if again := (Restoration{Time: now.Add(time.Minute)}).Epoch(last); again != epoch+60 {

@@ -22,12 +22,12 @@ type Sequence struct {
 	End   int64 // offset of the next record
 	Epoch int32 // leader epoch of the last batch that counts, 0 before the first
 
-	held  held
-	ended bool // by a HandBack
+	held       heldBatches
+	handedBack bool // by a HandBack
 }
 
-// held describes the batches that a Sequence holds back. All of them have its Epoch.
-type held struct {
+// heldBatches describes the batches that a Sequence holds back. All of them have its Epoch.
+type heldBatches struct {
 	batches        int
 	end, timestamp int64
 }
@@ -63,7 +63,7 @@ func (s *Sequence) NextIn(data []byte, term int32) (b Batch, counts int, err err
 func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 	continues := s.continuesHeld(b, term)
 	switch {
-	case s.ended:
+	case s.handedBack:
 		return 0, fmt.Errorf("%w: the log was handed back", ErrNotNext)
 	case continues:
 	case b.BaseOffset() != s.End:
@@ -75,10 +75,10 @@ func (s *Sequence) Next(b Batch, term int32) (counts int, err error) {
 	case term > s.Epoch && !b.opensEpoch():
 		return 0, fmt.Errorf("%w: no LeaderChange has opened term %d", ErrNotNext, term)
 	case b.handBack() != nil:
-		s.ended = true
+		s.handedBack = true
 		return 0, ErrHandBack
 	default:
-		s.held = held{}
+		s.held = heldBatches{}
 	}
 	s.held.batches++
 	s.held.end = b.EndOffset()

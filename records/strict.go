@@ -47,19 +47,19 @@ func checkNumbers(r Record) error {
 	case *RegisterController:
 		return checkEndpoints(r.EndPoints)
 	case *Partition:
-		return within("leaderRecoveryState", r.LeaderRecoveryState, 0, 1)
+		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, 0, 1)
 	case *PartitionChange:
-		return within("leaderRecoveryState", r.LeaderRecoveryState, RecoveryStateUnchanged, 1)
+		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, RecoveryStateUnchanged, 1)
 	case *Config:
 		if !slices.Contains([]int8{2, 4, 16, 32}, r.ResourceType) {
 			return fmt.Errorf("resourceType: %d is unknown", r.ResourceType)
 		}
 	case *BrokerRegistrationChange:
-		return cmp.Or(within("fenced", r.Fenced, -1, 1), within("inControlledShutdown", r.InControlledShutdown, 0, 1))
+		return cmp.Or(checkRange("fenced", r.Fenced, -1, 1), checkRange("inControlledShutdown", r.InControlledShutdown, 0, 1))
 	case *UserScramCredential:
-		return within("mechanism", r.Mechanism, 1, 2)
+		return checkRange("mechanism", r.Mechanism, 1, 2)
 	case *RemoveUserScramCredential:
-		return within("mechanism", r.Mechanism, 1, 2)
+		return checkRange("mechanism", r.Mechanism, 1, 2)
 	case *ClientQuota:
 		for _, e := range r.Entity {
 			if !slices.Contains([]string{"user", "client-id", "ip"}, e.Type) {
@@ -68,10 +68,10 @@ func checkNumbers(r Record) error {
 		}
 	case *AccessControlEntry:
 		return cmp.Or(
-			within("resourceType", r.ResourceType, 2, 7),
-			within("patternType", r.PatternType, 3, 4),
-			within("operation", r.Operation, 2, 15),
-			within("permissionType", r.PermissionType, 2, 3),
+			checkRange("resourceType", r.ResourceType, 2, 7),
+			checkRange("patternType", r.PatternType, 3, 4),
+			checkRange("operation", r.Operation, 2, 15),
+			checkRange("permissionType", r.PermissionType, 2, 3),
 		)
 	}
 	return nil
@@ -86,7 +86,7 @@ func checkEndpoints(endpoints []Endpoint) error {
 	return nil
 }
 
-func within(name string, v, least, most int8) error {
+func checkRange(name string, v, least, most int8) error {
 	if v < least || v > most {
 		return fmt.Errorf("%s: %d is unknown", name, v)
 	}
@@ -102,7 +102,7 @@ func decodeUTF8(b []byte) string {
 	for len(b) > 0 {
 		r, n := utf8.DecodeRune(b)
 		if r == utf8.RuneError && n == 1 {
-			n = brokenRune(b)
+			n = invalidRuneSize(b)
 		}
 		s.WriteRune(r)
 		b = b[n:]
@@ -110,8 +110,8 @@ func decodeUTF8(b []byte) string {
 	return s.String()
 }
 
-// brokenRune returns the number of bytes that the invalid character at the start of b takes.
-func brokenRune(b []byte) int {
+// invalidRuneSize returns the number of bytes that the invalid character at the start of b takes.
+func invalidRuneSize(b []byte) int {
 	more := 0 // number of further bytes that can belong to the character
 	low, high := byte(0x80), byte(0xbf)
 	switch first := b[0]; {

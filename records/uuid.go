@@ -21,8 +21,8 @@ var (
 	DirectoryLost       = UUID{15: 2}
 )
 
-// uuidLen is the length of a UUID as text.
-const uuidLen = 22
+// uuidTextLength is the length of a UUID as text.
+const uuidTextLength = 22
 
 // String returns Kafka's text form: 22 characters of URL-safe base64 without padding.
 func (u UUID) String() string { return string(u.appendText(nil)) }
@@ -44,18 +44,18 @@ func (u *UUID) UnmarshalText(text []byte) (err error) {
 // bits of the last character.
 func ParseUUID(s string) (UUID, error) {
 	text := s
-	if len(text) == uuidLen+2 && text[uuidLen:] == "==" {
-		text = text[:uuidLen]
+	if len(text) == uuidTextLength+2 && text[uuidTextLength:] == "==" {
+		text = text[:uuidTextLength]
 	}
 	var u UUID
-	if len(text) == uuidLen {
+	if len(text) == uuidTextLength {
 		// The decoder skips line breaks. Therefore the number of bytes needs a check too.
-		var b [uuidLen]byte
+		var b [uuidTextLength]byte
 		if n, err := base64.RawURLEncoding.Decode(b[:], []byte(text)); err == nil && n == len(u) {
 			return UUID(b[:len(u)]), nil
 		}
 	}
-	return u, fmt.Errorf("records: %.40q is not a Kafka id; use %d characters of URL-safe base64", s, uuidLen)
+	return u, fmt.Errorf("records: %.40q is not a Kafka id; use %d characters of URL-safe base64", s, uuidTextLength)
 }
 
 // RandomUUID returns a version-4 UUID with random bytes from r. It is never a reserved id. Its text

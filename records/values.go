@@ -13,8 +13,8 @@ import (
 // prints or parses one field, as the codec's mode says. A tag method handles the tag and then calls
 // the plain method. The byte modes come first because they need speed. Null is a nil pointer.
 
-// maxString is the longest string in bytes that Kafka's flexible encoding can hold.
-const maxString = math.MaxInt16
+// maxStringBytes is the longest string in bytes that Kafka's flexible encoding can hold.
+const maxStringBytes = math.MaxInt16
 
 // ErrInvalidString is the cause of an error for a record with a string that Kafka cannot read back.
 var ErrInvalidString = errors.New("a string must be UTF-8 and have at most 32767 bytes")
@@ -23,9 +23,9 @@ func (c *codec) bool(name string, p *bool) {
 	switch c.mode {
 	case writing:
 		if *p {
-			c.buf = append(c.buf, 1)
+			c.output = append(c.output, 1)
 		} else {
-			c.buf = append(c.buf, 0)
+			c.output = append(c.output, 0)
 		}
 	case reading:
 		if b := c.take(name, 1); b != nil {
@@ -33,14 +33,14 @@ func (c *codec) bool(name string, p *bool) {
 		}
 	case printing:
 		c.printName(name)
-		c.buf = strconv.AppendBool(c.buf, *p)
+		c.output = strconv.AppendBool(c.output, *p)
 	case parsing:
-		*p = c.parseBool(name, c.member(name))
+		*p = c.parseBool(name, c.takeMember(name))
 	}
 }
 
 func (c *codec) boolSince(version int16, name string, p *bool) {
-	if c.since(version, name, *p) {
+	if c.checkFieldVersion(version, name, *p) {
 		c.bool(name, p)
 	}
 }
@@ -48,7 +48,7 @@ func (c *codec) boolSince(version int16, name string, p *bool) {
 func (c *codec) int8(name string, p *int8) {
 	switch c.mode {
 	case writing:
-		c.buf = append(c.buf, byte(*p))
+		c.output = append(c.output, byte(*p))
 	case reading:
 		if b := c.take(name, 1); b != nil {
 			*p = int8(b[0])
@@ -56,27 +56,27 @@ func (c *codec) int8(name string, p *int8) {
 	case printing:
 		c.printInt(name, int64(*p))
 	case parsing:
-		*p = parseInt[int8](c, name, c.member(name))
+		*p = parseInt[int8](c, name, c.takeMember(name))
 	}
 }
 
 func (c *codec) tagInt8(tag uint32, since int16, name string, p *int8, def int8) {
-	if c.skips(tag, *p != def) {
+	if c.skipsTagged(tag, *p != def) {
 		return
 	}
 	if c.mode == reading || c.mode == parsing {
 		*p = def
 	}
-	if c.tagged(tag, since, name, *p != def, 1) {
+	if c.beginTagged(tag, since, name, *p != def, 1) {
 		c.int8(name, p)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 func (c *codec) int16(name string, p *int16) {
 	switch c.mode {
 	case writing:
-		c.buf = binary.BigEndian.AppendUint16(c.buf, uint16(*p))
+		c.output = binary.BigEndian.AppendUint16(c.output, uint16(*p))
 	case reading:
 		if b := c.take(name, 2); b != nil {
 			*p = int16(binary.BigEndian.Uint16(b))
@@ -84,14 +84,14 @@ func (c *codec) int16(name string, p *int16) {
 	case printing:
 		c.printInt(name, int64(*p))
 	case parsing:
-		*p = parseInt[int16](c, name, c.member(name))
+		*p = parseInt[int16](c, name, c.takeMember(name))
 	}
 }
 
 func (c *codec) uint16(name string, p *uint16) {
 	switch c.mode {
 	case writing:
-		c.buf = binary.BigEndian.AppendUint16(c.buf, *p)
+		c.output = binary.BigEndian.AppendUint16(c.output, *p)
 	case reading:
 		if b := c.take(name, 2); b != nil {
 			*p = binary.BigEndian.Uint16(b)
@@ -99,14 +99,14 @@ func (c *codec) uint16(name string, p *uint16) {
 	case printing:
 		c.printInt(name, int64(*p))
 	case parsing:
-		*p = parseInt[uint16](c, name, c.member(name))
+		*p = parseInt[uint16](c, name, c.takeMember(name))
 	}
 }
 
 func (c *codec) int32(name string, p *int32) {
 	switch c.mode {
 	case writing:
-		c.buf = binary.BigEndian.AppendUint32(c.buf, uint32(*p))
+		c.output = binary.BigEndian.AppendUint32(c.output, uint32(*p))
 	case reading:
 		if b := c.take(name, 4); b != nil {
 			*p = int32(binary.BigEndian.Uint32(b))
@@ -114,27 +114,27 @@ func (c *codec) int32(name string, p *int32) {
 	case printing:
 		c.printInt(name, int64(*p))
 	case parsing:
-		*p = parseInt[int32](c, name, c.member(name))
+		*p = parseInt[int32](c, name, c.takeMember(name))
 	}
 }
 
 func (c *codec) tagInt32(tag uint32, since int16, name string, p *int32, def int32) {
-	if c.skips(tag, *p != def) {
+	if c.skipsTagged(tag, *p != def) {
 		return
 	}
 	if c.mode == reading || c.mode == parsing {
 		*p = def
 	}
-	if c.tagged(tag, since, name, *p != def, 4) {
+	if c.beginTagged(tag, since, name, *p != def, 4) {
 		c.int32(name, p)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 func (c *codec) int64(name string, p *int64) {
 	switch c.mode {
 	case writing:
-		c.buf = binary.BigEndian.AppendUint64(c.buf, uint64(*p))
+		c.output = binary.BigEndian.AppendUint64(c.output, uint64(*p))
 	case reading:
 		if b := c.take(name, 8); b != nil {
 			*p = int64(binary.BigEndian.Uint64(b))
@@ -142,42 +142,42 @@ func (c *codec) int64(name string, p *int64) {
 	case printing:
 		c.printInt(name, *p)
 	case parsing:
-		*p = parseInt[int64](c, name, c.member(name))
+		*p = parseInt[int64](c, name, c.takeMember(name))
 	}
 }
 
 func (c *codec) printInt(name string, v int64) {
 	c.printName(name)
-	c.buf = strconv.AppendInt(c.buf, v, 10)
+	c.output = strconv.AppendInt(c.output, v, 10)
 }
 
 func (c *codec) float64(name string, p *float64) {
 	switch c.mode {
 	case writing:
-		c.buf = binary.BigEndian.AppendUint64(c.buf, math.Float64bits(*p))
+		c.output = binary.BigEndian.AppendUint64(c.output, math.Float64bits(*p))
 	case reading:
 		if b := c.take(name, 8); b != nil {
 			*p = math.Float64frombits(binary.BigEndian.Uint64(b))
 		}
 	case printing:
 		c.printName(name)
-		c.buf = appendDouble(c.buf, *p)
+		c.output = appendDouble(c.output, *p)
 	case parsing:
-		*p = c.parseDouble(name, c.member(name))
+		*p = c.parseDouble(name, c.takeMember(name))
 	}
 }
 
 func (c *codec) uuid(name string, p *UUID) {
 	switch c.mode {
 	case writing:
-		c.buf = append(c.buf, p[:]...)
+		c.output = append(c.output, p[:]...)
 	case reading:
 		copy(p[:], c.take(name, len(p)))
 	case printing:
 		c.printName(name)
-		c.buf = appendJSONUUID(c.buf, *p)
+		c.output = appendJSONUUID(c.output, *p)
 	case parsing:
-		*p = c.parseUUID(name, c.member(name))
+		*p = c.parseUUID(name, c.takeMember(name))
 	}
 }
 
@@ -189,9 +189,9 @@ func (c *codec) string(name string, p *string) {
 		c.readString(name, p)
 	case printing:
 		c.printName(name)
-		c.buf = appendJSONString(c.buf, *p)
+		c.output = appendJSONString(c.output, *p)
 	case parsing:
-		*p = c.parseString(name, c.member(name))
+		*p = c.parseString(name, c.takeMember(name))
 	}
 }
 
@@ -199,25 +199,25 @@ func (c *codec) stringOrNull(name string, p **string) {
 	switch c.mode {
 	case writing:
 		if *p == nil {
-			c.buf = append(c.buf, 0)
+			c.output = append(c.output, 0)
 		} else {
 			c.writeString(name, **p)
 		}
 	case reading:
 		*p = nil
-		if n := c.length(name, true); n >= 0 {
+		if n := c.takeLength(name, true); n >= 0 {
 			s := c.takeString(name, n)
 			*p = &s
 		}
 	case printing:
 		c.printName(name)
 		if *p == nil {
-			c.buf = append(c.buf, "null"...)
+			c.output = append(c.output, "null"...)
 		} else {
-			c.buf = appendJSONString(c.buf, **p)
+			c.output = appendJSONString(c.output, **p)
 		}
 	case parsing:
-		if text := c.member(name); !isNull(text) {
+		if text := c.takeMember(name); !isNull(text) {
 			*p = new(c.parseString(name, text))
 		}
 	}
@@ -228,15 +228,15 @@ func (c *codec) tagStringOrNull(tag uint32, since int16, name string, p **string
 	if *p != nil {
 		size = uvarintSize(uint32(len(**p))+1) + len(**p)
 	}
-	if c.tagged(tag, since, name, *p != nil, size) {
+	if c.beginTagged(tag, since, name, *p != nil, size) {
 		c.stringOrNull(name, p)
-		c.tagEnd()
+		c.endTagged()
 	}
 }
 
 // writeString fails on a string that a reader would refuse or change.
 func (c *codec) writeString(name, s string) {
-	if len(s) > maxString {
+	if len(s) > maxStringBytes {
 		c.fail(name, "has %d bytes; %w", len(s), ErrInvalidString)
 		return
 	}
@@ -244,20 +244,20 @@ func (c *codec) writeString(name, s string) {
 		c.fail(name, "is not UTF-8; %w", ErrInvalidString)
 		return
 	}
-	c.buf = appendUvarint(c.buf, uint32(len(s))+1)
-	c.buf = append(c.buf, s...)
+	c.output = appendUvarint(c.output, uint32(len(s))+1)
+	c.output = append(c.output, s...)
 }
 
 func (c *codec) failLong(name string, n int) {
-	c.fail(name, "has %d bytes; a string can have %d", n, maxString)
+	c.fail(name, "has %d bytes; a string can have %d", n, maxStringBytes)
 }
 
 func (c *codec) readString(name string, p *string) {
-	*p = c.takeString(name, c.length(name, false))
+	*p = c.takeString(name, c.takeLength(name, false))
 }
 
 func (c *codec) takeString(name string, n int) string {
-	if n > maxString {
+	if n > maxStringBytes {
 		c.failLong(name, n)
 		return ""
 	}
@@ -271,41 +271,41 @@ func (c *codec) takeString(name string, n int) string {
 func (c *codec) bytes(name string, p *[]byte) {
 	switch c.mode {
 	case writing:
-		c.buf = appendUvarint(c.buf, uint32(len(*p))+1)
-		c.buf = append(c.buf, *p...)
+		c.output = appendUvarint(c.output, uint32(len(*p))+1)
+		c.output = append(c.output, *p...)
 	case reading:
-		if b := c.take(name, c.length(name, false)); len(b) > 0 {
+		if b := c.take(name, c.takeLength(name, false)); len(b) > 0 {
 			*p = append(make([]byte, 0, len(b)), b...)
 		}
 	case printing:
 		c.printName(name)
-		c.buf = append(c.buf, '"')
-		c.buf = base64.StdEncoding.AppendEncode(c.buf, *p)
-		c.buf = append(c.buf, '"')
+		c.output = append(c.output, '"')
+		c.output = base64.StdEncoding.AppendEncode(c.output, *p)
+		c.output = append(c.output, '"')
 	case parsing:
-		*p = c.parseBytes(name, c.member(name))
+		*p = c.parseBytes(name, c.takeMember(name))
 	}
 }
 
 // take returns the next n bytes of the input, or nil after an error. The caller must copy them.
 func (c *codec) take(name string, n int) []byte {
-	if n < 0 || n > len(c.in)-c.off {
+	if n < 0 || n > len(c.input)-c.pos {
 		c.failShort(name, n)
 		return nil
 	}
-	b := c.in[c.off : c.off+n]
-	c.off += n
+	b := c.input[c.pos : c.pos+n]
+	c.pos += n
 	return b
 }
 
 func (c *codec) failShort(name string, n int) {
-	c.fail(name, "needs %d bytes, but only %d are left", n, len(c.in)-c.off)
+	c.fail(name, "needs %d bytes, but only %d are left", n, len(c.input)-c.pos)
 }
 
-// length reads the length of a string, a byte string or a list. It returns -1 for null, and fails
+// takeLength reads the length of a string, a byte string or a list. It returns -1 for null, and fails
 // if null is not allowed. Like Apache's reader, it treats every negative length as null.
-func (c *codec) length(name string, nullable bool) int {
-	n := int32(c.uvarint(name)) - 1
+func (c *codec) takeLength(name string, nullable bool) int {
+	n := int32(c.takeUvarint(name)) - 1
 	if n >= 0 {
 		return int(n)
 	}

@@ -6,8 +6,8 @@ import "encoding/binary"
 // tags and the frame are unsigned and have 32 bits. The record envelope of a batch uses zigzag
 // varints.
 
-// maxVarint is the largest size of a 32-bit varint in bytes.
-const maxVarint = 5
+// maxVarintSize is the largest size of a 32-bit varint in bytes.
+const maxVarintSize = 5
 
 // appendUvarint appends an unsigned varint in its shortest form.
 func appendUvarint(b []byte, v uint32) []byte { return binary.AppendUvarint(b, uint64(v)) }
@@ -38,17 +38,17 @@ func readUvarint(b []byte) (v uint32, n int) {
 	return 0, 0
 }
 
-// uvarint reads an unsigned varint. It returns 0 after an error.
-func (c *codec) uvarint(name string) uint32 {
-	if c.off < len(c.in) && c.in[c.off] < 0x80 {
-		c.off++
-		return uint32(c.in[c.off-1])
+// takeUvarint reads an unsigned varint. It returns 0 after an error.
+func (c *codec) takeUvarint(name string) uint32 {
+	if c.pos < len(c.input) && c.input[c.pos] < 0x80 {
+		c.pos++
+		return uint32(c.input[c.pos-1])
 	}
-	v, n := readUvarint(c.in[c.off:])
+	v, n := readUvarint(c.input[c.pos:])
 	if n == 0 {
 		c.fail(name, "has a varint that is too long or cut off")
 	}
-	c.off += n
+	c.pos += n
 	return v
 }
 
