@@ -111,8 +111,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "end-session-early", // any process may take the id of a broker that was fenced early
 		File: "controller/internal/liveness/sessions.go",
-		Old:  " && r.sessionEndAfterCrash.IsZero() {",
-		New:  " {",
+		Old:  "if record.takenForCrashed() {",
+		New:  "if false {",
 	}, "crashed-brokers-keep-their-id"},
 	{harness.Defect{
 		Name: "stay-ahead", // the time of a clock that was ahead stays in the log

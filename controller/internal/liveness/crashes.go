@@ -1,25 +1,26 @@
 package liveness
 
+// This file decides whether the process of a broker has ended, so that earlyfencing.go need not wait for the end of
+// its session. A crash needs two independent signs:
+//
+//  1. All connections of the broker to this controller have ended, and none has returned (connections.go).
+//  2. A listener that accepted a connection in this broker epoch refuses one after that (listeners.go).
+//
+// The operating system gives both within a millisecond of the end of a process. A frozen process or a lost machine
+// gives neither, and a fault of one network path gives only one. See
+// docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md.
+
 import (
 	"time"
 
 	"yakt/controller/image"
 )
 
-// A crash needs two independent signs:
-//
-//  1. All connections of the broker to this controller have ended, and none has returned (connections.go).
-//  2. A listener that accepted a connection in this broker epoch refuses one after that (listeners.go).
-//
-// The operating system gives both within a millisecond of the end of a process. A frozen process or
-// a lost machine gives neither, and a fault of one network path gives only one.
-
-// reconnectTime is how long a broker may stay without a connection while one of its listeners
-// refuses and another does not. A running broker fetches again within a tenth of that.
-const reconnectTime = time.Second
-
-// moment puts events in order. A clock could stand still or go back.
+// A moment is a value of a counter that puts events in order. A clock could stand still or go back.
 type moment uint64
+
+// never is the moment of an event that has not happened. It is before all other moments.
+const never moment = 0
 
 // nextMoment returns a moment after all earlier ones. The caller holds mu.
 func (t *Tracker) nextMoment() moment {
@@ -29,85 +30,110 @@ func (t *Tracker) nextMoment() moment {
 
 // crashEvidence is the reason to believe that a process has ended.
 type crashEvidence struct {
-	listener     string    // the registered address that refuses
-	accepted     time.Time // when it accepted a connection
-	disconnected time.Time // when the last connection to this controller was found closed
+	// listener is the registered address that refuses connections.
+	listener string
+	// acceptedAt is when that listener accepted a connection.
+	acceptedAt time.Time
+	// disconnectedAt is when the broker's last connection to this controller was found closed.
+	disconnectedAt time.Time
 }
 
-// process is a broker in one epoch.
+// process has the signs of life and of a crash for a broker in one broker epoch.
+//
+// Two kinds of requests count. Heartbeats and the like name the epoch, so they come from this very process.
+// A Fetch names only the broker's id, so it may come from the next process.
 type process struct {
 	id    int32
 	epoch int64
 
-	listeners   []*listener
-	searching   time.Time // since when this node tries to reach them
+	// listeners has the addresses of the registration that this node may probe.
+	listeners []*listener
+	// discoveryBegan is when this node first tried to reach the listeners.
+	discoveryBegan time.Time
+	// unreachable says that no listener has accepted within discoveryTimeout, so a crash would go unnoticed.
 	unreachable bool
 
-	open       map[<-chan struct{}]*connection // by their context; nil before the first one
-	fetcher    *connection                     // of the latest Fetch
-	heartbeats int                             // since another connection has fetched
-	heard      bool                            // a request has named this epoch
+	// connections has the broker's connections to this node, each under the Done channel of its context. Those that
+	// have ended stay until pruneConnections runs. The map is nil until the first connection.
+	connections map[<-chan struct{}]*connection
+	// fetchConn is the connection of the latest Fetch with the broker's id.
+	fetchConn *connection
+	// heartbeatsWithFetchConn counts the heartbeats since fetchConn took over from another connection.
+	heartbeatsWithFetchConn int
+	// epochNamed says that a request has named this epoch, so this node has heard the process itself.
+	epochNamed bool
 
-	requests     uint64         // a probe proves nothing if this changes while it runs
-	disconnected time.Time      // zero since the latest request
-	evidence     *crashEvidence // nil since the latest request
-	crashed      moment         // of the latest evidence; 0 if the epoch was heard since
+	// requestCount counts requests of both kinds. A probe proves nothing if it changes while the probe runs.
+	requestCount uint64
+	// disconnectedAt is when the broker was found without a connection. Any request resets it to zero.
+	disconnectedAt time.Time
+	// evidence is set while both signs of a crash hold. Any request resets it to nil.
+	evidence *crashEvidence
+	// crashedAt is when evidence was last found. Only a request that names the epoch resets it to never.
+	crashedAt moment
 }
 
-// findCrash starts the probes of a broker that are due. It returns evidence while both signs hold.
-// news is true the first time. The caller holds mu.
-func (t *Tracker) findCrash(b *image.Broker, now time.Time) (_ *crashEvidence, news bool) {
-	p := t.processOf(b.ID, b.Epoch)
-	if p == nil || p.open == nil || !p.heard {
-		return nil, false
-	}
-	if p.prune(); len(p.open) > 0 {
-		if !b.Fenced {
-			t.searchListeners(p, now)
-		}
-		return nil, false
-	}
-	if p.evidence == nil {
-		if p.evidence = t.checkListeners(p, now); p.evidence == nil {
-			return nil, false
-		}
-		news, p.crashed = p.crashed == 0, t.nextMoment()
-		t.askForProofs(p.crashed)
-	}
-	if !b.Fenced {
-		t.awaitingProof[p.id] = true
-	}
-	return p.evidence, news
-}
-
-// examineLater lets the run loop examine a broker after a time.
-func (t *Tracker) examineLater(id int32, after time.Duration) {
-	if t.timers {
-		time.AfterFunc(after, func() { t.examineSoon(id) })
-	}
-}
+// hasCrashed reports whether there has been evidence of a crash, and no request has named the epoch since then.
+// The process may be nil.
+func (p *process) hasCrashed() bool { return p != nil && p.crashedAt != never }
 
 // processOf returns the process of a broker epoch, or nil. The caller holds mu.
 func (t *Tracker) processOf(id int32, epoch int64) *process {
-	if r := t.brokers[id]; r != nil && r.process != nil && r.process.epoch == epoch {
-		return r.process
+	record := t.brokers[id]
+	if record == nil || record.process == nil || record.process.epoch != epoch {
+		return nil
 	}
-	return nil
+	return record.process
 }
 
-// stillHolds reports whether no request has arrived since findCrash returned this evidence.
-func (t *Tracker) stillHolds(id int32, epoch int64, e *crashEvidence) bool {
+// probeForCrash starts the probes of a broker that are due, and notes what the earlier ones have shown. It returns
+// the evidence while both signs of a crash hold. isNew is true the first time. The caller holds mu.
+func (t *Tracker) probeForCrash(b *image.Broker, now time.Time) (_ *crashEvidence, isNew bool) {
+	// A lack of connections is no sign unless this very process has had one to this node.
+	p := t.processOf(b.ID, b.Epoch)
+	if p == nil || p.connections == nil || !p.epochNamed {
+		return nil, false
+	}
+
+	p.pruneConnections()
+	if len(p.connections) > 0 {
+		// The broker runs. It opens its listeners once it is unfenced, so now they can be found for a later crash.
+		if !b.Fenced {
+			t.discoverListeners(p, now)
+		}
+		return nil, false
+	}
+
+	if p.evidence == nil {
+		p.evidence = t.probeForRefusal(p, now)
+		if p.evidence == nil {
+			return nil, false
+		}
+		isNew = !p.hasCrashed()
+		p.crashedAt = t.nextMoment()
+		t.askForProofs(p.crashedAt)
+	}
+
+	// The fencing may have to wait until other brokers have proved that they are alive.
+	if !b.Fenced {
+		t.awaitingProof[p.id] = true
+	}
+	return p.evidence, isNew
+}
+
+// evidenceStillHolds reports whether no request has arrived since probeForCrash returned this evidence.
+func (t *Tracker) evidenceStillHolds(id int32, epoch int64, evidence *crashEvidence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	p := t.processOf(id, epoch)
-	return p != nil && p.evidence == e
+	return p != nil && p.evidence == evidence
 }
 
-// crashed reports whether findCrash has returned evidence for a broker epoch, and no request has
-// named that epoch since then.
+// crashed reports whether probeForCrash has returned evidence for a broker epoch, and no request has named that
+// epoch since then. Plans call it as plan.View.Crashed.
 func (t *Tracker) crashed(id int32, epoch int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := t.processOf(id, epoch)
-	return p != nil && p.crashed != 0
+	return t.processOf(id, epoch).hasCrashed()
 }

@@ -1,5 +1,14 @@
 package liveness
 
+// This file probes the listeners of brokers, for the second sign of a crash (see crashes.go). A probe is a TCP
+// connection without any data. There are two phases:
+//
+//  1. While a broker runs, this node discovers which of its listeners accept. A healthy broker gets one probe for
+//     each listener and broker epoch.
+//  2. Once the broker's connections to this node have ended, it checks whether those listeners refuse.
+//
+// A listener that has never accepted proves nothing when it refuses: a firewall may always have rejected this node.
+
 import (
 	"errors"
 	"net"
@@ -11,148 +20,189 @@ import (
 	"yakt/records"
 )
 
-// A healthy broker gets one probe for each listener and epoch. A probe is a TCP connection without
-// any data.
 const (
-	// maxListeners limits the addresses that one registration makes this node connect to.
+	// maxListeners limits the addresses that one registration makes this node connect to, so that a registration
+	// cannot make it scan ports.
 	maxListeners = 8
 
-	// A broker opens its listeners shortly after it is unfenced. Some are never within reach, so
-	// the pause between attempts doubles.
-	firstSearchPause, maxSearchPause = 50 * time.Millisecond, 10 * time.Minute
-	// searchTime is how long it may take before the broker counts as unreachable.
-	searchTime = 10 * time.Second
-	// The kernel closes the sockets of a process one by one, so a listener can outlast the
-	// connections for a moment.
-	firstCheckPause, maxCheckPause = 2 * time.Millisecond, time.Second
+	// firstDiscoveryBackoff is the pause after the first failure to reach a listener of a running broker.
+	// It is short, because a broker opens its listeners shortly after it is unfenced.
+	firstDiscoveryBackoff = 50 * time.Millisecond
+	// maxDiscoveryBackoff limits that pause, which doubles because some listeners are never within reach.
+	maxDiscoveryBackoff = 10 * time.Minute
+	// discoveryTimeout is the time after which a broker counts as unreachable if no listener has accepted.
+	discoveryTimeout = 10 * time.Second
+
+	// firstRefusalBackoff is the pause after a listener of a disconnected broker has first failed to refuse.
+	// The kernel closes the sockets of a process one by one, so a listener can outlast the connections for a moment.
+	firstRefusalBackoff = 2 * time.Millisecond
+	// maxRefusalBackoff limits that pause, which doubles too.
+	maxRefusalBackoff = time.Second
+
+	// reconnectTime is how long a broker may stay without a connection while one of its listeners
+	// refuses and another does not. A running broker fetches again within a tenth of that.
+	reconnectTime = time.Second
 )
 
+// listener is what the probes have shown about one listener of a broker.
 type listener struct {
-	addr string // as registered
-	// reached is the IP address and port that accepted. Later probes need no DNS, which is slow and
-	// may already name another machine.
-	reached  string
-	accepted time.Time
-	refuses  bool // since the broker's latest request
+	// addr is the host and port that the broker has registered.
+	addr string
+	// reachedAddr is the IP address and port that accepted a probe, or empty if none has. Later probes dial it
+	// without DNS, which is slow and may already name another machine.
+	reachedAddr string
+	// acceptedAt is when that probe was accepted.
+	acceptedAt time.Time
+	// refuses says that a probe has been refused since the broker's latest request.
+	refuses bool
 
+	// probing says that a probe is under way.
 	probing bool
-	next    time.Time // no probe begins earlier
-	pause   time.Duration
+	// nextProbe is the earliest time for the next probe.
+	nextProbe time.Time
+	// backoff is the pause that followed the latest probe without a result.
+	backoff time.Duration
 }
 
 // Endpoints returns those listeners of a broker to which this node may connect.
 func Endpoints(b *image.Broker) []records.Endpoint {
-	return b.EndPoints[:min(len(b.EndPoints), maxListeners)]
+	count := min(len(b.EndPoints), maxListeners)
+	return b.EndPoints[:count]
 }
 
-func listenersOf(b *image.Broker) (listeners []*listener) {
-	for _, e := range Endpoints(b) {
-		listeners = append(listeners, &listener{addr: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))})
+// newListeners returns the listeners of a registration, of which none has been probed yet.
+func newListeners(b *image.Broker) []*listener {
+	var listeners []*listener
+	for _, endpoint := range Endpoints(b) {
+		port := strconv.Itoa(int(endpoint.Port))
+		listeners = append(listeners, &listener{addr: net.JoinHostPort(endpoint.Host, port)})
 	}
 	return listeners
 }
 
-func (l *listener) due(now time.Time) bool { return !l.probing && !now.Before(l.next) }
+// hasAccepted reports whether the listener has accepted a probe in this broker epoch.
+func (l *listener) hasAccepted() bool { return l.reachedAddr != "" }
 
-// reconnected drops the signs of a crash.
-func (p *process) reconnected() {
-	p.disconnected, p.evidence = time.Time{}, nil
-	for _, l := range p.listeners {
-		l.refuses = false
-	}
-}
+// probeDue reports whether another probe of the listener may begin.
+func (l *listener) probeDue(now time.Time) bool { return !l.probing && !now.Before(l.nextProbe) }
 
-// searchListeners finds out which listeners of a running broker this node can reach. The caller
-// holds mu.
-func (t *Tracker) searchListeners(p *process, now time.Time) {
-	if p.searching.IsZero() {
-		p.searching = now
+// discoverListeners probes those listeners of a running broker that have not accepted yet. It warns once if none of
+// them can be reached. The caller holds mu.
+func (t *Tracker) discoverListeners(p *process, now time.Time) {
+	if p.discoveryBegan.IsZero() {
+		p.discoveryBegan = now
 	}
-	var missing []string
+
+	var unreached []string
 	for _, l := range p.listeners {
-		if l.reached != "" {
+		if l.hasAccepted() {
 			continue
 		}
-		missing = append(missing, l.addr)
-		if l.due(now) {
-			t.search(p, l)
+		unreached = append(unreached, l.addr)
+		if l.probeDue(now) {
+			t.startDiscoveryProbe(p, l)
 		}
 	}
-	was := p.unreachable
-	p.unreachable = len(missing) == len(p.listeners) && (was || now.Sub(p.searching) >= searchTime)
-	if p.unreachable && !was {
+
+	anyAccepted := len(unreached) < len(p.listeners)
+	if anyAccepted {
+		p.unreachable = false
+		return
+	}
+	if !p.unreachable && now.Sub(p.discoveryBegan) >= discoveryTimeout {
+		p.unreachable = true
 		t.cfg.Logger.Warn("cannot reach any listener of the broker, so early fencing is off for it",
-			"broker", p.id, "listeners", missing)
+			"broker", p.id, "listeners", unreached)
 	}
 }
 
-func (t *Tracker) search(p *process, l *listener) {
+// startDiscoveryProbe begins to find out whether a listener accepts. The caller holds mu.
+func (t *Tracker) startDiscoveryProbe(p *process, l *listener) {
 	l.probing = true
 	t.cfg.Probe(t.probeCtx, l.addr, func(reached string, err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
+
 		l.probing = false
 		if err != nil {
-			t.retry(p, l, firstSearchPause, maxSearchPause)
+			t.scheduleRetry(p, l, firstDiscoveryBackoff, maxDiscoveryBackoff)
 			return
 		}
-		l.reached, l.accepted = reached, t.cfg.Clock()
+
+		l.reachedAddr = reached
+		l.acceptedAt = t.cfg.Clock()
 		t.examineLater(p.id, 0)
 	})
 }
 
-// checkListeners probes the listeners of a broker without connections, and returns the evidence of
-// its crash or nil. A port-forward can end before its broker, and a load balancer accepts for a dead
-// one. So if the listeners disagree, the broker gets time to reconnect. The caller holds mu.
-func (t *Tracker) checkListeners(p *process, now time.Time) *crashEvidence {
-	first := p.disconnected.IsZero()
-	if first {
-		p.disconnected = now
+// probeForRefusal probes the listeners of a broker without connections. It returns the evidence of its crash, or nil
+// if the probes so far have not given any. The caller holds mu.
+func (t *Tracker) probeForRefusal(p *process, now time.Time) *crashEvidence {
+	justDisconnected := p.disconnectedAt.IsZero()
+	if justDisconnected {
+		p.disconnectedAt = now
 	}
+
 	var refusing *listener
-	unanimous := true
+	allRefuse := true
 	for _, l := range p.listeners {
-		switch {
-		case l.reached == "":
+		if !l.hasAccepted() {
 			continue
-		case l.refuses:
+		}
+		if l.refuses {
 			refusing = l
 			continue
-		case first:
-			l.next, l.pause = now, 0
 		}
-		unanimous = false
-		if l.due(now) {
-			t.check(p, l)
+
+		allRefuse = false
+		if justDisconnected { // The back-off of earlier probes must not delay this one.
+			l.nextProbe = now
+			l.backoff = 0
+		}
+		if l.probeDue(now) {
+			t.startRefusalProbe(p, l)
 		}
 	}
-	if refusing == nil || !unanimous && now.Sub(p.disconnected) < reconnectTime {
+	if refusing == nil {
 		return nil
 	}
-	return &crashEvidence{listener: refusing.addr, accepted: refusing.accepted, disconnected: p.disconnected}
+
+	// A port-forward can end before its broker, and a load balancer accepts for a dead one. So if the listeners
+	// disagree, either may be right, and the broker gets time to reconnect.
+	if !allRefuse && now.Sub(p.disconnectedAt) < reconnectTime {
+		return nil
+	}
+	return &crashEvidence{listener: refusing.addr, acceptedAt: refusing.acceptedAt, disconnectedAt: p.disconnectedAt}
 }
 
-// check finds out whether a listener refuses. Any other failure, such as a timeout, says nothing
-// about the process.
-func (t *Tracker) check(p *process, l *listener) {
+// startRefusalProbe begins to find out whether a listener refuses. The caller holds mu.
+func (t *Tracker) startRefusalProbe(p *process, l *listener) {
 	l.probing = true
-	requests := p.requests
-	t.cfg.Probe(t.probeCtx, l.reached, func(_ string, err error) {
+	requestsBefore := p.requestCount
+	t.cfg.Probe(t.probeCtx, l.reachedAddr, func(_ string, err error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
+
 		l.probing = false
-		if p.requests != requests || !errors.Is(err, syscall.ECONNREFUSED) {
-			t.retry(p, l, firstCheckPause, maxCheckPause)
+
+		// A refusal proves nothing if the broker has sent a request meanwhile, which may have been after it.
+		// Any other failure, such as a timeout, says nothing about the process.
+		heardMeanwhile := p.requestCount != requestsBefore
+		if heardMeanwhile || !errors.Is(err, syscall.ECONNREFUSED) {
+			t.scheduleRetry(p, l, firstRefusalBackoff, maxRefusalBackoff)
 			return
 		}
+
 		l.refuses = true
 		t.examineLater(p.id, 0)
 	})
 }
 
-// retry allows the next probe of a listener after twice the previous pause.
-func (t *Tracker) retry(p *process, l *listener, first, most time.Duration) {
-	l.pause = min(max(2*l.pause, first), most)
-	l.next = t.cfg.Clock().Add(l.pause)
-	t.examineLater(p.id, l.pause)
+// scheduleRetry allows the next probe of a listener after twice the previous back-off, within two limits.
+// The caller holds mu.
+func (t *Tracker) scheduleRetry(p *process, l *listener, shortest, longest time.Duration) {
+	doubled := max(2*l.backoff, shortest)
+	l.backoff = min(doubled, longest)
+	l.nextProbe = t.cfg.Clock().Add(l.backoff)
+	t.examineLater(p.id, l.backoff)
 }

@@ -2,15 +2,26 @@
 // for each broker with all evidence, so that no two judgements about a broker disagree. Nothing of it
 // is in the log: a new active controller starts without evidence.
 //
-//	sessions.go     heartbeats keep a session, and plans read it
-//	condition.go    whether a broker serves, long before its session ends
-//	crashes.go      whether its process has ended, with connections.go and listeners.go
-//	fencing.go      fences a broker after its session, or early after a crash
-//	searching.go    more time for a broker that still looks for a new active controller
-//	refused.go      the brokers that cannot join
+// Sessions and fencing are those of KIP-631, which Apache's controller has in BrokerHeartbeatManager.
+// Early fencing and the conditions are YAKt's own.
+//
+//	sessions.go      heartbeats keep a session, and plans read it
+//	condition.go     whether a broker serves, long before its session ends
+//	activity.go      how regularly it sends heartbeats and fetches, and whether it keeps up with the log
+//	crashes.go       whether its process has ended, with connections.go and listeners.go
+//	proofs.go        which other brokers were alive after that crash
+//	fencing.go       fences a broker after its session
+//	earlyfencing.go  fences it at once after a crash
+//	searching.go     more time for a broker that still looks for a new active controller
+//	deferred.go      the replicas in new log directories whose assignments have to wait
+//	refused.go       the brokers that cannot join
 //
 // Most tests need a running controller, so they are in package controller.
 package liveness
+
+// This file has the Tracker and its record of a broker. Three words recur in the package. A term is the time for
+// which this node is the active controller. The writer plans and commits all changes of the metadata, on one
+// goroutine, the run loop. A plan is the pure function that decides on one such change.
 
 import (
 	"context"
@@ -29,127 +40,190 @@ import (
 // not running, so it may have missed heartbeats.
 const Stall = 2 * time.Second
 
-// Config has what a Tracker needs from its controller. controller.Config describes Probe and Ping.
+// Config has what a Tracker needs from its controller.
 type Config struct {
+	// SessionTimeout is the time for which a heartbeat keeps a broker unfenced.
 	SessionTimeout time.Duration
 	Clock          func() time.Time
 	Logger         *slog.Logger
-	Observers      *observers.Server
-	Active         func() bool // this node is the active controller, and has its majority
-	Probe          func(ctx context.Context, addr string, done func(reached string, err error))
-	Ping           func(ctx context.Context, b *image.Broker, answered func())
+	// Observers knows how far each broker has fetched the metadata log.
+	Observers *observers.Server
+	// Active reports whether this node is the active controller, and has its majority.
+	Active func() bool
+	// Probe dials a listener of a broker without blocking, and calls done later; see
+	// controller.Config.ProbeBroker. With nil, early fencing is off.
+	Probe func(ctx context.Context, addr string, done func(reached string, err error))
+	// Ping calls answered later if the broker itself answers at one of its listeners; see
+	// controller.Config.PingRegistered. With nil, a broker has one session to find a new active controller.
+	Ping func(ctx context.Context, b *image.Broker, answered func())
 }
 
 // Tracker has the records of all brokers. Only the writer's run loop may call Activate, Tick and
 // FenceDue. Any goroutine may call the other methods.
 type Tracker struct {
-	Expired, FencedEarly atomic.Uint64 // count the fencings since the start
+	// Expired counts the fencings at the end of a session, since this process started.
+	Expired atomic.Uint64
+	// FencedEarly counts the fencings after a crash, since this process started.
+	FencedEarly atomic.Uint64
 
-	cfg      Config
-	writer   *writer.Writer
-	probeCtx context.Context // ends the probes
-	timers   bool            // see UseTimers
+	cfg    Config
+	writer *writer.Writer
+	// probeCtx ends the probes and pings that are under way when the controller closes.
+	probeCtx context.Context
+	// timers says that the Tracker may start timers and goroutines. UseTimers sets it.
+	timers bool
+	// heardAny is set once this process has had a heartbeat as the active controller.
 	heardAny atomic.Bool
-	refused  refusedBrokers
+	// refused lists the brokers that could not join. It has a lock of its own.
+	refused refusedBrokers
 
-	mu            sync.Mutex
-	brokers       map[int32]*brokerRecord
-	latestMoment  moment
-	lastCrash     moment
-	awaitingProof map[int32]bool // crashed brokers to examine when another one shows that it is alive
+	// mu protects the next four fields, and everything in the brokers' records.
+	mu sync.Mutex
+	// brokers has a record for each broker id about which something is known.
+	brokers map[int32]*brokerRecord
+	// latestMoment is the last value that nextMoment has returned.
+	latestMoment moment
+	// lastCrash is when evidence of a crash was last found, for any broker.
+	lastCrash moment
+	// awaitingProof has the crashed brokers to examine again when another broker proves that it is alive.
+	awaitingProof map[int32]bool
 
-	// The run loop alone uses these.
-	lastTick         time.Time
-	noEvidenceBefore time.Time // closed connections are no evidence before
-	limit            domainLimit
+	// Only the run loop uses the remaining fields.
+
+	// lastTick is the time of the latest call of Tick or Activate.
+	lastTick time.Time
+	// noEvidenceBefore is the time until which closed connections are no sign of a crash, because this node
+	// may have caused them itself.
+	noEvidenceBefore time.Time
+	// limit keeps early fencings within one rack at a time.
+	limit domainLimit
 }
 
-// brokerRecord is all that is known about one broker id. The zero value is nothing.
+// brokerRecord is all that is known about one broker id. The zero value means that nothing is known.
 type brokerRecord struct {
-	// These end with the term.
-	session *session // nil: none
-	process *process // nil without early fencing
-	// sessionEndAfterCrash is the end of the session of a broker that was taken for crashed. It outlasts the
-	// registration of the next process.
+	// The next four fields are reset when a term begins.
+
+	// session is what the broker's heartbeats have shown. It is nil if the broker has no session.
+	session *session
+	// process has the signs of a crash. It is nil without early fencing.
+	process *process
+	// sessionEndAfterCrash is the end of the session of a broker that was taken for crashed, and zero for any
+	// other broker. It outlasts the registration of the next process.
 	sessionEndAfterCrash time.Time
 	// deferred has the assignments of new replicas that the broker has reported, and that had to wait.
 	// It is nil without any.
 	deferred *deferredAssignments
 
-	// These outlive a term, as operations and the harm of a wrong guess do.
-	holds            int    // operations in the writer that may change its state
-	fencingQueued    bool   // one of them fences it
-	fencedEarlyEpoch *int64 // the epoch of its latest early fencing
+	// The remaining fields outlive a term, as operations and the harm of a wrong guess do.
+
+	// holds counts the operations in the writer that may change the state of the broker.
+	holds int
+	// fencingQueued says that one of these operations fences the broker.
+	fencingQueued bool
+	// fencedEarlyEpoch is the broker epoch of the latest early fencing. It is nil if there was none.
+	fencedEarlyEpoch *int64
 }
+
+// takenForCrashed reports whether the broker was taken for crashed within a session that has not ended yet.
+// That may have been a wrong guess, so the broker may still run.
+func (r *brokerRecord) takenForCrashed() bool { return !r.sessionEndAfterCrash.IsZero() }
 
 // New returns a Tracker that knows no broker. Call Attach next.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, probeCtx: context.Background(), brokers: map[int32]*brokerRecord{}, awaitingProof: map[int32]bool{}}
+	return &Tracker{
+		cfg:           cfg,
+		probeCtx:      context.Background(),
+		brokers:       map[int32]*brokerRecord{},
+		awaitingProof: map[int32]bool{},
+	}
 }
 
 // Attach connects the writer, whose images have the registrations and which runs the fencings.
 func (t *Tracker) Attach(w *writer.Writer) { t.writer = w }
 
 // UseTimers lets the Tracker examine a broker as soon as there is news of it. Without this call it
-// starts no goroutine and no timer, and learns everything at the ticks. Probes end with ctx.
-func (t *Tracker) UseTimers(ctx context.Context) { t.probeCtx, t.timers = ctx, true }
+// starts no goroutine and no timer, and learns everything at the ticks, as the simulator needs it.
+// Probes end with ctx.
+func (t *Tracker) UseTimers(ctx context.Context) {
+	t.probeCtx = ctx
+	t.timers = true
+}
+
+// earlyFencingEnabled reports whether the Tracker looks for crashes.
+func (t *Tracker) earlyFencingEnabled() bool { return t.cfg.Probe != nil }
 
 // ensureRecord returns the record of a broker, and creates a missing one. The caller holds mu.
 func (t *Tracker) ensureRecord(id int32) *brokerRecord {
-	r := t.brokers[id]
-	if r == nil {
-		r = new(brokerRecord)
-		t.brokers[id] = r
+	record := t.brokers[id]
+	if record == nil {
+		record = new(brokerRecord)
+		t.brokers[id] = record
 	}
-	return r
+	return record
 }
 
-// dropIfEmpty removes a record that says nothing, because a request can name any id. The caller holds mu.
+// dropIfEmpty removes a record that says nothing. A request can name any id, so the map could otherwise grow
+// without limit. The caller holds mu.
 func (t *Tracker) dropIfEmpty(id int32) {
 	if *t.brokers[id] == (brokerRecord{}) {
 		delete(t.brokers, id)
 	}
 }
 
-// Activate begins a term, and returns the number of unfenced brokers.
+// Activate begins a term, and returns the number of unfenced brokers. It discards the evidence of earlier
+// terms: the brokers have sent their heartbeats to another controller since then.
 func (t *Tracker) Activate(now time.Time) (unfenced int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lastTick, t.noEvidenceBefore = now, time.Time{}
+
+	t.lastTick = now
+	t.noEvidenceBefore = time.Time{}
+
 	unfenced = t.restartSessions(now)
-	if t.cfg.Probe != nil {
+	if t.earlyFencingEnabled() {
 		t.resumeEarlyFencing(now)
 	}
 	return unfenced
 }
 
-// Tick takes the time in which brokers could not be heard out of their sessions. That is a stall of
-// this process, and any time in which it sends them away.
+// Tick extends all sessions by the time in which brokers could not be heard, so that a fault of this node
+// fences no healthy broker. That is a stall of this process, and any time in which it sends the brokers away
+// because it lacks a majority.
 func (t *Tracker) Tick(now time.Time, sendsAway bool) {
-	if gap := now.Sub(t.lastTick); gap > Stall || sendsAway {
+	gap := now.Sub(t.lastTick)
+	if gap > Stall || sendsAway {
 		t.extendSessions(gap, now)
 		t.noEvidenceBefore = now.Add(Stall)
 	}
 	t.lastTick = now
 }
 
-// View returns what plans may know about the brokers. It judges each broker once, since a plan may
-// hold thousands of elections.
+// View returns what plans may know about the brokers. The head is the image that they plan on.
 func (t *Tracker) View(head *image.Image, now time.Time) plan.View {
-	judged := map[int32]bool{}
-	v := plan.View{
-		Sessions: t, DirectoryFailed: t.directoryFailed, Deferred: t.deferredAssignment, Awaited: t.isAwaited,
-		Impaired: func(id int32) bool {
-			impaired, ok := judged[id]
-			if !ok {
-				impaired = t.impaired(head, id, now)
-				judged[id] = impaired
-			}
-			return impaired
-		},
+	view := plan.View{
+		Sessions:        t,
+		DirectoryFailed: t.directoryFailed,
+		Deferred:        t.deferredAssignment,
+		Awaited:         t.isAwaited,
+		Impaired:        t.cachedImpaired(head, now),
 	}
-	if t.cfg.Probe != nil {
-		v.Crashed, v.Survivors = t.crashed, t.survivors
+	if t.earlyFencingEnabled() {
+		view.Crashed = t.crashed
+		view.Survivors = t.survivors
 	}
-	return v
+	return view
+}
+
+// cachedImpaired returns a function that reports whether a broker would be a bad leader. It judges each
+// broker only once, since a plan may hold thousands of elections.
+func (t *Tracker) cachedImpaired(head *image.Image, now time.Time) func(id int32) bool {
+	cache := map[int32]bool{}
+	return func(id int32) bool {
+		impaired, cached := cache[id]
+		if !cached {
+			impaired = t.impaired(head, id, now)
+			cache[id] = impaired
+		}
+		return impaired
+	}
 }

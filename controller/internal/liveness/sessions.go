@@ -1,5 +1,10 @@
 package liveness
 
+// This file keeps the sessions of the brokers (KIP-631). Each heartbeat renews the session of its broker, and
+// fencing.go fences a broker whose session has run out. A session belongs to one broker epoch, that is, to one
+// registration of one process. Plans, the pure functions that decide on records, read the sessions through
+// plan.View, and change them through ChangeSession.
+
 import (
 	"context"
 	"math"
@@ -14,64 +19,98 @@ import (
 	"yakt/records"
 )
 
-// session is what the requests of a broker have shown in one epoch.
+// noOffset stands for an offset that is unknown, or that is not set.
+const noOffset = -1
+
+// session is what the requests of a broker have shown in one broker epoch.
 type session struct {
-	epoch          int64
-	lastContact    time.Time  // of the latest heartbeat
-	host           string     // IP address that sent it
-	metadataOffset int64      // -1: unknown
-	applies        bool       // at the latest heartbeat, the broker had published all that it had fetched
-	shutdownOffset int64      // -1: no controlled shutdown
-	failedDirs     [][16]byte // of the latest heartbeat
-	pings          pings
-	activity
+	epoch int64
+	// lastContact is the time of the latest heartbeat. An unfenced broker that has sent none gets the time at which
+	// this node began to expect one. While it is zero, the session is not valid, but does not expire either.
+	lastContact time.Time
+	// host is the IP address that sent the latest heartbeat.
+	host string
+
+	// metadataOffset is the last offset that the broker has published, which means applied and put to use.
+	// It is noOffset until a heartbeat reports one.
+	metadataOffset int64
+	// publishedAllFetched says that, at the latest heartbeat, the broker had published all that it had fetched.
+	publishedAllFetched bool
+	// shutdownOffset is the end offset that all active brokers must publish before this one may stop.
+	// It is noOffset unless the broker is in a controlled shutdown.
+	shutdownOffset int64
+	// failedDirs has the ids of the failed log directories, from the latest heartbeat that named any.
+	failedDirs [][16]byte
+
+	// pings shows whether the broker runs, as long as it has sent no heartbeat to this node.
+	pings pings
+	// activity shows whether the broker serves.
+	activity activity
 }
 
 // sessionOf returns the session of a broker in this epoch, or nil. The caller holds mu.
 func (t *Tracker) sessionOf(id int32, epoch int64) *session {
-	if r := t.brokers[id]; r != nil && r.session != nil && r.session.epoch == epoch {
-		return r.session
+	record := t.brokers[id]
+	if record == nil || record.session == nil || record.session.epoch != epoch {
+		return nil
 	}
-	return nil
+	return record.session
 }
 
-// ensureSession is sessionOf, but creates a missing session.
+// ensureSession returns the session of a broker in this epoch. It creates a missing one, which replaces a session
+// of any other epoch. The caller holds mu.
 func (t *Tracker) ensureSession(id int32, epoch int64) *session {
 	s := t.sessionOf(id, epoch)
 	if s == nil {
-		s = &session{epoch: epoch, metadataOffset: -1, shutdownOffset: -1}
+		s = &session{epoch: epoch, metadataOffset: noOffset, shutdownOffset: noOffset}
 		t.ensureRecord(id).session = s
 	}
 	return s
 }
 
+// begun reports whether the session exists, and its timeout has started to run. The session may be nil.
+func (s *session) begun() bool { return s != nil && !s.lastContact.IsZero() }
+
 // sessionValid reports whether there is a session whose latest heartbeat is within the timeout.
 func (t *Tracker) sessionValid(s *session, now time.Time) bool {
-	return s != nil && !s.lastContact.IsZero() && now.Sub(s.lastContact) < t.cfg.SessionTimeout
+	return s.begun() && now.Sub(s.lastContact) < t.cfg.SessionTimeout
 }
 
 // Heartbeat notes a heartbeat of a registered broker from an address. ctx ends with its connection.
-// It comes before the writer's queue, so a long queue does not fence a broker. The result is true
-// while an operation holds the broker.
+// The call comes before the writer's queue, so a long queue does not fence a broker.
+//
+// The result is true while an operation holds the broker (see Hold). The writer must then answer the heartbeat.
 func (t *Tracker) Heartbeat(
 	ctx context.Context, b *image.Broker, req *kmsg.BrokerHeartbeatRequest, host string, now time.Time,
 ) (held bool) {
-	active, committedEnd := t.cfg.Active(), t.writer.Image().EndOffset()
-	published, fetchedEnd := req.CurrentMetadataOffset, t.cfg.Observers.FetchedEnd(b.ID)
-	if t.cfg.Observers.IsWaiting(b.ID, now) {
-		published = math.MaxInt64 // it will never see that another broker stops, so that one does not wait for it
+	active := t.cfg.Active()
+	progress := logProgress{
+		committedEnd: t.writer.Image().EndOffset(),
+		fetchedEnd:   t.cfg.Observers.FetchedEnd(b.ID),
+		applied:      req.CurrentMetadataOffset,
 	}
+
+	// A broker that knows lost metadata cannot follow the log, so it will never see that another broker stops.
+	// It counts as having published everything, or the controlled shutdown of that broker would wait for it.
+	published := req.CurrentMetadataOffset
+	if t.cfg.Observers.IsWaiting(b.ID, now) {
+		published = math.MaxInt64
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	s := t.ensureSession(b.ID, b.Epoch)
 	if active {
-		t.noteActivity(ctx, s, b, req, committedEnd, fetchedEnd, now)
+		t.noteActivity(ctx, s, b, req, progress, now)
 	}
 	if now.After(s.lastContact) {
-		s.lastContact, s.host = now, host
+		s.lastContact = now
+		s.host = host
 	}
 	if published >= 0 {
-		s.metadataOffset, s.applies = published, fetchedEnd >= 0 && published >= fetchedEnd-1
+		s.metadataOffset = published
+		s.publishedAllFetched = progress.fetchedEnd >= 0 && published >= progress.fetchedEnd-1
 	}
 	if len(req.OfflineLogDirs) > 0 {
 		s.failedDirs = req.OfflineLogDirs
@@ -79,32 +118,41 @@ func (t *Tracker) Heartbeat(
 	return t.brokers[b.ID].holds > 0
 }
 
-// Hold notes an operation that may change the state of a broker. All heartbeats of the broker wait
-// for the writer until it has ended. The result replaces its callback.
+// Hold notes an operation that may change the state of a broker. Until it has ended, all heartbeats of the
+// broker go through the writer, so that none overtakes it. The result replaces the callback of the operation.
 func (t *Tracker) Hold(id int32, done func(writer.Outcome)) func(writer.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.ensureRecord(id).holds++
-	return func(o writer.Outcome) {
-		t.mu.Lock()
-		t.brokers[id].holds--
-		t.dropIfEmpty(id)
-		t.mu.Unlock()
-		if t.cfg.Probe != nil {
-			t.examineSoon(id) // it may be unfenced now
-		}
-		done(o)
+	return func(outcome writer.Outcome) {
+		t.releaseHold(id)
+		done(outcome)
 	}
 }
 
-// restartSessions ends all sessions, gives each unfenced broker a full one, and returns their number.
-// The caller holds mu.
-func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
-	for _, r := range t.brokers {
-		r.session = nil
-		r.sessionEndAfterCrash = time.Time{}
-		r.deferred = nil
+// releaseHold notes that an operation which Hold has counted has ended.
+func (t *Tracker) releaseHold(id int32) {
+	t.mu.Lock()
+	t.brokers[id].holds--
+	t.dropIfEmpty(id)
+	t.mu.Unlock()
+
+	// The operation may have unfenced the broker, which makes it time to probe its listeners.
+	if t.earlyFencingEnabled() {
+		t.examineSoon(id)
 	}
+}
+
+// restartSessions ends all sessions at the beginning of a term. It gives each unfenced broker a full new one, so that
+// a failover costs none its session, and returns the number of these brokers. The caller holds mu.
+func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
+	for _, record := range t.brokers {
+		record.session = nil
+		record.sessionEndAfterCrash = time.Time{}
+		record.deferred = nil
+	}
+
 	for b := range t.writer.Head().Brokers() {
 		if !b.Fenced {
 			t.ensureSession(b.ID, b.Epoch).lastContact = now
@@ -114,103 +162,141 @@ func (t *Tracker) restartSessions(now time.Time) (unfenced int) {
 	return unfenced
 }
 
-// extendSessions lengthens all sessions by a time in which this process was not running. No contact
-// moves beyond now: heartbeats that arrived since then need no extension.
+// extendSessions lengthens all sessions by a time in which this process could not hear the brokers. It moves all
+// times from which a silence is measured, but none beyond now: a request that has just arrived needs no extension.
 func (t *Tracker) extendSessions(by time.Duration, now time.Time) {
-	postpone := func(at *time.Time, latest time.Time) {
-		if !at.IsZero() {
-			*at = at.Add(min(by, latest.Sub(*at)))
-		}
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, r := range t.brokers {
-		postpone(&r.sessionEndAfterCrash, now.Add(t.cfg.SessionTimeout))
-		if s := r.session; s != nil {
-			for _, at := range []*time.Time{&s.lastContact, &s.fetch.at, &s.newFetch.at, &s.expectedSince, &s.pings.answered} {
-				postpone(at, now)
-			}
+
+	latestSessionEnd := now.Add(t.cfg.SessionTimeout)
+	for _, record := range t.brokers {
+		postpone(&record.sessionEndAfterCrash, by, latestSessionEnd)
+
+		s := record.session
+		if s == nil {
+			continue
 		}
+		postpone(&s.lastContact, by, now)
+		postpone(&s.activity.fetch.at, by, now)
+		postpone(&s.activity.unconfirmedFetch.at, by, now)
+		postpone(&s.activity.expectedSince, by, now)
+		postpone(&s.pings.answered, by, now)
 	}
 }
 
-// ChangeSession applies the decision of a plan. End is the end offset of its operation.
-func (t *Tracker) ChangeSession(c *plan.SessionChange, end int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c.End {
-		// The session of a crashed broker goes on, and keeps other processes from its id. That includes
-		// its registration, whose batch may get lost.
-		if r := t.brokers[c.BrokerID]; t.sessionOf(c.BrokerID, c.Epoch) != nil && r.sessionEndAfterCrash.IsZero() {
-			r.session = nil
-		}
+// postpone moves a time forward by a duration, but not beyond a limit. A zero time stays zero.
+func postpone(at *time.Time, by time.Duration, limit time.Time) {
+	if at.IsZero() {
 		return
 	}
-	s := t.ensureSession(c.BrokerID, c.Epoch)
-	switch {
-	case c.BeginShutdown:
-		s.shutdownOffset = end
-	case c.EndShutdown:
-		s.shutdownOffset = -1
-	}
-	t.noteDeferred(c)
+	room := limit.Sub(*at)
+	*at = at.Add(min(by, room))
 }
 
-// Alive implements plan.Sessions.
+// ChangeSession applies what a plan has decided about a session. end is the offset after the plan's records.
+func (t *Tracker) ChangeSession(change *plan.SessionChange, end int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if change.End {
+		t.endSession(change.BrokerID, change.Epoch)
+		return
+	}
+
+	s := t.ensureSession(change.BrokerID, change.Epoch)
+	switch {
+	case change.BeginShutdown:
+		s.shutdownOffset = end
+	case change.EndShutdown:
+		s.shutdownOffset = noOffset
+	}
+	t.noteDeferred(change)
+}
+
+// endSession removes the session of a broker in this epoch, unless it was taken for crashed. The caller holds mu.
+func (t *Tracker) endSession(id int32, epoch int64) {
+	if t.sessionOf(id, epoch) == nil {
+		return
+	}
+
+	// A broker that was taken for crashed may still run. Its session goes on, and keeps other processes from
+	// taking its id. Not even the registration of its next process ends it, because that batch may get lost.
+	record := t.brokers[id]
+	if record.takenForCrashed() {
+		return
+	}
+	record.session = nil
+}
+
+// Alive reports whether a broker has a valid session in this epoch. It implements plan.Sessions.
 func (t *Tracker) Alive(id int32, epoch int64, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.sessionValid(t.sessionOf(id, epoch), now)
 }
 
-// MetadataOffset implements plan.Sessions. A broker that keeps up publishes records a moment after
-// it has fetched them, but would report that only with its next heartbeat, up to two seconds later.
+// MetadataOffset returns the last offset that a broker has published in this epoch, or -1 if that is unknown.
+// It implements plan.Sessions.
 func (t *Tracker) MetadataOffset(id int32, epoch int64) int64 {
-	fetched := t.cfg.Observers.FetchedEnd(id)
+	fetchedEnd := t.cfg.Observers.FetchedEnd(id)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch s := t.sessionOf(id, epoch); {
-	case s == nil:
-		return -1
-	case s.applies:
-		return max(s.metadataOffset, fetched-1)
-	default:
-		return s.metadataOffset
+
+	s := t.sessionOf(id, epoch)
+	if s == nil {
+		return noOffset
 	}
+
+	// A broker that keeps up publishes records a moment after it has fetched them, but would report that only with
+	// its next heartbeat, up to two seconds later. So the last record that it has fetched counts.
+	if s.publishedAllFetched {
+		return max(s.metadataOffset, fetchedEnd-1)
+	}
+	return s.metadataOffset
 }
 
-// ShutdownOffset implements plan.Sessions.
+// ShutdownOffset returns the end offset that all active brokers must publish before this broker may stop.
+// It returns false unless the broker is in a controlled shutdown. It implements plan.Sessions.
 func (t *Tracker) ShutdownOffset(id int32, epoch int64) (int64, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s := t.sessionOf(id, epoch); s != nil && s.shutdownOffset >= 0 {
-		return s.shutdownOffset, true
+
+	s := t.sessionOf(id, epoch)
+	if s == nil || s.shutdownOffset < 0 {
+		return 0, false
 	}
-	return 0, false
+	return s.shutdownOffset, true
 }
 
-// directoryFailed is plan.View.DirectoryFailed.
+// directoryFailed reports whether a broker's heartbeats in this epoch name a log directory as failed.
+// Plans call it as plan.View.DirectoryFailed.
 func (t *Tracker) directoryFailed(id int32, epoch int64, dir records.UUID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	s := t.sessionOf(id, epoch)
 	return s != nil && slices.Contains(s.failedDirs, [16]byte(dir))
 }
 
-// isAwaited is plan.View.Awaited.
+// isAwaited reports whether a broker was taken for crashed, and its session has not ended yet. It may still run, so
+// unclean elections of its partitions wait. Plans call it as plan.View.Awaited.
 func (t *Tracker) isAwaited(id int32) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.brokers[id]
-	return r != nil && !r.sessionEndAfterCrash.IsZero()
+
+	record := t.brokers[id]
+	return record != nil && record.takenForCrashed()
 }
 
 // HasHost reports whether a broker that is alive has sent its latest heartbeat from this address.
 func (t *Tracker) HasHost(host string, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, r := range t.brokers {
-		if r.session != nil && r.session.host == host && t.sessionValid(r.session, now) {
+
+	for _, record := range t.brokers {
+		s := record.session
+		if s != nil && s.host == host && t.sessionValid(s, now) {
 			return true
 		}
 	}
@@ -221,11 +307,12 @@ func (t *Tracker) HasHost(host string, now time.Time) bool {
 func (t *Tracker) Silences(now time.Time) map[int32]time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := make(map[int32]time.Duration, len(t.brokers))
-	for id, r := range t.brokers {
-		if r.session != nil && !r.session.lastContact.IsZero() {
-			all[id] = now.Sub(r.session.lastContact)
+
+	silences := make(map[int32]time.Duration, len(t.brokers))
+	for id, record := range t.brokers {
+		if record.session.begun() {
+			silences[id] = now.Sub(record.session.lastContact)
 		}
 	}
-	return all
+	return silences
 }

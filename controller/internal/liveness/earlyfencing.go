@@ -1,0 +1,230 @@
+package liveness
+
+// This file fences a broker as soon as its process has ended (crashes.go), instead of at the end of its session.
+// See docs/decisions/0028-a-crashed-broker-is-fenced-at-once.md. Two things can go wrong:
+//
+//   - The partitions could go to a broker that died unnoticed before, and has lost records with its page cache. So
+//     the successors, the replicas that would take over, must prove that they were alive after the crash (proofs.go).
+//   - The broker may still run. Limits keep the harm of such a wrong guess small, and the broker's session goes on:
+//     it keeps other processes from the id, and unclean elections wait for its end.
+//
+// A broker that is not fenced early is fenced when its session ends (fencing.go).
+
+import (
+	"fmt"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+)
+
+// failureDomain is a rack, or a broker without one. Only one of the two fields is set.
+type failureDomain struct {
+	rack   string
+	broker int32
+}
+
+// severalDomains is the domain of no broker. While the limit has it, no broker is fenced early.
+var severalDomains = failureDomain{broker: -1}
+
+// domainOf returns the failure domain of a broker.
+func domainOf(b *image.Broker) failureDomain {
+	if b.Rack != nil && *b.Rack != "" {
+		return failureDomain{rack: *b.Rack}
+	}
+	return failureDomain{broker: b.ID}
+}
+
+// domainLimit allows early fencings in only one failure domain within a session timeout. So wrong guesses cannot
+// take the replicas of several racks out of their ISRs at once.
+type domainLimit struct {
+	// domain is the failure domain of the latest early fencing.
+	domain failureDomain
+	// pending counts the early fencings that are still in the writer.
+	pending int
+	// until is the time before which no broker of another domain is fenced early.
+	until time.Time
+}
+
+// allows reports whether a broker of a domain may be fenced early now.
+func (l *domainLimit) allows(domain failureDomain, now time.Time) bool {
+	if domain == l.domain {
+		return true
+	}
+	reserved := l.pending > 0 || now.Before(l.until)
+	return !reserved
+}
+
+// resumeEarlyFencing carries the limits of early fencing over a failover. The caller holds mu.
+//
+// The log does not say why a broker was fenced, so the previous active controller may just have fenced any of them
+// early. Without that, such a broker would get a full session now. So each counts as fenced early now, unless it has
+// shut down in a controlled way or has no process.
+func (t *Tracker) resumeEarlyFencing(now time.Time) {
+	for _, record := range t.brokers {
+		record.process = nil
+	}
+
+	limit := &t.limit
+	for b := range t.writer.Head().Brokers() {
+		mayBeFencedEarly := b.Fenced && !b.InControlledShutdown && !b.Manual()
+		if !mayBeFencedEarly {
+			continue
+		}
+
+		domain := domainOf(b)
+		otherDomainCounts := now.Before(limit.until) && limit.domain != domain
+		if otherDomainCounts {
+			limit.domain = severalDomains
+		} else {
+			limit.domain = domain
+		}
+
+		sessionEnd := now.Add(t.cfg.SessionTimeout)
+		limit.until = sessionEnd
+		t.ensureRecord(b.ID).sessionEndAfterCrash = sessionEnd
+	}
+}
+
+// examineLater lets the run loop examine a broker after a delay. Without timers, the next tick does that.
+func (t *Tracker) examineLater(id int32, delay time.Duration) {
+	if t.timers {
+		time.AfterFunc(delay, func() { t.examineSoon(id) })
+	}
+}
+
+// examineSoon lets the run loop examine a broker, without waiting for the next tick.
+func (t *Tracker) examineSoon(id int32) {
+	t.writer.Post(func() {
+		b, registered := t.writer.Head().Broker(id)
+		if registered && t.writer.Active() {
+			t.examine(b, t.cfg.Clock())
+		}
+	})
+}
+
+// examine fences a broker if its process has ended, and both the limits and its partitions allow it. Only the run
+// loop calls it.
+func (t *Tracker) examine(b *image.Broker, now time.Time) {
+	// While this process stood still, brokers gave up their connections to it. That is no evidence. The first
+	// condition covers a stall that no tick has noticed yet.
+	if now.Sub(t.lastTick) > Stall || now.Before(t.noEvidenceBefore) {
+		return
+	}
+
+	evidence, isNew := t.markIfCrashed(b, now)
+	if evidence == nil {
+		return
+	}
+
+	logFields := []any{
+		"broker", b.ID,
+		"epoch", b.Epoch,
+		"disconnected", now.Sub(evidence.disconnectedAt),
+		"refusing", evidence.listener,
+		"accepted", evidence.acceptedAt,
+	}
+	reason := t.whyNoEarlyFencing(b, now)
+	if reason != "" {
+		if isNew {
+			logFields = append(logFields, "reason", reason)
+			t.cfg.Logger.Warn("broker seems to have crashed, but is not fenced yet", logFields...)
+		}
+		return
+	}
+
+	t.cfg.Logger.Warn("broker has crashed: connections ended and listener refuses; fencing the broker", logFields...)
+	t.fenceCrashed(b, evidence)
+}
+
+// markIfCrashed probes a broker whose session is valid. If it has crashed and could be fenced early, it is marked as
+// taken for crashed, and the evidence is returned. isNew is true the first time.
+func (t *Tracker) markIfCrashed(b *image.Broker, now time.Time) (_ *crashEvidence, isNew bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := t.sessionOf(b.ID, b.Epoch)
+	if !t.sessionValid(s, now) {
+		return nil, false
+	}
+
+	evidence, isNew := t.probeForCrash(b, now)
+	if evidence == nil {
+		return nil, false
+	}
+
+	record := t.brokers[b.ID]
+	alreadyLeaving := !b.Active() || record.fencingQueued // An active broker is neither fenced nor shutting down.
+	if alreadyLeaving {
+		return nil, false
+	}
+
+	// The broker may still run, so unclean elections wait until its session would have ended.
+	record.sessionEndAfterCrash = s.lastContact.Add(t.cfg.SessionTimeout)
+	return evidence, isNew
+}
+
+// whyNoEarlyFencing returns the reason why a crashed broker may not be fenced early now, or "" if it may.
+func (t *Tracker) whyNoEarlyFencing(b *image.Broker, now time.Time) string {
+	// The same process has returned after an early fencing, so the signs of a crash have misled once already.
+	if t.wasFencedEarly(b) {
+		return "it was already fenced early in this epoch"
+	}
+
+	if !t.limit.allows(domainOf(b), now) {
+		return "another rack or broker may have been fenced early within the session timeout"
+	}
+
+	// Kafka trusts the last member of an ISR to have all records. That must not be one that died before this broker.
+	view := t.writer.View(now)
+	unproven := plan.AwaitedSuccessors(&view, b.ID)
+	if unproven != nil {
+		return fmt.Sprint("its successors ", unproven, " have not yet shown that they are alive")
+	}
+	return ""
+}
+
+// wasFencedEarly reports whether this node has fenced a broker early in its present broker epoch.
+func (t *Tracker) wasFencedEarly(b *image.Broker) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	epoch := t.brokers[b.ID].fencedEarlyEpoch
+	return epoch != nil && *epoch == b.Epoch
+}
+
+// fenceCrashed queues the early fencing of a broker, and counts it against the limits.
+func (t *Tracker) fenceCrashed(b *image.Broker, evidence *crashEvidence) {
+	epoch := b.Epoch
+	t.mu.Lock()
+	t.brokers[b.ID].fencedEarlyEpoch = &epoch
+	t.mu.Unlock()
+
+	t.limit.domain = domainOf(b)
+	t.limit.pending++
+	t.FencedEarly.Add(1)
+
+	settled := func() {
+		t.limit.pending--
+		t.limit.until = t.cfg.Clock().Add(t.cfg.SessionTimeout)
+	}
+	t.queueFencing("BrokerCrash", t.crashFencing(b.ID, epoch, evidence), settled)
+}
+
+// crashFencing returns the fencing of a crashed broker whose successors have just been checked. Any request of the
+// broker calls it off.
+func (t *Tracker) crashFencing(id int32, epoch int64, evidence *crashEvidence) fencing {
+	checkedEnd := t.writer.Head().EndOffset()
+	successorsProven := false
+
+	stillDue := func(v *plan.View) bool {
+		// Other operations may change the partitions before the first step, and then the successors are checked again.
+		// They are not checked after that step, because a missing proof must not leave the broker fenced in part.
+		if !successorsProven {
+			logUnchanged := v.NextOffset == checkedEnd
+			successorsProven = logUnchanged || plan.AwaitedSuccessors(v, id) == nil
+		}
+		return successorsProven && t.evidenceStillHolds(id, epoch, evidence)
+	}
+	return fencing{id: id, epoch: epoch, stillDue: stillDue}
+}
