@@ -73,9 +73,9 @@ func newCatchUp() *catchUp {
 	return &catchUp{brokers: map[int32]*progress{}, ends: map[int64]int{}, lowest: math.MaxInt64}
 }
 
-// note takes a Fetch of an unfenced broker into account, whose log ends at end. waited is true if
+// noteFetch takes a Fetch of an unfenced broker into account, whose log ends at end. waited is true if
 // that Fetch was noted before.
-func (c *catchUp) note(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
+func (c *catchUp) noteFetch(id, epoch int32, end, highWatermark int64, waited bool, now time.Time) turn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if epoch > c.epoch {
@@ -89,7 +89,7 @@ func (c *catchUp) note(id, epoch int32, end, highWatermark int64, waited bool, n
 		p = new(progress)
 		c.brokers[id] = p
 	}
-	round := c.round()
+	round := c.roundLength()
 	t := turn{wait: c.pace.advance(highWatermark, round, now), end: highWatermark}
 	if t.wait > 0 && end >= p.wanted {
 		t.end, t.hurried = c.pace.released, p.hurried.next()
@@ -190,7 +190,7 @@ func (c *catchUp) hurryForwarder(end int64, forwarder int32) time.Duration {
 		p.wanted = max(p.wanted, end)
 		p.hurried.send()
 	}
-	return c.round()
+	return c.roundLength()
 }
 
 // letApply gives the brokers time to apply what they have fetched. One pause serves all changes
@@ -251,7 +251,7 @@ func (c *catchUp) nextChange(check func(late bool) *signal, late bool) <-chan st
 // noteProgress takes a Fetch into account whose position is in this log.
 func (s *Server) noteProgress(id, epoch int32, end, highWatermark int64, waited bool) turn {
 	if b, ok := s.node.Image().Broker(id); ok && !b.Fenced {
-		return s.catchUp.note(id, epoch, end, highWatermark, waited, s.clock())
+		return s.catchUp.noteFetch(id, epoch, end, highWatermark, waited, s.clock())
 	} else if ok {
 		s.ForgetBroker(id)
 	}

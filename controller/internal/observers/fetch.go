@@ -46,7 +46,7 @@ func (s *Server) Fetch(
 	maxBytes := min(max(int(req.MaxBytes), 1), maxFetchBytes)
 	expired := wait == 0
 	for waited := false; ; waited = true {
-		partitions, immediate := s.read(replica, from, req.MaxWaitMillis, asked)
+		partitions, immediate := s.prepareResponse(replica, from, req.MaxWaitMillis, asked)
 		p := &partitions[0]
 		var t turn
 		if p.HighWatermark >= 0 && p.DivergingEpoch.EndOffset < 0 {
@@ -64,12 +64,12 @@ func (s *Server) Fetch(
 		}
 		if immediate || expired {
 			if p.HighWatermark >= 0 {
-				s.note(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
-				s.waiting.follow(replica, s.clock())
+				s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
+				s.waiting.noteServed(replica, s.clock())
 			}
 			endpoint, known := s.node.VoterEndpoint(p.CurrentLeader.LeaderID, from)
 			completeFetch(resp, partitions, endpoint, known)
-			return resp, s.deposed(p.ErrorCode, p.CurrentLeader.LeaderID)
+			return resp, s.mustDisconnect(p.ErrorCode, p.CurrentLeader.LeaderID)
 		}
 		offset := asked.FetchOffset
 		if p.HighWatermark < 0 { // new records are of no use to this observer
@@ -90,9 +90,9 @@ func (s *Server) batches(offset, end int64, maxBytes int) []byte {
 	return batches
 }
 
-// read returns the present response for the one partition without its records, and whether to send
+// prepareResponse returns the present response for the one partition without its records, and whether to send
 // it as it is. The slice has one element.
-func (s *Server) read(
+func (s *Server) prepareResponse(
 	replica int32, from access.Caller, maxWaitMs int32, asked *kmsg.FetchRequestTopicPartition,
 ) (partitions []kmsg.FetchResponseTopicPartition, immediate bool) {
 	leader, epoch := s.log.Leader()
@@ -103,7 +103,7 @@ func (s *Server) read(
 		out.ErrorCode = kerr.InvalidRequest.Code
 		return partitions, true
 	}
-	if code := s.check(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
+	if code := s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
 		out.ErrorCode = code
 		switch {
 		case leader != s.nodeID && s.mayKnowAnotherLeader(asked, epoch):
@@ -113,8 +113,8 @@ func (s *Server) read(
 		}
 		return partitions, true
 	}
-	verdict := s.judge(replica, from, asked)
-	if at := positionOf(asked); verdict == waits || s.waiting.stillAt(replica, at) {
+	verdict := s.treatmentOf(replica, from, asked)
+	if at := positionOf(asked); verdict == letWait || s.waiting.stillAt(replica, at) {
 		s.keepWaiting(replica, from, asked, at)
 		return partitions, false
 	}
@@ -123,7 +123,7 @@ func (s *Server) read(
 	}
 	end := s.log.EndOffset()
 	out.HighWatermark = end
-	if verdict == rollsBack {
+	if verdict == rollBack {
 		// Only with epoch 0 does a broker truncate to exactly this offset.
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = 0, asked.HighWatermark
 		return partitions, true

@@ -91,15 +91,15 @@ type Server struct {
 	waiting         *waiting
 	catchUp         *catchUp
 
-	mu sync.Mutex
-	by map[records.ReplicaKey]*observer
+	mu        sync.Mutex
+	observers map[records.ReplicaKey]*observer
 }
 
 // New returns a server without a log. Call Attach before the first request.
 func New(cfg Config) *Server {
 	return &Server{
 		nodeID: cfg.NodeID, node: cfg.Node, reader: cfg.Reader, clock: cfg.Clock, logger: cfg.Logger,
-		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), by: map[records.ReplicaKey]*observer{},
+		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), observers: map[records.ReplicaKey]*observer{},
 		catchUp: newCatchUp(), olderCluster: cfg.OlderCluster,
 	}
 }
@@ -107,10 +107,10 @@ func New(cfg Config) *Server {
 // Attach connects the log.
 func (s *Server) Attach(log Log) { s.log, s.clusterID = log, log.ClusterID() }
 
-// check returns the error that Fetch and FetchSnapshot have in common, in Apache's order. A leader
+// checkLeader returns the error that Fetch and FetchSnapshot have in common, in Apache's order. A leader
 // that has lost its majority refuses too, although its log is correct. Otherwise its brokers would
 // never find the next leader.
-func (s *Server) check(epoch, currentEpoch int32, leader int32) int16 {
+func (s *Server) checkLeader(epoch, currentEpoch int32, leader int32) int16 {
 	if currentEpoch == epoch && s.leads(leader, currentEpoch) {
 		return 0
 	}
@@ -120,10 +120,10 @@ func (s *Server) check(epoch, currentEpoch int32, leader int32) int16 {
 // leads reports whether this node is the given leader and still has its majority.
 func (s *Server) leads(leader, epoch int32) bool { return leader == s.nodeID && s.node.Leads(epoch) }
 
-// deposed reports whether this node has refused a broker that takes it for the leader. The connection
+// mustDisconnect reports whether this node has refused a broker that takes it for the leader. The connection
 // must end then, because Apache's brokers (4.3.0) ask another node only after that.
 // NOT_LEADER_OR_FOLLOWER with the same leader and epoch tells them nothing new, and they repeat the
 // request at once.
-func (s *Server) deposed(code int16, leader int32) bool {
+func (s *Server) mustDisconnect(code int16, leader int32) bool {
 	return code == kerr.NotLeaderForPartition.Code && leader == s.nodeID
 }

@@ -45,8 +45,8 @@ func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time
 	return 0
 }
 
-// round returns the length of the present round. The caller holds mu.
-func (c *catchUp) round() time.Duration {
+// roundLength returns the length of the present round. The caller holds mu.
+func (c *catchUp) roundLength() time.Duration {
 	if len(c.brokers) <= fewBrokers {
 		return 0
 	}

@@ -31,11 +31,11 @@ func (s *Server) Count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expire(s.clock())
-	return len(s.by)
+	return len(s.observers)
 }
 
-// note keeps the position of an observer. The offset is -1 if its records are not in this log.
-func (s *Server) note(id int32, directory records.UUID, offset int64) {
+// notePosition keeps the position of an observer. The offset is -1 if its records are not in this log.
+func (s *Server) notePosition(id int32, directory records.UUID, offset int64) {
 	if id < 0 {
 		return
 	}
@@ -43,16 +43,16 @@ func (s *Server) note(id int32, directory records.UUID, offset int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := records.ReplicaKey{ID: id, DirectoryID: directory}
-	e := s.by[key]
+	e := s.observers[key]
 	if e == nil {
-		if len(s.by) >= maxObservers {
+		if len(s.observers) >= maxObservers {
 			s.expire(now)
-			if len(s.by) >= maxObservers {
+			if len(s.observers) >= maxObservers {
 				return
 			}
 		}
 		e = &observer{}
-		s.by[key] = e
+		s.observers[key] = e
 	}
 	// It has everything now, or everything that existed at its last fetch.
 	switch {
@@ -66,7 +66,7 @@ func (s *Server) note(id int32, directory records.UUID, offset int64) {
 
 // expire removes the observers that no longer fetch. The caller holds mu.
 func (s *Server) expire(now time.Time) {
-	maps.DeleteFunc(s.by, func(_ records.ReplicaKey, e *observer) bool { return now.Sub(e.lastFetch) > observerTTL })
+	maps.DeleteFunc(s.observers, func(_ records.ReplicaKey, e *observer) bool { return now.Sub(e.lastFetch) > observerTTL })
 }
 
 // DescribeQuorum serves DescribeQuorum v0–2 (KIP-595, KIP-836): the leader, the voters, the observers
@@ -153,7 +153,7 @@ func (s *Server) quorumState(resp *kmsg.DescribeQuorumResponse, out *kmsg.Descri
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expire(now)
-	for key, e := range s.by {
+	for key, e := range s.observers {
 		out.Observers = append(out.Observers, stateOf(key.ID, key.DirectoryID, e.end, e.lastFetch, e.lastCaught))
 	}
 	slices.SortFunc(out.Observers, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })

@@ -19,13 +19,13 @@ import (
 // its high watermark. Even if a checkpoint spared it that, it would delete the data of topics that
 // the checkpoint lacks. So it gets empty responses and keeps serving clients, see waiting.go.
 
-// verdict says how an observer is served.
-type verdict int8
+// treatment says how an observer is served.
+type treatment int8
 
 const (
-	follows   verdict = iota // as Apache's controllers would serve it
-	rollsBack                // to its high watermark; its next Fetch shows whether that is enough
-	waits
+	serveNormally treatment = iota // as Apache's controllers would serve it
+	rollBack                       // to its high watermark; its next Fetch shows whether that is enough
+	letWait
 )
 
 // IsKafkaNode reports whether the caller is a broker or controller of Apache Kafka that follows the
@@ -38,11 +38,11 @@ func (s *Server) mayBeBroker(replica int32, from access.Caller) bool {
 	return registered || IsKafkaNode(from)
 }
 
-// judge compares an observer's position with the log.
-func (s *Server) judge(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) verdict {
+// treatmentOf compares an observer's position with the log.
+func (s *Server) treatmentOf(replica int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition) treatment {
 	offset, last := asked.FetchOffset, asked.LastFetchedEpoch
 	if offset == 0 {
-		return follows
+		return serveNormally
 	}
 	img := s.node.Image()
 	place := img.ContinuationAfter(last)
@@ -53,11 +53,11 @@ func (s *Server) judge(replica int32, from access.Caller, asked *kmsg.FetchReque
 	case !inLog:
 		epoch, end = last, s.log.StartOffset() // that epoch has ended there, or earlier
 		if oldest, _ := s.log.OldestSnapshot(); place == nil && oldest.Epoch-last >= records.RestoredGap {
-			return waits // only the gap tells of a restore
+			return letWait // only the gap tells of a restore
 		}
 	}
 	if epoch == last && offset <= end {
-		return follows
+		return serveNormally
 	}
 
 	// Fetch has the high watermark since version 18, but not that of a broker that has just started.
@@ -65,15 +65,15 @@ func (s *Server) judge(replica int32, from access.Caller, asked *kmsg.FetchReque
 	known := committed >= 0 && committed <= offset
 	switch {
 	case known && (committed > end || committed == offset):
-		return waits
+		return letWait
 	case known && epoch == last, place != nil && place.Covers(last):
-		return follows
+		return serveNormally
 	case known: // the two logs may part below end
-		return rollsBack
+		return rollBack
 	case place == nil && !s.mayBeBroker(replica, from):
-		return follows
+		return serveNormally
 	}
-	return waits
+	return letWait
 }
 
 // missesLaterEpoch reports whether the later epoch of an observer can only be of another history. A
@@ -98,7 +98,7 @@ func (s *Server) MayHaveLostPermission(from access.Caller, req kmsg.Request) boo
 		return false
 	}
 	replaced := s.Unused() || s.node.Image().ContinuationAfter(asked.LastFetchedEpoch) != nil
-	return replaced && s.judge(ReplicaID(fetch), from, asked) == waits
+	return replaced && s.treatmentOf(ReplicaID(fetch), from, asked) == letWait
 }
 
 // mayKnowAnotherLeader reports whether an observer has records of the present epoch that this node
@@ -116,7 +116,7 @@ func (s *Server) showsOlderCluster(from access.Caller, req *kmsg.FetchRequest) b
 		return false
 	}
 	otherID := req.ClusterID != nil && *req.ClusterID != s.clusterID
-	if asked.FetchOffset <= 0 || !otherID && s.judge(replica, from, asked) == follows {
+	if asked.FetchOffset <= 0 || !otherID && s.treatmentOf(replica, from, asked) == serveNormally {
 		return false
 	}
 	return s.reportOlderCluster(fmt.Sprintf("broker %d at %s", replica, from.Host))

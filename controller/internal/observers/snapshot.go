@@ -46,7 +46,7 @@ func (s *Server) FetchSnapshot(
 	} else if req.Version >= 1 {
 		topic.Partitions[0].CurrentLeader.LeaderID = -1 // see completeFetch
 	}
-	return resp, s.deposed(out.ErrorCode, leader)
+	return resp, s.mustDisconnect(out.ErrorCode, leader)
 }
 
 // readSnapshot adds a part of a checkpoint to out, or returns an error code.
@@ -57,7 +57,7 @@ func (s *Server) readSnapshot(
 	if req.Topics[0].Topic != image.MetadataTopic || asked.Partition != 0 {
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if code := s.check(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
+	if code := s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
 		return code
 	}
 	id := records.SnapshotID{EndOffset: asked.SnapshotID.EndOffset, Epoch: asked.SnapshotID.Epoch}

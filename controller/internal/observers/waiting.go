@@ -65,8 +65,8 @@ func (w *waiting) save() {
 	w.store(all)
 }
 
-// follow notes that a broker was served.
-func (w *waiting) follow(id int32, now time.Time) {
+// noteServed notes that a broker was served.
+func (w *waiting) noteServed(id int32, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if b, waited := w.brokers[id]; waited {
@@ -83,10 +83,10 @@ func (w *waiting) follow(id int32, now time.Time) {
 	}
 }
 
-// add notes a Fetch that was not served. It returns true if the operator has yet to hear of it.
+// noteWaiting notes a Fetch that was not served. It returns true if the operator has yet to hear of it.
 //
 // Any client can send the id of a broker. So the Fetch does not count while that broker follows.
-func (w *waiting) add(id int32, registered bool, at position, now time.Time) (news bool) {
+func (w *waiting) noteWaiting(id int32, registered bool, at position, now time.Time) (news bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before, known := w.brokers[id]
@@ -134,9 +134,9 @@ func (w *waiting) get(id int32, now time.Time) (position, bool) {
 // keepWaiting notes an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
 func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
-	s.note(id, asked.ReplicaDirectoryID, -1)
+	s.notePosition(id, asked.ReplicaDirectoryID, -1)
 	_, registered := s.node.Image().Broker(id)
-	if !s.waiting.add(id, registered, at, s.clock()) {
+	if !s.waiting.noteWaiting(id, registered, at, s.clock()) {
 		return
 	}
 	s.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
