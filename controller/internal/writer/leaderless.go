@@ -9,37 +9,51 @@ import (
 )
 
 // leaderSearch decides when the writer searches for partitions that have no leader but could have
-// one. No timer is involved. A search follows an activation, a lost batch, and every operation that
-// may have made an election possible.
+// one. A search is an operation of its own, which elects those leaders. No timer is involved. A search
+// follows an activation, a lost batch, and every operation that may have made an election possible.
 //
 // An operation that takes a broker out of its partitions in steps changes the broker last. Until
 // then a search would elect that broker again, and the two would undo each other's work. So no
 // search begins while such an operation is open.
 type leaderSearch struct {
-	wanted   bool
-	running  bool
-	failed   bool                // the log refused the last search; the next one waits for a tick
-	vacating map[*Operation]bool // open operations whose steps have left partitions without a leader
+	// wanted says that an election may have become possible since the last search was queued.
+	wanted bool
+	// running says that a search is in the queue or waits for the log.
+	running bool
+	// failed says that the log has refused the last search. The next one waits for a Tick, which clears it.
+	failed bool
+	// vacating has the open operations whose steps have left partitions without a leader.
+	vacating map[*Operation]bool
 }
 
-// searchName names the operation in logs and authors.
+// searchName names the operation of a search in logs, and as the author of its records.
 const searchName = "ElectLeaderless"
 
-// noteStep takes a step of an operation into account. before is the number of partitions that had no
-// leader before the step, and after is the image that includes it.
-func (s *leaderSearch) noteStep(op *Operation, step plan.Result, before int, after *image.Image) {
+// noteStep takes a planned step of an operation into account. leaderlessBefore is the number of
+// partitions that had no leader before the step, and after is the image that includes it.
+func (s *leaderSearch) noteStep(op *Operation, step plan.Result, leaderlessBefore int, after *image.Image) {
 	if op.Name == searchName {
-		return
+		return // A search is no reason for another one.
 	}
-	switch open := step.Rest != nil && op.refusal == nil; {
-	case open && after.NumLeaderless() > before:
-		s.vacating[op], s.wanted = true, true
-	case !open:
+
+	switch {
+	case !op.continuesAfter(step):
 		delete(s.vacating, op)
+	case after.NumLeaderless() > leaderlessBefore:
+		s.vacating[op] = true
+		s.wanted = true
 	}
+
 	if !s.wanted && after.NumLeaderless() > 0 {
-		s.wanted = slices.ContainsFunc(step.Records, func(r records.Record) bool { return mayAllowElection(after, r) })
+		s.wanted = slices.ContainsFunc(step.Records, func(r records.Record) bool {
+			return mayAllowElection(after, r)
+		})
 	}
+}
+
+// mayBegin reports whether nothing keeps a wanted search from beginning now.
+func (s *leaderSearch) mayBegin() bool {
+	return !s.running && !s.failed && len(s.vacating) == 0
 }
 
 // mayAllowElection reports whether a partition may be able to get a leader because of a record. The
@@ -48,13 +62,19 @@ func mayAllowElection(img *image.Image, r records.Record) bool {
 	switch r := r.(type) {
 	case *records.RegisterBroker, *records.BrokerRegistrationChange, *records.FeatureLevel, *records.ClearELR:
 		return true
+
 	case *records.Config:
 		return r.Name == "unclean.leader.election.enable" || r.Name == "min.insync.replicas"
-	case *records.PartitionChange: // for example, a replica has moved to a directory that is online
-		if t, ok := img.Topic(r.TopicID); ok {
-			p, ok := t.Partition(r.PartitionID)
-			return ok && !p.HasLeader()
+
+	case *records.PartitionChange:
+		// Any change of a partition without a leader may help it. For example, a replica may have moved
+		// to a directory that is online.
+		topic, ok := img.Topic(r.TopicID)
+		if !ok {
+			return false
 		}
+		partition, ok := topic.Partition(r.PartitionID)
+		return ok && !partition.HasLeader()
 	}
 	return false
 }
@@ -65,19 +85,26 @@ func (w *Writer) WantLeaders() { w.search.wanted = true }
 // searchLeaders queues a search if one is wanted and may begin.
 func (w *Writer) searchLeaders() {
 	s := &w.search
-	if !s.wanted || s.running || s.failed || len(s.vacating) > 0 {
+	if !s.wanted || !s.mayBegin() {
 		return
 	}
+
 	s.wanted = false
 	if w.head.NumLeaderless() == 0 {
 		return
 	}
+
 	s.running = true
-	w.Schedule(&Operation{
-		Name: searchName, Plan: plan.ElectLeaderless,
-		Done: func(o Outcome) {
-			s.running, s.failed = false, o.Err != nil && w.active
-			s.wanted = s.wanted || o.Err != nil
-		},
-	})
+	w.Schedule(&Operation{Name: searchName, Plan: plan.ElectLeaderless, Done: w.searchEnded})
+}
+
+// searchEnded takes the outcome of a search. One that has failed is wanted again, since its partitions
+// still lack their leaders.
+func (w *Writer) searchEnded(outcome Outcome) {
+	s := &w.search
+	s.running = false
+	s.failed = outcome.Err != nil && w.active
+	if outcome.Err != nil {
+		s.wanted = true
+	}
 }

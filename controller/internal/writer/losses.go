@@ -1,5 +1,9 @@
 package writer
 
+// This file warns in the controller's log of planned changes that may lose messages which were acknowledged with
+// acks=all: unclean elections, and brokers that return after an unclean shutdown. It prevents none of them.
+// An ELR is a partition's list of eligible leader replicas (KIP-966).
+
 import (
 	"fmt"
 	"slices"
@@ -12,96 +16,142 @@ import (
 	"yakt/records"
 )
 
-// maxNamedPartitions limits the partitions that one warning names. The history has all of them.
-const maxNamedPartitions = 10
+const (
+	// maxNamedPartitions limits the partitions that one warning names. The history has all of them.
+	maxNamedPartitions = 10
 
-// partitionsAtRisk counts partitions that may lose records, and names the first ones.
+	// versionWithPreviousEpoch is the first version of BrokerRegistration in which a broker says how it has
+	// stopped. It names its previous epoch only after a clean shutdown (KIP-966).
+	versionWithPreviousEpoch = 3
+)
+
+// partitionsAtRisk counts the partitions that may lose records for one cause, and names the first ones.
 type partitionsAtRisk struct {
 	cause events.Cause
 	count int
 	names []string
 }
 
-func (a *partitionsAtRisk) add(t *image.Topic, id int32) {
-	if a.count++; a.count <= maxNamedPartitions {
-		a.names = append(a.names, fmt.Sprintf("%s-%d", t.Name, id))
+func (a *partitionsAtRisk) add(topic *image.Topic, partitionID int32) {
+	a.count++
+	if a.count <= maxNamedPartitions {
+		a.names = append(a.names, fmt.Sprintf("%s-%d", topic.Name, partitionID))
 	}
 }
 
-// warnOfLosses logs the changes of a step that may lose records, with one line for each cause.
+// warnOfLosses logs the changes of a step that may lose records, with one line for each cause. before
+// is the image without the step.
 func (w *Writer) warnOfLosses(op *Operation, step plan.Result, before *image.Image) {
-	var all []partitionsAtRisk
-	for _, r := range step.Records {
-		// Any other change keeps two replicas in sync, or the same one. That spares most changes
-		// of a failover the search for their topic.
-		c, ok := r.(*records.PartitionChange)
-		if !ok || len(c.ISR) != 1 && c.Directories == nil {
+	for _, risk := range uncleanElections(step.Records, before) {
+		w.cfg.Logger.Warn("unclean election; acknowledged records may be lost",
+			"cause", risk.cause, "count", risk.count, "partitions", risk.names, "operation", op)
+	}
+
+	if broker, ok := op.afterUncleanShutdown(step, before); ok {
+		w.warnOfShutdown(broker, before)
+	}
+}
+
+// uncleanElections returns the partitions that may lose records by the changes in recs, grouped by cause.
+func uncleanElections(recs []records.Record, before *image.Image) []partitionsAtRisk {
+	// The writer does not remember which brokers are back from an unclean shutdown. warnOfShutdown covers them.
+	noneRestarted := func(int32) bool { return false }
+
+	var risks []partitionsAtRisk
+	for _, r := range recs {
+		change, ok := r.(*records.PartitionChange)
+		if !ok || !mayBeUnclean(change) {
 			continue
 		}
-		t, ok := before.Topic(c.TopicID)
+		topic, ok := before.Topic(change.TopicID)
 		if !ok {
 			continue
 		}
-		p, _ := t.Partition(c.PartitionID)
-		cause := events.RiskOf(&p, c, func(int32) bool { return false }) // see warnOfShutdown
+
+		partition, _ := topic.Partition(change.PartitionID)
+		cause := events.RiskOf(&partition, change, noneRestarted)
 		if cause == "" {
 			continue
 		}
-		i := slices.IndexFunc(all, func(a partitionsAtRisk) bool { return a.cause == cause })
+
+		i := slices.IndexFunc(risks, func(risk partitionsAtRisk) bool { return risk.cause == cause })
 		if i < 0 {
-			i, all = len(all), append(all, partitionsAtRisk{cause: cause})
+			i = len(risks)
+			risks = append(risks, partitionsAtRisk{cause: cause})
 		}
-		all[i].add(t, c.PartitionID)
+		risks[i].add(topic, change.PartitionID)
 	}
-	for _, a := range all {
-		w.cfg.Logger.Warn("unclean election; acknowledged records may be lost",
-			"cause", a.cause, "count", a.count, "partitions", a.names, "operation", op)
-	}
-	if id, ok := op.afterUncleanShutdown(step, before); ok {
-		w.warnOfShutdown(id, before)
-	}
+	return risks
+}
+
+// mayBeUnclean reports whether a change sets an ISR of one replica, or sets the log directories. Any other
+// change keeps two replicas in sync, or the same one. This check spares most changes of a failover the
+// search for their topic.
+func mayBeUnclean(change *records.PartitionChange) bool {
+	return len(change.ISR) == 1 || change.Directories != nil
 }
 
 // warnOfShutdown logs that a broker is back from an unclean shutdown. Without ELR it stays the last
 // member of its ISRs. Its election will then look clean, perhaps to another active controller, so
 // the warning about those partitions comes now.
 func (w *Writer) warnOfShutdown(broker int32, before *image.Image) {
-	var alone partitionsAtRisk
+	var lastInISR partitionsAtRisk
 	if !before.ELREnabled() {
-		before.EachPartitionOfBroker(broker, func(t *image.Topic, id int32, p *image.Partition) bool {
+		before.EachPartitionOfBroker(broker, func(topic *image.Topic, id int32, p *image.Partition) bool {
 			if len(p.ISR) == 1 && p.ISR[0] == broker {
-				alone.add(t, id)
+				lastInISR.add(topic, id)
 			}
 			return true
 		})
 	}
-	if alone.count == 0 {
+
+	if lastInISR.count == 0 {
 		w.cfg.Logger.Warn("broker is back from an unclean shutdown", "broker", broker)
 		return
 	}
 	w.cfg.Logger.Warn("last in-sync replica is back from an unclean shutdown; acknowledged records may be lost",
-		"broker", broker, "count", alone.count, "partitions", alone.names)
+		"broker", broker, "count", lastInISR.count, "partitions", lastInISR.names)
 }
 
-// afterUncleanShutdown returns the broker that a step registers, if the new process may lack
-// records that the previous one had.
+// afterUncleanShutdown reports whether a step completes the registration of a broker whose new process
+// may lack records that the previous one had. If so, it also returns the broker.
 func (op *Operation) afterUncleanShutdown(step plan.Result, before *image.Image) (broker int32, unclean bool) {
 	req, ok := op.Request.(*kmsg.BrokerRegistrationRequest)
-	if !ok || step.Rest != nil || len(step.Records) == 0 {
+	if !ok {
 		return 0, false
 	}
-	old, known := before.Broker(req.BrokerID)
-	switch {
-	case !known: // an id that was unregistered can still be the last member of an ISR
-		before.EachPartitionOfBroker(req.BrokerID, func(_ *image.Topic, _ int32, p *image.Partition) bool {
-			unclean = p.InISR(req.BrokerID) && req.PreviousBrokerEpoch < 0
-			return !unclean
-		})
-	case old.Manual(), old.IncarnationID == records.UUID(req.IncarnationID):
-	case req.Version < 3: // such a broker does not say how it has stopped
-		unclean = !old.InControlledShutdown
-	default:
-		unclean = req.PreviousBrokerEpoch != old.Epoch
+
+	registers := step.Rest == nil && len(step.Records) > 0
+	if !registers {
+		return 0, false
 	}
-	return req.BrokerID, unclean
+	return req.BrokerID, stoppedUncleanly(req, before)
+}
+
+// stoppedUncleanly reports whether a registration follows an unclean shutdown of the broker.
+func stoppedUncleanly(req *kmsg.BrokerRegistrationRequest, before *image.Image) bool {
+	old, registered := before.Broker(req.BrokerID)
+	switch {
+	case !registered:
+		// An id that was unregistered can still be the last member of an ISR.
+		return req.PreviousBrokerEpoch < 0 && isInAnyISR(before, req.BrokerID)
+	case old.Manual():
+		return false // A manual registration had no process.
+	case old.IncarnationID == records.UUID(req.IncarnationID):
+		return false // The same process repeats its request.
+	case req.Version < versionWithPreviousEpoch:
+		return !old.InControlledShutdown
+	default:
+		return req.PreviousBrokerEpoch != old.Epoch
+	}
+}
+
+// isInAnyISR reports whether a broker is an in-sync replica of some partition.
+func isInAnyISR(img *image.Image, broker int32) bool {
+	found := false
+	img.EachPartitionOfBroker(broker, func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		found = p.InISR(broker)
+		return !found
+	})
+	return found
 }

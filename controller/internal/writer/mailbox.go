@@ -1,7 +1,10 @@
 package writer
 
+// This file has the way into the writer for other goroutines. They pass it operations, which wait in a fair queue for
+// their plan (docs/decisions/0018-clients-take-turns.md), and events, which are functions that the run loop calls
+// before it plans again.
+
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -10,43 +13,92 @@ import (
 
 // The shares of the writer's time. No kind of work can take the share of another.
 const (
-	ShareClients fair.Share = iota // everything else
-	ShareBrokers                   // requests of registered brokers
-	ShareJoining                   // registrations, and requests of brokers that are not registered
-	ShareSteps                     // later steps of the controller's own operations
-	numShares    = iota
+	// ShareClients is for all requests that belong to no other share.
+	ShareClients fair.Share = iota
+	// ShareBrokers is for the requests of registered brokers.
+	ShareBrokers
+	// ShareJoining is for registrations, and for the requests of brokers that are not registered.
+	ShareJoining
+	// ShareSteps is for the later steps of the controller's own operations.
+	ShareSteps
+
+	numShares = iota
 )
 
-// mailbox passes work from other goroutines to the writer.
-type mailbox struct {
-	submitMu sync.Mutex // of Submit: the writer never waits for more than one client at mu
-	mu       sync.Mutex
-	events   []func()
-	queue    *fair.Queue[Operation]
-	wake     chan struct{} // holds one token while there is mail
+// Post lets the run loop call a function at the beginning of its next Step.
+func (w *Writer) Post(event func()) {
+	w.mailbox.addEvent(event)
+	w.mailbox.signal()
 }
 
-// Post lets the writer call event.
-func (m *mailbox) Post(event func()) {
-	m.mu.Lock()
-	m.events = append(m.events, event)
-	m.mu.Unlock()
-	m.signal()
-}
-
-// Submit queues an operation, which then waits for its turn. It fails if too many are waiting.
+// Submit queues an operation, which then waits for its turn. If too many are waiting, the operation
+// ends at once with a refusal.
 func (w *Writer) Submit(op *Operation) {
-	if w.push(op) {
-		w.signal()
+	if w.mailbox.push(op) {
+		w.mailbox.signal()
 		return
 	}
+
 	if op.Request != nil {
 		w.Counters.Overloaded.Add(1)
 	}
 	op.finish(errOverloaded)
 }
 
-// push adds an operation to the queue. It returns false if the queue is full.
+// Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
+// take turns.
+func (w *Writer) Schedule(op *Operation) {
+	op.Source = fair.Source{Share: ShareSteps}
+	w.mailbox.pushUrgent(op)
+	w.mailbox.signal()
+}
+
+// Woken returns a channel that is ready after a new operation or event. The run loop calls Step then.
+func (w *Writer) Woken() <-chan struct{} { return w.mailbox.wake }
+
+// Waiting returns the number of operations in the queue.
+func (w *Writer) Waiting() int { return w.mailbox.queueLen() }
+
+// mailbox holds the work that waits for the writer. Any goroutine may add to it, and the run loop
+// empties it.
+type mailbox struct {
+	// submitMu lines up the callers of Submit before they take mu. So the run loop never waits for more
+	// than one client at mu.
+	submitMu sync.Mutex
+
+	// mu guards events and queue.
+	mu     sync.Mutex
+	events []func()
+	queue  *fair.Queue[Operation]
+
+	// wake holds one value while there is work that the run loop has not been woken for.
+	wake chan struct{}
+}
+
+// signal wakes the run loop. It never blocks, because one pending signal is enough for any amount of work.
+func (m *mailbox) signal() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (m *mailbox) addEvent(event func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.events = append(m.events, event)
+}
+
+// takeEvents removes all events, and returns them in the order in which they were posted.
+func (m *mailbox) takeEvents() []func() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	events := m.events
+	m.events = nil
+	return events
+}
+
+// push adds an operation to the queue. It returns false if the queue has no place left for its client.
 func (m *mailbox) push(op *Operation) bool {
 	m.submitMu.Lock()
 	defer m.submitMu.Unlock()
@@ -55,14 +107,11 @@ func (m *mailbox) push(op *Operation) bool {
 	return m.queue.Push(op, op.Source)
 }
 
-// Schedule queues an operation of the controller itself, ahead of all requests. Only its later steps
-// take turns.
-func (m *mailbox) Schedule(op *Operation) {
-	op.Source = fair.Source{Share: ShareSteps}
+// pushUrgent adds an operation ahead of all those that take turns. There is always a place for it.
+func (m *mailbox) pushUrgent(op *Operation) {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.queue.PushUrgent(op)
-	m.mu.Unlock()
-	m.signal()
 }
 
 // queueStep queues the next step of the operation that next has returned last.
@@ -72,73 +121,21 @@ func (m *mailbox) queueStep(op *Operation) {
 	m.queue.PushStep(op, op.Source)
 }
 
-// Woken has a token after new mail. The run loop calls Step then.
-func (m *mailbox) Woken() <-chan struct{} { return m.wake }
-
-func (m *mailbox) signal() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
-
-// takeEvents empties the list of events.
-func (m *mailbox) takeEvents() []func() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	events := m.events
-	m.events = nil
-	return events
-}
-
-// Waiting returns the number of operations that have no plan yet.
-func (m *mailbox) Waiting() int {
+func (m *mailbox) queueLen() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.queue.Len()
 }
 
-// next removes the next operation of the queue, or nil.
+// next removes the operation whose turn it is, and marks it if its client is slow. It returns nil if
+// the queue is empty. spent is the time that the writer has needed for the previous operation.
 func (m *mailbox) next(spent time.Duration) *Operation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	op, lastTurn := m.queue.Next(spent)
 	if op != nil {
 		op.fromSlowClient = op.Source.Share == ShareClients && lastTurn >= slowPlan
 	}
 	return op
-}
-
-// slowPlan is a time in which the quorum could commit a batch, or several.
-const slowPlan = 5 * time.Millisecond
-
-// batchMayStart reports whether the next batch should start now. waiting is the number of queued
-// operations.
-//
-// While batches are in flight, the next one waits for as many operations as they have, or for
-// their commit. So under load clients fill one batch while another is committed. Otherwise the
-// first client that returns would start a batch alone.
-//
-// A single client never waits. Neither do the steps of a large operation, because a flight with
-// one operation does not count.
-func (w *Writer) batchMayStart(waiting int) bool {
-	if len(w.flights) >= MaxInFlight {
-		return false
-	}
-	inFlight := 0
-	for _, f := range w.flights {
-		inFlight += max(0, len(f.operations)-1)
-	}
-	return waiting >= inFlight || len(w.transaction) > 0
-}
-
-// yieldsToQuickChange reports whether the operation of a slow client waits until quick changes are committed.
-// open is the flight of the present round, or nil.
-//
-// The writer neither appends nor settles while it plans. Without this rule, a quick change would
-// wait for three slow plans: before its own, before its append, and before its response. No other
-// operation passes the waiting one, so it waits for one commit.
-func (w *Writer) yieldsToQuickChange(op *Operation, open *flight) bool {
-	quick := func(f *flight) bool { return f != nil && f.hasQuickChange }
-	return op.fromSlowClient && (quick(open) || slices.ContainsFunc(w.flights, quick))
 }

@@ -1,5 +1,8 @@
 package writer
 
+// This file has the writer's part of the node's metrics. A flight is a group of planned operations whose responses
+// wait together for the log.
+
 import (
 	"sync/atomic"
 	"time"
@@ -9,77 +12,68 @@ import (
 	"yakt/records/histogram"
 )
 
-// Counters describe the work of a Writer since its start. controller.Metrics explains them.
+// Counters describe the work of a Writer since its start. Any goroutine may read them.
 type Counters struct {
-	Queued, Processed    histogram.Histogram
-	Overloaded, Restored atomic.Uint64
-	Unclean, FromELR     atomic.Uint64
+	// Queued has the times from the arrival of an operation to its plan.
+	Queued histogram.Histogram
+	// Processed has the times from the plan of an operation until its records are committed.
+	Processed histogram.Histogram
+	// Overloaded counts the requests that were refused because the queue was full.
+	Overloaded atomic.Uint64
+	// Restored counts the checkpoints that were loaded.
+	Restored atomic.Uint64
+	// Unclean counts the unclean elections of partition leaders.
+	Unclean atomic.Uint64
+	// FromELR counts the elections of an eligible leader replica (KIP-966).
+	FromELR atomic.Uint64
 }
 
-// observeQueueTimes notes that a flight has the plans of its operations.
+// observeQueueTimes records how long the operations of a flight have waited for their plan.
 func (c *Counters) observeQueueTimes(f *flight) {
 	for _, op := range f.operations {
-		if !op.Arrived.IsZero() {
-			c.Queued.ObserveTime(max(0, f.plannedAt.Sub(op.Arrived))) // it may arrive during the round
-			op.Arrived = time.Time{}                                  // later steps do not count
+		if op.Arrived.IsZero() {
+			continue
 		}
+
+		waited := f.plannedAt.Sub(op.Arrived)
+		if waited < 0 {
+			waited = 0 // The operation arrived after its round had begun.
+		}
+		c.Queued.ObserveTime(waited)
+
+		op.Arrived = time.Time{} // Its later steps must not count again.
 	}
 }
 
-// observeProcessingTimes notes that the operations of a flight get their responses.
+// observeProcessingTimes records how long the operations of a flight took from their plan until now,
+// when they get their responses.
 func (c *Counters) observeProcessingTimes(f *flight, now time.Time) {
-	if f.plannedAt.IsZero() { // the controller's own records
-		return
+	if f.plannedAt.IsZero() {
+		return // The flight comes from no round, such as one with the controller's own records that open a term.
 	}
 	for range f.operations {
 		c.Processed.ObserveTime(now.Sub(f.plannedAt))
 	}
 }
 
-// countElections counts the elections between two images. It ignores batches from before the start, which
-// a restarted node reads again.
-func (c *Counters) countElections(then, now image.Elections, batches []records.Batch, start time.Time) {
-	if then == now || len(batches) == 0 {
+// countElections counts the elections that some batches hold, from the totals of the images before and after
+// them. It ignores batches from before the start of the process. A restarted node reads those again, and
+// their elections must not cause another alert.
+func (c *Counters) countElections(before, after image.Elections, batches []records.Batch, start time.Time) {
+	if before == after || len(batches) == 0 {
 		return
 	}
-	present := time.Now()
-	start = present.Add(-present.Sub(start)) // by the present clock, which may have jumped since
-	if batches[len(batches)-1].Timestamp() < start.UnixMilli() {
+
+	// The wall clock may have jumped since the start. The uptime is monotonic, so it gives the start as the
+	// present clock would show it.
+	now := time.Now()
+	uptime := now.Sub(start)
+	startByPresentClock := now.Add(-uptime)
+
+	lastBatch := batches[len(batches)-1]
+	if lastBatch.Timestamp() < startByPresentClock.UnixMilli() {
 		return
 	}
-	c.Unclean.Add(now.Unclean - then.Unclean)
-	c.FromELR.Add(now.FromELR - then.FromELR)
-}
-
-// StuckAfter is how long work may stand still in the writer before the node counts as unhealthy.
-const StuckAfter = 5 * time.Second
-
-// progress knows when the writer last got on with its work, or had none.
-type progress struct {
-	at atomic.Pointer[time.Time]
-
-	// The run loop alone uses these, as they were at the last tick.
-	oldest             *flight
-	transactionBatches int
-}
-
-// Tick notes the progress, and allows a search for leaders that has failed to begin again. A run loop
-// that is blocked has no ticks.
-func (w *Writer) Tick(now time.Time) {
-	w.search.failed = false
-	p := &w.progress
-	var oldest *flight
-	if len(w.flights) > 0 {
-		oldest = w.flights[0]
-	}
-	if oldest == nil || oldest != p.oldest || len(w.transaction) != p.transactionBatches {
-		p.at.Store(&now)
-	}
-	p.oldest, p.transactionBatches = oldest, len(w.transaction)
-}
-
-// Stuck reports whether the writer has not got on with its work for StuckAfter.
-func (w *Writer) Stuck() bool {
-	at := w.progress.at.Load()
-	return at != nil && w.cfg.Clock().Sub(*at) > StuckAfter
+	c.Unclean.Add(after.Unclean - before.Unclean)
+	c.FromELR.Add(after.FromELR - before.FromELR)
 }

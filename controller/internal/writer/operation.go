@@ -13,40 +13,64 @@ import (
 	"yakt/records"
 )
 
-// Operation is one decision: a request, or work that the controller does by itself. Large work
-// takes several steps, and each step is planned on its own. Only the run loop changes an
-// operation.
+// Operation is one piece of work for the writer: a request, or work that the controller does by
+// itself. It waits in the queue, gets its records and its response from a plan, and ends once the log
+// has committed them or has failed to. Only the run loop changes an operation.
+//
+// Large work takes several steps. The plan of one step returns that of the next (plan.Result.Rest), and
+// the same Operation goes through the queue again (docs/decisions/0012-steps-are-pipelined.md).
+//
+// An operation has either a Request with Decide, or a Name with Plan or Control.
 type Operation struct {
-	Ctx     context.Context // ends with the client's connection; nil for the controller's own work
-	Caller  access.Caller
-	Source  fair.Source // whose turns it takes in the queue
-	Arrived time.Time   // zero: its wait does not count in the metrics
+	// Ctx ends with the client's connection. It is nil for the controller's own work.
+	Ctx    context.Context
+	Caller access.Caller
+	// Source says whose turns the operation takes in the queue.
+	Source fair.Source
+	// Arrived is when the request came in. If it is zero, the wait in the queue does not count in the metrics.
+	Arrived time.Time
 
-	// An operation has either a Request of Kafka's protocol with Decide, or a Name with Plan or Control.
+	// Request is a request of Kafka's protocol.
 	Request kmsg.Request
-	Decide  func(*plan.View, kmsg.Request) plan.Result
-	Name    string                       // for logs and authors
-	Plan    func(*plan.View) plan.Result // also of the later steps of a request
-	Control []records.ControlRecord      // to write instead of planning anything
+	// Decide plans the first step of the Request.
+	Decide func(*plan.View, kmsg.Request) plan.Result
+	// Name stands for an operation without a Request, in logs and as the author of its records.
+	Name string
+	// Plan plans the next step. The writer also sets it, for the later steps of any operation.
+	Plan func(*plan.View) plan.Result
+	// Control has control records, which the writer appends instead of planning anything.
+	Control []records.ControlRecord
 
-	Done func(Outcome) // called exactly once; may be nil
+	// Done is called exactly once, when the last step has ended. It may be nil.
+	Done func(Outcome)
 
-	response       kmsg.Response
-	begun          bool            // the first step is planned
-	end            int64           // end offset of the first image that has its records
-	refusal        *plan.Refusal   // It is set if the plan has panicked, or its records could not be written.
-	unsettledSteps int             // steps that have not settled, without the latest one
-	firstErr       error           // of the first step that failed
-	earlierChanges partitionCounts // by the steps before the last one
-
-	fromSlowClient bool // the latest plan for its client or connection was slow, see mustWait
+	// response is that of the latest plan.
+	response kmsg.Response
+	// begun says that the first of several steps is planned, so that a part of the work may be done.
+	begun bool
+	// end is the end offset of the first image that has the records of the latest step.
+	end int64
+	// refusal is set if the plan has panicked, or its records could not be written.
+	refusal *plan.Refusal
+	// unsettledSteps counts the steps that have not ended, not including the latest one.
+	unsettledSteps int
+	// firstErr is the error of the first step that failed.
+	firstErr error
+	// earlierChanges counts the partitions that the steps before the last one have changed.
+	earlierChanges partitionCounts
+	// fromSlowClient says that the latest plan for the same client or connection was slow. See
+	// yieldsToQuickChange.
+	fromSlowClient bool
 }
 
 // Outcome is how an operation has ended.
 type Outcome struct {
-	Response kmsg.Response // of its last plan
-	End      int64         // end offset of the first image that has its records
-	Err      error         // nil: everything that the response depends on is committed
+	// Response is that of the operation's last plan.
+	Response kmsg.Response
+	// End is the end offset of the first image that has the operation's records.
+	End int64
+	// Err is nil if everything that the response depends on is committed.
+	Err error
 }
 
 // decide plans the next step.
@@ -57,16 +81,24 @@ func (op *Operation) decide(v *plan.View) plan.Result {
 	return op.Decide(v, op.Request)
 }
 
+// continuesAfter reports whether another step follows the one that has just been planned.
+func (op *Operation) continuesAfter(step plan.Result) bool {
+	return step.Rest != nil && op.refusal == nil
+}
+
 // fromCaller reports whether the operation is somebody's request, and not the controller's own work.
 func (op *Operation) fromCaller() bool { return op.Ctx != nil }
 
-// clientLeft reports whether the client left before the writer began with its request. Later steps go on
-// without the client, because a part of the work may be harmful.
-func (op *Operation) clientLeft() bool { return !op.begun && op.Ctx != nil && op.Ctx.Err() != nil }
+// clientLeft reports whether the client left before the writer began with its request. Later steps go
+// on without the client, because work that is only partly done may be harmful.
+func (op *Operation) clientLeft() bool {
+	return !op.begun && op.fromCaller() && op.Ctx.Err() != nil
+}
 
-// finish ends one step. The call for the last step calls Done, and reports the first
-// failure of any step. After a loss of leadership, the call for a waiting step can come before the
-// calls for steps in flight.
+// finish ends one step. Once all steps have ended, it calls Done with the first failure of any of them.
+//
+// It counts the calls instead of relying on their order. After a loss of leadership, the call for a
+// waiting step can come before the calls for steps in flight.
 func (op *Operation) finish(err error) {
 	if op.firstErr == nil {
 		op.firstErr = err
@@ -75,12 +107,13 @@ func (op *Operation) finish(err error) {
 		op.unsettledSteps--
 		return
 	}
-	err = op.firstErr
-	if err == nil && op.refusal != nil {
-		err = op.refusal
+
+	outcome := Outcome{Response: op.response, End: op.end, Err: op.firstErr}
+	if outcome.Err == nil && op.refusal != nil {
+		outcome.Err = op.refusal
 	}
 	if op.Done != nil {
-		op.Done(Outcome{Response: op.response, End: op.end, Err: err})
+		op.Done(outcome)
 	}
 }
 

@@ -1,5 +1,8 @@
 package writer
 
+// This file keeps a bug in the plan of one request from ending the controller. A plan is the pure function that turns
+// a request into records and a response, and the plans of a round fill one batch.
+
 import "yakt/controller/plan"
 
 // tryDecide plans the next step of an operation. If the plan of a caller's request panics, the

@@ -1,5 +1,8 @@
 package writer
 
+// This file has the ways in which an operation fails apart from the decision of its plan, and what its client is told
+// then. A plan.Refusal is a Kafka error with a message, which goes into the response.
+
 import (
 	"errors"
 	"log/slog"
@@ -12,7 +15,7 @@ import (
 	"yakt/records"
 )
 
-// Reasons why an operation failed. Its client gets ErrNotController.
+// These are reasons why an operation has failed. For each of them, its client gets ErrNotController.
 var (
 	errNotActive = errors.New("controller: this node is not the active controller")
 	errAbandoned = errors.New("controller: an earlier batch was lost, so the response may be wrong")
@@ -20,7 +23,7 @@ var (
 	errUnsettled = errors.New("controller: batches of an earlier term are still in flight")
 )
 
-// Refusals that no plan makes.
+// These are the refusals that no plan makes. Their messages say when they apply.
 var (
 	errTooLarge = &plan.Refusal{
 		Err:     kerr.PolicyViolation,
@@ -61,14 +64,17 @@ func (o Outcome) Refusal() *plan.Refusal {
 	if o.Err == nil {
 		return nil
 	}
+
 	var refused *plan.Refusal
 	switch {
 	case errors.As(o.Err, &refused):
 		return refused
 	case errors.Is(o.Err, syscall.ENOSPC):
 		return ErrDiskFull
+	default:
+		// The leadership or a batch was lost, so the client retries. Its first attempt may still have succeeded.
+		return ErrNotController
 	}
-	return ErrNotController
 }
 
 // refuseUnwritable logs why the records of an operation cannot be written, and returns its refusal.
@@ -96,32 +102,44 @@ func (w *Writer) refuseUnwritable(op *Operation, numRecords int, err error) *pla
 }
 
 // deniesReserve reports whether the writer refuses a planned operation, because the disk has only its
-// reserve left. An operation that has begun goes on, because a part of the work may be harmful.
+// reserve left. The reserve is the last free space, which is kept for the changes that brokers need.
 func (w *Writer) deniesReserve(op *Operation, result plan.Result) bool {
 	disk, ok := w.log.(interface{ Full() bool })
+	if !ok || !disk.Full() {
+		return false
+	}
+	if op.begun {
+		return false // Its later steps go on, because work that is only partly done may be harmful.
+	}
+
 	writes := len(result.Records) > 0 || result.Rest != nil
-	return ok && disk.Full() && writes && !op.begun && !op.mayUseReserve()
+	return writes && !op.mayUseReserve()
 }
 
-// mayUseReserve reports whether an operation keeps the brokers' data available.
+// mayUseReserve reports whether an operation may write to a disk that is nearly full. Those that keep the
+// brokers' data available may.
 func (op *Operation) mayUseReserve() bool {
 	switch op.api() {
 	case "BrokerRegistration", "BrokerHeartbeat", "ControllerRegistration", "AlterPartition", "ElectLeaders",
-		"AssignReplicasToDirs", "AllocateProducerIDs", "InitProducerId",
-		"RegisterManually", "ChangeRegistration", "AllocateProducerIDsFor": // the same over HTTP
+		"AssignReplicasToDirs", "AllocateProducerIDs", "InitProducerId":
 		return true
-	case "DeleteTopics": // its record is small, and a broker may share the disk
-		return true
-	case "NoOp", "BalanceLeaders", "Balancer", "DelegationTokenExpiry": // they can wait, and would use it up
-		return false
+	case "RegisterManually", "ChangeRegistration", "AllocateProducerIDsFor":
+		return true // These do the work of a broker's requests over HTTP.
+	case "DeleteTopics":
+		return true // Its record is small, and it frees space if a broker shares the disk.
+	case "NoOp", "BalanceLeaders", "Balancer", "DelegationTokenExpiry":
+		return false // These tasks of the controller can wait, and would use the reserve up.
 	}
-	return !op.fromCaller() // the controller's own work, such as fencing
+
+	// The rest of the controller's own work, such as fencing, may use it. Other requests may not.
+	return !op.fromCaller()
 }
 
 // LogDenial logs the first permission that the sender of a request lacked, if there is one.
-func LogDenial(logger *slog.Logger, from access.Caller, api string, d access.Denial) {
-	if d != (access.Denial{}) {
-		logger.Warn("request denied", "principal", from.Principal, "host", from.Host, "api", api,
-			"operation", d.Operation, "resource", d.Resource)
+func LogDenial(logger *slog.Logger, from access.Caller, api string, denial access.Denial) {
+	if denial == (access.Denial{}) {
+		return
 	}
+	logger.Warn("request denied", "principal", from.Principal, "host", from.Host, "api", api,
+		"operation", denial.Operation, "resource", denial.Resource)
 }

@@ -1,5 +1,10 @@
 package writer
 
+// A committed record cannot be taken back. If brokers cannot replay it, they skip it, and their
+// metadata differs from the controller's from then on. So the writer replays the records of each
+// plan on a copy of the head first, and keeps that copy only if all of them fit. The head is the
+// image of the metadata with all records that were planned before.
+
 import (
 	"errors"
 	"fmt"
@@ -8,18 +13,16 @@ import (
 	"yakt/records"
 )
 
-// A committed record cannot be taken back. If brokers cannot replay it, they skip it, and their
-// metadata differs from the controller's from then on. So the writer replays the records of each
-// plan on a copy of the head first, and keeps that copy only if all of them fit.
-
 // errUnreplayable marks the error of records that contradict the metadata. It is always a defect of
 // the plan.
 var errUnreplayable = errors.New("the records cannot be replayed")
 
 // replayOnCopy returns an edit of the head that has the records. The head does not change.
 func replayOnCopy(head *image.Image, recs []records.Record) (edit *image.Edit, err error) {
+	// Replay panics with a ReplayError if a record contradicts the image. Any other panic goes on.
 	defer func() {
-		switch cause := recover().(type) {
+		recovered := recover()
+		switch cause := recovered.(type) {
 		case nil:
 		case *image.ReplayError:
 			err = fmt.Errorf("%w: %w", errUnreplayable, cause)
@@ -52,7 +55,7 @@ func checkDirectories(before *image.Image, r records.Record) error {
 
 	topic, ok := before.Topic(change.TopicID)
 	if !ok {
-		return nil // the replay reports it
+		return nil // The replay reports an unknown topic.
 	}
 	old, ok := topic.Partition(change.PartitionID)
 	if !ok || len(old.Replicas) == len(change.Replicas) {

@@ -1,8 +1,10 @@
 package writer
 
+// This file begins and ends a term, the leader epoch in which this node is the active controller. Raft's election
+// alone is not enough for that: the writer plans operations only after its activation.
+
 import (
 	"fmt"
-	"maps"
 
 	"yakt/controller/plan"
 	"yakt/records"
@@ -10,78 +12,92 @@ import (
 
 // Activate begins the term for which this node is elected, in three steps:
 //
-//  1. The log applies everything that earlier leaders have committed.
-//  2. The control records of opening open the epoch.
-//  3. In a new cluster, the first records follow.
+//  1. The log applies everything that earlier leaders have committed, so that no plan misses any of it.
+//  2. The writer opens the epoch with the control records that openingRecords returns.
+//  3. The records of plan.Activation follow, such as the first ones of a new cluster.
 //
 // The writer plans operations once all that is committed. It calls done then, or after a failure,
 // unless the term has ended before.
-func (w *Writer) Activate(term int32, opening func() []records.ControlRecord, done func(error)) {
+func (w *Writer) Activate(term int32, openingRecords func() []records.ControlRecord, done func(error)) {
 	w.term = term
-	end := func(o Outcome) {
+
+	endActivation := func(outcome Outcome) {
 		if w.term != term {
 			return
 		}
-		if o.Err == nil {
+		if outcome.Err == nil {
 			w.active = true
 		} else {
 			w.term = 0
 		}
-		done(o.Err)
+		done(outcome.Err)
 	}
+
+	afterBarrier := func(err error) {
+		switch {
+		case err != nil:
+			endActivation(Outcome{Err: err})
+		case len(w.flights) > 0:
+			endActivation(Outcome{Err: errUnsettled})
+		case w.term == term:
+			w.openEpoch(openingRecords, endActivation)
+		}
+	}
+
 	w.log.Barrier(func(err error) {
-		w.Post(func() {
-			if err == nil && len(w.flights) > 0 {
-				err = errUnsettled
-			}
-			if err != nil {
-				end(Outcome{Err: err})
-			} else if w.term == term {
-				w.openEpoch(opening, end)
-			}
-		})
+		w.Post(func() { afterBarrier(err) })
 	})
 }
 
-// openEpoch appends the first batches of the epoch. It calls end for each failure, and for the commit
-// of the last one.
-func (w *Writer) openEpoch(opening func() []records.ControlRecord, end func(Outcome)) {
-	w.abandon()
+// openEpoch appends the first batch of the epoch, and a second one if the activation has records. It
+// calls endActivation for each failure, and for the commit of the last batch.
+func (w *Writer) openEpoch(openingRecords func() []records.ControlRecord, endActivation func(Outcome)) {
+	w.abandon() // This moves the head to the applied image, and asks for a search for partition leaders.
 	now := w.cfg.Clock()
-	leaderChange := &Operation{Name: "LeaderChange", Done: end}
-	b := w.controlBatch(now, opening())
-	w.append(b.Batch(), w.head, nil, &flight{operations: []*Operation{leaderChange}})
+
+	leaderChange := &Operation{Name: "LeaderChange", Done: endActivation}
+	batch := w.controlBatch(now, openingRecords())
+	w.appendBatch(batch.Batch(), w.head, nil, &flight{operations: []*Operation{leaderChange}})
 
 	view := w.View(now)
-	if first := plan.Activation(&view).Records; len(first) > 0 {
-		leaderChange.Done = func(o Outcome) {
-			if o.Err != nil {
-				end(o)
-			}
-		}
-		w.appendOwnRecords(&Operation{Name: "Activation", Done: end}, first)
+	activationRecords := plan.Activation(&view).Records
+	if len(activationRecords) == 0 {
+		return
 	}
+
+	// With a second batch, the commit of the first no longer completes the activation. Its failure still ends it.
+	leaderChange.Done = func(outcome Outcome) {
+		if outcome.Err != nil {
+			endActivation(outcome)
+		}
+	}
+	w.appendOwnRecords(&Operation{Name: "Activation", Done: endActivation}, activationRecords)
 }
 
-// appendOwnRecords appends records of the controller's own as one batch.
-func (w *Writer) appendOwnRecords(op *Operation, rs []records.Record) {
+// appendOwnRecords appends records of the controller's own as one batch, without the queue and a round.
+// It panics if they cannot be encoded.
+func (w *Writer) appendOwnRecords(op *Operation, recs []records.Record) {
 	parent := w.head
-	b := w.newBatch(w.cfg.Clock())
-	if err := w.add(b, parent.MetadataVersion(), rs, records.MaxBatchBytes); err != nil {
+	batch := w.newBatch(w.cfg.Clock())
+	if err := addRecords(batch, parent.MetadataVersion(), recs, records.MaxBatchBytes); err != nil {
 		panic(fmt.Sprintf("controller: records of %s: %v", op.api(), err))
 	}
+
 	edit := parent.Edit()
-	for i, r := range rs {
+	for i, r := range recs {
 		edit.Replay(r, parent.EndOffset()+int64(i))
 	}
 	w.head = edit.Image()
-	w.append(b.Batch(), parent, encodeAuthors([]author{op.author(len(rs))}), &flight{operations: []*Operation{op}})
+
+	authors := encodeAuthors([]author{op.author(len(recs))})
+	w.appendBatch(batch.Batch(), parent, authors, &flight{operations: []*Operation{op}})
 }
 
-// StandDown ends the term. Waiting operations fail now, and those in flight end when their batch
-// settles.
+// StandDown ends the term. Waiting operations fail now, and those in flight end when the log reports
+// the outcome of their batch.
 func (w *Writer) StandDown() {
-	w.active, w.term = false, 0
+	w.active = false
+	w.term = 0
 	w.refuseWaiting()
 	w.abandon()
 }
@@ -94,26 +110,9 @@ func (w *Writer) Active() bool { return w.active }
 
 // Idle reports whether the writer is active and has nothing left to do.
 func (w *Writer) Idle() bool {
-	return w.active && !w.search.wanted && !w.search.running && len(w.flights) == 0 && w.Waiting() == 0
-}
-
-// mutationBuckets holds the soft state of the quotas on metadata changes (KIP-599). Only the run
-// loop uses it. After a change of the leadership, the new leader starts with full buckets.
-type mutationBuckets struct {
-	byKey map[string]plan.MutationBucket
-	limit int // put removes full buckets when there are so many
-}
-
-func newMutationBuckets() mutationBuckets {
-	return mutationBuckets{byKey: map[string]plan.MutationBucket{}, limit: 1000}
-}
-
-// put replaces a bucket. Clients choose their ids, so put removes the buckets that are full again.
-func (b *mutationBuckets) put(bucket plan.MutationBucket) {
-	b.byKey[bucket.Key] = bucket
-	if len(b.byKey) < b.limit {
-		return
+	searchPending := w.search.wanted || w.search.running
+	if !w.active || searchPending {
+		return false
 	}
-	maps.DeleteFunc(b.byKey, func(_ string, old plan.MutationBucket) bool { return !old.Full.After(bucket.Time) })
-	b.limit = max(1000, 2*len(b.byKey))
+	return len(w.flights) == 0 && w.Waiting() == 0
 }

@@ -1,17 +1,7 @@
 package writer
 
-import (
-	"errors"
-	"fmt"
-	"time"
-
-	"yakt/controller/image"
-	"yakt/controller/plan"
-	"yakt/records"
-)
-
-// An operation counts as a whole or not at all. Mostly, one batch guarantees that. An operation
-// that is too large for one batch becomes a metadata transaction (KIP-868). The log holds its
+// An operation counts as a whole or not at all. Mostly, one batch guarantees that. This file turns an
+// operation that is too large for one batch into a metadata transaction (KIP-868). The log holds its
 // batches back until the last one is committed.
 //
 //	… │ Begin r r r │ r r r r │ r r r r │ r End │ …
@@ -23,108 +13,170 @@ import (
 // The writer builds all batches before it appends the first one, so that it can still refuse the
 // operation as a whole. Then it appends them back to back.
 //
-// The head includes the whole transaction from the beginning. If one batch is lost, the writer
-// abandons the head as usual, and the next batch makes the log forget the others. So there is no
-// AbortTransaction record (docs/decisions/0014-transactions-count-at-their-end.md).
+// The head, the image on which the writer plans, includes the whole transaction from the beginning. If one
+// batch is lost, the writer abandons the head as usual, and the next batch makes the log forget the others.
+// So there is no AbortTransaction record (docs/decisions/0014-transactions-count-at-their-end.md).
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/plan"
+	"yakt/records"
+)
 
 // MaxTransactionBytes limits one metadata transaction: its memory, and the time that other
 // operations wait for it.
 const MaxTransactionBytes = 64 << 20
 
-// transactionBatch is one batch of a metadata transaction, with the images before and after it.
+// transactionBatch is one batch of a metadata transaction, ready to be appended.
 type transactionBatch struct {
-	batch          records.Batch
-	parent, result *image.Image
-	authors        []byte
-	flight         *flight
+	batch records.Batch
+	// parent is the image before the batch.
+	parent *image.Image
+	// result is the image after the batch.
+	result *image.Image
+	// authors is the encoded author of the batch's records.
+	authors []byte
+	// flight waits for the commit of the batch. Only that of the last batch has the operation.
+	flight *flight
 }
 
-// prepareTransaction turns an operation that was planned on the head into a metadata transaction. After an
-// error nothing has changed.
+// prepareTransaction turns an operation that was planned on the head into a metadata transaction, whose
+// batches the next calls of Step append. After an error nothing has changed.
 func (w *Writer) prepareTransaction(op *Operation, result plan.Result, now time.Time) error {
 	level := w.head.MetadataVersion()
 	if !level.HasTransactions() {
 		return records.ErrBatchFull
 	}
-	name := op.api()
-	all := make([]records.Record, 0, len(result.Records)+2)
-	all = append(all, &records.BeginTransaction{Name: &name})
-	all = append(all, result.Records...)
-	all = append(all, &records.EndTransaction{})
-	batches, err := w.splitIntoBatches(all, level, now)
+
+	recs := encloseInTransaction(op.api(), result.Records)
+	batches, err := w.splitIntoBatches(recs, level, now)
 	if err != nil {
 		return err
 	}
+
 	w.warnOfLosses(op, result, w.head)
 	by := op.noteStep(result, w.head)
 	by.Begin = w.head.EndOffset()
-	edit := w.head.Edit()
-	for _, b := range batches {
-		by.Records = b.Count()
-		p := transactionBatch{batch: b, parent: edit.Image(), authors: encodeAuthors([]author{by}), flight: new(flight)}
-		for i, r := range all[:b.Count()] {
-			edit.Replay(r, b.BaseOffset()+int64(i))
-		}
-		edit.Advance(b.EndOffset(), b.LeaderEpoch(), b.Timestamp())
-		p.result = edit.Image()
-		w.transaction = append(w.transaction, p)
-		all = all[b.Count():]
-	}
-	last := w.transaction[len(w.transaction)-1].flight
-	last.operations, last.plannedAt = []*Operation{op}, now
-	w.Counters.observeQueueTimes(last)
-	w.head = edit.Image()
+	w.head = w.queueTransaction(batches, recs, by)
 	op.end = w.head.EndOffset()
+
+	// Nothing counts before the last batch is committed, so the operation waits for that one.
+	last := w.lastFlightOfTransaction()
+	last.operations = []*Operation{op}
+	last.plannedAt = now
+	w.Counters.observeQueueTimes(last)
 	last.noteUrgency(op, result)
+
 	w.applySoftState(result, op.end)
 	w.cfg.Logger.Info("metadata transaction",
 		"operation", op, "offset", batches[0].BaseOffset(), "end", op.end, "batches", len(batches))
 	return nil
 }
 
-// splitIntoBatches distributes records over batches. The first one is the next batch of the log.
-func (w *Writer) splitIntoBatches(rs []records.Record, level records.MetadataVersion, now time.Time) ([]records.Batch, error) {
-	limit := min(w.cfg.MaxBatch, fullBatchBytes)
-	b := w.newBatch(now)
+// encloseInTransaction returns the records between a BeginTransaction with this name and an EndTransaction.
+func encloseInTransaction(name string, recs []records.Record) []records.Record {
+	all := make([]records.Record, 0, len(recs)+2)
+	all = append(all, &records.BeginTransaction{Name: &name})
+	all = append(all, recs...)
+	return append(all, &records.EndTransaction{})
+}
+
+// splitIntoBatches distributes records over batches. The first one is the next batch of the log. level is
+// the metadata.version before the records.
+func (w *Writer) splitIntoBatches(
+	recs []records.Record, level records.MetadataVersion, now time.Time,
+) ([]records.Batch, error) {
+	maxBytes := min(w.cfg.MaxBatch, fullBatchBytes)
+	builder := w.newBatch(now)
 	var batches []records.Batch
-	bytes := 0
-	for _, r := range rs {
+	totalBytes := 0
+
+	for _, r := range recs {
 		level = levelFor(r, level)
-		mark := b.Mark()
-		err := b.Add(r, records.VersionOf(r, level))
-		if err == nil && b.Size() > limit && b.Len() > 1 || errors.Is(err, records.ErrBatchFull) && b.Len() > 0 {
-			b.Rollback(mark)
-			done := b.Batch()
-			batches = append(batches, done)
-			bytes += len(done)
-			if bytes > MaxTransactionBytes {
+		version := records.VersionOf(r, level)
+		mark := builder.Mark()
+		err := builder.Add(r, version)
+
+		if belongsInNextBatch(builder, err, maxBytes) {
+			builder.Rollback(mark)
+			full := builder.Batch()
+			batches = append(batches, full)
+
+			totalBytes += len(full)
+			if totalBytes > MaxTransactionBytes {
 				return nil, fmt.Errorf("%w: a metadata transaction has at most %d bytes",
 					records.ErrBatchFull, MaxTransactionBytes)
 			}
-			b = records.NewBatchBuilder(done.EndOffset(), done.LeaderEpoch(), done.Timestamp()+1)
-			err = b.Add(r, records.VersionOf(r, level))
+
+			// The log takes a batch for the next part only if it has the next offset and the next timestamp.
+			builder = records.NewBatchBuilder(full.EndOffset(), full.LeaderEpoch(), full.Timestamp()+1)
+			err = builder.Add(r, version)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return append(batches, b.Batch()), nil
+	return append(batches, builder.Batch()), nil
+}
+
+// belongsInNextBatch reports whether the record that was just added to a batch, with the result addErr, is
+// too much for it. The first record of a batch never moves on, since the next batch has no more room.
+func belongsInNextBatch(builder *records.BatchBuilder, addErr error, maxBytes int) bool {
+	if addErr != nil {
+		return errors.Is(addErr, records.ErrBatchFull) && builder.Len() > 0
+	}
+	return builder.Size() > maxBytes && builder.Len() > 1
+}
+
+// queueTransaction lines up batches for appendTransactionBatch, and returns the head with all their
+// records. recs are those records, and by is their author.
+func (w *Writer) queueTransaction(batches []records.Batch, recs []records.Record, by author) *image.Image {
+	edit := w.head.Edit()
+	for _, batch := range batches {
+		count := batch.Count()
+		parent := edit.Image()
+		for i, r := range recs[:count] {
+			edit.Replay(r, batch.BaseOffset()+int64(i))
+		}
+		edit.Advance(batch.EndOffset(), batch.LeaderEpoch(), batch.Timestamp())
+		recs = recs[count:]
+
+		by.Records = count
+		w.transaction = append(w.transaction, transactionBatch{
+			batch:   batch,
+			parent:  parent,
+			result:  edit.Image(),
+			authors: encodeAuthors([]author{by}),
+			flight:  new(flight),
+		})
+	}
+	return edit.Image()
+}
+
+// lastFlightOfTransaction returns the flight of the batch with EndTransaction, which must not be appended yet.
+func (w *Writer) lastFlightOfTransaction() *flight {
+	return w.transaction[len(w.transaction)-1].flight
 }
 
 // appendTransactionBatch appends the next batch of the transaction.
 func (w *Writer) appendTransactionBatch() {
-	p := w.transaction[0]
-	w.transaction[0] = transactionBatch{} // it may be large
+	next := w.transaction[0]
+	w.transaction[0] = transactionBatch{} // It may be large, and the array would keep it in memory.
 	w.transaction = w.transaction[1:]
-	w.propose(p.batch, p.parent, p.result, p.authors, p.flight)
+	w.propose(next.batch, next.parent, next.result, next.authors, next.flight)
 }
 
-// dropTransaction discards the rest of a transaction and refuses its operation.
+// dropTransaction discards the rest of a transaction, if there is one, and refuses its operation.
 func (w *Writer) dropTransaction() {
 	if len(w.transaction) == 0 {
 		return
 	}
-	operations := w.transaction[len(w.transaction)-1].flight.operations
+
+	operations := w.lastFlightOfTransaction().operations
 	w.transaction = nil
 	for _, op := range operations {
 		op.finish(errNotActive)
