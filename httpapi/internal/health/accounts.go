@@ -36,7 +36,7 @@ type meaning struct {
 	action Action
 }
 
-var brokerConditions = map[query.Condition]meaning{
+var brokerMeanings = map[query.Condition]meaning{
 	query.Serving:          {"serves", ""},
 	failedDisk:             {"has a failed log directory", RepairDisk},
 	query.Unheard:          {"has not yet shown the active controller that it serves", Wait},
@@ -51,7 +51,7 @@ var brokerConditions = map[query.Condition]meaning{
 	query.KnowsLostRecords: {"knows records that are lost, and gets no metadata", ResetMetadata},
 }
 
-var controllerConditions = map[query.Condition]meaning{
+var controllerMeanings = map[query.Condition]meaning{
 	query.Serving:  {"serves", ""},
 	unreachable:    {"does not answer", Start},
 	query.Starting: {"is starting, or waits for its quorum", AskReadiness},
@@ -68,17 +68,17 @@ var controllerConditions = map[query.Condition]meaning{
 
 // findConditions decides for each broker whether it serves.
 func (c *cluster) findConditions() {
-	c.brokers, c.sharers = map[int32]query.Condition{}, c.findSharers()
+	c.brokerConditions, c.sharedAddresses = map[int32]query.Condition{}, c.findSharers()
 	for b := range c.img.Brokers() {
 		condition := c.conditionOf(b)
-		c.brokers[b.ID], c.someUnknown = condition, c.someUnknown || !condition.Known()
+		c.brokerConditions[b.ID], c.hasUnknownBroker = condition, c.hasUnknownBroker || !condition.Known()
 		if condition == query.Lagging && !b.Fenced {
-			c.lagging = append(c.lagging, b.ID)
+			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
 		if condition.Serves() || !condition.Known() {
-			c.able[b.ID] = b
+			c.usableBrokers[b.ID] = b
 		} else {
-			c.gone[b.ID] = true
+			c.unusableBrokers[b.ID] = true
 		}
 	}
 }
@@ -102,10 +102,10 @@ func (c *cluster) conditionOf(b *image.Broker) query.Condition {
 	case seen == "" && c.LeaderID >= 0:
 		seen = c.Fetches[b.ID]
 	}
-	switch _, understood := brokerConditions[seen]; {
+	switch _, understood := brokerMeanings[seen]; {
 	case !understood, seen == query.Fenced, seen == query.Starting:
 		return query.Unheard
-	case seen.Serves() && c.sharers[b.ID] != "" && c.surveyed():
+	case seen.Serves() && c.sharedAddresses[b.ID] != "" && c.surveyed():
 		return sharedAddress
 	}
 	return seen
@@ -164,36 +164,36 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 		return noLeader
 	case m.Node != nil && m.Node.CutOff:
 		return cutOff
-	case !m.CaughtUp || c.takesOver(m):
+	case !m.CaughtUp || c.isActivating(m):
 		return behind
 	}
 	return query.Serving
 }
 
-func (c *cluster) takesOver(m Member) bool {
+func (c *cluster) isActivating(m Member) bool {
 	return m.ID == c.LeaderID && m.Node != nil && !m.Node.Active
 }
 
-func (c *cluster) works(m Member) bool { return c.controllerCondition(m).Serves() }
+func (c *cluster) controllerServes(m Member) bool { return c.controllerCondition(m).Serves() }
 
-// ask adds an action for a broker to a remedy. A controlled shutdown cannot end before the other
+// addBrokerStep adds an action for a broker to a remedy. A controlled shutdown cannot end before the other
 // brokers have learned of it, so those that lack metadata are a part of the same remedy.
-func (c *cluster) ask(r *remedy, action Action, broker int32) {
+func (c *cluster) addBrokerStep(r *remedy, action Action, broker int32) {
 	if action == Wait && c.LeaderID < 0 && len(c.Members) > 0 { // no ISR can change without a leader
 		for _, m := range c.Members {
-			c.bringBack(r, m)
+			c.addControllerStep(r, m)
 		}
 		return
 	}
 	r.add(action, "broker", broker)
-	if len(c.lagging) > 0 && c.brokers[broker] == query.Stopping {
-		r.add(Reconnect, "broker", c.lagging...)
+	if len(c.laggingBrokers) > 0 && c.brokerConditions[broker] == query.Stopping {
+		r.add(Reconnect, "broker", c.laggingBrokers...)
 	}
 }
 
-// bringBack adds to a remedy what a member needs to serve.
-func (c *cluster) bringBack(r *remedy, m Member) {
-	action := controllerConditions[c.controllerCondition(m)].action
+// addControllerStep adds to a remedy what a member needs to serve.
+func (c *cluster) addControllerStep(r *remedy, m Member) {
+	action := controllerMeanings[c.controllerCondition(m)].action
 	if m.Node != nil && takenForCopy(m.Node.SetAside) {
 		action = Readmit
 	}
@@ -202,7 +202,7 @@ func (c *cluster) bringBack(r *remedy, m Member) {
 
 func (c *cluster) controllerAccount(m Member) Account {
 	condition := c.controllerCondition(m)
-	a := Account{DoesNotServe, condition, "It " + controllerConditions[condition].words + "."}
+	a := Account{DoesNotServe, condition, "It " + controllerMeanings[condition].words + "."}
 	if condition.Serves() {
 		a.State = Serves
 	}
@@ -211,7 +211,7 @@ func (c *cluster) controllerAccount(m Member) Account {
 
 // brokerAccount is complete after a scan of all partitions, which finds the failed disks.
 func (c *cluster) brokerAccount(id int32) Account {
-	a := Account{State: DoesNotServe, Reason: c.brokers[id]}
+	a := Account{State: DoesNotServe, Reason: c.brokerConditions[id]}
 	switch {
 	case a.Reason.Serves():
 		if a.State = Serves; c.hasFailedDisk(id) {
@@ -220,15 +220,15 @@ func (c *cluster) brokerAccount(id int32) Account {
 	case !a.Reason.Known():
 		a.State = MayServe
 	}
-	a.Detail = "It " + brokerConditions[a.Reason].words + "."
+	a.Detail = "It " + brokerMeanings[a.Reason].words + "."
 	return a
 }
 
-// leadsDead reports whether a broker has crashed and still leads, so that requests fail.
-func (c *cluster) leadsDead(id int32) bool {
-	return c.brokers[id] == query.Crashed && c.img.NumLed(id) > 0
+// isCrashedLeader reports whether a broker has crashed and still leads, so that requests fail.
+func (c *cluster) isCrashedLeader(id int32) bool {
+	return c.brokerConditions[id] == query.Crashed && c.img.NumLed(id) > 0
 }
 
 func (c *cluster) hasFailedDisk(id int32) bool {
-	return c.lostReplicas[id] || c.active.Brokers[id].FailedDirs > 0
+	return c.hasLostReplica[id] || c.active.Brokers[id].FailedDirs > 0
 }

@@ -6,7 +6,7 @@
 //	facts.go       what the image does not know
 //	accounts.go    whether a node serves; all rules use this
 //	status.go      the verdict, and the checks of controllers
-//	halves.go      the checks of controllers that work in part, and of copies
+//	controllers.go the checks of controllers that work in part, and of copies
 //	brokers.go     the checks of brokers
 //	partitions.go  the checks of partitions
 //	goals.go       the checks of the balancer

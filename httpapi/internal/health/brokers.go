@@ -33,39 +33,39 @@ var brokerChecks = []struct {
 }
 
 // checkBrokers follows the scan of the partitions, which finds failed disks.
-func (c *cluster) checkBrokers(all *checks) {
+func (c *cluster) checkBrokers(all *checkList) {
 	var waiting finding
 	for _, id := range c.active.WaitingBrokers {
 		waiting.addNode("broker", id, "it serves clients, but gets no metadata")
 	}
-	all.add("BROKER_KNOWS_LOST_RECORDS", Failure, waiting, waiting.nodes("knows", "know")+" records that are lost.",
-		waiting.do(ResetMetadata))
+	all.add("BROKER_KNOWS_LOST_RECORDS", Failure, waiting, waiting.subjectWith("knows", "know")+" records that are lost.",
+		waiting.remedyForAll(ResetMetadata))
 
 	fenced, r := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
 	c.addFencings(&fenced)
-	all.add("BROKER_FENCED", Warning, fenced, fenced.nodes("is", "are")+" fenced.",
-		r.or("If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."))
+	all.add("BROKER_FENCED", Warning, fenced, fenced.subjectWith("is", "are")+" fenced.",
+		r.withHint("If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."))
 	for _, check := range brokerChecks {
 		f, r := c.findBrokers(func(b *image.Broker) bool {
-			return !b.Fenced && slices.Contains(check.conditions, c.brokers[b.ID]) &&
-				(c.LeaderID >= 0 || c.brokers[b.ID] != query.Unheard) // without a leader, all are
+			return !b.Fenced && slices.Contains(check.conditions, c.brokerConditions[b.ID]) &&
+				(c.LeaderID >= 0 || c.brokerConditions[b.ID] != query.Unheard) // without a leader, all are
 		})
 		severity := Warning
-		if slices.ContainsFunc(f.ids, c.leadsDead) {
+		if slices.ContainsFunc(f.ids, c.isCrashedLeader) {
 			severity = Failure
 		}
-		all.add(check.code, severity, f, f.nodes(check.one, check.more)+".", r.or(check.hint))
+		all.add(check.code, severity, f, f.subjectWith(check.one, check.more)+".", r.withHint(check.hint))
 	}
 
 	broken, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })
-	all.add("BROKER_DISK_FAILED", Warning, broken, broken.nodes("has", "have")+" a failed log directory.",
-		broken.do(RepairDisk))
+	all.add("BROKER_DISK_FAILED", Warning, broken, broken.subjectWith("has", "have")+" a failed log directory.",
+		broken.remedyForAll(RepairDisk))
 	hidden, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.active.Brokers[b.ID].Unreachable })
 	all.add("EARLY_FENCING_OFF", Note, hidden, "The active controller reaches no listener of "+
 		named("broker", hidden.ids, "and")+", so a crash would only be noticed at the end of the session.",
-		hidden.do(OpenListener))
+		hidden.remedyForAll(OpenListener))
 	if c.img.NumBrokers() == 0 && c.Offset > 0 {
-		*all = append(*all, newCheck("NO_BROKERS", Note, finding{}, "No broker is registered.", do(AddBroker, "")))
+		*all = append(*all, newCheck("NO_BROKERS", Note, finding{}, "No broker is registered.", newRemedy(AddBroker, "")))
 	}
 }
 
@@ -75,21 +75,21 @@ func (c *cluster) findBrokers(which func(*image.Broker) bool) (f finding, r reme
 		if !which(b) {
 			continue
 		}
-		condition, detail := c.brokers[b.ID], whereIs(b)
+		condition, detail := c.brokerConditions[b.ID], describeLocation(b)
 		switch {
 		case condition == sharedAddress:
-			detail = c.sharers[b.ID]
+			detail = c.sharedAddresses[b.ID]
 		case b.Fenced && condition != query.Fenced:
-			detail += ", it " + brokerConditions[condition].words
+			detail += ", it " + brokerMeanings[condition].words
 		}
 		f.addNode("broker", b.ID, detail)
-		c.ask(&r, brokerConditions[condition].action, b.ID)
+		c.addBrokerStep(&r, brokerMeanings[condition].action, b.ID)
 	}
 	return f, r
 }
 
-// whereIs returns the host and the rack of a broker.
-func whereIs(b *image.Broker) string {
+// describeLocation returns the host and the rack of a broker.
+func describeLocation(b *image.Broker) string {
 	text := "no listener"
 	if len(b.EndPoints) > 0 {
 		text = fmt.Sprintf("%.255s, port %d", b.EndPoints[0].Host, b.EndPoints[0].Port)
@@ -108,13 +108,13 @@ func (c *cluster) addFencings(f *finding) {
 	found := c.History.LastFencings(f.ids[:len(f.objects)])
 	for i := range f.objects {
 		if e, ok := found.Events[f.ids[i]]; ok {
-			f.objects[i].Detail += ", since " + clock(e.Time)
+			f.objects[i].Detail += ", since " + timeText(e.Time)
 		}
 	}
 }
 
 // checkRefused names each broker once, although it tries all controllers.
-func (c *cluster) checkRefused(all *checks) {
+func (c *cluster) checkRefused(all *checkList) {
 	var refused []query.RefusedBroker
 	c.eachNode(func(_ int32, n *Node) { refused = append(refused, n.Refused...) })
 	slices.SortFunc(refused, func(a, b query.RefusedBroker) int {
@@ -124,7 +124,7 @@ func (c *cluster) checkRefused(all *checks) {
 	for _, b := range slices.CompactFunc(refused, func(a, b query.RefusedBroker) bool {
 		return a.ID == b.ID && a.Host == b.Host
 	}) {
-		f.addNode("broker", b.ID, fmt.Sprintf("from %s, last refused at %s with %s", b.Host, clock(b.Time), b.Reason))
+		f.addNode("broker", b.ID, fmt.Sprintf("from %s, last refused at %s with %s", b.Host, timeText(b.Time), b.Reason))
 	}
-	all.add("BROKER_REFUSED", Warning, f, f.nodes("is", "are")+" refused, and cannot join the cluster.", f.do(FixBroker))
+	all.add("BROKER_REFUSED", Warning, f, f.subjectWith("is", "are")+" refused, and cannot join the cluster.", f.remedyForAll(FixBroker))
 }

@@ -103,33 +103,33 @@ type cluster struct {
 	active   Node // the zero value if the active controller has said nothing
 	marginOf func(*image.Topic, *image.Partition) query.Margin
 
-	brokers      map[int32]query.Condition
-	able         map[int32]*image.Broker // those that serve, or may
-	gone         map[int32]bool          // the others
-	lagging      []int32
-	someUnknown  bool
-	sharers      map[int32]string // see findSharers
-	lostReplicas map[int32]bool   // brokers with a replica in a failed directory; a scan finds them
+	brokerConditions map[int32]query.Condition
+	usableBrokers    map[int32]*image.Broker // those that serve, or may
+	unusableBrokers  map[int32]bool          // the others
+	laggingBrokers   []int32
+	hasUnknownBroker bool
+	sharedAddresses  map[int32]string // see findSharers
+	hasLostReplica   map[int32]bool   // brokers with a replica in a failed directory; a scan finds them
 
 	lastTopic   *image.Topic // see visible
 	lastVisible bool
 
-	scope   eachPartition               // the partitions in question
-	overdue map[events.PartitionID]bool // see isOverdue
-	feeding map[int32]bool              // see feeds
-	behind  map[[2]int32]bool           // followers and leaders; see checkPairs
-	held    tally                       // the replicas that a scan has seen
+	scope                partitionIterator           // the partitions in question
+	overdue              map[events.PartitionID]bool // see isOverdue
+	leadersWithFollowers map[int32]bool              // see feeds
+	outOfSyncPairs       map[[2]int32]bool           // followers and leaders; see checkPairs
+	held                 replicaCounter              // the replicas that a scan has seen
 }
 
-type eachPartition func(func(*image.Topic, int32, *image.Partition) bool)
+type partitionIterator func(func(*image.Topic, int32, *image.Partition) bool)
 
 func newCluster(img *image.Image, f Facts, sight Sight) *cluster {
 	c := &cluster{
-		Facts: f, img: img, sight: sight, scope: img.EachPartition, able: map[int32]*image.Broker{},
-		gone: map[int32]bool{}, lostReplicas: map[int32]bool{}, feeding: map[int32]bool{},
+		Facts: f, img: img, sight: sight, scope: img.EachPartition, usableBrokers: map[int32]*image.Broker{},
+		unusableBrokers: map[int32]bool{}, hasLostReplica: map[int32]bool{}, leadersWithFollowers: map[int32]bool{},
 	}
 	c.Offset = img.EndOffset()
-	if voters, _ := c.voters(); c.count(func(m Member) bool { return m.Reachable }) < majority(voters) && !f.Led {
+	if voters, _ := c.voters(); c.countVoters(func(m Member) bool { return m.Reachable }) < majority(voters) && !f.Led {
 		c.LeaderID = -1 // it has not noticed yet
 	}
 	c.Stale = c.Stale || c.LeaderID < 0
@@ -139,7 +139,7 @@ func newCluster(img *image.Image, f Facts, sight Sight) *cluster {
 		}
 	}
 	c.findConditions()
-	c.marginOf = query.Margins(img, c.gone)
+	c.marginOf = query.Margins(img, c.unusableBrokers)
 	return c
 }
 
@@ -151,8 +151,8 @@ func (c *cluster) visible(t *image.Topic) bool {
 	return c.lastVisible
 }
 
-// count returns the number of voters with a property.
-func (c *cluster) count(has func(Member) bool) (n int) {
+// countVoters returns the number of voters with a property.
+func (c *cluster) countVoters(has func(Member) bool) (n int) {
 	for _, m := range c.Members {
 		if m.votes() && has(m) {
 			n++
@@ -163,7 +163,7 @@ func (c *cluster) count(has func(Member) bool) (n int) {
 
 // voters returns the number of all voters, and of those that can help to commit.
 func (c *cluster) voters() (all, working int) {
-	return c.count(func(Member) bool { return true }), c.count(c.works)
+	return c.countVoters(func(Member) bool { return true }), c.countVoters(c.controllerServes)
 }
 
 func majority(voters int) int { return voters/2 + 1 }

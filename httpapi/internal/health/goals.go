@@ -12,7 +12,7 @@ import (
 )
 
 // checkGoals reports on the balancer. Only the active controller knows how far it is.
-func (c *cluster) checkGoals(all *checks) {
+func (c *cluster) checkGoals(all *checkList) {
 	if c.active.Goals == nil {
 		return
 	}
@@ -34,30 +34,30 @@ func (c *cluster) checkGoals(all *checks) {
 		if query.GoalsContinued(c.img) {
 			severity = Warning
 		}
-		all.add("GOALS_PAUSED", severity, goals, "The balancer is paused: "+subject+".", do(ResumeGoals, "").or(p.Reason))
+		all.add("GOALS_PAUSED", severity, goals, "The balancer is paused: "+subject+".", newRemedy(ResumeGoals, "").withHint(p.Reason))
 		return
 	case query.GoalsReached:
 		all.add("GOALS_REACHED", Note, goals, "The balancer has reached its goals, and keeps them: "+subject+".",
-			do(EndGoals, ""))
+			newRemedy(EndGoals, ""))
 		return
 	case query.GoalsPlanning, query.GoalsMoving:
 		all.add("GOALS_RUNNING", Note, goals,
-			fmt.Sprintf("The balancer works on %s: %s.", subject, done), do(FollowGoals, "").or(p.Reason))
+			fmt.Sprintf("The balancer works on %s: %s.", subject, done), newRemedy(FollowGoals, "").withHint(p.Reason))
 	}
 	slow := namedPartitions(p.Slow())
-	all.add("GOALS_SLOW", Note, slow, "The balancer makes little progress with "+amount(slow.total, "partition")+".",
-		do(FollowGoals, ""))
+	all.add("GOALS_SLOW", Note, slow, "The balancer makes little progress with "+counted(slow.total, "partition")+".",
+		newRemedy(FollowGoals, ""))
 	if p.RateNeeded > 0 {
 		all.add("GOALS_RATE_TOO_LOW", Warning, goals,
 			fmt.Sprintf("A move of the balancer cannot catch up at %s/s.", query.BytesText(p.Rate)),
-			do(RaiseRate, "").or(fmt.Sprintf("It needs about --rate %dMiB.", p.RateNeeded>>20+1)))
+			newRemedy(RaiseRate, "").withHint(fmt.Sprintf("It needs about --rate %dMiB.", p.RateNeeded>>20+1)))
 	}
 	blocked := namedPartitions(p.Blocked)
-	summary := "The balancer cannot move " + amount(blocked.total, "partition") + "."
+	summary := "The balancer cannot move " + counted(blocked.total, "partition") + "."
 	if blocked.total == 0 && p.State == query.GoalsBlocked {
 		blocked, summary = goals, "The balancer cannot go on with "+subject+"."
 	}
-	all.add("GOALS_BLOCKED", Warning, blocked, strings.TrimSpace(summary+" "+p.Reason), do(Unblock, ""))
+	all.add("GOALS_BLOCKED", Warning, blocked, strings.TrimSpace(summary+" "+p.Reason), newRemedy(Unblock, ""))
 }
 
 func namedPartitions(list query.NamedPartitions) finding {
@@ -76,8 +76,8 @@ var goalMeanings = map[query.GoalKind]string{
 	query.GoalRelieve:   "the broker gives up enough replicas to bring its disk below the threshold",
 }
 
-// balancerMoves reports whether the reassignment of a partition is a move of the balancer.
-func (c *cluster) balancerMoves(p *partition) bool {
+// isBalancerMove reports whether the reassignment of a partition is a move of the balancer.
+func (c *cluster) isBalancerMove(p *partition) bool {
 	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(m query.RunningMove) bool {
 		return m.Partition == p.id && m.Topic == p.topic.Name
 	})
@@ -85,7 +85,7 @@ func (c *cluster) balancerMoves(p *partition) bool {
 
 // cancelHint says how to give up the reassignment of a partition.
 func (c *cluster) cancelHint(p *partition) string {
-	if c.balancerMoves(p) {
+	if c.isBalancerMove(p) {
 		return "It is a move of the balancer, which replaces a target that stays away; see `yakt goals`."
 	}
 	return "To give up the reassignment, run `kafka-reassign-partitions.sh --cancel`."
@@ -93,7 +93,7 @@ func (c *cluster) cancelHint(p *partition) string {
 
 // checkMoves finds the partitions that could do without some brokers now, but not once their move
 // has ended. That may happen between the answer and the stop.
-func (c *cluster) checkMoves(all *checks, stopping []int32) {
+func (c *cluster) checkMoves(all *checkList, stopping []int32) {
 	if c.active.Goals == nil {
 		return
 	}
@@ -115,17 +115,17 @@ func (c *cluster) checkMoves(all *checks, stopping []int32) {
 			f.addNode("broker", m.To, "a partition is moving to it")
 		}
 	}
-	all.add("STOP_DURING_MOVE", Warning, f, amount(f.total, "partition")+
-		" would lack in-sync replicas once a running move has ended.", do(PauseGoals, ""))
+	all.add("STOP_DURING_MOVE", Warning, f, counted(f.total, "partition")+
+		" would lack in-sync replicas once a running move has ended.", newRemedy(PauseGoals, ""))
 }
 
-// tally counts the replicas of each broker. A map alone would double the time of a scan.
-type tally struct {
+// replicaCounter counts the replicas of each broker. A map alone would double the time of a scan.
+type replicaCounter struct {
 	recent [256]struct{ broker, n int32 } // by the lowest byte of the id
 	older  map[int32]int
 }
 
-func (t *tally) add(broker int32) {
+func (t *replicaCounter) add(broker int32) {
 	slot := &t.recent[byte(broker)]
 	if slot.broker != broker {
 		t.older[slot.broker] += int(slot.n)
@@ -134,7 +134,7 @@ func (t *tally) add(broker int32) {
 	slot.n++
 }
 
-func (t *tally) of(broker int32) int {
+func (t *replicaCounter) of(broker int32) int {
 	if slot := t.recent[byte(broker)]; slot.broker == broker {
 		return t.older[broker] + int(slot.n)
 	}
@@ -142,12 +142,12 @@ func (t *tally) of(broker int32) int {
 }
 
 // checkRacks is only a note, because a rolling restart that sets the racks waits for the verdict ok.
-func (c *cluster) checkRacks(all *checks) {
+func (c *cluster) checkRacks(all *checkList) {
 	var f finding
 	for _, id := range query.WithoutRack(c.img, query.Drained(c.img)) {
 		f.addNode("broker", id, "new topics treat it as a rack of its own, and a rebalance is refused")
 	}
-	all.add("BROKER_WITHOUT_RACK", Note, f, f.nodes("has", "have")+" no rack, although others have one.", f.do(SetRack))
+	all.add("BROKER_WITHOUT_RACK", Note, f, f.subjectWith("has", "have")+" no rack, although others have one.", f.remedyForAll(SetRack))
 }
 
 // minImbalance is the difference in replicas that is worth a note, if it is also a fifth of the
@@ -156,7 +156,7 @@ const minImbalance = 10
 
 // checkBalance compares the brokers of each rack, because racks of different sizes force different
 // counts. It follows the scan of the partitions, and says nothing while a rebalance would have to wait.
-func (c *cluster) checkBalance(all *checks) {
+func (c *cluster) checkBalance(all *checkList) {
 	if c.active.Goals == nil || c.active.Goals.State != query.GoalsReached {
 		return
 	}
@@ -166,7 +166,7 @@ func (c *cluster) checkBalance(all *checks) {
 		if slices.ContainsFunc(c.active.Goals.Goals, drained) {
 			continue
 		}
-		if c.inDoubt(b.ID) {
+		if c.notKnownToServe(b.ID) {
 			return
 		}
 		rack := *cmp.Or(b.Rack, new(""))
@@ -177,9 +177,9 @@ func (c *cluster) checkBalance(all *checks) {
 		fullest := slices.MaxFunc(racks[rack], func(a, b int32) int { return held.of(a) - held.of(b) })
 		for _, id := range racks[rack] {
 			if most, n := held.of(fullest), held.of(id); most-n >= max(minImbalance, most/5) {
-				f.addNode("broker", id, fmt.Sprintf("it has %s, and broker %d has %d", amount(n, "replica"), fullest, most))
+				f.addNode("broker", id, fmt.Sprintf("it has %s, and broker %d has %d", counted(n, "replica"), fullest, most))
 			}
 		}
 	}
-	all.add("BROKERS_UNEVEN", Note, f, f.nodes("has", "have")+" far fewer replicas than others.", do(Rebalance, ""))
+	all.add("BROKERS_UNEVEN", Note, f, f.subjectWith("has", "have")+" far fewer replicas than others.", newRemedy(Rebalance, ""))
 }

@@ -94,7 +94,7 @@ func TestStatusShowsTheBalancer(t *testing.T) {
 }
 
 func TestTallyCountsBrokersWithTheSameLowestByte(t *testing.T) {
-	held := tally{older: map[int32]int{}}
+	held := replicaCounter{older: map[int32]int{}}
 	for _, id := range []int32{0, 256, 256, 0, 0, 7} {
 		held.add(id)
 	}

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// isNew reports whether a broker has started its replica again in another log directory. Such a
+// isNewReplica reports whether a broker has started its replica again in another log directory. Such a
 // replica may be empty, so no election relies on it.
-func (c *cluster) isNew(p *partition, id int32) bool {
-	return c.active.Brokers[id].NewDirectory && c.lostDisk(p, id)
+func (c *cluster) isNewReplica(p *partition, id int32) bool {
+	return c.active.Brokers[id].NewDirectory && c.inMissingDirectory(p, id)
 }
 
 // onFailedDisk reports whether a replica is in a directory that its broker has lost and not replaced.
 func (c *cluster) onFailedDisk(p *partition, id int32) bool {
-	return c.lostDisk(p, id) && !c.isNew(p, id)
+	return c.inMissingDirectory(p, id) && !c.isNewReplica(p, id)
 }
 
 // waitsFor returns the brokers that have to return or catch up, in the memory of scratch. An offline
@@ -23,14 +23,14 @@ func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
 	if p.state != Offline {
 		return ids
 	}
-	return slices.DeleteFunc(ids, func(id int32) bool { return c.isNew(p, id) })
+	return slices.DeleteFunc(ids, func(id int32) bool { return c.isNewReplica(p, id) })
 }
 
 // describeNew returns a sentence for each new replica of a partition, each after a space.
 func (c *cluster) describeNew(p *partition) string {
 	text := ""
 	for _, id := range p.Replicas {
-		if !c.isNew(p, id) {
+		if !c.isNewReplica(p, id) {
 			continue
 		}
 		b, _ := c.img.Broker(id)

@@ -16,8 +16,8 @@ const (
 	// stuckAfter is how long the reassignment of one partition may take. Controllers cannot see its
 	// progress.
 	stuckAfter = time.Hour
-	// maxMoving limits the reassignments whose age one answer looks up.
-	maxMoving = 1000
+	// maxAgeLookups limits the reassignments whose age one answer looks up.
+	maxAgeLookups = 1000
 )
 
 // AllStates has the states of a partition, the worst first.
@@ -56,20 +56,20 @@ type partition struct {
 
 func (p *partition) name() string { return fmt.Sprintf("%s-%d", p.topic.Name, p.id) }
 
-// judge finds the state of a partition.
-func (c *cluster) judge(t *image.Topic, id int32, in *image.Partition) partition {
+// classify finds the state of a partition.
+func (c *cluster) classify(t *image.Topic, id int32, in *image.Partition) partition {
 	p := partition{in, t, id, c.marginOf(t, in), Well}
 	switch {
 	case !p.HasLeader():
 		p.state = Offline
 	case len(p.ISR) < p.margin.Needed:
 		p.state = BelowMinISR
-	case p.Reassigning() && (c.blocked(&p) || c.isOverdue(&p)):
+	case p.Reassigning() && (c.reassignmentIsBlocked(&p) || c.isOverdue(&p)):
 		p.state = Stuck
 	case len(p.ISR) < len(p.Replicas) &&
 		slices.ContainsFunc(p.Replicas, func(id int32) bool { return !p.InISR(id) && !slices.Contains(p.Adding, id) }):
 		p.state = UnderReplicated
-	case len(p.margin.Serving) < len(p.ISR) || c.someUnknown && slices.ContainsFunc(p.ISR, c.inDoubt):
+	case len(p.margin.Serving) < len(p.ISR) || c.hasUnknownBroker && slices.ContainsFunc(p.ISR, c.notKnownToServe):
 		p.state = Uncertain
 	case p.Reassigning():
 		p.state = Reassigning
@@ -77,11 +77,11 @@ func (c *cluster) judge(t *image.Topic, id int32, in *image.Partition) partition
 	return p
 }
 
-func (c *cluster) inDoubt(broker int32) bool { return !c.brokers[broker].Serves() }
+func (c *cluster) notKnownToServe(broker int32) bool { return !c.brokerConditions[broker].Serves() }
 
 // isOverdue reports whether a reassignment has taken too long. The first call looks up all of them.
 func (c *cluster) isOverdue(p *partition) bool {
-	if c.balancerMoves(p) && c.active.Goals.Sized { // the balancer sees its progress, and reports a lack of it
+	if c.isBalancerMove(p) && c.active.Goals.Sized { // the balancer sees its progress, and reports a lack of it
 		return false
 	}
 	if c.overdue == nil && c.History != nil {
@@ -91,7 +91,7 @@ func (c *cluster) isOverdue(p *partition) bool {
 			if in.Reassigning() {
 				moving = append(moving, events.PartitionID{Topic: t.Name, Partition: id})
 			}
-			return len(moving) < maxMoving
+			return len(moving) < maxAgeLookups
 		})
 		starts := c.History.ReassignmentStarts(moving)
 		for _, id := range moving {
@@ -112,18 +112,18 @@ func (p *partition) holdsUp(id int32) bool {
 		len(p.Adding) < len(p.Removing) && !slices.Contains(p.Removing, id))
 }
 
-// blocked reports whether a reassignment waits for a replica that cannot catch up.
-func (c *cluster) blocked(p *partition) bool {
+// reassignmentIsBlocked reports whether a reassignment waits for a replica that cannot catch up.
+func (c *cluster) reassignmentIsBlocked(p *partition) bool {
 	return slices.ContainsFunc(p.Replicas, func(id int32) bool { return p.holdsUp(id) && !c.canServe(p, id) })
 }
 
 // canServe reports whether the broker and the log directory of a replica are online.
 func (c *cluster) canServe(p *partition, id int32) bool {
-	return c.able[id] != nil && !c.lostDisk(p, id)
+	return c.usableBrokers[id] != nil && !c.inMissingDirectory(p, id)
 }
 
-// lostDisk reports whether a replica is in a directory that its registered broker no longer has.
-func (c *cluster) lostDisk(p *partition, id int32) bool {
+// inMissingDirectory reports whether a replica is in a directory that its registered broker no longer has.
+func (c *cluster) inMissingDirectory(p *partition, id int32) bool {
 	b, registered := c.img.Broker(id)
 	dir, ok := p.Directory(id)
 	return registered && !(ok && b.HasOnlineDir(dir))
@@ -150,8 +150,8 @@ func (p *partition) missing(ids []int32) []int32 {
 	return ids
 }
 
-// group collects the partitions of one state.
-type group struct {
+// stateGroup collects the partitions of one state.
+type stateGroup struct {
 	listed   []Partition
 	total    int
 	waitsFor map[int32]bool
@@ -159,12 +159,12 @@ type group struct {
 	scratch  []int32
 }
 
-// groups has a group for each of AllStates.
-type groups [len(AllStates)]group
+// stateGroups has a group for each of AllStates.
+type stateGroups [len(AllStates)]stateGroup
 
-func (all *groups) of(s State) *group { return &all[slices.Index(AllStates[:], s)] }
+func (all *stateGroups) of(s State) *stateGroup { return &all[slices.Index(AllStates[:], s)] }
 
-func (c *cluster) collect(all *groups, p *partition) {
+func (c *cluster) collect(all *stateGroups, p *partition) {
 	g := all.of(p.state)
 	if g.total++; g.total == 1 {
 		g.waitsFor = map[int32]bool{}
@@ -173,13 +173,13 @@ func (c *cluster) collect(all *groups, p *partition) {
 	for _, id := range g.scratch {
 		g.waitsFor[id] = true
 	}
-	c.mend(&g.remedy, p, g.scratch)
-	if p.state == Stuck && (g.total == 1 || !c.balancerMoves(p)) {
+	c.addStepsToHeal(&g.remedy, p, g.scratch)
+	if p.state == Stuck && (g.total == 1 || !c.isBalancerMove(p)) {
 		g.remedy.hint = c.cancelHint(p)
 	}
 	for _, id := range p.Replicas {
 		if c.onFailedDisk(p, id) {
-			c.lostReplicas[id] = true
+			c.hasLostReplica[id] = true
 		}
 	}
 	if len(g.listed) < MaxListed && c.visible(p.topic) {
@@ -188,11 +188,11 @@ func (c *cluster) collect(all *groups, p *partition) {
 }
 
 // scan judges some partitions.
-func (c *cluster) scan(each eachPartition) (*groups, *nextFailure) {
-	found, next := new(groups), &nextFailure{risks: map[int32]*query.StopRisk{}}
-	c.scope, c.overdue, c.held = each, nil, tally{older: map[int32]int{}}
+func (c *cluster) scan(each partitionIterator) (*stateGroups, *nextFailure) {
+	found, next := new(stateGroups), &nextFailure{risks: map[int32]*query.StopRisk{}}
+	c.scope, c.overdue, c.held = each, nil, replicaCounter{older: map[int32]int{}}
 	each(func(t *image.Topic, id int32, in *image.Partition) bool {
-		p := c.judge(t, id, in)
+		p := c.classify(t, id, in)
 		if p.state != Well {
 			c.collect(found, &p)
 		}
@@ -206,7 +206,7 @@ func (c *cluster) scan(each eachPartition) (*groups, *nextFailure) {
 }
 
 // worst returns the first partitions of some groups, and the number of all.
-func worst(all []group) (listed []Partition, total int) {
+func worst(all []stateGroup) (listed []Partition, total int) {
 	listed = []Partition{}
 	for _, g := range all {
 		listed = append(listed, g.listed[:min(len(g.listed), MaxListed-len(listed))]...)
@@ -216,8 +216,8 @@ func worst(all []group) (listed []Partition, total int) {
 }
 
 // summary describes the partitions of a state in a sentence.
-func (g *group) summary(s State) string {
-	text := amount(g.total, "partition") + " " + s.predicate(g.total)
+func (g *stateGroup) summary(s State) string {
+	text := counted(g.total, "partition") + " " + s.predicate(g.total)
 	if len(g.waitsFor) > 0 {
 		text += ", waiting for " + named("broker", slices.Sorted(maps.Keys(g.waitsFor)), "and")
 	}
@@ -225,7 +225,7 @@ func (g *group) summary(s State) string {
 }
 
 // checkPartitions returns the worst partitions, and the number of all that are in trouble.
-func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
+func (c *cluster) checkPartitions(all *checkList) (_ []Partition, troubled int) {
 	found, next := c.scan(c.img.EachPartition)
 	check := func(code string, s State, severity Severity, hint string) {
 		g := found.of(s)
@@ -233,7 +233,7 @@ func (c *cluster) checkPartitions(all *checks) (_ []Partition, troubled int) {
 		for _, p := range g.listed {
 			f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
 		}
-		all.add(code, severity, f, g.summary(s), g.remedy.or(cmp.Or(hint, g.remedy.hint)))
+		all.add(code, severity, f, g.summary(s), g.remedy.withHint(cmp.Or(hint, g.remedy.hint)))
 	}
 	check("PARTITIONS_OFFLINE", Offline, Failure, "`yakt why TOPIC` says what an unclean election would risk.")
 	check("PARTITIONS_BELOW_MIN_ISR", BelowMinISR, Failure, "Until then, producers with acks=all fail.")
@@ -260,7 +260,7 @@ func (c *cluster) addRisk(n *nextFailure, p *partition) {
 		return
 	}
 	if len(serving) < len(p.Replicas)-len(p.Adding) {
-		c.mend(&n.missing, p, p.Replicas)
+		c.addStepsToHeal(&n.missing, p, p.Replicas)
 	}
 	harm := p.margin.Harm(p.Partition, serving[0]) // the same for each
 	for _, id := range serving {
@@ -273,12 +273,12 @@ func (c *cluster) addRisk(n *nextFailure, p *partition) {
 	}
 }
 
-func (n *nextFailure) check(all *checks) {
+func (n *nextFailure) check(all *checkList) {
 	var f finding
 	for _, id := range slices.Sorted(maps.Keys(n.risks)) {
-		f.addNode("broker", id, "without it, "+harms(*n.risks[id]))
+		f.addNode("broker", id, "without it, "+describeRisk(*n.risks[id]))
 	}
-	severity, r := Note, do(AddReplicas, "").or("Without that, a cluster is only fit for development.")
+	severity, r := Note, newRemedy(AddReplicas, "").withHint("Without that, a cluster is only fit for development.")
 	if n.missing.tasks != nil {
 		severity, r = Warning, n.missing
 	}
@@ -286,14 +286,14 @@ func (n *nextFailure) check(all *checks) {
 		fmt.Sprintf("If %s fails, partitions go offline or refuse writes.", named("broker", f.ids, "or")), r)
 }
 
-// harms describes a risk as a part of a sentence.
-func harms(r query.StopRisk) string {
+// describeRisk describes a risk as a part of a sentence.
+func describeRisk(r query.StopRisk) string {
 	var words []string
 	if r.Offline > 0 {
-		words = append(words, amount(r.Offline, "partition")+" would have no in-sync replica")
+		words = append(words, counted(r.Offline, "partition")+" would have no in-sync replica")
 	}
 	if r.BelowMinISR > 0 {
-		words = append(words, amount(r.BelowMinISR, "partition")+" would be below min.insync.replicas")
+		words = append(words, counted(r.BelowMinISR, "partition")+" would be below min.insync.replicas")
 	}
 	return joined(words, "and")
 }
@@ -302,5 +302,5 @@ func harms(r query.StopRisk) string {
 // goroutine. With the zero Facts it judges by the image alone.
 func States(img *image.Image, f Facts) func(*image.Topic, int32, *image.Partition) State {
 	c := newCluster(img, f, Sight{})
-	return func(t *image.Topic, id int32, p *image.Partition) State { return c.judge(t, id, p).state }
+	return func(t *image.Topic, id int32, p *image.Partition) State { return c.classify(t, id, p).state }
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // checkWatch reports on the brokers' disks and on the policies. It returns the disks.
-func (c *cluster) checkWatch(all *checks) []query.Disk {
+func (c *cluster) checkWatch(all *checkList) []query.Disk {
 	w := c.active.Watch
 	if w == nil {
 		return []query.Disk{}
@@ -22,17 +22,17 @@ func (c *cluster) checkWatch(all *checks) []query.Disk {
 		}
 	}
 	all.add("BROKER_DISK_FILLING", Warning, filling,
-		fmt.Sprintf("%s a disk that is at least %d %% full.", filling.nodes("has", "have"), w.Threshold), filling.do(MakeRoom))
+		fmt.Sprintf("%s a disk that is at least %d %% full.", filling.subjectWith("has", "have"), w.Threshold), filling.remedyForAll(MakeRoom))
 	for _, id := range slices.Sorted(maps.Keys(w.Unchecked)) {
 		unchecked.addNode("broker", id, fmt.Sprintf("%.500s", w.Unchecked[id]))
 	}
 	all.add("BROKER_DISKS_UNCHECKED", Note, unchecked,
-		"The disks of "+amount(unchecked.total, "broker")+" are unchecked.", do(AllowSizes, ""))
+		"The disks of "+counted(unchecked.total, "broker")+" are unchecked.", newRemedy(AllowSizes, ""))
 	for _, id := range w.Outdated {
 		outdated.addNode("controller", id, "as the active controller, it would delete protected topics and ignore limits")
 	}
-	all.add("POLICIES_UNKNOWN", Warning, outdated, outdated.nodes("runs", "run")+" a release without policies.",
-		outdated.do(Upgrade))
+	all.add("POLICIES_UNKNOWN", Warning, outdated, outdated.subjectWith("runs", "run")+" a release without policies.",
+		outdated.remedyForAll(Upgrade))
 	c.checkIntents(all, w.Intents)
 	return append([]query.Disk{}, w.Disks...)
 }
@@ -46,7 +46,7 @@ func describeDisk(d query.Disk) string {
 }
 
 // checkIntents says what the policies are about to do, and why they hold back.
-func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
+func (c *cluster) checkIntents(all *checkList, intents []query.Intent) {
 	var counting, waiting, held finding
 	var reason string
 	for _, i := range intents {
@@ -61,7 +61,7 @@ func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
 		}
 	}
 	all.add("REPAIR_PENDING", Note, counting,
-		"The policy repair.after will drain "+named("broker", counting.ids, "and")+" unless it returns.", do(HoldPolicies, ""))
+		"The policy repair.after will drain "+named("broker", counting.ids, "and")+" unless it returns.", newRemedy(HoldPolicies, ""))
 	all.add("RELIEF_PENDING", Note, waiting,
 		"The policy relieve.above waits for space that is about to be freed, before it looks at "+
 			named("broker", waiting.ids, "and")+" again.", remedy{})
@@ -72,7 +72,7 @@ func (c *cluster) checkIntents(all *checks, intents []query.Intent) {
 	if p := query.PoliciesOf(c.img, c.Time, c.sight.Topic); p.Paused {
 		off.add("goal", "automatic moves", "paused until `yakt goals --resume`")
 	} else if !p.HeldUntil.IsZero() {
-		off.add("goal", "automatic moves", "held off until "+clock(p.HeldUntil)+", or `yakt policy hold off`")
+		off.add("goal", "automatic moves", "held off until "+timeText(p.HeldUntil)+", or `yakt policy hold off`")
 	}
 	all.add("POLICIES_PAUSED", Note, off, "No policy repairs or relieves a broker at present.", remedy{})
 }

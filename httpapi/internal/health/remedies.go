@@ -142,8 +142,8 @@ type remedy struct {
 	hint  string // for the case that the steps are impossible, or do not help
 }
 
-// do returns a remedy of one action.
-func do(action Action, kind string, ids ...int32) (r remedy) {
+// newRemedy returns a remedy of one action.
+func newRemedy(action Action, kind string, ids ...int32) (r remedy) {
 	r.add(action, kind, ids...)
 	return r
 }
@@ -164,13 +164,13 @@ func (r *remedy) add(action Action, kind string, ids ...int32) {
 	}
 }
 
-func (r remedy) or(hint string) remedy {
+func (r remedy) withHint(hint string) remedy {
 	r.hint = hint
 	return r
 }
 
-// spell returns the steps of a remedy, and the text that is made from them.
-func (r remedy) spell() (steps []Step, text string) {
+// stepsAndText returns the steps of a remedy, and the text that is made from them.
+func (r remedy) stepsAndText() (steps []Step, text string) {
 	steps = []Step{}
 	var words []string
 	for _, s := range sentences {

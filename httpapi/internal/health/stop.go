@@ -30,7 +30,7 @@ func CanStop(img *image.Image, f Facts, sight Sight, ids []int32) (_ Stop, unkno
 			unknown = append(unknown, id)
 		}
 	}
-	var harmed harmed
+	var harmed stopHarm
 	if len(s.Brokers) > 0 {
 		harmed = c.findHarm(s.Brokers)
 	}
@@ -54,15 +54,15 @@ func CanStop(img *image.Image, f Facts, sight Sight, ids []int32) (_ Stop, unkno
 // Stops returns what CanStop would say about each single node. It passes over the partitions once.
 func (f Facts) Stops(img *image.Image) map[int32]NodeStop {
 	c, all := newCluster(img, f, Sight{}), map[int32]NodeStop{}
-	add := func(id int32, brokers []int32, h harmed, condition query.Condition) {
+	add := func(id int32, brokers []int32, h stopHarm, condition query.Condition) {
 		checks, answer := c.judgeStop([]int32{id}, brokers, h)
 		all[id] = NodeStop{answer, c.brief(checks, brokers != nil), condition}
 	}
 	for _, m := range f.Members {
-		add(m.ID, nil, harmed{}, c.controllerCondition(m))
+		add(m.ID, nil, stopHarm{}, c.controllerCondition(m))
 	}
-	for _, r := range query.StopRisks(img, c.gone) {
-		h := harmed{
+	for _, r := range query.StopRisks(img, c.unusableBrokers) {
+		h := stopHarm{
 			offline: finding{total: r.Offline}, below: finding{total: r.BelowMinISR},
 			uncertain: finding{total: r.Unknown},
 		}
@@ -96,16 +96,16 @@ func (c *cluster) brief(checks []Check, broker bool) string {
 }
 
 // judgeStop is the rule for a stop.
-func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, Answer) {
-	var all checks
+func (c *cluster) judgeStop(controllers, brokers []int32, h stopHarm) ([]Check, Answer) {
+	var all checkList
 	c.checkMajority(&all)
 	c.checkStopOfControllers(&all, controllers)
 	if len(brokers) > 0 {
-		all.add("STOP_TAKES_OFFLINE", Failure, h.offline, harms(query.StopRisk{Offline: h.offline.total})+".", h.remedy)
-		all.add("STOP_BELOW_MIN_ISR", Failure, h.below, harms(query.StopRisk{BelowMinISR: h.below.total})+".", h.remedy)
+		all.add("STOP_TAKES_OFFLINE", Failure, h.offline, describeRisk(query.StopRisk{Offline: h.offline.total})+".", h.remedy)
+		all.add("STOP_BELOW_MIN_ISR", Failure, h.below, describeRisk(query.StopRisk{BelowMinISR: h.below.total})+".", h.remedy)
 		all.add("MIN_ISR_UNKNOWN", Warning, h.uncertain,
-			"Only the brokers' own files have the min.insync.replicas of "+amount(h.uncertain.total, "partition")+".",
-			do(SetMinISR, ""))
+			"Only the brokers' own files have the min.insync.replicas of "+counted(h.uncertain.total, "partition")+".",
+			newRemedy(SetMinISR, ""))
 		c.checkDoubts(&all, brokers)
 		c.checkPairs(&all, brokers)
 		c.checkMoves(&all, brokers)
@@ -115,14 +115,14 @@ func (c *cluster) judgeStop(controllers, brokers []int32, h harmed) ([]Check, An
 }
 
 // checkStopOfControllers also applies if only brokers stop, because their shutdown needs a majority.
-func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
+func (c *cluster) checkStopOfControllers(all *checkList, ids []int32) {
 	stops := func(m Member) bool { return slices.Contains(ids, m.ID) }
 	voters, _ := c.voters()
-	remains := func(m Member) bool { return c.works(m) && !stops(m) }
+	remains := func(m Member) bool { return c.controllerServes(m) && !stops(m) }
 	left := 0 // the most that one leader would have
 	for _, leader := range c.Members {
 		if remains(leader) {
-			left = max(left, c.count(func(m Member) bool { return remains(m) && linked(leader, m) }))
+			left = max(left, c.countVoters(func(m Member) bool { return remains(m) && canCallEachOther(leader, m) }))
 		}
 	}
 	if c.LeaderID < 0 || left >= majority(voters) {
@@ -135,15 +135,15 @@ func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 		case !m.votes():
 		case stops(m):
 			f.addNode("controller", m.ID, "it would stop")
-		case !c.works(m):
-			f.addNode("controller", m.ID, "it "+controllerConditions[c.controllerCondition(m)].words)
-			c.bringBack(&r, m)
-		case c.count(func(other Member) bool { return remains(other) && !linked(m, other) }) > 0:
+		case !c.controllerServes(m):
+			f.addNode("controller", m.ID, "it "+controllerMeanings[c.controllerCondition(m)].words)
+			c.addControllerStep(&r, m)
+		case c.countVoters(func(other Member) bool { return remains(other) && !canCallEachOther(m, other) }) > 0:
 			f.addNode("controller", m.ID, "it and another voter that would remain cannot call each other")
 			r.add(RepairCalls, "controller", m.ID)
 		}
 	}
-	if stopping := c.count(stops); voters-stopping < majority(voters) && stopping > 1 {
+	if stopping := c.countVoters(stops); voters-stopping < majority(voters) && stopping > 1 {
 		r.add(StopFewer, "")
 	} else if voters-stopping < majority(voters) {
 		r.add(AddControllers, "")
@@ -156,13 +156,13 @@ func (c *cluster) checkStopOfControllers(all *checks, ids []int32) {
 	all.add("STOP_LOSES_MAJORITY", Failure, f, summary, r)
 }
 
-// harmed has the partitions that would suffer from a stop, and what would spare them.
-type harmed struct {
+// stopHarm has the partitions that would suffer from a stop, and what would spare them.
+type stopHarm struct {
 	offline, below, uncertain finding
 	remedy                    remedy
 }
 
-func (c *cluster) findHarm(ids []int32) (h harmed) {
+func (c *cluster) findHarm(ids []int32) (h stopHarm) {
 	found := [...]*finding{
 		query.GoesOffline: &h.offline, query.FallsBelowMinISR: &h.below, query.MayFallBelowMinISR: &h.uncertain,
 	}
@@ -171,28 +171,28 @@ func (c *cluster) findHarm(ids []int32) (h harmed) {
 		if harm == query.Harmless {
 			return true
 		}
-		p := c.judge(t, id, in)
+		p := c.classify(t, id, in)
 		if f := found[harm]; len(f.objects) < MaxListed && c.visible(t) {
-			f.add("partition", p.name(), inSync(&p))
+			f.add("partition", p.name(), describeInSync(&p))
 		} else {
 			f.total++
 		}
 		if harm != query.MayFallBelowMinISR {
-			c.spare(&h.remedy, &p, ids)
+			c.addStepsToFree(&h.remedy, &p, ids)
 		}
 		return true
 	})
 	return h
 }
 
-// spare adds to a remedy what lets a partition do without some brokers.
-func (c *cluster) spare(r *remedy, p *partition, ids []int32) {
+// addStepsToFree adds to a remedy what lets a partition do without some brokers.
+func (c *cluster) addStepsToFree(r *remedy, p *partition, ids []int32) {
 	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(ids, id) })
 	switch needed := max(p.margin.Needed, 1); {
 	case p.state == Offline:
-		c.mend(r, p, c.waitsFor(p, nil))
+		c.addStepsToHeal(r, p, c.waitsFor(p, nil))
 	case len(others) >= needed:
-		c.mend(r, p, others)
+		c.addStepsToHeal(r, p, others)
 	case len(p.Replicas) > needed:
 		r.add(StopFewer, "")
 	default:
@@ -203,25 +203,25 @@ func (c *cluster) spare(r *remedy, p *partition, ids []int32) {
 // checkDoubts finds the nodes that make the ISRs a poor guide. A broker that is neither fenced nor
 // known to serve may be dead in its ISRs. It may also lead without learning of the stop, and a
 // controlled shutdown waits for it.
-func (c *cluster) checkDoubts(all *checks, stopping []int32) {
+func (c *cluster) checkDoubts(all *checkList, stopping []int32) {
 	var f finding
 	var r remedy
 	for b := range c.img.Brokers() {
-		condition := c.brokers[b.ID]
+		condition := c.brokerConditions[b.ID]
 		if slices.Contains(c.active.WaitingBrokers, b.ID) {
 			condition = query.KnowsLostRecords
 		} else if condition.Serves() || !b.Active() || slices.Contains(stopping, b.ID) || c.LeaderID < 0 {
 			continue
 		}
-		f.addNode("broker", b.ID, "it "+brokerConditions[condition].words)
-		r.add(brokerConditions[condition].action, "broker", b.ID)
+		f.addNode("broker", b.ID, "it "+brokerMeanings[condition].words)
+		r.add(brokerMeanings[condition].action, "broker", b.ID)
 	}
 	for _, m := range c.Members {
 		switch condition := c.controllerCondition(m); {
 		case m.ID != c.LeaderID:
 		case !condition.Serves():
-			f.addNode("controller", m.ID, "it leads, but "+controllerConditions[condition].words)
-			c.bringBack(&r, m)
+			f.addNode("controller", m.ID, "it leads, but "+controllerMeanings[condition].words)
+			c.addControllerStep(&r, m)
 		case c.active.Brokers == nil:
 			f.addNode("controller", m.ID, "it leads, but does not report whether brokers have crashed or lack metadata")
 			r.add(Upgrade, "controller", m.ID)
@@ -232,13 +232,13 @@ func (c *cluster) checkDoubts(all *checks, stopping []int32) {
 
 // checkPairs finds the partitions whose followers may not be able to follow each other. The only sign is a
 // broker that serves, but is out of sync in a partition that the other one leads.
-func (c *cluster) checkPairs(all *checks, stopping []int32) {
-	if c.behind == nil {
-		c.behind = map[[2]int32]bool{}
+func (c *cluster) checkPairs(all *checkList, stopping []int32) {
+	if c.outOfSyncPairs == nil {
+		c.outOfSyncPairs = map[[2]int32]bool{}
 		c.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
 			for i := 0; len(p.ISR) < len(p.Replicas) && i < len(p.Replicas); i++ {
-				if id := p.Replicas[i]; !p.InISR(id) && !slices.Contains(p.Adding, id) && !c.gone[id] {
-					c.behind[[2]int32{id, p.Leader}] = true
+				if id := p.Replicas[i]; !p.InISR(id) && !slices.Contains(p.Adding, id) && !c.unusableBrokers[id] {
+					c.outOfSyncPairs[[2]int32{id, p.Leader}] = true
 				}
 			}
 			return true
@@ -247,7 +247,7 @@ func (c *cluster) checkPairs(all *checks, stopping []int32) {
 	var f finding
 	var r remedy
 	named := map[[2]int32]bool{}
-	for i := 0; len(c.behind) > 0 && i < len(stopping); i++ {
+	for i := 0; len(c.outOfSyncPairs) > 0 && i < len(stopping); i++ {
 		c.img.EachPartitionOfBroker(stopping[i], func(t *image.Topic, _ int32, p *image.Partition) bool {
 			if p.Leader != stopping[i] {
 				return true
@@ -255,7 +255,7 @@ func (c *cluster) checkPairs(all *checks, stopping []int32) {
 			m := c.marginOf(t, p)
 			left := slices.DeleteFunc(slices.Clone(m.Serving), func(id int32) bool { return slices.Contains(stopping, id) })
 			for _, leader := range left {
-				lost := slices.DeleteFunc(slices.Clone(left), func(id int32) bool { return !c.behind[[2]int32{id, leader}] })
+				lost := slices.DeleteFunc(slices.Clone(left), func(id int32) bool { return !c.outOfSyncPairs[[2]int32{id, leader}] })
 				if len(lost) > 0 && len(left) >= m.Needed && len(left)-len(lost) < m.Needed && !named[[2]int32{lost[0], leader}] {
 					named[[2]int32{lost[0], leader}] = true
 					f.addNode("broker", lost[0], fmt.Sprintf("it is out of sync in a partition that broker %d leads", leader))
@@ -266,11 +266,11 @@ func (c *cluster) checkPairs(all *checks, stopping []int32) {
 		})
 	}
 	all.add("STOP_NEEDS_FOLLOWER", Warning, f, "A broker may be unable to follow the next leader of a partition, "+
-		"which would then lack in-sync replicas.", r.or("If it does not, check that it can connect to that broker."))
+		"which would then lack in-sync replicas.", r.withHint("If it does not, check that it can connect to that broker."))
 }
 
-// inSync names the replicas of a partition that run and are in sync.
-func inSync(p *partition) string {
+// describeInSync names the replicas of a partition that run and are in sync.
+func describeInSync(p *partition) string {
 	switch serving := p.margin.Serving; {
 	case !p.HasLeader():
 		return "it is offline already, and could not recover"

@@ -26,12 +26,12 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 		}
 	})
 	if in, ok := t.Partition(partition); ok {
-		p := c.judge(t, partition, &in)
+		p := c.classify(t, partition, &in)
 		w.Partitions, w.Total = []Partition{c.explain(&p)}, 1
 		w.Summary = fmt.Sprintf("Partition %s %s.", p.name(), p.state.predicate(1))
 	} else {
 		w.Partitions, w.Total = worst(found[:])
-		w.Summary = fmt.Sprintf("Topic %s has %s.", t.Name, amount(t.NumPartitions(), "partition"))
+		w.Summary = fmt.Sprintf("Topic %s has %s.", t.Name, counted(t.NumPartitions(), "partition"))
 		for _, s := range AllStates {
 			if g := found.of(s); g.total > 0 {
 				w.Summary += " " + g.summary(s)
@@ -59,8 +59,8 @@ func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition i
 	return w
 }
 
-// entered has for some states the changes that lead into them. Later ones would hide the cause.
-var entered = map[State]func(events.Partition) bool{
+// leadsToState has for some states the changes that lead into them. Later ones would hide the cause.
+var leadsToState = map[State]func(events.Partition) bool{
 	Offline:         func(p events.Partition) bool { return p.Before.Leader >= 0 && p.After.Leader < 0 },
 	BelowMinISR:     shrinks,
 	UnderReplicated: shrinks,
@@ -89,7 +89,7 @@ func (c *cluster) addChanges(w *Why) {
 		if ids == nil || c.History == nil {
 			continue
 		}
-		found := c.History.LastChanges(w.Topic, ids, entered[s])
+		found := c.History.LastChanges(w.Topic, ids, leadsToState[s])
 		for i := range w.Partitions {
 			p := &w.Partitions[i]
 			if e, ok := found.Events[p.Partition]; ok {
@@ -112,14 +112,14 @@ func (c *cluster) explain(p *partition) Partition {
 	}
 	slices.Sort(e.WaitsFor)
 	var r remedy
-	c.mend(&r, p, e.WaitsFor)
+	c.addStepsToHeal(&r, p, e.WaitsFor)
 	if p.margin.Known && c.sight.Configs(p.topic.Name) {
 		e.MinISR = p.margin.Needed
 	}
 	inSync := fmt.Sprintf("%d of %s %s in sync",
-		len(p.ISR), amount(len(p.Replicas), "replica"), plural(len(p.ISR), "is", "are"))
-	doubtful := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !c.inDoubt(id) })
-	missing := c.conditions(p, e.WaitsFor)
+		len(p.ISR), counted(len(p.Replicas), "replica"), plural(len(p.ISR), "is", "are"))
+	doubtful := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !c.notKnownToServe(id) })
+	missing := c.describeReplicas(p, e.WaitsFor)
 	switch p.state {
 	case Offline:
 		c.explainOffline(p, &e)
@@ -129,7 +129,7 @@ func (c *cluster) explain(p *partition) Partition {
 		e.Reason = fmt.Sprintf("Only %s: %s.", inSync, missing)
 	case Stuck:
 		e.Reason, r.hint = fmt.Sprintf("The reassignment cannot end: %s.", missing), c.cancelHint(p)
-		if !c.blocked(p) {
+		if !c.reassignmentIsBlocked(p) {
 			e.Reason = fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
 		}
 	case Uncertain, Reassigning, Well:
@@ -139,12 +139,12 @@ func (c *cluster) explain(p *partition) Partition {
 		}
 	}
 	if p.HasLeader() && len(doubtful) > 0 {
-		e.Reason += " But " + c.conditions(p, doubtful) + "."
+		e.Reason += " But " + c.describeReplicas(p, doubtful) + "."
 	}
-	if c.leadsDead(p.Leader) {
+	if c.isCrashedLeader(p.Leader) {
 		e.Severity = Failure
 	}
-	e.Steps, e.Remedy = r.spell()
+	e.Steps, e.Remedy = r.stepsAndText()
 	return e
 }
 
@@ -159,14 +159,14 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 		return
 	case len(p.ISR)+len(p.ELR) == 0:
 		e.Reason = fmt.Sprintf("No replica is known to have all acknowledged records. Its last leader may lead "+
-			"again, but %s.", c.conditions(p, waits))
+			"again, but %s.", c.describeReplicas(p, waits))
 	case len(waits) == 1:
 		holders = named("broker", waits, "and") + " has"
-		e.Reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.condition(p, waits[0]))
+		e.Reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.describeReplica(p, waits[0]))
 	default:
 		holders = named("broker", waits, "and") + " have"
 		e.Reason = fmt.Sprintf("Only %s all acknowledged records, but %s. One of them is enough only if it has "+
-			"shut down cleanly.", holders, c.conditions(p, waits))
+			"shut down cleanly.", holders, c.describeReplicas(p, waits))
 	}
 	if last := p.LastKnownELR; len(last) == 1 && !slices.Equal(last, waits) {
 		e.Reason += fmt.Sprintf(" Its last leader was broker %d.", last[0])
@@ -176,7 +176,7 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !runs(id) })
 	flaw := "it is out of sync"
 	if len(running) == 0 {
-		running = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return c.able[id] == nil || !c.isNew(p, id) })
+		running = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return c.usableBrokers[id] == nil || !c.isNewReplica(p, id) })
 		flaw = "its replica may be empty"
 	}
 	if len(running) == 0 {
@@ -190,64 +190,64 @@ func (c *cluster) explainOffline(p *partition, e *Partition) {
 		query.Command("elect", args, "--unclean"), query.Command("elect", args, "--unclean", "--yes"))
 }
 
-// condition says what is wrong with a replica.
-func (c *cluster) condition(p *partition, id int32) string {
-	switch condition, registered := c.brokers[id]; {
+// describeReplica says what is wrong with a replica.
+func (c *cluster) describeReplica(p *partition, id int32) string {
+	switch condition, registered := c.brokerConditions[id]; {
 	case !registered:
 		return "was unregistered"
 	case c.onFailedDisk(p, id):
 		return "has lost the log directory of its replica"
 	case !condition.Serves():
-		return brokerConditions[condition].words
+		return brokerMeanings[condition].words
 	}
 	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader)
 }
 
-func (c *cluster) conditions(p *partition, ids []int32) string {
+func (c *cluster) describeReplicas(p *partition, ids []int32) string {
 	var all []string
 	for _, id := range ids[:min(len(ids), maxNamed)] {
-		all = append(all, fmt.Sprintf("broker %d %s", id, c.condition(p, id)))
+		all = append(all, fmt.Sprintf("broker %d %s", id, c.describeReplica(p, id)))
 	}
 	return joined(all, "and")
 }
 
-// mend adds to a remedy what a partition needs: the replicas that it waits for, and an ISR that serves.
-func (c *cluster) mend(r *remedy, p *partition, waits []int32) {
+// addStepsToHeal adds to a remedy what a partition needs: the replicas that it waits for, and an ISR that serves.
+func (c *cluster) addStepsToHeal(r *remedy, p *partition, waits []int32) {
 	if p.state == Offline {
-		c.mendOffline(r, p, waits)
+		c.addStepsToElect(r, p, waits)
 		return
 	}
 	for _, id := range p.ISR {
-		c.ask(r, c.repair(p, id), id)
+		c.addBrokerStep(r, c.actionForReplica(p, id), id)
 	}
 	for _, id := range waits {
 		if p.InISR(id) {
 			continue
 		}
-		action := c.repair(p, id)
+		action := c.actionForReplica(p, id)
 		// A follower that serves is not at fault if its leader feeds nobody.
-		if action == "" && !slices.Contains(p.Adding, id) && !c.inDoubt(p.Leader) && !c.feeds(p.Leader) {
+		if action == "" && !slices.Contains(p.Adding, id) && !c.notKnownToServe(p.Leader) && !c.hasInSyncFollower(p.Leader) {
 			r.add(CheckLeader, "broker", p.Leader)
 		}
 		if action == "" && p.state == Stuck && c.isOverdue(p) {
-			if action = RaiseThrottle; c.balancerMoves(p) {
+			if action = RaiseThrottle; c.isBalancerMove(p) {
 				r.add(RaiseRate, "")
 				continue
 			}
 		}
-		c.ask(r, cmp.Or(action, Wait), id)
+		c.addBrokerStep(r, cmp.Or(action, Wait), id)
 	}
 }
 
-// mendOffline asks for all brokers that may lead, not for one of them. A broker that has crashed is
+// addStepsToElect asks for all brokers that may lead, not for one of them. A broker that has crashed is
 // no longer eligible once it registers again, and only then does the controller learn that. If all
 // have crashed, the last leader is elected.
-func (c *cluster) mendOffline(r *remedy, p *partition, waits []int32) {
+func (c *cluster) addStepsToElect(r *remedy, p *partition, waits []int32) {
 	if i := slices.IndexFunc(waits, func(id int32) bool { return c.canServe(p, id) }); i >= 0 {
 		r.add(Wait, "broker", waits[i])
 		return
 	}
-	registered := func(id int32) bool { return c.brokers[id] != "" }
+	registered := func(id int32) bool { return c.brokerConditions[id] != "" }
 	needed := waits
 	switch {
 	case !slices.ContainsFunc(waits, registered):
@@ -258,32 +258,32 @@ func (c *cluster) mendOffline(r *remedy, p *partition, waits []int32) {
 	}
 	for _, id := range needed {
 		if registered(id) || !slices.ContainsFunc(p.Replicas, registered) {
-			c.ask(r, c.repair(p, id), id)
+			c.addBrokerStep(r, c.actionForReplica(p, id), id)
 		}
 	}
 }
 
-// repair returns what the broker of a replica needs, or nothing if it serves.
-func (c *cluster) repair(p *partition, id int32) Action {
-	switch condition, registered := c.brokers[id]; {
+// actionForReplica returns what the broker of a replica needs, or nothing if it serves.
+func (c *cluster) actionForReplica(p *partition, id int32) Action {
+	switch condition, registered := c.brokerConditions[id]; {
 	case !registered:
 		return Reassign
 	case c.onFailedDisk(p, id):
 		return RepairDisk
 	default:
-		return brokerConditions[condition].action
+		return brokerMeanings[condition].action
 	}
 }
 
-// feeds reports whether a follower is in sync with any partition that a broker leads.
-func (c *cluster) feeds(leader int32) bool {
-	feeds, known := c.feeding[leader]
+// hasInSyncFollower reports whether a follower is in sync with any partition that a broker leads.
+func (c *cluster) hasInSyncFollower(leader int32) bool {
+	feeds, known := c.leadersWithFollowers[leader]
 	if !known {
 		c.img.EachPartitionOfBroker(leader, func(_ *image.Topic, _ int32, p *image.Partition) bool {
 			feeds = p.Leader == leader && len(p.ISR) > 1
 			return !feeds
 		})
-		c.feeding[leader] = feeds
+		c.leadersWithFollowers[leader] = feeds
 	}
 	return feeds
 }

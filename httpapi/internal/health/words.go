@@ -12,8 +12,8 @@ import (
 // maxNamed limits the ids in a sentence.
 const maxNamed = 10
 
-// amount returns "1 broker" or "2 brokers".
-func amount(n int, noun string) string { return strconv.Itoa(n) + " " + noun + plural(n, "", "s") }
+// counted returns "1 broker" or "2 brokers".
+func counted(n int, noun string) string { return strconv.Itoa(n) + " " + noun + plural(n, "", "s") }
 
 func plural(n int, one, more string) string {
 	if n == 1 {
@@ -48,7 +48,7 @@ func joined(words []string, conjunction string) string {
 
 func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
-func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // finding collects the objects of a check.
 type finding struct {
@@ -70,38 +70,38 @@ func (f *finding) addNode(kind string, id int32, detail string) {
 	f.add(kind, strconv.Itoa(int(id)), detail)
 }
 
-// nodes names the nodes as the subject of a sentence, with a verb in one of its two forms.
-func (f *finding) nodes(one, more string) string {
+// subjectWith names the nodes as the subject of a sentence, with a verb in one of its two forms.
+func (f *finding) subjectWith(one, more string) string {
 	if len(f.ids) == 0 {
 		return ""
 	}
 	return capitalized(named(f.objects[0].Kind, f.ids, "and")) + " " + plural(len(f.ids), one, more)
 }
 
-// do returns the remedy of one action for all the nodes.
-func (f *finding) do(action Action) remedy {
+// remedyForAll returns the remedy of one action for all the nodes.
+func (f *finding) remedyForAll(action Action) remedy {
 	if len(f.ids) == 0 {
 		return remedy{}
 	}
-	return do(action, f.objects[0].Kind, f.ids...)
+	return newRemedy(action, f.objects[0].Kind, f.ids...)
 }
 
-// checks is a list that only takes checks with a finding.
-type checks []Check
+// checkList is a list that only takes checks with a finding.
+type checkList []Check
 
-func (all *checks) add(code string, severity Severity, f finding, summary string, r remedy) {
+func (all *checkList) add(code string, severity Severity, f finding, summary string, r remedy) {
 	if f.total > 0 {
 		*all = append(*all, newCheck(code, severity, f, summary, r))
 	}
 }
 
 func newCheck(code string, severity Severity, f finding, summary string, r remedy) Check {
-	steps, text := r.spell()
+	steps, text := r.stepsAndText()
 	return Check{code, severity, summary, append([]Object{}, f.objects...), f.total, text, steps}
 }
 
 // sorted returns the checks with the worst first, and the verdict.
-func (all checks) sorted() ([]Check, Severity) {
+func (all checkList) sorted() ([]Check, Severity) {
 	rank := map[Severity]int{Failure: 0, Warning: 1, Note: 2}
 	list := append([]Check{}, all...)
 	slices.SortStableFunc(list, func(a, b Check) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })

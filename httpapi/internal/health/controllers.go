@@ -30,8 +30,8 @@ func (c *cluster) member(id int32) Member {
 	return Member{}
 }
 
-// linked reports whether two members can call each other, as far as they say.
-func linked(a, b Member) bool {
+// canCallEachOther reports whether two members can call each other, as far as they say.
+func canCallEachOther(a, b Member) bool {
 	fails := func(m Member, other int32) bool {
 		return m.Node != nil && cmp.Or(m.Node.Uncalled[other], m.Node.Unheard[other]) != ""
 	}
@@ -39,7 +39,7 @@ func linked(a, b Member) bool {
 }
 
 // checkAdmitted comes first. If the node that answers is a copy, the other members are those of its original.
-func (c *cluster) checkAdmitted(all *checks) {
+func (c *cluster) checkAdmitted(all *checkList) {
 	var f finding
 	severity := Warning
 	c.eachNode(func(id int32, n *Node) {
@@ -47,11 +47,11 @@ func (c *cluster) checkAdmitted(all *checks) {
 			f.addNode("controller", id, n.Unadmitted)
 		}
 	})
-	summary := f.nodes("has", "have") + " another address than before, and no leader has admitted that."
+	summary := f.subjectWith("has", "have") + " another address than before, and no leader has admitted that."
 	if slices.Contains(f.ids, c.NodeID) {
 		severity, summary = Failure, summary+" The other checks describe the controllers at the old addresses."
 	}
-	all.add("CONTROLLER_NOT_ADMITTED", severity, f, summary, f.do(ListAddresses).or(
+	all.add("CONTROLLER_NOT_ADMITTED", severity, f, summary, f.remedyForAll(ListAddresses).withHint(
 		"If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."))
 }
 
@@ -59,7 +59,7 @@ func (c *cluster) checkAdmitted(all *checks) {
 // that reason with the same words.
 func takenForCopy(why string) bool { return strings.HasPrefix(why, "it is a copy: ") }
 
-func (c *cluster) checkLogs(all *checks) {
+func (c *cluster) checkLogs(all *checkList) {
 	var judged, differing finding
 	var r remedy
 	var hints []string
@@ -91,12 +91,12 @@ func (c *cluster) checkLogs(all *checks) {
 		}
 	})
 	all.add("CONTROLLER_SET_ASIDE", Failure, judged,
-		judged.nodes("is set aside, and takes", "are set aside, and take")+" no part in the quorum.",
-		r.or(strings.Join(hints, " ")))
-	all.add("LOGS_DIFFER", Failure, differing, "The committed logs of the controllers differ.", do(CompareLogs, ""))
+		judged.subjectWith("is set aside, and takes", "are set aside, and take")+" no part in the quorum.",
+		r.withHint(strings.Join(hints, " ")))
+	all.add("LOGS_DIFFER", Failure, differing, "The committed logs of the controllers differ.", newRemedy(CompareLogs, ""))
 }
 
-func (c *cluster) checkStuck(all *checks) {
+func (c *cluster) checkStuck(all *checkList) {
 	var f finding
 	c.eachNode(func(id int32, n *Node) {
 		if n.Stuck != "" {
@@ -107,18 +107,18 @@ func (c *cluster) checkStuck(all *checks) {
 	if slices.Contains(f.ids, c.LeaderID) {
 		severity = Failure
 	}
-	all.add("CONTROLLER_STUCK", severity, f, f.nodes("is", "are")+" stuck.", f.do(CheckDisk))
+	all.add("CONTROLLER_STUCK", severity, f, f.subjectWith("is", "are")+" stuck.", f.remedyForAll(CheckDisk))
 }
 
 // checkStrangers warns only if the quorum lacks a node. A copy beside a whole quorum does no harm.
-func (c *cluster) checkStrangers(all *checks) {
+func (c *cluster) checkStrangers(all *checkList) {
 	var moved, copies finding
 	var r remedy
 	var hint string
 	c.eachNode(func(id int32, n *Node) {
 		for _, s := range n.Strangers {
 			detail := fmt.Sprintf("controller %d refuses node %d there: %s", id, s.ID, s.Why)
-			if m := c.member(s.ID); s.Edit == "" || c.works(c.member(id)) && (m.Reachable || m.Role == "") {
+			if m := c.member(s.ID); s.Edit == "" || c.controllerServes(c.member(id)) && (m.Reachable || m.Role == "") {
 				copies.add("address", s.Address, detail)
 				continue
 			}
@@ -132,13 +132,13 @@ func (c *cluster) checkStrangers(all *checks) {
 		}
 	})
 	all.add("CONTROLLER_MOVED", Warning, moved, "A controller runs at an address at which it is not admitted.",
-		r.or(hint+"If it runs on a copy of the member's directory, stop it instead."))
+		r.withHint(hint+"If it runs on a copy of the member's directory, stop it instead."))
 	all.add("CONTROLLER_COPY", Note, copies, "A node with the ids of a member runs elsewhere, and is refused.",
-		do(StopCopy, ""))
+		newRemedy(StopCopy, ""))
 }
 
 // checkCredentials only notes one that all other voters accept, since their files may differ.
-func (c *cluster) checkCredentials(all *checks) {
+func (c *cluster) checkCredentials(all *checkList) {
 	var f, files finding
 	severity := Note
 	c.eachNode(func(id int32, n *Node) {
@@ -154,25 +154,25 @@ func (c *cluster) checkCredentials(all *checks) {
 		}
 	})
 	all.add("CREDENTIAL_REFUSED", severity, f,
-		f.nodes("calls", "call")+" other controllers with a credential that the same settings refuse.",
-		f.do(FixCredential))
+		f.subjectWith("calls", "call")+" other controllers with a credential that the same settings refuse.",
+		f.remedyForAll(FixCredential))
 	all.add("CERTIFICATE_NOT_LOADED", Warning, files,
-		files.nodes("refuses", "refuse")+" a changed key store or trust store. A restart would use it.", files.do(FixCredential))
+		files.subjectWith("refuses", "refuse")+" a changed key store or trust store. A restart would use it.", files.remedyForAll(FixCredential))
 }
 
-func (c *cluster) checkNames(all *checks) {
+func (c *cluster) checkNames(all *checkList) {
 	var f finding
 	c.eachNode(func(id int32, n *Node) {
 		for _, why := range byNode(n.Unresolved) {
 			f.addNode("controller", id, why)
 		}
 	})
-	all.add("NAME_UNRESOLVED", Warning, f, f.nodes("cannot", "cannot")+" resolve the name of another controller.",
-		f.do(RepairDNS).or("Until then, a node uses the last IP address that has worked."))
+	all.add("NAME_UNRESOLVED", Warning, f, f.subjectWith("cannot", "cannot")+" resolve the name of another controller.",
+		f.remedyForAll(RepairDNS).withHint("Until then, a node uses the last IP address that has worked."))
 }
 
 // checkCalls leaves out the calls of a node that is down, which has a check of its own.
-func (c *cluster) checkCalls(all *checks) {
+func (c *cluster) checkCalls(all *checkList) {
 	var f finding
 	heard := map[int32]bool{} // nodes that this one cannot ask, but that another node has just heard
 	c.eachNode(func(_ int32, n *Node) {
@@ -198,6 +198,6 @@ func (c *cluster) checkCalls(all *checks) {
 			f.addNode("controller", id, "it has not reached a majority yet")
 		}
 	})
-	all.add("CONTROLLER_CUT_OFF", Warning, f, f.nodes("cannot", "cannot")+" call all other controllers.",
-		f.do(RepairCalls))
+	all.add("CONTROLLER_CUT_OFF", Warning, f, f.subjectWith("cannot", "cannot")+" call all other controllers.",
+		f.remedyForAll(RepairCalls))
 }
