@@ -146,9 +146,9 @@ var defects = []struct {
 	}, "ok-means-it-works"},
 	{harness.Defect{
 		Name: "start-any-replica", // an offline partition asks for one eligible replica, which may have crashed
-		File: "httpapi/internal/health/why.go",
-		Old:  "needed = slices.Concat(waits, p.LastKnownELR)",
-		New:  "needed = waits[:1]",
+		File: "httpapi/internal/health/repairs.go",
+		Old:  "needed = slices.Concat(candidates, p.LastKnownELR)",
+		New:  "needed = candidates[:1]",
 	}, "remedies-end-their-checks"},
 	{harness.Defect{
 		Name: "keep-throttle", // a move that has ended stays in the list of throttled replicas

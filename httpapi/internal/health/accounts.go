@@ -1,8 +1,14 @@
 package health
 
+// This file decides whether a node serves, which means that recent evidence shows it to do its work. Each check asks
+// here, so that status, why and can-stop never disagree. The result is a query.Condition: the node serves, it does
+// not for some reason, or there is no evidence either way.
+//
+// The active controller reports what it has seen of each broker, such as heartbeats and fetches. This file adds what
+// the image and the other controllers know.
+
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,14 +16,15 @@ import (
 	"yakt/controller/query"
 )
 
-// Each rule asks this file whether a node serves. It adds to the active controller's accounts of
-// the brokers what the image and the other controllers know.
-
-// The conditions that only this package finds.
+// These conditions of a broker are only found by this package. The table brokerMeanings explains them.
 const (
 	sharedAddress query.Condition = "shared-address"
-	failedDisk    query.Condition = "failed-disk" // it serves from its other log directories
+	// failedDisk is that of a broker that still serves, from its other log directories.
+	failedDisk query.Condition = "failed-disk"
+)
 
+// These are the conditions of a controller. The table controllerMeanings explains them.
+const (
 	unreachable  query.Condition = "unreachable"
 	otherCluster query.Condition = "other-cluster"
 	joining      query.Condition = "joining"
@@ -30,14 +37,17 @@ const (
 	cutOff       query.Condition = "cut-off"
 )
 
-// meaning has the words for a condition, which follow the name of the node, and what ends it.
+// meaning explains a condition to an operator.
 type meaning struct {
-	words  string
+	// words describe the condition. They follow the name of the node in a sentence.
+	words string
+	// action is what ends the condition.
 	action Action
 }
 
+// brokerMeanings has each condition of a broker that this release knows.
 var brokerMeanings = map[query.Condition]meaning{
-	query.Serving:          {"serves", ""},
+	query.Serving:          {"serves", noAction},
 	failedDisk:             {"has a failed log directory", RepairDisk},
 	query.Unheard:          {"has not yet shown the active controller that it serves", Wait},
 	query.Disconnected:     {"has closed its connections to the active controller", Reconnect},
@@ -51,8 +61,9 @@ var brokerMeanings = map[query.Condition]meaning{
 	query.KnowsLostRecords: {"knows records that are lost, and gets no metadata", ResetMetadata},
 }
 
+// controllerMeanings has each condition of a controller.
 var controllerMeanings = map[query.Condition]meaning{
-	query.Serving:  {"serves", ""},
+	query.Serving:  {"serves", noAction},
 	unreachable:    {"does not answer", Start},
 	query.Starting: {"is starting, or waits for its quorum", AskReadiness},
 	otherCluster:   {"belongs to another cluster", Rejoin},
@@ -66,12 +77,20 @@ var controllerMeanings = map[query.Condition]meaning{
 	cutOff:         {"cannot call, or be called by, a majority", RepairCalls},
 }
 
-// findConditions decides for each broker whether it serves.
-func (c *cluster) findConditions() {
-	c.brokerConditions, c.sharedAddresses = map[int32]query.Condition{}, c.findSharers()
+// classifyBrokers decides for each registered broker whether it serves, and stores the results in the cluster.
+func (c *cluster) classifyBrokers() {
+	c.sharedAddresses = c.findSharedAddresses()
+	c.brokerConditions = map[int32]query.Condition{}
+	c.usableBrokers = map[int32]*image.Broker{}
+	c.unusableBrokers = map[int32]bool{}
+
 	for b := range c.img.Brokers() {
-		condition := c.conditionOf(b)
-		c.brokerConditions[b.ID], c.hasUnknownBroker = condition, c.hasUnknownBroker || !condition.Known()
+		condition := c.decideBrokerCondition(b)
+		c.brokerConditions[b.ID] = condition
+
+		if !condition.Known() {
+			c.hasUnknownBroker = true
+		}
 		if condition == query.Lagging && !b.Fenced {
 			c.laggingBrokers = append(c.laggingBrokers, b.ID)
 		}
@@ -83,72 +102,144 @@ func (c *cluster) findConditions() {
 	}
 }
 
-// conditionOf lets the image decide whether a broker is fenced, because it is newer than the facts.
-func (c *cluster) conditionOf(b *image.Broker) query.Condition {
-	seen := c.active.Brokers[b.ID].Condition
-	switch {
-	case b.Fenced && (seen == query.Starting || seen == query.Lagging):
-		return seen
-	case b.Fenced:
+// decideBrokerCondition says whether a broker serves. The image decides whether the broker is fenced or shutting
+// down, because it is newer than the facts.
+func (c *cluster) decideBrokerCondition(b *image.Broker) query.Condition {
+	if b.Fenced {
+		// The active controller may know that the process runs, and why it is still fenced.
+		reported := c.active.Brokers[b.ID].Condition
+		if reported == query.Starting || reported == query.Lagging {
+			return reported
+		}
 		return query.Fenced
-	case b.InControlledShutdown:
-		return query.Stopping
-	case b.Manual() || !c.surveyed(): // there is no process, or nobody was asked
-		seen = query.Serving
-	case slices.Contains(c.active.WaitingBrokers, b.ID):
-		return query.KnowsLostRecords
-	case seen == "" && c.active.SilentBrokers[b.ID]:
-		return query.Silent
-	case seen == "" && c.LeaderID >= 0:
-		seen = c.Fetches[b.ID]
 	}
-	switch _, understood := brokerMeanings[seen]; {
-	case !understood, seen == query.Fenced, seen == query.Starting:
+	if b.InControlledShutdown {
+		return query.Stopping
+	}
+
+	// Some evidence proves nothing: it is missing, comes from a later release, or is from before the broker was
+	// unfenced. The broker must not count as serving then, or can-stop would rely on it.
+	observed := c.observedCondition(b)
+	_, understood := brokerMeanings[observed]
+	outdated := observed == query.Fenced || observed == query.Starting
+	if !understood || outdated {
 		return query.Unheard
-	case seen.Serves() && c.sharedAddresses[b.ID] != "" && c.surveyed():
+	}
+
+	// The broker's heartbeats do not show whether clients reach it, or the other node with its address.
+	if observed.Serves() && c.sharedAddresses[b.ID] != "" && c.facts.surveyed() {
 		return sharedAddress
 	}
-	return seen
+	return observed
 }
 
-// surveyed is false for the zero Facts, with which the rules judge by the image alone.
-func (f *Facts) surveyed() bool { return f.Members != nil || !f.Time.IsZero() }
-
-// findSharers returns the active brokers that advertise the address of another node, with that
-// address. Clients reach only one of the two.
-func (c *cluster) findSharers() map[int32]string {
-	normal := strings.NewReplacer("[", "", "]", "", "localhost:", "127.0.0.1:")
-	controllers, brokers, sharers := map[string]bool{}, map[string]int32{}, map[int32]string{}
-	for _, m := range c.Members {
-		controllers[normal.Replace(strings.ToLower(m.Address))] = true
+// observedCondition returns what the facts say about an unfenced broker, or "" if they say nothing.
+func (c *cluster) observedCondition(b *image.Broker) query.Condition {
+	// A broker that was registered by hand has no process, and without a survey nobody was asked. In both cases
+	// the image is all that there is to go by.
+	if b.Manual() || !c.facts.surveyed() {
+		return query.Serving
 	}
+	if slices.Contains(c.active.WaitingBrokers, b.ID) {
+		return query.KnowsLostRecords
+	}
+
+	reported := c.active.Brokers[b.ID].Condition
+	if reported != "" {
+		return reported
+	}
+
+	// A leader of an earlier release reports no conditions, but only silence and the positions in the log.
+	if c.active.SilentBrokers[b.ID] {
+		return query.Silent
+	}
+	if c.hasLeader() {
+		return c.facts.Fetches[b.ID]
+	}
+	return ""
+}
+
+// findSharedAddresses returns the active brokers that advertise the address of another broker or of a controller,
+// with that address. Clients reach only one of the two nodes.
+func (c *cluster) findSharedAddresses() map[int32]string {
+	// Addresses count as equal whatever their case, their brackets and their name for the local host.
+	spellings := strings.NewReplacer("[", "", "]", "", "localhost:", "127.0.0.1:")
+	normalize := func(address string) string { return spellings.Replace(strings.ToLower(address)) }
+
+	ofController := map[string]bool{}
+	for _, m := range c.facts.Members {
+		ofController[normalize(m.Address)] = true
+	}
+
+	shared := map[int32]string{}
+	brokerAt := map[string]int32{}
 	for b := range c.img.Brokers() {
 		if !b.Active() {
 			continue
 		}
-		for _, e := range b.EndPoints {
-			addr := fmt.Sprintf("%.255s:%d", e.Host, e.Port)
-			key := normal.Replace(strings.ToLower(addr))
-			if other, taken := brokers[key]; taken && other != b.ID {
-				sharers[other], sharers[b.ID] = addr, addr
-			} else if controllers[key] && !b.Manual() {
-				sharers[b.ID] = addr
+		for _, endpoint := range b.EndPoints {
+			address := fmt.Sprintf("%.255s:%d", endpoint.Host, endpoint.Port)
+			key := normalize(address)
+
+			other, taken := brokerAt[key]
+			if taken && other != b.ID {
+				shared[other] = address
+				shared[b.ID] = address
+			} else if ofController[key] && !b.Manual() {
+				shared[b.ID] = address
 			}
-			brokers[key] = b.ID
+			brokerAt[key] = b.ID
 		}
 	}
-	return sharers
+	return shared
 }
 
-// controllerCondition says whether a member can help to commit a change.
+// isRegistered reports whether the image has a broker with this id. A partition may name one that it has not.
+func (c *cluster) isRegistered(broker int32) bool {
+	_, registered := c.brokerConditions[broker]
+	return registered
+}
+
+// notKnownToServe reports whether a broker does not serve, or there is no evidence that it does.
+func (c *cluster) notKnownToServe(broker int32) bool { return !c.brokerConditions[broker].Serves() }
+
+// isCrashedLeader reports whether a broker has crashed and still leads partitions, so that requests to them fail.
+func (c *cluster) isCrashedLeader(broker int32) bool {
+	return c.brokerConditions[broker] == query.Crashed && c.img.NumLed(broker) > 0
+}
+
+// hasFailedDisk reports whether the replicas of a broker, or its heartbeats, show a failed log directory. The replicas
+// only count after a scan.
+func (c *cluster) hasFailedDisk(broker int32) bool {
+	return c.hasLostReplica[broker] || c.active.Brokers[broker].FailedDirs > 0
+}
+
+// brokerAccount returns a broker's condition as an answer shows it. It only knows of all failed disks after a scan of
+// all partitions.
+func (c *cluster) brokerAccount(broker int32) Account {
+	condition := c.brokerConditions[broker]
+	state := DoesNotServe
+	switch {
+	case condition.Serves():
+		state = Serves
+		if c.hasFailedDisk(broker) {
+			condition = failedDisk
+		}
+	case !condition.Known():
+		state = MayServe
+	}
+	return Account{State: state, Reason: condition, Detail: "It " + brokerMeanings[condition].words + "."}
+}
+
+// controllerCondition says whether a member can help to commit a change. Of several reasons against that, it returns
+// the first one below.
 func (c *cluster) controllerCondition(m Member) query.Condition {
 	switch {
-	case m.Node != nil && m.Node.SetAside != "":
+	case m.isSetAside():
 		return setAside
 	case !m.votes():
 		return joining
-	case m.Expired,
-		m.Node != nil && slices.ContainsFunc(slices.Collect(maps.Values(m.Node.Certificates)), c.Time.After):
+	case c.hasExpiredCertificate(m):
 		return expired
 	case m.OtherCluster:
 		return otherCluster
@@ -160,7 +251,7 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 		return diskFull
 	case m.Node != nil && m.Node.Stuck != "":
 		return stuck
-	case c.LeaderID < 0:
+	case !c.hasLeader():
 		return noLeader
 	case m.Node != nil && m.Node.CutOff:
 		return cutOff
@@ -170,65 +261,49 @@ func (c *cluster) controllerCondition(m Member) query.Condition {
 	return query.Serving
 }
 
+// isActivating reports whether a member has won the election, but is not the active controller yet.
 func (c *cluster) isActivating(m Member) bool {
-	return m.ID == c.LeaderID && m.Node != nil && !m.Node.Active
+	return m.ID == c.facts.LeaderID && m.Node != nil && !m.Node.Active
 }
 
+// controllerServes reports whether a member can help to commit a change.
 func (c *cluster) controllerServes(m Member) bool { return c.controllerCondition(m).Serves() }
 
-// addBrokerStep adds an action for a broker to a remedy. A controlled shutdown cannot end before the other
-// brokers have learned of it, so those that lack metadata are a part of the same remedy.
-func (c *cluster) addBrokerStep(r *remedy, action Action, broker int32) {
-	if action == Wait && c.LeaderID < 0 && len(c.Members) > 0 { // no ISR can change without a leader
-		for _, m := range c.Members {
-			c.addControllerStep(r, m)
-		}
-		return
+// controllerAccount returns a member's condition as an answer shows it.
+func (c *cluster) controllerAccount(m Member) Account {
+	condition := c.controllerCondition(m)
+	state := DoesNotServe
+	if condition.Serves() {
+		state = Serves
 	}
-	r.add(action, "broker", broker)
-	if len(c.laggingBrokers) > 0 && c.brokerConditions[broker] == query.Stopping {
-		r.add(Reconnect, "broker", c.laggingBrokers...)
-	}
+	return Account{State: state, Reason: condition, Detail: "It " + controllerMeanings[condition].words + "."}
 }
 
-// addControllerStep adds to a remedy what a member needs to serve.
-func (c *cluster) addControllerStep(r *remedy, m Member) {
+// addControllerStep adds to a remedy what a member needs in order to serve. It adds nothing if the member serves.
+func (c *cluster) addControllerStep(fix *remedy, m Member) {
 	action := controllerMeanings[c.controllerCondition(m)].action
 	if m.Node != nil && takenForCopy(m.Node.SetAside) {
 		action = Readmit
 	}
-	r.add(action, "controller", m.ID)
+	fix.add(action, kindController, m.ID)
 }
 
-func (c *cluster) controllerAccount(m Member) Account {
-	condition := c.controllerCondition(m)
-	a := Account{DoesNotServe, condition, "It " + controllerMeanings[condition].words + "."}
-	if condition.Serves() {
-		a.State = Serves
-	}
-	return a
-}
-
-// brokerAccount is complete after a scan of all partitions, which finds the failed disks.
-func (c *cluster) brokerAccount(id int32) Account {
-	a := Account{State: DoesNotServe, Reason: c.brokerConditions[id]}
-	switch {
-	case a.Reason.Serves():
-		if a.State = Serves; c.hasFailedDisk(id) {
-			a.Reason = failedDisk
+// addBrokerStep adds an action for a broker to a remedy, with whatever else has to happen for that action to help.
+func (c *cluster) addBrokerStep(fix *remedy, action Action, broker int32) {
+	// No ISR can change without a leader, so waiting for the broker would not help. The controllers come first.
+	quorumIsDown := !c.hasLeader() && len(c.facts.Members) > 0
+	if action == Wait && quorumIsDown {
+		for _, m := range c.facts.Members {
+			c.addControllerStep(fix, m)
 		}
-	case !a.Reason.Known():
-		a.State = MayServe
+		return
 	}
-	a.Detail = "It " + brokerMeanings[a.Reason].words + "."
-	return a
-}
 
-// isCrashedLeader reports whether a broker has crashed and still leads, so that requests fail.
-func (c *cluster) isCrashedLeader(id int32) bool {
-	return c.brokerConditions[id] == query.Crashed && c.img.NumLed(id) > 0
-}
+	fix.add(action, kindBroker, broker)
 
-func (c *cluster) hasFailedDisk(id int32) bool {
-	return c.hasLostReplica[id] || c.active.Brokers[id].FailedDirs > 0
+	// A controlled shutdown cannot end before the other brokers have learned of it, so those that lack metadata
+	// are a part of the same remedy.
+	if len(c.laggingBrokers) > 0 && c.brokerConditions[broker] == query.Stopping {
+		fix.add(Reconnect, kindBroker, c.laggingBrokers...)
+	}
 }

@@ -1,21 +1,45 @@
-// Package health answers three questions: is the cluster well, why is a partition not, and what
-// would a stop break. The answers are pure functions of the image and of Facts. The routes send
+// Package health answers three questions: is the cluster well (Status), why is a partition not (Explain), and what
+// would a stop break (CanStop). The answers are pure functions of the metadata image and of Facts. The routes send
 // them as JSON, and the commands and the web page only show them.
 //
-//	answers.go     the answers
-//	facts.go       what the image does not know
-//	accounts.go    whether a node serves; all rules use this
-//	status.go      the verdict, and the checks of controllers
-//	controllers.go the checks of controllers that work in part, and of copies
-//	brokers.go     the checks of brokers
-//	partitions.go  the checks of partitions
-//	goals.go       the checks of the balancer
-//	policies.go    the checks of the brokers' disks, and of what policies are about to do
-//	why.go         the explanation of one partition
-//	stop.go        whether nodes can stop
-//	remedies.go    what to do, as data and in words
-//	words.go       sentences and bounded lists
+// The input, the output, and what all checks share:
+//
+//	answers.go         the answers
+//	facts.go           what the image does not know
+//	cluster.go         the image and the facts together, as the checks see them
+//	accounts.go        whether a node serves; all checks use this
+//	states.go          the state of one partition
+//	newdirectories.go  whether a replica is on a failed disk, or on a new one
+//	scan.go            the pass over all partitions
+//	checks.go          collects what the checks find
+//	remedies.go        what to do, as data and in words
+//	repairs.go         which remedy a partition needs
+//	words.go           parts of sentences
+//
+// The three questions:
+//
+//	status.go          the verdict, and the order of its checks
+//	why.go             the explanation of partitions
+//	stop.go            whether nodes can stop
+//
+// The checks:
+//
+//	quorum.go          whether the controllers have a majority, and one log
+//	controllers.go     controllers that are down, behind or otherwise unwell
+//	network.go         the addresses of controllers, and their calls to each other
+//	credentials.go     the certificates and passwords of controllers
+//	brokers.go         brokers
+//	partitions.go      partitions
+//	goals.go           the balancer
+//	policies.go        the brokers' disks, and what policies are about to do
+//	stopchecks.go      the reasons against a stop
+//
+// A check is one method of cluster, which adds its code to a checkList if it finds something. To add a check, write
+// that method, call it from statusChecks or judgeStop, and describe its code in docs/health.md.
 package health
+
+// This file has the answers as HTTP sends them. The tags doc and enum go into the OpenAPI description. An ISR is the
+// set of a partition's in-sync replicas, and an ELR that of its eligible leader replicas (KIP-966).
 
 import (
 	"time"
@@ -30,15 +54,19 @@ const MaxListed = 100
 // Severity says how bad something is.
 type Severity string
 
-// The severities. A Note is a limit of the cluster's design, and leaves the verdict OK.
+// The severities, the mildest first.
 const (
-	OK      Severity = "ok"
-	Note    Severity = "note"
-	Warning Severity = "warning" // clients are served, but someone should act
-	Failure Severity = "failure" // some requests fail
+	// OK says that nothing is wrong.
+	OK Severity = "ok"
+	// Note points something out, such as a limit of the cluster's design. It leaves the verdict OK.
+	Note Severity = "note"
+	// Warning says that clients are served, but that someone should act.
+	Warning Severity = "warning"
+	// Failure says that some requests fail.
+	Failure Severity = "failure"
 )
 
-// Source says where an answer comes from.
+// Source says which node has given an answer, and how current its metadata was.
 type Source struct {
 	NodeID   int32     `json:"nodeId" doc:"The node that has answered."`
 	LeaderID int32     `json:"leaderId" doc:"-1: no majority."`
@@ -47,7 +75,7 @@ type Source struct {
 	Stale    bool      `json:"stale" doc:"The node may lack the newest metadata."`
 }
 
-// Report is the health of a cluster.
+// Report is the health of a cluster, as Status returns it.
 type Report struct {
 	Verdict   Severity `json:"verdict" enum:"ok,warning,failure"`
 	Summary   string   `json:"summary"`
@@ -61,7 +89,7 @@ type Report struct {
 	Partitions  []Partition  `json:"partitions" doc:"Those in trouble, the worst first."`
 }
 
-// Check is one finding.
+// Check is what one check has found, with its remedy. Total counts all objects, and Objects lists the first ones.
 type Check struct {
 	Code     string   `json:"code" doc:"Stable, such as PARTITIONS_OFFLINE."`
 	Severity Severity `json:"severity" enum:"note,warning,failure"`
@@ -79,7 +107,7 @@ type Step struct {
 	IDs    []int32 `json:"ids"`
 }
 
-// Service says whether a node serves.
+// Service says whether a node serves, which means that recent evidence shows it to do its work.
 type Service string
 
 // What is known about a node. Without evidence it is MayServe.
@@ -130,18 +158,25 @@ type Counts struct {
 	Troubled       int `json:"troubled" doc:"Partitions whose state is under-replicated or worse."`
 }
 
-// State is the worst that holds for a partition.
+// State says how a partition is doing. If several states apply, the partition has the worst of them.
 type State string
 
 // The states, the worst first.
 const (
-	Offline         State = "offline"
-	BelowMinISR     State = "below-min-isr"
-	Stuck           State = "reassignment-stuck"
+	// Offline says that the partition has no leader.
+	Offline State = "offline"
+	// BelowMinISR says that the ISR is smaller than min.insync.replicas, so producers with acks=all fail.
+	BelowMinISR State = "below-min-isr"
+	// Stuck says that a reassignment waits for a replica that cannot catch up, or has taken too long.
+	Stuck State = "reassignment-stuck"
+	// UnderReplicated says that a replica is out of sync, other than one that a reassignment adds.
 	UnderReplicated State = "under-replicated"
-	Uncertain       State = "uncertain" // no replica is missing, but one in the ISR may not serve
-	Reassigning     State = "reassigning"
-	Well            State = "ok"
+	// Uncertain says that no replica is missing, but that one in the ISR may not serve.
+	Uncertain State = "uncertain"
+	// Reassigning says that a reassignment is running, and nothing else is wrong.
+	Reassigning State = "reassigning"
+	// Well says that all replicas are in sync, on brokers that serve.
+	Well State = "ok"
 )
 
 // Partition explains the state of a partition.
@@ -160,12 +195,13 @@ type Partition struct {
 	ELR      []int32 `json:"eligibleLeaderReplicas"`
 	MinISR   int     `json:"minIsr,omitzero" doc:"Missing: unknown, or the caller may not describe configs."`
 
-	// WaitsFor has the brokers that have to return or catch up. If it is offline, one is enough,
-	// provided that it has shut down cleanly.
+	// WaitsFor has the brokers that have to return or catch up. If the partition is offline, one of them is
+	// enough, provided that this broker has shut down cleanly.
 	WaitsFor []int32 `json:"waitsFor"`
-	// UncleanElection says what such an election would risk. Only offline partitions have it.
+	// UncleanElection says what an unclean election would risk. Only offline partitions have it.
 	UncleanElection string `json:"uncleanElection,omitzero"`
-	// LastChange has led to the state. Only Why has it, unless it is older than the history.
+	// LastChange is the change that has led to the state. Only Explain sets it, and only if the history reaches
+	// back that far.
 	LastChange *Change `json:"lastChange,omitzero"`
 }
 
@@ -177,16 +213,17 @@ type Change struct {
 	Broker int32     `json:"broker" doc:"That has caused it; -1: none."`
 }
 
-// Why explains the partitions of a topic.
+// Why explains the partitions of a topic, as Explain returns it.
 type Why struct {
 	Verdict Severity `json:"verdict" enum:"ok,warning,failure"`
 	Summary string   `json:"summary"`
 	Topic   string   `json:"topic"`
 	Source
-	// Partitions has the one that was asked for. Otherwise it has the worst that are not ok.
+	// Partitions has the partition that was asked for. For a whole topic, it has the worst that are not ok.
 	Partitions []Partition `json:"partitions"`
 	Total      int         `json:"total"`
-	// HistoryBegins is set if the change of a partition is older than the history.
+	// HistoryBegins is the time back to which the history reaches. It is only set if the last change of a
+	// partition is older than that.
 	HistoryBegins time.Time `json:"historyBegins,omitzero"`
 }
 
@@ -200,20 +237,22 @@ const (
 	Unknown Answer = "unknown"
 )
 
-// Stop says what would happen if some nodes stopped together.
+// Stop says what would happen if some nodes stopped together, as CanStop returns it.
 type Stop struct {
 	Answer      Answer  `json:"answer" enum:"yes,no,unknown"`
 	Summary     string  `json:"summary"`
 	Brokers     []int32 `json:"brokers"`
 	Controllers []int32 `json:"controllers"`
 	Source
-	// Checks has the reasons against it. A failure means no, and a warning means unknown.
+	// Checks has the reasons against the stop. A failure means no, and a warning means unknown.
 	Checks []Check `json:"checks"`
 }
 
 // NodeStop is the answer for the stop of one node, in short. Controllers send it as JSON.
 type NodeStop struct {
-	Answer    Answer          `json:"answer"`
-	Why       string          `json:"why"`
+	Answer Answer `json:"answer"`
+	// Why is the reason for the answer, as a part of a sentence.
+	Why string `json:"why"`
+	// Condition says whether the node serves at present, or why it does not.
 	Condition query.Condition `json:"condition"`
 }

@@ -1,5 +1,9 @@
 package health
 
+// This file checks the brokers. accounts.go has already decided for each of them whether it serves, or why not;
+// the checks here group the brokers by that condition. A fenced broker is registered, but may neither lead nor join
+// an ISR (KIP-631).
+
 import (
 	"cmp"
 	"fmt"
@@ -9,86 +13,208 @@ import (
 	"yakt/controller/query"
 )
 
-// brokerChecks has the check for each condition of a broker that is not fenced.
-var brokerChecks = []struct {
-	code       string
-	conditions []query.Condition
-	one, more  string
-	hint       string
-}{
-	{"BROKER_CRASHED", []query.Condition{query.Crashed}, "has crashed", "have crashed",
-		"A broker is fenced at the end of its session at the latest."},
-	{"BROKER_SILENT", []query.Condition{query.Silent},
-		"has stopped sending heartbeats", "have stopped sending heartbeats",
-		"A broker is fenced at the end of its session."},
-	{"BROKER_LAGGING", []query.Condition{query.Lagging}, "lacks current metadata", "lack current metadata",
-		"Heartbeats arrive, so look for a path that drops large packets (MTU), a slow disk or an overloaded process."},
-	{"BROKER_ADDRESS_SHARED", []query.Condition{sharedAddress},
-		"advertises the address of another node", "advertise the address of another node", ""},
-	{"BROKER_STOPPING", []query.Condition{query.Stopping}, "is shutting down", "are shutting down",
-		"Let the shutdown end first; it waits until all other brokers have current metadata."},
-	{"BROKER_UNKNOWN", []query.Condition{query.Unheard, query.Disconnected},
-		"is not known to serve", "are not known to serve",
-		"After a change of the active controller, this ends within two heartbeats."},
+// checkLostMetadata fails if brokers have metadata records that the controllers lack, as after a restore from a
+// backup. The copy of such a broker may be the only one, so the remedy warns against a restart.
+func (c *cluster) checkLostMetadata(checks *checkList) {
+	var found finding
+	for _, id := range c.active.WaitingBrokers {
+		found.addNode(kindBroker, id, "it serves clients, but gets no metadata")
+	}
+
+	summary := found.subjectWith("knows", "know") + " records that are lost."
+	checks.add("BROKER_KNOWS_LOST_RECORDS", Failure, found, summary, found.remedyForAll(ResetMetadata))
 }
 
-// checkBrokers follows the scan of the partitions, which finds failed disks.
-func (c *cluster) checkBrokers(all *checkList) {
-	var waiting finding
-	for _, id := range c.active.WaitingBrokers {
-		waiting.addNode("broker", id, "it serves clients, but gets no metadata")
-	}
-	all.add("BROKER_KNOWS_LOST_RECORDS", Failure, waiting, waiting.subjectWith("knows", "know")+" records that are lost.",
-		waiting.remedyForAll(ResetMetadata))
+// checkFencedBrokers warns of fenced brokers, and says since when they are fenced.
+func (c *cluster) checkFencedBrokers(checks *checkList) {
+	found := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
+	c.addFencingTimes(&found)
 
-	fenced, r := c.findBrokers(func(b *image.Broker) bool { return b.Fenced })
-	c.addFencings(&fenced)
-	all.add("BROKER_FENCED", Warning, fenced, fenced.subjectWith("is", "are")+" fenced.",
-		r.withHint("If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."))
-	for _, check := range brokerChecks {
-		f, r := c.findBrokers(func(b *image.Broker) bool {
-			return !b.Fenced && slices.Contains(check.conditions, c.brokerConditions[b.ID]) &&
-				(c.LeaderID >= 0 || c.brokerConditions[b.ID] != query.Unheard) // without a leader, all are
+	fix := c.remedyForBrokers(found.ids)
+	fix.hint = "If a broker is gone for good, run `yakt drain ID` and then `yakt unregister ID`."
+	checks.add("BROKER_FENCED", Warning, found, found.subjectWith("is", "are")+" fenced.", fix)
+}
+
+// addFencingTimes adds to each listed broker the time of its last fencing, if the history has that.
+func (c *cluster) addFencingTimes(found *finding) {
+	if c.facts.History == nil || found.total == 0 {
+		return
+	}
+
+	// Each broker was found once, so the ids are in the same order as the objects.
+	listed := found.ids[:len(found.objects)]
+	fencings := c.facts.History.LastFencings(listed)
+	for i, id := range listed {
+		if fencing, ok := fencings.Events[id]; ok {
+			found.objects[i].Detail += ", since " + timeText(fencing.Time)
+		}
+	}
+}
+
+// unfencedBrokerChecks has the checks for brokers that are not fenced, and yet are not known to serve.
+var unfencedBrokerChecks = []struct {
+	code string
+	// conditions has the conditions of the brokers that the check finds.
+	conditions []query.Condition
+	// singular and plural follow the names of those brokers in the summary.
+	singular, plural string
+	// hint ends the remedy.
+	hint string
+}{
+	{
+		code:       "BROKER_CRASHED",
+		conditions: []query.Condition{query.Crashed},
+		singular:   "has crashed",
+		plural:     "have crashed",
+		hint:       "A broker is fenced at the end of its session at the latest.",
+	},
+	{
+		code:       "BROKER_SILENT",
+		conditions: []query.Condition{query.Silent},
+		singular:   "has stopped sending heartbeats",
+		plural:     "have stopped sending heartbeats",
+		hint:       "A broker is fenced at the end of its session.",
+	},
+	{
+		code:       "BROKER_LAGGING",
+		conditions: []query.Condition{query.Lagging},
+		singular:   "lacks current metadata",
+		plural:     "lack current metadata",
+		hint:       "Heartbeats arrive, so look for a path that drops large packets (MTU), a slow disk or an overloaded process.",
+	},
+	{
+		code:       "BROKER_ADDRESS_SHARED",
+		conditions: []query.Condition{sharedAddress},
+		singular:   "advertises the address of another node",
+		plural:     "advertise the address of another node",
+	},
+	{
+		code:       "BROKER_STOPPING",
+		conditions: []query.Condition{query.Stopping},
+		singular:   "is shutting down",
+		plural:     "are shutting down",
+		hint:       "Let the shutdown end first; it waits until all other brokers have current metadata.",
+	},
+	{
+		code:       "BROKER_UNKNOWN",
+		conditions: []query.Condition{query.Unheard, query.Disconnected},
+		singular:   "is not known to serve",
+		plural:     "are not known to serve",
+		hint:       "After a change of the active controller, this ends within two heartbeats.",
+	},
+}
+
+// checkUnfencedBrokers runs the unfencedBrokerChecks. Each is a warning, unless it finds a crashed broker that still
+// leads. The partitions of that broker serve nobody until it is fenced, so that is a failure.
+func (c *cluster) checkUnfencedBrokers(checks *checkList) {
+	for _, check := range unfencedBrokerChecks {
+		found := c.findBrokers(func(b *image.Broker) bool {
+			// Without an active controller all brokers are unheard, which says nothing about any of them.
+			condition := c.brokerConditions[b.ID]
+			if condition == query.Unheard && !c.hasLeader() {
+				return false
+			}
+			return !b.Fenced && slices.Contains(check.conditions, condition)
 		})
+
 		severity := Warning
-		if slices.ContainsFunc(f.ids, c.isCrashedLeader) {
+		if slices.ContainsFunc(found.ids, c.isCrashedLeader) {
 			severity = Failure
 		}
-		all.add(check.code, severity, f, f.subjectWith(check.one, check.more)+".", r.withHint(check.hint))
-	}
-
-	broken, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })
-	all.add("BROKER_DISK_FAILED", Warning, broken, broken.subjectWith("has", "have")+" a failed log directory.",
-		broken.remedyForAll(RepairDisk))
-	hidden, _ := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.active.Brokers[b.ID].Unreachable })
-	all.add("EARLY_FENCING_OFF", Note, hidden, "The active controller reaches no listener of "+
-		named("broker", hidden.ids, "and")+", so a crash would only be noticed at the end of the session.",
-		hidden.remedyForAll(OpenListener))
-	if c.img.NumBrokers() == 0 && c.Offset > 0 {
-		*all = append(*all, newCheck("NO_BROKERS", Note, finding{}, "No broker is registered.", newRemedy(AddBroker, "")))
+		summary := found.subjectWith(check.singular, check.plural) + "."
+		checks.add(check.code, severity, found, summary, c.remedyForBrokers(found.ids).withHint(check.hint))
 	}
 }
 
-// findBrokers returns some brokers, with the remedy of their conditions.
-func (c *cluster) findBrokers(which func(*image.Broker) bool) (f finding, r remedy) {
+// checkFailedDisks warns of unfenced brokers with a failed log directory. It must run after the scan of the
+// partitions, which finds the replicas in such directories.
+func (c *cluster) checkFailedDisks(checks *checkList) {
+	found := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.hasFailedDisk(b.ID) })
+
+	summary := found.subjectWith("has", "have") + " a failed log directory."
+	checks.add("BROKER_DISK_FAILED", Warning, found, summary, found.remedyForAll(RepairDisk))
+}
+
+// checkEarlyFencing notes the brokers whose listeners the active controller cannot reach. It could not tell that such
+// a broker has crashed, and so would not fence it before its session ends.
+func (c *cluster) checkEarlyFencing(checks *checkList) {
+	found := c.findBrokers(func(b *image.Broker) bool { return !b.Fenced && c.active.Brokers[b.ID].Unreachable })
+
+	summary := "The active controller reaches no listener of " + nameAll(kindBroker, found.ids) +
+		", so a crash would only be noticed at the end of the session."
+	checks.add("EARLY_FENCING_OFF", Note, found, summary, found.remedyForAll(OpenListener))
+}
+
+// checkNoBrokers notes that no broker has registered. A node without any metadata cannot know that.
+func (c *cluster) checkNoBrokers(checks *checkList) {
+	hasMetadata := c.facts.Offset > 0
+	if hasMetadata && c.img.NumBrokers() == 0 {
+		checks.addAlways("NO_BROKERS", Note, finding{}, "No broker is registered.", newRemedy(AddBroker, noNode))
+	}
+}
+
+// checkRefusedBrokers warns of brokers that a controller has lately refused.
+func (c *cluster) checkRefusedBrokers(checks *checkList) {
+	var refusals []query.RefusedBroker
+	for _, node := range c.reports() {
+		refusals = append(refusals, node.Refused...)
+	}
+
+	// A broker tries all controllers, so several may report it. Only the latest refusal of each id and host stays.
+	slices.SortFunc(refusals, func(a, b query.RefusedBroker) int {
+		latestFirst := b.Time.Compare(a.Time)
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Host, b.Host), latestFirst)
+	})
+	refusals = slices.CompactFunc(refusals, func(a, b query.RefusedBroker) bool {
+		return a.ID == b.ID && a.Host == b.Host
+	})
+
+	var found finding
+	for _, refusal := range refusals {
+		detail := fmt.Sprintf("from %s, last refused at %s with %s", refusal.Host, timeText(refusal.Time), refusal.Reason)
+		found.addNode(kindBroker, refusal.ID, detail)
+	}
+
+	summary := found.subjectWith("is", "are") + " refused, and cannot join the cluster."
+	checks.add("BROKER_REFUSED", Warning, found, summary, found.remedyForAll(FixBroker))
+}
+
+// findBrokers returns the registered brokers that a function selects, in the order of their ids.
+func (c *cluster) findBrokers(selects func(*image.Broker) bool) finding {
+	var found finding
 	for b := range c.img.Brokers() {
-		if !which(b) {
-			continue
+		if selects(b) {
+			found.addNode(kindBroker, b.ID, c.describeBroker(b))
 		}
-		condition, detail := c.brokerConditions[b.ID], describeLocation(b)
-		switch {
-		case condition == sharedAddress:
-			detail = c.sharedAddresses[b.ID]
-		case b.Fenced && condition != query.Fenced:
-			detail += ", it " + brokerMeanings[condition].words
-		}
-		f.addNode("broker", b.ID, detail)
-		c.addBrokerStep(&r, brokerMeanings[condition].action, b.ID)
 	}
-	return f, r
+	return found
 }
 
-// describeLocation returns the host and the rack of a broker.
+// remedyForBrokers returns what ends the condition of each of some brokers.
+func (c *cluster) remedyForBrokers(ids []int32) remedy {
+	var fix remedy
+	for _, id := range ids {
+		condition := c.brokerConditions[id]
+		c.addBrokerStep(&fix, brokerMeanings[condition].action, id)
+	}
+	return fix
+}
+
+// describeBroker returns the detail that a check shows beside a broker: where it runs, or the address that it shares.
+// For a fenced broker, it adds whatever else is known, such as that it is starting.
+func (c *cluster) describeBroker(b *image.Broker) string {
+	condition := c.brokerConditions[b.ID]
+	switch {
+	case condition == sharedAddress:
+		return c.sharedAddresses[b.ID]
+	case b.Fenced && condition != query.Fenced:
+		return describeLocation(b) + ", it " + brokerMeanings[condition].words
+	}
+	return describeLocation(b)
+}
+
+// describeLocation returns the first listener and the rack of a broker. The broker has chosen these texts, so their
+// length is limited.
 func describeLocation(b *image.Broker) string {
 	text := "no listener"
 	if len(b.EndPoints) > 0 {
@@ -98,33 +224,4 @@ func describeLocation(b *image.Broker) string {
 		text += fmt.Sprintf(", rack %.100s", *b.Rack)
 	}
 	return text
-}
-
-// addFencings adds to each fenced broker since when it is.
-func (c *cluster) addFencings(f *finding) {
-	if c.History == nil || f.total == 0 {
-		return
-	}
-	found := c.History.LastFencings(f.ids[:len(f.objects)])
-	for i := range f.objects {
-		if e, ok := found.Events[f.ids[i]]; ok {
-			f.objects[i].Detail += ", since " + timeText(e.Time)
-		}
-	}
-}
-
-// checkRefused names each broker once, although it tries all controllers.
-func (c *cluster) checkRefused(all *checkList) {
-	var refused []query.RefusedBroker
-	c.eachNode(func(_ int32, n *Node) { refused = append(refused, n.Refused...) })
-	slices.SortFunc(refused, func(a, b query.RefusedBroker) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Host, b.Host), b.Time.Compare(a.Time))
-	})
-	var f finding
-	for _, b := range slices.CompactFunc(refused, func(a, b query.RefusedBroker) bool {
-		return a.ID == b.ID && a.Host == b.Host
-	}) {
-		f.addNode("broker", b.ID, fmt.Sprintf("from %s, last refused at %s with %s", b.Host, timeText(b.Time), b.Reason))
-	}
-	all.add("BROKER_REFUSED", Warning, f, f.subjectWith("is", "are")+" refused, and cannot join the cluster.", f.remedyForAll(FixBroker))
 }

@@ -1,203 +1,180 @@
 package health
 
+// This file checks each controller by itself: whether it answers, keeps up with the leader, gets on with its work
+// and has room on its disk. Each check names the controllers that it finds, and adds nothing if there are none.
+
 import (
-	"cmp"
 	"fmt"
-	"iter"
-	"maps"
 	"slices"
-	"strings"
 
 	"yakt/controller/query"
 )
 
-// byNode yields the reasons of a map in the order of the node ids.
-func byNode(reasons map[int32]string) iter.Seq2[int32, string] {
-	return func(yield func(int32, string) bool) {
-		for _, id := range slices.Sorted(maps.Keys(reasons)) {
-			if !yield(id, reasons[id]) {
-				return
-			}
+const (
+	mebibyte = 1 << 20
+	// lowDiskBytes is the free space below which a controller gets a warning. docs/monitoring/alerts.yml has the
+	// same limit.
+	lowDiskBytes = 1 << 30
+)
+
+// removeControllerHint ends the remedy for a controller that may never come back.
+const removeControllerHint = "If a controller is gone for good, run `yakt quorum remove ID`."
+
+// checkControllersDown warns of voters that do not answer, while the others have a leader.
+func (c *cluster) checkControllersDown(checks *checkList) {
+	var found finding
+	var fix remedy
+	for _, m := range c.facts.Members {
+		if m.votes() && !m.Reachable {
+			found.addNode(kindController, m.ID, m.Address+": "+m.Silence)
+			c.addControllerStep(&fix, m)
 		}
 	}
-}
 
-// member returns the zero value for an id that no member has.
-func (c *cluster) member(id int32) Member {
-	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
-		return c.Members[i]
+	summary := found.subjectWith("does", "do") + " not answer."
+	starting := c.countVoters(func(m Member) bool { return c.controllerCondition(m) == query.Starting })
+	if starting == found.total {
+		summary = found.subjectWith("is starting, or waits", "are starting, or wait") + " for the quorum."
 	}
-	return Member{}
+	checks.add("CONTROLLER_DOWN", Warning, found, summary, fix.withHint(removeControllerHint))
 }
 
-// canCallEachOther reports whether two members can call each other, as far as they say.
-func canCallEachOther(a, b Member) bool {
-	fails := func(m Member, other int32) bool {
-		return m.Node != nil && cmp.Or(m.Node.Uncalled[other], m.Node.Unheard[other]) != ""
+// checkControllersBehind warns of voters that answer, but have not caught up with the log. That includes a new leader
+// that is not active yet.
+func (c *cluster) checkControllersBehind(checks *checkList) {
+	var found finding
+	for _, m := range c.facts.Members {
+		// Members that are joining, down or set aside have checks of their own.
+		if !m.votes() || !m.Reachable || m.isSetAside() {
+			continue
+		}
+		switch {
+		case c.isActivating(m):
+			found.addNode(kindController, m.ID, "it has won the election and is taking over")
+		case !m.CaughtUp && m.Lag > 0:
+			found.addNode(kindController, m.ID, "it lacks "+counted(int(m.Lag), "record"))
+		case !m.CaughtUp:
+			found.addNode(kindController, m.ID, "it runs, but the leader has not confirmed its position")
+		}
 	}
-	return !fails(a, b.ID) && !fails(b, a.ID)
+
+	summary := found.subjectWith("has", "have") + " not caught up with the log."
+	fix := found.remedyForAll(Wait).withHint("If that takes long, check the disk and the connection to the leader.")
+	checks.add("CONTROLLER_BEHIND", Warning, found, summary, fix)
 }
 
-// checkAdmitted comes first. If the node that answers is a copy, the other members are those of its original.
-func (c *cluster) checkAdmitted(all *checkList) {
-	var f finding
+// checkControllersJoining warns of new members that do not vote yet, because they are still copying the log.
+func (c *cluster) checkControllersJoining(checks *checkList) {
+	var found finding
+	for _, m := range c.facts.Members {
+		if !m.votes() {
+			found.addNode(kindController, m.ID, m.Address)
+		}
+	}
+
+	summary := found.subjectWith("does", "do") + " not vote yet."
+	checks.add("CONTROLLER_JOINING", Warning, found, summary, found.remedyForAll(Wait).withHint(removeControllerHint))
+}
+
+// checkControllersUnchecked warns of voters that work, but give no report, so that other checks may miss something.
+// Such a voter runs an earlier release, or refuses the question.
+func (c *cluster) checkControllersUnchecked(checks *checkList) {
+	var found finding
+	for _, m := range c.facts.Members {
+		works := m.votes() && m.Reachable && m.CaughtUp
+		if works && m.Node == nil {
+			found.addNode(kindController, m.ID, m.Silence)
+		}
+	}
+
+	summary := found.subjectWith("does", "do") + " not report on disk, certificates and heartbeats."
+	checks.add("CONTROLLER_UNCHECKED", Warning, found, summary, found.remedyForAll(Upgrade))
+}
+
+// checkStuck warns of controllers whose work stands still. It fails if the leader is one of them, because all changes
+// pass through the leader.
+func (c *cluster) checkStuck(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.Stuck != "" {
+			found.addNode(kindController, id, node.Stuck)
+		}
+	}
+
 	severity := Warning
-	c.eachNode(func(id int32, n *Node) {
-		if n.Unadmitted != "" {
-			f.addNode("controller", id, n.Unadmitted)
-		}
-	})
-	summary := f.subjectWith("has", "have") + " another address than before, and no leader has admitted that."
-	if slices.Contains(f.ids, c.NodeID) {
-		severity, summary = Failure, summary+" The other checks describe the controllers at the old addresses."
-	}
-	all.add("CONTROLLER_NOT_ADMITTED", severity, f, summary, f.remedyForAll(ListAddresses).withHint(
-		"If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."))
-}
-
-// takenForCopy reports whether a node is set aside as a copy, and not for its log. Each release begins
-// that reason with the same words.
-func takenForCopy(why string) bool { return strings.HasPrefix(why, "it is a copy: ") }
-
-func (c *cluster) checkLogs(all *checkList) {
-	var judged, differing finding
-	var r remedy
-	var hints []string
-	addJudged := func(id int32, why string) {
-		judged.addNode("controller", id, why)
-		if takenForCopy(why) {
-			r.add(Readmit, "controller", id)
-			command := query.Command("quorum readmit", []string{fmt.Sprint(id, "/", c.member(id).Address)})
-			hints = append(hints, fmt.Sprintf("For controller %d, that is `%s`.", id, command))
-		} else {
-			r.add(SetAside, "controller", id)
-		}
-	}
-
-	for id, why := range byNode(c.SetAside) { // these are no members, so none can be readmitted
-		judged.addNode("controller", id, why)
-		r.add(SetAside, "controller", id)
-	}
-	c.eachNode(func(id int32, n *Node) {
-		if n.SetAside != "" {
-			addJudged(id, n.SetAside)
-			return
-		}
-		for other, how := range byNode(n.Differing) {
-			if its := c.member(other).Node; its != nil && its.SetAside != "" {
-				continue // it is decided, and this node learns that with its next call
-			}
-			differing.addNode("controller", id, fmt.Sprintf("compared with controller %d, %s", other, how))
-		}
-	})
-	all.add("CONTROLLER_SET_ASIDE", Failure, judged,
-		judged.subjectWith("is set aside, and takes", "are set aside, and take")+" no part in the quorum.",
-		r.withHint(strings.Join(hints, " ")))
-	all.add("LOGS_DIFFER", Failure, differing, "The committed logs of the controllers differ.", newRemedy(CompareLogs, ""))
-}
-
-func (c *cluster) checkStuck(all *checkList) {
-	var f finding
-	c.eachNode(func(id int32, n *Node) {
-		if n.Stuck != "" {
-			f.addNode("controller", id, n.Stuck)
-		}
-	})
-	severity := Warning
-	if slices.Contains(f.ids, c.LeaderID) {
+	if slices.Contains(found.ids, c.facts.LeaderID) {
 		severity = Failure
 	}
-	all.add("CONTROLLER_STUCK", severity, f, f.subjectWith("is", "are")+" stuck.", f.remedyForAll(CheckDisk))
+	summary := found.subjectWith("is", "are") + " stuck."
+	checks.add("CONTROLLER_STUCK", severity, found, summary, found.remedyForAll(CheckDisk))
 }
 
-// checkStrangers warns only if the quorum lacks a node. A copy beside a whole quorum does no harm.
-func (c *cluster) checkStrangers(all *checkList) {
-	var moved, copies finding
-	var r remedy
-	var hint string
-	c.eachNode(func(id int32, n *Node) {
-		for _, s := range n.Strangers {
-			detail := fmt.Sprintf("controller %d refuses node %d there: %s", id, s.ID, s.Why)
-			if m := c.member(s.ID); s.Edit == "" || c.controllerServes(c.member(id)) && (m.Reachable || m.Role == "") {
-				copies.add("address", s.Address, detail)
-				continue
-			}
-			moved.add("address", s.Address, fmt.Sprintf("%s; to admit it, %s on controller %d", detail, s.Edit, id))
-			if c.LeaderID >= 0 { // a restart would cost the majority
-				hint = fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ",
-					query.Command("quorum add", []string{fmt.Sprint(s.ID, "/", s.Address)}))
-			} else {
-				r.add(AdmitAddress, "controller", id)
-			}
+// checkDiskFull fails if the disk of a controller is full.
+func (c *cluster) checkDiskFull(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.DiskFull {
+			found.addNode(kindController, id, describeFreeSpace(node))
 		}
-	})
-	all.add("CONTROLLER_MOVED", Warning, moved, "A controller runs at an address at which it is not admitted.",
-		r.withHint(hint+"If it runs on a copy of the member's directory, stop it instead."))
-	all.add("CONTROLLER_COPY", Note, copies, "A node with the ids of a member runs elsewhere, and is refused.",
-		newRemedy(StopCopy, ""))
+	}
+
+	summary := found.subjectWith("has", "have") + " a full disk. Such a leader refuses most changes."
+	checks.add("DISK_FULL", Failure, found, summary, found.remedyForAll(FreeDisk))
 }
 
-// checkCredentials only notes one that all other voters accept, since their files may differ.
-func (c *cluster) checkCredentials(all *checkList) {
-	var f, files finding
-	severity := Note
-	c.eachNode(func(id int32, n *Node) {
-		if n.Reload != "" {
-			files.addNode("controller", id, n.Reload)
+// checkDiskLow warns of controllers whose disk is nearly full.
+func (c *cluster) checkDiskLow(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		low := node.FreeBytes != nil && *node.FreeBytes < lowDiskBytes
+		if low && !node.DiskFull {
+			found.addNode(kindController, id, describeFreeSpace(node))
 		}
-		if n.Credential == "" {
-			return
-		}
-		f.addNode("controller", id, n.Credential)
-		if len(n.Uncalled) > 0 || n.NamedVoters > len(c.Members) {
-			severity = Warning
-		}
-	})
-	all.add("CREDENTIAL_REFUSED", severity, f,
-		f.subjectWith("calls", "call")+" other controllers with a credential that the same settings refuse.",
-		f.remedyForAll(FixCredential))
-	all.add("CERTIFICATE_NOT_LOADED", Warning, files,
-		files.subjectWith("refuses", "refuse")+" a changed key store or trust store. A restart would use it.", files.remedyForAll(FixCredential))
+	}
+
+	summary := found.subjectWith("has", "have") + " less than 1 GiB of free disk space."
+	checks.add("DISK_LOW", Warning, found, summary, found.remedyForAll(FreeDisk))
 }
 
-func (c *cluster) checkNames(all *checkList) {
-	var f finding
-	c.eachNode(func(id int32, n *Node) {
-		for _, why := range byNode(n.Unresolved) {
-			f.addNode("controller", id, why)
-		}
-	})
-	all.add("NAME_UNRESOLVED", Warning, f, f.subjectWith("cannot", "cannot")+" resolve the name of another controller.",
-		f.remedyForAll(RepairDNS).withHint("Until then, a node uses the last IP address that has worked."))
+// describeFreeSpace says how much room a controller has whose disk is full, or nearly so.
+func describeFreeSpace(node *Node) string {
+	if node.FreeBytes == nil {
+		return "only its reserve is left"
+	}
+	return fmt.Sprintf("%d MiB are free", *node.FreeBytes/mebibyte)
 }
 
-// checkCalls leaves out the calls of a node that is down, which has a check of its own.
-func (c *cluster) checkCalls(all *checkList) {
-	var f finding
-	heard := map[int32]bool{} // nodes that this one cannot ask, but that another node has just heard
-	c.eachNode(func(_ int32, n *Node) {
-		for other := range n.Unheard {
-			heard[other] = true
+// checkOldControllers warns if one of Apache's controllers runs after a migration. Tools and forwarded requests may
+// reach it, and their changes then succeed without any effect.
+func (c *cluster) checkOldControllers(checks *checkList) {
+	var addresses []string
+	for _, node := range c.reports() {
+		addresses = append(addresses, node.OldControllers...)
+	}
+	slices.Sort(addresses)
+
+	// Several nodes may have found the same old controller.
+	var found finding
+	for _, address := range slices.Compact(addresses) {
+		found.add("address", address, "one of Apache's controllers answers")
+	}
+
+	summary := counted(found.total, "old Apache controller") + plural(found.total, " runs", " run") + " beside YAKt."
+	checks.add("OLD_CONTROLLER", Warning, found, summary, newRemedy(StopOld, noNode))
+}
+
+// checkPanics warns of controllers on which a request has met a bug lately. Each controller decides by
+// its own clock what is recent.
+func (c *cluster) checkPanics(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.Panics != "" {
+			found.addNode(kindController, id, node.Panics)
 		}
-	})
-	c.eachNode(func(id int32, n *Node) {
-		if n.SetAside != "" {
-			return
-		}
-		for other, why := range byNode(n.Uncalled) {
-			if m := c.member(other); (m.Reachable || heard[other] || c.Led) && c.controllerCondition(m) != setAside {
-				f.addNode("controller", id, fmt.Sprintf("it cannot call controller %d: %s", other, why))
-			}
-		}
-		for other, why := range byNode(n.Unheard) {
-			if m := c.member(other); m.Node == nil || m.Node.Uncalled[id] == "" {
-				f.addNode("controller", other, fmt.Sprintf("it cannot call controller %d: %s", id, why))
-			}
-		}
-		if n.CutOff && c.LeaderID >= 0 && len(n.Uncalled)+len(n.Unheard) == 0 {
-			f.addNode("controller", id, "it has not reached a majority yet")
-		}
-	})
-	all.add("CONTROLLER_CUT_OFF", Warning, f, f.subjectWith("cannot", "cannot")+" call all other controllers.",
-		f.remedyForAll(RepairCalls))
+	}
+
+	summary := found.subjectWith("has", "have") + " failed on a request because of a bug. Other requests are served."
+	fix := found.remedyForAll(ReportPanic)
+	fix.hint = "The warning ends an hour after the last panic, or when the controller restarts."
+	checks.add("REQUEST_PANICKED", Warning, found, summary, fix)
 }

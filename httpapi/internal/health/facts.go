@@ -1,5 +1,9 @@
 package health
 
+// This file has the input of the checks, apart from the metadata image. The image can look better than the cluster
+// is: a dead broker stays in its ISRs until it is fenced, and nothing in it says that a controller's disk is full.
+// So the node that answers first asks each controller what it knows.
+
 import (
 	"time"
 
@@ -9,80 +13,128 @@ import (
 )
 
 // Facts has what the image does not know. The node that answers collects them from all members of
-// the quorum, so that each node comes to the same verdict.
+// the quorum, so that each node comes to the same verdict. With the zero value, the image alone decides.
 type Facts struct {
 	Source
 	ClusterID string
-	Members   []Member // by id
-	History   History  // nil: none
+	// Members has the members of the quorum, in the order of their ids.
+	Members []Member
+	// History looks up past events. It is nil if there is no history.
+	History History
 
-	// Fetches has what the positions of the brokers show, if the leader is too old to give accounts.
+	// Fetches has the condition of each broker, as far as its position in the metadata log shows that. It is
+	// needed if the leader runs an earlier release, which does not fill Node.Brokers.
 	Fetches map[int32]query.Condition
 	// OtherClusters has the addresses in this node's settings at which another cluster answers, with
 	// the details.
 	OtherClusters map[string]string
-	// SetAside has the reasons of the nodes in those settings that are no members, and are set aside.
+	// SetAside has the nodes in this node's settings that are no members and are set aside, with the reasons.
 	SetAside map[int32]string
-	// Led reports that this node works with its leader now, although it cannot ask that or a majority.
+	// Led says that this node works with its leader now, although it could not ask the leader or a majority for
+	// their facts. That happens if new connections fail, while the old ones still carry every change.
 	Led bool
 }
 
 // Member is a controller with what it has said about itself.
 type Member struct {
 	Controller
-	Node *Node // nil: it has said nothing
-	// Silence is the reason why it has not. Expired reports that this is its certificate.
-	Silence      string
-	Expired      bool
-	Starting     bool // it accepts connections, but no requests
-	OtherCluster bool // a node of another cluster has its address
+	// Node is the member's report on itself. It is nil if the member has given none.
+	Node *Node
+	// Silence is the reason why the member has given no report.
+	Silence string
+	// Expired says that the reason for the silence is the member's expired certificate.
+	Expired bool
+	// Starting says that the member accepts connections, but no requests yet.
+	Starting bool
+	// OtherCluster says that a node of another cluster answers at the member's address.
+	OtherCluster bool
 }
+
+// votes reports whether the member is a voter. A new member is an observer until it has copied the log.
+func (m Member) votes() bool { return m.Role != "observer" }
+
+// isSetAside reports whether the member says that it has taken itself out of the quorum.
+func (m Member) isSetAside() bool { return m.Node != nil && m.Node.SetAside != "" }
 
 // Node is what one controller knows about itself. Controllers exchange it as JSON.
 type Node struct {
-	ID             int32                `json:"id"`
-	ClusterID      string               `json:"clusterId"`
-	FreeBytes      *uint64              `json:"freeBytes"` // nil: unknown
-	DiskFull       bool                 `json:"diskFull"`
-	Certificates   map[string]time.Time `json:"certificates"` // the expiry, by listener
-	OldControllers []string             `json:"oldControllers"`
-	NamedVoters    int                  `json:"namedVoters"` // in its settings
+	ID        int32  `json:"id"`
+	ClusterID string `json:"clusterId"`
+	// FreeBytes is the free space for the node's data directory. It is nil if that is unknown.
+	FreeBytes *uint64 `json:"freeBytes"`
+	// DiskFull says that only the reserve of that space is left.
+	DiskFull bool `json:"diskFull"`
+	// Certificates says for each listener when its certificate, or one of its CAs, expires.
+	Certificates map[string]time.Time `json:"certificates"`
+	// OldControllers has the addresses at which one of Apache's controllers answers after a migration.
+	OldControllers []string `json:"oldControllers"`
+	// NamedVoters is the number of voters in the node's settings.
+	NamedVoters int `json:"namedVoters"`
 
-	// An earlier version says none of these. The maps have the reasons, by node id.
-	SetAside   string                `json:"setAside"`   // why it takes no part in the quorum
-	Unadmitted string                `json:"unadmitted"` // its new address, and where its settings list the controllers
-	Stuck      string                `json:"stuck"`      // the work that stands still
-	CutOff     bool                  `json:"cutOff"`     // it cannot call, or be called by, a majority
-	Uncalled   map[int32]string      `json:"uncalled"`   // the voters that it cannot call
-	Unheard    map[int32]string      `json:"unheard"`    // those that it can call, but that cannot call it
-	Differing  map[int32]string      `json:"differing"`  // those with another committed log
-	Unresolved map[int32]string      `json:"unresolved"` // those whose names it cannot resolve
-	Credential string                `json:"credential"` // why it would refuse its own
-	Reload     string                `json:"reload"`     // why it refuses its changed certificates
-	Panics     string                `json:"panics"`     // It describes the latest panic of a request, if that is recent.
-	Strangers  []Stranger            `json:"strangers"`
-	Refused    []query.RefusedBroker `json:"refused"`
+	// An earlier release reports none of the following. An empty text or map means that nothing is wrong.
 
-	// Only the active controller knows the rest.
-	Active         bool           `json:"active"`
-	Learners       []int32        `json:"learners"`       // members that do not vote yet
-	SilentBrokers  map[int32]bool `json:"silentBrokers"`  // for earlier versions, which know no accounts
-	WaitingBrokers []int32        `json:"waitingBrokers"` // they know records that are lost
+	// SetAside says why the node takes no part in the quorum.
+	SetAside string `json:"setAside"`
+	// Unadmitted is set if the node runs at a new address that no leader has admitted. It names that address, and
+	// the place where the node's settings list the controllers.
+	Unadmitted string `json:"unadmitted"`
+	// Stuck names the work of the node that stands still.
+	Stuck string `json:"stuck"`
+	// CutOff says that the node cannot call, or be called by, a majority.
+	CutOff bool `json:"cutOff"`
+	// Uncalled has the voters that the node cannot call, with the reasons.
+	Uncalled map[int32]string `json:"uncalled"`
+	// Unheard has the voters that the node can call, but that cannot call the node, with the reasons.
+	Unheard map[int32]string `json:"unheard"`
+	// Differing has the voters whose committed log differs from the node's, with the differences.
+	Differing map[int32]string `json:"differing"`
+	// Unresolved has the voters whose host names the node cannot resolve, with the reasons.
+	Unresolved map[int32]string `json:"unresolved"`
+	// Credential says why the node would refuse the credential with which it calls other controllers itself.
+	Credential string `json:"credential"`
+	// Reload says why the node refuses to load its changed certificates.
+	Reload string `json:"reload"`
+	// Panics describes the latest panic of a request, if that is recent.
+	Panics string `json:"panics"`
+	// Strangers has the processes that the node refuses, although they have the ids of a member.
+	Strangers []Stranger `json:"strangers"`
+	// Refused has the brokers that the node has lately refused.
+	Refused []query.RefusedBroker `json:"refused"`
 
-	Brokers map[int32]query.Account `json:"brokers"` // nil: it runs an earlier version
-	Goals   *query.Progress         `json:"goals"`   // the same
-	Watch   *query.Watch            `json:"watch"`   // the same
+	// Only the active controller reports the following.
+
+	// Active says that the node is the active controller. A leader is not yet active just after its election.
+	Active bool `json:"active"`
+	// Learners has the members that do not vote yet.
+	Learners []int32 `json:"learners"`
+	// SilentBrokers has the brokers that do not serve, although the image takes them for active. It is there for
+	// earlier releases, which do not know the field Brokers.
+	SilentBrokers map[int32]bool `json:"silentBrokers"`
+	// WaitingBrokers has the brokers that know metadata records which the controllers have lost.
+	WaitingBrokers []int32 `json:"waitingBrokers"`
+
+	// Brokers has what the node knows about each broker. It is nil if the node runs an earlier release.
+	Brokers map[int32]query.Account `json:"brokers"`
+	// Goals says how far the balancer is. It is nil if the node runs an earlier release.
+	Goals *query.Progress `json:"goals"`
+	// Watch has the brokers' disks, and what the policies are about to do. It is nil if the node runs an earlier
+	// release.
+	Watch *query.Watch `json:"watch"`
 }
 
-// Stranger has the ids of a member, and is refused at its address.
+// Stranger is a process that has the ids of a member, but is refused at its address. It may be that member after a
+// move, or it may run on a copy of the member's data directory.
 type Stranger struct {
 	ID      int32  `json:"id"`
 	Address string `json:"address"`
-	Why     string `json:"why"`
-	Edit    string `json:"edit"` // the change of the settings that would admit it; empty: none would
+	// Why is the reason for the refusal.
+	Why string `json:"why"`
+	// Edit is the change of the refusing node's settings that would admit the process. It is empty if none would.
+	Edit string `json:"edit"`
 }
 
-// History looks up the past, as the functions of package events do. A lookup that fails finds less.
+// History looks up the past, as the functions with the same names in package events do. It returns no errors: a
+// lookup that fails finds less.
 type History interface {
 	LastChanges(topic string, partitions []int32, counts func(events.Partition) bool) events.Found[int32]
 	ReassignmentStarts([]events.PartitionID) events.Found[events.PartitionID]
@@ -92,85 +144,17 @@ type History interface {
 
 // Sight says what a caller may see of a topic.
 type Sight struct {
-	Topic, Configs func(topic string) bool
+	// Topic reports whether the caller may describe a topic. An answer counts the others, but does not name them.
+	Topic func(topic string) bool
+	// Configs reports whether the caller may describe the configs of a topic.
+	Configs func(topic string) bool
 }
 
-// cluster is what all rules work on.
-type cluster struct {
-	Facts
-	img      *image.Image
-	sight    Sight
-	active   Node // the zero value if the active controller has said nothing
-	marginOf func(*image.Topic, *image.Partition) query.Margin
-
-	brokerConditions map[int32]query.Condition
-	usableBrokers    map[int32]*image.Broker // those that serve, or may
-	unusableBrokers  map[int32]bool          // the others
-	laggingBrokers   []int32
-	hasUnknownBroker bool
-	sharedAddresses  map[int32]string // see findSharers
-	hasLostReplica   map[int32]bool   // brokers with a replica in a failed directory; a scan finds them
-
-	lastTopic   *image.Topic // see visible
-	lastVisible bool
-
-	scope                partitionIterator           // the partitions in question
-	overdue              map[events.PartitionID]bool // see isOverdue
-	leadersWithFollowers map[int32]bool              // see feeds
-	outOfSyncPairs       map[[2]int32]bool           // followers and leaders; see checkPairs
-	held                 replicaCounter              // the replicas that a scan has seen
+// seesAll is the Sight of a caller with all permissions.
+var seesAll = Sight{
+	Topic:   func(string) bool { return true },
+	Configs: func(string) bool { return true },
 }
-
-type partitionIterator func(func(*image.Topic, int32, *image.Partition) bool)
-
-func newCluster(img *image.Image, f Facts, sight Sight) *cluster {
-	c := &cluster{
-		Facts: f, img: img, sight: sight, scope: img.EachPartition, usableBrokers: map[int32]*image.Broker{},
-		unusableBrokers: map[int32]bool{}, hasLostReplica: map[int32]bool{}, leadersWithFollowers: map[int32]bool{},
-	}
-	c.Offset = img.EndOffset()
-	if voters, _ := c.voters(); c.countVoters(func(m Member) bool { return m.Reachable }) < majority(voters) && !f.Led {
-		c.LeaderID = -1 // it has not noticed yet
-	}
-	c.Stale = c.Stale || c.LeaderID < 0
-	for _, m := range f.Members {
-		if m.ID == c.LeaderID && m.Node != nil {
-			c.active = *m.Node
-		}
-	}
-	c.findConditions()
-	c.marginOf = query.Margins(img, c.unusableBrokers)
-	return c
-}
-
-// visible reports whether the caller may see a topic. A scan asks once for each topic.
-func (c *cluster) visible(t *image.Topic) bool {
-	if t != c.lastTopic {
-		c.lastTopic, c.lastVisible = t, c.sight.Topic(t.Name)
-	}
-	return c.lastVisible
-}
-
-// countVoters returns the number of voters with a property.
-func (c *cluster) countVoters(has func(Member) bool) (n int) {
-	for _, m := range c.Members {
-		if m.votes() && has(m) {
-			n++
-		}
-	}
-	return n
-}
-
-// voters returns the number of all voters, and of those that can help to commit.
-func (c *cluster) voters() (all, working int) {
-	return c.countVoters(func(Member) bool { return true }), c.countVoters(c.controllerServes)
-}
-
-func majority(voters int) int { return voters/2 + 1 }
-
-func (m Member) votes() bool { return m.Role != "observer" }
-
-var seesAll = Sight{func(string) bool { return true }, func(string) bool { return true }}
 
 // Status is the function Status for a caller that may see everything.
 func (f Facts) Status(img *image.Image) Report { return Status(img, f, seesAll) }
@@ -182,6 +166,10 @@ func (f Facts) Why(img *image.Image, t *image.Topic, partition int32) Why {
 
 // CanStop is the function CanStop for a caller that may see everything. It ignores unknown ids.
 func (f Facts) CanStop(img *image.Image, ids ...int32) Stop {
-	s, _ := CanStop(img, f, seesAll, ids)
-	return s
+	stop, _ := CanStop(img, f, seesAll, ids)
+	return stop
 }
+
+// surveyed reports whether the controllers have been asked at all. It is false for the zero Facts, with which the
+// checks judge by the image alone.
+func (f *Facts) surveyed() bool { return f.Members != nil || !f.Time.IsZero() }

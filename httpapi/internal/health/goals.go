@@ -1,73 +1,106 @@
 package health
 
+// This file checks the balancer, and the placement that it could improve. An operator gives the balancer goals, such
+// as to drain a broker. It reaches them by moves, each of which is the reassignment of one replica. Only the active
+// controller knows how far the balancer is, so its checks say nothing without that controller's report.
+
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"yakt/controller/image"
 	"yakt/controller/query"
 )
 
-// checkGoals reports on the balancer. Only the active controller knows how far it is.
-func (c *cluster) checkGoals(all *checkList) {
+// checkBalancer runs the checks that fit the state of the balancer.
+func (c *cluster) checkBalancer(checks *checkList) {
 	if c.active.Goals == nil {
 		return
 	}
-	p := c.active.Goals.Visible(c.sight.Topic)
-	var goals finding
-	var commands []string
-	for _, g := range p.Goals {
-		goals.add("goal", g.String(), goalMeanings[g.Kind])
-		commands = append(commands, g.String())
-	}
-	if len(commands) > maxNamed {
-		commands = append(commands[:maxNamed], fmt.Sprintf("%d more", len(p.Goals)-maxNamed))
-	}
-	subject := strings.Join(commands, ", ")
-	_, done := p.Done()
-	switch p.State {
+	progress := c.active.Goals.Visible(c.sight.Topic)
+
+	switch progress.State {
 	case query.GoalsPaused:
-		severity := Note // an operator may pause for a rolling restart, which waits for the verdict ok
-		if query.GoalsContinued(c.img) {
-			severity = Warning
-		}
-		all.add("GOALS_PAUSED", severity, goals, "The balancer is paused: "+subject+".", newRemedy(ResumeGoals, "").withHint(p.Reason))
-		return
+		c.checkGoalsPaused(checks, &progress)
 	case query.GoalsReached:
-		all.add("GOALS_REACHED", Note, goals, "The balancer has reached its goals, and keeps them: "+subject+".",
-			newRemedy(EndGoals, ""))
+		checkGoalsReached(checks, &progress)
+	default:
+		checkGoalsRunning(checks, &progress)
+		checkGoalsSlow(checks, &progress)
+		checkRateTooLow(checks, &progress)
+		checkGoalsBlocked(checks, &progress)
+	}
+}
+
+// checkGoalsPaused reports on a balancer that is paused. It warns if a restore, a recovery or a migration has paused
+// the goals. An operator's pause is only a note: it may be for a rolling restart, which waits for the verdict ok.
+func (c *cluster) checkGoalsPaused(checks *checkList, progress *query.Progress) {
+	severity := Note
+	if query.GoalsContinued(c.img) {
+		severity = Warning
+	}
+
+	summary := "The balancer is paused: " + nameGoals(progress.Goals) + "."
+	fix := newRemedy(ResumeGoals, noNode).withHint(progress.Reason)
+	checks.add("GOALS_PAUSED", severity, goalsAsFinding(progress.Goals), summary, fix)
+}
+
+// checkGoalsReached reports on a balancer that has nothing left to do. It notes the goals that stay in force, such as
+// a drain.
+func checkGoalsReached(checks *checkList, progress *query.Progress) {
+	summary := "The balancer has reached its goals, and keeps them: " + nameGoals(progress.Goals) + "."
+	checks.add("GOALS_REACHED", Note, goalsAsFinding(progress.Goals), summary, newRemedy(EndGoals, noNode))
+}
+
+// checkGoalsRunning notes that the balancer is working, and how far it is.
+func checkGoalsRunning(checks *checkList, progress *query.Progress) {
+	if progress.State != query.GoalsPlanning && progress.State != query.GoalsMoving {
 		return
-	case query.GoalsPlanning, query.GoalsMoving:
-		all.add("GOALS_RUNNING", Note, goals,
-			fmt.Sprintf("The balancer works on %s: %s.", subject, done), newRemedy(FollowGoals, "").withHint(p.Reason))
 	}
-	slow := namedPartitions(p.Slow())
-	all.add("GOALS_SLOW", Note, slow, "The balancer makes little progress with "+counted(slow.total, "partition")+".",
-		newRemedy(FollowGoals, ""))
-	if p.RateNeeded > 0 {
-		all.add("GOALS_RATE_TOO_LOW", Warning, goals,
-			fmt.Sprintf("A move of the balancer cannot catch up at %s/s.", query.BytesText(p.Rate)),
-			newRemedy(RaiseRate, "").withHint(fmt.Sprintf("It needs about --rate %dMiB.", p.RateNeeded>>20+1)))
-	}
-	blocked := namedPartitions(p.Blocked)
-	summary := "The balancer cannot move " + counted(blocked.total, "partition") + "."
-	if blocked.total == 0 && p.State == query.GoalsBlocked {
-		blocked, summary = goals, "The balancer cannot go on with "+subject+"."
-	}
-	all.add("GOALS_BLOCKED", Warning, blocked, strings.TrimSpace(summary+" "+p.Reason), newRemedy(Unblock, ""))
+
+	_, done := progress.Done()
+	summary := fmt.Sprintf("The balancer works on %s: %s.", nameGoals(progress.Goals), done)
+	fix := newRemedy(FollowGoals, noNode).withHint(progress.Reason)
+	checks.add("GOALS_RUNNING", Note, goalsAsFinding(progress.Goals), summary, fix)
 }
 
-func namedPartitions(list query.NamedPartitions) finding {
-	f := finding{total: list.Count}
-	for _, p := range list.First[:min(len(list.First), MaxListed)] {
-		f.objects = append(f.objects, Object{"partition", fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Reason})
-	}
-	return f
+// checkGoalsSlow notes the running moves that the balancer itself calls slow.
+func checkGoalsSlow(checks *checkList, progress *query.Progress) {
+	found := partitionsAsFinding(progress.Slow())
+
+	summary := "The balancer makes little progress with " + counted(found.total, "partition") + "."
+	checks.add("GOALS_SLOW", Note, found, summary, newRemedy(FollowGoals, noNode))
 }
 
+// checkRateTooLow warns if producers write to a moving partition faster than its new replica may copy.
+func checkRateTooLow(checks *checkList, progress *query.Progress) {
+	if progress.RateNeeded <= 0 {
+		return
+	}
+
+	// The advice is the next whole number above the rate that is needed.
+	advisedMiB := progress.RateNeeded/mebibyte + 1
+	fix := newRemedy(RaiseRate, noNode).withHint(fmt.Sprintf("It needs about --rate %dMiB.", advisedMiB))
+	summary := fmt.Sprintf("A move of the balancer cannot catch up at %s/s.", query.BytesText(progress.Rate))
+	checks.add("GOALS_RATE_TOO_LOW", Warning, goalsAsFinding(progress.Goals), summary, fix)
+}
+
+// checkGoalsBlocked warns of partitions that the balancer cannot move. If the balancer cannot go on, and no partition
+// is the reason, it names the goals instead.
+func checkGoalsBlocked(checks *checkList, progress *query.Progress) {
+	found := partitionsAsFinding(progress.Blocked)
+	summary := "The balancer cannot move " + counted(found.total, "partition") + "."
+	if found.total == 0 && progress.State == query.GoalsBlocked {
+		found = goalsAsFinding(progress.Goals)
+		summary = "The balancer cannot go on with " + nameGoals(progress.Goals) + "."
+	}
+
+	summary = strings.TrimSpace(summary + " " + progress.Reason)
+	checks.add("GOALS_BLOCKED", Warning, found, summary, newRemedy(Unblock, noNode))
+}
+
+// goalMeanings explains each kind of goal to an operator.
 var goalMeanings = map[query.GoalKind]string{
 	query.GoalDrain:     "the broker gives up its replicas, and gets no new ones",
 	query.GoalDemote:    "the broker leads only where no other can",
@@ -76,10 +109,43 @@ var goalMeanings = map[query.GoalKind]string{
 	query.GoalRelieve:   "the broker gives up enough replicas to bring its disk below the threshold",
 }
 
+// goalsAsFinding returns some goals as the objects of a check. Without goals, such a check is dropped.
+func goalsAsFinding(goals []query.Goal) finding {
+	var found finding
+	for _, goal := range goals {
+		found.add("goal", goal.String(), goalMeanings[goal.Kind])
+	}
+	return found
+}
+
+// nameGoals lists the first goals for a sentence, as in "drain 103, demote 104".
+func nameGoals(goals []query.Goal) string {
+	var names []string
+	for _, goal := range atMost(maxNamed, goals) {
+		names = append(names, goal.String())
+	}
+	if len(goals) > maxNamed {
+		names = append(names, fmt.Sprintf("%d more", len(goals)-maxNamed))
+	}
+	return strings.Join(names, ", ")
+}
+
+// partitionsAsFinding returns partitions from the balancer's report as the objects of a check.
+func partitionsAsFinding(partitions query.NamedPartitions) finding {
+	found := finding{total: partitions.Count}
+	for _, p := range atMost(MaxListed, partitions.First) {
+		found.objects = append(found.objects, partitionObject(p.Topic, p.Partition, p.Reason))
+	}
+	return found
+}
+
 // isBalancerMove reports whether the reassignment of a partition is a move of the balancer.
 func (c *cluster) isBalancerMove(p *partition) bool {
-	return c.active.Goals != nil && slices.ContainsFunc(c.active.Goals.Running, func(m query.RunningMove) bool {
-		return m.Partition == p.id && m.Topic == p.topic.Name
+	if c.active.Goals == nil {
+		return false
+	}
+	return slices.ContainsFunc(c.active.Goals.Running, func(move query.RunningMove) bool {
+		return move.Partition == p.id && move.Topic == p.topic.Name
 	})
 }
 
@@ -91,95 +157,93 @@ func (c *cluster) cancelHint(p *partition) string {
 	return "To give up the reassignment, run `kafka-reassign-partitions.sh --cancel`."
 }
 
-// checkMoves finds the partitions that could do without some brokers now, but not once their move
-// has ended. That may happen between the answer and the stop.
-func (c *cluster) checkMoves(all *checkList, stopping []int32) {
-	if c.active.Goals == nil {
-		return
-	}
-	var f finding
-	for _, m := range c.active.Goals.Running {
-		t, ok := c.img.TopicByName(m.Topic)
-		if !ok {
-			continue
-		}
-		now, ok := t.Partition(m.Partition)
-		if !ok || !now.HasReplica(m.To) || c.marginOf(t, &now).Harm(&now, stopping...) != query.Harmless {
-			continue
-		}
-		leaves := func(id int32) bool { return id == m.From }
-		after := image.Partition{
-			Replicas: slices.DeleteFunc(slices.Clone(now.Replicas), leaves), ISR: slices.DeleteFunc(slices.Concat(now.ISR, now.Adding), leaves),
-		}
-		if c.marginOf(t, &after).Harm(&after, stopping...) != query.Harmless {
-			f.addNode("broker", m.To, "a partition is moving to it")
-		}
-	}
-	all.add("STOP_DURING_MOVE", Warning, f, counted(f.total, "partition")+
-		" would lack in-sync replicas once a running move has ended.", newRemedy(PauseGoals, ""))
-}
-
-// replicaCounter counts the replicas of each broker. A map alone would double the time of a scan.
-type replicaCounter struct {
-	recent [256]struct{ broker, n int32 } // by the lowest byte of the id
-	older  map[int32]int
-}
-
-func (t *replicaCounter) add(broker int32) {
-	slot := &t.recent[byte(broker)]
-	if slot.broker != broker {
-		t.older[slot.broker] += int(slot.n)
-		slot.broker, slot.n = broker, 0
-	}
-	slot.n++
-}
-
-func (t *replicaCounter) of(broker int32) int {
-	if slot := t.recent[byte(broker)]; slot.broker == broker {
-		return t.older[broker] + int(slot.n)
-	}
-	return t.older[broker]
-}
-
-// checkRacks is only a note, because a rolling restart that sets the racks waits for the verdict ok.
-func (c *cluster) checkRacks(all *checkList) {
-	var f finding
+// checkRacks finds brokers without a rack, while others have one. It is only a note, because a rolling restart that
+// sets the racks waits for the verdict ok.
+func (c *cluster) checkRacks(checks *checkList) {
+	var found finding
 	for _, id := range query.WithoutRack(c.img, query.Drained(c.img)) {
-		f.addNode("broker", id, "new topics treat it as a rack of its own, and a rebalance is refused")
+		found.addNode(kindBroker, id, "new topics treat it as a rack of its own, and a rebalance is refused")
 	}
-	all.add("BROKER_WITHOUT_RACK", Note, f, f.subjectWith("has", "have")+" no rack, although others have one.", f.remedyForAll(SetRack))
+
+	summary := found.subjectWith("has", "have") + " no rack, although others have one."
+	checks.add("BROKER_WITHOUT_RACK", Note, found, summary, found.remedyForAll(SetRack))
 }
 
-// minImbalance is the difference in replicas that is worth a note, if it is also a fifth of the
-// fuller broker's.
-const minImbalance = 10
+// A broker is only worth a note if it has far fewer replicas than the fullest one in its rack, by both these limits.
+const (
+	// minImbalance is the least difference, in replicas.
+	minImbalance = 10
+	// imbalanceDivisor makes the least difference a fifth of the fullest broker's replicas.
+	imbalanceDivisor = 5
+)
 
-// checkBalance compares the brokers of each rack, because racks of different sizes force different
-// counts. It follows the scan of the partitions, and says nothing while a rebalance would have to wait.
-func (c *cluster) checkBalance(all *checkList) {
-	if c.active.Goals == nil || c.active.Goals.State != query.GoalsReached {
+// checkUnevenBrokers notes the brokers that have far fewer replicas than others. It compares them only within a rack,
+// because racks of different sizes force different counts.
+func (c *cluster) checkUnevenBrokers(checks *checkList, partitions *scanResult) {
+	if !c.couldRebalanceNow(&partitions.groups) {
 		return
 	}
-	racks, held := map[string][]int32{}, &c.held
-	for b := range c.img.Brokers() {
-		drained := func(g query.Goal) bool { return g.Kind == query.GoalDrain && g.Broker != nil && *g.Broker == b.ID }
-		if slices.ContainsFunc(c.active.Goals.Goals, drained) {
-			continue
-		}
-		if c.notKnownToServe(b.ID) {
-			return
-		}
-		rack := *cmp.Or(b.Rack, new(""))
-		racks[rack] = append(racks[rack], b.ID)
-	}
-	var f finding
+
+	replicas := &partitions.replicas
+	byReplicas := func(a, b int32) int { return replicas.of(a) - replicas.of(b) }
+
+	var found finding
+	racks := c.undrainedBrokersByRack()
 	for _, rack := range slices.Sorted(maps.Keys(racks)) {
-		fullest := slices.MaxFunc(racks[rack], func(a, b int32) int { return held.of(a) - held.of(b) })
+		fullest := slices.MaxFunc(racks[rack], byReplicas)
+		most := replicas.of(fullest)
 		for _, id := range racks[rack] {
-			if most, n := held.of(fullest), held.of(id); most-n >= max(minImbalance, most/5) {
-				f.addNode("broker", id, fmt.Sprintf("it has %s, and broker %d has %d", counted(n, "replica"), fullest, most))
+			own := replicas.of(id)
+			difference := most - own
+			if difference >= minImbalance && difference >= most/imbalanceDivisor {
+				detail := fmt.Sprintf("it has %s, and broker %d has %d", counted(own, "replica"), fullest, most)
+				found.addNode(kindBroker, id, detail)
 			}
 		}
 	}
-	all.add("BROKERS_UNEVEN", Note, f, f.subjectWith("has", "have")+" far fewer replicas than others.", newRemedy(Rebalance, ""))
+
+	summary := found.subjectWith("has", "have") + " far fewer replicas than others."
+	checks.add("BROKERS_UNEVEN", Note, found, summary, newRemedy(Rebalance, noNode))
+}
+
+// couldRebalanceNow reports whether a rebalance would not have to wait: no replica is moving, the balancer is idle,
+// and each broker serves unless it is drained.
+func (c *cluster) couldRebalanceNow(groups *stateGroups) bool {
+	if groups.of(Reassigning).total > 0 || groups.of(Stuck).total > 0 {
+		return false
+	}
+	if c.active.Goals == nil || c.active.Goals.State != query.GoalsReached {
+		return false
+	}
+
+	for b := range c.img.Brokers() {
+		if !c.isDrained(b.ID) && c.notKnownToServe(b.ID) {
+			return false
+		}
+	}
+	return true
+}
+
+// undrainedBrokersByRack returns the brokers that are meant to have replicas. Those without a rack are under "".
+func (c *cluster) undrainedBrokersByRack() map[string][]int32 {
+	racks := map[string][]int32{}
+	for b := range c.img.Brokers() {
+		if c.isDrained(b.ID) {
+			continue
+		}
+		rack := ""
+		if b.Rack != nil {
+			rack = *b.Rack
+		}
+		racks[rack] = append(racks[rack], b.ID)
+	}
+	return racks
+}
+
+// isDrained reports whether the balancer has the goal to drain a broker. The active controller must have reported
+// its goals.
+func (c *cluster) isDrained(broker int32) bool {
+	return slices.ContainsFunc(c.active.Goals.Goals, func(goal query.Goal) bool {
+		return goal.Kind == query.GoalDrain && goal.Broker != nil && *goal.Broker == broker
+	})
 }

@@ -1,47 +1,58 @@
 package health
 
-import (
-	"fmt"
-	"slices"
-)
+// This file is about replicas whose log directory, as the metadata names it, is no longer one of their broker's
+// (KIP-858). There are two cases, with different remedies:
+//
+//   - The disk has failed, and the replica is offline until the disk is repaired.
+//   - The broker has started the replica again in another directory, as after the replacement of the disk. Such a
+//     new replica may be empty. If it were elected, the other replicas would truncate their logs to match it, so no
+//     election relies on it. See docs/decisions/0036-a-new-directory-has-no-claim.md.
 
-// isNewReplica reports whether a broker has started its replica again in another log directory. Such a
-// replica may be empty, so no election relies on it.
-func (c *cluster) isNewReplica(p *partition, id int32) bool {
-	return c.active.Brokers[id].NewDirectory && c.inMissingDirectory(p, id)
+import "fmt"
+
+// inMissingDirectory reports whether a replica is in a directory that its broker no longer has. It is false if the
+// broker is not registered.
+func (c *cluster) inMissingDirectory(p *partition, broker int32) bool {
+	b, registered := c.img.Broker(broker)
+	if !registered {
+		return false
+	}
+
+	dir, assigned := p.Directory(broker)
+	return !assigned || !b.HasOnlineDir(dir)
+}
+
+// isNewReplica reports whether a broker has started its replica again in another log directory. The metadata still
+// names the old directory then, so only the active controller can tell this from a failed disk.
+func (c *cluster) isNewReplica(p *partition, broker int32) bool {
+	return c.active.Brokers[broker].NewDirectory && c.inMissingDirectory(p, broker)
 }
 
 // onFailedDisk reports whether a replica is in a directory that its broker has lost and not replaced.
-func (c *cluster) onFailedDisk(p *partition, id int32) bool {
-	return c.inMissingDirectory(p, id) && !c.isNewReplica(p, id)
+func (c *cluster) onFailedDisk(p *partition, broker int32) bool {
+	return c.inMissingDirectory(p, broker) && !c.isNewReplica(p, broker)
 }
 
-// waitsFor returns the brokers that have to return or catch up, in the memory of scratch. An offline
-// partition does not wait for a new replica, whatever its ISR says.
-func (c *cluster) waitsFor(p *partition, scratch []int32) []int32 {
-	ids := p.missing(scratch[:0])
-	if p.state != Offline {
-		return ids
-	}
-	return slices.DeleteFunc(ids, func(id int32) bool { return c.isNewReplica(p, id) })
-}
-
-// describeNew returns a sentence for each new replica of a partition, each after a space.
-func (c *cluster) describeNew(p *partition) string {
+// describeNewReplicas explains each new replica of a partition. Each explanation begins with a space, so the result
+// can be appended to a sentence.
+func (c *cluster) describeNewReplicas(p *partition) string {
 	text := ""
-	for _, id := range p.Replicas {
-		if !c.isNewReplica(p, id) {
+	for _, broker := range p.Replicas {
+		if !c.isNewReplica(p, broker) {
 			continue
 		}
-		b, _ := c.img.Broker(id)
-		var dirs []string
-		for _, dir := range b.LogDirs[:min(len(b.LogDirs), maxNamed)] {
-			dirs = append(dirs, dir.String())
+
+		// The metadata does not say which of the broker's directories has the replica now.
+		b, _ := c.img.Broker(broker)
+		var newDirs []string
+		for _, dir := range atMost(maxNamed, b.LogDirs) {
+			newDirs = append(newDirs, dir.String())
 		}
-		old, _ := p.Directory(id)
+
+		oldDir, _ := p.Directory(broker)
 		text += fmt.Sprintf(" Broker %d no longer has log directory %v, and its replica in the new directory %s may be empty. "+
 			"If the old disk still exists, restart the broker with it.",
-			id, old, joined(dirs, "or"))
+			broker, oldDir, joined(newDirs, "or"))
 	}
 	return text
 }

@@ -1,78 +1,147 @@
 package health
 
+// This file checks the brokers' disks and the policies. A policy is a rule by which the active controller moves
+// replicas without being asked: repair.after drains a broker that has died, and relieve.above frees space on a full
+// disk. The checks put that controller's report, a query.Watch, into words. See docs/policies.md.
+
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"yakt/controller/query"
 )
 
-// checkWatch reports on the brokers' disks and on the policies. It returns the disks.
-func (c *cluster) checkWatch(all *checkList) []query.Disk {
-	w := c.active.Watch
-	if w == nil {
-		return []query.Disk{}
+// listDisks returns the log directories of the brokers, as far as the active controller knows them.
+func (c *cluster) listDisks() []query.Disk {
+	disks := []query.Disk{}
+	if c.active.Watch != nil {
+		disks = append(disks, c.active.Watch.Disks...)
 	}
-	var filling, unchecked, outdated finding
-	for _, d := range slices.SortedStableFunc(slices.Values(w.Disks), func(a, b query.Disk) int { return b.Percent - a.Percent }) {
-		if d.Filling {
-			filling.addNode("broker", d.Broker, describeDisk(d))
-		}
-	}
-	all.add("BROKER_DISK_FILLING", Warning, filling,
-		fmt.Sprintf("%s a disk that is at least %d %% full.", filling.subjectWith("has", "have"), w.Threshold), filling.remedyForAll(MakeRoom))
-	for _, id := range slices.Sorted(maps.Keys(w.Unchecked)) {
-		unchecked.addNode("broker", id, fmt.Sprintf("%.500s", w.Unchecked[id]))
-	}
-	all.add("BROKER_DISKS_UNCHECKED", Note, unchecked,
-		"The disks of "+counted(unchecked.total, "broker")+" are unchecked.", newRemedy(AllowSizes, ""))
-	for _, id := range w.Outdated {
-		outdated.addNode("controller", id, "as the active controller, it would delete protected topics and ignore limits")
-	}
-	all.add("POLICIES_UNKNOWN", Warning, outdated, outdated.subjectWith("runs", "run")+" a release without policies.",
-		outdated.remedyForAll(Upgrade))
-	c.checkIntents(all, w.Intents)
-	return append([]query.Disk{}, w.Disks...)
+	return disks
 }
 
-func describeDisk(d query.Disk) string {
-	text := fmt.Sprintf("%.255s is %d %% full, with %s free", d.Path, d.Percent, query.BytesText(d.FreeBytes))
-	if d.FullInSeconds == 0 {
+// checkDisksAndPolicies runs the checks of this file, if the active controller has reported what it watches.
+func (c *cluster) checkDisksAndPolicies(checks *checkList) {
+	watch := c.active.Watch
+	if watch == nil {
+		return
+	}
+
+	checkDisksFilling(checks, watch)
+	checkDisksUnchecked(checks, watch)
+	checkPoliciesUnknown(checks, watch)
+	checkRepairPending(checks, watch)
+	checkReliefPending(checks, watch)
+	checkPolicyHeldBack(checks, watch)
+	c.checkPoliciesPaused(checks)
+}
+
+// checkDisksFilling warns of the brokers' disks that are above the threshold, the fullest first.
+func checkDisksFilling(checks *checkList, watch *query.Watch) {
+	disks := slices.Clone(watch.Disks)
+	slices.SortStableFunc(disks, func(a, b query.Disk) int { return b.Percent - a.Percent })
+
+	var found finding
+	for _, disk := range disks {
+		if disk.Filling {
+			found.addNode(kindBroker, disk.Broker, describeDisk(disk))
+		}
+	}
+
+	summary := fmt.Sprintf("%s a disk that is at least %d %% full.", found.subjectWith("has", "have"), watch.Threshold)
+	checks.add("BROKER_DISK_FILLING", Warning, found, summary, found.remedyForAll(MakeRoom))
+}
+
+// describeDisk says how full a disk is and, if it grows, when it will be full.
+func describeDisk(disk query.Disk) string {
+	text := fmt.Sprintf("%.255s is %d %% full, with %s free", disk.Path, disk.Percent, query.BytesText(disk.FreeBytes))
+	if disk.FullInSeconds == 0 {
 		return text
 	}
-	return text + "; at its recent growth it is full in about " + query.Roughly(d.FullInSeconds)
+	return text + "; at its recent growth it is full in about " + query.Roughly(disk.FullInSeconds)
 }
 
-// checkIntents says what the policies are about to do, and why they hold back.
-func (c *cluster) checkIntents(all *checkList, intents []query.Intent) {
-	var counting, waiting, held finding
-	var reason string
-	for _, i := range intents {
-		switch {
-		case i.Held:
-			held.addNode("broker", i.Broker, i.Policy+": "+i.Reason)
-			reason = cmp.Or(reason, i.Reason)
-		case i.Reason != "":
-			waiting.addNode("broker", i.Broker, i.Reason)
-		default:
-			counting.addNode("broker", i.Broker, "its replicas begin to move in "+query.Roughly(i.Seconds))
+// checkDisksUnchecked notes the brokers that do not tell how full their disks are, so that nothing would warn of that.
+func checkDisksUnchecked(checks *checkList, watch *query.Watch) {
+	var found finding
+	for id, reason := range byNode(watch.Unchecked) {
+		found.addNode(kindBroker, id, fmt.Sprintf("%.500s", reason))
+	}
+
+	summary := "The disks of " + counted(found.total, "broker") + " are unchecked."
+	checks.add("BROKER_DISKS_UNCHECKED", Note, found, summary, newRemedy(AllowSizes, noNode))
+}
+
+// checkPoliciesUnknown warns of voters whose release would not enforce the stored policies after a failover.
+func checkPoliciesUnknown(checks *checkList, watch *query.Watch) {
+	var found finding
+	for _, id := range watch.Outdated {
+		found.addNode(kindController, id, "as the active controller, it would delete protected topics and ignore limits")
+	}
+
+	summary := found.subjectWith("runs", "run") + " a release without policies."
+	checks.add("POLICIES_UNKNOWN", Warning, found, summary, found.remedyForAll(Upgrade))
+}
+
+// checkRepairPending notes the dead brokers that will be drained at the end of a countdown. Their intents are the ones
+// that wait for nothing but time, and so have no reason.
+func checkRepairPending(checks *checkList, watch *query.Watch) {
+	var found finding
+	for _, intent := range watch.Intents {
+		if !intent.Held && intent.Reason == "" {
+			found.addNode(kindBroker, intent.Broker, "its replicas begin to move in "+query.Roughly(intent.Seconds))
 		}
 	}
-	all.add("REPAIR_PENDING", Note, counting,
-		"The policy repair.after will drain "+named("broker", counting.ids, "and")+" unless it returns.", newRemedy(HoldPolicies, ""))
-	all.add("RELIEF_PENDING", Note, waiting,
-		"The policy relieve.above waits for space that is about to be freed, before it looks at "+
-			named("broker", waiting.ids, "and")+" again.", remedy{})
-	all.add("POLICY_HELD_BACK", Warning, held,
-		"A policy would move replicas off "+named("broker", held.ids, "and")+", but holds back.", remedy{hint: reason})
 
-	var off finding
-	if p := query.PoliciesOf(c.img, c.Time, c.sight.Topic); p.Paused {
-		off.add("goal", "automatic moves", "paused until `yakt goals --resume`")
-	} else if !p.HeldUntil.IsZero() {
-		off.add("goal", "automatic moves", "held off until "+timeText(p.HeldUntil)+", or `yakt policy hold off`")
+	summary := "The policy repair.after will drain " + nameAll(kindBroker, found.ids) + " unless it returns."
+	checks.add("REPAIR_PENDING", Note, found, summary, newRemedy(HoldPolicies, noNode))
+}
+
+// checkReliefPending notes the full brokers for which the policy waits until earlier moves have freed their space.
+// Their intents have a reason to wait, but are not held back: that reason ends by itself.
+func checkReliefPending(checks *checkList, watch *query.Watch) {
+	var found finding
+	for _, intent := range watch.Intents {
+		if !intent.Held && intent.Reason != "" {
+			found.addNode(kindBroker, intent.Broker, intent.Reason)
+		}
 	}
-	all.add("POLICIES_PAUSED", Note, off, "No policy repairs or relieves a broker at present.", remedy{})
+
+	summary := "The policy relieve.above waits for space that is about to be freed, before it looks at " +
+		nameAll(kindBroker, found.ids) + " again."
+	checks.add("RELIEF_PENDING", Note, found, summary, remedy{})
+}
+
+// checkPolicyHeldBack warns of brokers that are dead or full, while the policy for that may not act. Waiting alone
+// does not help. The remedy has no steps, and only repeats the first reason.
+func checkPolicyHeldBack(checks *checkList, watch *query.Watch) {
+	var found finding
+	var fix remedy
+	for _, intent := range watch.Intents {
+		if !intent.Held {
+			continue
+		}
+		found.addNode(kindBroker, intent.Broker, intent.Policy+": "+intent.Reason)
+		if fix.hint == "" {
+			fix.hint = intent.Reason
+		}
+	}
+
+	summary := "A policy would move replicas off " + nameAll(kindBroker, found.ids) + ", but holds back."
+	checks.add("POLICY_HELD_BACK", Warning, found, summary, fix)
+}
+
+// checkPoliciesPaused notes that no policy starts a move, either until the goals are resumed or until a time.
+func (c *cluster) checkPoliciesPaused(checks *checkList) {
+	policies := query.PoliciesOf(c.img, c.facts.Time, c.sight.Topic)
+
+	var found finding
+	switch {
+	case policies.Paused:
+		found.add("goal", "automatic moves", "paused until `yakt goals --resume`")
+	case !policies.HeldUntil.IsZero():
+		found.add("goal", "automatic moves", "held off until "+timeText(policies.HeldUntil)+", or `yakt policy hold off`")
+	}
+
+	checks.add("POLICIES_PAUSED", Note, found, "No policy repairs or relieves a broker at present.", remedy{})
 }

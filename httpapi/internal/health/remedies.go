@@ -1,14 +1,17 @@
 package health
 
+// This file has the remedies, which tell an operator what to do about a check. A check only collects actions and the
+// nodes that they are for. Both the steps for scripts and the text for people are made from those, so the two agree.
+
 import (
 	"slices"
 	"strings"
 )
 
-// Action is something that an operator does.
+// Action is something that an operator does. Its value is stable, because scripts rely on it.
 type Action string
 
-// The actions. Each has a sentence below.
+// The actions. The table sentences says what each of them means.
 const (
 	RestoreQuorum    Action = "restore-quorum"
 	ResetMetadata    Action = "reset-metadata"
@@ -59,7 +62,8 @@ const (
 	HoldPolicies     Action = "hold-policies"
 )
 
-// sentences has the actions in the order in which to do them. NODES stands for the nodes of a step.
+// sentences has the text of each action, in the order in which an operator should do them. NODES stands for the
+// nodes of a step. An action that is missing here appears in no remedy.
 var sentences = []struct {
 	action Action
 	text   string
@@ -129,7 +133,18 @@ var sentences = []struct {
 	{Rebalance, "Run `yakt rebalance` to see what evening out would move."},
 }
 
-// task is an action for one node. One without a kind concerns no node.
+// The kinds of nodes, as Step.Kind and Object.Kind name them.
+const (
+	kindController = "controller"
+	kindBroker     = "broker"
+	// noNode is the kind of a step that concerns no particular node.
+	noNode = ""
+)
+
+// noAction is what a node that serves needs.
+const noAction Action = ""
+
+// task is an action for one node. If its kind is noNode, its id is zero.
 type task struct {
 	action Action
 	kind   string
@@ -138,58 +153,76 @@ type task struct {
 
 // remedy collects what has to be done. Its zero value has nothing to do.
 type remedy struct {
+	// tasks is a set, so a node that many partitions need is named once.
 	tasks map[task]bool
-	hint  string // for the case that the steps are impossible, or do not help
+	// hint is a last sentence, for the case that the steps are impossible or do not help.
+	hint string
 }
 
-// newRemedy returns a remedy of one action.
-func newRemedy(action Action, kind string, ids ...int32) (r remedy) {
+// newRemedy returns a remedy of one action, for some nodes of a kind or for noNode.
+func newRemedy(action Action, kind string, ids ...int32) remedy {
+	var r remedy
 	r.add(action, kind, ids...)
 	return r
 }
 
-// add ignores the empty action of a node that serves.
+// add adds an action, for some nodes of a kind or for noNode. It ignores noAction.
 func (r *remedy) add(action Action, kind string, ids ...int32) {
-	if action == "" {
+	if action == noAction {
 		return
 	}
 	if r.tasks == nil {
 		r.tasks = map[task]bool{}
 	}
-	if kind == "" {
+
+	if kind == noNode {
 		r.tasks[task{action: action}] = true
 	}
 	for _, id := range ids {
-		r.tasks[task{action, kind, id}] = true
+		r.tasks[task{action: action, kind: kind, id: id}] = true
 	}
 }
 
+// withHint returns the remedy with a hint, which replaces any earlier one.
 func (r remedy) withHint(hint string) remedy {
 	r.hint = hint
 	return r
 }
 
-// stepsAndText returns the steps of a remedy, and the text that is made from them.
+// stepsAndText returns the steps of the remedy in the order in which to do them. The text has a sentence for each
+// step, and then the hint.
 func (r remedy) stepsAndText() (steps []Step, text string) {
 	steps = []Step{}
-	var words []string
-	for _, s := range sentences {
-		for _, kind := range []string{"controller", "broker", ""} {
-			ids := []int32{}
-			for t := range r.tasks {
-				if t.action == s.action && t.kind == kind && kind != "" {
-					ids = append(ids, t.id)
-				}
+	var parts []string
+	for _, sentence := range sentences {
+		for _, kind := range []string{kindController, kindBroker, noNode} {
+			step, needed := r.step(sentence.action, kind)
+			if !needed {
+				continue
 			}
-			if len(ids) > 0 || kind == "" && r.tasks[task{action: s.action}] {
-				slices.Sort(ids)
-				steps = append(steps, Step{s.action, kind, ids})
-				words = append(words, strings.Replace(s.text, "NODES", named(kind, ids, "and"), 1))
-			}
+			steps = append(steps, step)
+			parts = append(parts, strings.Replace(sentence.text, "NODES", nameAll(kind, step.IDs), 1))
 		}
 	}
+
 	if r.hint != "" {
-		words = append(words, r.hint)
+		parts = append(parts, r.hint)
 	}
-	return steps, strings.Join(words, " ")
+	return steps, strings.Join(parts, " ")
+}
+
+// step joins all tasks with one action and one kind of node. It returns false if the remedy has none.
+func (r remedy) step(action Action, kind string) (Step, bool) {
+	step := Step{Action: action, Kind: kind, IDs: []int32{}}
+	if kind == noNode {
+		return step, r.tasks[task{action: action}]
+	}
+
+	for t := range r.tasks {
+		if t.action == action && t.kind == kind {
+			step.IDs = append(step.IDs, t.id)
+		}
+	}
+	slices.Sort(step.IDs)
+	return step, len(step.IDs) > 0
 }

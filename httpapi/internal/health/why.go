@@ -1,10 +1,14 @@
 package health
 
+// This file answers `yakt why`: it puts the state of a partition into words, with its cause and its remedy. The
+// status uses the same words for the partitions that it lists.
+//
+// The ISR of a partition has its in-sync replicas. The ELR has replicas that have left the ISR, but still have all
+// acknowledged records, and LastKnownELR has its last leader (KIP-966).
+
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"yakt/controller/events"
 	"yakt/controller/image"
@@ -14,276 +18,309 @@ import (
 // AllPartitions asks Explain for a whole topic.
 const AllPartitions = -1
 
-// Explain says why a partition of a topic is in its state. The partition must exist.
+// Explain says why a partition of a topic is in its state. The partition must exist, or be AllPartitions.
 func Explain(img *image.Image, f Facts, sight Sight, t *image.Topic, partition int32) Why {
 	c := newCluster(img, f, sight)
-	w := Why{Topic: t.Name, Source: c.Source, Verdict: OK}
-	found, _ := c.scan(func(yield func(*image.Topic, int32, *image.Partition) bool) {
-		for id, p := range t.PartitionsFrom(max(partition, 0)) {
-			if yield(t, id, &p); id == partition {
+	why := Why{Topic: t.Name, Source: c.facts.Source}
+
+	// The scan also limits later lookups in the history to the partitions in question.
+	result := c.scan(partitionsOf(t, partition))
+	if stored, ok := t.Partition(partition); ok {
+		p := c.classify(t, partition, &stored)
+		why.Partitions = []Partition{c.explain(&p)}
+		why.Total = 1
+		why.Summary = fmt.Sprintf("Partition %s %s.", p.name(), p.state.predicate(1))
+	} else {
+		why.Partitions, why.Total = worstPartitions(result.groups[:])
+		why.Summary = summarizeTopic(t, &result.groups)
+	}
+	c.addLastChanges(&why)
+
+	// Metadata that may be out of date is no evidence that all is well.
+	why.Verdict = worstSeverity(why.Partitions)
+	if c.facts.Stale && why.Verdict == OK {
+		why.Verdict = Warning
+	}
+	switch {
+	case !c.hasLeader():
+		why.Summary += " The controllers have no leader, so this may be out of date, and no election can happen."
+	case c.facts.Stale:
+		why.Summary += fmt.Sprintf(" This may be out of date; ask controller %d, the leader.", c.facts.LeaderID)
+	}
+	return why
+}
+
+// partitionsOf iterates over one partition of a topic, or over AllPartitions. It ignores the result of yield.
+func partitionsOf(topic *image.Topic, wanted int32) partitionIterator {
+	first := max(wanted, 0) // AllPartitions is negative.
+	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		for id, stored := range topic.PartitionsFrom(first) {
+			yield(topic, id, &stored)
+			if id == wanted {
 				return
 			}
 		}
-	})
-	if in, ok := t.Partition(partition); ok {
-		p := c.classify(t, partition, &in)
-		w.Partitions, w.Total = []Partition{c.explain(&p)}, 1
-		w.Summary = fmt.Sprintf("Partition %s %s.", p.name(), p.state.predicate(1))
-	} else {
-		w.Partitions, w.Total = worst(found[:])
-		w.Summary = fmt.Sprintf("Topic %s has %s.", t.Name, counted(t.NumPartitions(), "partition"))
-		for _, s := range AllStates {
-			if g := found.of(s); g.total > 0 {
-				w.Summary += " " + g.summary(s)
-			}
-		}
-		if w.Total == 0 {
-			w.Summary += " All replicas are in sync."
-		}
 	}
-	c.addChanges(&w)
-	for _, p := range w.Partitions {
-		if w.Verdict != Failure && p.Severity != OK {
-			w.Verdict = p.Severity
-		}
-	}
-	switch {
-	case c.LeaderID < 0:
-		w.Summary += " The controllers have no leader, so this may be out of date, and no election can happen."
-	case c.Stale:
-		w.Summary += fmt.Sprintf(" This may be out of date; ask controller %d, the leader.", c.LeaderID)
-	}
-	if c.Stale && w.Verdict == OK {
-		w.Verdict = Warning
-	}
-	return w
 }
 
-// leadsToState has for some states the changes that lead into them. Later ones would hide the cause.
+// summarizeTopic describes a topic, with a sentence for each state other than Well that its partitions are in.
+func summarizeTopic(topic *image.Topic, groups *stateGroups) string {
+	summary := fmt.Sprintf("Topic %s has %s.", topic.Name, counted(topic.NumPartitions(), "partition"))
+	allAreWell := true
+	for _, state := range AllStates {
+		group := groups.of(state)
+		if group.total > 0 {
+			summary += " " + group.summary(state)
+			allAreWell = false
+		}
+	}
+
+	if allAreWell {
+		summary += " All replicas are in sync."
+	}
+	return summary
+}
+
+// worstSeverity returns the severity of the worst of some partitions, or OK if there are none.
+func worstSeverity(partitions []Partition) Severity {
+	worst := OK
+	for _, p := range partitions {
+		if p.Severity == Failure {
+			return Failure
+		}
+		if p.Severity != OK {
+			worst = p.Severity
+		}
+	}
+	return worst
+}
+
+// leadsToState recognizes the changes that bring a partition into a state. The very last change may be another one,
+// which would hide the cause. For a state that is not listed, any change counts.
 var leadsToState = map[State]func(events.Partition) bool{
-	Offline:         func(p events.Partition) bool { return p.Before.Leader >= 0 && p.After.Leader < 0 },
-	BelowMinISR:     shrinks,
-	UnderReplicated: shrinks,
-	Stuck:           startsMoving,
-	Reassigning:     startsMoving,
+	Offline:         losesLeader,
+	BelowMinISR:     shrinksISR,
+	UnderReplicated: shrinksISR,
+	Stuck:           startsReassignment,
+	Reassigning:     startsReassignment,
 }
 
-func shrinks(p events.Partition) bool {
-	return slices.ContainsFunc(p.Before.ISR, func(id int32) bool { return !slices.Contains(p.After.ISR, id) })
+// losesLeader reports whether a change leaves a partition without the leader that it had, and without a new one.
+func losesLeader(change events.Partition) bool {
+	return change.Before.Leader >= 0 && change.After.Leader < 0
 }
 
-func startsMoving(p events.Partition) bool {
-	return len(p.After.Adding)+len(p.After.Removing) > 0 &&
-		!(slices.Equal(p.Before.Adding, p.After.Adding) && slices.Equal(p.Before.Removing, p.After.Removing))
+// shrinksISR reports whether a change takes a broker out of the ISR, even if it also adds another.
+func shrinksISR(change events.Partition) bool {
+	hasLeft := func(broker int32) bool { return !slices.Contains(change.After.ISR, broker) }
+	return slices.ContainsFunc(change.Before.ISR, hasLeft)
 }
 
-// addChanges adds to each partition the change that has led to its state.
-func (c *cluster) addChanges(w *Why) {
-	for _, s := range AllStates {
-		var ids []int32
-		for _, p := range w.Partitions {
-			if p.State == s {
-				ids = append(ids, p.Partition)
-			}
-		}
-		if ids == nil || c.History == nil {
+// startsReassignment reports whether a change begins a reassignment, or replaces a running one with another.
+func startsReassignment(change events.Partition) bool {
+	before := change.Before
+	after := change.After
+	reassigning := len(after.Adding) > 0 || len(after.Removing) > 0
+	sameAsBefore := slices.Equal(before.Adding, after.Adding) && slices.Equal(before.Removing, after.Removing)
+	return reassigning && !sameAsBefore
+}
+
+// addLastChanges adds to each partition of an answer the change that has led to its state. If the history has no such
+// change, the answer says how far back the history reaches.
+func (c *cluster) addLastChanges(why *Why) {
+	if c.facts.History == nil {
+		return
+	}
+
+	// Each state needs a lookup of its own, because other changes count for it.
+	for _, state := range AllStates {
+		ids := idsInState(why.Partitions, state)
+		if len(ids) == 0 {
 			continue
 		}
-		found := c.History.LastChanges(w.Topic, ids, leadsToState[s])
-		for i := range w.Partitions {
-			p := &w.Partitions[i]
-			if e, ok := found.Events[p.Partition]; ok {
-				p.LastChange = &Change{Time: e.Time, Offset: e.Offset, Cause: e.Text, Broker: -1}
-				if e.Broker != nil {
-					p.LastChange.Broker = *e.Broker
-				}
-			} else if p.State == s {
-				w.HistoryBegins = found.Since
+
+		changes := c.facts.History.LastChanges(why.Topic, ids, leadsToState[state])
+		for i := range why.Partitions {
+			p := &why.Partitions[i]
+			if event, ok := changes.Events[p.Partition]; ok {
+				p.LastChange = changeOf(event)
+			} else if p.State == state {
+				why.HistoryBegins = changes.Since
 			}
 		}
 	}
 }
 
-// explain puts the state of a partition into words.
+// idsInState returns the ids of those partitions that are in a state.
+func idsInState(partitions []Partition, state State) []int32 {
+	var ids []int32
+	for _, p := range partitions {
+		if p.State == state {
+			ids = append(ids, p.Partition)
+		}
+	}
+	return ids
+}
+
+// changeOf returns an event of the history as an answer shows it.
+func changeOf(event events.Event) *Change {
+	change := &Change{Time: event.Time, Offset: event.Offset, Cause: event.Text, Broker: -1}
+	if event.Broker != nil {
+		change.Broker = *event.Broker
+	}
+	return change
+}
+
+// explain returns a partition as an answer shows it: with the reason for its state, and with its remedy.
 func (c *cluster) explain(p *partition) Partition {
-	e := Partition{
-		Topic: p.topic.Name, Partition: p.id, State: p.state, Severity: p.state.severity(),
-		Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, WaitsFor: c.waitsFor(p, []int32{}),
+	awaited := c.waitsFor(p, []int32{}) // JSON is to show an empty list, and not null.
+	slices.Sort(awaited)
+
+	explained := Partition{
+		Topic:     p.topic.Name,
+		Partition: p.id,
+		State:     p.state,
+		Severity:  p.state.severity(),
+		Leader:    p.Leader,
+		Replicas:  p.Replicas,
+		ISR:       p.ISR,
+		ELR:       p.ELR,
+		WaitsFor:  awaited,
 	}
-	slices.Sort(e.WaitsFor)
-	var r remedy
-	c.addStepsToHeal(&r, p, e.WaitsFor)
 	if p.margin.Known && c.sight.Configs(p.topic.Name) {
-		e.MinISR = p.margin.Needed
+		explained.MinISR = p.margin.Needed
 	}
+
+	// A partition whose leader has crashed is not offline yet, but it serves nobody.
+	if c.isCrashedLeader(p.Leader) {
+		explained.Severity = Failure
+	}
+
+	if p.state == Offline {
+		explained.Reason, explained.UncleanElection = c.explainOffline(p, awaited)
+	} else {
+		explained.Reason = c.explainOnline(p, awaited) + c.describeDoubts(p)
+	}
+
+	var fix remedy
+	c.addStepsToHeal(&fix, p, awaited)
+	if p.state == Stuck {
+		fix.hint = c.cancelHint(p)
+	}
+	explained.Steps, explained.Remedy = fix.stepsAndText()
+	return explained
+}
+
+// explainOnline returns the reason for the state of a partition that has a leader, and that waits for some replicas.
+func (c *cluster) explainOnline(p *partition, awaited []int32) string {
 	inSync := fmt.Sprintf("%d of %s %s in sync",
 		len(p.ISR), counted(len(p.Replicas), "replica"), plural(len(p.ISR), "is", "are"))
-	doubtful := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return !c.notKnownToServe(id) })
-	missing := c.describeReplicas(p, e.WaitsFor)
-	switch p.state {
-	case Offline:
-		c.explainOffline(p, &e)
-	case BelowMinISR:
-		e.Reason = fmt.Sprintf("Only %s, so producers with acks=all fail: %s.", inSync, missing)
-	case UnderReplicated:
-		e.Reason = fmt.Sprintf("Only %s: %s.", inSync, missing)
-	case Stuck:
-		e.Reason, r.hint = fmt.Sprintf("The reassignment cannot end: %s.", missing), c.cancelHint(p)
-		if !c.reassignmentIsBlocked(p) {
-			e.Reason = fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
-		}
-	case Uncertain, Reassigning, Well:
-		e.Reason = fmt.Sprintf("Broker %d leads it, and all replicas are in sync.", p.Leader)
-		if p.Reassigning() {
-			e.Reason = fmt.Sprintf("A reassignment is running, and %s.", inSync)
-		}
+	missing := c.describeReplicas(p, awaited)
+
+	switch {
+	case p.state == BelowMinISR:
+		return fmt.Sprintf("Only %s, so producers with acks=all fail: %s.", inSync, missing)
+	case p.state == UnderReplicated:
+		return fmt.Sprintf("Only %s: %s.", inSync, missing)
+	case p.state == Stuck && c.reassignmentIsBlocked(p):
+		return fmt.Sprintf("The reassignment cannot end: %s.", missing)
+	case p.state == Stuck:
+		return fmt.Sprintf("The reassignment has been running for over an hour: %s.", missing)
+	case p.Reassigning():
+		return fmt.Sprintf("A reassignment is running, and %s.", inSync)
 	}
-	if p.HasLeader() && len(doubtful) > 0 {
-		e.Reason += " But " + c.describeReplicas(p, doubtful) + "."
-	}
-	if c.isCrashedLeader(p.Leader) {
-		e.Severity = Failure
-	}
-	e.Steps, e.Remedy = r.stepsAndText()
-	return e
+	return fmt.Sprintf("Broker %d leads it, and all replicas are in sync.", p.Leader)
 }
 
-func (c *cluster) explainOffline(p *partition, e *Partition) {
-	waits, holders := e.WaitsFor, "an earlier leader had"
-	runs := func(id int32) bool { return c.canServe(p, id) }
-	switch {
-	case len(waits) == 0:
-		e.Reason = "No replica is known to have all acknowledged records."
-	case slices.ContainsFunc(waits, runs):
-		e.Reason = "A replica that may lead is running, and its election is due."
-		return
-	case len(p.ISR)+len(p.ELR) == 0:
-		e.Reason = fmt.Sprintf("No replica is known to have all acknowledged records. Its last leader may lead "+
-			"again, but %s.", c.describeReplicas(p, waits))
-	case len(waits) == 1:
-		holders = named("broker", waits, "and") + " has"
-		e.Reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.describeReplica(p, waits[0]))
-	default:
-		holders = named("broker", waits, "and") + " have"
-		e.Reason = fmt.Sprintf("Only %s all acknowledged records, but %s. One of them is enough only if it has "+
-			"shut down cleanly.", holders, c.describeReplicas(p, waits))
+// describeDoubts returns a sentence about the members of the ISR that are not known to serve, after a space. It
+// returns "" if there are none.
+func (c *cluster) describeDoubts(p *partition) string {
+	doubtful := filter(p.ISR, c.notKnownToServe)
+	if len(doubtful) == 0 {
+		return ""
 	}
-	if last := p.LastKnownELR; len(last) == 1 && !slices.Equal(last, waits) {
-		e.Reason += fmt.Sprintf(" Its last leader was broker %d.", last[0])
-	}
-	e.Reason += c.describeNew(p)
+	return " But " + c.describeReplicas(p, doubtful) + "."
+}
 
-	running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !runs(id) })
+// explainOffline says why a partition has no leader, and what an unclean election would risk. candidates has the
+// replicas that it would elect without one.
+func (c *cluster) explainOffline(p *partition, candidates []int32) (reason, uncleanElection string) {
+	runs := func(broker int32) bool { return c.canServe(p, broker) }
+	if slices.ContainsFunc(candidates, runs) {
+		return "A replica that may lead is running, and its election is due.", ""
+	}
+
+	// holders says who has the records that an unclean election would lose. It follows the word "only".
+	holders := "an earlier leader had"
+	onlyLastLeaderIsLeft := len(p.ISR) == 0 && len(p.ELR) == 0
+	switch {
+	case len(candidates) == 0:
+		reason = "No replica is known to have all acknowledged records."
+	case onlyLastLeaderIsLeft:
+		reason = fmt.Sprintf("No replica is known to have all acknowledged records. Its last leader may lead "+
+			"again, but %s.", c.describeReplicas(p, candidates))
+	case len(candidates) == 1:
+		holders = nameAll(kindBroker, candidates) + " has"
+		reason = fmt.Sprintf("Only %s all acknowledged records, and it %s.", holders, c.describeReplica(p, candidates[0]))
+	default:
+		holders = nameAll(kindBroker, candidates) + " have"
+		reason = fmt.Sprintf("Only %s all acknowledged records, but %s. One of them is enough only if it has "+
+			"shut down cleanly.", holders, c.describeReplicas(p, candidates))
+	}
+
+	// The reason has named the last leader already if that is the only candidate.
+	if len(p.LastKnownELR) == 1 && !slices.Equal(p.LastKnownELR, candidates) {
+		reason += fmt.Sprintf(" Its last leader was broker %d.", p.LastKnownELR[0])
+	}
+	reason += c.describeNewReplicas(p)
+
+	return reason, c.describeUncleanElection(p, holders)
+}
+
+// describeUncleanElection says which replica an unclean election would choose, and what that would lose. holders
+// names those who have the records, as in "broker 1 has".
+func (c *cluster) describeUncleanElection(p *partition, holders string) string {
+	winners := filter(p.Replicas, func(broker int32) bool { return c.canServe(p, broker) })
 	flaw := "it is out of sync"
-	if len(running) == 0 {
-		running = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return c.usableBrokers[id] == nil || !c.isNewReplica(p, id) })
+
+	// The election takes a replica in a new log directory only if no other one is online.
+	if len(winners) == 0 {
+		winners = filter(p.Replicas, func(broker int32) bool {
+			return c.usableBrokers[broker] != nil && c.isNewReplica(p, broker)
+		})
 		flaw = "its replica may be empty"
 	}
-	if len(running) == 0 {
-		e.UncleanElection = "It would not help, because no replica is running."
-		return
+	if len(winners) == 0 {
+		return "It would not help, because no replica is running."
 	}
+
 	args := []string{p.topic.Name, fmt.Sprint(p.id)}
-	e.UncleanElection = fmt.Sprintf("Broker %s would lead, although %s. "+
+	previewCommand := query.Command("elect", args, "--unclean")
+	electCommand := query.Command("elect", args, "--unclean", "--yes")
+	return fmt.Sprintf("Broker %s would lead, although %s. "+
 		"Acknowledged records that only %s would be lost for good. `%s` shows the logs; to accept the loss, run `%s`.",
-		strings.SplitN(named("broker", running, "or"), " ", 2)[1], flaw, holders,
-		query.Command("elect", args, "--unclean"), query.Command("elect", args, "--unclean", "--yes"))
+		listIDs(winners, "or"), flaw, holders, previewCommand, electCommand)
 }
 
-// describeReplica says what is wrong with a replica.
-func (c *cluster) describeReplica(p *partition, id int32) string {
-	switch condition, registered := c.brokerConditions[id]; {
+// describeReplicas says what is wrong with each of some replicas, as in "broker 1 is fenced and broker 2 has crashed".
+func (c *cluster) describeReplicas(p *partition, brokers []int32) string {
+	var clauses []string
+	for _, broker := range atMost(maxNamed, brokers) {
+		clauses = append(clauses, fmt.Sprintf("broker %d %s", broker, c.describeReplica(p, broker)))
+	}
+	return joined(clauses, "and")
+}
+
+// describeReplica says what is wrong with a replica, in words that follow the name of its broker.
+func (c *cluster) describeReplica(p *partition, broker int32) string {
+	condition, registered := c.brokerConditions[broker]
+	switch {
 	case !registered:
 		return "was unregistered"
-	case c.onFailedDisk(p, id):
+	case c.onFailedDisk(p, broker):
 		return "has lost the log directory of its replica"
 	case !condition.Serves():
 		return brokerMeanings[condition].words
 	}
 	return fmt.Sprintf("is running but has not caught up with broker %d", p.Leader)
-}
-
-func (c *cluster) describeReplicas(p *partition, ids []int32) string {
-	var all []string
-	for _, id := range ids[:min(len(ids), maxNamed)] {
-		all = append(all, fmt.Sprintf("broker %d %s", id, c.describeReplica(p, id)))
-	}
-	return joined(all, "and")
-}
-
-// addStepsToHeal adds to a remedy what a partition needs: the replicas that it waits for, and an ISR that serves.
-func (c *cluster) addStepsToHeal(r *remedy, p *partition, waits []int32) {
-	if p.state == Offline {
-		c.addStepsToElect(r, p, waits)
-		return
-	}
-	for _, id := range p.ISR {
-		c.addBrokerStep(r, c.actionForReplica(p, id), id)
-	}
-	for _, id := range waits {
-		if p.InISR(id) {
-			continue
-		}
-		action := c.actionForReplica(p, id)
-		// A follower that serves is not at fault if its leader feeds nobody.
-		if action == "" && !slices.Contains(p.Adding, id) && !c.notKnownToServe(p.Leader) && !c.hasInSyncFollower(p.Leader) {
-			r.add(CheckLeader, "broker", p.Leader)
-		}
-		if action == "" && p.state == Stuck && c.isOverdue(p) {
-			if action = RaiseThrottle; c.isBalancerMove(p) {
-				r.add(RaiseRate, "")
-				continue
-			}
-		}
-		c.addBrokerStep(r, cmp.Or(action, Wait), id)
-	}
-}
-
-// addStepsToElect asks for all brokers that may lead, not for one of them. A broker that has crashed is
-// no longer eligible once it registers again, and only then does the controller learn that. If all
-// have crashed, the last leader is elected.
-func (c *cluster) addStepsToElect(r *remedy, p *partition, waits []int32) {
-	if i := slices.IndexFunc(waits, func(id int32) bool { return c.canServe(p, id) }); i >= 0 {
-		r.add(Wait, "broker", waits[i])
-		return
-	}
-	registered := func(id int32) bool { return c.brokerConditions[id] != "" }
-	needed := waits
-	switch {
-	case !slices.ContainsFunc(waits, registered):
-		needed = p.Replicas
-		r.add(ElectUnclean, "")
-	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
-		needed = slices.Concat(waits, p.LastKnownELR)
-	}
-	for _, id := range needed {
-		if registered(id) || !slices.ContainsFunc(p.Replicas, registered) {
-			c.addBrokerStep(r, c.actionForReplica(p, id), id)
-		}
-	}
-}
-
-// actionForReplica returns what the broker of a replica needs, or nothing if it serves.
-func (c *cluster) actionForReplica(p *partition, id int32) Action {
-	switch condition, registered := c.brokerConditions[id]; {
-	case !registered:
-		return Reassign
-	case c.onFailedDisk(p, id):
-		return RepairDisk
-	default:
-		return brokerMeanings[condition].action
-	}
-}
-
-// hasInSyncFollower reports whether a follower is in sync with any partition that a broker leads.
-func (c *cluster) hasInSyncFollower(leader int32) bool {
-	feeds, known := c.leadersWithFollowers[leader]
-	if !known {
-		c.img.EachPartitionOfBroker(leader, func(_ *image.Topic, _ int32, p *image.Partition) bool {
-			feeds = p.Leader == leader && len(p.ISR) > 1
-			return !feeds
-		})
-		c.leadersWithFollowers[leader] = feeds
-	}
-	return feeds
 }

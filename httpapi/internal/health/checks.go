@@ -1,0 +1,104 @@
+package health
+
+// This file has the tools with which each check is written. A check collects what is wrong in a finding, and what
+// to do about it in a remedy. It then passes both to checkList.add, which drops the check if it has found nothing.
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// finding collects the objects that one check has found, such as brokers or partitions. Its zero value is empty.
+type finding struct {
+	// objects has the first objects, at most MaxListed. A node may appear several times, with different details.
+	objects []Object
+	// ids has each node that was found once, even if objects had no room for it.
+	ids []int32
+	// total counts all objects, including those that are not listed.
+	total int
+}
+
+// add counts an object, and lists it if there is room.
+func (f *finding) add(kind, name, detail string) {
+	f.total++
+	if len(f.objects) < MaxListed {
+		f.objects = append(f.objects, Object{Kind: kind, Name: name, Detail: detail})
+	}
+}
+
+// addNode adds a broker or a controller.
+func (f *finding) addNode(kind string, id int32, detail string) {
+	if !slices.Contains(f.ids, id) {
+		f.ids = append(f.ids, id)
+	}
+	f.add(kind, strconv.Itoa(int(id)), detail)
+}
+
+// subjectWith begins a sentence with the nodes and the form of a verb that fits their number, as in "Broker 1 is" or
+// "Brokers 1 and 2 are". All nodes must be of one kind. Without nodes it returns "".
+func (f *finding) subjectWith(singularVerb, pluralVerb string) string {
+	if len(f.ids) == 0 {
+		return ""
+	}
+	subject := nameAll(f.objects[0].Kind, f.ids)
+	return capitalized(subject) + " " + plural(len(f.ids), singularVerb, pluralVerb)
+}
+
+// remedyForAll returns a remedy with the same action for all the nodes. All nodes must be of one kind.
+func (f *finding) remedyForAll(action Action) remedy {
+	if len(f.ids) == 0 {
+		return remedy{}
+	}
+	return newRemedy(action, f.objects[0].Kind, f.ids...)
+}
+
+// checkList has the checks that have found something, in the order in which they ran.
+type checkList []Check
+
+// add adds the result of a check, unless its finding is empty.
+func (l *checkList) add(code string, severity Severity, found finding, summary string, fix remedy) {
+	if found.total > 0 {
+		l.addAlways(code, severity, found, summary, fix)
+	}
+}
+
+// addAlways adds the result of a check even if its finding is empty, as for something that is missing.
+func (l *checkList) addAlways(code string, severity Severity, found finding, summary string, fix remedy) {
+	steps, text := fix.stepsAndText()
+	*l = append(*l, Check{
+		Code:     code,
+		Severity: severity,
+		Summary:  summary,
+		Objects:  append([]Object{}, found.objects...), // JSON is to show an empty list, and not null.
+		Total:    found.total,
+		Remedy:   text,
+		Steps:    steps,
+	})
+}
+
+// sorted returns the checks with the worst first; equally bad ones keep their order. The verdict is the severity of
+// the worst check, but notes leave it OK.
+func (l checkList) sorted() (checks []Check, verdict Severity) {
+	rank := map[Severity]int{Failure: 0, Warning: 1, Note: 2}
+	checks = append([]Check{}, l...)
+	slices.SortStableFunc(checks, func(a, b Check) int { return cmp.Compare(rank[a.Severity], rank[b.Severity]) })
+
+	if len(checks) == 0 || checks[0].Severity == Note {
+		return checks, OK
+	}
+	return checks, checks[0].Severity
+}
+
+// byNode yields the entries of a map in the order of the node ids, so that the same facts give the same answer.
+func byNode(reasons map[int32]string) iter.Seq2[int32, string] {
+	return func(yield func(int32, string) bool) {
+		for _, id := range slices.Sorted(maps.Keys(reasons)) {
+			if !yield(id, reasons[id]) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package health
+
+// This file has the value that all checks work on, and the simple questions that they ask about the quorum.
+
+import (
+	"iter"
+	"slices"
+
+	"yakt/controller/events"
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// cluster joins the metadata image with the facts that the controllers have reported. It is made for one answer, and
+// only one goroutine may use it.
+type cluster struct {
+	img *image.Image
+	// facts is the caller's input, with the leader, the offset and the staleness as newCluster has corrected them.
+	facts Facts
+	// sight says which topics the answer may name.
+	sight Sight
+	// active is the leader's report on itself and on the brokers. It is the zero value if there is none.
+	active Node
+	// marginOf returns the in-sync replicas of a partition that are on usable brokers, and how many it needs. The
+	// list is only valid until the next call.
+	marginOf func(*image.Topic, *image.Partition) query.Margin
+
+	// classifyBrokers fills the following fields before any check runs.
+
+	// brokerConditions says for each registered broker whether it serves, or why it does not.
+	brokerConditions map[int32]query.Condition
+	// usableBrokers has the brokers that serve, and those of which that is unknown.
+	usableBrokers map[int32]*image.Broker
+	// unusableBrokers has the brokers that are known not to serve.
+	unusableBrokers map[int32]bool
+	// laggingBrokers has the unfenced brokers that lack current metadata.
+	laggingBrokers []int32
+	// hasUnknownBroker says that there is no evidence either way for at least one broker.
+	hasUnknownBroker bool
+	// sharedAddresses has the brokers that advertise the address of another node, with that address.
+	sharedAddresses map[int32]string
+
+	// scan fills the following fields, so they only cover the partitions that it was given.
+
+	// scanned iterates over the partitions that the answer is about. Without a scan, those are all partitions.
+	scanned partitionIterator
+	// hasLostReplica has the brokers with a replica in a failed log directory.
+	hasLostReplica map[int32]bool
+
+	// The following fields are caches, which are filled on demand.
+
+	// lastTopic is the topic that visible was last asked about, and lastTopicVisible was the answer.
+	lastTopic        *image.Topic
+	lastTopicVisible bool
+	// overdue says for reassignments whether they have taken too long. It is nil until isOverdue needs it.
+	overdue map[events.PartitionID]bool
+	// leadersWithFollowers has the answers of hasInSyncFollower, by broker.
+	leadersWithFollowers map[int32]bool
+	// outOfSyncPairs has the result of outOfSyncFollowers. It is nil until that is called.
+	outOfSyncPairs map[followerOfLeader]bool
+}
+
+// partitionIterator calls a function for some partitions, as image.Image.EachPartition does for all of them.
+type partitionIterator func(yield func(*image.Topic, int32, *image.Partition) bool)
+
+// newCluster prepares one answer. It decides whether there is a leader, and which brokers serve.
+func newCluster(img *image.Image, facts Facts, sight Sight) *cluster {
+	c := &cluster{
+		img:                  img,
+		facts:                facts,
+		sight:                sight,
+		scanned:              img.EachPartition,
+		hasLostReplica:       map[int32]bool{},
+		leadersWithFollowers: map[int32]bool{},
+	}
+	c.facts.Offset = img.EndOffset()
+
+	// A leader that has lost its majority may not have noticed that yet, but it can commit nothing.
+	reachable := c.countVoters(func(m Member) bool { return m.Reachable })
+	if reachable < majority(c.numVoters()) && !facts.Led {
+		c.facts.LeaderID = -1
+	}
+	if !c.hasLeader() {
+		c.facts.Stale = true
+	}
+	for _, m := range facts.Members {
+		if m.ID == c.facts.LeaderID && m.Node != nil {
+			c.active = *m.Node
+		}
+	}
+
+	c.classifyBrokers()
+	c.marginOf = query.Margins(img, c.unusableBrokers)
+	return c
+}
+
+// hasLeader reports whether the controllers have a leader with a majority.
+func (c *cluster) hasLeader() bool { return c.facts.LeaderID >= 0 }
+
+// visible reports whether the caller may see a topic. It remembers the last answer, so a scan checks the permission
+// once for each topic, and not for each partition.
+func (c *cluster) visible(topic *image.Topic) bool {
+	if topic != c.lastTopic {
+		c.lastTopicVisible = c.sight.Topic(topic.Name)
+		c.lastTopic = topic
+	}
+	return c.lastTopicVisible
+}
+
+// member returns the member of the quorum with an id, or the zero value if there is none.
+func (c *cluster) member(id int32) Member {
+	i := slices.IndexFunc(c.facts.Members, func(m Member) bool { return m.ID == id })
+	if i < 0 {
+		return Member{}
+	}
+	return c.facts.Members[i]
+}
+
+// reports yields the id of each member that has reported on itself, with its report.
+func (c *cluster) reports() iter.Seq2[int32, *Node] {
+	return func(yield func(int32, *Node) bool) {
+		for _, m := range c.facts.Members {
+			if m.Node == nil {
+				continue
+			}
+			if !yield(m.ID, m.Node) {
+				return
+			}
+		}
+	}
+}
+
+// countVoters returns the number of voters that meet a condition.
+func (c *cluster) countVoters(condition func(Member) bool) int {
+	n := 0
+	for _, m := range c.facts.Members {
+		if m.votes() && condition(m) {
+			n++
+		}
+	}
+	return n
+}
+
+// numVoters returns the number of all voters, whether they serve or not.
+func (c *cluster) numVoters() int {
+	return c.countVoters(func(Member) bool { return true })
+}
+
+// majority returns how many of some voters are needed to elect a leader, or to commit a change.
+func majority(voters int) int { return voters/2 + 1 }

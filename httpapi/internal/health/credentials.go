@@ -1,0 +1,113 @@
+package health
+
+// This file checks the certificates and passwords of the controllers. Such a fault may do no harm at first, because
+// open connections last. The cluster then breaks bit by bit, as nodes reconnect or restart.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// expiryWarningPeriod is how long before its expiry a certificate gets a warning. docs/monitoring/alerts.yml has the
+// same limit.
+const expiryWarningPeriod = 7 * 24 * time.Hour
+
+// checkCredentialRefused finds controllers that call the others with a credential that their own settings refuse.
+// It is only a note while all other voters accept the credential, since their settings may differ.
+func (c *cluster) checkCredentialRefused(checks *checkList) {
+	var found finding
+	severity := Note
+	for id, node := range c.reports() {
+		if node.Credential == "" {
+			continue
+		}
+		found.addNode(kindController, id, node.Credential)
+
+		callsFail := len(node.Uncalled) > 0
+		votersAreMissing := node.NamedVoters > len(c.facts.Members)
+		if callsFail || votersAreMissing {
+			severity = Warning
+		}
+	}
+
+	summary := found.subjectWith("calls", "call") + " other controllers with a credential that the same settings refuse."
+	checks.add("CREDENTIAL_REFUSED", severity, found, summary, found.remedyForAll(FixCredential))
+}
+
+// checkCertificateNotLoaded warns of controllers that refuse a changed key store or trust store. Such a node keeps
+// its previous certificates, but a restart would load the files as they are.
+func (c *cluster) checkCertificateNotLoaded(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.Reload != "" {
+			found.addNode(kindController, id, node.Reload)
+		}
+	}
+
+	summary := found.subjectWith("refuses", "refuse") + " a changed key store or trust store. A restart would use it."
+	checks.add("CERTIFICATE_NOT_LOADED", Warning, found, summary, found.remedyForAll(FixCredential))
+}
+
+// checkCertificateExpired fails if the certificate of a controller's listener has expired.
+func (c *cluster) checkCertificateExpired(checks *checkList) {
+	var found finding
+
+	// These members could not even be asked, because the TLS handshake failed.
+	for _, m := range c.facts.Members {
+		if m.Expired {
+			found.addNode(kindController, m.ID, m.Silence)
+		}
+	}
+	c.addCertificates(&found, c.hasExpired)
+
+	summary := found.subjectWith("has", "have") + " an expired certificate, so new connections fail."
+	checks.add("CERTIFICATE_EXPIRED", Failure, found, summary, found.remedyForAll(RenewCertificate))
+}
+
+// checkCertificateExpiring warns of certificates that are still valid, but expire soon.
+func (c *cluster) checkCertificateExpiring(checks *checkList) {
+	var found finding
+	c.addCertificates(&found, func(expiry time.Time) bool {
+		return !c.hasExpired(expiry) && expiry.Sub(c.facts.Time) < expiryWarningPeriod
+	})
+
+	summary := found.subjectWith("has", "have") + " a certificate that expires within a week."
+	checks.add("CERTIFICATE_EXPIRING", Warning, found, summary, found.remedyForAll(RenewCertificate))
+}
+
+// addCertificates adds to a finding each listener of a controller whose time of expiry meets a condition.
+func (c *cluster) addCertificates(found *finding, condition func(expiry time.Time) bool) {
+	for id, node := range c.reports() {
+		for _, listener := range slices.Sorted(maps.Keys(node.Certificates)) {
+			expiry := node.Certificates[listener]
+			if !condition(expiry) {
+				continue
+			}
+			detail := fmt.Sprintf("listener %s, whose certificate or one of its CAs is valid until %s",
+				listener, timeText(expiry))
+			found.addNode(kindController, id, detail)
+		}
+	}
+}
+
+// hasExpired reports whether a time of expiry had passed when the facts were collected.
+func (c *cluster) hasExpired(expiry time.Time) bool { return c.facts.Time.After(expiry) }
+
+// hasExpiredCertificate reports whether the handshake with a member, or its own report, shows an expired certificate.
+func (c *cluster) hasExpiredCertificate(m Member) bool {
+	if m.Expired {
+		return true
+	}
+	if m.Node == nil {
+		return false
+	}
+
+	for _, expiry := range m.Node.Certificates {
+		if c.hasExpired(expiry) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,182 @@
+package health
+
+// This file checks where the controllers run, and whether they can call each other.
+//
+// A process that runs on a copy of a member's data directory has the ids of that member, but may have another log.
+// The others cannot tell it from a member that has moved. So they refuse each member at a new address until an
+// operator has admitted it there, and report it as a Stranger.
+
+import (
+	"fmt"
+	"slices"
+)
+
+// checkNotAdmitted warns of controllers that say themselves that they run at a new address, which no leader has
+// admitted. It fails if the node that answers is one of them. That node may be a copy, and the other members in its
+// answer are then those of its original. For the same reason, this check comes before all others.
+func (c *cluster) checkNotAdmitted(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.Unadmitted != "" {
+			found.addNode(kindController, id, node.Unadmitted)
+		}
+	}
+
+	severity := Warning
+	summary := found.subjectWith("has", "have") + " another address than before, and no leader has admitted that."
+	if slices.Contains(found.ids, c.facts.NodeID) {
+		severity = Failure
+		summary += " The other checks describe the controllers at the old addresses."
+	}
+	fix := found.remedyForAll(ListAddresses)
+	fix.hint = "If only this node has moved, follow CONTROLLER_MOVED in the status of another controller."
+	checks.add("CONTROLLER_NOT_ADMITTED", severity, found, summary, fix)
+}
+
+// checkMoved warns of strangers that may be members at a new address, which the quorum lacks.
+func (c *cluster) checkMoved(checks *checkList) {
+	var found finding
+	var fix remedy
+	var admitHint string
+	for id, node := range c.reports() {
+		for _, stranger := range node.Strangers {
+			if c.isHarmlessCopy(id, stranger) {
+				continue
+			}
+			refusal := describeRefusal(id, stranger)
+			detail := fmt.Sprintf("%s; to admit it, %s on controller %d", refusal, stranger.Edit, id)
+			found.add("address", stranger.Address, detail)
+
+			// A change of the settings needs a restart. With a member missing already, that would cost the
+			// majority. So it is only advised if there is no leader, which could admit the address instead.
+			if c.hasLeader() {
+				command := quorumCommand("quorum add", stranger.ID, stranger.Address)
+				admitHint = fmt.Sprintf("If the node has moved, run `%s`, which needs no restart. ", command)
+			} else {
+				fix.add(AdmitAddress, kindController, id)
+			}
+		}
+	}
+	fix.hint = admitHint + "If it runs on a copy of the member's directory, stop it instead."
+
+	checks.add("CONTROLLER_MOVED", Warning, found, "A controller runs at an address at which it is not admitted.", fix)
+}
+
+// checkCopies notes the strangers that checkMoved leaves out. A copy beside a whole quorum does no harm.
+func (c *cluster) checkCopies(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		for _, stranger := range node.Strangers {
+			if c.isHarmlessCopy(id, stranger) {
+				found.add("address", stranger.Address, describeRefusal(id, stranger))
+			}
+		}
+	}
+
+	summary := "A node with the ids of a member runs elsewhere, and is refused."
+	checks.add("CONTROLLER_COPY", Note, found, summary, newRemedy(StopCopy, noNode))
+}
+
+// isHarmlessCopy reports whether a stranger should simply stay refused. That is so if no change of the settings would
+// admit it, or if the controller that refuses it serves and misses no member with that id.
+func (c *cluster) isHarmlessCopy(refusedBy int32, stranger Stranger) bool {
+	if stranger.Edit == "" {
+		return true
+	}
+
+	original := c.member(stranger.ID)
+	isMember := original.Role != ""
+	originalIsMissing := isMember && !original.Reachable
+	return c.controllerServes(c.member(refusedBy)) && !originalIsMissing
+}
+
+// describeRefusal says which controller refuses a stranger, and why.
+func describeRefusal(refusedBy int32, stranger Stranger) string {
+	return fmt.Sprintf("controller %d refuses node %d there: %s", refusedBy, stranger.ID, stranger.Why)
+}
+
+// checkUnresolvedNames warns of controllers that cannot resolve the host name of another one. Such a node uses the
+// last IP address that has worked, but forgets that when it restarts.
+func (c *cluster) checkUnresolvedNames(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		for _, reason := range byNode(node.Unresolved) {
+			found.addNode(kindController, id, reason)
+		}
+	}
+
+	summary := found.subjectWith("cannot", "cannot") + " resolve the name of another controller."
+	fix := found.remedyForAll(RepairDNS).withHint("Until then, a node uses the last IP address that has worked.")
+	checks.add("NAME_UNRESOLVED", Warning, found, summary, fix)
+}
+
+// checkCutOff warns of controllers that cannot call another one. Changes may go on over the leader's open connections,
+// but the next election needs the missing ones. Nodes that are down or set aside have checks of their own, so
+// this one leaves out the calls to them.
+func (c *cluster) checkCutOff(checks *checkList) {
+	var found finding
+	addFailedCall := func(caller, callee int32, reason string) {
+		found.addNode(kindController, caller, fmt.Sprintf("it cannot call controller %d: %s", callee, reason))
+	}
+
+	for id, node := range c.reports() {
+		if node.SetAside != "" {
+			continue
+		}
+
+		// These calls from the node fail.
+		for callee, reason := range byNode(node.Uncalled) {
+			if c.seemsToRun(callee) && !c.member(callee).isSetAside() {
+				addFailedCall(id, callee, reason)
+			}
+		}
+
+		// These calls to the node fail. Each is listed once, even if both ends report it.
+		for caller, reason := range byNode(node.Unheard) {
+			if !c.member(caller).reportsFailedCallTo(id) {
+				addFailedCall(caller, id, reason)
+			}
+		}
+
+		noCallHasFailed := len(node.Uncalled) == 0 && len(node.Unheard) == 0
+		if node.CutOff && c.hasLeader() && noCallHasFailed {
+			found.addNode(kindController, id, "it has not reached a majority yet")
+		}
+	}
+
+	summary := found.subjectWith("cannot", "cannot") + " call all other controllers."
+	checks.add("CONTROLLER_CUT_OFF", Warning, found, summary, found.remedyForAll(RepairCalls))
+}
+
+// seemsToRun reports whether a failed call to a controller has another cause than that the controller is down.
+func (c *cluster) seemsToRun(id int32) bool {
+	// With Led, the quorum works although this node cannot ask it, so it means nothing if a member is unreachable.
+	if c.member(id).Reachable || c.facts.Led {
+		return true
+	}
+
+	// This node cannot ask the controller, but another node may just have called it.
+	for _, node := range c.reports() {
+		if _, answered := node.Unheard[id]; answered {
+			return true
+		}
+	}
+	return false
+}
+
+// reportsFailedCallTo reports whether the member says that it cannot call another one.
+func (m Member) reportsFailedCallTo(other int32) bool {
+	return m.Node != nil && m.Node.Uncalled[other] != ""
+}
+
+// reportsFailedCallFrom reports whether the member says that another one cannot call it.
+func (m Member) reportsFailedCallFrom(other int32) bool {
+	return m.Node != nil && m.Node.Unheard[other] != ""
+}
+
+// canCallEachOther reports whether calls between two members work in both directions, as far as the two say.
+func canCallEachOther(a, b Member) bool {
+	aComplains := a.reportsFailedCallTo(b.ID) || a.reportsFailedCallFrom(b.ID)
+	bComplains := b.reportsFailedCallTo(a.ID) || b.reportsFailedCallFrom(a.ID)
+	return !aComplains && !bComplains
+}

@@ -1,0 +1,205 @@
+package health
+
+// This file checks the quorum as a whole: whether its voters have a leader, whether they can spare one more voter,
+// and whether they all have the same log. No topic, leader or ISR can change without a majority of the voters.
+//
+// A controller is "set aside" if it has taken itself out of the quorum, and keeps its data. It does so if its log
+// differs from the quorum's, or if it finds that it runs on a copy of another member's data directory.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/controller/query"
+)
+
+// minSafeQuorum is the size of the smallest quorum that survives the failure of a controller.
+const minSafeQuorum = 3
+
+// checkStaleAnswer warns if there is a leader, but the node that answers may lack its newest metadata.
+func (c *cluster) checkStaleAnswer(checks *checkList) {
+	if !c.hasLeader() || !c.facts.Stale {
+		return
+	}
+
+	var found finding
+	found.addNode(kindController, c.facts.NodeID, fmt.Sprintf("its metadata ends at offset %d", c.facts.Offset))
+
+	summary := found.subjectWith("has", "have") + " answered from metadata that is out of date."
+	checks.add("STALE_ANSWER", Warning, found, summary, newRemedy(AskLeader, kindController, c.facts.LeaderID))
+}
+
+// checkNoQuorum fails if the controllers have no leader, and names the voters that do not answer.
+func (c *cluster) checkNoQuorum(checks *checkList) {
+	if c.hasLeader() {
+		return
+	}
+
+	var found finding
+	var fix remedy
+	for _, m := range c.facts.Members {
+		if m.votes() && !m.Reachable {
+			found.addNode(kindController, m.ID, m.Address+": "+m.Silence)
+			c.addControllerStep(&fix, m)
+		}
+	}
+	voters := c.numVoters()
+	answering := voters - found.total
+
+	// A node that has restarted alone may show no metadata, although its data is intact.
+	caveat := "This node reads its metadata from its data directory once there is a leader."
+	if c.facts.Offset != 0 {
+		caveat = "Brokers and partitions are shown as this node last knew them."
+		fix.hint = `Only if their data directories are lost, see "Restore a quorum" in docs/recovery.md.`
+	}
+
+	// If no voter is missing, the check names this node, because it would be dropped without an object.
+	if found.total == 0 {
+		found.addNode(kindController, c.facts.NodeID, "it knows no leader")
+		fix = found.remedyForAll(Wait)
+	}
+
+	var reason string
+	switch {
+	case c.needsRecovery():
+		reason = "Too many voters are set aside to elect a leader"
+		fix = newRemedy(RestoreQuorum, noNode)
+	case answering >= majority(voters):
+		reason = "The voters have not elected a leader"
+		fix.hint = "An election takes seconds. If it takes longer, check the controllers' logs, disks and network."
+	default:
+		verb := plural(answering, "answers", "answer")
+		reason = fmt.Sprintf("Only %d of %s %s", answering, counted(voters, "voter"), verb)
+	}
+	checks.add("NO_QUORUM", Failure, found, reason+", so no topic, leader or ISR can change. "+caveat, fix)
+}
+
+// needsRecovery reports whether so many voters are set aside for their logs that the rest is no majority. An empty
+// directory cannot replace them then, because only a leader admits a new member.
+func (c *cluster) needsRecovery() bool {
+	// An only voter that is set aside has given way to another restored node, and can join that one.
+	voters := c.numVoters()
+	if voters <= 1 {
+		return false
+	}
+
+	withOtherLog := c.countVoters(func(m Member) bool { return m.isSetAside() && !takenForCopy(m.Node.SetAside) })
+	return voters-withOtherLog < majority(voters)
+}
+
+// takenForCopy reports whether the reason why a node is set aside is that it seems to be a copy, and not its log.
+// Each release begins that reason with the same words.
+func takenForCopy(reason string) bool { return strings.HasPrefix(reason, "it is a copy: ") }
+
+// checkSetAside fails if a controller is set aside. A member that was taken for a copy by mistake can return with
+// its data. Any other node has to join again with an empty directory.
+func (c *cluster) checkSetAside(checks *checkList) {
+	var found finding
+	var fix remedy
+
+	// These nodes are no members, so none of them can be readmitted.
+	for id, reason := range byNode(c.facts.SetAside) {
+		found.addNode(kindController, id, reason)
+		fix.add(SetAside, kindController, id)
+	}
+
+	var hints []string
+	for id, node := range c.reports() {
+		if node.SetAside == "" {
+			continue
+		}
+		found.addNode(kindController, id, node.SetAside)
+		if takenForCopy(node.SetAside) {
+			fix.add(Readmit, kindController, id)
+			command := quorumCommand("quorum readmit", id, c.member(id).Address)
+			hints = append(hints, fmt.Sprintf("For controller %d, that is `%s`.", id, command))
+		} else {
+			fix.add(SetAside, kindController, id)
+		}
+	}
+	fix.hint = strings.Join(hints, " ")
+
+	summary := found.subjectWith("is set aside, and takes", "are set aside, and take") + " no part in the quorum."
+	checks.add("CONTROLLER_SET_ASIDE", Failure, found, summary, fix)
+}
+
+// quorumCommand returns a command of yakt whose argument is a controller, written as ID/HOST:PORT.
+func quorumCommand(name string, id int32, address string) string {
+	controller := fmt.Sprint(id, "/", address)
+	return query.Command(name, []string{controller})
+}
+
+// checkLogsDiffer fails if two controllers have committed different records, and neither is set aside yet.
+func (c *cluster) checkLogsDiffer(checks *checkList) {
+	var found finding
+	for id, node := range c.reports() {
+		if node.SetAside != "" {
+			continue
+		}
+		for other, difference := range byNode(node.Differing) {
+			// The difference is decided, and the node learns that with its next call. The remedy of this check
+			// would forbid the stop that the remedy of CONTROLLER_SET_ASIDE demands.
+			if c.member(other).isSetAside() {
+				continue
+			}
+			found.addNode(kindController, id, fmt.Sprintf("compared with controller %d, %s", other, difference))
+		}
+	}
+
+	summary := "The committed logs of the controllers differ."
+	checks.add("LOGS_DIFFER", Failure, found, summary, newRemedy(CompareLogs, noNode))
+}
+
+// checkOtherClusters fails if a controller in this node's settings belongs to another cluster. That happens if nodes
+// were first started without the list of voters, so that each has begun a cluster of its own.
+func (c *cluster) checkOtherClusters(checks *checkList) {
+	var found finding
+	for _, address := range slices.Sorted(maps.Keys(c.facts.OtherClusters)) {
+		found.add("address", address, c.facts.OtherClusters[address])
+	}
+
+	summary := fmt.Sprintf("%s that this node's settings name %s to another cluster.",
+		counted(found.total, "controller"), plural(found.total, "belongs", "belong"))
+	checks.add("OTHER_CLUSTER", Failure, found, summary, newRemedy(Rejoin, noNode))
+}
+
+// checkNextControllerFailure warns if the majority needs every voter that still serves. For a single controller that
+// was never meant to have peers, it is only a note.
+func (c *cluster) checkNextControllerFailure(checks *checkList) {
+	if c.countVoters(c.controllerServes) > majority(c.numVoters()) {
+		return
+	}
+
+	var found finding
+	var fix remedy
+	for _, m := range c.facts.Members {
+		if c.controllerServes(m) {
+			found.addNode(kindController, m.ID, "the majority needs it")
+		}
+		c.addControllerStep(&fix, m)
+	}
+	if len(c.facts.OtherClusters) > 0 {
+		fix.add(Rejoin, noNode)
+	} else if len(c.facts.Members) < minSafeQuorum {
+		fix.add(AddControllers, noNode)
+	}
+
+	severity := Warning
+	if c.intendedQuorumSize() == 1 {
+		severity = Note
+		fix.hint = "One controller is enough for development."
+	}
+	summary := fmt.Sprintf("If %s fails, no topic, leader or ISR can change.", nameAny(kindController, found.ids))
+	checks.add("NEXT_CONTROLLER_FAILURE", severity, found, summary, fix)
+}
+
+// intendedQuorumSize returns the number of members, or that of the voters in a member's settings if it is higher.
+func (c *cluster) intendedQuorumSize() int {
+	size := len(c.facts.Members)
+	for _, node := range c.reports() {
+		size = max(size, node.NamedVoters)
+	}
+	return size
+}

@@ -1,0 +1,148 @@
+package health
+
+// This file decides what an operator has to do for one partition. The aim is to name the node that is at fault, and
+// all nodes that are needed, so that the partition is well once each step is done.
+//
+// The ISR of a partition has its in-sync replicas. The ELR has replicas that have left the ISR, but still have all
+// acknowledged records, and LastKnownELR has its last leader (KIP-966).
+
+import (
+	"slices"
+
+	"yakt/controller/image"
+)
+
+// addStepsToHeal adds to a remedy what a partition needs: an ISR whose brokers serve, and the awaited replicas.
+func (c *cluster) addStepsToHeal(fix *remedy, p *partition, awaited []int32) {
+	if p.state == Offline {
+		c.addStepsToElect(fix, p, awaited)
+		return
+	}
+
+	for _, broker := range p.ISR {
+		c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
+	}
+	for _, broker := range awaited {
+		if !p.InISR(broker) {
+			c.addStepsToCatchUp(fix, p, broker)
+		}
+	}
+}
+
+// addStepsToCatchUp adds to a remedy what a follower needs in order to join the ISR.
+func (c *cluster) addStepsToCatchUp(fix *remedy, p *partition, follower int32) {
+	action := c.actionForReplica(p, follower)
+	if action != noAction {
+		c.addBrokerStep(fix, action, follower)
+		return
+	}
+
+	// The follower serves. If its leader seems to serve too, but no follower at all is in sync with that leader, the
+	// fault is likely there. A replica that a reassignment adds is expected to be behind, so it shows nothing.
+	isBeingAdded := slices.Contains(p.Adding, follower)
+	leaderServes := c.brokerConditions[p.Leader].Serves()
+	if !isBeingAdded && leaderServes && !c.hasInSyncFollower(p.Leader) {
+		fix.add(CheckLeader, kindBroker, p.Leader)
+	}
+
+	// The follower only needs time, unless a reassignment has had too much of that already.
+	tooSlow := p.state == Stuck && c.isOverdue(p)
+	switch {
+	case tooSlow && c.isBalancerMove(p):
+		fix.add(RaiseRate, noNode)
+	case tooSlow:
+		c.addBrokerStep(fix, RaiseThrottle, follower)
+	default:
+		c.addBrokerStep(fix, Wait, follower)
+	}
+}
+
+// addStepsToElect adds to a remedy what an offline partition needs in order to get a leader. candidates has the
+// replicas that it would elect.
+//
+// The remedy asks for all of them, and not for just one. A broker that has crashed is no longer eligible once it
+// registers again, and only then does the controller learn of the crash. So the partition could stay offline after
+// the start of a single candidate.
+func (c *cluster) addStepsToElect(fix *remedy, p *partition, candidates []int32) {
+	// If a candidate runs already, its election is due.
+	for _, broker := range candidates {
+		if c.canServe(p, broker) {
+			fix.add(Wait, kindBroker, broker)
+			return
+		}
+	}
+
+	needed := candidates
+	switch {
+	case !slices.ContainsFunc(candidates, c.isRegistered):
+		// No candidate can return. That leaves an unclean election, which should have all replicas to choose from.
+		needed = p.Replicas
+		fix.add(ElectUnclean, noNode)
+	case len(p.ISR) == 0 && len(p.LastKnownELR) == 1:
+		// If all candidates turn out to have crashed, the last leader is elected.
+		needed = slices.Concat(candidates, p.LastKnownELR)
+	}
+
+	// An unregistered broker only gets a step if no replica is on a registered one.
+	for _, broker := range needed {
+		if c.isRegistered(broker) || !slices.ContainsFunc(p.Replicas, c.isRegistered) {
+			c.addBrokerStep(fix, c.actionForReplica(p, broker), broker)
+		}
+	}
+}
+
+// addStepsToFree adds to a remedy the steps after which some brokers can stop without harm to a partition.
+func (c *cluster) addStepsToFree(fix *remedy, p *partition, stopping []int32) {
+	remaining := without(p.Replicas, stopping...)
+	needed := p.replicasNeeded()
+	switch {
+	case p.state == Offline:
+		c.addStepsToHeal(fix, p, c.waitsFor(p, nil))
+	case len(remaining) >= needed:
+		// The other replicas are enough, once they are in sync.
+		c.addStepsToHeal(fix, p, remaining)
+	case len(p.Replicas) > needed:
+		// The partition can spare a replica, but not that many.
+		fix.add(StopFewer, noNode)
+	default:
+		fix.add(AddReplicas, noNode)
+	}
+}
+
+// actionForReplica returns what the broker of a replica needs. That is noAction if the broker serves, and the
+// replica's disk has not failed.
+func (c *cluster) actionForReplica(p *partition, broker int32) Action {
+	condition, registered := c.brokerConditions[broker]
+	switch {
+	case !registered:
+		return Reassign
+	case c.onFailedDisk(p, broker):
+		return RepairDisk
+	}
+	return brokerMeanings[condition].action
+}
+
+// hasInSyncFollower reports whether any partition that a broker leads has a follower in its ISR. It caches the answer.
+func (c *cluster) hasInSyncFollower(leader int32) bool {
+	if cached, ok := c.leadersWithFollowers[leader]; ok {
+		return cached
+	}
+
+	hasFollower := false
+	c.img.EachPartitionOfBroker(leader, func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		hasFollower = p.Leader == leader && len(p.ISR) > 1
+		return !hasFollower // The search ends with the first one.
+	})
+	c.leadersWithFollowers[leader] = hasFollower
+	return hasFollower
+}
+
+// filter returns a new list with the brokers that meet a condition.
+func filter(brokers []int32, keep func(broker int32) bool) []int32 {
+	return slices.DeleteFunc(slices.Clone(brokers), func(broker int32) bool { return !keep(broker) })
+}
+
+// without returns a new list that lacks some brokers.
+func without(brokers []int32, excluded ...int32) []int32 {
+	return filter(brokers, func(broker int32) bool { return !slices.Contains(excluded, broker) })
+}

@@ -1,0 +1,268 @@
+package health
+
+// This file has the checks of `yakt can-stop`. Each is a reason against the stop of some nodes. A failure makes the
+// answer no. A warning makes it unknown: the stop looks safe, but the evidence for that is not good enough.
+
+import (
+	"fmt"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/controller/query"
+)
+
+// checkStopLosesMajority fails if too few voters would be left to elect a leader and to commit changes. A voter only
+// counts if it serves. Without a leader the check says nothing, because NO_QUORUM fails already.
+func (c *cluster) checkStopLosesMajority(checks *checkList, stopping []int32) {
+	stops := func(m Member) bool { return slices.Contains(stopping, m.ID) }
+	remains := func(m Member) bool { return c.controllerServes(m) && !stops(m) }
+
+	voters := c.numVoters()
+	left := c.largestFollowing(remains)
+	if !c.hasLeader() || left >= majority(voters) {
+		return
+	}
+
+	// The check names each voter that could not be counted on.
+	var found finding
+	var fix remedy
+	for _, m := range c.facts.Members {
+		if !m.votes() {
+			continue
+		}
+		isCutOffFrom := func(other Member) bool { return remains(other) && !canCallEachOther(m, other) }
+		switch {
+		case stops(m):
+			found.addNode(kindController, m.ID, "it would stop")
+		case !c.controllerServes(m):
+			found.addNode(kindController, m.ID, "it "+controllerMeanings[c.controllerCondition(m)].words)
+			c.addControllerStep(&fix, m)
+		case c.countVoters(isCutOffFrom) > 0:
+			found.addNode(kindController, m.ID, "it and another voter that would remain cannot call each other")
+			fix.add(RepairCalls, kindController, m.ID)
+		}
+	}
+
+	// No repair is enough if the stop would cost the majority even with all other voters well.
+	stoppingVoters := c.countVoters(stops)
+	if voters-stoppingVoters < majority(voters) {
+		if stoppingVoters > 1 {
+			fix.add(StopFewer, noNode)
+		} else {
+			fix.add(AddControllers, noNode)
+		}
+	}
+
+	summary := fmt.Sprintf("%d of %d voters would remain and have caught up; a majority is %d.",
+		left, voters, majority(voters))
+	if voters == 1 {
+		summary = "No working voter would remain, because the quorum has only one."
+	}
+	checks.add("STOP_LOSES_MAJORITY", Failure, found, summary, fix)
+}
+
+// largestFollowing returns the most remaining voters that one of them could lead, itself included. Counting all of
+// them would be wrong: two followers may each work with the present leader, and yet be unable to call each other.
+func (c *cluster) largestFollowing(remains func(Member) bool) int {
+	largest := 0
+	for _, leader := range c.facts.Members {
+		if !remains(leader) {
+			continue
+		}
+		following := c.countVoters(func(m Member) bool { return remains(m) && canCallEachOther(leader, m) })
+		largest = max(largest, following)
+	}
+	return largest
+}
+
+// checkStopTakesOffline fails if partitions would have no in-sync replica left.
+func checkStopTakesOffline(checks *checkList, harm stopHarm) {
+	summary := describeRisk(query.StopRisk{Offline: harm.offline.total}) + "."
+	checks.add("STOP_TAKES_OFFLINE", Failure, harm.offline, summary, harm.remedy)
+}
+
+// checkStopBelowMinISR fails if partitions would keep a leader, but refuse producers with acks=all.
+func checkStopBelowMinISR(checks *checkList, harm stopHarm) {
+	summary := describeRisk(query.StopRisk{BelowMinISR: harm.belowMinISR.total}) + "."
+	checks.add("STOP_BELOW_MIN_ISR", Failure, harm.belowMinISR, summary, harm.remedy)
+}
+
+// checkMinISRUnknown warns of partitions whose min.insync.replicas is not in the metadata. Controllers cannot read the
+// brokers' files, which may demand more replicas than would remain.
+func checkMinISRUnknown(checks *checkList, harm stopHarm) {
+	found := harm.minISRUnknown
+	summary := "Only the brokers' own files have the min.insync.replicas of " + counted(found.total, "partition") + "."
+	checks.add("MIN_ISR_UNKNOWN", Warning, found, summary, newRemedy(SetMinISR, noNode))
+}
+
+// checkISRsUncertain warns of the nodes because of which the ISRs may look better than they are.
+func (c *cluster) checkISRsUncertain(checks *checkList, stopping []int32) {
+	var found finding
+	var fix remedy
+
+	for b := range c.img.Brokers() {
+		condition, doubtful := c.doubtAbout(b, stopping)
+		if doubtful {
+			found.addNode(kindBroker, b.ID, "it "+brokerMeanings[condition].words)
+			fix.add(brokerMeanings[condition].action, kindBroker, b.ID)
+		}
+	}
+
+	// The leader of the controllers keeps the ISRs up to date, and tells which brokers serve.
+	for _, m := range c.facts.Members {
+		if m.ID != c.facts.LeaderID {
+			continue
+		}
+		condition := c.controllerCondition(m)
+		switch {
+		case !condition.Serves():
+			found.addNode(kindController, m.ID, "it leads, but "+controllerMeanings[condition].words)
+			c.addControllerStep(&fix, m)
+		case c.active.Brokers == nil:
+			found.addNode(kindController, m.ID, "it leads, but does not report whether brokers have crashed or lack metadata")
+			fix.add(Upgrade, kindController, m.ID)
+		}
+	}
+
+	checks.add("ISR_UNCERTAIN", Warning, found, "The ISRs may be out of date.", fix)
+}
+
+// doubtAbout reports whether a broker makes the ISRs a poor guide, and returns its condition. A broker that is neither
+// fenced nor known to serve may be dead in its ISRs. It may also lead without learning of the stop, and a controlled
+// shutdown waits for it.
+func (c *cluster) doubtAbout(b *image.Broker, stopping []int32) (condition query.Condition, doubtful bool) {
+	// This counts even for a broker that is to stop: its copy of the lost metadata may be the only one.
+	if slices.Contains(c.active.WaitingBrokers, b.ID) {
+		return query.KnowsLostRecords, true
+	}
+
+	// Without a leader no broker is known to serve, and NO_QUORUM fails already.
+	condition = c.brokerConditions[b.ID]
+	reliedOn := b.Active() && !slices.Contains(stopping, b.ID)
+	return condition, reliedOn && !condition.Serves() && c.hasLeader()
+}
+
+// followerOfLeader is a pair of brokers, of which one fetches from the other.
+type followerOfLeader struct{ follower, leader int32 }
+
+// checkStopNeedsFollower warns if a partition's followers may be unable to follow each other once its leader has
+// stopped. The ISR would then shrink below min.insync.replicas. No controller can see whether two brokers reach each
+// other. The only sign is a broker that serves, but is out of sync in a partition that the other one leads.
+func (c *cluster) checkStopNeedsFollower(checks *checkList, stopping []int32) {
+	outOfSync := c.outOfSyncFollowers()
+	if len(outOfSync) == 0 {
+		return
+	}
+
+	var found finding
+	var fix remedy
+	listed := map[followerOfLeader]bool{}
+	for _, oldLeader := range stopping {
+		c.img.EachPartitionOfBroker(oldLeader, func(topic *image.Topic, _ int32, p *image.Partition) bool {
+			if p.Leader != oldLeader {
+				return true
+			}
+			for _, pair := range riskySuccessions(c.marginOf(topic, p), stopping, outOfSync) {
+				if listed[pair] {
+					continue
+				}
+				listed[pair] = true
+				detail := fmt.Sprintf("it is out of sync in a partition that broker %d leads", pair.leader)
+				found.addNode(kindBroker, pair.follower, detail)
+				fix.add(Wait, kindBroker, pair.follower)
+			}
+			return true
+		})
+	}
+	fix.hint = "If it does not, check that it can connect to that broker."
+
+	summary := "A broker may be unable to follow the next leader of a partition, " +
+		"which would then lack in-sync replicas."
+	checks.add("STOP_NEEDS_FOLLOWER", Warning, found, summary, fix)
+}
+
+// riskySuccessions tries each in-sync replica that remains after a stop as the next leader of a partition. It returns
+// those that would have too few followers, each with the first follower that is out of sync with it elsewhere.
+func riskySuccessions(margin query.Margin, stopping []int32, outOfSync map[followerOfLeader]bool) []followerOfLeader {
+	// If too few replicas remain in any case, another check fails.
+	remaining := without(margin.Serving, stopping...)
+	if len(remaining) < margin.Needed {
+		return nil
+	}
+
+	var risky []followerOfLeader
+	for _, leader := range remaining {
+		dropouts := filter(remaining, func(follower int32) bool {
+			return outOfSync[followerOfLeader{follower: follower, leader: leader}]
+		})
+		if len(dropouts) > 0 && len(remaining)-len(dropouts) < margin.Needed {
+			risky = append(risky, followerOfLeader{follower: dropouts[0], leader: leader})
+		}
+	}
+	return risky
+}
+
+// outOfSyncFollowers returns each pair of brokers in which the follower is out of sync in a partition of the leader,
+// although nothing shows that the follower does not serve. It caches the result, because Stops asks for each broker.
+func (c *cluster) outOfSyncFollowers() map[followerOfLeader]bool {
+	if c.outOfSyncPairs != nil {
+		return c.outOfSyncPairs
+	}
+
+	c.outOfSyncPairs = map[followerOfLeader]bool{}
+	c.img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		if len(p.ISR) >= len(p.Replicas) {
+			return true
+		}
+		for _, broker := range p.Replicas {
+			if isOutOfSync(p, broker) && !c.unusableBrokers[broker] {
+				c.outOfSyncPairs[followerOfLeader{follower: broker, leader: p.Leader}] = true
+			}
+		}
+		return true
+	})
+	return c.outOfSyncPairs
+}
+
+// checkStopDuringMove warns of partitions that could do without some brokers now, but not once a running move of the
+// balancer has ended. That may happen between the answer and the stop.
+func (c *cluster) checkStopDuringMove(checks *checkList, stopping []int32) {
+	if c.active.Goals == nil {
+		return
+	}
+
+	var found finding
+	for _, move := range c.active.Goals.Running {
+		if c.makesStopHarmful(move, stopping) {
+			found.addNode(kindBroker, move.To, "a partition is moving to it")
+		}
+	}
+
+	summary := counted(found.total, "partition") + " would lack in-sync replicas once a running move has ended."
+	checks.add("STOP_DURING_MOVE", Warning, found, summary, newRemedy(PauseGoals, noNode))
+}
+
+// makesStopHarmful reports whether the stop of some brokers harms a partition after its move, but not before.
+func (c *cluster) makesStopHarmful(move query.RunningMove, stopping []int32) bool {
+	// The move comes from the active controller's report, so the image may not have it.
+	topic, ok := c.img.TopicByName(move.Topic)
+	if !ok {
+		return false
+	}
+	before, ok := topic.Partition(move.Partition)
+	if !ok || !before.HasReplica(move.To) {
+		return false
+	}
+
+	// Other checks report a partition that would suffer even now.
+	if c.marginOf(topic, &before).Harm(&before, stopping...) != query.Harmless {
+		return false
+	}
+
+	// When the move ends, the added replicas are in sync, and the one that they replace is gone.
+	after := image.Partition{
+		Replicas: without(before.Replicas, move.From),
+		ISR:      without(slices.Concat(before.ISR, before.Adding), move.From),
+	}
+	return c.marginOf(topic, &after).Harm(&after, stopping...) != query.Harmless
+}
