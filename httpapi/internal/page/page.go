@@ -3,7 +3,8 @@
 //
 //	index.html style.css  the frame and its look
 //	main.js        the verdict, also in the title and the icon; tells the other parts to refresh
-//	cluster.js     checks, controllers and brokers
+//	cluster.js     checks and controllers
+//	brokers.js     the list of brokers, and one broker in a drawer
 //	balance.js     the balancer's goals, and what each broker holds
 //	policies.js    the policies that are in force
 //	partitions.js  partitions in trouble
@@ -11,6 +12,7 @@
 //	history.js     the live history
 //	api.js         requests, polling and the stream of events
 //	address.js     the state in the page's address
+//	drawer.js      a dialog at the side, which the address opens
 //	dom.js         builds elements from text, and updates them in place
 //	parts.js       numbers, times, badges, tables and paging
 package page
@@ -30,14 +32,17 @@ const Policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect
 // Index is the name of the page itself.
 const Index = "index.html"
 
+// files has the folder of that name, which is compiled into the program.
+//
 //go:embed files
 var files embed.FS
 
-// mediaTypes replaces package mime, whose answers depend on the machine.
+// mediaTypes has the media type for each file extension. It replaces package mime, whose answers depend on the machine.
 var mediaTypes = map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 
-// File returns a file of the page with its Content-Type.
+// File returns a file of the page with its Content-Type. ok is false if the page has no file of that name.
 func File(name string) (text []byte, contentType string, ok bool) {
 	text, err := files.ReadFile("files/" + name)
-	return text, mediaTypes[path.Ext(name)] + "; charset=utf-8", err == nil
+	contentType = mediaTypes[path.Ext(name)] + "; charset=utf-8"
+	return text, contentType, err == nil
 }
