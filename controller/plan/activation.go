@@ -1,5 +1,8 @@
 package plan
 
+// This file plans the first records of a controller that has just become the active one. Kafka's counterpart is
+// ActivationRecordsGenerator.
+
 import (
 	"maps"
 	"slices"
@@ -17,28 +20,36 @@ import (
 func Activation(v *View) Result {
 	var recs []records.Record
 	level := v.level()
-	if level == 0 {
+	newCluster := level == 0 // Its log has not even a metadata.version.
+	if newCluster {
 		level = v.Settings.MetadataVersion
 		recs = bootstrap(v.Settings)
 	}
-	if self := v.Settings.Self; self != nil && level.HasControllerRegistration() && !ControllerRegistered(v.Image, self) {
+
+	self := v.Settings.Self
+	canRegister := self != nil && level.HasControllerRegistration()
+	if canRegister && !ControllerRegistered(v.Image, self) {
 		recs = append(recs, ControllerRecord(self))
 	}
 	return Result{Records: recs}
 }
 
 // bootstrap returns the first records of a new cluster, the same as Apache Kafka 4.3 writes.
-// metadata.version comes first, because it determines the versions of all later records.
 func bootstrap(s *Settings) []records.Record {
 	var recs []records.Record
 	if s.MetadataVersion.HasTransactions() {
 		recs = append(recs, &records.BeginTransaction{Name: new("Bootstrap records")})
 	}
+
+	// metadata.version comes first, because it determines the versions of all later records.
 	defaults := records.FeatureDefaults(s.MetadataVersion)
-	recs = append(recs, defaults[0])
+	metadataVersion := defaults[0]
+	recs = append(recs, metadataVersion)
+
+	// The other features have their default levels, unless the settings name others. Level 0 is off, and has no record.
 	levels := map[string]int16{}
-	for _, f := range defaults[1:] {
-		levels[f.Name] = f.Level
+	for _, feature := range defaults[1:] {
+		levels[feature.Name] = feature.Level
 	}
 	maps.Copy(levels, s.FirstFeatures)
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
@@ -46,19 +57,22 @@ func bootstrap(s *Settings) []records.Record {
 			recs = append(recs, &records.FeatureLevel{Name: name, Level: levels[name]})
 		}
 	}
+
 	for _, user := range s.FirstUsers {
 		recs = append(recs, user)
 	}
 	if levels[records.FeatureELRVersion] > 0 {
 		recs = append(recs, defaultMinISR(s))
 	}
+
 	if s.MetadataVersion.HasTransactions() {
 		recs = append(recs, &records.EndTransaction{})
 	}
 	return recs
 }
 
-// defaultMinISR returns the record that sets min.insync.replicas for all brokers. ELR needs it.
+// defaultMinISR returns the record that sets min.insync.replicas for all brokers. Eligible leader replicas (ELR,
+// KIP-966) need that config.
 func defaultMinISR(s *Settings) *records.Config {
 	value := strconv.Itoa(int(s.MinISR))
 	return &records.Config{ResourceType: image.ConfigBroker, Name: configs.MinISR, Value: &value}

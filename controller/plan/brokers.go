@@ -1,32 +1,26 @@
 package plan
 
-import (
-	"cmp"
-	"fmt"
-	"unicode/utf8"
+// This file registers and unregisters brokers (KIP-631), as Kafka's ClusterControlManager does. One process of a broker
+// is an incarnation, and has a random id. Its registration gives it a broker epoch, which it names in later requests.
+// registrationchecks.go has the reasons for which a registration is refused.
+//
+// A broker that goes, or whose process is replaced, leaves the sets of in-sync replicas (ISR). It may stay among the
+// eligible leader replicas (ELR, KIP-966), which are outside the ISR, but still have every acknowledged record.
 
+import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
 	"yakt/records"
-)
-
-// Limits of a registration. A string must fit the length field of a record. The whole registration
-// must stay far below the size of a batch.
-const (
-	maxStringBytes       = 32767
-	maxRegistrationBytes = 1 << 20
-	maxSecurityProtocol  = 3 // SASL_SSL
 )
 
 // currentBroker returns the registered broker, or a refusal if epoch is not its current epoch.
 // Unknown brokers get the same error code as from Apache Kafka: in both cases the sender must
 // register.
 func (v *View) currentBroker(id int32, epoch int64) (*image.Broker, *Refusal) {
-	b, ok := v.Image.Broker(id)
-	if !ok {
+	b, registered := v.Image.Broker(id)
+	if !registered {
 		return nil, refuse(kerr.StaleBrokerEpoch, "Broker %d is not registered; register it first.", id)
 	}
 	if b.Epoch != epoch {
@@ -50,39 +44,46 @@ func RegisterBroker(v *View, req *kmsg.BrokerRegistrationRequest) Result {
 	return registerBroker(v, req, image.Place{})
 }
 
-// registerBroker plans a step of RegisterBroker. Its search for partitions begins at from.
+// registerBroker plans one step of RegisterBroker. Its search for the broker's partitions begins at from.
 func registerBroker(v *View, req *kmsg.BrokerRegistrationRequest, from image.Place) Result {
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	old, known := v.Image.Broker(req.BrokerID)
-	if err := v.checkRegistration(req, old); err != nil {
-		resp.ErrorCode = err.Err.Code
-		return Result{Response: resp, Refusal: err}
+	if refusal := v.checkRegistration(req, old); refusal != nil {
+		resp.ErrorCode = refusal.Err.Code
+		return Result{Response: resp, Refusal: refusal}
 	}
 
-	reg := v.registrationRecord(req)
-	var recs []records.Record
-	var session *SessionChange
-	if known && old.IncarnationID == records.UUID(req.IncarnationID) {
-		reg.BrokerEpoch = old.Epoch
-		reg.Fenced = old.Fenced
-		reg.InControlledShutdown = old.InControlledShutdown
-	} else {
-		clean := known && stoppedCleanly(req, old)
-		if known {
-			v, session = v.afterCrash(old), endSession(old)
-		}
-		var left *image.Place
-		if recs, left = v.removeIncarnation(req.BrokerID, clean, from); left != nil {
-			return Result{Records: recs, Rest: func(v *View) Result { return registerBroker(v, req, *left) }}
-		}
+	registration := v.registrationRecord(req)
+	if known && isSameIncarnation(req, old) {
+		registration.BrokerEpoch = old.Epoch
+		registration.Fenced = old.Fenced
+		registration.InControlledShutdown = old.InControlledShutdown
+		resp.BrokerEpoch = old.Epoch
+		return Result{Response: resp, Records: []records.Record{registration}}
 	}
-	resp.BrokerEpoch = reg.BrokerEpoch
-	return Result{Response: resp, Records: append(recs, reg), Session: session}
+
+	// This is a new process. Partitions can name even a broker that is not registered, so they are searched in any case.
+	clean := false
+	var session *SessionChange
+	if known {
+		clean = stoppedCleanly(req, old)
+		session = endSession(old)
+		v = v.afterCrash(old)
+	}
+	recs, next := v.removeIncarnation(req.BrokerID, clean, from)
+	if next != nil {
+		rest := func(v *View) Result { return registerBroker(v, req, *next) }
+		return Result{Records: recs, Rest: rest}
+	}
+
+	resp.BrokerEpoch = registration.BrokerEpoch
+	return Result{Response: resp, Records: append(recs, registration), Session: session}
 }
 
-// registrationRecord returns the record that registers a new process, fenced.
+// registrationRecord returns the record that registers a new process. It starts fenced, until a heartbeat shows that
+// it has caught up.
 func (v *View) registrationRecord(req *kmsg.BrokerRegistrationRequest) *records.RegisterBroker {
-	reg := &records.RegisterBroker{
+	registration := &records.RegisterBroker{
 		BrokerID:      req.BrokerID,
 		IncarnationID: req.IncarnationID,
 		BrokerEpoch:   v.NextOffset,
@@ -90,20 +91,36 @@ func (v *View) registrationRecord(req *kmsg.BrokerRegistrationRequest) *records.
 		Rack:          req.Rack,
 		Fenced:        true,
 	}
-	for _, f := range req.Features {
-		reg.Features = append(reg.Features, records.FeatureRange{
-			Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion,
+	for _, feature := range req.Features {
+		registration.Features = append(registration.Features, records.FeatureRange{
+			Name: feature.Name, Min: feature.MinSupportedVersion, Max: feature.MaxSupportedVersion,
 		})
 	}
 	if v.level().HasDirectories() {
-		reg.LogDirs = uuids(req.LogDirs)
+		registration.LogDirs = uuids(req.LogDirs)
 	}
-	return reg
+	return registration
+}
+
+// brokerEndPoints returns the listeners of a request as a record has them.
+func brokerEndPoints(req *kmsg.BrokerRegistrationRequest) []records.Endpoint {
+	var endPoints []records.Endpoint
+	for _, listener := range req.Listeners {
+		endPoints = append(endPoints, records.Endpoint{
+			Name: listener.Name, Host: listener.Host, Port: listener.Port, SecurityProtocol: listener.SecurityProtocol,
+		})
+	}
+	return endPoints
 }
 
 // endSession returns the change that removes the broker's session.
 func endSession(b *image.Broker) *SessionChange {
 	return &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, End: true}
+}
+
+// isSameIncarnation reports whether the request comes from the process that is registered already.
+func isSameIncarnation(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool {
+	return old.IncarnationID == records.UUID(req.IncarnationID)
 }
 
 // stoppedCleanly reports whether the previous process of the broker has ended cleanly (v3,
@@ -113,228 +130,27 @@ func stoppedCleanly(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool
 	return req.Version >= 3 && req.PreviousBrokerEpoch == old.Epoch
 }
 
-// removeIncarnation removes the previous process of a broker from ISRs and, if need be, ELRs. left
-// is the place to continue, or nil if that is complete and leaves room for the registration.
+// removeIncarnation returns the records that take the previous process of a broker out of the ISRs. Unless that process
+// has stopped cleanly, it may have lost records, and so it leaves the ELRs too.
+//
+// The search for partitions begins at from. next is the place where another step has to continue. It is nil if the
+// work is complete, and the operation still has room for the registration.
 func (v *View) removeIncarnation(
 	broker int32, clean bool, from image.Place,
-) (recs []records.Record, left *image.Place) {
-	moving := brokerLeaving(broker)
-	which := inSync(broker)
+) (recs []records.Record, next *image.Place) {
+	transition := brokerLeaving(broker)
+	filter := inSync(broker)
 	if v.Image.ELREnabled() && !clean {
-		moving = brokerLost(broker)
-		which = inSyncOrEligible(broker)
+		transition = brokerLost(broker)
+		filter = inSyncOrEligible(broker)
 	}
-	recs, left = v.appendTransition(nil, maxRecords, moving, v.partitionsFrom(from, broker, which))
-	if len(recs) == maxRecords {
-		left = cmp.Or(left, &from)
-	}
-	return recs, left
-}
 
-// checkRegistration refuses an invalid registration. old is the present registration or nil.
-func (v *View) checkRegistration(req *kmsg.BrokerRegistrationRequest, old *image.Broker) *Refusal {
-	id := req.BrokerID
-	switch {
-	case req.ClusterID != v.Settings.ClusterID:
-		return refuse(kerr.InconsistentClusterID,
-			"This is cluster %s, not %s; connect the broker to its own controllers, or format its log directories "+
-				"for this cluster.", v.Settings.ClusterID, req.ClusterID)
-	case id < 0:
-		return refuse(kerr.InvalidRegistration, "%d is not a broker id; set node.id to 0 or more.", id)
-	case v.isController(id):
-		return refuse(kerr.InvalidRegistration, "Id %d belongs to a controller; give the broker another node.id.", id)
-	case id == goals.BrokerID && goals.Stored(v.Image):
-		return errGoalsID
-	case old != nil && v.blocksRegistration(old, req):
-		return refuse(kerr.DuplicateBrokerRegistration,
-			"Another process was active as broker %d within the last %v; wait if it has just stopped, "+
-				"or give one of them another node.id.", id, v.Settings.SessionTimeout)
-	case req.IsMigratingZkBroker:
-		return refuse(kerr.BrokerIDNotRegistered,
-			"Brokers that use ZooKeeper cannot register here; migrate them with Kafka 3.9 first.")
+	recs, next = v.appendTransition(nil, maxRecords, transition, v.partitionsFrom(from, broker, filter))
+	if next == nil && len(recs) == maxRecords {
+		next = &from // There is no room for the registration, so it takes one more step.
 	}
-	if err := v.checkLogDirs(req); err != nil {
-		return err
-	}
-	endPoints := brokerEndPoints(req)
-	if err := checkListeners(fmt.Sprintf("broker %d", id), endPoints); err != nil {
-		return err
-	}
-	if err := v.checkFeatures(req); err != nil {
-		return err
-	}
-	size := 16*len(req.LogDirs) + endpointBytes(endPoints)
-	for _, f := range req.Features {
-		size += len(f.Name) + 16
-	}
-	switch {
-	case req.Rack != nil && !storable(*req.Rack):
-		return refuse(kerr.InvalidRegistration,
-			"The rack of broker %d is longer than %d bytes or not UTF-8; correct broker.rack.", id, maxStringBytes)
-	case size > maxRegistrationBytes:
-		return refuse(kerr.InvalidRegistration,
-			"The registration of broker %d has more than %d bytes; give it fewer listeners or log directories.",
-			id, maxRegistrationBytes)
-	}
-	return nil
+	return recs, next
 }
-
-// isController reports whether a controller of the quorum has this id.
-func (v *View) isController(id int32) bool {
-	return v.Settings.ControllerIDs != nil && v.Settings.ControllerIDs(id)
-}
-
-// blocksRegistration reports whether the old process keeps its id from the process that sends req.
-func (v *View) blocksRegistration(old *image.Broker, req *kmsg.BrokerRegistrationRequest) bool {
-	if old.Manual() || old.IncarnationID == records.UUID(req.IncarnationID) {
-		return false
-	}
-	switch {
-	case !v.Sessions.Alive(old.ID, old.Epoch, v.Now), old.Fenced && stoppedCleanly(req, old):
-		return false
-	case v.crashed(old) && hasDirectoriesOf(req, old):
-		return !old.Fenced && AwaitedSuccessors(v, old.ID) != nil
-	}
-	return true
-}
-
-// checkLogDirs refuses missing or ambiguous log directories (KIP-858).
-func (v *View) checkLogDirs(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	if !v.level().HasDirectories() {
-		return nil
-	}
-	if len(req.LogDirs) == 0 {
-		return refuse(kerr.InvalidRegistration,
-			"Broker %d reports no log directory; use Kafka 3.7 or newer and a working directory.", req.BrokerID)
-	}
-	return v.checkDirectories(req.BrokerID, uuids(req.LogDirs))
-}
-
-// checkDirectories refuses directory ids that are reserved, repeated or in use by another broker.
-func (v *View) checkDirectories(broker int32, list []records.UUID) *Refusal {
-	dirs := make(map[records.UUID]bool, len(list))
-	for _, dir := range list {
-		if reservedDirectory(dir) {
-			return refuse(kerr.InvalidRegistration,
-				"Directory id %v of broker %d is reserved; delete its meta.properties and format it again.",
-				dir, broker)
-		}
-		if dirs[dir] {
-			return refuse(kerr.InvalidRegistration,
-				"Two directories of broker %d have id %v; format the copied directory again.", broker, dir)
-		}
-		dirs[dir] = true
-	}
-	for b := range v.Image.Brokers() {
-		if b.ID == broker {
-			continue
-		}
-		for _, dir := range b.LogDirs {
-			if dirs[dir] {
-				return refuse(kerr.InvalidRegistration,
-					"Directory id %v belongs to broker %d; format the directory again, or unregister that broker.",
-					dir, b.ID)
-			}
-		}
-	}
-	return nil
-}
-
-// reservedDirectory reports whether the id has a special meaning. The first hundred ids do.
-func reservedDirectory(dir records.UUID) bool {
-	return [15]byte(dir[:15]) == [15]byte{} && dir[15] < 100
-}
-
-func brokerEndPoints(req *kmsg.BrokerRegistrationRequest) []records.Endpoint {
-	var out []records.Endpoint
-	for _, l := range req.Listeners {
-		out = append(out, records.Endpoint{
-			Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol,
-		})
-	}
-	return out
-}
-
-// endpointBytes returns the approximate size of the endpoints in a record.
-func endpointBytes(endPoints []records.Endpoint) int {
-	size := 0
-	for _, e := range endPoints {
-		size += len(e.Name) + len(e.Host) + 16
-	}
-	return size
-}
-
-// checkListeners refuses listeners that clients cannot use or that do not fit a record. node names
-// their owner, such as "broker 1". Apache Kafka 4.3.0 accepts some of them and fails on reading
-// them.
-func checkListeners(node string, listeners []records.Endpoint) *Refusal {
-	names := make(map[string]bool, len(listeners))
-	for _, l := range listeners {
-		switch {
-		case l.Name == "" || !storable(l.Name):
-			return refuse(kerr.InvalidRegistration,
-				"A listener of %s has no valid name; correct advertised.listeners.", node)
-		case names[l.Name]:
-			return refuse(kerr.InvalidRegistration,
-				"Two listeners of %s are named %s; correct advertised.listeners.", node, l.Name)
-		case l.Host == "" || !storable(l.Host):
-			return refuse(kerr.InvalidRegistration,
-				"Listener %s of %s has no valid host; set it in advertised.listeners.", l.Name, node)
-		case l.Port == 0:
-			return refuse(kerr.InvalidRegistration,
-				"Listener %s of %s has port 0; set the port that clients use in advertised.listeners.", l.Name, node)
-		case l.SecurityProtocol < 0 || l.SecurityProtocol > maxSecurityProtocol:
-			return refuse(kerr.InvalidRegistration,
-				"Listener %s of %s has the unknown security protocol %d; correct listener.security.protocol.map.",
-				l.Name, node, l.SecurityProtocol)
-		}
-		names[l.Name] = true
-	}
-	return nil
-}
-
-// checkFeatures refuses a broker that does not support the cluster's finalized features (KIP-584).
-func (v *View) checkFeatures(req *kmsg.BrokerRegistrationRequest) *Refusal {
-	check := func(name string, low, high int16) *Refusal {
-		level := v.featureLevel(name)
-		if low <= level && level <= high {
-			return nil
-		}
-		return refuse(kerr.UnsupportedVersion,
-			"The cluster uses %s at level %d, but broker %d supports only %d to %d; use another Kafka release.",
-			name, level, req.BrokerID, low, high)
-	}
-	named := make(map[string]bool, len(req.Features))
-	for _, f := range req.Features {
-		if err := check(f.Name, f.MinSupportedVersion, f.MaxSupportedVersion); err != nil {
-			return err
-		}
-		if named[f.Name] || !storable(f.Name) {
-			return refuse(kerr.InvalidRegistration, invalidFeatureName, fmt.Sprintf("broker %d", req.BrokerID))
-		}
-		named[f.Name] = true
-	}
-	if !named[records.FeatureMetadataVersion] {
-		return refuse(kerr.InvalidRegistration,
-			"Broker %d does not report which %s it supports; use a newer Kafka release.",
-			req.BrokerID, records.FeatureMetadataVersion)
-	}
-	for name := range v.Image.Features() {
-		if !named[name] {
-			if err := check(name, 0, 0); err != nil {
-				return err
-			}
-		}
-	}
-	if !named[records.FeatureKRaftVersion] {
-		return check(records.FeatureKRaftVersion, 0, 0)
-	}
-	return nil
-}
-
-// invalidFeatureName is the message for a node whose feature names are repeated or do not fit a
-// record.
-const invalidFeatureName = "A feature name of %s is repeated or invalid; use an official Kafka release."
 
 // UnregisterBroker (v0) removes a broker from the cluster.
 //
@@ -343,38 +159,37 @@ const invalidFeatureName = "A feature name of %s is repeated or invalid; use an 
 // of up to 200,000 records, because no client repeats the request for the rest.
 func UnregisterBroker(v *View, req *kmsg.UnregisterBrokerRequest) Result {
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
-	refused := func(err *Refusal) Result {
-		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
-		return Result{Response: resp, Refusal: err}
+	refused := func(refusal *Refusal) Result {
+		resp.ErrorCode, resp.ErrorMessage = refusal.codeAndMessage()
+		return Result{Response: resp, Refusal: refusal}
 	}
-	b, ok := v.Image.Broker(req.BrokerID)
-	if !ok {
-		// Apache's text.
+
+	b, registered := v.Image.Broker(req.BrokerID)
+	if !registered {
+		// The message is the same as Apache's.
 		return refused(refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID))
 	}
+
 	limit := v.atomicLimit()
-	recs, left := v.appendTransition(nil, limit, brokerLeaving(b.ID), v.partitionsOf(b.ID, inSyncOrEligible(b.ID)))
-	if left != nil || len(recs) == limit {
+	partitions := v.partitionsOf(b.ID, inSyncOrEligible(b.ID))
+	recs, next := v.appendTransition(nil, limit, brokerLeaving(b.ID), partitions)
+	fits := next == nil && len(recs) < limit // The broker's own record needs room too.
+	if !fits {
 		return refused(refuse(kerr.PolicyViolation,
 			"Broker %d is in sync with more partitions than one operation may change; "+
 				"stop the broker, wait until it is fenced, then unregister it.", b.ID))
 	}
-	resp.ErrorMessage = new(string) // as Apache Kafka answers; other responses have null here
-	return Result{
-		Response: resp,
-		Records:  append(recs, &records.UnregisterBroker{BrokerID: b.ID, BrokerEpoch: b.Epoch}),
-		Session:  endSession(b),
-	}
-}
 
-// storable reports whether the string fits a record and reads back unchanged.
-func storable(s string) bool { return len(s) <= maxStringBytes && utf8.ValidString(s) }
+	recs = append(recs, &records.UnregisterBroker{BrokerID: b.ID, BrokerEpoch: b.Epoch})
+	resp.ErrorMessage = new(string) // Apache Kafka answers with an empty message. Other responses have null here.
+	return Result{Response: resp, Records: recs, Session: endSession(b)}
+}
 
 // uuids converts ids from their type in kmsg. The result is never nil.
 func uuids(list [][16]byte) []records.UUID {
-	out := make([]records.UUID, len(list))
+	converted := make([]records.UUID, len(list))
 	for i, id := range list {
-		out[i] = id
+		converted[i] = id
 	}
-	return out
+	return converted
 }

@@ -12,7 +12,9 @@ import (
 // state before it, so each entry must start from the result of the earlier ones. Two records from
 // the same state would add up to a state that neither entry asked for, or that brokers cannot replay.
 type orderedChanges struct {
-	edit    *image.Edit
+	// edit is a private copy of the view's image, on which the records so far have been replayed.
+	edit *image.Edit
+	// records has the changes so far, in their order.
 	records []records.Record
 }
 
@@ -23,7 +25,7 @@ func (v *View) orderedChanges() *orderedChanges {
 
 // partition returns a partition of one of the view's topics, as the changes so far leave it.
 func (o *orderedChanges) partition(t *image.Topic, id int32) (image.Partition, bool) {
-	changed, _ := o.edit.View().Topic(t.ID)
+	changed, _ := o.edit.View().Topic(t.ID) // No change of a partition deletes its topic.
 	return changed.Partition(id)
 }
 
@@ -33,6 +35,8 @@ func (o *orderedChanges) add(c *partitionChange) {
 	if r == nil {
 		return
 	}
-	o.edit.Replay(r, o.edit.View().EndOffset())
+
+	offset := o.edit.View().EndOffset()
+	o.edit.Replay(r, offset)
 	o.records = append(o.records, r)
 }

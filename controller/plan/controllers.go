@@ -1,5 +1,8 @@
 package plan
 
+// This file registers and unregisters controllers (KIP-919), as Kafka's ClusterControlManager does. A registration
+// publishes a controller's listeners and features in the metadata. It does not change who is a member of the quorum.
+
 import (
 	"fmt"
 	"slices"
@@ -19,20 +22,106 @@ import (
 // values that do not fit a record. Apache Kafka accepts both.
 func RegisterController(v *View, req *kmsg.ControllerRegistrationRequest) Result {
 	resp := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
-	if err := v.checkController(req); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
-		return Result{Response: resp, Refusal: err}
+	if refusal := v.checkController(req); refusal != nil {
+		resp.ErrorCode, resp.ErrorMessage = refusal.codeAndMessage()
+		return Result{Response: resp, Refusal: refusal}
 	}
 	return Result{Response: resp, Records: []records.Record{ControllerRecord(req)}}
+}
+
+// checkController refuses an invalid registration of a controller.
+func (v *View) checkController(req *kmsg.ControllerRegistrationRequest) *Refusal {
+	if !v.level().HasControllerRegistration() {
+		return refuse(kerr.UnsupportedVersion, "Controllers cannot register at %s %v; raise it to 3.7 first.",
+			records.FeatureMetadataVersion, v.level())
+	}
+
+	// A broker's id is allowed too. A combined node, which is both broker and controller, keeps its idle controller
+	// after YAKt has taken over.
+	id := req.ControllerID
+	_, isBroker := v.Image.Broker(id)
+	if !v.isController(id) && !isBroker {
+		return refuse(kerr.UnknownControllerID, "Controller %d is not a member of this quorum; add it first. "+
+			"If it was replaced in a migration, stop it and run `yakt migrate seal DIR` there.", id)
+	}
+
+	return checkControllerRecord(ControllerRecord(req))
+}
+
+// checkControllerRecord refuses a registration with invalid listeners or features, or one that is too large.
+func checkControllerRecord(r *records.RegisterController) *Refusal {
+	node := fmt.Sprintf("controller %d", r.ControllerID)
+	if refusal := checkListeners(node, r.EndPoints); refusal != nil {
+		return refusal
+	}
+
+	size := endpointBytes(r.EndPoints)
+	reported := make(map[string]bool, len(r.Features))
+	for _, feature := range r.Features {
+		if reported[feature.Name] || !storable(feature.Name) {
+			return refuse(kerr.InvalidRegistration, invalidFeatureName, node)
+		}
+		if feature.Min < 0 || feature.Max < feature.Min {
+			return refuse(kerr.InvalidRegistration,
+				"Controller %d reports levels %d to %d of feature %s; use a range that starts at 0 or more.",
+				r.ControllerID, feature.Min, feature.Max, feature.Name)
+		}
+		reported[feature.Name] = true
+		size += len(feature.Name) + registrationEntryBytes
+	}
+
+	if size > maxRegistrationBytes {
+		return refuse(kerr.InvalidRegistration,
+			"The registration of controller %d has more than %d bytes; give it fewer listeners.",
+			r.ControllerID, maxRegistrationBytes)
+	}
+	return nil
+}
+
+// ControllerRecord returns the record of a registration. It has the endpoints in the order of their
+// names, like an image.
+func ControllerRecord(req *kmsg.ControllerRegistrationRequest) *records.RegisterController {
+	r := &records.RegisterController{ControllerID: req.ControllerID, IncarnationID: req.IncarnationID}
+
+	for _, listener := range req.Listeners {
+		r.EndPoints = append(r.EndPoints, records.Endpoint{
+			Name: listener.Name, Host: listener.Host, Port: listener.Port, SecurityProtocol: listener.SecurityProtocol,
+		})
+	}
+	slices.SortStableFunc(r.EndPoints, func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) })
+
+	for _, feature := range req.Features {
+		r.Features = append(r.Features, records.FeatureRange{
+			Name: feature.Name, Min: feature.MinSupportedVersion, Max: feature.MaxSupportedVersion,
+		})
+	}
+	return r
+}
+
+// ControllerRegistered reports whether the image has this registration of a controller: the same process, with the
+// same listeners.
+func ControllerRegistered(im *image.Image, req *kmsg.ControllerRegistrationRequest) bool {
+	controller, registered := im.Controller(req.ControllerID)
+	if !registered || controller.IncarnationID != records.UUID(req.IncarnationID) {
+		return false
+	}
+	wanted := ControllerRecord(req)
+	return slices.EqualFunc(controller.EndPoints, wanted.EndPoints, sameEndpoint)
+}
+
+// sameEndpoint reports whether two listeners have the same name, address and security protocol.
+func sameEndpoint(a, b records.Endpoint) bool {
+	sameAddress := a.Host == b.Host && a.Port == b.Port
+	return a.Name == b.Name && sameAddress && a.SecurityProtocol == b.SecurityProtocol
 }
 
 // UnregisterController (v0, KIP-1312) removes the registration of a controller that is gone. A
 // running member of the quorum registers again within seconds.
 func UnregisterController(v *View, req *kmsg.UnregisterControllerRequest) Result {
 	resp := req.ResponseKind().(*kmsg.UnregisterControllerResponse)
-	if err := v.checkUnregistration(req.ControllerID); err != nil {
-		resp.ErrorCode, resp.ErrorMessage = err.codeAndMessage()
-		return Result{Response: resp, Refusal: err}
+	if refusal := v.checkUnregistration(req.ControllerID); refusal != nil {
+		resp.ErrorCode, resp.ErrorMessage = refusal.codeAndMessage()
+		return Result{Response: resp, Refusal: refusal}
 	}
 	return Result{
 		Response: resp,
@@ -40,8 +129,11 @@ func UnregisterController(v *View, req *kmsg.UnregisterControllerRequest) Result
 	}
 }
 
+// checkUnregistration refuses to unregister the active controller or an unknown one, and any controller while
+// metadata.version has no record for that.
 func (v *View) checkUnregistration(id int32) *Refusal {
-	if self := v.Settings.Self; self != nil && self.ControllerID == id {
+	self := v.Settings.Self
+	if self != nil && self.ControllerID == id {
 		return refuse(kerr.InvalidRequest,
 			"Controller %d cannot unregister itself while it is active; remove it from the quorum first.", id)
 	}
@@ -49,74 +141,8 @@ func (v *View) checkUnregistration(id int32) *Refusal {
 		return refuse(kerr.UnsupportedVersion, "Controllers cannot be unregistered at %s %v; raise it to 4.4 first.",
 			records.FeatureMetadataVersion, v.level())
 	}
-	if _, ok := v.Image.Controller(id); !ok {
+	if _, registered := v.Image.Controller(id); !registered {
 		return refuse(kerr.ControllerIDNotRegistered, "Controller %d is not registered; check the id.", id)
-	}
-	return nil
-}
-
-// ControllerRegistered reports whether the image has exactly this registration of a controller.
-func ControllerRegistered(im *image.Image, req *kmsg.ControllerRegistrationRequest) bool {
-	c, ok := im.Controller(req.ControllerID)
-	if !ok || c.IncarnationID != records.UUID(req.IncarnationID) {
-		return false
-	}
-	return slices.EqualFunc(c.EndPoints, ControllerRecord(req).EndPoints, sameEndpoint)
-}
-
-// ControllerRecord returns the record of a registration. It has the endpoints in the order of their
-// names, like an image.
-func ControllerRecord(req *kmsg.ControllerRegistrationRequest) *records.RegisterController {
-	r := &records.RegisterController{ControllerID: req.ControllerID, IncarnationID: req.IncarnationID}
-	for _, l := range req.Listeners {
-		r.EndPoints = append(r.EndPoints, records.Endpoint{
-			Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol,
-		})
-	}
-	slices.SortStableFunc(r.EndPoints, func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) })
-	for _, f := range req.Features {
-		r.Features = append(r.Features, records.FeatureRange{
-			Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion,
-		})
-	}
-	return r
-}
-
-// checkController refuses an invalid registration of a controller.
-func (v *View) checkController(req *kmsg.ControllerRegistrationRequest) *Refusal {
-	id := req.ControllerID
-	name := fmt.Sprintf("controller %d", id)
-	_, isBroker := v.Image.Broker(id)
-	switch {
-	case !v.level().HasControllerRegistration():
-		return refuse(kerr.UnsupportedVersion, "Controllers cannot register at %s %v; raise it to 3.7 first.",
-			records.FeatureMetadataVersion, v.level())
-	case !v.isController(id) && !isBroker: // a combined node keeps its idle controller after a take-over
-		return refuse(kerr.UnknownControllerID, "Controller %d is not a member of this quorum; add it first. "+
-			"If it was replaced in a migration, stop it and run `yakt migrate seal DIR` there.", id)
-	}
-	r := ControllerRecord(req)
-	if err := checkListeners(name, r.EndPoints); err != nil {
-		return err
-	}
-	size := endpointBytes(r.EndPoints)
-	named := make(map[string]bool, len(r.Features))
-	for _, f := range r.Features {
-		switch {
-		case named[f.Name] || !storable(f.Name):
-			return refuse(kerr.InvalidRegistration, invalidFeatureName, name)
-		case f.Min < 0 || f.Max < f.Min:
-			return refuse(kerr.InvalidRegistration,
-				"Controller %d reports levels %d to %d of feature %s; use a range that starts at 0 or more.",
-				id, f.Min, f.Max, f.Name)
-		}
-		named[f.Name] = true
-		size += len(f.Name) + 16
-	}
-	if size > maxRegistrationBytes {
-		return refuse(kerr.InvalidRegistration,
-			"The registration of controller %d has more than %d bytes; give it fewer listeners.",
-			id, maxRegistrationBytes)
 	}
 	return nil
 }

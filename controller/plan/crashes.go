@@ -1,5 +1,16 @@
 package plan
 
+// Apache's controller fences a dead broker when its session ends. YAKt can fence it early, as soon as its process seems
+// to have ended (decision 28), and it can be wrong. The rules in this file keep such a mistake from costing records, or
+// the broker its id:
+//   - A crashed broker leaves its partitions early only if its successors are survivors. The successors are the replicas
+//     that would then be trusted with its records. A survivor has proved that it was alive after the crash.
+//   - An unclean election, which may lose records, waits until the crashed broker's session would have ended.
+//   - Until then, another process gets the broker's id only if it has the same log directories.
+//
+// The ISR is the set of in-sync replicas. The ELR is the set of eligible leader replicas (KIP-966), which have left the
+// ISR, but still have every acknowledged record.
+
 import (
 	"slices"
 
@@ -10,13 +21,11 @@ import (
 	"yakt/records"
 )
 
-// The controller can take a broker for crashed before its session ends, and it can be wrong. These
-// rules keep such a mistake from costing records, or the broker its id.
-
+// crashed reports whether the controller takes the broker's registered process for crashed.
 func (v *View) crashed(b *image.Broker) bool { return v.Crashed != nil && v.Crashed(b.ID, b.Epoch) }
 
-// afterCrash returns the view for a plan that takes a broker out of its partitions. If that broker
-// has crashed, the elections of this view prefer its survivors.
+// afterCrash returns the view for a plan that takes a broker out of its partitions. If that broker has crashed, the
+// result is a copy that knows the survivors of the crash, and whose elections prefer them.
 func (v *View) afterCrash(b *image.Broker) *View {
 	if v.Survivors == nil || !v.crashed(b) {
 		return v
@@ -26,43 +35,55 @@ func (v *View) afterCrash(b *image.Broker) *View {
 	return &after
 }
 
+// survived reports whether a broker has proved that it was alive after the crash that afterCrash was called for. The
+// proof counts only for the process that gave it, so the broker must still have the same epoch.
 func (v *View) survived(broker int32) bool {
-	epoch, alive := v.survivors[broker]
-	b, ok := v.Image.Broker(broker)
-	return alive && ok && b.Epoch == epoch
+	provenEpoch, hasProof := v.survivors[broker]
+	b, registered := v.Image.Broker(broker)
+	return hasProof && registered && b.Epoch == provenEpoch
 }
 
-// AwaitedSuccessors returns brokers that have yet to prove that they are alive, before a crashed
-// broker may leave its partitions ahead of its session. It returns nil if no partition lacks a proof.
+// AwaitedSuccessors returns brokers that have yet to prove that they are alive, before a crashed broker may leave its
+// partitions ahead of its session. They are those of the first partition that lacks a proof, or nil if none does.
 //
 // The last member of an ISR is trusted to have all records. Sessions end in about the order in which
 // brokers have died, so the one that died last stays. An early fencing must keep that order: a
 // replica that died unnoticed before may have lost its page cache.
 func AwaitedSuccessors(v *View, crashed int32) (awaited []int32) {
-	b, ok := v.Image.Broker(crashed)
-	if !ok {
+	b, registered := v.Image.Broker(crashed)
+	if !registered {
 		return nil
 	}
+
 	v = v.afterCrash(b)
-	v.eachChange(brokerLeaving(crashed), v.partitionsOf(crashed, inSyncOrEligible(crashed)),
-		func(_ *image.Topic, c *partitionChange) bool {
-			awaited = c.awaitedSuccessors()
-			return awaited == nil
-		})
+	partitions := v.partitionsOf(crashed, inSyncOrEligible(crashed))
+	v.eachChange(brokerLeaving(crashed), partitions, func(_ *image.Topic, c *partitionChange) bool {
+		awaited = c.awaitedSuccessors()
+		return awaited == nil
+	})
 	return awaited
 }
 
-// awaitedSuccessors is AwaitedSuccessors for one partition. Any member that stays in the ISR could
-// become its last one. If none stays, one member of the ELR is elected, and a survivor comes first.
-func (c *partitionChange) awaitedSuccessors() (awaited []int32) {
-	for _, id := range c.isr {
-		if !c.isProvenSuccessor(id) {
-			awaited = append(awaited, id)
+// awaitedSuccessors is AwaitedSuccessors for one partition, whose wanted ISR already lacks the crashed broker.
+func (c *partitionChange) awaitedSuccessors() []int32 {
+	var awaited []int32
+
+	// Any member that stays in the ISR could become its last one, so each needs a proof.
+	if len(c.isr) > 0 {
+		for _, id := range c.isr {
+			if !c.isProvenSuccessor(id) {
+				awaited = append(awaited, id)
+			}
 		}
-	}
-	if len(c.isr) > 0 || slices.ContainsFunc(c.elr, c.isProvenSuccessor) {
 		return awaited
 	}
+
+	// If none stays, one member of the ELR is elected. A survivor comes first in that election, so one is enough.
+	if slices.ContainsFunc(c.elr, c.isProvenSuccessor) {
+		return nil
+	}
+
+	// Otherwise any member that can lead might win. If there is none, nobody takes over, and no proof is needed.
 	for _, id := range c.elr {
 		if c.canLead(id) {
 			awaited = append(awaited, id)
@@ -71,46 +92,64 @@ func (c *partitionChange) awaitedSuccessors() (awaited []int32) {
 	return awaited
 }
 
-// isProvenSuccessor reports whether a broker has outlived the crash, and its replica works. A heartbeat that
-// reports a failed directory may still be in the writer's queue.
+// isProvenSuccessor reports whether a broker has outlived the crash, and its replica of the partition works.
 func (c *partitionChange) isProvenSuccessor(broker int32) bool {
 	v := c.view
 	if !v.survived(broker) || !c.canLead(broker) {
 		return false
 	}
+
+	// The image may not show a failed directory yet: the heartbeat that reports it may still be in the writer's queue.
 	dir, _ := c.old.Directory(broker)
-	return v.DirectoryFailed == nil || !v.DirectoryFailed(broker, v.survivors[broker], dir)
+	return !v.reportedFailedDirectory(broker, v.survivors[broker], dir)
 }
 
 // hasDirectoriesOf reports whether a new process has all log directories of the registered one. A
 // broker locks its directories before it registers, so the two cannot run side by side.
 func hasDirectoriesOf(req *kmsg.BrokerRegistrationRequest, old *image.Broker) bool {
+	if len(old.LogDirs) == 0 {
+		return false // The old directories are unknown, so nothing can be shown.
+	}
+
 	has := make(map[records.UUID]bool, len(req.LogDirs))
 	for _, dir := range req.LogDirs {
 		has[dir] = true
 	}
-	return len(old.LogDirs) > 0 && !slices.ContainsFunc(old.LogDirs, func(dir records.UUID) bool { return !has[dir] })
+	for _, dir := range old.LogDirs {
+		if !has[dir] {
+			return false
+		}
+	}
+	return true
 }
 
-// awaitedReplica returns a replica that an unclean election must wait for, or NoLeader. It may have
-// records that the others lack, and it has until the end of its session to return.
+// awaitedReplica returns a replica that an unclean election must wait for, or NoLeader. Its broker may only seem to
+// have crashed. It may have records that the others lack, and it has until the end of its session to return.
 func (c *partitionChange) awaitedReplica() int32 {
 	v := c.view
 	if v.Awaited == nil {
 		return records.NoLeader
 	}
+
 	for _, id := range c.old.Replicas {
 		if id == c.transition.returning || !v.Awaited(id) {
 			continue
 		}
-		if b, ok := v.Image.Broker(id); ok && (b.Fenced || v.crashed(b) || id == c.transition.leaving) {
+		b, registered := v.Image.Broker(id)
+		if !registered {
+			continue
+		}
+
+		// A broker that is back in service need not be waited for.
+		outOfService := b.Fenced || v.crashed(b) || id == c.transition.leaving
+		if outOfService {
 			return id
 		}
 	}
 	return records.NoLeader
 }
 
-// refuseWhileAwaited refuses a request for an unclean election.
+// refuseWhileAwaited refuses a request that needs an unclean election, while that has to wait for a broker.
 func refuseWhileAwaited(err *kerr.Error, broker int32) *Refusal {
 	return refuse(err, "Broker %d may return with all records; try again after broker.session.timeout.ms.", broker)
 }

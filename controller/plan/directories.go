@@ -1,5 +1,12 @@
 package plan
 
+// This file plans AssignReplicasToDirs (KIP-858), with which a broker tells the controller which of its log directories
+// holds each replica. The controller needs that to know which replicas are offline when a disk fails.
+//
+// YAKt adds a rule to those of Apache's controller (decision 36). A replica is new if its broker assigns it away from
+// a directory that it no longer registers, as after the replacement of a disk. Such a replica is probably empty, so its
+// assignment is deferred while the partition has no leader. newdirectories.go has the rest of that rule.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,9 +17,11 @@ import (
 )
 
 const (
-	// maxAssignments is the number of replicas in one request, because each may take two records.
+	// maxAssignments limits the replicas in one request. Each may take two records: one for its directory, and one that
+	// takes it out of the in-sync replicas (ISR).
 	maxAssignments = maxRecords / 2
-	// fullRequestAssignments is the number of replicas that a broker puts into one request at most.
+	// fullRequestAssignments is the number of replicas that a broker puts into one request at most. That is the limit of
+	// Kafka's AssignmentsManager.
 	fullRequestAssignments = 2250
 )
 
@@ -26,20 +35,20 @@ const (
 // process. A broker repeats a refused request, and its heartbeats report its failed directories.
 func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AssignReplicasToDirsResponse)
-	b, err := v.checkDirAssignment(req)
-	if err != nil {
-		resp.ErrorCode = err.Err.Code
-		return Result{Response: resp, Refusal: err}
+	b, refusal := v.checkDirAssignment(req)
+	if refusal != nil {
+		resp.ErrorCode = refusal.Err.Code
+		return Result{Response: resp, Refusal: refusal}
 	}
 
 	total := countAssignments(req)
-	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), full: total >= fullRequestAssignments}
-	for _, rd := range req.Directories {
-		out := kmsg.AssignReplicasToDirsResponseDirectory{ID: rd.ID}
-		for _, rt := range rd.Topics {
-			out.Topics = append(out.Topics, a.assignTopic(rd.ID, rt))
+	a := dirAssignment{view: v, broker: b, changes: v.orderedChanges(), fullRequest: total >= fullRequestAssignments}
+	for _, reqDir := range req.Directories {
+		respDir := kmsg.AssignReplicasToDirsResponseDirectory{ID: reqDir.ID}
+		for _, reqTopic := range reqDir.Topics {
+			respDir.Topics = append(respDir.Topics, a.assignTopic(reqDir.ID, reqTopic))
 		}
-		resp.Directories = append(resp.Directories, out)
+		resp.Directories = append(resp.Directories, respDir)
 	}
 
 	result := Result{Response: resp, Records: a.finalRecords()}
@@ -48,9 +57,10 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 	}
 	result.Session = &SessionChange{BrokerID: b.ID, Epoch: b.Epoch, Deferred: &a.deferred}
 
-	// A broker repeats single refused assignments ten times a second, and logs each of them. It backs
-	// off only if the whole request fails.
-	if len(a.deferred) == total && !a.full {
+	// A broker repeats single refused assignments ten times a second, and logs each of them. It backs off only if the
+	// whole request fails. A full request must not fail (see postpone).
+	allDeferred := len(a.deferred) == total
+	if allDeferred && !a.fullRequest {
 		resp.ErrorCode = kerr.LeaderNotAvailable.Code
 		resp.Directories = nil
 	}
@@ -60,9 +70,9 @@ func AssignReplicasToDirs(v *View, req *kmsg.AssignReplicasToDirsRequest) Result
 // countAssignments returns the number of replicas in a request.
 func countAssignments(req *kmsg.AssignReplicasToDirsRequest) int {
 	total := 0
-	for _, d := range req.Directories {
-		for _, t := range d.Topics {
-			total += len(t.Partitions)
+	for _, dir := range req.Directories {
+		for _, topic := range dir.Topics {
+			total += len(topic.Partitions)
 		}
 	}
 	return total
@@ -73,99 +83,120 @@ func (v *View) checkDirAssignment(req *kmsg.AssignReplicasToDirsRequest) (*image
 	if !v.level().HasDirectories() {
 		return nil, v.refuseDirectories(kerr.UnsupportedVersion)
 	}
-	b, err := v.currentBroker(req.BrokerID, req.BrokerEpoch)
-	if err != nil {
-		return nil, err
+	b, refusal := v.currentBroker(req.BrokerID, req.BrokerEpoch)
+	if refusal != nil {
+		return nil, refusal
 	}
-	for _, d := range req.Directories {
-		failed := d.ID == records.DirectoryLost || v.DirectoryFailed != nil && v.DirectoryFailed(b.ID, b.Epoch, d.ID)
-		if !failed && !b.HasOnlineDir(d.ID) {
+
+	// A directory that the registered process neither has nor has reported as failed may be that of a second process
+	// with the same id. Accepting it would take the replicas of the registered one offline.
+	for _, dir := range req.Directories {
+		failed := dir.ID == records.DirectoryLost || v.reportedFailedDirectory(b.ID, b.Epoch, dir.ID)
+		if !failed && !b.HasOnlineDir(dir.ID) {
 			return nil, refuse(kerr.LogDirNotFound,
 				"Broker %d has no log directory %v; if a second process has this node.id, stop it or change its id.",
-				b.ID, records.UUID(d.ID))
+				b.ID, records.UUID(dir.ID))
 		}
 	}
-	if total := countAssignments(req); total > maxAssignments {
+
+	total := countAssignments(req)
+	if total > maxAssignments {
 		return nil, refuse(kerr.InvalidRequest, "The request assigns %d replicas; send at most %d at once.",
 			total, maxAssignments)
 	}
 	return b, nil
 }
 
+// reportedFailedDirectory reports whether a broker's latest heartbeat in this epoch named a log directory as failed.
+func (v *View) reportedFailedDirectory(broker int32, epoch int64, dir records.UUID) bool {
+	return v.DirectoryFailed != nil && v.DirectoryFailed(broker, epoch, dir)
+}
+
 // refuseDirectories refuses a request about log directories that is too new for metadata.version.
-func (v *View) refuseDirectories(e *kerr.Error) *Refusal {
-	return refuse(e, "%s %v does not track log directories; raise it first.", records.FeatureMetadataVersion, v.level())
+func (v *View) refuseDirectories(err *kerr.Error) *Refusal {
+	return refuse(err, "%s %v does not track log directories; raise it first.", records.FeatureMetadataVersion, v.level())
 }
 
 // dirAssignment collects the changes of one AssignReplicasToDirs request.
 type dirAssignment struct {
-	view    *View
-	broker  *image.Broker
-	changes *orderedChanges
-	failed  []topicPartition // replicas that are now in failed directories
+	view *View
+	// broker is the sender of the request.
+	broker *image.Broker
+	// fullRequest says that the broker may have more assignments than fit into the request.
+	fullRequest bool
 
+	// changes has a record for each replica that gets another directory.
+	changes *orderedChanges
+	// failed has the partitions whose replicas the request has assigned to failed directories.
+	failed []topicPartition
 	// deferred has the assignments that must wait until their partitions have a leader.
 	deferred map[goals.Partition]DeferredAssignment
-	// full is set if the broker may have more assignments than fit into the request.
-	full bool
 }
 
+// topicPartition identifies a partition by its topic's id.
 type topicPartition struct {
 	topic     records.UUID
 	partition int32
 }
 
-// assignTopic assigns the broker's replicas of one topic to a directory.
+// assignTopic assigns the broker's replicas of one topic to a directory, and returns an answer for each.
 func (a *dirAssignment) assignTopic(
-	dir records.UUID, rt kmsg.AssignReplicasToDirsRequestDirectoryTopic,
+	dir records.UUID, reqTopic kmsg.AssignReplicasToDirsRequestDirectoryTopic,
 ) kmsg.AssignReplicasToDirsResponseDirectoryTopic {
-	out := kmsg.AssignReplicasToDirsResponseDirectoryTopic{TopicID: rt.TopicID}
-	t, known := a.view.Image.Topic(rt.TopicID)
+	t, known := a.view.Image.Topic(reqTopic.TopicID)
 	var rules topicRules
 	if known {
 		rules = a.view.topicRules(t)
 	}
-	for _, rp := range rt.Partitions {
+
+	respTopic := kmsg.AssignReplicasToDirsResponseDirectoryTopic{TopicID: reqTopic.TopicID}
+	for _, reqPartition := range reqTopic.Partitions {
 		err := kerr.UnknownTopicID
 		if known {
-			err = a.assignReplica(dir, t, rules, rp.Partition)
+			err = a.assignReplica(dir, t, rules, reqPartition.Partition)
 		}
-		one := kmsg.AssignReplicasToDirsResponseDirectoryTopicPartition{Partition: rp.Partition}
+
+		answer := kmsg.AssignReplicasToDirsResponseDirectoryTopicPartition{Partition: reqPartition.Partition}
 		if err != nil {
-			one.ErrorCode = err.Code
+			answer.ErrorCode = err.Code
 		}
-		out.Partitions = append(out.Partitions, one)
+		respTopic.Partitions = append(respTopic.Partitions, answer)
 	}
-	return out
+	return respTopic
 }
 
-// assignReplica assigns the broker's replica of one partition to a directory.
+// assignReplica assigns the broker's replica of one partition to a directory, or defers that.
 func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules topicRules, partition int32) *kerr.Error {
-	p, ok := a.changes.partition(t, partition)
-	switch {
-	case !ok:
+	p, exists := a.changes.partition(t, partition)
+	if !exists {
 		return kerr.UnknownTopicOrPartition
-	case !p.HasReplica(a.broker.ID):
+	}
+	if !p.HasReplica(a.broker.ID) {
 		return kerr.NotLeaderForPartition
 	}
-	c := a.view.newPartitionChange(t, partition, &p, rules)
-	c.election = electOnline
-	c.directories = map[int32]records.UUID{a.broker.ID: dir}
 
-	named, _ := p.Directory(a.broker.ID)
-	isNew := dir != named && c.lostDirectory(a.broker.ID)
+	c := a.view.newPartitionChange(t, partition, &p, rules)
+	c.election = electOnline // The topic's permission for unclean elections does not apply to an assignment.
+	c.directories = map[int32]records.UUID{a.broker.ID: dir}
+	dirWorks := a.broker.HasOnlineDir(dir)
+
+	// Once it is assigned, a new replica could be elected, and the others would truncate their logs to its empty one.
+	// So it waits, unless no replica with records can return: all are new, or there is no other.
+	oldDir, _ := p.Directory(a.broker.ID)
+	isNew := dir != oldDir && c.lostDirectory(a.broker.ID)
 	if isNew && !p.HasLeader() {
 		// A report of a failed directory does not show that this replica's records are gone.
-		allNew := a.broker.HasOnlineDir(dir) && !c.othersMayHaveRecords(a.broker.ID)
+		allNew := dirWorks && !c.othersMayHaveRecords(a.broker.ID)
 		if !allNew && len(p.Replicas) > 1 {
-			return a.postpone(goals.Partition{Topic: t.ID, ID: partition}, DeferredAssignment{From: named, To: dir})
+			return a.postpone(goals.Partition{Topic: t.ID, ID: partition}, DeferredAssignment{From: oldDir, To: dir})
 		}
+
 		// Accept all at once. Otherwise the others would wait for this replica, which no longer looks new.
 		c.acceptNewReplicas()
 	}
 
 	a.changes.add(c)
-	if !a.broker.HasOnlineDir(dir) {
+	if !dirWorks {
 		a.failed = append(a.failed, topicPartition{t.ID, partition})
 	}
 	return nil
@@ -178,33 +209,42 @@ func (a *dirAssignment) assignReplica(dir records.UUID, t *image.Topic, rules to
 // failover the broker has to restart to report them again.
 func (a *dirAssignment) postpone(partition goals.Partition, assignment DeferredAssignment) *kerr.Error {
 	goals.Put(&a.deferred, partition, assignment)
-	if a.full {
+	if a.fullRequest {
 		return nil
 	}
 	return kerr.LeaderNotAvailable
 }
 
-// finalRecords returns all records of the request. The last ones take the replicas in failed
-// directories out of the ISRs.
+// finalRecords returns all records of the request: first the assignments, then the changes that take the replicas in
+// failed directories out of the ISRs.
 func (a *dirAssignment) finalRecords() []records.Record {
+	recs := a.changes.records
 	if len(a.failed) == 0 {
-		return a.changes.records
+		return recs
 	}
-	after := a.view.afterRecords(a.changes.records)
-	each := func(yield func(*image.Topic, int32, *image.Partition) bool) {
-		seen := make(map[topicPartition]bool, len(a.failed))
-		for _, at := range a.failed {
+
+	after := a.view.afterRecords(recs)
+	failed := after.distinctPartitions(a.failed)
+	// All of them fit into the operation, because of maxAssignments.
+	recs, _ = after.appendTransition(recs, maxRecords, brokerLeaving(a.broker.ID), failed)
+	return recs
+}
+
+// distinctPartitions iterates over the partitions of a list, and skips repetitions. All of them must exist.
+func (v *View) distinctPartitions(list []topicPartition) partitionIterator {
+	return func(yield func(*image.Topic, int32, *image.Partition) bool) {
+		seen := make(map[topicPartition]bool, len(list))
+		for _, at := range list {
 			if seen[at] {
 				continue
 			}
 			seen[at] = true
-			t, _ := after.Image.Topic(at.topic)
+
+			t, _ := v.Image.Topic(at.topic)
 			p, _ := t.Partition(at.partition)
 			if !yield(t, at.partition, &p) {
 				return
 			}
 		}
 	}
-	recs, _ := after.appendTransition(a.changes.records, maxRecords, brokerLeaving(a.broker.ID), each)
-	return recs
 }

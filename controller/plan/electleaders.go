@@ -1,5 +1,9 @@
 package plan
 
+// This file plans the elections that somebody asks for: the request ElectLeaders (KIP-183, KIP-460), and the periodic
+// return of leaders to their preferred replicas. It decides which partitions hold an election and what the response
+// says. Who wins is up to the rules in elections.go.
+
 import (
 	"slices"
 
@@ -11,10 +15,22 @@ import (
 	"yakt/records"
 )
 
-// The election types of an ElectLeaders request.
+// These are the election types of an ElectLeaders request, as Kafka's protocol numbers them.
 const (
 	electionTypePreferred int8 = 0
 	electionTypeUnclean   int8 = 1
+)
+
+// These refuse the election of one partition.
+var (
+	errElectionNotNeeded = refuse(kerr.ElectionNotNeeded,
+		"The partition already has such a leader; it needs no election.")
+	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
+		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
+	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
+		"What the brokers have said about its logs is out of date; try again.")
+	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
+		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
 )
 
 // ElectLeaders (v0–2) elects leaders on request.
@@ -27,11 +43,13 @@ const (
 // than 10,000 partitions to elect is refused as a whole.
 func ElectLeaders(v *View, req *kmsg.ElectLeadersRequest) Result { return ElectChosen(v, req, nil) }
 
-// ElectChosen is ElectLeaders with evidence about the logs, for a request that names its partitions. With
-// choices, a partition gives up a leader only as its choice says. Only the controller passes any.
+// ElectChosen is ElectLeaders with evidence about the logs, for a request that names its partitions.
+//
+// For `yakt elect`, the controller first asks the brokers where their logs end, and makes a choice for each partition:
+// the leader that it may get, or an objection. With choices, a partition gives up a leader, or gets one uncleanly, only
+// as its choice says. Only the controller passes any.
 func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Partition]goals.Choice) Result {
-	e := elector{view: v, unclean: req.ElectionType == electionTypeUnclean, choices: choices}
-	if req.ElectionType != electionTypePreferred && !e.unclean {
+	if req.ElectionType != electionTypePreferred && req.ElectionType != electionTypeUnclean {
 		return refuseElections(req, refuse(kerr.InvalidRequest,
 			"There is no election type %d; use %d (preferred) or %d (unclean).",
 			req.ElectionType, electionTypePreferred, electionTypeUnclean))
@@ -39,6 +57,8 @@ func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Parti
 	if req.Topics == nil {
 		return electAll(v, req, image.Place{}, nil, 0)
 	}
+
+	e := elector{view: v, unclean: req.ElectionType == electionTypeUnclean, choices: choices}
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.Topics = e.electNamed(req.Topics)
 	if e.tooMany() {
@@ -48,82 +68,117 @@ func ElectChosen(v *View, req *kmsg.ElectLeadersRequest, choices map[goals.Parti
 	return Result{Response: resp, Records: e.recs}
 }
 
-// electAll elects leaders for the next partitions that need an election, from a place on. One step
-// tries up to 10,000 partitions. Topics and failed are the results of the earlier steps. They do
-// not change, because the writer may plan a step twice.
+// electAll plans one step of a request that covers all partitions. From a place on, it tries up to 10,000 of those
+// that need an election. Only the last step has a response.
+//
+// answers has the results of the earlier steps, and failed is the number of their elections that were refused.
 func electAll(
-	v *View, req *kmsg.ElectLeadersRequest, from image.Place, topics []kmsg.ElectLeadersResponseTopic, failed int,
+	v *View, req *kmsg.ElectLeadersRequest, from image.Place, answers []kmsg.ElectLeadersResponseTopic, failed int,
 ) Result {
+	// The writer may plan a step twice, so the results of the earlier steps must not change.
+	answers = cloneElectionAnswers(answers)
+
 	e := elector{view: v, unclean: req.ElectionType == electionTypeUnclean}
-	topics = slices.Clone(topics)
-	if n := len(topics); n > 0 {
-		topics[n-1].Partitions = slices.Clip(topics[n-1].Partitions)
-	}
-	var left *image.Place
+	var next *image.Place
 	tried := 0
 	v.Image.EachUnpreferred(from, func(t *image.Topic, id int32, p *image.Partition) bool {
 		if e.unclean && p.HasLeader() {
 			return true
 		}
 		if tried == maxRecords {
-			left = &image.Place{Topic: t.Name, Partition: id}
+			next = &image.Place{Topic: t.Name, Partition: id}
 			return false
 		}
+
 		tried++
 		e.setTopic(t)
-		r := e.elect(id, p)
-		if r != nil {
+		refusal := e.elect(id, p)
+		if refusal != nil {
 			failed++
 			if failed > maxRecords {
-				return true
+				return true // The elections go on, but the response lists no further failure.
 			}
 		}
-		if n := len(topics); n == 0 || topics[n-1].Topic != t.Name {
-			topics = append(topics, kmsg.ElectLeadersResponseTopic{Topic: t.Name})
-		}
-		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, electionAnswer(id, r))
+		answers = appendElectionAnswer(answers, t.Name, electionAnswer(id, refusal))
 		return true
 	})
-	result := Result{Records: e.recs}
-	if left != nil {
-		result.Rest = func(v *View) Result { return electAll(v, req, *left, topics, failed) }
-		return result
+
+	if next != nil {
+		rest := func(v *View) Result { return electAll(v, req, *next, answers, failed) }
+		return Result{Records: e.recs, Rest: rest}
 	}
+
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	resp.Topics = v.withOtherTopics(topics)
-	result.Response = resp
-	return result
+	resp.Topics = v.withOtherTopics(answers)
+	return Result{Response: resp, Records: e.recs}
 }
 
-// withOtherTopics adds the topics without any election, as Apache Kafka does. It stops at 10,000
-// topics, so that a short request cannot cause much work.
-func (v *View) withOtherTopics(elected []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeadersResponseTopic {
-	var all []kmsg.ElectLeadersResponseTopic
+// cloneElectionAnswers returns a copy to which appendElectionAnswer can add without changing the original.
+func cloneElectionAnswers(answers []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeadersResponseTopic {
+	answers = slices.Clone(answers)
+	if len(answers) > 0 {
+		// Only the last topic can get more partitions. Without spare capacity, the next append copies its list.
+		last := &answers[len(answers)-1]
+		last.Partitions = slices.Clip(last.Partitions)
+	}
+	return answers
+}
+
+// appendElectionAnswer adds the answer for a partition to its topic. The calls must come topic by topic.
+func appendElectionAnswer(
+	answers []kmsg.ElectLeadersResponseTopic, topic string, answer kmsg.ElectLeadersResponseTopicPartition,
+) []kmsg.ElectLeadersResponseTopic {
+	beginsTopic := len(answers) == 0 || answers[len(answers)-1].Topic != topic
+	if beginsTopic {
+		answers = append(answers, kmsg.ElectLeadersResponseTopic{Topic: topic})
+	}
+	last := &answers[len(answers)-1]
+	last.Partitions = append(last.Partitions, answer)
+	return answers
+}
+
+// withOtherTopics adds an empty entry for each topic without any election, as Apache Kafka does. It stops adding them
+// at 10,000 topics, so that a short request cannot cause much work. The answers and the image's topics are both in the
+// order of their names, and so is the result.
+func (v *View) withOtherTopics(answers []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeadersResponseTopic {
+	var merged []kmsg.ElectLeadersResponseTopic
 	for t := range v.Image.Topics() {
-		if len(all) == maxRecords {
+		if len(merged) == maxRecords {
 			break
 		}
-		for len(elected) > 0 && elected[0].Topic < t.Name { // deleted since its elections
-			all, elected = append(all, elected[0]), elected[1:]
+
+		// An answer that comes before this topic is for one that has been deleted since its elections.
+		for len(answers) > 0 && answers[0].Topic < t.Name {
+			merged = append(merged, answers[0])
+			answers = answers[1:]
 		}
-		if len(elected) > 0 && elected[0].Topic == t.Name {
-			all, elected = append(all, elected[0]), elected[1:]
+
+		if len(answers) > 0 && answers[0].Topic == t.Name {
+			merged = append(merged, answers[0])
+			answers = answers[1:]
 		} else {
-			all = append(all, kmsg.ElectLeadersResponseTopic{Topic: t.Name})
+			merged = append(merged, kmsg.ElectLeadersResponseTopic{Topic: t.Name})
 		}
 	}
-	return append(all, elected...)
+	return append(merged, answers...)
 }
 
-// elector holds the elections of one request.
+// An elector holds the elections of one operation, and collects their records.
 type elector struct {
-	view    *View
+	view *View
+	// unclean says that the elections are unclean ones. Otherwise they are for the preferred leaders.
 	unclean bool
-	choices map[goals.Partition]goals.Choice // nil: as Apache Kafka
-	topic   *image.Topic
-	rules   topicRules
-	recs    []records.Record // at most one more than maxRecords
+	// choices has what the brokers' logs allow for each partition (see ElectChosen). If it is nil, the elections go by
+	// the metadata alone, as in Apache Kafka.
+	choices map[goals.Partition]goals.Choice
+
+	// topic is the current topic, to which the next partitions belong.
+	topic *image.Topic
+	// rules are the rules of the current topic.
+	rules topicRules
+
+	// recs has a record for each election so far. It stops at one more than maxRecords, which tooMany detects.
+	recs []records.Record
 }
 
 // setTopic sets the topic of the next partitions.
@@ -137,98 +192,135 @@ func (e *elector) setTopic(t *image.Topic) {
 // tooMany reports whether the request needs more elections than one operation may write.
 func (e *elector) tooMany() bool { return len(e.recs) > maxRecords }
 
-// electNamed elects leaders for the partitions that the request names.
-func (e *elector) electNamed(asked []kmsg.ElectLeadersRequestTopic) []kmsg.ElectLeadersResponseTopic {
-	var topics []kmsg.ElectLeadersResponseTopic
+// electNamed elects leaders for the partitions that the request names, and returns an answer for each.
+func (e *elector) electNamed(requested []kmsg.ElectLeadersRequestTopic) []kmsg.ElectLeadersResponseTopic {
+	var answers []kmsg.ElectLeadersResponseTopic
 	elected := map[topicPartition]bool{}
-	for _, rt := range asked {
-		t, known := e.view.Image.TopicByName(rt.Topic)
+	for _, reqTopic := range requested {
+		t, known := e.view.Image.TopicByName(reqTopic.Topic)
 		if known {
 			e.setTopic(t)
 		}
-		out := kmsg.ElectLeadersResponseTopic{Topic: rt.Topic}
-		for _, id := range rt.Partitions {
-			var r *Refusal
+
+		respTopic := kmsg.ElectLeadersResponseTopic{Topic: reqTopic.Topic}
+		for _, id := range reqTopic.Partitions {
+			var refusal *Refusal
 			if known {
-				r = e.electOnce(id, elected)
+				refusal = e.electOnce(id, elected)
 			} else {
-				r = unknownTopic(rt.Topic)
+				refusal = unknownTopic(reqTopic.Topic)
 			}
-			out.Partitions = append(out.Partitions, electionAnswer(id, r))
+			respTopic.Partitions = append(respTopic.Partitions, electionAnswer(id, refusal))
 		}
-		topics = append(topics, out)
+		answers = append(answers, respTopic)
 	}
-	return topics
+	return answers
 }
 
-// electOnce elects a leader for one partition of the current topic, unless elected has the
-// partition.
+// electOnce elects a leader for one partition of the current topic, and notes a success in elected. A request can name
+// a partition twice, but the image does not show the first election, so a second one must not write another record.
 func (e *elector) electOnce(id int32, elected map[topicPartition]bool) *Refusal {
-	at := topicPartition{e.topic.ID, id}
-	p, ok := e.topic.Partition(id)
-	switch {
-	case !ok:
+	p, exists := e.topic.Partition(id)
+	if !exists {
 		return unknownPartition(e.topic, id)
-	case elected[at]:
+	}
+	key := topicPartition{e.topic.ID, id}
+	if elected[key] {
 		return errElectionNotNeeded
 	}
-	r := e.elect(id, &p)
-	elected[at] = r == nil
-	return r
+
+	refusal := e.elect(id, &p)
+	elected[key] = refusal == nil
+	return refusal
 }
 
-var (
-	errElectionNotNeeded = refuse(kerr.ElectionNotNeeded,
-		"The partition already has such a leader; it needs no election.")
-	errNotPreferred = refuse(kerr.PreferredLeaderNotAvailable,
-		"The preferred leader, the first replica, is offline, silent or not in sync; wait until it has caught up.")
-	errOutdatedChoice = refuse(kerr.ReplicaNotAvailable,
-		"What the brokers have said about its logs is out of date; try again.")
-	errNotEligible = refuse(kerr.EligibleLeadersNotAvailable,
-		"All replicas are offline; start their brokers. If all data is lost, start one with an empty disk and try again.")
-)
-
-// elect elects a leader for one partition of the current topic.
+// elect holds the election of one partition of the current topic. It adds the record to e.recs, or returns why there
+// is none.
 func (e *elector) elect(id int32, p *image.Partition) *Refusal {
-	if e.unclean && p.HasLeader() || !e.unclean && p.Leader == p.Preferred() {
+	if !e.needsElection(p) {
 		return errElectionNotNeeded
 	}
+
+	choice, hasChoice := e.choices[goals.Partition{Topic: e.topic.ID, ID: id}]
+	choiceHolds := hasChoice && choice.Holds(p, e.view.Now)
+
 	c := e.view.newPartitionChange(e.topic, id, p, e.rules)
 	c.election = electPreferred
 	if e.unclean {
-		c.election, c.uncleanRequested = electUnclean, true
+		c.election = electUnclean
+		c.uncleanRequested = true
+		if choiceHolds {
+			c.chosenLeader = choice.Leader
+		}
 	}
-	choice, made := e.choices[goals.Partition{Topic: e.topic.ID, ID: id}]
-	holds := made && choice.Holds(p, e.view.Now)
-	if e.unclean && holds {
-		c.chosenLeader = choice.Leader
-	}
+
 	r := c.buildRecord()
-	if r != nil && r.Leader == records.NoLeader && p.HasLeader() {
-		r = nil // Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
+	if r == nil {
+		return e.whyNoWinner(c)
 	}
-	_, registered := e.view.Image.Broker(p.Preferred())
-	switch measured := e.choices != nil && r != nil && (p.HasLeader() || e.unclean); {
-	case measured && choice.Objection != "":
-		return refuse(kerr.PolicyViolation, "%s", choice.Objection)
-	case measured && (!holds || choice.Leader != records.NoLeader && r.Leader != choice.Leader):
-		return errOutdatedChoice
-	case r != nil && len(e.recs) <= maxRecords:
+	if r.Leader == records.NoLeader && p.HasLeader() {
+		// Keep a leader that is shutting down. Apache Kafka leaves the partition without one.
+		return e.whyNoWinner(c)
+	}
+
+	// An election can lose records if it is unclean, or if it replaces a leader whose followers lag.
+	mayLoseRecords := e.unclean || p.HasLeader()
+	if e.choices != nil && mayLoseRecords {
+		if refusal := checkElectionChoice(&choice, choiceHolds, r.Leader); refusal != nil {
+			return refusal
+		}
+	}
+
+	if !e.tooMany() {
 		e.recs = append(e.recs, r)
-	case r == nil && e.unclean && c.awaitedReplica() != records.NoLeader:
-		return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, c.awaitedReplica())
-	case r == nil && e.unclean:
-		return errNotEligible
-	case r == nil && !registered:
-		return refuse(kerr.PreferredLeaderNotAvailable,
-			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", p.Preferred())
-	case r == nil && e.view.isDemoted(p.Preferred()):
-		return refuse(kerr.PreferredLeaderNotAvailable,
-			"The preferred leader, broker %d, is demoted; run `yakt demote %[1]d --undo`.", p.Preferred())
-	case r == nil:
-		return errNotPreferred
 	}
 	return nil
+}
+
+// needsElection reports whether a partition lacks the kind of leader that the request asks for.
+func (e *elector) needsElection(p *image.Partition) bool {
+	if e.unclean {
+		return !p.HasLeader()
+	}
+	return p.Leader != p.Preferred()
+}
+
+// checkElectionChoice refuses the winner of an election unless the evidence about the logs allows it. holds says that
+// the partition has a choice, that it has not changed since, and that the evidence has not expired.
+func checkElectionChoice(choice *goals.Choice, holds bool, winner int32) *Refusal {
+	if choice.Objection != "" {
+		return refuse(kerr.PolicyViolation, "%s", choice.Objection)
+	}
+
+	// A choice that names no leader leaves the winner to the usual rules.
+	choseAnother := choice.Leader != records.NoLeader && choice.Leader != winner
+	if !holds || choseAnother {
+		return errOutdatedChoice
+	}
+	return nil
+}
+
+// whyNoWinner returns the refusal for an election that has found no new leader.
+func (e *elector) whyNoWinner(c *partitionChange) *Refusal {
+	if e.unclean {
+		awaited := c.awaitedReplica()
+		if awaited != records.NoLeader {
+			return refuseWhileAwaited(kerr.EligibleLeadersNotAvailable, awaited)
+		}
+		return errNotEligible
+	}
+
+	preferred := c.old.Preferred()
+	_, registered := e.view.Image.Broker(preferred)
+	switch {
+	case !registered:
+		return refuse(kerr.PreferredLeaderNotAvailable,
+			"The preferred leader, broker %d, is unregistered; move its replicas with `yakt drain %[1]d`.", preferred)
+	case e.view.isDemoted(preferred):
+		return refuse(kerr.PreferredLeaderNotAvailable,
+			"The preferred leader, broker %d, is demoted; run `yakt demote %[1]d --undo`.", preferred)
+	}
+	return errNotPreferred
 }
 
 // refuseElections refuses a whole request.
@@ -241,21 +333,22 @@ func refuseElections(req *kmsg.ElectLeadersRequest, r *Refusal) Result {
 func ElectLeadersRefusal(req *kmsg.ElectLeadersRequest, r *Refusal) *kmsg.ElectLeadersResponse {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	resp.ErrorCode = r.Err.Code
-	for _, t := range req.Topics {
-		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
-		for _, id := range t.Partitions {
-			out.Partitions = append(out.Partitions, electionAnswer(id, r))
+	for _, reqTopic := range req.Topics {
+		respTopic := kmsg.ElectLeadersResponseTopic{Topic: reqTopic.Topic}
+		for _, id := range reqTopic.Partitions {
+			respTopic.Partitions = append(respTopic.Partitions, electionAnswer(id, r))
 		}
-		resp.Topics = append(resp.Topics, out)
+		resp.Topics = append(resp.Topics, respTopic)
 	}
 	return resp
 }
 
+// electionAnswer returns the entry of a partition in the response. A nil refusal means success.
 func electionAnswer(partition int32, r *Refusal) kmsg.ElectLeadersResponseTopicPartition {
-	out := kmsg.NewElectLeadersResponseTopicPartition()
-	out.Partition = partition
-	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-	return out
+	answer := kmsg.NewElectLeadersResponseTopicPartition()
+	answer.Partition = partition
+	answer.ErrorCode, answer.ErrorMessage = r.codeAndMessage()
+	return answer
 }
 
 // MaxBalanced is the number of leaders that one [BalanceLeaders] moves. Apache Kafka has the same
@@ -269,11 +362,13 @@ const MaxBalanced = 1000
 func BalanceLeaders(v *View) Result {
 	e := elector{view: v}
 	v.Image.EachUnpreferred(image.Place{}, func(t *image.Topic, id int32, p *image.Partition) bool {
+		// This check is quicker than an election, and an outage can leave a million such partitions.
 		if p.HasLeader() && !p.InISR(p.Preferred()) {
-			return true // a quick check, because an outage can leave a million such partitions
+			return true
 		}
+
 		e.setTopic(t)
-		e.elect(id, p)
+		e.elect(id, p) // Nobody has asked, so nobody is told of a refusal.
 		return len(e.recs) < MaxBalanced
 	})
 	return Result{Records: e.recs}

@@ -1,8 +1,15 @@
 package plan
 
+// This file moves a registered broker through its states (KIP-631), at its heartbeats or when its session ends. A
+// fenced broker is registered, but may neither lead nor be in a set of in-sync replicas (ISR). Kafka's counterparts are
+// BrokerHeartbeatManager and ReplicationControlManager.
+//
+// A broker can have more partitions than one operation may change, so such a change takes steps (decision 12). In the
+// functions below, from is the topic and partition where this step begins to search. A result called next is the place
+// for the following step, or nil if the work is done.
+
 import (
 	"bytes"
-	"cmp"
 	"math"
 	"slices"
 
@@ -17,141 +24,191 @@ import (
 type brokerState int8
 
 const (
-	stateFenced             brokerState = iota
-	stateUnfenced                       // leads, follows and gets new replicas
-	stateControlledShutdown             // leads nothing, but other brokers have not yet seen that
-	stateShutdownNow                    // fenced and free to stop
+	// stateFenced means that the broker leads nothing and may not join an ISR.
+	stateFenced brokerState = iota
+	// stateUnfenced means that the broker leads, follows and gets new replicas.
+	stateUnfenced
+	// stateControlledShutdown means that the broker hands over its partitions. It waits until it leads nothing, and the
+	// other brokers have seen that.
+	stateControlledShutdown
+	// stateShutdownNow means that the broker is fenced and free to stop.
+	stateShutdownNow
 )
 
 // Heartbeat (v0–2) moves a broker through its states. It also records failed log directories (v1,
 // KIP-858) and cordoned ones (v2, KIP-1066).
 //
-//	state               request                            next
-//	fenced              wants to stop                      shutdownNow
-//	fenced              wants no fence, has read its       unfenced
-//	                    registration
-//	unfenced            wants a fence                      fenced, or shutdownNow if it
-//	                                                       also wants to stop
-//	unfenced            wants to stop, leads nothing       shutdownNow
-//	unfenced            wants to stop, leads a partition   controlledShutdown
-//	controlledShutdown  leads nothing, and every active    shutdownNow
-//	                    broker has seen that
+//	state                request                            next
+//	fenced               wants to stop                      shutdown now
+//	fenced               wants no fence, has read its       unfenced
+//	                     registration
+//	unfenced             wants a fence                      fenced, or shutdown now if it
+//	                                                        also wants to stop
+//	unfenced             wants to stop, leads nothing       shutdown now
+//	unfenced             wants to stop, leads a partition   controlled shutdown
+//	controlled shutdown  leads nothing, and every active    shutdown now
+//	                     broker has seen that
 //
 // In all other cases the state stays. A controlled shutdown cannot be cancelled.
 //
 // A broker may stop, be fenced or lose a directory in several steps of 10,000 records. The response
-// leaves after the last step. Brokers wait two seconds between heartbeats, so these must not be the
-// steps.
+// leaves after the last step. Brokers wait two seconds between heartbeats, so one step for each
+// heartbeat would be too slow.
 func Heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) Result {
 	return heartbeat(v, req, image.Place{})
 }
 
-// heartbeat plans a step of Heartbeat. Its search for partitions begins at from.
+// heartbeat plans one step of Heartbeat.
 func heartbeat(v *View, req *kmsg.BrokerHeartbeatRequest, from image.Place) Result {
-	b, err := v.currentBroker(req.BrokerID, req.BrokerEpoch)
-	if err == nil {
-		err = checkHeartbeat(req)
-	}
-	if err != nil {
+	b, refusal := v.checkHeartbeat(req)
+	if refusal != nil {
 		resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-		resp.ErrorCode = err.Err.Code
-		return Result{Response: resp, Refusal: err}
+		resp.ErrorCode = refusal.Err.Code
+		return Result{Response: resp, Refusal: refusal}
 	}
-	state, next := v.brokerStates(b, req)
+
+	oldState, newState := v.brokerStates(b, req)
 	session := &SessionChange{BrokerID: b.ID, Epoch: b.Epoch}
 
 	var recs []records.Record
-	var left *image.Place
-	switch {
-	case next == stateControlledShutdown:
-		recs, left, session.BeginShutdown = v.beginShutdown(b, state, from)
-	case next == state:
-	case next == stateUnfenced:
+	var next *image.Place
+	switch newState {
+	case stateControlledShutdown:
+		recs, next = v.controlledShutdownStep(b, from)
+		// The other brokers must see all these changes before the broker may stop, so each one renews the wait.
+		session.BeginShutdown = oldState != stateControlledShutdown || len(recs) > 0
+	case oldState:
+		// The state stays, and needs no record.
+	case stateUnfenced:
 		recs = v.unfence(b)
-	default:
-		recs, left = v.fence(b, from)
+	case stateFenced, stateShutdownNow:
+		recs, next = v.fence(b, from)
 	}
-	if gone := v.failedDirectories(b, req); gone != nil && left == nil {
-		recs, left = v.takeOffline(recs, b, gone, from)
+
+	// Failed directories have their turn once the change of the state is complete.
+	failedDirs := v.failedDirectories(b, req)
+	if failedDirs != nil && next == nil {
+		recs, next = v.takeOffline(recs, b, failedDirs, from)
 	}
-	if left != nil {
-		rest := func(v *View) Result { return heartbeat(v, req, *left) }
-		return Result{Response: heartbeatResponse(b, req, state), Records: recs, Session: session, Rest: rest}
+
+	if next != nil {
+		rest := func(v *View) Result { return heartbeat(v, req, *next) }
+		return Result{Response: heartbeatResponse(b, req, oldState), Records: recs, Session: session, Rest: rest}
 	}
-	if v.changesCordon(b, req) && len(recs) < maxRecords { // otherwise the next heartbeat does it
+
+	// If the operation is full, the next heartbeat records the cordon.
+	if v.changesCordon(b, req) && len(recs) < maxRecords {
 		recs = append(recs, &records.BrokerRegistrationChange{
 			BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: uuids(req.CordonedLogDirs),
 		})
 	}
-	resp := heartbeatResponse(b, req, next)
+
+	resp := heartbeatResponse(b, req, newState)
 	session.EndShutdown = resp.IsFenced
 	return Result{Response: resp, Records: recs, Session: session}
 }
 
 // SteadyHeartbeat returns the response to a heartbeat that changes nothing, or nil for any other.
 // The broker then stays fenced or in service, and has reported no new state of its directories.
+//
+// Such a heartbeat need not pass through the writer (decision 16).
 func SteadyHeartbeat(v *View, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
-	b, err := v.currentBroker(req.BrokerID, req.BrokerEpoch)
-	if err != nil || checkHeartbeat(req) != nil {
+	b, refusal := v.checkHeartbeat(req)
+	if refusal != nil {
 		return nil
 	}
+
 	_, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
 	if shuttingDown || req.WantShutdown {
 		return nil
 	}
-	state, next := v.brokerStates(b, req)
-	if next != state || v.failedDirectories(b, req) != nil || v.changesCordon(b, req) {
+
+	oldState, newState := v.brokerStates(b, req)
+	if newState != oldState || v.failedDirectories(b, req) != nil || v.changesCordon(b, req) {
 		return nil
 	}
-	return heartbeatResponse(b, req, state)
+	return heartbeatResponse(b, req, oldState)
 }
 
-// heartbeatResponse returns the response to a broker in its next state.
+// checkHeartbeat returns the broker that has sent a heartbeat. It refuses an epoch that is not the broker's current
+// one, and more cordoned directories than fit a record.
+func (v *View) checkHeartbeat(req *kmsg.BrokerHeartbeatRequest) (*image.Broker, *Refusal) {
+	b, refusal := v.currentBroker(req.BrokerID, req.BrokerEpoch)
+	if refusal != nil {
+		return nil, refusal
+	}
+	if len(req.CordonedLogDirs) > maxDirectoriesInRecord {
+		return nil, refuse(kerr.InvalidRequest, "Broker %d reports %d cordoned log directories; cordon at most %d.",
+			req.BrokerID, len(req.CordonedLogDirs), maxDirectoriesInRecord)
+	}
+	return b, nil
+}
+
+// heartbeatResponse returns the response that tells a broker that it is in a state.
 func heartbeatResponse(
-	b *image.Broker, req *kmsg.BrokerHeartbeatRequest, next brokerState,
+	b *image.Broker, req *kmsg.BrokerHeartbeatRequest, state brokerState,
 ) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.RegistrationOffset
-	resp.IsFenced = next == stateFenced || next == stateShutdownNow
-	resp.ShouldShutdown = next == stateShutdownNow
+	resp.IsCaughtUp = hasReadRegistration(b, req)
+	resp.IsFenced = state == stateFenced || state == stateShutdownNow
+	resp.ShouldShutdown = state == stateShutdownNow
 	return resp
 }
 
-// checkHeartbeat refuses more cordoned directories than fit a record.
-func checkHeartbeat(req *kmsg.BrokerHeartbeatRequest) *Refusal {
-	if n := len(req.CordonedLogDirs); 16*n > maxRegistrationBytes {
-		return refuse(kerr.InvalidRequest, "Broker %d reports %d cordoned log directories; cordon at most %d.",
-			req.BrokerID, n, maxRegistrationBytes/16)
-	}
-	return nil
+// hasReadRegistration reports whether a broker has read the metadata log up to its own registration. Until then it
+// does not count as caught up.
+func hasReadRegistration(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	return req.CurrentMetadataOffset >= b.RegistrationOffset
 }
 
-// brokerStates returns the broker's present state and its next state.
-func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (now, next brokerState) {
+// brokerStates returns the broker's state before and after a heartbeat, by the table at [Heartbeat].
+func (v *View) brokerStates(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) (oldState, newState brokerState) {
 	shutdownOffset, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
 	switch {
-	case b.Fenced && req.WantShutdown:
-		return stateFenced, stateShutdownNow
-	case b.Fenced && !req.WantFence && req.CurrentMetadataOffset >= b.RegistrationOffset:
-		return stateFenced, stateUnfenced
 	case b.Fenced:
-		return stateFenced, stateFenced
+		return stateFenced, stateAfterFenced(b, req)
 	case shuttingDown:
-		// The shutdown offset is an end offset, but brokers report the last offset that they have.
-		if v.Image.NumLed(b.ID) > 0 || v.lowestActiveOffset() < shutdownOffset-1 {
-			return stateControlledShutdown, stateControlledShutdown
-		}
-		return stateControlledShutdown, stateShutdownNow
-	case req.WantFence && req.WantShutdown:
-		return stateUnfenced, stateShutdownNow
-	case req.WantFence:
-		return stateUnfenced, stateFenced
-	case req.WantShutdown && v.Image.NumLed(b.ID) > 0:
-		return stateUnfenced, stateControlledShutdown
-	case req.WantShutdown:
-		return stateUnfenced, stateShutdownNow
+		return stateControlledShutdown, v.stateAfterControlledShutdown(b, shutdownOffset)
 	}
-	return stateUnfenced, stateUnfenced
+	return stateUnfenced, v.stateAfterUnfenced(b, req)
+}
+
+// stateAfterFenced returns the state to which a heartbeat takes a fenced broker.
+func stateAfterFenced(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) brokerState {
+	switch {
+	case req.WantShutdown:
+		return stateShutdownNow
+	case !req.WantFence && hasReadRegistration(b, req):
+		return stateUnfenced
+	}
+	return stateFenced
+}
+
+// stateAfterUnfenced returns the state to which a heartbeat takes an unfenced broker.
+func (v *View) stateAfterUnfenced(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) brokerState {
+	switch {
+	case req.WantFence && req.WantShutdown:
+		return stateShutdownNow
+	case req.WantFence:
+		return stateFenced
+	case req.WantShutdown && v.Image.NumLed(b.ID) > 0:
+		return stateControlledShutdown
+	case req.WantShutdown:
+		return stateShutdownNow
+	}
+	return stateUnfenced
+}
+
+// stateAfterControlledShutdown returns the state to which a heartbeat takes a broker that is shutting down. It may stop
+// only once it leads nothing and every active broker has read the log up to shutdownOffset. Any earlier, a broker
+// could still take it for a leader.
+func (v *View) stateAfterControlledShutdown(b *image.Broker, shutdownOffset int64) brokerState {
+	// The shutdown offset is an end offset, but brokers report the last offset that they have.
+	lastChange := shutdownOffset - 1
+	if v.Image.NumLed(b.ID) > 0 || v.lowestActiveOffset() < lastChange {
+		return stateControlledShutdown
+	}
+	return stateShutdownNow
 }
 
 // lowestActiveOffset returns the offset up to which every active broker has read the log. It
@@ -161,152 +218,12 @@ func (v *View) lowestActiveOffset() int64 {
 	lowest := int64(math.MaxInt64)
 	for b := range v.Image.Brokers() {
 		_, shuttingDown := v.Sessions.ShutdownOffset(b.ID, b.Epoch)
-		if !b.Fenced && !shuttingDown && !b.Manual() {
-			lowest = min(lowest, v.Sessions.MetadataOffset(b.ID, b.Epoch))
+		if b.Fenced || shuttingDown || b.Manual() {
+			continue
 		}
+		lowest = min(lowest, v.Sessions.MetadataOffset(b.ID, b.Epoch))
 	}
 	return lowest
-}
-
-// fence returns the records that fence a broker. They change its partitions first, so that a fenced
-// broker never leads.
-//
-// If there are too many partitions, the records change only some of them, starting at from. left is
-// then the place to continue, and the broker is not fenced yet. The last step looks at all
-// partitions again, because other operations may have returned the broker to an ISR meanwhile.
-func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, left *image.Place) {
-	recs, left = v.leavePartitions(nil, b.ID, from)
-	if left != nil || len(recs) == v.stepRecords() { // no room for the record that fences
-		return recs, cmp.Or(left, &from)
-	}
-	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: 1}), nil
-}
-
-// leavePartitions appends a step of the changes that take a broker out of its partitions. left is the place
-// of the next step, or nil.
-//
-// If it takes several steps, the partitions that the broker leads come first: they serve nobody,
-// while the others still serve consumers.
-func (v *View) leavePartitions(recs []records.Record, broker int32, from image.Place) (_ []records.Record, left *image.Place) {
-	limit, all := v.stepRecords(), v.partitionsFrom(from, broker, inSync(broker))
-	if v.Image.NumLed(broker) == 0 || !all.moreThan(limit-len(recs)) {
-		return v.appendTransition(recs, limit, brokerLeaving(broker), all)
-	}
-	leads := func(p *image.Partition) bool { return p.Leader == broker }
-	if recs, left = v.appendTransition(recs, limit, brokerLeaving(broker), v.partitionsFrom(from, broker, leads)); left != nil {
-		return recs, left
-	}
-	follows := func(p *image.Partition) bool { return p.Leader != broker && p.InISR(broker) }
-	return v.appendTransition(recs, limit, brokerLeaving(broker), v.partitionsFrom(from, broker, follows))
-}
-
-// unfence returns the records that unfence a broker, followed by elections of partitions that it
-// may now lead. [ElectLeaderless] does those that do not fit into the operation.
-func (v *View) unfence(b *image.Broker) []records.Record {
-	recs := []records.Record{&records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: -1}}
-	recs, _ = v.appendElectionStep(recs, brokerReturning(b.ID), image.Place{})
-	return recs
-}
-
-// stepRecords returns the number of records in a step of a transition.
-func (v *View) stepRecords() int { return cmp.Or(v.Settings.StepRecords, maxRecords) }
-
-// beginShutdown returns the records that take leaderships and ISR memberships from a broker that
-// wants to stop. Too many partitions take several steps, as in fence. moved reports whether the
-// broker had any left. Other brokers must then see these changes before it may stop.
-func (v *View) beginShutdown(
-	b *image.Broker, now brokerState, from image.Place,
-) (recs []records.Record, left *image.Place, moved bool) {
-	if !b.InControlledShutdown {
-		recs = append(recs, controlledShutdownRecord(b))
-	}
-	recs, left = v.leavePartitions(recs, b.ID, from)
-	return recs, left, now != stateControlledShutdown || len(recs) > 0
-}
-
-// controlledShutdownRecord returns the record that starts the controlled shutdown of a broker.
-func controlledShutdownRecord(b *image.Broker) records.Record {
-	return &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: 1}
-}
-
-// failedDirectories returns the registered directories of the broker, with true for those that it
-// now reports as failed. Without any of these it returns nil.
-func (v *View) failedDirectories(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) map[records.UUID]bool {
-	if len(req.OfflineLogDirs) == 0 || req.Version < 1 || !v.level().HasDirectories() {
-		return nil
-	}
-	gone := make(map[records.UUID]bool, len(b.LogDirs))
-	for _, dir := range b.LogDirs {
-		gone[dir] = false
-	}
-	failed := false
-	for _, dir := range req.OfflineLogDirs {
-		if _, ok := gone[dir]; ok {
-			gone[dir], failed = true, true
-		}
-	}
-	if !failed {
-		return nil
-	}
-	return gone
-}
-
-// takeOffline appends the effects of failed directories to the records of the same operation.
-// Replicas in them leave the ISRs, then the broker loses the directories.
-//
-// It reads the image that includes recs, because a leader elected there may be in a failed
-// directory. If the operation is full, only some partitions change, and left is the place to
-// continue.
-func (v *View) takeOffline(
-	recs []records.Record, b *image.Broker, gone map[records.UUID]bool, from image.Place,
-) (_ []records.Record, left *image.Place) {
-	v = v.afterRecords(recs)
-	failed := func(p *image.Partition) bool {
-		dir, ok := p.Directory(b.ID)
-		return ok && gone[dir]
-	}
-	recs, left = v.appendTransition(recs, maxRecords, brokerLeaving(b.ID), v.partitionsFrom(from, b.ID, failed))
-	if left != nil || len(recs) >= maxRecords {
-		return recs, cmp.Or(left, &from)
-	}
-	// Readers take an empty list for "unchanged". Apache Kafka also writes one when the last
-	// directory fails, because that broker is about to stop.
-	remaining := slices.DeleteFunc(slices.Clone(b.LogDirs), func(dir records.UUID) bool { return gone[dir] })
-	return append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: remaining}), nil
-}
-
-// changesCordon reports whether a heartbeat names other cordoned directories than the registration.
-// The broker reports them in every heartbeat.
-func (v *View) changesCordon(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
-	if req.CordonedLogDirs == nil || req.Version < 2 || !v.level().HasCordonedDirectories() {
-		return false
-	}
-	return b.CordonedLogDirs == nil || !sameDirectories(uuids(req.CordonedLogDirs), b.CordonedLogDirs)
-}
-
-// afterRecords returns the view after these records.
-func (v *View) afterRecords(recs []records.Record) *View {
-	if len(recs) == 0 {
-		return v
-	}
-	edit := v.Image.Edit()
-	next := *v
-	for _, r := range recs {
-		edit.Replay(r, next.NextOffset)
-		next.NextOffset++
-	}
-	next.Image = edit.Image()
-	return &next
-}
-
-// sameDirectories reports whether the lists have the same ids, in any order and number.
-func sameDirectories(a, b []records.UUID) bool {
-	set := func(list []records.UUID) []records.UUID {
-		list = slices.Clone(list)
-		slices.SortFunc(list, func(a, b records.UUID) int { return bytes.Compare(a[:], b[:]) })
-		return slices.Compact(list)
-	}
-	return slices.Equal(a, b) || slices.Equal(set(a), set(b))
 }
 
 // FenceBroker fences a broker whose session or process has ended.
@@ -316,14 +233,178 @@ func sameDirectories(a, b []records.UUID) bool {
 // broker gets another record, as in Apache Kafka.
 func FenceBroker(v *View, id int32) Result { return fenceBroker(v, id, image.Place{}) }
 
+// fenceBroker plans one step of FenceBroker.
 func fenceBroker(v *View, id int32, from image.Place) Result {
-	b, ok := v.Image.Broker(id)
-	if !ok {
+	b, registered := v.Image.Broker(id)
+	if !registered {
 		return Result{}
 	}
-	recs, left := v.afterCrash(b).fence(b, from)
-	if left != nil {
-		return Result{Records: recs, Rest: func(v *View) Result { return fenceBroker(v, id, *left) }}
+
+	recs, next := v.afterCrash(b).fence(b, from)
+	if next != nil {
+		rest := func(v *View) Result { return fenceBroker(v, id, *next) }
+		return Result{Records: recs, Rest: rest}
 	}
 	return Result{Records: recs, Session: endSession(b)}
+}
+
+// fence returns the records that fence a broker. They change its partitions first, so that a fenced broker never leads.
+//
+// If there are too many partitions, the records change only some of them, and the broker is not fenced yet. The last
+// step looks at all partitions again, because other operations may have returned the broker to an ISR meanwhile.
+func (v *View) fence(b *image.Broker, from image.Place) (recs []records.Record, next *image.Place) {
+	recs, next = v.leavePartitions(nil, b.ID, from)
+	if next != nil {
+		return recs, next
+	}
+	if len(recs) == v.stepRecords() {
+		return recs, &from // There is no room for the record that fences, so it takes one more step.
+	}
+	return append(recs, fenceRecord(b)), nil
+}
+
+// leavePartitions appends one step of the changes that take a broker out of its partitions.
+//
+// If that takes several steps, the partitions that the broker leads come first: they serve nobody, while the others
+// still serve consumers.
+func (v *View) leavePartitions(
+	recs []records.Record, broker int32, from image.Place,
+) (_ []records.Record, next *image.Place) {
+	limit := v.stepRecords()
+	leaving := brokerLeaving(broker)
+
+	all := v.partitionsFrom(from, broker, inSync(broker))
+	leadersFirst := v.Image.NumLed(broker) > 0 && all.moreThan(limit-len(recs))
+	if !leadersFirst {
+		return v.appendTransition(recs, limit, leaving, all)
+	}
+
+	leads := func(p *image.Partition) bool { return p.Leader == broker }
+	recs, next = v.appendTransition(recs, limit, leaving, v.partitionsFrom(from, broker, leads))
+	if next != nil {
+		return recs, next
+	}
+
+	follows := func(p *image.Partition) bool { return p.Leader != broker && p.InISR(broker) }
+	return v.appendTransition(recs, limit, leaving, v.partitionsFrom(from, broker, follows))
+}
+
+// unfence returns the record that unfences a broker, followed by elections of partitions that it
+// may now lead. [ElectLeaderless] does those that do not fit into the operation.
+func (v *View) unfence(b *image.Broker) []records.Record {
+	recs := []records.Record{unfenceRecord(b)}
+	recs, _ = v.appendElectionStep(recs, brokerReturning(b.ID), image.Place{})
+	return recs
+}
+
+// controlledShutdownStep returns the records that take leaderships and ISR memberships from a broker that wants to
+// stop. The first step also marks the broker as shutting down. Too many partitions take several steps, as in fence.
+func (v *View) controlledShutdownStep(b *image.Broker, from image.Place) (recs []records.Record, next *image.Place) {
+	if !b.InControlledShutdown {
+		recs = append(recs, controlledShutdownRecord(b))
+	}
+	return v.leavePartitions(recs, b.ID, from)
+}
+
+// A BrokerRegistrationChange record turns a flag of a broker on or off with these values. With 0, the flag stays.
+const (
+	brokerFlagOn  int8 = 1
+	brokerFlagOff int8 = -1
+)
+
+// fenceRecord returns the record that marks a broker as fenced.
+func fenceRecord(b *image.Broker) records.Record {
+	return &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: brokerFlagOn}
+}
+
+// unfenceRecord returns the record that marks a broker as unfenced.
+func unfenceRecord(b *image.Broker) records.Record {
+	return &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: brokerFlagOff}
+}
+
+// controlledShutdownRecord returns the record that starts the controlled shutdown of a broker.
+func controlledShutdownRecord(b *image.Broker) records.Record {
+	return &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, InControlledShutdown: brokerFlagOn}
+}
+
+// failedDirectories tells for each registered directory of the broker whether the heartbeat reports it as failed. It
+// returns nil if none is. A directory whose failure is recorded already is no longer registered, and does not count.
+func (v *View) failedDirectories(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) map[records.UUID]bool {
+	reportsFailures := req.Version >= 1 && len(req.OfflineLogDirs) > 0
+	if !reportsFailures || !v.level().HasDirectories() {
+		return nil
+	}
+
+	failed := make(map[records.UUID]bool, len(b.LogDirs))
+	for _, dir := range b.LogDirs {
+		failed[dir] = false
+	}
+
+	anyFailed := false
+	for _, dir := range req.OfflineLogDirs {
+		if _, registered := failed[dir]; registered {
+			failed[dir] = true
+			anyFailed = true
+		}
+	}
+	if !anyFailed {
+		return nil
+	}
+	return failed
+}
+
+// takeOffline appends the effects of failed directories to the records of the same operation. Replicas in them leave
+// the ISRs, then the broker loses the directories. If the operation is full, only some partitions change.
+func (v *View) takeOffline(
+	recs []records.Record, b *image.Broker, failed map[records.UUID]bool, from image.Place,
+) (_ []records.Record, next *image.Place) {
+	// Read the image that includes recs, because a leader elected there may be in a failed directory.
+	after := v.afterRecords(recs)
+	inFailedDir := func(p *image.Partition) bool {
+		dir, isReplica := p.Directory(b.ID)
+		return isReplica && failed[dir]
+	}
+	affected := after.partitionsFrom(from, b.ID, inFailedDir)
+
+	recs, next = after.appendTransition(recs, maxRecords, brokerLeaving(b.ID), affected)
+	if next != nil {
+		return recs, next
+	}
+	if len(recs) >= maxRecords {
+		return recs, &from // There is no room for the broker's record, so it takes one more step.
+	}
+
+	// Readers take an empty list for "unchanged". Apache Kafka also writes one when the last
+	// directory fails, because that broker is about to stop.
+	remaining := slices.DeleteFunc(slices.Clone(b.LogDirs), func(dir records.UUID) bool { return failed[dir] })
+	recs = append(recs, &records.BrokerRegistrationChange{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: remaining})
+	return recs, nil
+}
+
+// changesCordon reports whether a heartbeat names other cordoned directories than the registration. A cordoned
+// directory is to get no new replicas (KIP-1066). The broker reports them in every heartbeat.
+func (v *View) changesCordon(b *image.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	reportsCordon := req.Version >= 2 && req.CordonedLogDirs != nil
+	if !reportsCordon || !v.level().HasCordonedDirectories() {
+		return false
+	}
+	if b.CordonedLogDirs == nil {
+		return true // Nil means "unknown", so even an empty list is news.
+	}
+	return !sameDirectories(uuids(req.CordonedLogDirs), b.CordonedLogDirs)
+}
+
+// sameDirectories reports whether the lists have the same ids, in any order and however often.
+func sameDirectories(a, b []records.UUID) bool {
+	if slices.Equal(a, b) {
+		return true // This is the usual case, and needs no copies.
+	}
+	return slices.Equal(sortedDistinctDirectories(a), sortedDistinctDirectories(b))
+}
+
+// sortedDistinctDirectories returns a sorted copy of the list that has each id once.
+func sortedDistinctDirectories(list []records.UUID) []records.UUID {
+	list = slices.Clone(list)
+	slices.SortFunc(list, func(a, b records.UUID) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(list)
 }

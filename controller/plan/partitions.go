@@ -1,5 +1,9 @@
 package plan
 
+// This file plans AlterPartition (KIP-497), with which the leader of a partition changes its set of in-sync replicas
+// (ISR). The leader proposes the change, and the controller accepts it only if the leader has seen the partition's
+// latest state. Kafka's counterpart is in ReplicationControlManager.
+
 import (
 	"slices"
 
@@ -10,8 +14,14 @@ import (
 	"yakt/records"
 )
 
+// isrMember is a broker in a proposed ISR, with the broker epoch that the leader has seen.
+type isrMember = kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
+
+// anyBrokerEpoch is the epoch of an isrMember for which the request has none. It matches any epoch.
+const anyBrokerEpoch = -1
+
 // AlterPartition (v2–3) changes the ISR of partitions at the request of their leader. The leader
-// also reports here that it has recovered.
+// also reports here that it has recovered from an unclean election (KIP-704).
 //
 // Version 3 has the epochs of the brokers (KIP-903). So a broker that has restarted meanwhile does
 // not count as in sync. If the new ISR completes a reassignment, the same record ends it.
@@ -23,154 +33,204 @@ func AlterPartition(v *View, req *kmsg.AlterPartitionRequest) Result {
 	if len(req.Topics) == 0 {
 		return Result{Response: resp}
 	}
-	if _, err := v.currentBroker(req.BrokerID, req.BrokerEpoch); err != nil {
-		resp.ErrorCode = err.Err.Code
-		return Result{Response: resp, Refusal: err}
+	if _, refusal := v.currentBroker(req.BrokerID, req.BrokerEpoch); refusal != nil {
+		resp.ErrorCode = refusal.Err.Code
+		return Result{Response: resp, Refusal: refusal}
 	}
+
 	var recs []records.Record
-	seen := map[topicPartition]bool{}
+	changed := map[topicPartition]bool{}
 	for i := range req.Topics {
-		rt := &req.Topics[i]
-		out := kmsg.NewAlterPartitionResponseTopic()
-		out.TopidID = rt.TopicID
-		t, known := v.Image.Topic(rt.TopicID)
-		var rules topicRules
-		if known {
-			rules = v.topicRules(t)
-		}
-		for j := range rt.Partitions {
-			rp := &rt.Partitions[j]
-			at := topicPartition{rt.TopicID, rp.Partition}
-			if len(recs) == maxRecords {
-				break
-			}
-			var answer kmsg.AlterPartitionResponseTopicPartition
-			var r *records.PartitionChange
-			switch {
-			case !known:
-				answer = partitionError(kerr.UnknownTopicID)
-			case seen[at]:
-				answer = partitionError(kerr.InvalidRequest) // its epochs are out of date after the first change
-			default:
-				answer, r = v.alterPartition(t, rules, req, rp)
-			}
-			answer.Partition = rp.Partition
-			out.Partitions = append(out.Partitions, answer)
-			if r != nil {
-				recs = append(recs, r)
-				seen[at] = true
-			}
-		}
-		if len(out.Partitions) > 0 || len(rt.Partitions) == 0 {
-			resp.Topics = append(resp.Topics, out)
+		reqTopic := &req.Topics[i]
+		respTopic := kmsg.NewAlterPartitionResponseTopic()
+		respTopic.TopidID = reqTopic.TopicID
+		respTopic.Partitions, recs = v.alterPartitionsOfTopic(req, reqTopic, recs, changed)
+
+		allOmitted := len(reqTopic.Partitions) > 0 && len(respTopic.Partitions) == 0
+		if !allOmitted {
+			resp.Topics = append(resp.Topics, respTopic)
 		}
 	}
 	return Result{Response: resp, Records: recs}
 }
 
-func partitionError(e *kerr.Error) kmsg.AlterPartitionResponseTopicPartition {
-	p := kmsg.NewAlterPartitionResponseTopicPartition()
-	p.ErrorCode = e.Code
-	return p
+// alterPartitionsOfTopic plans the entries of one topic, until the operation is full. It returns their answers, and
+// recs with their records appended. changed has the partitions for which the request has a record, and gets the new ones.
+func (v *View) alterPartitionsOfTopic(
+	req *kmsg.AlterPartitionRequest, reqTopic *kmsg.AlterPartitionRequestTopic,
+	recs []records.Record, changed map[topicPartition]bool,
+) ([]kmsg.AlterPartitionResponseTopicPartition, []records.Record) {
+	t, known := v.Image.Topic(reqTopic.TopicID)
+	var rules topicRules
+	if known {
+		rules = v.topicRules(t)
+	}
+
+	var answers []kmsg.AlterPartitionResponseTopicPartition
+	for i := range reqTopic.Partitions {
+		if len(recs) == maxRecords {
+			break
+		}
+		proposal := &reqTopic.Partitions[i]
+		key := topicPartition{reqTopic.TopicID, proposal.Partition}
+
+		var answer kmsg.AlterPartitionResponseTopicPartition
+		var r *records.PartitionChange
+		switch {
+		case !known:
+			answer = partitionError(kerr.UnknownTopicID)
+		case changed[key]:
+			// The epochs of a second entry are out of date after the first change, which the image does not show.
+			answer = partitionError(kerr.InvalidRequest)
+		default:
+			answer, r = v.alterPartition(t, rules, req, proposal)
+		}
+
+		answer.Partition = proposal.Partition
+		answers = append(answers, answer)
+		if r != nil {
+			recs = append(recs, r)
+			changed[key] = true
+		}
+	}
+	return answers, recs
 }
 
-// alterPartition returns the answer and the record for one partition. The record is nil if nothing
-// changes.
+// partitionError returns the answer that refuses the change of one partition. The caller sets the partition's id.
+func partitionError(err *kerr.Error) kmsg.AlterPartitionResponseTopicPartition {
+	answer := kmsg.NewAlterPartitionResponseTopicPartition()
+	answer.ErrorCode = err.Code
+	return answer
+}
+
+// alterPartition returns the answer and the record for one partition. The record is nil if nothing changes.
 func (v *View) alterPartition(
-	t *image.Topic, rules topicRules, req *kmsg.AlterPartitionRequest, rp *kmsg.AlterPartitionRequestTopicPartition,
+	t *image.Topic, rules topicRules,
+	req *kmsg.AlterPartitionRequest, proposal *kmsg.AlterPartitionRequestTopicPartition,
 ) (kmsg.AlterPartitionResponseTopicPartition, *records.PartitionChange) {
-	p, ok := t.Partition(rp.Partition)
-	if !ok {
+	p, exists := t.Partition(proposal.Partition)
+	if !exists {
 		return partitionError(kerr.UnknownTopicOrPartition), nil
 	}
-	isr := newISR(req.Version, rp)
-	if err := v.checkAlterPartition(&p, req.BrokerID, rp, isr); err != nil {
+	isr := newISR(req.Version, proposal)
+	if err := v.checkAlterPartition(&p, req.BrokerID, proposal, isr); err != nil {
 		return partitionError(err), nil
 	}
 
-	c := v.newPartitionChange(t, rp.Partition, &p, rules)
+	c := v.newPartitionChange(t, proposal.Partition, &p, rules)
 	c.isr = make([]int32, len(isr))
-	for i, m := range isr {
-		c.isr[i] = m.BrokerID
+	for i, member := range isr {
+		c.isr[i] = member.BrokerID
 	}
-	c.recovery = rp.LeaderRecoveryState
+	c.recovery = proposal.LeaderRecoveryState
 	r := c.buildRecord()
-	if r != nil && r.Leader != records.LeaderUnchanged && r.Leader != req.BrokerID {
-		// The end of a reassignment may remove the sender from the replicas. The change is valid,
-		// but the sender gets an error, because it must wait for the new metadata.
+
+	// The end of a reassignment may remove the sender from the replicas. The change is valid,
+	// but the sender gets an error, because it must wait for the new metadata.
+	replacesSender := r != nil && r.Leader != records.LeaderUnchanged && r.Leader != req.BrokerID
+	if replacesSender {
 		return partitionError(kerr.NewLeaderElected), r
 	}
+	return alteredPartitionAnswer(&p, r), r
+}
 
+// alteredPartitionAnswer returns the answer that tells a leader the state of its partition after a record. The record
+// may be nil, and must not elect another leader.
+func alteredPartitionAnswer(p *image.Partition, r *records.PartitionChange) kmsg.AlterPartitionResponseTopicPartition {
 	answer := kmsg.NewAlterPartitionResponseTopicPartition()
 	answer.LeaderID = p.Leader
 	answer.LeaderEpoch = p.LeaderEpoch
 	answer.ISR = p.ISR
 	answer.LeaderRecoveryState = p.RecoveryState
 	answer.PartitionEpoch = p.PartitionEpoch
-	if r != nil {
-		answer.PartitionEpoch++
-		if r.Leader != records.LeaderUnchanged {
-			answer.LeaderEpoch++ // the record repeats the same leader
-		}
-		if r.ISR != nil {
-			answer.ISR = r.ISR
-		}
-		if r.LeaderRecoveryState != records.RecoveryStateUnchanged {
-			answer.LeaderRecoveryState = r.LeaderRecoveryState
-		}
+	if r == nil {
+		return answer
 	}
-	return answer, r
+
+	answer.PartitionEpoch++
+	if r.Leader != records.LeaderUnchanged {
+		answer.LeaderEpoch++ // The record repeats the same leader, which raises its epoch.
+	}
+	if r.ISR != nil {
+		answer.ISR = r.ISR
+	}
+	if r.LeaderRecoveryState != records.RecoveryStateUnchanged {
+		answer.LeaderRecoveryState = r.LeaderRecoveryState
+	}
+	return answer
 }
 
 // checkAlterPartition returns the first error that applies to a change of the ISR, or nil.
 func (v *View) checkAlterPartition(
-	p *image.Partition, sender int32, rp *kmsg.AlterPartitionRequestTopicPartition, isr []isrMember,
+	p *image.Partition, sender int32, proposal *kmsg.AlterPartitionRequestTopicPartition, isr []isrMember,
 ) *kerr.Error {
+	// Only the current leader may change the ISR, and only on top of the current state. Otherwise it could undo an
+	// election or a change that it has not seen.
 	switch {
-	case rp.LeaderEpoch > p.LeaderEpoch, rp.PartitionEpoch > p.PartitionEpoch:
-		return kerr.NotController // the leader has newer metadata, so another controller must be active
-	case rp.LeaderEpoch < p.LeaderEpoch:
+	case proposal.LeaderEpoch > p.LeaderEpoch || proposal.PartitionEpoch > p.PartitionEpoch:
+		return kerr.NotController // The leader has newer metadata, so another controller must be active.
+	case proposal.LeaderEpoch < p.LeaderEpoch:
 		return kerr.FencedLeaderEpoch
 	case sender != p.Leader:
 		return kerr.InvalidRequest
-	case rp.PartitionEpoch < p.PartitionEpoch:
+	case proposal.PartitionEpoch < p.PartitionEpoch:
 		return kerr.InvalidUpdateVersion
 	}
-	leaderStays := false
-	for i, m := range isr {
-		twice := slices.ContainsFunc(isr[:i], func(o isrMember) bool { return o.BrokerID == m.BrokerID })
-		if twice || !p.HasReplica(m.BrokerID) {
-			return kerr.InvalidRequest
-		}
-		leaderStays = leaderStays || m.BrokerID == p.Leader
-	}
-	recovering := rp.LeaderRecoveryState == image.Recovering
-	switch {
-	case !leaderStays,
-		!recovering && rp.LeaderRecoveryState != image.Recovered,
-		recovering && len(isr) > 1,
-		recovering && p.RecoveryState == image.Recovered:
+
+	if !isValidISR(p, isr) || !isValidRecoveryState(p, proposal.LeaderRecoveryState, len(isr)) {
 		return kerr.InvalidRequest
 	}
-	for _, m := range isr {
-		b, ok := v.Image.Broker(m.BrokerID)
-		if !ok || !b.Active() || m.BrokerEpoch != -1 && m.BrokerEpoch != b.Epoch {
+
+	for _, member := range isr {
+		if !v.mayBeInISR(member.BrokerID, member.BrokerEpoch) {
 			return kerr.IneligibleReplica
 		}
 	}
 	return nil
 }
 
-// isrMember is a broker and its epoch. Epoch -1 matches any.
-type isrMember = kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
-
-// newISR returns the ISR of the request. Requests before version 3 have no epochs.
-func newISR(version int16, rp *kmsg.AlterPartitionRequestTopicPartition) []isrMember {
-	if version >= 3 {
-		return rp.NewEpochISR
+// isValidISR reports whether a proposed ISR includes the leader, has only replicas of the partition, and has each once.
+func isValidISR(p *image.Partition, isr []isrMember) bool {
+	hasLeader := false
+	for i, member := range isr {
+		sameBroker := func(earlier isrMember) bool { return earlier.BrokerID == member.BrokerID }
+		if slices.ContainsFunc(isr[:i], sameBroker) || !p.HasReplica(member.BrokerID) {
+			return false
+		}
+		if member.BrokerID == p.Leader {
+			hasLeader = true
+		}
 	}
-	isr := make([]isrMember, len(rp.NewISR))
-	for i, id := range rp.NewISR {
+	return hasLeader
+}
+
+// isValidRecoveryState reports whether a leader may propose a recovery state together with an ISR of this size. A
+// leader that is still recovering must be alone in the ISR, and one that has recovered cannot go back (KIP-704).
+func isValidRecoveryState(p *image.Partition, state int8, isrSize int) bool {
+	if state == image.Recovering {
+		return isrSize <= 1 && p.RecoveryState != image.Recovered
+	}
+	return state == image.Recovered
+}
+
+// mayBeInISR reports whether a broker is unfenced, not shutting down, and still in the epoch that the leader has seen.
+// In another epoch it has restarted, and may have lost the records that the leader saw it fetch (KIP-903).
+func (v *View) mayBeInISR(broker int32, seenEpoch int64) bool {
+	b, registered := v.Image.Broker(broker)
+	if !registered || !b.Active() {
+		return false
+	}
+	return seenEpoch == anyBrokerEpoch || seenEpoch == b.Epoch
+}
+
+// newISR returns the proposed ISR. Requests before version 3 have no epochs, so their members get anyBrokerEpoch.
+func newISR(version int16, proposal *kmsg.AlterPartitionRequestTopicPartition) []isrMember {
+	if version >= 3 {
+		return proposal.NewEpochISR
+	}
+
+	isr := make([]isrMember, len(proposal.NewISR))
+	for i, id := range proposal.NewISR {
 		isr[i] = kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
 		isr[i].BrokerID = id
 	}

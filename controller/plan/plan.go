@@ -1,15 +1,17 @@
 // Package plan decides requests that change metadata.
 //
 // A plan is a pure function from a [View] of the cluster to a [Result]: the metadata records to
-// write, and the response to send once they are committed.
+// write, and the response to send once they are committed. One goroutine of the active controller,
+// the writer, runs the plans one after another. One run, with the records that it returns, is an
+// operation. It is written completely or not at all.
 //
 // Each domain has a file, such as topics.go or brokers.go. All of them share placement.go,
-// elections.go and refusals.go. Changes of topics also share mutations.go, which counts them against
-// a quota.
+// elections.go, partitionchange.go and refusals.go. Changes of topics also share mutations.go, which
+// counts them against a quota.
 //
 // Every plan keeps these rules:
-//   - It does no I/O, starts no goroutine and changes no global variable. In the view it sets only
-//     Denied.
+//   - It does no I/O, starts no goroutine and changes no global variable. Of the view's exported
+//     fields it sets only Denied.
 //   - Time and randomness come from the view.
 //   - It checks everything first, in Kafka's order, because clients see which error wins. Then it
 //     builds the records, then the response.
@@ -33,9 +35,74 @@ import (
 // limit.
 const maxRecords = 10_000
 
-// maxAtomicRecords is the same limit for an operation that must not be split, because its client
-// never repeats the request to finish it. Such an operation may take a metadata transaction.
+// maxAtomicRecords replaces maxRecords for an operation that must not be split, because its client never repeats the
+// request to finish it. Such an operation may take a metadata transaction (KIP-868).
 const maxAtomicRecords = 200_000
+
+// View is the input of a plan: the state of the cluster and everything else that it may use.
+// A plan must not keep it, because the writer uses it again for the next plan.
+//
+// Several fields take a broker epoch. That number identifies one registration, and so one process, of a broker.
+type View struct {
+	// Caller is the sender of the request.
+	Caller access.Caller
+	// Image is the metadata of the cluster. It includes everything planned so far, committed or not.
+	Image *image.Image
+	// Now is the current time. A plan reads no clock itself.
+	Now time.Time
+	// NextOffset is the offset that the first record of this operation gets in the metadata log.
+	NextOffset int64
+	// Sessions tells what the brokers' heartbeats have shown.
+	Sessions Sessions
+	// Mutations has the buckets of the quota on metadata changes, by their keys. A full bucket can be missing.
+	Mutations map[string]MutationBucket
+	// Tokens finds delegation tokens by their secrets. It has each token that a client can know.
+	Tokens *image.TokenIndex
+	// Rand is the plan's only source of randomness.
+	Rand *rand.Rand
+	// Settings are those of the active controller.
+	Settings *Settings
+
+	// DirectoryFailed reports whether a broker's latest heartbeat in this epoch named a log
+	// directory as failed. Nil means that none did.
+	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
+
+	// Deferred returns the log directory in which a broker has reported its replica in this epoch, if that assignment
+	// had to wait for the partition to get a leader (newdirectories.go). Nil means that none had to.
+	Deferred func(broker int32, epoch int64, partition goals.Partition) (DeferredAssignment, bool)
+
+	// Crashed reports whether the process of a broker epoch is known to have ended, although its
+	// session may last (crashes.go). Nil means that none is.
+	Crashed func(broker int32, epoch int64) bool
+
+	// Survivors returns the epochs of the brokers that were alive after the process of a broker epoch
+	// had crashed, by broker id. Nil means that none is known to have been.
+	Survivors func(broker int32, epoch int64) map[int32]int64
+
+	// Impaired reports whether an unfenced broker would be a bad leader, for example because it is
+	// silent or lacks current metadata. Nil means that none would.
+	Impaired func(broker int32) bool
+
+	// Awaited reports whether unclean elections must wait for a broker. That is so if the controller may have taken it
+	// for crashed, and its session has not ended yet: it could still be alive. Nil means that none is awaited.
+	Awaited func(broker int32) bool
+
+	// Filling has the brokers whose disks are filling up. The placement of new replicas avoids them.
+	Filling map[int32]bool
+
+	// Denied is the first right that the caller lacked. A plan sets it, for the log.
+	Denied access.Denial
+
+	// survivors is the result of Survivors for the crash that the plan deals with. It is nil if there is no such crash.
+	survivors map[int32]int64
+	// demoted remembers which brokers an operator has demoted, once an election has asked.
+	demoted demotedCache
+	// pool has the brokers that can take new replicas. It is nil until the plan places a partition.
+	pool *placementPool
+}
+
+// level returns the finalized metadata.version, which says what the cluster's records can express.
+func (v *View) level() records.MetadataVersion { return v.Image.MetadataVersion() }
 
 // atomicLimit returns the number of records that an operation may write if it must not be split.
 func (v *View) atomicLimit() int {
@@ -45,65 +112,42 @@ func (v *View) atomicLimit() int {
 	return maxRecords
 }
 
-// View is the input of a plan: the state of the cluster and everything else that it may use.
-// A plan must not keep it, because the writer uses it again for the next plan.
-type View struct {
-	Caller     access.Caller // the sender of the request
-	Image      *image.Image  // includes everything planned so far, committed or not
-	Now        time.Time
-	NextOffset int64 // offset of the first record of this operation
-	Sessions   Sessions
-	Mutations  map[string]MutationBucket // by key; a full bucket can be missing
-	Tokens     *image.TokenIndex         // has each delegation token that a client can know
-	Rand       *rand.Rand
-	Settings   *Settings
+// afterRecords returns the view as it will be once these records are written. It leaves v as it is, and returns v
+// itself if there are no records.
+func (v *View) afterRecords(recs []records.Record) *View {
+	if len(recs) == 0 {
+		return v
+	}
 
-	// DirectoryFailed reports whether a broker's latest heartbeat in this epoch named a log
-	// directory as failed. Nil means that none did.
-	DirectoryFailed func(broker int32, epoch int64, dir records.UUID) bool
-
-	// Deferred returns the assignment of a replica that a broker has reported in this epoch, and that
-	// had to wait. Nil means that none had to.
-	Deferred func(broker int32, epoch int64, partition goals.Partition) (DeferredAssignment, bool)
-
-	// Crashed reports whether the process of a broker epoch is known to have ended, although its
-	// session may last. Nil means that none is.
-	Crashed func(broker int32, epoch int64) bool
-
-	// Survivors returns the epochs of the brokers that were alive after the process of a broker epoch
-	// had crashed. Nil means that none is known to have been.
-	Survivors func(broker int32, epoch int64) map[int32]int64
-
-	// Impaired reports whether an unfenced broker would be a bad leader, for example because it is
-	// silent or lacks current metadata. Nil means that none would.
-	Impaired func(broker int32) bool
-
-	// Awaited reports whether a broker may have been taken for crashed within its session, which
-	// has not ended yet. Nil means that none was.
-	Awaited func(broker int32) bool
-
-	// Filling has the brokers whose disks are filling up.
-	Filling map[int32]bool
-
-	// Denied is the first right that the caller lacked. A plan sets it, for the log.
-	Denied access.Denial
-
-	survivors map[int32]int64 // of the crash that the plan deals with; nil: there is none
-	demoted   demotedCache
-	pool      *placementPool // nil until the plan places a partition
+	edit := v.Image.Edit()
+	after := *v
+	for _, r := range recs {
+		edit.Replay(r, after.NextOffset)
+		after.NextOffset++
+	}
+	after.Image = edit.Image()
+	return &after
 }
 
 // Settings are the active controller's own settings. The comments give their names in Apache's
 // server.properties.
 type Settings struct {
-	ClusterID                string
-	ControllerIDs            func(id int32) bool // reports whether a controller of the quorum has this id
-	SessionTimeout           time.Duration       // broker.session.timeout.ms
-	NumPartitions            int32               // num.partitions
-	DefaultReplicationFactor int16               // default.replication.factor
-	MinISR                   int32               // min.insync.replicas
-	UncleanElection          bool                // unclean.leader.election.enable
-	MetadataVersion          records.MetadataVersion
+	// ClusterID is the id of the cluster. A broker with another one cannot register.
+	ClusterID string
+	// ControllerIDs reports whether a controller of the quorum has this id.
+	ControllerIDs func(id int32) bool
+	// SessionTimeout is broker.session.timeout.ms, the time for which a heartbeat keeps a broker unfenced.
+	SessionTimeout time.Duration
+	// NumPartitions is num.partitions, the default for a new topic.
+	NumPartitions int32
+	// DefaultReplicationFactor is default.replication.factor, the default for a new topic.
+	DefaultReplicationFactor int16
+	// MinISR is min.insync.replicas. It applies unless a dynamic config overrides it.
+	MinISR int32
+	// UncleanElection is unclean.leader.election.enable. It applies unless a dynamic config overrides it.
+	UncleanElection bool
+	// MetadataVersion is the metadata.version with which a new cluster starts.
+	MetadataVersion records.MetadataVersion
 
 	// FirstFeatures has the levels in which a new cluster differs from the defaults of its
 	// metadata.version.
@@ -117,7 +161,7 @@ type Settings struct {
 	// auto.leader.rebalance.enable is false.
 	LeaderImbalanceInterval time.Duration
 
-	// ReplicaLagTime is the brokers' replica.lag.time.max.ms; 0: Kafka's default.
+	// ReplicaLagTime is the brokers' replica.lag.time.max.ms. If it is 0, Kafka's default applies.
 	ReplicaLagTime time.Duration
 
 	// MaxIdleInterval is metadata.max.idle.interval.ms. If it is 0, an idle cluster gets no NoOp
@@ -129,11 +173,15 @@ type Settings struct {
 	MutationWindow time.Duration
 
 	// TokenKey is delegation.token.secret.key. Without it there are no delegation tokens.
-	TokenKey           image.Secret
-	OtherTokenKey      image.Secret  // another reading of the key, under which tokens may have been issued
-	TokenMaxLifetime   time.Duration // delegation.token.max.lifetime.ms
-	TokenExpiry        time.Duration // delegation.token.expiry.time.ms
-	TokenCheckInterval time.Duration // delegation.token.expiry.check.interval.ms; 0: never
+	TokenKey image.Secret
+	// OtherTokenKey is another reading of that key, under which tokens may have been issued.
+	OtherTokenKey image.Secret
+	// TokenMaxLifetime is delegation.token.max.lifetime.ms.
+	TokenMaxLifetime time.Duration
+	// TokenExpiry is delegation.token.expiry.time.ms.
+	TokenExpiry time.Duration
+	// TokenCheckInterval is delegation.token.expiry.check.interval.ms. If it is 0, the check never runs.
+	TokenCheckInterval time.Duration
 
 	// StepRecords is the number of partitions that one step of fencing or of elections changes, by
 	// default 10,000. The simulator sets it, because its clusters are small.
@@ -152,7 +200,8 @@ type Settings struct {
 	SecretProperties map[string]bool
 }
 
-// Sessions is the soft state of the brokers. It lives as long as one term of the active controller.
+// Sessions is the soft state of the brokers: what their heartbeats have shown, and the metadata log does not hold. It
+// lives as long as one term of the active controller.
 type Sessions interface {
 	// Alive reports whether the broker sent a heartbeat in this epoch within the session timeout.
 	Alive(id int32, epoch int64, now time.Time) bool
@@ -184,11 +233,17 @@ type SessionChange struct {
 
 // Result is the decision of a plan.
 type Result struct {
+	// Response goes to the caller once the records are committed.
 	Response kmsg.Response
-	Records  []records.Record
-	Session  *SessionChange  // nil: unchanged
-	Bucket   *MutationBucket // nil: unchanged
-	Refusal  *Refusal        // the error of the whole request, if the response has no field for its message
+	// Records are the metadata records to write, in the order in which they apply.
+	Records []records.Record
+	// Session changes the soft state of a broker. Nil means that it stays as it is.
+	Session *SessionChange
+	// Bucket is the new state of the caller's quota on metadata changes. Nil means that it stays as it is.
+	Bucket *MutationBucket
+	// Refusal is the error of the whole request, if there is one. It keeps the message for the log, since a response
+	// may have no field for it.
+	Refusal *Refusal
 
 	// Rest plans the next step of work that takes several operations. Nil means that the work is
 	// done.

@@ -1,5 +1,9 @@
 package plan
 
+// This file starts and cancels reassignments (KIP-455), which move the replicas of a partition to other brokers. While
+// one runs, the partition has its old and its new replicas, and two lists say which are being added and which removed.
+// Kafka's counterparts are PartitionReassignmentReplicas and PartitionReassignmentRevert.
+
 import (
 	"slices"
 
@@ -28,84 +32,102 @@ import (
 func AlterPartitionAssignments(v *View, req *kmsg.AlterPartitionAssignmentsRequest) Result {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	if len(req.Topics) == 0 {
-		resp.ErrorMessage = new(string) // as in Apache's response
+		resp.ErrorMessage = new(string) // Apache's response has an empty message here, not null.
 		return Result{Response: resp}
 	}
+
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	changes := v.orderedChanges()
 	for i := range req.Topics {
-		rt := &req.Topics[i]
-		t, known := v.Image.TopicByName(rt.Topic)
-		var rules topicRules
-		if known {
-			rules = v.topicRules(t)
-		}
-		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-		out.Topic = rt.Topic
-		for j := range rt.Partitions {
-			rp := &rt.Partitions[j]
-			var refused *Refusal
-			switch {
-			case !known:
-				refused = unknownTopic(rt.Topic)
-			case len(changes.records) == maxRecords:
-				refused = refuse(kerr.PolicyViolation,
-					"One request may change at most %d partitions; send the others in another request.", maxRecords)
-			default:
-				refused = v.reassign(changes, t, rules, rp, req.AllowReplicationFactorChange)
-			}
-			one := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			one.Partition = rp.Partition
-			one.ErrorCode, one.ErrorMessage = refused.codeAndMessage()
-			out.Partitions = append(out.Partitions, one)
-		}
-		resp.Topics = append(resp.Topics, out)
+		respTopic := v.reassignTopic(changes, &req.Topics[i], req.AllowReplicationFactorChange)
+		resp.Topics = append(resp.Topics, respTopic)
 	}
 	return Result{Response: resp, Records: changes.records}
+}
+
+// reassignTopic adds the changes of one topic's partitions to changes, and returns an answer for each partition.
+func (v *View) reassignTopic(
+	changes *orderedChanges, reqTopic *kmsg.AlterPartitionAssignmentsRequestTopic, allowFactorChange bool,
+) kmsg.AlterPartitionAssignmentsResponseTopic {
+	t, known := v.Image.TopicByName(reqTopic.Topic)
+	var rules topicRules
+	if known {
+		rules = v.topicRules(t)
+	}
+
+	respTopic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+	respTopic.Topic = reqTopic.Topic
+	for i := range reqTopic.Partitions {
+		wanted := &reqTopic.Partitions[i]
+
+		var refusal *Refusal
+		switch {
+		case !known:
+			refusal = unknownTopic(reqTopic.Topic)
+		case len(changes.records) == maxRecords:
+			refusal = refuse(kerr.PolicyViolation,
+				"One request may change at most %d partitions; send the others in another request.", maxRecords)
+		default:
+			refusal = v.reassign(changes, t, rules, wanted, allowFactorChange)
+		}
+
+		answer := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+		answer.Partition = wanted.Partition
+		answer.ErrorCode, answer.ErrorMessage = refusal.codeAndMessage()
+		respTopic.Partitions = append(respTopic.Partitions, answer)
+	}
+	return respTopic
 }
 
 // reassign adds the change of one partition to changes, or refuses it.
 func (v *View) reassign(
 	changes *orderedChanges, t *image.Topic, rules topicRules,
-	rp *kmsg.AlterPartitionAssignmentsRequestTopicPartition, anyFactor bool,
+	wanted *kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowFactorChange bool,
 ) *Refusal {
-	p, ok := changes.partition(t, rp.Partition)
-	if !ok {
-		return unknownPartition(t, rp.Partition)
+	p, exists := changes.partition(t, wanted.Partition)
+	if !exists {
+		return unknownPartition(t, wanted.Partition)
 	}
-	c := v.newPartitionChange(t, rp.Partition, &p, rules)
+	c := v.newPartitionChange(t, wanted.Partition, &p, rules)
 
-	if rp.Replicas == nil {
-		if r := c.cancelReassignment(); r != nil {
-			return r
+	if wanted.Replicas == nil {
+		if refusal := c.cancelReassignment(); refusal != nil {
+			return refusal
 		}
 		changes.add(c)
 		return nil
 	}
 
-	if r := v.checkAssignment(rp.Partition, rp.Replicas, -1, p.Replicas...); r != nil {
-		return r
+	const anyNumberOfReplicas = -1
+	refusal := v.checkAssignment(wanted.Partition, wanted.Replicas, anyNumberOfReplicas, p.Replicas...)
+	if refusal != nil {
+		return refusal
 	}
-	factor := len(goals.Move{}.Target(&p))
-	if !anyFactor && len(rp.Replicas) != factor {
+
+	// The replication factor is the number of replicas that remain once the current reassignment, if any, has ended.
+	var noMove goals.Move
+	factor := len(noMove.Target(&p))
+	if !allowFactorChange && len(wanted.Replicas) != factor {
 		return refuse(kerr.InvalidReplicationFactor,
 			"Partition %d would have %s instead of %d; allow such a change in the request.",
-			rp.Partition, amount(len(rp.Replicas), "replica"), factor)
+			wanted.Partition, amount(len(wanted.Replicas), "replica"), factor)
 	}
-	c.moveTo(rp.Replicas)
+
+	c.moveTo(wanted.Replicas)
 	changes.add(c)
 	return nil
 }
 
-// moveTo starts a reassignment, which replaces the current one. It removes replicas that the
-// current one added, unless the new one also needs them.
+// moveTo starts a reassignment to these replicas, which replaces the current one. Replicas that the current one has
+// added are to be removed again, unless the new one also needs them.
 //
-// If the new one adds or removes no replica, that list of the current one stays. Kafka does the
-// same. It makes a repeated request change nothing.
+// If the new one adds no replica, the current list of added replicas stays, and likewise the list of removed ones.
+// Kafka does the same. It makes a repeated request change nothing.
 func (c *partitionChange) moveTo(replicas []int32) {
-	c.election = electOnline // even if the topic allows unclean elections
+	c.election = electOnline // The topic's permission for unclean elections does not apply to a reassignment.
 	removing := without(c.old.Replicas, replicas...)
 	adding := without(replicas, c.old.Replicas...)
+
 	c.replicas = slices.Clone(replicas)
 	if len(removing) > 0 {
 		c.removing = slices.Sorted(slices.Values(removing))
@@ -116,7 +138,8 @@ func (c *partitionChange) moveTo(replicas []int32) {
 	}
 }
 
-// cancelReassignment removes the added replicas and keeps those that were to be removed.
+// cancelReassignment removes the added replicas from the wanted state, and keeps those that were to be removed. After
+// a refusal the change is half done, and must be discarded.
 //
 // If only added replicas are in sync, the first remaining replica must take over. That loses
 // records, so the topic must allow unclean elections.
@@ -125,12 +148,14 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 		return refuse(kerr.NoReassignmentInProgress,
 			"Partition %d has no reassignment; there is nothing to cancel.", c.partition)
 	}
+
 	c.replicas = without(c.replicas, c.adding...)
 	c.isr = without(c.isr, c.adding...)
 	if len(c.replicas) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment,
 			"Partition %d has no earlier replicas to return to; assign replicas instead.", c.partition)
 	}
+
 	// The last member of the ISR may be empty, and the added replicas would delete the only logs with its records.
 	waitsForLostDisk := !c.old.HasLeader() && len(c.isr) > 0 && c.lostDirectory(c.isr[0])
 	if waitsForLostDisk && len(c.adding) > 0 {
@@ -138,18 +163,31 @@ func (c *partitionChange) cancelReassignment() *Refusal {
 			"Broker %d lacks the log directory of partition %d, so the added replicas may be the only ones with "+
 				"its records; elect a leader first.", c.isr[0], c.partition)
 	}
+
 	if len(c.isr) == 0 {
-		if !c.rules.unclean {
-			return refuse(kerr.InvalidReplicaAssignment,
-				"No earlier replica of partition %d is in sync; wait for one, or allow unclean elections.",
-				c.partition)
-		}
-		if id := c.awaitedReplica(); id != records.NoLeader {
-			return refuseWhileAwaited(kerr.InvalidReplicaAssignment, id)
+		if refusal := c.checkUncleanCancellation(); refusal != nil {
+			return refusal
 		}
 		c.isr = []int32{c.replicas[0]}
 	}
-	c.removing, c.adding = nil, nil
+
+	c.removing = nil
+	c.adding = nil
+	return nil
+}
+
+// checkUncleanCancellation decides whether a cancellation may hand the partition to a replica that is out of sync. That
+// needs what an unclean election needs: the topic allows it, and no crashed broker may still return with the records.
+func (c *partitionChange) checkUncleanCancellation() *Refusal {
+	if !c.rules.unclean {
+		return refuse(kerr.InvalidReplicaAssignment,
+			"No earlier replica of partition %d is in sync; wait for one, or allow unclean elections.",
+			c.partition)
+	}
+	awaited := c.awaitedReplica()
+	if awaited != records.NoLeader {
+		return refuseWhileAwaited(kerr.InvalidReplicaAssignment, awaited)
+	}
 	return nil
 }
 
@@ -160,15 +198,15 @@ func AlterPartitionAssignmentsRefusal(
 ) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.ErrorCode, resp.ErrorMessage = r.codeAndMessage()
-	for _, t := range req.Topics {
-		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-		out.Topic = t.Topic
-		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
+	for _, reqTopic := range req.Topics {
+		respTopic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+		respTopic.Topic = reqTopic.Topic
+		for _, p := range reqTopic.Partitions {
+			respTopic.Partitions = append(respTopic.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: r.Err.Code, ErrorMessage: &r.Message,
 			})
 		}
-		resp.Topics = append(resp.Topics, out)
+		resp.Topics = append(resp.Topics, respTopic)
 	}
 	return resp
 }

@@ -1,5 +1,8 @@
 package plan
 
+// This file has the type with which a plan says no, the refusals that several plans share, and the check of the
+// caller's permissions.
+
 import (
 	"fmt"
 
@@ -18,8 +21,10 @@ import (
 // A nil *Refusal means success. Keep the concrete type, because a nil *Refusal in an error
 // interface is not a nil error.
 type Refusal struct {
-	Err     *kerr.Error
-	Message string // the failure, then one thing to do
+	// Err is the error of Kafka's protocol, with its code.
+	Err *kerr.Error
+	// Message says what has failed, and then one thing to do about it.
+	Message string
 }
 
 // Error implements error.
@@ -38,9 +43,10 @@ func (r *Refusal) codeAndMessage() (int16, *string) {
 	return r.Err.Code, &r.Message
 }
 
-// refuse returns a Refusal with an error code of Kafka and a formatted message.
-func refuse(e *kerr.Error, format string, a ...any) *Refusal {
-	return &Refusal{Err: e, Message: errortext.Format(format, a...)}
+// refuse returns a Refusal with an error code of Kafka and a formatted message. The message stays short enough for a
+// response, whatever it quotes from the request.
+func refuse(err *kerr.Error, format string, args ...any) *Refusal {
+	return &Refusal{Err: err, Message: errortext.Format(format, args...)}
 }
 
 // amount returns a number with its noun, such as "1 partition" or "2 partitions".
@@ -84,14 +90,16 @@ func (v *View) allowed(op access.Operation, on access.Resource) bool {
 	return v.Settings.Authorizer.Allowed(v.Image, v.Caller, op, on)
 }
 
-// needs refuses an operation for which the caller lacks the permission. Everything that the caller
-// may do passes as nil.
+// needs returns nil if the caller has a permission, and otherwise the refusal. It also notes the first permission that
+// the caller lacks in v.Denied, for the log.
 func (v *View) needs(op access.Operation, on access.Resource) *Refusal {
 	if v.allowed(op, on) {
 		return nil
 	}
+
 	denial := access.Denial{Operation: op, Resource: on}
-	if v.Denied == (access.Denial{}) {
+	isFirst := v.Denied == access.Denial{}
+	if isFirst {
 		v.Denied = denial
 	}
 	return Denied(denial)

@@ -50,7 +50,7 @@ var defects = []struct {
 	}, "deposed-leaders-fall-silent"},
 	{harness.Defect{
 		Name: "forget-elr", // a fenced broker does not stay eligible
-		File: "controller/plan/elections.go",
+		File: "controller/plan/partitionchange.go",
 		Old:  "elr = without(elr, c.transition.lost)\n",
 		New:  "elr = without(without(elr, c.transition.lost), c.transition.leaving)\n",
 	}, "elr-keeps-leaving-replicas"},
@@ -152,7 +152,7 @@ var defects = []struct {
 	}, "remedies-end-their-checks"},
 	{harness.Defect{
 		Name: "keep-throttle", // a move that has ended stays in the list of throttled replicas
-		File: "controller/plan/goals.go",
+		File: "controller/plan/throttles.go",
 		Old:  "if was.Listed && ",
 		New:  "if false && ",
 	}, "no-throttle-remains"},

@@ -1,0 +1,213 @@
+package plan
+
+// This file has the manual operations (manual.go) that change a topic. People and scripts ask for them over HTTP. They
+// use the same checks and write the same records as Kafka's requests CreatePartitions and IncrementalAlterConfigs.
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// NewPartition describes the next partition of a topic.
+type NewPartition struct {
+	// TopicName names the topic. If it is empty, the topic is found by its id.
+	TopicName string
+	// TopicID identifies the topic. If it is zero, the topic is found by its name.
+	TopicID records.UUID
+	// PartitionID is the id that the caller expects the partition to get. Nil accepts any.
+	PartitionID *int32
+	// Replicas are the partition's brokers. If it is nil, the controller chooses them.
+	Replicas []int32
+}
+
+// CreatePartition adds one partition to a topic, by the rules of [CreatePartitions].
+func CreatePartition(v *View, p NewPartition) (ManualResponse, Result) {
+	topic, refusal := v.topicOfNewPartition(p)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+
+	nextID := int32(topic.NumPartitions())
+	if p.PartitionID != nil && *p.PartitionID != nextID {
+		return refuseManual(refuse(kerr.InvalidUpdateVersion,
+			"The next partition of topic %q is %d, not %d; correct the number or omit it.",
+			topic.Name, nextID, *p.PartitionID))
+	}
+
+	grown := kmsg.NewCreatePartitionsRequestTopic()
+	grown.Topic = topic.Name
+	grown.Count = nextID + 1
+	if p.Replicas != nil {
+		grown.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: p.Replicas}}
+	}
+	recs, bucket, refusal := v.growTopicManually(&grown)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+	return ManualResponse{TopicID: topic.ID, PartitionID: nextID}, Result{Records: recs, Bucket: bucket}
+}
+
+// topicOfNewPartition returns the topic that is to get a partition, if the caller may alter it.
+func (v *View) topicOfNewPartition(p NewPartition) (*image.Topic, *Refusal) {
+	// The permission for a name is checked first, so that the answer does not tell whether the topic exists.
+	if p.TopicName != "" {
+		if denied := v.needs(access.Alter, access.Topic(p.TopicName)); denied != nil {
+			return nil, denied
+		}
+	}
+
+	topic, refusal := v.findTopic(p.TopicName, p.TopicID)
+	if refusal != nil {
+		return nil, refusal
+	}
+
+	// If the caller has sent only the id, the name is known only now.
+	if denied := v.needs(access.Alter, access.Topic(topic.Name)); denied != nil {
+		return nil, denied
+	}
+	return topic, nil
+}
+
+// findTopic returns the topic with this name, this id, or both. An empty name or a zero id is one that was not sent.
+func (v *View) findTopic(name string, id records.UUID) (*image.Topic, *Refusal) {
+	hasName := name != ""
+	hasID := id != records.ZeroUUID
+	if !hasName && !hasID {
+		return nil, refuse(kerr.InvalidRequest, "The request names no topic; add its name or its id.")
+	}
+
+	if !hasID {
+		t, exists := v.Image.TopicByName(name)
+		if !exists {
+			return nil, unknownTopic(name)
+		}
+		return t, nil
+	}
+
+	t, exists := v.Image.Topic(id)
+	if !exists {
+		return nil, unknownTopicID(id)
+	}
+	if hasName && name != t.Name {
+		return nil, refuse(kerr.InconsistentTopicID,
+			"Topic id %v belongs to %s, not to %s; send only one of name and id.",
+			id, configs.Quote(t.Name), configs.Quote(name))
+	}
+	return t, nil
+}
+
+// growTopicManually returns the records that add partitions to a topic, and the new state of the caller's quota on
+// metadata changes (KIP-599). That state is nil if it does not change.
+func (v *View) growTopicManually(
+	grown *kmsg.CreatePartitionsRequestTopic,
+) ([]records.Record, *MutationBucket, *Refusal) {
+	const strict = true // A caller that has exceeded its quota is refused, not merely delayed.
+	quota := v.newMutationQuota(strict)
+	recs, refusal := v.growTopic(grown, quota, v.newPartitionLimits())
+	if refusal != nil {
+		return nil, nil, refusal
+	}
+	return recs, quota.finishBucket(), nil
+}
+
+// TopicChange is the request of [ChangeTopic].
+type TopicChange struct {
+	Name string
+	// Configs has the configs to set. A nil value deletes its config.
+	Configs map[string]*string
+	// NumPartitions is the number of partitions after the change. Nil means as many as before.
+	NumPartitions *int32
+}
+
+// ChangeTopic changes configs like [IncrementalAlterConfigs] and adds partitions like
+// [CreatePartitions], with the permissions of both. Unlike two requests, it does all or nothing. It
+// accepts the present number of partitions, so a caller may repeat it.
+func ChangeTopic(v *View, c TopicChange) (ManualResponse, Result) {
+	topic, refusal := v.topicToChange(c)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+
+	recs, refusal := v.changeTopicConfigs(c)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+
+	partitionRecs, bucket, refusal := v.changeTopicPartitions(c, topic)
+	if refusal != nil {
+		return refuseManual(refusal)
+	}
+	recs = append(recs, partitionRecs...)
+
+	if excess := checkRecordCount(recs); excess != nil {
+		return refuseManual(excess)
+	}
+	return ManualResponse{TopicID: topic.ID}, Result{Records: recs, Bucket: bucket}
+}
+
+// topicToChange returns the topic of a change. It checks the permissions first, so that a refusal does not tell whether
+// the topic exists.
+func (v *View) topicToChange(c TopicChange) (*image.Topic, *Refusal) {
+	changesPartitions := c.NumPartitions != nil
+	if changesPartitions {
+		if denied := v.needs(access.Alter, access.Topic(c.Name)); denied != nil {
+			return nil, denied
+		}
+	}
+
+	// A change without partitions counts as one of configs, even if it has none. Otherwise it would need no permission.
+	if len(c.Configs) > 0 || !changesPartitions {
+		if denied := v.needs(access.AlterConfigs, access.Topic(c.Name)); denied != nil {
+			return nil, denied
+		}
+	}
+
+	return v.findTopic(c.Name, records.ZeroUUID)
+}
+
+// changeTopicConfigs returns the records for the configs of a change.
+func (v *View) changeTopicConfigs(c TopicChange) ([]records.Record, *Refusal) {
+	if len(c.Configs) == 0 {
+		return nil, nil
+	}
+
+	var changes []configChange
+	for _, key := range slices.Sorted(maps.Keys(c.Configs)) {
+		// Kafka's request deletes a misspelled config without a word, and the intended one stays. So refuse an unknown
+		// key here, unless the topic has it.
+		_, known := configs.TopicWith(v.Settings.Properties, key)
+		_, isSet := v.Image.Config(image.ConfigTopic, c.Name, key)
+		if !known && !isSet {
+			return nil, unknownTopicConfig(key)
+		}
+		changes = append(changes, configChange{key, c.Configs[key]})
+	}
+
+	// This is a request for the configs of one resource, so it has one answer.
+	resources := []configResource{{image.ConfigTopic, c.Name}}
+	changesOf := func(int) ([]configChange, *Refusal) { return changes, nil }
+	answers, recs := v.alterConfigs(resources, changesOf)
+	return recs, answers[0].refusal
+}
+
+// changeTopicPartitions returns the records for the partitions that a change adds, and the new state of the caller's
+// quota. Both are nil if the number of partitions stays.
+func (v *View) changeTopicPartitions(c TopicChange, topic *image.Topic) ([]records.Record, *MutationBucket, *Refusal) {
+	if c.NumPartitions == nil || int(*c.NumPartitions) == topic.NumPartitions() {
+		return nil, nil, nil
+	}
+
+	added := int64(*c.NumPartitions) - int64(topic.NumPartitions())
+	if excess := checkNewPartitions(added); excess != nil {
+		return nil, nil, excess
+	}
+	return v.growTopicManually(&kmsg.CreatePartitionsRequestTopic{Topic: c.Name, Count: *c.NumPartitions})
+}
