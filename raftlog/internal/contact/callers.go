@@ -1,170 +1,178 @@
 package contact
 
+// This file decides with which nodes this one speaks raft, once their ids are right.
+//
+// A copy of a data directory has the ids of its original. If it could vote or acknowledge entries in the member's
+// name, committed changes could be lost. So a member is its ids and its address: a caller counts as the member only
+// if it advertises that address, and if no other process answers there. Only evidence refuses a caller, so a node
+// that cannot call anybody still replicates and votes.
+//
+// An older release names neither its address nor its process in the handshake, and does not check its own callers.
+// See docs/decisions/0015-addresses-in-a-table.md.
+
 import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"yakt/raftlog/link"
 	"yakt/raftlog/quorum"
-	"yakt/records"
 )
 
-// A copy of a data directory has the ids of its original, so a member is its ids and its address. A
-// caller counts as the member only if it advertises that address, and if no other process answers
-// there. Only evidence refuses it: a node that cannot call anybody still replicates and votes.
-// See docs/decisions/0015-addresses-in-a-table.md.
+// errSetAside is why a node that takes no part in its quorum has no raft connections, in either direction.
+var errSetAside = errors.New("the directory of this node is set aside")
 
-var errAside = errors.New("the directory of this node is set aside")
-
-// CheckCaller implements link.Guard.
-func (b *Monitor) CheckCaller(ctx context.Context, caller link.Hello) error {
+// CheckCaller implements link.Guard. It returns why a node that has dialed this one may not speak raft with it.
+// While this node starts, it waits for Run.
+func (m *Monitor) CheckCaller(ctx context.Context, caller link.Hello) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	select {
-	case <-b.running:
+	case <-m.running:
 	case <-ctx.Done():
 		return errStarting
 	}
-	if b.Node.Verdict() != "" {
-		return errAside
+	if m.isSetAside() {
+		return errSetAside
 	}
-	return b.recognize(ctx, caller, true)
+
+	const mayCallBack = true
+	return m.admitCaller(ctx, caller, mayCallBack)
 }
 
-// recognize returns nil if a caller is the member that it names. Without mayCall it judges by the
-// address alone.
-func (b *Monitor) recognize(ctx context.Context, caller link.Hello, mayCall bool) (err error) {
-	switch known := b.transport.Address(caller.From); {
-	case !b.isMember(b.self), b.Node.Removed():
-		if mayCall && caller.Process != "" && !sameAddress(known, caller.Address) {
-			err = b.askOthers(ctx, caller)
+// admitCaller returns nil if a caller is the member that it names, and notes that this member knows where to call.
+// If the caller has moved, and may do so, this node takes its new address. Without mayCallBack, the advertised
+// address alone decides.
+func (m *Monitor) admitCaller(ctx context.Context, caller link.Hello, mayCallBack bool) error {
+	atKnownAddress := sameAddress(m.transport.Address(caller.From), caller.Address)
+
+	var err error
+	switch {
+	case !m.isMember():
+		// A node that waits to be added has an outdated log. So it admits any caller, unless a member objects.
+		if mayCallBack && !isOlderRelease(caller) && !atKnownAddress {
+			err = m.checkCallerWithMembers(ctx, caller)
 		}
-	case caller.Process == "":
-		err = b.recognizeOlder(ctx, caller.From)
-	case !sameAddress(known, caller.Address) && !mayCall:
-		return fmt.Errorf("node %d is not known at %s", nodeOf(caller.From), caller.Address)
-	case !sameAddress(known, caller.Address):
-		err = b.ChangeAddress(ctx, caller.From, caller.Address, ByHandshake)
-	case mayCall:
-		err = b.checkProcess(ctx, caller)
+	case isOlderRelease(caller):
+		err = m.admitOlderCaller(ctx, caller.From)
+	case !atKnownAddress && !mayCallBack:
+		err = fmt.Errorf("node %d is not known at %s", nodeID(caller.From), caller.Address)
+	case !atKnownAddress:
+		err = m.ChangeAddress(ctx, caller.From, caller.Address, ByHandshake)
+	case mayCallBack:
+		err = m.admitProcess(ctx, caller)
 	}
-	if err == nil {
-		b.NoteKnowsOurAddress(caller.From)
+	if err != nil {
+		return err
 	}
-	return err
+
+	m.NoteKnowsOurAddress(caller.From)
+	return nil
 }
 
-// askOthers judges an unknown caller of a node that waits to be added, and so has an outdated log. A member
-// at its known address that has a leader knows better.
-func (b *Monitor) askOthers(ctx context.Context, caller link.Hello) error {
-	if b.lists(nodeOf(caller.From), caller.Address) {
+// checkCallerWithMembers is for a node that is not a member, and is called from an address that it does not know.
+// Unless its settings name that address, it asks the members in its log. Otherwise it would follow a copy of its
+// cluster, if that called first.
+func (m *Monitor) checkCallerWithMembers(ctx context.Context, caller link.Hello) error {
+	if m.isListed(nodeID(caller.From), caller.Address) {
 		return nil
 	}
-	others, _ := b.others()
-	var members []quorum.Peer
-	for _, m := range others {
-		members = append(members, quorum.Peer{NodeID: nodeOf(m.ID), Addr: m.Address})
-	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+
+	others, _ := m.otherMembers()
+	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()
-	for i, r := range b.askAll(ctx, members, question{Back: true}) {
-		if r.answer != nil && r.peer.From == others[i].ID && r.answer.Leader != "" &&
-			!sameAddress(r.answer.address(caller.From), caller.Address) {
-			return fmt.Errorf("node %d at %s has no such member at %s", nodeOf(r.peer.From), r.address, caller.Address)
+
+	results := m.callAll(ctx, asPeers(others), request{NoCallback: true})
+	for i, result := range results {
+		// Only a member that runs at its known address and has a leader knows the quorum better than this node.
+		knowsBetter := result.isFrom(others[i].ID) && result.response.Leader != ""
+		if !knowsBetter {
+			continue
+		}
+		if !sameAddress(result.response.addressOf(caller.From), caller.Address) {
+			return fmt.Errorf("node %d at %s has no such member at %s",
+				nodeID(result.hello.From), result.address, caller.Address)
 		}
 	}
 	return nil
 }
 
-// recognizeOlder judges a caller of an older release, which names no address. An older release must
-// answer at the member's address too.
-func (b *Monitor) recognizeOlder(ctx context.Context, id raft.ServerID) error {
-	if known := b.transport.Address(id); known != "" {
-		switch c, fresh := b.refresh(ctx, id, callTimeout/2); {
-		case !fresh || c.err != nil:
-		case c.process == "":
+// admitOlderCaller decides about a caller of an older release. It names no address, so the only evidence is that an
+// older release with its id answers at the member's address, or at an address in the settings.
+func (m *Monitor) admitOlderCaller(ctx context.Context, id raft.ServerID) error {
+	knownAddress := m.transport.Address(id)
+	if knownAddress != "" {
+		record, fresh := m.callBack(ctx, id, nestedCallTimeout)
+		answered := fresh && record.outboundErr == nil
+		namesNoProcess := record.process == ""
+		if answered && namesNoProcess {
 			return nil
-		default:
-			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own", nodeOf(id), known)
+		}
+		if answered {
+			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own", nodeID(id), knownAddress)
 		}
 	}
-	if peer, address := b.findListed(ctx, id); peer.From == id && peer.Process == "" {
-		return b.ChangeAddress(ctx, id, address, ByHandshake)
+
+	// The member does not answer at a known address, so it may have moved.
+	hello, listedAddress := m.findListed(ctx, id)
+	if hello.From == id && isOlderRelease(hello) {
+		return m.ChangeAddress(ctx, id, listedAddress, ByHandshake)
 	}
-	return fmt.Errorf("node %d of an older release answers neither at its address nor at one in the settings", nodeOf(id))
+	return fmt.Errorf("node %d of an older release answers neither at its address nor at one in the settings", nodeID(id))
 }
 
-// refresh calls a member while another node waits. fresh is false if that has taken too long.
-func (b *Monitor) refresh(ctx context.Context, id raft.ServerID, timeout time.Duration) (_ contact, fresh bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return b.callMember(ctx, id, true)
+// NoteKnowsOurAddress notes that a server has this node's address. CheckCallee needs that of an older release.
+func (m *Monitor) NoteKnowsOurAddress(id raft.ServerID) {
+	m.updateRecord(id, func(r *memberRecord) { r.knowsOurAddress = true })
 }
 
-// NoteKnowsOurAddress notes that a server has this node's address.
-func (b *Monitor) NoteKnowsOurAddress(id raft.ServerID) {
-	b.update(id, func(c *contact) { c.knowsUs = true })
-}
+// CheckCallee implements link.Guard. It returns why this node may not speak raft with a node that it has dialed.
+func (m *Monitor) CheckCallee(callee link.Hello, address string) error {
+	if m.isSetAside() {
+		return errSetAside
+	}
 
-// CheckCallee implements link.Guard.
-func (b *Monitor) CheckCallee(callee link.Hello, address string) error {
-	switch {
-	case b.Node.Verdict() != "":
-		return errAside
-	case callee.Process == "" && !b.get(callee.From).knowsUs && b.mayBeCopy(address):
+	// An older release would accept this node even if it were a copy, so this node has to hold back by itself. A call
+	// from that release shows that this node is at the address which the other one has for the member.
+	needsProtection := isOlderRelease(callee) && !m.record(callee.From).knowsOurAddress
+	if needsProtection && m.mayBeCopyOfClusterAt(address) {
 		return errors.New("it runs an older release, which cannot tell this node from a copy; " +
 			"waiting until it calls this node")
 	}
-	return advertises(callee, address)
+
+	return checkAdvertises(callee, address)
 }
 
-// mayBeCopy reports whether a member's address may belong to the original of this node's cluster. This
-// node has just moved, or its settings have the address of another member, but not that one.
-func (b *Monitor) mayBeCopy(address string) bool {
-	others, _ := b.others()
-	listed := func(m Member) bool { return b.lists(quorum.AnyNode, m.Address) }
-	return b.Moving() || slices.ContainsFunc(others, listed) && !b.lists(quorum.AnyNode, address)
-}
-
-// Moving reports whether this node's log has it at another address than the one that it advertises.
-func (b *Monitor) Moving() bool {
-	logged := NodeState{Members: b.Node.Members()}.address(b.self)
-	return logged != "" && !sameAddress(logged, b.Address)
-}
-
-// advertises returns an error if a server that has answered at an address advertises another one. A
-// name may still lead to an IP address that a copy has got since.
-func advertises(peer link.Hello, address string) error {
-	if peer.Process != "" && !sameAddress(peer.Address, address) {
-		return otherAddressError{peer.Address}
+// mayBeCopyOfClusterAt reports whether this node may be a copy, whose log leads it to its original cluster at a
+// member's address. There are two signs: this node has just moved, or its settings have the address of some member,
+// but not this address.
+func (m *Monitor) mayBeCopyOfClusterAt(address string) bool {
+	if m.Moving() {
+		return true
 	}
-	return nil
+
+	others, _ := m.otherMembers()
+	listsSomeMember := slices.ContainsFunc(others, func(member Member) bool {
+		return m.isListed(quorum.AnyNode, member.Address)
+	})
+	return listsSomeMember && !m.isListed(quorum.AnyNode, address)
 }
 
-func (b *Monitor) isMember(id raft.ServerID) bool {
-	return NodeState{Members: b.Node.Members()}.address(id) != ""
-}
-
-// nodeOf returns the node id in a server id, or -1.
-func nodeOf(id raft.ServerID) int32 {
-	key, err := records.ParseReplicaKey(string(id))
-	if err != nil {
-		return -1
+// checkAdvertises returns an error if a node that has answered at an address advertises another one. That node may
+// be a copy: a member's name may still lead to an IP address that the copy has got since.
+func checkAdvertises(hello link.Hello, address string) error {
+	if isOlderRelease(hello) || sameAddress(hello.Address, address) {
+		return nil
 	}
-	return key.ID
+	return otherAddressError{advertised: hello.Address}
 }
 
-// sameAddress compares two addresses without asking DNS. quorum.UniqueAddress puts zeros before a port.
-func sameAddress(a, b string) bool {
-	hostA, portA, errA := net.SplitHostPort(a)
-	hostB, portB, errB := net.SplitHostPort(b)
-	return errA == nil && errB == nil && strings.EqualFold(hostA, hostB) &&
-		strings.TrimLeft(portA, "0") == strings.TrimLeft(portB, "0")
-}
+// otherAddressError is the failure of a call that has reached a node with the right ids, but with another advertised
+// address.
+type otherAddressError struct{ advertised string }
+
+func (e otherAddressError) Error() string { return "the node there advertises " + e.advertised }

@@ -1,5 +1,17 @@
 package contact
 
+// raft takes two entries with the same index and term for equal. They may not be, after a copy of a cluster has
+// reached into it, or after a voter's volume has gone back in time. Nodes would then serve different metadata without
+// noticing. So each call between two members compares their committed logs.
+//
+// A node only judges itself. It sets itself aside, which ends its part in the quorum but keeps its log, in two cases:
+// a majority of the voters agrees on another log, or a leader lacks entries that are committed here. Any smaller
+// difference is only reported. See docs/decisions/0034-voters-compare-their-logs.md.
+//
+// An index counts the entries of raft's log, and an offset the records of Kafka's metadata log. An entry may hold a
+// batch of records. A node "drops" a committed batch that does not continue the metadata log, and all nodes must
+// drop the same ones. Nodes exchange Range, Checksum and Extent, so their JSON names must stay.
+
 import (
 	"context"
 	"fmt"
@@ -8,29 +20,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raft takes two entries with the same index and term for equal. After a copy of a cluster has reached
-// into it, or a voter's volume has gone back in time, they may not be. So each call compares the
-// committed logs. A node only judges itself: by a majority of the voters that agree with each other, or
-// by a leader that lacks its committed entries.
-// See docs/decisions/0034-voters-compare-their-logs.md.
-
-// Range has the offsets from From to before To.
+// Range has the offsets from From up to, but without, To.
 type Range struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
 
-var everything = Range{0, math.MaxInt64}
+// allOffsets contains every other range.
+var allOffsets = Range{From: 0, To: math.MaxInt64}
 
 // Within returns the part of a range that lies in another one. It may be empty.
 func (r Range) Within(other Range) Range {
 	from := max(r.From, other.From)
-	return Range{from, max(from, min(r.To, other.To))}
+	to := min(r.To, other.To)
+	if to < from {
+		to = from
+	}
+	return Range{From: from, To: to}
 }
 
 func (r Range) isEmpty() bool { return r.From == r.To }
 
-// Checksum covers the batches that begin in a range.
+// Checksum is a range, together with a sum over the batches that begin in it.
 type Checksum struct {
 	Range
 	Sum uint64 `json:"sum"`
@@ -38,154 +49,198 @@ type Checksum struct {
 
 // Extent says how much of its committed log a node has applied. An older release sends the zero value.
 type Extent struct {
-	Offsets Range  `json:"offsets"` // The node can compute a checksum of these.
-	Index   uint64 `json:"index"`   // This is the last applied entry. The offsets end with it.
+	// Offsets is the range for which the node can compute a checksum.
+	Offsets Range `json:"offsets"`
+	// Index is the last entry that the node has applied. Offsets ends with that entry.
+	Index uint64 `json:"index"`
 }
 
-// contradicts reports whether two extents cannot be of one log. It needs no common range: in one log, a
-// later entry never ends at an earlier offset. So a node that is merely behind contradicts nobody.
+// contradicts reports whether two extents cannot be of one log. It needs no common range: in one log, a later entry
+// never ends at an earlier offset. So a node that is merely behind contradicts nobody.
 func (e Extent) contradicts(other Extent) bool {
-	if e.Index == 0 || other.Index == 0 {
+	isUnknown := e.Index == 0 || other.Index == 0
+	if isUnknown {
 		return false
 	}
+
 	endsTooLate := e.Index <= other.Index && e.Offsets.To > other.Offsets.To
 	endsTooEarly := e.Index >= other.Index && e.Offsets.To < other.Offsets.To
 	return endsTooLate || endsTooEarly
 }
 
-// finding is a difference between this node's log and another one. Members whose findings for the same
-// question are equal agree with each other.
-type finding struct {
-	theirs  Checksum // This is the member's answer, unless dropped is set.
-	dropped uint64   // This is the entry of a batch that counts only there.
-	shifted bool     // It is set if only the extents show the difference.
+// A logDifference says how a member's log differs from this node's. If the same request leads to equal values for
+// two members, these agree with each other.
+type logDifference struct {
+	// droppedIndex is the entry of a batch that this node has dropped, and that the member has kept. If it is not 0,
+	// the other fields are unset.
+	droppedIndex uint64
+	// theirChecksum is the checksum in the member's response.
+	theirChecksum Checksum
+	// onlyExtents is set if the checksums show no difference, but the extents of the two logs contradict each other.
+	onlyExtents bool
 }
 
-func (f finding) String() string {
+func (d logDifference) String() string {
 	switch {
-	case f.dropped > 0:
+	case d.droppedIndex > 0:
 		return "a committed batch counts only there"
-	case f.shifted:
+	case d.onlyExtents:
 		return "the committed entries end at other offsets"
 	}
-	return fmt.Sprintf("the batches between offsets %d and %d differ", f.theirs.From, f.theirs.To)
+	return fmt.Sprintf("the batches between offsets %d and %d differ", d.theirChecksum.From, d.theirChecksum.To)
 }
 
-// difference returns what an answer shows, or nil.
-func (b *Monitor) difference(q question, a *answer) *finding {
-	own := b.Node.Checksum(a.Checksum.Range)
-	switch {
-	case a.Counts:
-		return &finding{dropped: q.Dropped}
-	case own.Range == a.Checksum.Range && own.Sum != a.Checksum.Sum:
-		return &finding{theirs: a.Checksum}
-	case b.Node.State().Applied.contradicts(a.Applied):
-		return &finding{theirs: a.Checksum, shifted: true}
+// findDifference returns how the log of the member that has answered a request differs from this node's, or nil.
+func (m *Monitor) findDifference(req request, resp *response) *logDifference {
+	theirs := resp.Checksum
+	own := m.node.Checksum(theirs.Range)
+
+	if resp.HasDroppedBatch {
+		return &logDifference{droppedIndex: req.DroppedIndex}
+	}
+	// If this node does not have the whole range, the sums differ even for equal logs.
+	if own.Range == theirs.Range && own.Sum != theirs.Sum {
+		return &logDifference{theirChecksum: theirs}
+	}
+	if m.node.State().Applied.contradicts(resp.Applied) {
+		return &logDifference{theirChecksum: theirs, onlyExtents: true}
 	}
 	return nil
 }
 
-// compare notes whether a member has another log. It also judges this node, if there is time for more calls.
-func (b *Monitor) compare(ctx context.Context, id raft.ServerID, q question, a *answer, hasTime bool) {
-	found := b.difference(q, a)
-	b.update(id, func(c *contact) { c.differs = found })
-	if !hasTime || b.Node.Verdict() != "" {
+// compareLogs notes whether the member that has answered a request has another log. After a periodic call, it also
+// sets this node aside if its own log is shown to be the odd one.
+func (m *Monitor) compareLogs(ctx context.Context, id raft.ServerID, req request, resp *response, kind callKind) {
+	difference := m.findDifference(req, resp)
+	m.updateRecord(id, func(r *memberRecord) { r.difference = difference })
+
+	// The rest takes further calls. A callback has no time for those, because another node waits for its end.
+	if kind == callback || m.isSetAside() {
 		return
 	}
 
-	if found != nil && !b.judging.Swap(true) {
-		b.judgeByMajority(ctx, q)
-		b.judging.Store(false)
+	// The calls to several members may find a difference at once. One of them asks the majority.
+	if difference != nil && m.askingMajority.CompareAndSwap(false, true) {
+		m.setAsideIfMajorityDiffers(ctx, req)
+		m.askingMajority.Store(false)
 	}
-	b.judgeByLeader(ctx, id, a.NodeState)
+	m.setAsideIfLeaderLacksEntries(ctx, id, resp.NodeState)
 }
 
-// judgeByMajority sets this node aside if a majority of the voters agrees on another log.
-func (b *Monitor) judgeByMajority(ctx context.Context, q question) {
-	others, majority := b.others()
+// setAsideIfMajorityDiffers sets this node aside if a majority of the voters agrees on another log. req is the
+// request that has just shown a difference.
+func (m *Monitor) setAsideIfMajorityDiffers(ctx context.Context, req request) {
+	others, majority := m.otherMembers()
 	var differing []Member
-	var contacts []contact
-	for _, m := range others {
-		c := b.get(m.ID)
-		if m.Voter && c.differs != nil {
-			differing = append(differing, m)
-			contacts = append(contacts, c)
+	var theirRecords []memberRecord
+	for _, member := range others {
+		record := m.record(member.ID)
+		if member.Voter && record.difference != nil {
+			differing = append(differing, member)
+			theirRecords = append(theirRecords, record)
 		}
 	}
 	if len(differing) < majority {
 		return
 	}
 
-	// The checksums so far are of different ranges, so they do not show that the others agree.
-	q.Range = commonRange(q.Range, contacts)
-	q.Back = true
-	agreeing := map[finding][]int32{}
-	for _, m := range differing {
-		_, a, err := b.call(ctx, m.ID, m.Address, q)
-		if err != nil || a == nil || a.Refusal != "" {
-			continue
-		}
-		f := b.difference(q, a)
-		if f == nil || (f.shifted && f.theirs.isEmpty()) { // all checksums of an empty range are equal
+	// The checksums so far are of different ranges, so they do not show that those voters agree with each other.
+	// Each of them now gets the same request.
+	req.Range = commonRange(req.Range, theirRecords)
+	req.NoCallback = true
+
+	votersByDifference := map[logDifference][]int32{}
+	for _, member := range differing {
+		difference := m.callForDifference(ctx, member, req)
+		if difference == nil {
 			continue
 		}
 
-		agreeing[*f] = append(agreeing[*f], nodeOf(m.ID))
-		if len(agreeing[*f]) == majority {
-			b.Node.SetAside(fmt.Sprintf("its committed log is not that of the controllers %v: %v", agreeing[*f], f))
+		agreeing := append(votersByDifference[*difference], nodeID(member.ID))
+		votersByDifference[*difference] = agreeing
+		if len(agreeing) == majority {
+			m.node.SetAside(fmt.Sprintf("its committed log is not that of the controllers %v: %v", agreeing, difference))
 		}
 	}
 }
 
-// commonRange returns the offsets for which all members that differ can give a checksum. They lie within
-// this node's own range, unless only the extents show a difference.
-func commonRange(own Range, differing []contact) Range {
-	shared := own
-	theirs := everything
-	shifted := false
-	for _, c := range differing {
-		if c.differs.dropped == 0 {
-			shared = shared.Within(c.differs.theirs.Range)
-		}
-		if c.card != nil {
-			theirs = theirs.Within(c.card.Applied.Offsets)
-		}
-		shifted = shifted || c.differs.shifted
+// callForDifference sends a request to a member, and returns how the member's log differs from this node's.
+// It returns nil unless there is a difference that can show with whom the member agrees.
+func (m *Monitor) callForDifference(ctx context.Context, member Member, req request) *logDifference {
+	_, resp, err := m.callServer(ctx, member.ID, member.Address, req)
+	if err != nil || resp == nil || resp.Refusal != "" {
+		return nil
 	}
 
-	if shifted {
-		return theirs
+	difference := m.findDifference(req, resp)
+	if difference == nil {
+		return nil
 	}
-	return shared
+	// All checksums of an empty range are equal, so voters with any logs would seem to agree.
+	if difference.onlyExtents && difference.theirChecksum.isEmpty() {
+		return nil
+	}
+	return difference
 }
 
-// judgeByLeader sets this node aside if a leader's whole log ends before an entry that is committed here.
-// If this node has compacted all that the leader has, raft refuses each of its requests except heartbeats.
-// The node would then serve its own metadata for ever, and look like a follower.
-func (b *Monitor) judgeByLeader(ctx context.Context, id raft.ServerID, first NodeState) {
-	own := b.Node.State()
-	if !first.leadsWithout(id, own) {
+// commonRange returns the offsets for which all members that differ from this node can give a checksum. They lie
+// within this node's own range, unless only the extents show a difference. This node may then share no offset with
+// those members, but they can still be compared with each other.
+func commonRange(own Range, differing []memberRecord) Range {
+	sharedWithThisNode := own
+	sharedAmongThem := allOffsets
+	onlyExtents := false
+	for _, record := range differing {
+		hasChecksum := record.difference.droppedIndex == 0
+		if hasChecksum {
+			sharedWithThisNode = sharedWithThisNode.Within(record.difference.theirChecksum.Range)
+		}
+		if record.state != nil {
+			sharedAmongThem = sharedAmongThem.Within(record.state.Applied.Offsets)
+		}
+		if record.difference.onlyExtents {
+			onlyExtents = true
+		}
+	}
+
+	if onlyExtents {
+		return sharedAmongThem
+	}
+	return sharedWithThisNode
+}
+
+// setAsideIfLeaderLacksEntries sets this node aside if a member leads, and its whole log ends before an entry that is
+// committed here. first is the state that the member has just reported.
+//
+// raft's own messages need not show this. If this node has compacted all that the leader has, raft refuses each of
+// the leader's requests except heartbeats. The node would then serve its own metadata for ever, and look like a
+// follower.
+func (m *Monitor) setAsideIfLeaderLacksEntries(ctx context.Context, id raft.ServerID, first NodeState) {
+	own := m.node.State()
+	if !leaderLacksEntries(id, first, own) {
 		return
 	}
 
-	// The first answer proves nothing: this node may have committed more since, and the member may have
-	// won its election while it answered. A second answer in the same term has neither flaw.
-	_, second, err := b.call(ctx, id, b.transport.Address(id), question{Back: true})
+	// The first response proves nothing: this node may have committed more since, and the member may have won its
+	// election while it answered. A second response in the same term has neither flaw.
+	_, second, err := m.callServer(ctx, id, m.transport.Address(id), request{NoCallback: true})
 	if err != nil || second == nil || second.Refusal != "" {
 		return
 	}
-	if second.Term == first.Term && second.leadsWithout(id, own) {
-		b.Node.SetAside(LeaderLacksChanges(second.Term))
+	if second.Term == first.Term && leaderLacksEntries(id, second.NodeState, own) {
+		m.node.SetAside(LeaderLacksChanges(second.Term))
 	}
 }
 
-// leadsWithout reports whether this is the card of a leader that lacks committed entries of another node.
-// A deposed leader may lack them.
-func (c NodeState) leadsWithout(id raft.ServerID, other NodeState) bool {
-	return c.Leader == id && c.Term >= other.Term && c.LastIndex < other.CommitIndex
+// leaderLacksEntries reports whether the member with an id and the state theirs leads, although its log ends before
+// an entry that this node knows to be committed. A leader of an earlier term does not count: it is deposed, and may
+// well lack such entries.
+func leaderLacksEntries(id raft.ServerID, theirs, own NodeState) bool {
+	isCurrentLeader := theirs.Leader == id && theirs.Term >= own.Term
+	return isCurrentLeader && theirs.LastIndex < own.CommitIndex
 }
 
-// LeaderLacksChanges returns the verdict on a node whose committed entries the leader of a term lacks.
+// LeaderLacksChanges returns the reason for setting aside a node whose committed entries the leader of a term lacks.
 func LeaderLacksChanges(term uint64) string {
 	return fmt.Sprintf("the leader of epoch %d lacks changes that are committed here", term)
 }

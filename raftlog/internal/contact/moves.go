@@ -1,12 +1,24 @@
 package contact
 
+// This file decides whether a member of the quorum gets another address. The node that has the member's ids and runs
+// at the new address is called the mover.
+//
+// The word of the mover is never enough, because it may run on a copy of the member's data directory. The quorum
+// would then be redirected to the copy, and could lose acknowledged records. The member must be silent at its known
+// address, and one of these must speak for the new one:
+//
+//   - This node leads, and knows that the mover has every entry which the member has acknowledged.
+//   - This node's settings name the address, and no other node leads.
+//   - An operator has told the leader.
+//
+// The other nodes get the address from the leader. A member that still answers at its address, and only spells it
+// differently, needs none of these; see spellings.go. See docs/decisions/0015-addresses-in-a-table.md.
+
 import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,236 +27,284 @@ import (
 	"yakt/raftlog/quorum"
 )
 
-// The word of a node never changes the address of a member, because the node may be a copy. The member
-// must be silent at its address, and one of these must speak for the new one:
-//
-//   - This node leads, and knows that the mover has every entry which the member has acknowledged.
-//   - This node's settings name the address, and no other node leads.
-//   - An operator has told the leader.
-//
-// The other nodes get the address from the leader. A member that still answers at its address, and only
-// spells it differently, needs none of these; see spellings.go.
+// recentResponse is how long a follower counts as up after a response to this leader.
+const recentResponse = time.Second
 
-const (
-	// strangerShown is how long Standing has a refusal. A node that runs is refused every few seconds.
-	strangerShown = 10 * time.Second
-	maxStrangers  = 16
-	// recentAnswer is how long a follower counts as up after a response to this leader.
-	recentAnswer = time.Second
-)
-
-// AddressSource is how this node has heard of another address.
+// AddressSource says how this node has heard of a member's new address.
 type AddressSource int
 
-// Claims.
 const (
-	ByHandshake    AddressSource = iota // a node has used it in a handshake
-	ByAnnouncement                      // a node has asked to be known there
-	ByOperator                          // an operator has asked for that
+	// ByHandshake means that the mover has called this node, and has used the address in the handshake.
+	ByHandshake AddressSource = iota
+	// ByAnnouncement means that the mover has asked to be known at the address.
+	ByAnnouncement
+	// ByOperator means that an operator has asked for the move, with `yakt quorum add`.
+	ByOperator
 )
 
-// Stranger is a node with the ids of a member that is refused at an address.
-type Stranger struct {
-	Node    int32
-	Address string
-	Why     string
-	// Unlisted reports that it would be admitted if the settings named that address.
-	Unlisted bool
-}
-
-type refusal struct {
-	Stranger
-	at    time.Time
-	moves bool // its address was not the member's
-}
-
-// copyError says why a node is not the member that it claims to be.
+// copyError says why a mover is not the member that it claims to be.
 type copyError struct{ why string }
 
 func (e copyError) Error() string { return e.why }
 
+// errUnlisted refuses a mover for which there is no evidence either way.
 var errUnlisted = errors.New("it could be a copy of that node's directory, and the settings do not name this address")
 
-// ChangeAddress gives a server another address, or returns why not.
-func (b *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address string, claim AddressSource) error {
-	own := b.card()
+// A move is a change of a member's address that this node has to decide, with the evidence about it.
+type move struct {
+	id     raft.ServerID
+	source AddressSource
+	// oldAddress is where this node knows the member. It is empty if this node knows no such member.
+	oldAddress string
+	// newAddress is where the mover runs.
+	newAddress string
+
+	// own is the state of this node.
+	own NodeState
+	// leads is set if this node is the leader.
+	leads bool
+	// acknowledged is the last entry that the member has acknowledged to this node, as the leader of the present
+	// term. It is 0 if this node does not know one.
+	acknowledged uint64
+
+	// mover is what the mover says about itself. An older release only gives Term and LastIndex.
+	mover NodeState
+	// moverHello is how the mover introduces itself.
+	moverHello link.Hello
+}
+
+// ChangeAddress gives a member another address in this node's table, or returns why it may not have it.
+func (m *Monitor) ChangeAddress(ctx context.Context, id raft.ServerID, address string, source AddressSource) error {
+	own := m.ownState()
+	thirdNodeLeads := own.Leader != "" && own.Leader != m.self && own.Leader != id
+
 	var err error
-	if own.Leader != "" && own.Leader != b.self && own.Leader != id {
-		err = b.judgeAsFollower(ctx, own, id, address)
+	if thirdNodeLeads {
+		err = m.checkAddressChangeAsFollower(ctx, own, id, address)
 	} else {
-		err = b.judge(ctx, own, id, address, claim)
+		err = m.checkAddressChange(ctx, own, id, address, source)
 	}
 
-	switch {
-	case err == errUnlisted, errors.As(err, new(copyError)):
-		return b.refuse(id, address, err)
-	case err != nil:
+	// Health checks show a node that may be a copy. Other failures, such as a timeout, only go to the caller.
+	mayBeCopy := err == errUnlisted || errors.As(err, new(copyError))
+	if mayBeCopy {
+		return m.refuse(id, address, err)
+	}
+	if err != nil {
 		return err
 	}
-	b.transport.Learn(id, address)
-	b.NoteKnowsOurAddress(id)
+
+	m.transport.Learn(id, address)
+	m.NoteKnowsOurAddress(id)
 	return nil
 }
 
-// judgeAsFollower leaves the decision to the leader. But a leader of an older release does not notice
-// spellings, and its upgraded followers must know each other before it stops.
-func (b *Monitor) judgeAsFollower(ctx context.Context, own NodeState, id raft.ServerID, address string) error {
-	if b.runsOlderRelease(own.Leader) && b.isOtherSpelling(ctx, own, id, address) {
+// checkAddressChangeAsFollower leaves the decision to the leader, which knows what the member has acknowledged.
+// There is one exception. A leader of an older release does not notice another spelling of an address, and its
+// upgraded followers must know each other before it stops.
+func (m *Monitor) checkAddressChangeAsFollower(
+	ctx context.Context, own NodeState, id raft.ServerID, address string,
+) error {
+	leaderIsOlder := m.record(own.Leader).runsOlderRelease()
+	if leaderIsOlder && m.isOtherSpelling(ctx, own, id, address) {
 		return nil
 	}
-	return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeOf(id), address)
+	return fmt.Errorf("node %d is not known at %s, and only the leader admits it", nodeID(id), address)
 }
 
-func (b *Monitor) judge(ctx context.Context, own NodeState, id raft.ServerID, address string, claim AddressSource) error {
-	known := b.transport.Address(id)
-	progress, _ := b.transport.Progress(id)
-	leads := own.Leader == b.self
-	if known != "" && (leads && time.Since(progress.Answered) < recentAnswer || b.stillAnswers(ctx, id)) {
-		return copyError{fmt.Sprintf("node %d still answers at %s", nodeOf(id), known)}
+// checkAddressChange calls the member's old and new address, and returns nil if the member may move. It is for a node
+// that has no leader to leave this to: it leads itself, it hears no leader, or the mover is its leader.
+func (m *Monitor) checkAddressChange(
+	ctx context.Context, own NodeState, id raft.ServerID, address string, source AddressSource,
+) error {
+	mv := move{
+		id:         id,
+		source:     source,
+		oldAddress: m.transport.Address(id),
+		newAddress: address,
+		own:        own,
+		leads:      own.Leader == m.self,
 	}
-	peer, mover, err := b.askMover(ctx, id, address)
-	if err != nil {
-		return fmt.Errorf("node %d does not answer at %s: %w", nodeOf(id), address, err)
+	progress, _ := m.transport.Progress(id)
+	if mv.leads {
+		mv.acknowledged = progress.Match
 	}
-	// Its log shows that it comes from where this node has it. A directory that has served in another
-	// cluster since it was copied does not.
-	fromThere := peer.Process == "" || sameAddress(mover.address(id), known)
-	newer := mover.hasLogAsNewAs(own)
-	measured := leads && progress.Match > 0
-	votes := slices.ContainsFunc(own.Members, func(m Member) bool { return m.ID == id && m.Voter })
-	switch {
-	case measured && mover.LastIndex < progress.Match:
-		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeOf(id), known)}
-	case claim == ByOperator,
-		claim == ByAnnouncement && leads && !votes,
-		claim == ByAnnouncement && measured && fromThere && mover.Term == own.Term,
-		known == "" && newer && b.isNewcomer(own, mover, id, address),
-		b.isOtherSpelling(ctx, own, id, address):
-		return nil
-	case known == "" && !newer && peer.Process != "":
-		return fmt.Errorf("%s is not a member", id)
-	case !b.lists(nodeOf(id), address) && !b.listsAlias(ctx, peer, mover, known):
-		return errUnlisted
-	case known != "" && !newer && sameAddress(mover.address(id), address):
-		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeOf(id), known)}
-	}
-	return nil
-}
 
-// stillAnswers reports whether a member runs at its address, and takes this node for a member too. If it
-// does not, both this node and the mover may be copies.
-func (b *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
-	c, fresh := b.refresh(ctx, id, patience)
-	return fresh && c.err == nil && c.card != nil
-}
-
-// askMover returns the card of the server at an address. An older release only tells its position.
-func (b *Monitor) askMover(ctx context.Context, id raft.ServerID, address string) (link.Hello, NodeState, error) {
-	peer, a, err := b.call(ctx, id, address, question{Back: true})
-	if err != nil {
-		return peer, NodeState{}, err
-	}
-	if a != nil {
-		return peer, a.NodeState, nil
-	}
-	var card NodeState
-	card.Term, card.LastIndex, err = b.transport.Position(ctx, id, address)
-	return peer, card, err
-}
-
-// isNewcomer reports whether an unknown server has joined this quorum while this node was away. It has
-// not moved since, and has a majority of the voters where this node has them. A copied cluster has not.
-func (b *Monitor) isNewcomer(own, its NodeState, id raft.ServerID, address string) bool {
-	_, missing := b.others()
-	for _, m := range own.Members {
-		if m.Voter && sameAddress(its.address(m.ID), m.Address) {
-			missing--
+	// While the member runs at its old address, the mover is a second process with its ids.
+	if mv.oldAddress != "" {
+		followsThisNode := mv.leads && time.Since(progress.Answered) < recentResponse
+		if followsThisNode || m.stillAnswers(ctx, id) {
+			return copyError{fmt.Sprintf("node %d still answers at %s", nodeID(id), mv.oldAddress)}
 		}
 	}
-	return missing <= 0 && sameAddress(its.address(id), address)
+
+	var err error
+	mv.moverHello, mv.mover, err = m.callMover(ctx, id, address)
+	if err != nil {
+		return fmt.Errorf("node %d does not answer at %s: %w", nodeID(id), address, err)
+	}
+	return m.checkMover(ctx, mv)
 }
 
-// listsAlias reports whether the settings have another name for a mover's address. A stale name may lead
-// to a copy, so it must not be the address that the member leaves, and both must list the same quorum.
-func (b *Monitor) listsAlias(ctx context.Context, peer link.Hello, mover NodeState, known string) bool {
-	shared := func(address string) bool { return b.lists(quorum.AnyNode, address) || sameAddress(address, b.Address) }
-	if !slices.ContainsFunc(mover.Listed, shared) {
+// stillAnswers calls a member, and reports whether it runs at its known address and takes this node for a member too.
+// A member that refuses this node does not count: both this node and the mover may then be copies.
+func (m *Monitor) stillAnswers(ctx context.Context, id raft.ServerID) bool {
+	record, fresh := m.callBack(ctx, id, callbackTimeout)
+	return fresh && record.outboundErr == nil && record.state != nil
+}
+
+// callMover returns the Hello and the state of the server at a new address.
+func (m *Monitor) callMover(ctx context.Context, id raft.ServerID, address string) (link.Hello, NodeState, error) {
+	hello, resp, err := m.callServer(ctx, id, address, request{NoCallback: true})
+	if err != nil {
+		return hello, NodeState{}, err
+	}
+	if resp != nil {
+		return hello, resp.NodeState, nil
+	}
+
+	// An older release does not know the RPC. But its raft tells the term, and where its log ends.
+	term, lastIndex, err := m.transport.Position(ctx, id, address)
+	return hello, NodeState{Term: term, LastIndex: lastIndex}, err
+}
+
+// checkMover returns nil if the mover may take the place of a member that is silent at its old address.
+func (m *Monitor) checkMover(ctx context.Context, mv move) error {
+	// The leader has counted these entries towards a majority. A mover without them could help to elect a leader that
+	// lacks committed changes, so not even an operator can admit it.
+	if mv.mover.LastIndex < mv.acknowledged {
+		return copyError{fmt.Sprintf("it lacks entries that node %d has acknowledged at %s", nodeID(mv.id), mv.oldAddress)}
+	}
+
+	if mv.source == ByOperator || mv.leaderVouches() {
+		return nil
+	}
+	if m.isNewcomer(mv) || m.isOtherSpelling(ctx, mv.own, mv.id, mv.newAddress) {
+		return nil
+	}
+	return m.checkMoverBySettings(ctx, mv)
+}
+
+// leaderVouches reports whether this node leads, and knows enough to accept a move that the mover has announced.
+// The caller has checked that the mover lacks no acknowledged entry.
+func (mv move) leaderVouches() bool {
+	if mv.source != ByAnnouncement || !mv.leads {
 		return false
 	}
-	listed, alias := b.findListed(ctx, peer.From)
-	return listed.Process == peer.Process && !sameAddress(alias, known)
+
+	// No majority depends on a member without a vote.
+	isVoter := slices.ContainsFunc(mv.own.Members, func(member Member) bool {
+		return member.ID == mv.id && member.Voter
+	})
+	if !isVoter {
+		return true
+	}
+
+	// The mover's log must show that it comes from where this node has the member. That of a directory which has
+	// served in another cluster since it was copied does not. An older release cannot be asked.
+	comesFromOldAddress := isOlderRelease(mv.moverHello) || sameAddress(mv.mover.addressOf(mv.id), mv.oldAddress)
+	progressIsKnown := mv.acknowledged > 0
+	inSameTerm := mv.mover.Term == mv.own.Term
+	return progressIsKnown && comesFromOldAddress && inSameTerm
 }
 
-// lists reports whether the settings have an address for a node, which may be quorum.AnyNode.
-func (b *Monitor) lists(node int32, address string) bool {
-	return slices.ContainsFunc(b.ListedPeers, func(p quorum.Peer) bool { return fits(p, node) && sameAddress(p.Addr, address) })
-}
+// isNewcomer reports whether the mover is no known member, but has joined this quorum while this node was away.
+// Its log must be as new as this node's, have the mover at its present address, and have a majority of the voters
+// where this node has them. The log of a copied cluster does not.
+func (m *Monitor) isNewcomer(mv move) bool {
+	if mv.oldAddress != "" || !mv.mover.hasLogAsNewAs(mv.own) {
+		return false
+	}
 
-func fits(p quorum.Peer, node int32) bool {
-	return p.NodeID == node || p.NodeID == quorum.AnyNode || node == quorum.AnyNode
-}
-
-// findListed returns the address in the settings at which a server answers, or nothing.
-func (b *Monitor) findListed(ctx context.Context, id raft.ServerID) (link.Hello, string) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for _, r := range b.askListed(ctx, nodeOf(id)) {
-		if r.peer.From == id {
-			return r.peer, r.address
+	_, majority := m.otherMembers()
+	votersInPlace := 0
+	for _, member := range mv.own.Members {
+		if member.Voter && sameAddress(mv.mover.addressOf(member.ID), member.Address) {
+			votersInPlace++
 		}
 	}
-	return link.Hello{}, ""
+	return votersInPlace >= majority && mv.moverLogHasNewAddress()
 }
 
-// reply is what has answered at an address.
-type reply struct {
-	address string
-	peer    link.Hello
-	answer  *answer // nil: none
+// moverLogHasNewAddress reports whether the mover's own log has the member at the address where the mover runs.
+func (mv move) moverLogHasNewAddress() bool {
+	return sameAddress(mv.mover.addressOf(mv.id), mv.newAddress)
 }
 
-// askListed asks at all addresses that the settings may have for a node.
-func (b *Monitor) askListed(ctx context.Context, node int32) []reply {
-	listed := slices.DeleteFunc(slices.Clone(b.ListedPeers), func(p quorum.Peer) bool { return !fits(p, node) })
-	return b.askAll(ctx, listed, question{Back: true})
-}
+// checkMoverBySettings decides a move for which only this node's settings can speak.
+func (m *Monitor) checkMoverBySettings(ctx context.Context, mv move) error {
+	isKnownMember := mv.oldAddress != ""
+	isBehind := !mv.mover.hasLogAsNewAs(mv.own)
 
-// askAll asks at several addresses at once.
-func (b *Monitor) askAll(ctx context.Context, peers []quorum.Peer, q question) []reply {
-	replies := make([]reply, len(peers))
-	var asking sync.WaitGroup
-	for i, p := range peers {
-		r := &replies[i]
-		r.address = p.Addr
-		asking.Go(func() { r.peer, r.answer, _ = b.ask(ctx, p.Addr, q) })
+	// An unknown server can only have joined by an entry that this node lacks, so its log cannot be behind. An older
+	// release does not tell the term of its last entry, so its log only looks as if it were.
+	if !isKnownMember && isBehind && !isOlderRelease(mv.moverHello) {
+		return fmt.Errorf("%s is not a member", mv.id)
 	}
-	asking.Wait()
-	return replies
-}
 
-// refuse notes a stranger, and returns the error for it.
-func (b *Monitor) refuse(id raft.ServerID, address string, why error) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	maps.DeleteFunc(b.refused, func(_ raft.ServerID, r refusal) bool { return time.Since(r.at) > strangerShown })
-	if _, known := b.refused[id]; known || len(b.refused) < maxStrangers {
-		stranger := Stranger{Node: nodeOf(id), Address: address, Why: why.Error(), Unlisted: why == errUnlisted}
-		b.refused[id] = refusal{Stranger: stranger, at: time.Now(), moves: !errors.As(why, new(twinError))}
+	isListed := m.isListed(nodeID(mv.id), mv.newAddress) || m.isListedUnderAlias(ctx, mv)
+	if !isListed {
+		return errUnlisted
 	}
-	return fmt.Errorf("node %d is refused at %s: %w", nodeOf(id), address, why)
+
+	// The settings may be outdated, and name an address that the member has left. They must not admit the directory
+	// that stayed behind there, whose log ends before that move.
+	wasLeftBehind := isKnownMember && isBehind && mv.moverLogHasNewAddress()
+	if wasLeftBehind {
+		return copyError{fmt.Sprintf("its directory is older than the move of node %d to %s", nodeID(mv.id), mv.oldAddress)}
+	}
+	return nil
 }
 
-// learnFrom takes all addresses from the leader. A node that hears none may have missed its move, and
-// takes its address from a member that hears it.
-func (b *Monitor) learnFrom(id raft.ServerID, its NodeState) {
-	own := b.Node.State()
-	if its.Term < own.Term || its.Leader == "" {
+// isListedUnderAlias reports whether the settings have another name that leads to the mover's process.
+// A stale name may lead to a copy. So the settings of both nodes must list the same quorum, and the name must not be
+// the address that the member leaves.
+func (m *Monitor) isListedUnderAlias(ctx context.Context, mv move) bool {
+	listsSameQuorum := slices.ContainsFunc(mv.mover.ListedAddresses, func(address string) bool {
+		return m.isListed(quorum.AnyNode, address) || sameAddress(address, m.config.Address)
+	})
+	if !listsSameQuorum {
+		return false
+	}
+
+	atAlias, alias := m.findListed(ctx, mv.moverHello.From)
+	return atAlias.Process == mv.moverHello.Process && !sameAddress(alias, mv.oldAddress)
+}
+
+// learnAddresses takes addresses from the state that a member has reported. If that member is this node's leader, it
+// takes all of them. A node that hears no leader may have missed the leader's move, so it takes the leader's address
+// from any member that hears it.
+func (m *Monitor) learnAddresses(reporter raft.ServerID, theirs NodeState) {
+	own := m.node.State()
+	isUpToDate := theirs.Term >= own.Term && theirs.Leader != ""
+	if !isUpToDate {
 		return
 	}
-	for _, m := range its.Members {
-		fromLeader := own.Leader == id && its.Leader == id
-		if m.ID != b.self && m.ID != id && (fromLeader || own.Leader == "" && m.ID == its.Leader) {
-			b.transport.Learn(m.ID, m.Address)
+
+	reporterLeads := own.Leader == reporter && theirs.Leader == reporter
+	for _, member := range theirs.Members {
+		if member.ID == m.self || member.ID == reporter {
+			continue
+		}
+		isMissingLeader := own.Leader == "" && member.ID == theirs.Leader
+		if reporterLeads || isMissingLeader {
+			m.transport.Learn(member.ID, member.Address)
 		}
 	}
+}
+
+// Moving reports whether this node's log has it at another address than the one that it advertises.
+func (m *Monitor) Moving() bool {
+	addressInLog := addressOf(m.node.Members(), m.self)
+	return addressInLog != "" && !sameAddress(addressInLog, m.config.Address)
+}
+
+// AwaitsNewAddress reports whether this node is Moving, and has yet to be accepted by a leader. It does not wait
+// under a leader of an older release: if that reaches this node under another spelling, it never corrects the log.
+func (m *Monitor) AwaitsNewAddress() bool {
+	if !m.Moving() {
+		return false
+	}
+	leader := m.node.State().Leader
+	return !m.record(leader).runsOlderRelease()
 }

@@ -1,188 +1,134 @@
 package contact
 
+// A member may advertise another spelling of the address that the quorum knows for it: a name for an IP address, or a
+// full name for a short one. It has not moved, so no operator has to admit it. This file recognizes such a member by
+// its process, which answers at both addresses. The quorum then records the advertised one, as after a move.
+//
+// The danger is a stale name in DNS. It may lead from the known address to a copy of the member's data directory,
+// which has got the member's old IP address. That process answers at both addresses too, but may lack committed
+// entries. Most checks in this file keep it out. See docs/decisions/0015-addresses-in-a-table.md.
+
 import (
 	"context"
 	"errors"
-	"net"
-	"net/netip"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"yakt/raftlog/link"
-	"yakt/raftlog/quorum"
 )
 
-// A member may advertise another spelling of the address that the quorum has for it: a name for an IP
-// address, or a full name for a short one. It has not moved, so no operator has to admit it. It is
-// recognized by its process, which answers at both addresses. The quorum then records the advertised
-// one, as after a move.
-// See docs/decisions/0015-addresses-in-a-table.md.
-
-// otherAddressError is the failure of a call that has reached a node with the right ids, but with
-// another advertised address.
-type otherAddressError struct{ advertised string }
-
-func (e otherAddressError) Error() string { return "the node there advertises " + e.advertised }
-
-// isOtherSpelling reports whether the process that advertises an address is the member at its known one.
-func (b *Monitor) isOtherSpelling(ctx context.Context, own NodeState, id raft.ServerID, address string) bool {
-	// The known address of a member that has really moved may swallow packets. Its admission must not
-	// wait for that timeout, so only a recent call that has reached this node leads to further ones.
-	var reached otherAddressError
-	if !errors.As(b.get(id).err, &reached) || !sameAddress(reached.advertised, address) {
+// isOtherSpelling reports whether the process that advertises an address is the member at its known address.
+// It calls both addresses. own is the state of this node.
+func (m *Monitor) isOtherSpelling(ctx context.Context, own NodeState, id raft.ServerID, advertised string) bool {
+	// The known address of a member that has really moved may swallow packets. Its admission must not wait for that
+	// timeout. So this goes on only if the latest call to the known address has reached a node that advertises the
+	// new one.
+	reached, ok := errors.AsType[otherAddressError](m.record(id).outboundErr)
+	if !ok || !sameAddress(reached.advertised, advertised) {
 		return false
 	}
 
-	// A stale name in this node's DNS cache may lead to a copy that has got the member's IP address.
-	// So the other node must find itself at the known address too.
-	known := b.transport.Address(id)
-	atKnown, answer, err := b.ask(ctx, known, question{Back: true, Confirm: known})
-	if err != nil || answer == nil || !answer.Confirmed {
+	// The name may be stale in this node's DNS cache. So the other node must reach itself at the known address too.
+	known := m.transport.Address(id)
+	atKnown, resp, err := m.callAddress(ctx, known, request{NoCallback: true, ConfirmAddress: known})
+	if err != nil || resp == nil || !resp.AddressConfirmed {
 		return false
 	}
 
-	atAdvertised, _, err := b.call(ctx, id, address, question{Back: true})
+	atAdvertised, _, err := m.callServer(ctx, id, advertised, request{NoCallback: true})
 	if err != nil || atAdvertised.Process != atKnown.Process {
 		return false
 	}
 
-	// The name may be stale for both nodes. Then the settings of the copy still give it away.
-	return b.belongsToThisQuorum(ctx, own, answer.NodeState, id)
+	// The name may be stale for both nodes. Then the settings of a copy still give it away.
+	return m.belongsToThisQuorum(ctx, own, resp.NodeState, id)
 }
 
-// belongsToThisQuorum reports whether the node with the second card is set up for this node's quorum,
-// and not for a copy of it.
-func (b *Monitor) belongsToThisQuorum(ctx context.Context, own, its NodeState, id raft.ServerID) bool {
-	var itsMembers []string
-	for _, m := range its.Members {
-		if m.ID != id {
-			itsMembers = append(itsMembers, m.Address)
+// belongsToThisQuorum reports whether the node with an id and the state theirs is set up for this node's quorum, and
+// not for a copy of it. It goes by the controllers that the node's settings name, or without any by those in its log.
+func (m *Monitor) belongsToThisQuorum(ctx context.Context, own, theirs NodeState, id raft.ServerID) bool {
+	var theirMembers []string
+	for _, member := range theirs.Members {
+		if member.ID != id {
+			theirMembers = append(theirMembers, member.Address)
 		}
 	}
-	itsPeers := its.Listed
-	if len(itsPeers) == 0 {
-		itsPeers = itsMembers
+	theirPeers := theirs.ListedAddresses
+	if len(theirPeers) == 0 {
+		theirPeers = theirMembers
 	}
 
-	ownPeers := append([]string{b.Address}, own.Listed...)
-	for _, m := range own.Members {
-		ownPeers = append(ownPeers, m.Address)
+	ownQuorum := append([]string{m.config.Address}, own.ListedAddresses...)
+	for _, member := range own.Members {
+		ownQuorum = append(ownQuorum, member.Address)
 	}
-	if shareAnAddress(itsPeers, ownPeers) || b.anyLeadsToAMember(ctx, itsPeers) {
+	if shareAnAddress(theirPeers, ownQuorum) || m.anyLeadsToAMember(ctx, theirPeers) {
 		return true
 	}
 
-	// It names no controller that this node knows, but its list may only be outdated. The list of a copy
-	// names the members in its log once it has served, and until then the copy lacks the latest entries.
-	listIsOutdated := !shareAnAddress(itsPeers, itsMembers)
-	return listIsOutdated && b.hasAllCommittedEntries(ctx, own, its, id)
+	// The node names no controller that this one knows. It is a copy, or its settings are only outdated. Both kinds
+	// of copies show: if a copy has served in its own cluster, its log has the members that its settings name. If it
+	// has not, it lacks the latest entries.
+	settingsMatchItsLog := shareAnAddress(theirPeers, theirMembers)
+	if settingsMatchItsLog {
+		return false
+	}
+	return m.hasAllCommittedEntries(ctx, own, theirs, id)
 }
 
-// hasAllCommittedEntries reports whether the log of the node with the second card is shown to be complete.
-//
-// Without a leader, this node's own log is no measure. It may lack the same entries as a copy, and the two would
-// then elect a leader without them. Each committed entry is on one of any majority of the other voters.
-func (b *Monitor) hasAllCommittedEntries(ctx context.Context, own, its NodeState, id raft.ServerID) bool {
-	if !its.hasLogAsNewAs(own) {
+// hasAllCommittedEntries reports whether the log of the node with an id and the state theirs is shown to be complete.
+func (m *Monitor) hasAllCommittedEntries(ctx context.Context, own, theirs NodeState, id raft.ServerID) bool {
+	if !theirs.hasLogAsNewAs(own) {
 		return false
 	}
 	if own.Leader != "" {
 		return true
 	}
 
-	others, majority := b.others()
-	var voters []quorum.Peer
-	for _, m := range others {
-		if m.Voter && m.ID != id {
-			voters = append(voters, quorum.Peer{NodeID: nodeOf(m.ID), Addr: m.Address})
+	// Without a leader, this node's own log is no measure. It may lack the same entries as a copy, and the two would
+	// then elect a leader without them. So the log is compared with those of a majority that leaves out the node in
+	// question. Each committed entry is on at least one of them.
+	others, majority := m.otherMembers()
+	var thirdVoters []Member
+	for _, member := range others {
+		if member.Voter && member.ID != id {
+			thirdVoters = append(thirdVoters, member)
 		}
 	}
+	if len(thirdVoters) == 0 {
+		return true // In a quorum of two voters, each has all committed entries.
+	}
 
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2) // the other node waits for the result
+	ctx, cancel := context.WithTimeout(ctx, nestedCallTimeout)
 	defer cancel()
-	notAhead := 1 // this node
-	for i, r := range b.askAll(ctx, voters, question{Back: true}) {
-		isThatVoter := r.answer != nil && nodeOf(r.peer.From) == voters[i].NodeID
-		if isThatVoter && its.hasLogAsNewAs(r.answer.NodeState) {
-			notAhead++
+	results := m.callAll(ctx, asPeers(thirdVoters), request{NoCallback: true})
+
+	votersNotAhead := 1 // This node was compared above.
+	for i, result := range results {
+		isThatVoter := result.response != nil && nodeID(result.hello.From) == nodeID(thirdVoters[i].ID)
+		if isThatVoter && theirs.hasLogAsNewAs(result.response.NodeState) {
+			votersNotAhead++
 		}
 	}
-
-	// Of two voters, each has all committed entries.
-	return notAhead >= majority || len(voters) == 0
+	return votersNotAhead >= majority
 }
 
-// anyLeadsToAMember reports whether this process, or the known one of another member, answers at one of
-// some addresses.
-func (b *Monitor) anyLeadsToAMember(ctx context.Context, addresses []string) bool {
+// anyLeadsToAMember dials some addresses, and reports whether this process, or the known process of another member,
+// answers at one of them.
+func (m *Monitor) anyLeadsToAMember(ctx context.Context, addresses []string) bool {
 	var found atomic.Bool
-	var asking sync.WaitGroup
+	var calls sync.WaitGroup
 	for _, address := range addresses {
-		asking.Go(func() {
-			peer := b.identify(ctx, address)
-			isKnown := peer.Process == b.ProcessID || peer.Process == b.get(peer.From).process
-			if peer.Process != "" && isKnown {
+		calls.Go(func() {
+			hello := m.identify(ctx, address)
+			if hello.Process == "" {
+				return // The handshake has failed, or has not said which process answers.
+			}
+			if hello.Process == m.config.ProcessID || hello.Process == m.record(hello.From).process {
 				found.Store(true)
 			}
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	return found.Load()
-}
-
-// shareAnAddress reports whether two lists have an address in common, as far as that shows without DNS.
-func shareAnAddress(a, b []string) bool {
-	for _, address := range a {
-		same := func(other string) bool { return canonical(other) == canonical(address) }
-		if slices.ContainsFunc(b, same) {
-			return true
-		}
-	}
-	return false
-}
-
-// canonical returns the same text for the usual ways to write one host and port.
-func canonical(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return address
-	}
-
-	ip, err := netip.ParseAddr(host)
-	if err == nil {
-		host = ip.Unmap().String()
-	}
-	if host == "127.0.0.1" || host == "::1" {
-		host = "localhost"
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	return net.JoinHostPort(host, strings.TrimLeft(port, "0"))
-}
-
-// identify returns how the node at an address introduces itself, or an empty Hello after a failure. It
-// leaves time to answer a caller that waits for the result.
-func (b *Monitor) identify(ctx context.Context, address string) link.Hello {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
-	defer cancel()
-	peer, err := b.Node.Identify(ctx, address)
-	if err != nil {
-		return link.Hello{}
-	}
-	return peer
-}
-
-// runsOlderRelease reports whether a member has last answered in the handshake of an older release.
-func (b *Monitor) runsOlderRelease(id raft.ServerID) bool {
-	c := b.get(id)
-	return c.worked && c.err == nil && c.card == nil
-}
-
-// AwaitsNewAddress reports whether this node is Moving, and no leader has accepted it yet. A leader of
-// an older release that reaches this node under another spelling never corrects the log.
-func (b *Monitor) AwaitsNewAddress() bool {
-	return b.Moving() && !b.runsOlderRelease(b.Node.State().Leader)
 }
