@@ -1,5 +1,12 @@
 package controller
 
+// This file has the table of all APIs of Kafka's protocol that a node serves: their versions, the permission that they
+// need, and the function that answers. requests.go looks each request up here. There are three kinds of rows:
+//
+//   - A change has a plan, a pure function that decides on records and a response. The writer runs it.
+//   - A query answers from the published image of the metadata.
+//   - Anything else, such as a request that waits, has a handler of its own.
+
 import (
 	"cmp"
 	"context"
@@ -18,29 +25,33 @@ import (
 // api is one row of the table of APIs. It has either plan, or query, or begin.
 type api struct {
 	key, minVersion, maxVersion int16
-	forwardable                 bool // brokers may send it in an envelope, for their clients
-	neverWaits                  bool // the finish of begin never waits
+	// forwardable says that brokers may send the request in an envelope, for their clients (KIP-590).
+	forwardable bool
+	// neverWaits says that the finishFunc which begin returns does not block.
+	neverWaits bool
 
 	// permission is the operation on the cluster that a caller needs for any such request. If it is 0,
-	// the function below checks the permissions, or the response reveals and changes nothing.
+	// the row's own function checks the permissions, or the response reveals and changes nothing.
 	permission access.Operation
 	// refuse answers the whole request with one error.
 	refuse func(kmsg.Request, *plan.Refusal) kmsg.Response
 
 	// plan decides on a change.
 	plan func(*plan.View, kmsg.Request) plan.Result
-	// admit does what a change needs before the writer, and then submits or ends it.
+	// admit does what a change needs before the writer's queue, and then submits or ends it.
 	admit func(*Controller, writer.Operation)
 	// query answers from the published image.
 	query func(*query.Context, kmsg.Request) kmsg.Response
-	// begin serves everything else, such as a request that waits. See Controller.Begin.
+	// begin serves everything else. It runs in the order in which the requests of a connection arrive, and
+	// leaves any waiting to the function that it returns. See Controller.Begin.
 	begin func(*Controller, context.Context, access.Caller, kmsg.Request) finishFunc
 }
 
-// finishFunc returns the answer to a request that has begun. It may wait for it.
+// finishFunc returns the answer to a request that has begun. It may wait for it. After an error the
+// connection is closed.
 type finishFunc func() (answer, error)
 
-// answer is the response to a request.
+// answer is the response to a request, with what an envelope or a wait for the brokers needs beside it.
 type answer struct {
 	response kmsg.Response
 	// notController reports that only the active controller can serve the request, and that it is
@@ -50,19 +61,28 @@ type answer struct {
 	end int64
 }
 
+// supports reports whether a version of the API is served.
+func (row *api) supports(version int16) bool {
+	return row.minVersion <= version && version <= row.maxVersion
+}
+
 // answer returns the answer to a request whose operation has ended.
-func (row *api) answer(req kmsg.Request, o writer.Outcome) answer {
-	if r := o.Refusal(); r != nil {
-		return answer{response: row.refuse(req, r), notController: r.Err == kerr.NotController}
+func (row *api) answer(req kmsg.Request, outcome writer.Outcome) answer {
+	refusal := outcome.Refusal()
+	if refusal != nil {
+		return answer{response: row.refuse(req, refusal), notController: refusal.Err == kerr.NotController}
 	}
-	return answer{response: o.Response, end: o.End}
+	return answer{response: outcome.Response, end: outcome.End}
 }
 
 // apis is the table of APIs by key. The node advertises nothing else.
 var apis = map[int16]*api{}
 
-func init() { // a variable's initial value could not refer to envelope, which reads the table
-	for _, row := range []*api{
+// init fills the table. It cannot be the initial value of apis, because one row refers to envelope, which
+// reads the table.
+func init() {
+	// Each row begins with the lowest and the highest version. The type of its function's request gives the key.
+	rows := []*api{
 		twoPhaseAPI(4, 18, fetch).needs(access.ClusterAction),
 		handlerAPI(0, 13, metadata).withoutWaiting(),
 		handlerAPI(0, 6, findCoordinator).withoutWaiting(),
@@ -114,57 +134,69 @@ func init() { // a variable's initial value could not refer to envelope, which r
 		handlerAPI(0, 1, addVoter).forwarded().needs(access.Alter),
 		handlerAPI(0, 0, removeVoter).forwarded().needs(access.Alter),
 		changeAPI(0, 0, plan.UnregisterController, refuseRequest).forwarded().needs(access.Alter),
-	} {
+	}
+
+	for _, row := range rows {
 		apis[row.key] = row
 		versions = append(versions, query.APIVersion{Key: row.key, Min: row.minVersion, Max: row.maxVersion})
 	}
 	slices.SortFunc(versions, func(a, b query.APIVersion) int { return cmp.Compare(a.Key, b.Key) })
+
 	isVote := func(v query.APIVersion) bool { return v.Key == kmsg.Vote.Int16() }
 	versionsWithoutVote = slices.DeleteFunc(slices.Clone(versions), isVote)
 }
 
-// changeAPI returns the row of an API that changes metadata.
-func changeAPI[Q kmsg.Request, R kmsg.Response](
-	min, max int16, decide func(*plan.View, Q) plan.Result, refuse func(Q, *plan.Refusal) R,
+// changeAPI returns the row of an API that changes metadata. decide is its plan, and refuse builds the
+// response if the whole request fails. Its requests wait in the clients' share of the writer's queue.
+func changeAPI[Req kmsg.Request, Resp kmsg.Response](
+	minVersion, maxVersion int16, decide func(*plan.View, Req) plan.Result, refuse func(Req, *plan.Refusal) Resp,
 ) *api {
-	row := newAPI[Q](min, max)
-	row.plan = func(v *plan.View, req kmsg.Request) plan.Result { return decide(v, req.(Q)) }
+	row := newAPI[Req](minVersion, maxVersion)
+	row.plan = func(v *plan.View, req kmsg.Request) plan.Result { return decide(v, req.(Req)) }
 	row.admit = admitClient
-	row.refuse = func(req kmsg.Request, r *plan.Refusal) kmsg.Response { return refuse(req.(Q), r) }
+	row.refuse = func(req kmsg.Request, r *plan.Refusal) kmsg.Response { return refuse(req.(Req), r) }
 	return row
 }
 
 // queryAPI returns the row of an API that reads metadata.
-func queryAPI[Q kmsg.Request](min, max int16, respond func(*query.Context, Q) kmsg.Response) *api {
-	row := newAPI[Q](min, max)
-	row.query = func(q *query.Context, req kmsg.Request) kmsg.Response { return respond(q, req.(Q)) }
+func queryAPI[Req kmsg.Request](minVersion, maxVersion int16, respond func(*query.Context, Req) kmsg.Response) *api {
+	row := newAPI[Req](minVersion, maxVersion)
+	row.query = func(q *query.Context, req kmsg.Request) kmsg.Response { return respond(q, req.(Req)) }
 	return row
 }
 
-// handlerAPI returns the row of an API that is neither a plan nor a query alone, and does all its work
-// when it finishes.
-func handlerAPI[Q kmsg.Request](
-	min, max int16, serve func(*Controller, context.Context, access.Caller, Q) (answer, error),
+// handlerAPI returns the row of an API that is neither a plan nor a query alone. Nothing happens when such
+// a request arrives. serve does all the work once the response is wanted, and may wait.
+func handlerAPI[Req kmsg.Request](
+	minVersion, maxVersion int16, serve func(*Controller, context.Context, access.Caller, Req) (answer, error),
 ) *api {
-	return twoPhaseAPI(min, max, func(c *Controller, ctx context.Context, from access.Caller, req Q) finishFunc {
+	begin := func(c *Controller, ctx context.Context, from access.Caller, req Req) finishFunc {
 		return func() (answer, error) { return serve(c, ctx, from, req) }
-	})
+	}
+	return twoPhaseAPI(minVersion, maxVersion, begin)
 }
 
-// twoPhaseAPI is serving for an API that does a part of its work in the order of arrival.
-func twoPhaseAPI[Q kmsg.Request](
-	min, max int16, begin func(*Controller, context.Context, access.Caller, Q) finishFunc,
+// twoPhaseAPI is handlerAPI for an API that does a part of its work in the order of arrival. begin does
+// that part, and returns a function for the rest.
+func twoPhaseAPI[Req kmsg.Request](
+	minVersion, maxVersion int16, begin func(*Controller, context.Context, access.Caller, Req) finishFunc,
 ) *api {
-	row := newAPI[Q](min, max)
+	row := newAPI[Req](minVersion, maxVersion)
 	row.begin = func(c *Controller, ctx context.Context, from access.Caller, req kmsg.Request) finishFunc {
-		return begin(c, ctx, from, req.(Q))
+		return begin(c, ctx, from, req.(Req))
 	}
 	return row
 }
 
-func newAPI[Q kmsg.Request](min, max int16) *api {
-	var req Q // nil has a key, too
-	return &api{key: req.Key(), minVersion: min, maxVersion: max, refuse: refuseRequest[kmsg.Request]}
+// newAPI returns a row for the requests of type Req, which cannot answer them yet.
+func newAPI[Req kmsg.Request](minVersion, maxVersion int16) *api {
+	var req Req // Even a nil pointer to a request knows its key.
+	return &api{
+		key:        req.Key(),
+		minVersion: minVersion,
+		maxVersion: maxVersion,
+		refuse:     refuseRequest[kmsg.Request],
+	}
 }
 
 // needs sets the operation on the cluster that a caller needs for any such request.
@@ -173,23 +205,30 @@ func (row *api) needs(permission access.Operation) *api {
 	return row
 }
 
+// admittedBy replaces admitClient as the way of a change into the writer's queue.
 func (row *api) admittedBy(admit func(*Controller, writer.Operation)) *api {
 	row.admit = admit
 	return row
 }
 
+// forwarded allows brokers to send the request in an envelope.
 func (row *api) forwarded() *api {
 	row.forwardable = true
 	return row
 }
 
+// withoutWaiting declares that the handler of the API never blocks.
 func (row *api) withoutWaiting() *api {
 	row.neverWaits = true
 	return row
 }
 
-// versions lists the APIs in the order of their keys.
-var versions, versionsWithoutVote []query.APIVersion
+var (
+	// versions lists all APIs with their versions, in the order of their keys.
+	versions []query.APIVersion
+	// versionsWithoutVote is that list without the API Vote. See versionsFor.
+	versionsWithoutVote []query.APIVersion
+)
 
 // Versions returns the supported APIs with their versions, in the order of their keys.
 func Versions() []query.APIVersion { return slices.Clone(versions) }

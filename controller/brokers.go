@@ -1,5 +1,12 @@
 package controller
 
+// This file admits the requests that brokers send for themselves (KIP-631): heartbeats, changes of an ISR, requests for
+// producer ids, and assignments of replicas to directories. It runs on the goroutine of the connection, before the
+// writer's queue. Each request is evidence that its broker lives, which package liveness (Controller.brokers) collects.
+//
+// A broker "waits" if it has committed records that this log lacks, as after a restore from an old backup. It then
+// cannot follow the log (docs/decisions/0027-no-broker-halts.md).
+
 import (
 	"context"
 	"fmt"
@@ -16,30 +23,36 @@ import (
 	"yakt/controller/query"
 )
 
-// confirmationsPerSession is the number of times in a session that a majority must confirm the leader of a
-// steady heartbeat. So a deposed leader responds for at most a tenth of a session.
+// confirmationsPerSession is how often in one session timeout a majority must confirm this node as the
+// leader, if it is to answer heartbeats without the writer. So a deposed leader responds for at most a
+// tenth of a session.
 const confirmationsPerSession = 10
 
 // admitHeartbeat answers a heartbeat that changes nothing, and passes any other one to the writer.
 func admitHeartbeat(c *Controller, op writer.Operation) {
 	req := op.Request.(*kmsg.BrokerHeartbeatRequest)
-	op.Done = c.brokers.TrackRequest(op.Ctx, req.BrokerID, req.BrokerEpoch, true, op.Done)
-	if resp := c.steadyHeartbeat(op.Ctx, req, op.Caller.Host, op.Arrived); resp != nil {
+	const isHeartbeat = true
+	op.Done = c.brokers.TrackRequest(op.Ctx, req.BrokerID, req.BrokerEpoch, isHeartbeat, op.Done)
+
+	resp := c.steadyHeartbeat(op.Ctx, req, op.Caller.Host, op.Arrived)
+	if resp != nil {
 		op.Done(writer.Outcome{Response: resp})
 		return
 	}
+
 	if c.refuseUnlessActive(op) {
 		return
 	}
 	op.Source = c.sourceOf(op.Caller, c.shareOf(req))
 
-	// Only the writer releases the hold, so nothing that could panic stands between these two lines.
+	// The hold sends later heartbeats of the broker through the writer too, so that they cannot overtake this
+	// one. Only the writer releases it, so nothing that could panic stands between these two lines.
 	op.Done = c.brokers.Hold(req.BrokerID, op.Done)
 	c.writer.Submit(&op)
 }
 
-// steadyHeartbeat notes a heartbeat. If it changes nothing, the response is returned at once.
-// Otherwise the result is nil, and the writer must decide.
+// steadyHeartbeat renews the session of a heartbeat's sender. If the heartbeat changes nothing else, it
+// returns the response. Otherwise the result is nil, and the writer must decide.
 //
 // The response waits neither for the writer nor for a majority, so a deposed leader may give it
 // once more. No broker loses its session because of that, see
@@ -51,32 +64,46 @@ func (c *Controller) steadyHeartbeat(
 	if term == 0 {
 		return nil
 	}
-	b, ok := c.Image().Broker(req.BrokerID)
-	if !ok || b.Epoch != req.BrokerEpoch {
-		if req.WantShutdown && c.observers.IsWaiting(req.BrokerID, now) { // its registration is among the lost records
+
+	broker, ok := c.Image().Broker(req.BrokerID)
+	if !ok || broker.Epoch != req.BrokerEpoch {
+		// The registration of a waiting broker may be among the lost records. It must be able to stop all the same.
+		if req.WantShutdown && c.observers.IsWaiting(req.BrokerID, now) {
 			return shutDownNowResponse(req)
 		}
 		return nil
 	}
-	held := c.brokers.Heartbeat(ctx, b, req, host, now)
-	if held || !c.log.Confirmed(c.settings.SessionTimeout/confirmationsPerSession) || !c.leads(term) {
+
+	held := c.brokers.Heartbeat(ctx, broker, req, host, now)
+	if held {
+		return nil // An operation in the writer may still change this broker.
+	}
+
+	// A deposed leader that went on responding would keep the broker from the new one, where its session ends.
+	if !c.log.Confirmed(c.settings.SessionTimeout/confirmationsPerSession) || !c.leads(term) {
 		return nil
 	}
-	// This image is newer than the last operation that held the broker.
+
+	// The image is loaded again, so that it is newer than the last operation that held the broker.
 	return plan.SteadyHeartbeat(&plan.View{Image: c.Image(), Sessions: c.brokers}, req)
 }
 
 // shutDownNowResponse returns the response that ends the controlled shutdown of a broker at once.
 func shutDownNowResponse(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.IsFenced, resp.ShouldShutdown = true, true
+	resp.IsFenced = true
+	resp.ShouldShutdown = true
 	return resp
 }
 
-// admitBroker admits a request that names the epoch of its broker.
+// admitBroker passes a request other than a heartbeat to the writer. The request names the epoch of the
+// broker that has sent it.
 func admitBroker(c *Controller, op writer.Operation) {
 	id, epoch := brokerEpochOf(op.Request)
-	op.Done = c.brokers.TrackRequest(op.Ctx, id, epoch, false, op.Done)
+	const isHeartbeat = false
+	op.Done = c.brokers.TrackRequest(op.Ctx, id, epoch, isHeartbeat, op.Done)
+
+	// The operator may still continue from a newer log, which would not know of a change for a waiting broker.
 	if c.observers.FromWaitingBroker(op.Request, op.Arrived) {
 		op.Done(writer.Outcome{Err: errNotController})
 		return
@@ -84,17 +111,20 @@ func admitBroker(c *Controller, op writer.Operation) {
 	c.submit(op, c.shareOf(op.Request))
 }
 
-// shareOf returns the share of a request that names the epoch of its broker. Listeners without
-// authentication cannot tell a broker from any other client, so the right epoch is enough.
+// shareOf returns the share of the writer's time for a request that names the epoch of its broker.
+// Listeners without authentication cannot tell a broker from any other client, so the right epoch is
+// enough for the brokers' share.
 func (c *Controller) shareOf(req kmsg.Request) fair.Share {
 	id, epoch := brokerEpochOf(req)
-	if b, ok := c.Image().Broker(id); !ok || b.Epoch != epoch {
+	broker, ok := c.Image().Broker(id)
+	if !ok || broker.Epoch != epoch {
 		return writer.ShareJoining
 	}
 	return writer.ShareBrokers
 }
 
-// brokerEpochOf returns the broker and the epoch that a request names as its sender.
+// brokerEpochOf returns the broker and the epoch that a request names as its sender. It panics for a
+// request that has no such fields.
 func brokerEpochOf(req kmsg.Request) (id int32, epoch int64) {
 	switch r := req.(type) {
 	case *kmsg.BrokerHeartbeatRequest:
@@ -109,66 +139,76 @@ func brokerEpochOf(req kmsg.Request) (id int32, epoch int64) {
 	panic("controller: " + kmsg.NameForKey(req.Key()) + " names no broker epoch")
 }
 
-// noteRefusal takes the refusal of any request, and keeps those that shut a broker out.
+// noteRefusal takes the refusal of any request, and remembers it for RefusedBrokers if it shuts a broker
+// out of the cluster. That is the case for a registration, and for a broker's Fetch of the metadata log.
 func (c *Controller) noteRefusal(from access.Caller, req kmsg.Request, refusal *plan.Refusal) {
 	var id int32
 	switch req := req.(type) {
 	case *kmsg.BrokerRegistrationRequest:
 		id = req.BrokerID
 	case *kmsg.FetchRequest:
-		if id = observers.ReplicaID(req); !observers.IsKafkaNode(from) {
+		if !observers.IsKafkaNode(from) {
 			return
 		}
+		id = observers.ReplicaID(req)
 	default:
 		return
 	}
-	if refusal == errNotController || refusal == errNotAvailable {
+
+	onlyRedirects := refusal == errNotController || refusal == errNotAvailable
+	if !onlyRedirects {
+		c.brokers.Refuse(id, from.Host, refusal)
+	}
+}
+
+// noteOtherCluster counts a Fetch as a refusal of its broker if it names another cluster. Such a broker
+// never gets as far as its registration.
+func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest) {
+	if req.ClusterID == nil || *req.ClusterID == c.clusterID {
 		return
 	}
-	c.brokers.Refuse(id, from.Host, refusal)
+
+	message := fmt.Sprintf(
+		"This is cluster %s, not %.40s; connect the broker to its own controllers.", c.clusterID, *req.ClusterID)
+	c.noteRefusal(from, req, &plan.Refusal{Err: kerr.InconsistentClusterID, Message: message})
 }
 
-// noteOtherCluster notes a Fetch that names another cluster. Such a broker never gets as far as its registration.
-func (c *Controller) noteOtherCluster(from access.Caller, req *kmsg.FetchRequest) {
-	if req.ClusterID != nil && *req.ClusterID != c.clusterID {
-		c.noteRefusal(from, req, &plan.Refusal{Err: kerr.InconsistentClusterID, Message: fmt.Sprintf(
-			"This is cluster %s, not %.40s; connect the broker to its own controllers.", c.clusterID, *req.ClusterID)})
-	}
-}
-
-// RefusedBrokers returns those that this node has refused lately, unless their id has registered since.
+// RefusedBrokers returns the brokers that this node has refused lately, unless their id has registered since.
 func (c *Controller) RefusedBrokers() (all []query.RefusedBroker) { return c.brokers.RefusedBrokers() }
 
-// HasBrokers reports whether this process has had a heartbeat, or a broker has registered at this offset or
-// later. An older registration shows nothing: a backup has unfenced brokers too.
+// HasBrokers reports whether this process has had a heartbeat, or a broker has registered at the offset
+// since or later. An older registration shows nothing: a backup has unfenced brokers too.
 func (c *Controller) HasBrokers(since int64) bool {
-	for b := range c.Image().Brokers() {
-		if b.Epoch >= since {
+	for broker := range c.Image().Brokers() {
+		if broker.Epoch >= since { // A broker's epoch is the offset of its registration.
 			return true
 		}
 	}
 	return c.brokers.HeardAny()
 }
 
-// BrokerAccounts returns the account of each registered broker, or nil unless this node is the
-// active controller.
+// BrokerAccounts returns, for each registered broker, whether it serves and what shows that. It returns
+// nil unless this node is the active controller.
 func (c *Controller) BrokerAccounts() map[int32]query.Account {
 	if !c.Active() {
 		return nil
 	}
-	all, now := map[int32]query.Account{}, c.clock()
-	for b := range c.Image().Brokers() {
-		all[b.ID] = c.brokers.Describe(b, now)
+
+	now := c.clock()
+	accounts := map[int32]query.Account{}
+	for broker := range c.Image().Brokers() {
+		accounts[broker.ID] = c.brokers.Describe(broker, now)
 	}
-	return all
+	return accounts
 }
 
-// SilentBrokers returns true for the brokers that the image takes for active, although they do not
-// serve or are unknown. BrokerAccounts has the reasons.
+// SilentBrokers maps each registered broker to whether it is silent. That means that the image takes it
+// for active, although it does not serve, or that is unknown. BrokerAccounts has the reasons.
 func (c *Controller) SilentBrokers() map[int32]bool {
-	silent, now := map[int32]bool{}, c.clock()
-	for b := range c.Image().Brokers() {
-		silent[b.ID] = b.Active() && !c.brokers.Condition(b, now).Serves()
+	now := c.clock()
+	silent := map[int32]bool{}
+	for broker := range c.Image().Brokers() {
+		silent[broker.ID] = broker.Active() && !c.brokers.Condition(broker, now).Serves()
 	}
 	return silent
 }

@@ -1,5 +1,9 @@
 package controller
 
+// This file lets a client follow the metadata without Kafka's protocol. It asks for the changes since a time, and gets
+// the time for its next request with them. A time names a position in the log, because the timestamps of the batches
+// increase. Package changes finds that position and reads the records.
+
 import (
 	"context"
 	"errors"
@@ -14,10 +18,13 @@ import (
 // Change is one committed record. Control records, the marks of metadata transactions and the
 // records of an aborted transaction are not changes.
 type Change struct {
-	Offset    int64
-	Timestamp int64          // of its batch, in milliseconds since the Unix epoch
-	Record    records.Record // read only
-	Version   int16          // of the record's encoding
+	Offset int64
+	// Timestamp is that of the record's batch, in milliseconds since the Unix epoch.
+	Timestamp int64
+	// Record must not be modified.
+	Record records.Record
+	// Version is the version of the record's encoding.
+	Version int16
 }
 
 // Changes are the committed changes since a time, in order.
@@ -28,12 +35,16 @@ type Changes struct {
 	// All yields the changes. It reads them from the log meanwhile, because a thousand slow clients
 	// may ask for the same ones. An error comes last. ErrCompacted means that a new snapshot has
 	// replaced the rest of the log.
-	All   iter.Seq2[Change, error]
-	Since int64 // the time of the request
-	Next  int64 // the time for the next request
-	More  bool  // there are more changes, for which this response had no room
+	All iter.Seq2[Change, error]
+	// Since is the time that the request has named.
+	Since int64
+	// Next is the time that the next request should name.
+	Next int64
+	// More says that there are further changes, for which this response had no room.
+	More bool
 }
 
+// noChanges is the value of Changes.All that yields nothing.
 func noChanges(func(Change, error) bool) {}
 
 // MaxChanges limits the records of one response. It may have a few more, because a batch is never
@@ -54,22 +65,33 @@ func (c *Controller) ChangesSince(ctx context.Context, timestampMs int64, maxRec
 	if maxRecords <= 0 || maxRecords > MaxChanges {
 		maxRecords = MaxChanges
 	}
+	if timestampMs <= 0 {
+		return c.wholeState(), nil
+	}
+
 	for {
 		img := c.Image()
-		if timestampMs <= 0 {
-			return Changes{Image: img, All: noChanges, Next: img.Timestamp()}, nil
-		}
-		start := c.log.StartOffset()
+		startBefore := c.log.StartOffset()
 		found, err := c.changesBetween(ctx, img, timestampMs, maxRecords)
-		switch {
-		case err == nil:
+		if err == nil {
 			return found, nil
-		case errors.Is(err, ErrCompacted):
-			timestampMs = 0
-		case ctx.Err() != nil || c.log.StartOffset() <= start:
+		}
+		if errors.Is(err, ErrCompacted) {
+			return c.wholeState(), nil
+		}
+
+		// If a snapshot has moved the start of the log during the read, that may be the cause. So try again.
+		retry := ctx.Err() == nil && c.log.StartOffset() > startBefore
+		if !retry {
 			return Changes{}, fmt.Errorf("controller: changes since %d: %w", timestampMs, err)
-		} // otherwise the log start has moved during the read, so try again
+		}
 	}
+}
+
+// wholeState returns the published image, for a client whose state no changes in the log can bring up to date.
+func (c *Controller) wholeState() Changes {
+	img := c.Image()
+	return Changes{Image: img, All: noChanges, Next: img.Timestamp()}
 }
 
 // changesBetween returns the changes after a time and up to an image.
@@ -80,20 +102,22 @@ func (c *Controller) changesBetween(
 	if err := c.WaitFor(ctx, img.EndOffset()); err != nil {
 		return Changes{}, err
 	}
-	found, err := c.timeline.Find(ctx, img, after, maxRecords)
-	switch {
-	case err != nil:
+
+	extent, err := c.timeline.Find(ctx, img, after, maxRecords)
+	if err != nil {
 		return Changes{}, err
-	case found == nil:
+	}
+	if extent == nil {
 		return Changes{All: noChanges, Next: img.Timestamp()}, nil
 	}
+
 	all := func(yield func(Change, error) bool) {
-		err := c.timeline.Read(found, func(offset, timestamp int64, r records.Record, version int16) bool {
-			return yield(Change{offset, timestamp, r, version}, nil)
+		err := c.timeline.Read(extent, func(offset, timestamp int64, r records.Record, version int16) bool {
+			return yield(Change{Offset: offset, Timestamp: timestamp, Record: r, Version: version}, nil)
 		})
 		if err != nil {
 			yield(Change{}, err)
 		}
 	}
-	return Changes{All: all, Since: after, Next: found.Next, More: found.More}, nil
+	return Changes{All: all, Since: after, Next: extent.Next, More: extent.More}, nil
 }

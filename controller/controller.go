@@ -1,8 +1,10 @@
-// Package controller answers every request and plans all changes of the metadata. One node is the
-// active controller; the others stand by. The replicated log behind it is an interface, Log.
+// Package controller answers every request and plans all changes of the metadata, as Kafka's
+// QuorumController does (KIP-631). One node is the active controller; the others stand by. The replicated
+// log behind it is an interface, Log.
 //
 // A request arrives on any goroutine. requests.go finds its row in the table of apis.go, and checks
-// permissions.go. A query is answered from the published image, and a change goes to the writer. One
+// permissions.go. A query is answered from the published image, an immutable copy of the committed
+// metadata. A change goes to the writer, which plans it: it decides on the records and the response. One
 // goroutine, the run loop, drives the writer, leadership.go and maintenance.go.
 //
 // This package connects the parts below internal, each of which owns its state: writer has the queue
@@ -16,12 +18,9 @@ package controller
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/access"
 	"yakt/controller/image"
@@ -34,122 +33,77 @@ import (
 	"yakt/controller/internal/writer"
 	"yakt/controller/plan"
 	"yakt/records"
-	"yakt/records/histogram"
 )
-
-// Config has the settings of a Controller.
-type Config struct {
-	NodeID         int32
-	ListenerName   string // of the first listener, by which controllers reach each other
-	HideController bool   // see query.Context
-	Settings       plan.Settings
-	Clock          func() time.Time // nil: the wall clock
-	Rand           *rand.Rand       // nil: seeded at random; only the run loop uses it
-	Logger         *slog.Logger     // nil: no log
-	// Lease is how long this node acts as the leader after a majority has last confirmed it. 0: for as
-	// long as the log says that it leads.
-	Lease time.Duration
-	// MaxBatch limits the bytes of one operation in a batch. A larger operation becomes a metadata
-	// transaction. 0: 8 MiB.
-	MaxBatch int
-	// OnPanic is told when the plan of a caller's request panics, or a request inside an Envelope. That
-	// request then gets UNKNOWN_SERVER_ERROR. It runs before the stack is unwound, so it can call
-	// debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
-	OnPanic func(request, principal, host string, value any)
-	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
-	// [Controller.Unused]. It gets a description of that node, and must not block. Optional.
-	OlderCluster func(node string)
-	// StoreWaiting gets the ends of the brokers' logs that are of another history, whenever they
-	// change. Waiting is its last argument from before the start. Both are optional.
-	StoreWaiting func(map[int32]records.SnapshotID)
-	Waiting      map[int32]records.SnapshotID
-	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
-	// a client. With nil, clients have to turn to a broker themselves.
-	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
-	// ProbeBroker opens a TCP connection to a listener of a broker and closes it without sending
-	// anything. It must not block. It calls done later, with the IP address and port that accepted,
-	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
-	// fenced only at the end of its session.
-	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
-	// PingRegistered calls answered later if a broker answers at one of its listeners; a proxy or another broker
-	// must not count. It must not block. Without it and PingBroker, a broker has one session to find a new active
-	// controller.
-	PingRegistered func(ctx context.Context, b *image.Broker, answered func())
-	// PingBroker is used if PingRegistered is nil. It gets only the listeners, so it cannot check who answers.
-	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
-	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
-	// With nil, the balancer works by counts.
-	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	// AskDisks does the same without any partition. With nil, the brokers' disks are not watched.
-	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
-	// AskOffsets sends ListOffsets to a broker in the same way. With nil, the balancer trusts an ISR once
-	// it has been steady for a while.
-	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
-}
-
-// ping returns the function that pings a broker, or nil.
-func (cfg Config) ping() func(context.Context, *image.Broker, func()) {
-	if cfg.PingRegistered != nil || cfg.PingBroker == nil {
-		return cfg.PingRegistered
-	}
-	return func(ctx context.Context, b *image.Broker, answered func()) {
-		cfg.PingBroker(ctx, liveness.Endpoints(b), answered)
-	}
-}
 
 // Controller is the controller of one node. Any goroutine may call its methods, except Step and
 // Tick.
 type Controller struct {
+	// These fields do not change after New and Attach. Config explains most of them.
 	nodeID         int32
-	listenerName   string
-	ownEndpoints   []records.VoterEndpoint
-	ownVoter       atomic.Pointer[records.Voter] // this node, which never changes; nil: not known yet
-	hideController bool
 	clusterID      string
-	logger         *slog.Logger
-	onPanic        func(request, principal, host string, value any)
-	clock          func() time.Time
-	log            Log
-	logReader      shared.Reader // of the log
-	timeline       changes.Timeline
-	largeResponses fair.Gate // for large responses
-	encodedTopics  shared.Topics
+	listenerName   string
+	hideController bool
 	settings       *plan.Settings
-	writer         *writer.Writer
-	brokers        *liveness.Tracker
-	observers      *observers.Server
-	producerIDs    producerIDs
-	referrals      *referrals.Referrals
-	activeTerm     atomic.Int32 // the term in which this node is the active controller; 0: it is not
-	lease          lease
-	quorumChange   sync.Mutex   // held during a change of the quorum
-	busyNanos      atomic.Int64 // nanoseconds in which the run loop has worked
-	balancing      balancing
-	directWaits    atomic.Int32 // see maxDirectWaits
+	logger         *slog.Logger
+	clock          func() time.Time
+	onPanic        func(request, principal, host string, value any)
+	log            Log
+	// ownEndpoints are the endpoints that this process registers. It is nil if it does not register.
+	ownEndpoints []records.VoterEndpoint
 
-	// The run loop alone uses these.
-	tasks            []*periodicTask // of the present term
-	reportingVoters  bool
-	failedActivation failedActivation
+	// writer plans all changes one after another, and publishes the image of the committed ones.
+	writer *writer.Writer
+	// brokers has the evidence that each broker lives, and fences those that do not.
+	brokers *liveness.Tracker
+	// observers answers the nodes that fetch the log without a vote, such as brokers.
+	observers *observers.Server
+	// referrals gets a request to a broker if only a broker can create its topic.
+	referrals *referrals.Referrals
+	// balancing connects the balancer, which moves replicas and leaders, to the writer.
+	balancing balancing
+	// producerIDs has the ids that this node can give to idempotent producers.
+	producerIDs producerIDs
+	// timeline finds the changes since a time in the log.
+	timeline changes.Timeline
 
-	stop    context.CancelFunc
+	// logReader lets responses share the bytes that they read from the log.
+	logReader shared.Reader
+	// encodedTopics lets responses share the encoded form of each topic.
+	encodedTopics shared.Topics
+	// largeResponses makes large responses take turns in being built, which limits their memory.
+	largeResponses fair.Gate
+
+	// activeTerm is the leader epoch in which this node is the active controller. It is 0 on a standby.
+	activeTerm atomic.Int32
+	// lease limits how long this node acts as the leader without a confirmation by a majority.
+	lease lease
+	// ownVoter caches raft's entry for this node, which never changes. It is nil until that is known.
+	ownVoter atomic.Pointer[records.Voter]
+	// quorumChange is held while a voter is added or removed.
+	quorumChange sync.Mutex
+	// directWaits counts the responses that want to wait for the brokers. See maxDirectWaits.
+	directWaits atomic.Int32
+	// busyNanos is the time in which the run loop has worked, in nanoseconds.
+	busyNanos atomic.Int64
+
+	// stop ends the run loop. It is nil unless Start was called.
+	stop context.CancelFunc
+	// running has the goroutines that Close waits for.
 	running sync.WaitGroup
+
+	// Only the run loop uses the fields below.
+
+	// tasks has the periodic tasks of the present term.
+	tasks []*periodicTask
+	// reportingVoters says that a KRaftVoters record is on its way to the log.
+	reportingVoters bool
+	// failedActivation delays the next attempt to become the active controller.
+	failedActivation failedActivation
 }
 
 // New returns a controller without a log. Call Start or Attach next.
 func New(cfg Config) *Controller {
-	if cfg.Clock == nil {
-		cfg.Clock = time.Now
-	}
-	if cfg.Rand == nil {
-		cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.MaxBatch == 0 {
-		cfg.MaxBatch = records.MaxBatchBytes
-	}
+	cfg.setDefaults()
 	c := &Controller{
 		nodeID:         cfg.NodeID,
 		listenerName:   cfg.ListenerName,
@@ -159,87 +113,157 @@ func New(cfg Config) *Controller {
 		clock:          cfg.Clock,
 		settings:       &cfg.Settings,
 	}
-	c.lease.duration = cfg.Lease
-	c.lease.expire()
-	c.observers = observers.New(observers.Config{
-		NodeID: cfg.NodeID, Reader: &c.logReader, Clock: cfg.Clock, Logger: cfg.Logger,
-		Node: observers.Node{
-			Image: c.Image, Active: c.Active, Leads: c.leads, Voters: c.voters, VoterEndpoint: c.voterEndpoint,
-		},
-		SessionTimeout: cfg.Settings.SessionTimeout, ConfirmedWithin: cfg.Settings.SessionTimeout / confirmationsPerSession,
-		StoreWaiting: cfg.StoreWaiting, Waiting: cfg.Waiting, OlderCluster: cfg.OlderCluster,
-	})
-	if self := cfg.Settings.Self; self != nil {
-		c.ownEndpoints = plan.ControllerRecord(self).VoterEndpoints()
+	if c.settings.Self != nil {
+		c.ownEndpoints = plan.ControllerRecord(c.settings.Self).VoterEndpoints()
 	}
-	c.balancing.sizes.Ask, c.balancing.sizes.AskOffsets = cfg.AskLogDirs, cfg.AskOffsets
+
+	c.lease.duration = cfg.Lease
+	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
+
+	c.balancing.sizes.Ask = cfg.AskLogDirs
+	c.balancing.sizes.AskOffsets = cfg.AskOffsets
 	c.balancing.sizes.AskDisks = cfg.AskDisks
 	c.balancing.preview = make(chan struct{}, 1)
-	c.brokers = liveness.New(liveness.Config{
-		SessionTimeout: cfg.Settings.SessionTimeout, Clock: cfg.Clock, Logger: cfg.Logger,
-		Observers: c.observers, Active: c.Active, Probe: cfg.ProbeBroker, Ping: cfg.ping(),
-	})
-	c.writer = writer.New(writer.Config{
-		Logger: cfg.Logger, Clock: cfg.Clock, Rand: cfg.Rand, Settings: c.settings, MaxBatch: cfg.MaxBatch,
-		Sessions: c.viewOfBrokers, ChangeSession: c.brokers.ChangeSession,
-		Refused: c.noteRefusal, Planned: c.noteChanges, Hurry: c.observers.Hurry, OnPanic: cfg.OnPanic,
-	})
+
+	// The order matters: the tracker of brokers uses the observers, and the writer uses both.
+	c.observers = c.newObservers(&cfg)
+	c.brokers = c.newBrokerTracker(&cfg)
+	c.writer = c.newWriter(&cfg)
 	c.brokers.Attach(c.writer)
-	c.referrals = referrals.New(referrals.Config{
-		Authorizer: cfg.Settings.Authorizer, Clock: cfg.Clock, Logger: cfg.Logger, AskBroker: cfg.AskBroker,
-		Plaintext: func(from access.Caller) bool { return c.listenerOf(from).protocol == 0 },
-	})
-	if cfg.Settings.ControllerIDs == nil {
+	c.referrals = c.newReferrals(&cfg)
+
+	if c.settings.ControllerIDs == nil {
 		c.settings.ControllerIDs = c.isController
 	}
 	return c
 }
 
+func (c *Controller) newObservers(cfg *Config) *observers.Server {
+	return observers.New(observers.Config{
+		NodeID: cfg.NodeID,
+		Reader: &c.logReader,
+		Clock:  cfg.Clock,
+		Logger: cfg.Logger,
+		Node: observers.Node{
+			Image:         c.Image,
+			Active:        c.Active,
+			Leads:         c.leads,
+			Voters:        c.voters,
+			VoterEndpoint: c.voterEndpoint,
+		},
+		SessionTimeout:  cfg.Settings.SessionTimeout,
+		ConfirmedWithin: cfg.Settings.SessionTimeout / confirmationsPerSession,
+		StoreWaiting:    cfg.StoreWaiting,
+		Waiting:         cfg.Waiting,
+		OlderCluster:    cfg.OlderCluster,
+	})
+}
+
+func (c *Controller) newBrokerTracker(cfg *Config) *liveness.Tracker {
+	return liveness.New(liveness.Config{
+		SessionTimeout: cfg.Settings.SessionTimeout,
+		Clock:          cfg.Clock,
+		Logger:         cfg.Logger,
+		Observers:      c.observers,
+		Active:         c.Active,
+		Probe:          cfg.ProbeBroker,
+		Ping:           cfg.ping(),
+	})
+}
+
+func (c *Controller) newWriter(cfg *Config) *writer.Writer {
+	return writer.New(writer.Config{
+		Logger:        cfg.Logger,
+		Clock:         cfg.Clock,
+		Rand:          cfg.Rand,
+		Settings:      c.settings,
+		MaxBatch:      cfg.MaxBatch,
+		Sessions:      c.viewOfBrokers,
+		ChangeSession: c.brokers.ChangeSession,
+		Refused:       c.noteRefusal,
+		Planned:       c.noteChanges,
+		Hurry:         c.observers.Hurry,
+		OnPanic:       cfg.OnPanic,
+	})
+}
+
+func (c *Controller) newReferrals(cfg *Config) *referrals.Referrals {
+	return referrals.New(referrals.Config{
+		Authorizer: cfg.Settings.Authorizer,
+		Clock:      cfg.Clock,
+		Logger:     cfg.Logger,
+		AskBroker:  cfg.AskBroker,
+		Plaintext:  func(from access.Caller) bool { return c.listenerOf(from).protocol == protocolPlaintext },
+	})
+}
+
 // Attach connects the log and starts no run loop. The simulator uses it, and calls Step and Tick.
 func (c *Controller) Attach(log Log) {
 	c.log = log
+	c.clusterID = log.ClusterID()
+	c.settings.ClusterID = c.clusterID
+	c.timeline.Log = log
+	c.timeline.Reader = &c.logReader
 	c.writer.Attach(log)
-	c.clusterID, c.settings.ClusterID = log.ClusterID(), log.ClusterID()
-	c.timeline.Log, c.timeline.Reader = log, &c.logReader
 	c.observers.Attach(log)
-	c.balancing.sizes.Life, c.balancing.beside = context.Background(), func(round func()) { round() }
-	c.balancing.sizes.Beside = c.balancing.beside
+
+	// Without Start, the balancer's background work runs on the caller's goroutine, so that a simulation can
+	// be repeated.
+	runInline := func(work func()) { work() }
+	c.balancing.beside = runInline
+	c.balancing.sizes.Beside = runInline
+	c.balancing.sizes.Life = context.Background()
+
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
 }
 
 // Start connects the log and starts the run loop. Close ends it.
 func (c *Controller) Start(log Log) {
 	c.Attach(log)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
-	c.balancing.sizes.Life, c.balancing.beside = ctx, c.running.Go
-	c.balancing.sizes.Beside = func(collect func()) { go collect() } // a request may cause it during Close
+
+	// Close waits for a round of the balancer, but not for a collection of the brokers' sizes. A request may
+	// start one of those while Close is already waiting.
+	c.balancing.beside = c.running.Go
+	c.balancing.sizes.Beside = func(collect func()) { go collect() }
+	c.balancing.sizes.Life = ctx
+
 	c.running.Go(func() { c.run(ctx) })
 }
 
 // tickInterval is the time between two calls of Tick.
 const tickInterval = 100 * time.Millisecond
 
+// run is the run loop. It calls Step while the writer has work, and Tick at intervals, until ctx ends.
 func (c *Controller) run(ctx context.Context) {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
-	always := make(chan struct{})
-	close(always)
+
+	alwaysReady := make(chan struct{})
+	close(alwaysReady)
+
 	for {
-		next := c.writer.Woken()
-		woken := time.Now()
-		if c.Step() {
-			next = always // no work of the writer keeps the other cases from running
+		stepBegan := time.Now()
+		worked := c.Step()
+		c.busyNanos.Add(int64(time.Since(stepBegan)))
+
+		// After a Step that found work, the next one may follow at once. It still goes through the select, so
+		// that a busy writer keeps neither the ticks nor Close from running.
+		nextStep := c.writer.Woken()
+		if worked {
+			nextStep = alwaysReady
 		}
-		c.busyNanos.Add(int64(time.Since(woken)))
+
 		select {
 		case <-ctx.Done():
 			c.standDown()
 			return
 		case <-ticker.C:
 			c.Tick()
-		case <-next:
+		case <-nextStep:
 		}
 	}
 }
@@ -261,6 +285,7 @@ func (c *Controller) Image() *image.Image { return c.writer.Image() }
 // or the log closes.
 func (c *Controller) WaitFor(ctx context.Context, end int64) error {
 	for c.log.EndOffset() < end {
+		// Wait also returns when the leader changes, and the loop then waits again.
 		leader, epoch := c.log.Leader()
 		if err := c.log.Wait(ctx, end-1, leader, epoch); err != nil {
 			return err
@@ -279,7 +304,8 @@ func (c *Controller) ClusterID() string { return c.clusterID }
 func (c *Controller) NodeID() int32 { return c.nodeID }
 
 // Leader returns the active controller and the epoch of the metadata log. The id is -1 while it is
-// unknown, also on a node that has lost the leadership of this epoch.
+// unknown. It is also -1 on a node that has lost the leadership of this epoch or its lease, so that it does
+// not send clients to itself.
 func (c *Controller) Leader() (id int32, epoch int32) {
 	id, epoch = c.log.Leader()
 	if id == c.nodeID && !c.leads(epoch) {
@@ -294,38 +320,6 @@ func (c *Controller) Step() bool { return c.writer.Step() }
 
 // Tick does the periodic work. It must not overlap with Step.
 func (c *Controller) Tick() {
-	c.leadershipChanged()
+	c.leadershipChanged() // This makes up for a lost notification, and retries a failed activation.
 	c.maintain()
-}
-
-// Metrics describes the work of a Controller since its start. The image has everything else. Times
-// of histograms are in microseconds.
-type Metrics struct {
-	Active     bool
-	Waiting    int                     // operations in the writer's queue
-	Overloaded uint64                  // operations refused because the queue was full
-	Queued     histogram.Values        // from the arrival of an operation to its plan
-	Processed  histogram.Values        // from there until its records are committed
-	Busy       time.Duration           // the run loop was working
-	Heartbeats map[int32]time.Duration // time since the last one of each broker; nil unless active
-	Expired    uint64                  // broker sessions that ended without a heartbeat
-	Crashed    uint64                  // brokers fenced within their session, because their process had ended
-	Observers  int                     // brokers and other nodes that fetch the log
-	Restored   uint64                  // checkpoints loaded
-	Elections  image.Elections         // since the start, on any node
-}
-
-// Metrics returns the present values.
-func (c *Controller) Metrics() Metrics {
-	w := &c.writer.Counters
-	m := Metrics{
-		Active: c.Active(), Waiting: c.writer.Waiting(), Overloaded: w.Overloaded.Load(),
-		Queued: w.Queued.Values(), Processed: w.Processed.Values(), Busy: time.Duration(c.busyNanos.Load()),
-		Expired: c.brokers.Expired.Load(), Observers: c.observers.Count(), Restored: w.Restored.Load(),
-		Elections: image.Elections{Unclean: w.Unclean.Load(), FromELR: w.FromELR.Load()}, Crashed: c.brokers.FencedEarly.Load(),
-	}
-	if m.Active {
-		m.Heartbeats = c.brokers.Silences(c.clock())
-	}
-	return m
 }

@@ -1,5 +1,12 @@
 package controller
 
+// This file serves Envelope (KIP-590). A broker forwards a client's request in it, with the client's principal and
+// address. The inner request runs as if the client had sent it here, and the broker passes its response on.
+//
+// An envelope must not end the broker's connection. After a closed connection the broker would repeat the request until
+// its timeout, and the requests of all its other clients would wait behind it. So a request that is malformed, panics
+// or has a response that cannot be encoded gets an error in the envelope instead.
+
 import (
 	"context"
 	"encoding/binary"
@@ -16,31 +23,30 @@ import (
 	"yakt/controller/internal/writer"
 )
 
-// envelope serves Envelope v0 (KIP-590). A broker forwards a client's request in it, with the
-// client's principal and address. The inner request runs as if the client had sent it here. The
-// response to a change waits until the brokers have fetched it, because the client reads from them.
-//
-// A panic becomes an error of the envelope. After a closed connection the broker would repeat the
-// request until its timeout, and the requests of all its other clients would wait behind it.
+// envelope serves Envelope v0. It turns a panic in either phase of the inner request into an error of
+// the envelope.
 func envelope(c *Controller, ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finishFunc {
-	failed := func() (answer, error) {
+	answerPanic := func() (answer, error) {
 		return answer{response: refuseRequest(req, writer.ErrPanicked)}, nil
 	}
 
-	var opened finishFunc
-	if c.catchPanic(from, func() { opened = c.openEnvelope(ctx, from, req) }) {
-		return failed
+	var finish finishFunc
+	panicked := c.catchPanic(from, func() { finish = c.openEnvelope(ctx, from, req) })
+	if panicked {
+		return answerPanic
 	}
 
 	return func() (a answer, err error) {
-		if c.catchPanic(from, func() { a, err = opened() }) {
-			return failed()
+		panicked := c.catchPanic(from, func() { a, err = finish() })
+		if panicked {
+			return answerPanic()
 		}
 		return a, err
 	}
 }
 
-// catchPanic does a part of the work for an envelope, and reports whether it has caught a panic.
+// catchPanic does a part of the work for an envelope, and reports whether it has caught a panic. Without
+// Config.OnPanic it catches none.
 func (c *Controller) catchPanic(broker access.Caller, work func()) (caught bool) {
 	if c.onPanic != nil {
 		defer func() {
@@ -57,55 +63,96 @@ func (c *Controller) catchPanic(broker access.Caller, work func()) (caught bool)
 }
 
 // openEnvelope begins the request inside an envelope.
-func (c *Controller) openEnvelope(ctx context.Context, from access.Caller, req *kmsg.EnvelopeRequest) finishFunc {
+func (c *Controller) openEnvelope(ctx context.Context, broker access.Caller, req *kmsg.EnvelopeRequest) finishFunc {
 	resp := req.ResponseKind().(*kmsg.EnvelopeResponse)
-	refuse := func(e *kerr.Error, err error) finishFunc {
-		c.logger.Warn("envelope refused", "broker", from.Host, "err", err)
-		resp.ErrorCode = e.Code
+
+	client, inner, refusal := unpackEnvelope(broker, req)
+	if refusal != nil {
+		c.logger.Warn("envelope refused", "broker", broker.Host, "err", refusal.cause)
+		resp.ErrorCode = refusal.err.Code
 		return func() (answer, error) { return answer{response: resp}, nil }
 	}
-	principal, token, err := decodePrincipal(req.RequestPrincipal)
-	if err != nil {
-		return refuse(kerr.PrincipalDeserializationFailure, err)
-	}
-	host, ok := netip.AddrFromSlice(req.ClientHostAddress)
-	if !ok {
-		return refuse(kerr.InvalidRequest, fmt.Errorf("the client's address has %d bytes", len(req.ClientHostAddress)))
-	}
-	inner, err := decodeForwarded(req.RequestData)
-	if err != nil {
-		return refuse(kerr.UnsupportedVersion, err)
-	}
-	if !apis[inner.request.Key()].forwardable {
-		return refuse(kerr.InvalidRequest, fmt.Errorf("%s cannot be forwarded", kmsg.NameForKey(inner.request.Key())))
-	}
-	client := access.Caller{
-		Principal: principal, TokenAuthenticated: token, Host: host.String(), ClientID: inner.clientID,
-		Listener: from.Listener, Port: from.Port, Forwarder: from.Host, ForwarderPrincipal: from.Principal,
-	}
-	finish, _ := c.begin(ctx, client, inner.request)
+
+	finishInner, _ := c.begin(ctx, client, inner.request)
 	return func() (answer, error) {
-		a, err := finish()
-		switch {
-		case err != nil:
+		a, err := finishInner()
+		if err != nil {
 			return answer{}, err
-		case a.notController:
-			resp.ErrorCode = kerr.NotController.Code
-		default:
-			c.observers.AwaitBrokers(ctx, a.end, brokerIDOf(from))
-			resp.ResponseData = inner.encode(a.response)
-			if resp.ResponseData == nil {
-				// A closed connection would make the broker repeat the request, ahead of those of other clients.
-				c.logger.Warn("forwarded response cannot be encoded",
-					"broker", from.Host, "api", kmsg.NameForKey(inner.request.Key()))
-				resp.ErrorCode = kerr.UnknownServerError.Code
-			}
 		}
-		return answer{response: &envelopeResponse{resp, a.response}}, nil
+
+		if a.notController {
+			// The broker learns only from the envelope that it has to look for the active controller.
+			resp.ErrorCode = kerr.NotController.Code
+		} else {
+			// The client reads from the brokers, so the response to a change waits until they have fetched it.
+			c.observers.AwaitBrokers(ctx, a.end, brokerIDOf(broker))
+			c.putIntoEnvelope(resp, inner, a.response, broker.Host)
+		}
+		return answer{response: &envelopeResponse{EnvelopeResponse: resp, inner: a.response}}, nil
 	}
 }
 
-// envelopeResponse also has the response to the client, so that its errors count in the metrics.
+// envelopeRefusal says why the request in an envelope does not run.
+type envelopeRefusal struct {
+	// err is what the broker is told.
+	err *kerr.Error
+	// cause has the details for the controller's log.
+	cause error
+}
+
+// unpackEnvelope returns the client for whom a broker has sent an envelope, and the client's request.
+func unpackEnvelope(
+	broker access.Caller, req *kmsg.EnvelopeRequest,
+) (client access.Caller, inner *forwardedRequest, refusal *envelopeRefusal) {
+	principal, usedToken, err := decodePrincipal(req.RequestPrincipal)
+	if err != nil {
+		return access.Caller{}, nil, &envelopeRefusal{kerr.PrincipalDeserializationFailure, err}
+	}
+
+	host, ok := netip.AddrFromSlice(req.ClientHostAddress)
+	if !ok {
+		cause := fmt.Errorf("the client's address has %d bytes", len(req.ClientHostAddress))
+		return access.Caller{}, nil, &envelopeRefusal{kerr.InvalidRequest, cause}
+	}
+
+	inner, err = decodeForwarded(req.RequestData)
+	if err != nil {
+		return access.Caller{}, nil, &envelopeRefusal{kerr.UnsupportedVersion, err}
+	}
+	key := inner.request.Key()
+	if !apis[key].forwardable {
+		cause := fmt.Errorf("%s cannot be forwarded", kmsg.NameForKey(key))
+		return access.Caller{}, nil, &envelopeRefusal{kerr.InvalidRequest, cause}
+	}
+
+	client = access.Caller{
+		Principal:          principal,
+		TokenAuthenticated: usedToken,
+		Host:               host.String(),
+		ClientID:           inner.clientID,
+		Listener:           broker.Listener,
+		Port:               broker.Port,
+		Forwarder:          broker.Host,
+		ForwarderPrincipal: broker.Principal,
+	}
+	return client, inner, nil
+}
+
+// putIntoEnvelope encodes the response to a forwarded request into that of its envelope. If it cannot be
+// encoded, the envelope gets an error.
+func (c *Controller) putIntoEnvelope(
+	outer *kmsg.EnvelopeResponse, inner *forwardedRequest, resp kmsg.Response, brokerHost string,
+) {
+	outer.ResponseData = inner.encode(resp)
+	if outer.ResponseData == nil {
+		c.logger.Warn("forwarded response cannot be encoded",
+			"broker", brokerHost, "api", kmsg.NameForKey(inner.request.Key()))
+		outer.ErrorCode = kerr.UnknownServerError.Code
+	}
+}
+
+// envelopeResponse is the response to an envelope. It also keeps the response to the client, so that
+// the errors in that one count in the metrics.
 type envelopeResponse struct {
 	*kmsg.EnvelopeResponse
 	inner kmsg.Response
@@ -114,7 +161,7 @@ type envelopeResponse struct {
 // Forwarded returns the response to the client.
 func (r *envelopeResponse) Forwarded() kmsg.Response { return r.inner }
 
-// forwardedRequest is a request inside an envelope:
+// forwardedRequest is a request inside an envelope. There it has the usual header of a request:
 //
 //	┌───────┬─────────┬───────────────┬─────────────────────┬──────────────┬──────┐
 //	│ key   │ version │ correlation   │ client id           │ tags         │ body │
@@ -133,65 +180,86 @@ const maxString = math.MaxInt16
 
 // decodeForwarded decodes the request in an envelope. It refuses what package wire would refuse in a
 // request that was sent directly.
-func decodeForwarded(b []byte) (*forwardedRequest, error) {
-	r := kbin.Reader{Src: b}
-	key, version := r.Int16(), r.Int16()
-	f := &forwardedRequest{correlationID: r.Int32()}
-	if id := r.NullableString(); id != nil {
-		f.clientID = *id
-	}
-	if !r.Ok() {
+func decodeForwarded(data []byte) (*forwardedRequest, error) {
+	reader := kbin.Reader{Src: data}
+	key := reader.Int16()
+	version := reader.Int16()
+	f := &forwardedRequest{correlationID: reader.Int32()}
+	clientID := reader.NullableString()
+	if !reader.Ok() {
 		return nil, errShortHeader
 	}
+	if clientID != nil {
+		f.clientID = *clientID
+	}
+
 	row, ok := apis[key]
-	if !ok || version < row.minVersion || version > row.maxVersion {
+	if !ok || !row.supports(version) {
 		return nil, fmt.Errorf("%s v%d is not supported", kmsg.NameForKey(key), version)
 	}
 	f.request = kmsg.RequestForKey(key)
 	f.request.SetVersion(version)
+
+	// Only the API and its version tell whether the header ends with tagged fields.
 	if f.request.IsFlexible() {
-		kmsg.SkipTags(&r)
+		kmsg.SkipTags(&reader)
 	}
-	if !r.Ok() {
+	if !reader.Ok() {
 		return nil, errShortHeader
 	}
-	if err := f.request.ReadFrom(r.Src); err != nil {
+
+	body := reader.Src
+	if err := f.request.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode %s v%d: %w", kmsg.NameForKey(key), version, err)
 	}
-
-	// kmsg decodes a string that is too long, but cannot encode it. No response could repeat it.
-	if len(r.Src) > maxString && f.request.AppendTo(make([]byte, 0, len(r.Src))) == nil {
+	if hasOverlongString(f.request, len(body)) {
 		return nil, fmt.Errorf("%s v%d contains a string of more than %d bytes", kmsg.NameForKey(key), version, maxString)
 	}
 	return f, nil
 }
 
+// hasOverlongString reports whether a request, which was decoded from size bytes, has a string of more
+// than maxString bytes. kmsg decodes such a string, but cannot encode it. No response could repeat it.
+func hasOverlongString(req kmsg.Request, size int) bool {
+	if size <= maxString {
+		return false
+	}
+	encoded := req.AppendTo(make([]byte, 0, size))
+	return encoded == nil
+}
+
 // encode returns the response with its header, as the broker sends it to the client. It returns nil if
 // the response cannot be encoded.
 func (f *forwardedRequest) encode(resp kmsg.Response) []byte {
-	out := binary.BigEndian.AppendUint32(nil, uint32(f.correlationID))
+	header := binary.BigEndian.AppendUint32(nil, uint32(f.correlationID))
 	if resp.IsFlexible() {
-		out = append(out, 0)
+		header = append(header, 0) // The header has no tagged fields.
 	}
-	return resp.AppendTo(out)
+	return resp.AppendTo(header)
 }
 
 var errPrincipal = errors.New("the principal does not have the form of Apache's default principal builder")
 
 // decodePrincipal decodes a principal as Apache's default principal builder encodes it: version 0
 // (int16), type, name, a flag for delegation tokens, tags. The flag tells that the client logged in
-// with a token. A certificate without a subject gives an empty name.
-func decodePrincipal(b []byte) (principal string, token bool, err error) {
-	r := kbin.Reader{Src: b}
-	version := r.Int16()
-	kind, name := r.CompactString(), r.CompactString()
-	token = r.Bool()
-	kmsg.SkipTags(&r)
-	if err := r.Complete(); err != nil || version != 0 || kind == "" {
+// with a token.
+func decodePrincipal(data []byte) (principal string, usedToken bool, err error) {
+	reader := kbin.Reader{Src: data}
+	version := reader.Int16()
+	kind := reader.CompactString()
+	name := reader.CompactString()
+	usedToken = reader.Bool()
+	kmsg.SkipTags(&reader)
+	if err := reader.Complete(); err != nil {
+		return "", false, errPrincipal
+	}
+
+	// The name may be empty, as it is for a certificate without a subject.
+	if version != 0 || kind == "" {
 		return "", false, errPrincipal
 	}
 	if len(kind) > maxString || len(name) > maxString {
 		return "", false, errPrincipal
 	}
-	return kind + ":" + name, token, nil
+	return kind + ":" + name, usedToken, nil
 }

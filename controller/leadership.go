@@ -1,7 +1,12 @@
 package controller
 
+// This file makes a node the active controller when raft elects it, and a standby again when it loses the leadership.
+// Between the election and the first request lies the activation, in which the writer catches up with the log and opens
+// the new epoch. A term is the same number as Kafka's leader epoch.
+//
+// The run loop makes these transitions. Any goroutine may ask whether the node leads.
+
 import (
-	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -13,27 +18,27 @@ import (
 // kraftVersion is the finalized kraft.version. Since version 1 the log holds the voters (KIP-853).
 const kraftVersion = 1
 
-// leadershipChanged compares the state of the log with that of the writer. It reads the state each
-// time, because notifications may be lost or repeated.
+// leadershipChanged activates this node or lets it stand down, so that the writer follows the log's
+// leadership. It reads the log's state each time, because notifications may be lost or repeated.
 func (c *Controller) leadershipChanged() {
-	w := c.writer
 	term, leading := c.log.Leading()
 	switch {
-	case leading && term != w.Term():
-		since := c.clock().Sub(c.failedActivation.at)
-		if term == c.failedActivation.term && since >= 0 && since < c.failedActivation.backoff {
+	case leading && term != c.writer.Term():
+		if c.failedActivation.blocksRetry(term, c.clock()) {
 			return
 		}
-		c.standDown()
+		c.standDown() // The writer may still be in an earlier term of this node.
 		c.activate(term)
-	case !leading && w.Term() != 0:
+
+	case !leading && c.writer.Term() != 0:
 		c.standDown()
-	case leading && w.Active():
-		c.reportVoters()
+
+	case leading && c.writer.Active():
+		c.reportVoters() // The log also notifies of a change of the voters.
 	}
 }
 
-// activate makes this node the active controller of the term for which it is elected.
+// activate begins to make this node the active controller of the term for which it is elected.
 func (c *Controller) activate(term int32) {
 	c.logger.Info("elected; taking over", "epoch", term)
 	c.writer.Activate(term, c.openingRecords, func(err error) {
@@ -45,93 +50,117 @@ func (c *Controller) activate(term int32) {
 	})
 }
 
-// openingRecords returns the control records that open an epoch. Beside LeaderChange they are KRaftVersion
-// and KRaftVoters, if the log lacks them or has other values.
+// openingRecords returns the control records that open an epoch. The first is LeaderChange. KRaftVersion
+// and KRaftVoters follow if the log lacks them or has other values.
 func (c *Controller) openingRecords() []records.ControlRecord {
 	head := c.writer.Head()
 	voters := c.raftVoters(head)
-	ids := make([]int32, 0, len(voters))
-	for _, v := range voters {
-		ids = append(ids, v.ID)
+
+	voterIDs := make([]int32, 0, len(voters))
+	for _, voter := range voters {
+		voterIDs = append(voterIDs, voter.ID)
 	}
-	slices.Sort(ids)
-	out := []records.ControlRecord{
-		&records.LeaderChange{LeaderID: c.nodeID, Voters: ids, GrantingVoters: []int32{c.nodeID}},
+	slices.Sort(voterIDs)
+
+	recs := []records.ControlRecord{
+		&records.LeaderChange{LeaderID: c.nodeID, Voters: voterIDs, GrantingVoters: []int32{c.nodeID}},
 	}
 	if head.KRaftVersion() != kraftVersion {
-		out = append(out, &records.KRaftVersion{Version: kraftVersion})
+		recs = append(recs, &records.KRaftVersion{Version: kraftVersion})
 	}
 	if !sameVoters(head.Voters(), voters) {
-		out = append(out, &records.KRaftVoters{Voters: voters})
+		recs = append(recs, &records.KRaftVoters{Voters: voters})
 	}
-	return out
+	return recs
 }
 
-// maxActivationBackoff limits the pause between two attempts to activate. Each attempt may leave a
-// LeaderChange in the log.
+// maxActivationBackoff limits the back-off between two attempts to activate. There is a back-off because
+// each attempt may leave a LeaderChange in the log.
 const maxActivationBackoff = 10 * time.Second
 
-// failedActivation is the latest attempt that failed.
+// failedActivation describes the latest attempt to activate that has failed.
 type failedActivation struct {
-	term    int32
-	at      time.Time
-	backoff time.Duration // before the next attempt
+	term int32
+	at   time.Time
+	// backoff is how long the next attempt in the same term has to wait.
+	backoff time.Duration
 }
 
-// activationFailed lets a later tick try again, as long as this node is elected. The pause doubles
-// each time.
+// blocksRetry reports whether an attempt in a term still has to wait. A clock that goes back ends the wait.
+func (f *failedActivation) blocksRetry(term int32, now time.Time) bool {
+	elapsed := now.Sub(f.at)
+	return term == f.term && elapsed >= 0 && elapsed < f.backoff
+}
+
+// activationFailed lets a later tick try again, as long as this node is elected. The back-off begins at
+// one tick, and doubles with each failure in the same term.
 func (c *Controller) activationFailed(term int32, err error) {
-	if c.failedActivation.term != term {
-		c.failedActivation = failedActivation{term: term, backoff: tickInterval / 2}
+	backoff := tickInterval
+	if c.failedActivation.term == term {
+		backoff = min(2*c.failedActivation.backoff, maxActivationBackoff)
 	}
-	c.failedActivation.at, c.failedActivation.backoff = c.clock(), min(2*c.failedActivation.backoff, maxActivationBackoff)
-	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", c.failedActivation.backoff, "err", err)
+
+	c.failedActivation = failedActivation{term: term, at: c.clock(), backoff: backoff}
+	c.logger.Warn("takeover failed; trying again", "epoch", term, "pause", backoff, "err", err)
 }
 
-// activated lets requests reach the writer. Each unfenced broker gets a full session.
+// activated sets up the state of a new term, and then lets requests reach the writer.
 func (c *Controller) activated() {
 	w := c.writer
 	now := c.clock()
-	unfenced := c.brokers.Activate(now)
-	c.balancing.balancer.Store(balance.New(w.Head(), now, cmp.Or(c.settings.ReplicaLagTime, defaultLagTime)))
+
+	// Each unfenced broker gets a full session, since this node has not seen its earlier heartbeats.
+	numUnfenced := c.brokers.Activate(now)
+
+	lagTime := c.settings.ReplicaLagTime
+	if lagTime == 0 {
+		lagTime = defaultLagTime
+	}
+	c.balancing.balancer.Store(balance.New(w.Head(), now, lagTime))
 	c.tasks = c.periodicTasks(now)
+
 	c.activeTerm.Store(w.Term())
-	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", unfenced)
+	c.logger.Info("now the active controller", "epoch", w.Term(), "offset", w.Head().EndOffset(), "brokers", numUnfenced)
 	c.reportVoters()
 }
 
-// standDown ends the work as active controller. Waiting requests get NOT_CONTROLLER now, and
-// requests in flight get their response when their batch settles.
+// standDown ends the work as active controller. Waiting requests get NOT_CONTROLLER now. Requests whose
+// records are on their way get their response when the log reports the outcome.
 func (c *Controller) standDown() {
-	w := c.writer
-	if w.Active() {
-		c.logger.Info("no longer the active controller", "epoch", w.Term())
+	if c.writer.Active() {
+		c.logger.Info("no longer the active controller", "epoch", c.writer.Term())
 	}
+
 	c.activeTerm.Store(0)
 	c.balancing.balancer.Store(nil)
-	w.StandDown()
+	c.writer.StandDown()
 }
 
 // lease lets an elected node act as the leader only while a majority has recently confirmed it. The
 // log's own state is no evidence: while a disk hangs, the log cannot learn that it was deposed.
 type lease struct {
-	duration time.Duration                 // 0: the log's state is enough
-	expired  atomic.Pointer[chan struct{}] // closed and replaced when the confirmation is overdue
+	// duration is how long a confirmation counts. If it is 0, the log's state is enough.
+	duration time.Duration
+	// expired is closed, and replaced by a new channel, when the confirmation is overdue.
+	expired atomic.Pointer[chan struct{}]
 }
 
-// expire releases the requests that wait for the writer, so that their clients ask another node.
+// expire releases the requests that wait for the writer, so that their clients ask another node. The
+// first call only creates the channel.
 func (l *lease) expire() {
-	if old := l.expired.Swap(new(make(chan struct{}))); old != nil {
-		close(*old)
+	next := make(chan struct{})
+	previous := l.expired.Swap(&next)
+	if previous != nil {
+		close(*previous)
 	}
 }
 
-// confirmed reports whether this node, if it is elected, may act as the leader.
+// confirmed reports whether the lease allows this node, if it is elected, to act as the leader.
 func (c *Controller) confirmed() bool {
 	return c.lease.duration == 0 || c.log.Confirmed(c.lease.duration)
 }
 
-// leads reports whether this node still leads the epoch.
+// leads reports whether this node still leads the epoch, and has its lease.
 func (c *Controller) leads(epoch int32) bool {
 	term, leading := c.log.Leading()
 	return leading && term == epoch && c.confirmed()

@@ -1,5 +1,10 @@
 package controller
 
+// This file finds the endpoints of the controllers. A node has one or more listeners. Controllers reach each other by
+// the first one, and raft knows its address. Clients may use any of them, and learn the endpoints of that listener.
+// The active controller writes all endpoints of the voters into the log (KIP-853). It takes the additional ones from
+// the registrations of the controllers.
+
 import (
 	"slices"
 
@@ -9,79 +14,105 @@ import (
 	"yakt/records"
 )
 
-// A node has one or more listeners. Controllers reach each other by the first one, and raft knows
-// its address. Clients may use any of them, and learn the endpoints of that listener. The active
-// controller writes all endpoints of the voters into the log (KIP-853). It takes the further ones
-// from the registrations of the controllers.
+// protocolPlaintext is the number of the security protocol PLAINTEXT in Kafka's records.
+const protocolPlaintext = 0
 
 // listener is a listener of this node.
 type listener struct {
-	name       string
-	protocol   int16 // the number of its security protocol in records
-	additional bool  // not the first one
+	name string
+	// protocol is the number of its security protocol in Kafka's records.
+	protocol int16
+	// additional says that it is not the node's first listener. Another controller then counts only with an
+	// endpoint of the same name, whereas the first listeners of all controllers belong together.
+	additional bool
 }
 
 // listenerOf returns the listener that received a request, or the first one for requests of this
 // node itself and over HTTP.
 func (c *Controller) listenerOf(from access.Caller) listener {
-	first := listener{name: c.listenerName}
-	self := c.settings.Self
+	self := c.settings.Self // This node's registration lists its listeners.
 	if self == nil {
-		return first
+		return listener{name: c.listenerName, protocol: protocolPlaintext}
 	}
+
 	for i, l := range self.Listeners {
 		if l.Name == from.Listener {
-			return listener{l.Name, l.SecurityProtocol, i > 0}
+			return listener{name: l.Name, protocol: l.SecurityProtocol, additional: i > 0}
 		}
 	}
-	first.protocol = self.Listeners[0].SecurityProtocol
-	return first
+	return listener{name: c.listenerName, protocol: self.Listeners[0].SecurityProtocol}
 }
 
-// raftVoters returns the voters that raft knows. Their further endpoints come from an image.
+// raftVoters returns the voters that raft knows. Their additional endpoints come from their
+// registrations in an image.
 func (c *Controller) raftVoters(img *image.Image) []records.Voter {
 	voters := slices.Clone(c.log.Voters())
 	for i := range voters {
-		v := &voters[i]
-		registered, _ := img.Controller(v.ID)
-		if self := c.settings.Self; self != nil && v.ID == c.nodeID {
-			registered = plan.ControllerRecord(self) // also without a registration yet
-		}
-		if registered != nil && len(registered.EndPoints) > 1 {
-			v.Endpoints = withRegisteredEndpoints(v.Endpoints, registered)
+		voter := &voters[i]
+		registration := c.registrationOf(voter.ID, img)
+		if registration != nil && len(registration.EndPoints) > 1 {
+			voter.Endpoints = withRegisteredEndpoints(voter.Endpoints, registration)
 		}
 	}
 	return voters
 }
 
-// withRegisteredEndpoints returns the endpoints of a voter, and those of its registration with other names.
-func withRegisteredEndpoints(known []records.VoterEndpoint, registered *records.RegisterController) []records.VoterEndpoint {
+// registrationOf returns the registration of a controller, or nil. This node knows its own even before
+// the image has it.
+func (c *Controller) registrationOf(id int32, img *image.Image) *records.RegisterController {
+	if id == c.nodeID && c.settings.Self != nil {
+		return plan.ControllerRecord(c.settings.Self)
+	}
+	registration, _ := img.Controller(id)
+	return registration
+}
+
+// withRegisteredEndpoints returns the known endpoints of a voter, followed by those of its registration
+// that have other names.
+func withRegisteredEndpoints(
+	known []records.VoterEndpoint, registration *records.RegisterController,
+) []records.VoterEndpoint {
 	all := slices.Clone(known)
-	for _, e := range registered.VoterEndpoints() {
-		if !slices.ContainsFunc(known, func(k records.VoterEndpoint) bool { return k.Name == e.Name }) {
-			all = append(all, e)
+	for _, endpoint := range registration.VoterEndpoints() {
+		hasSameName := func(k records.VoterEndpoint) bool { return k.Name == endpoint.Name }
+		if !slices.ContainsFunc(known, hasSameName) {
+			all = append(all, endpoint)
 		}
 	}
 	return all
 }
 
-// voterEndpoint returns the endpoint of a voter on the listener that a caller uses.
+// voterEndpoint returns the endpoint of a voter on the listener that a caller uses. It prefers what raft
+// knows to the voters that the log has recorded, and caches this node's own entry.
 func (c *Controller) voterEndpoint(id int32, from access.Caller) (records.VoterEndpoint, bool) {
-	at := c.listenerOf(from)
-	if self := c.ownVoter.Load(); self != nil && id == c.nodeID {
-		return self.Endpoint(at.name, at.additional)
+	used := c.listenerOf(from)
+
+	self := c.ownVoter.Load()
+	if self != nil && id == c.nodeID {
+		return self.Endpoint(used.name, used.additional)
 	}
-	for i, voters := range [][]records.Voter{c.raftVoters(c.Image()), c.voters()} {
-		for _, v := range voters {
-			if v.ID != id {
-				continue
-			}
-			if id == c.nodeID && i == 0 { // a record may have an old address
-				c.ownVoter.Store(&v)
-			}
-			if e, ok := v.Endpoint(at.name, at.additional); ok {
-				return e, true
-			}
+
+	ofRaft := c.raftVoters(c.Image())
+	recorded := c.voters()
+
+	for _, voter := range ofRaft {
+		if voter.ID != id {
+			continue
+		}
+		if id == c.nodeID {
+			c.ownVoter.Store(&voter) // Only raft's entry is cached, because a record may have an old address.
+		}
+		if endpoint, ok := voter.Endpoint(used.name, used.additional); ok {
+			return endpoint, true
+		}
+	}
+
+	for _, voter := range recorded {
+		if voter.ID != id {
+			continue
+		}
+		if endpoint, ok := voter.Endpoint(used.name, used.additional); ok {
+			return endpoint, true
 		}
 	}
 	return records.VoterEndpoint{}, false

@@ -1,5 +1,9 @@
 package controller
 
+// This file has the contract between the controller and the replicated log, in both directions. Log is what the
+// controller asks of the log. Apply, Checkpoint and Restore are the state machine that the log calls in turn.
+// A checkpoint is Kafka's snapshot file (KIP-630).
+
 import (
 	"context"
 	"fmt"
@@ -15,12 +19,15 @@ import (
 //
 // Any goroutine may call the methods. A callback never runs inside the call that received it.
 //
-// A log may also have the method Full() bool. While it returns true, the disk has only its reserve
-// left, and the controller refuses the changes of users. While its method StartsWithOldVoters() bool
-// returns true, new observers wait.
+// A log may also have two optional methods:
+//
+//   - While Full() bool returns true, the disk has only its reserve left, and the controller refuses the
+//     changes of users.
+//   - While StartsWithOldVoters() bool returns true, new observers wait.
 type Log interface {
 	// ClusterID returns the id of the cluster.
 	ClusterID() string
+
 	// Append proposes a batch and returns at once. Batches keep the order of the calls. It calls
 	// done exactly once, in the same order:
 	//
@@ -32,6 +39,7 @@ type Log interface {
 	//
 	// The log stores authors beside the batch and does not read them.
 	Append(b records.Batch, authors []byte, done func(error))
+
 	// Barrier calls done(nil) after everything that was committed before the call is applied here.
 	// This node must still lead then.
 	Barrier(done func(error))
@@ -40,8 +48,9 @@ type Log interface {
 	// Confirmed reports whether a majority has confirmed, within this time, that this node leads.
 	// It neither waits nor asks.
 	Confirmed(within time.Duration) bool
+
 	// Leading returns the term that this node leads; ok is false if it does not lead. It returns
-	// the term from the election on, before the takeover.
+	// the term from the election on, before the controller is active.
 	Leading() (term int32, ok bool)
 	// Leader returns the leader and its epoch as one pair. The id is -1 while it is unknown.
 	Leader() (id int32, epoch int32)
@@ -50,6 +59,7 @@ type Log interface {
 	// Notify sets the function to call after each possible change of Leading, Leader or Voters.
 	// The log also calls it once at the beginning. It must not block.
 	Notify(func())
+
 	// StartOffset returns the first offset that Read can serve.
 	StartOffset() int64
 	// EndOffset returns the high watermark: the end of the committed and applied log.
@@ -64,9 +74,10 @@ type Log interface {
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
 	// EpochEnd returns the largest epoch up to the given one that has batches, and its end offset.
 	EpochEnd(epoch int32) (found int32, end int64, ok bool)
-	// LatestSnapshot and OldestSnapshot return the ids of stored checkpoints; ok is false without
-	// any.
+
+	// LatestSnapshot returns the id of the newest stored checkpoint; ok is false without any.
 	LatestSnapshot() (id records.SnapshotID, ok bool)
+	// OldestSnapshot returns the id of the oldest stored checkpoint; ok is false without any.
 	OldestSnapshot() (id records.SnapshotID, ok bool)
 	// OpenSnapshot opens a stored checkpoint. The error is fs.ErrNotExist if it is not stored.
 	OpenSnapshot(records.SnapshotID) (interface {
@@ -74,12 +85,13 @@ type Log interface {
 		io.Closer
 		Size() int64
 	}, error)
-	// Progress reports the position of each member of the quorum, while this node leads. Members
+
+	// Progress calls a function for each member of the quorum, while this node leads. Members
 	// are the voters, this node included, and the nodes that will vote once they have caught up.
 	//
 	// The member has all committed records below end. End is 0 until a response in this term
-	// reveals the position, and at least StartOffset from then on. A time is zero without such a
-	// response.
+	// reveals the position, and at least StartOffset from then on. answered is when the member last
+	// responded, and caughtUp when it last had the whole log. A time is zero without such a response.
 	Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time))
 	// AddVoter adds the node at an address to the quorum, and returns when that is committed. The
 	// node votes later, when it has caught up. The error is fs.ErrInvalid if a retry cannot
@@ -104,7 +116,9 @@ func (c *Controller) Checkpoint() (records.SnapshotID, func(io.Writer) error, er
 	img := c.writer.Applied()
 	id := records.SnapshotID{EndOffset: img.EndOffset(), Epoch: img.Epoch()}
 	now := c.clock().UnixMilli()
-	return id, func(w io.Writer) error { return img.WriteCheckpoint(w, now) }, nil
+
+	write := func(w io.Writer) error { return img.WriteCheckpoint(w, now) }
+	return id, write, nil
 }
 
 // Restore implements the state machine of the log. It replaces the image with that of a checkpoint.
@@ -113,6 +127,7 @@ func (c *Controller) Restore(id records.SnapshotID, checkpoint io.Reader) error 
 	if err != nil {
 		return fmt.Errorf("controller: restore checkpoint: %w", err)
 	}
+
 	c.writer.Restore(img)
 	c.logger.Info("checkpoint restored", "offset", id.EndOffset, "epoch", id.Epoch)
 	return nil

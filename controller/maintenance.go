@@ -1,5 +1,8 @@
 package controller
 
+// This file has what the active controller does by itself as time passes: it fences brokers whose session has ended,
+// runs the balancer, and queues periodic tasks for the writer. The run loop calls maintain at each tick.
+
 import (
 	"time"
 
@@ -9,91 +12,133 @@ import (
 	"yakt/records"
 )
 
-// maintain does the periodic work of the active controller.
+// maintain does the periodic work of the active controller. On a standby it only notes the tick.
 func (c *Controller) maintain() {
 	now := c.clock()
 	c.writer.Tick(now)
-	// Without a majority this node sends the brokers away, so their silence means nothing either.
-	unconfirmed := c.writer.Active() && !c.confirmed()
-	c.brokers.Tick(now, unconfirmed)
-	if unconfirmed {
+
+	// Without a majority this node sends the brokers away. Their silence then means nothing, so that time
+	// must not count against their sessions.
+	leaseExpired := c.writer.Active() && !c.confirmed()
+	c.brokers.Tick(now, leaseExpired)
+	if leaseExpired {
 		c.lease.expire()
-	}
-	if !c.writer.Active() || unconfirmed {
 		return
 	}
+	if !c.writer.Active() {
+		return
+	}
+
 	c.brokers.FenceDue(now)
 	c.balance(now)
 	for _, task := range c.tasks {
-		if !due(task.last, task.interval, now) || task.ready != nil && !task.ready(now) {
-			continue
-		}
-		task.last = now
-		if task.needed == nil || task.needed(now) {
-			c.writer.Schedule(&writer.Operation{Name: task.name, Plan: task.plan})
-		}
+		c.scheduleIfDue(task, now)
 	}
 }
 
 // periodicTask is an operation that the active controller runs at intervals.
 type periodicTask struct {
-	name     string
+	// name stands for the operation in logs, and as the author of its records.
+	name string
+	// interval is the time between two runs. If it is 0, the task never runs.
 	interval time.Duration
-	last     time.Time
-	plan     func(*plan.View) plan.Result
-	ready    func(now time.Time) bool // optional; false: the next tick asks again
-	needed   func(now time.Time) bool // optional; false: this interval has no operation
+	// last is when the present interval began. The zero time makes the task due at the next tick.
+	last time.Time
+	// plan decides on the records of one run.
+	plan func(*plan.View) plan.Result
+	// ready is optional. While it returns false, the task stays due, and each tick asks again.
+	ready func(now time.Time) bool
+	// needed is optional. If it returns false, the run is skipped, and the next interval begins.
+	needed func(now time.Time) bool
+}
+
+// scheduleIfDue queues the operation of a task if its interval has passed and it has something to do.
+func (c *Controller) scheduleIfDue(task *periodicTask, now time.Time) {
+	if !due(task.last, task.interval, now) {
+		return
+	}
+	if task.ready != nil && !task.ready(now) {
+		return
+	}
+
+	task.last = now
+	if task.needed == nil || task.needed(now) {
+		c.writer.Schedule(&writer.Operation{Name: task.name, Plan: task.plan})
+	}
 }
 
 // periodicTasks returns the tasks of a term that begins now.
 func (c *Controller) periodicTasks(now time.Time) []*periodicTask {
-	leaders := &periodicTask{name: "BalanceLeaders", interval: c.settings.LeaderImbalanceInterval, last: now}
-	leaders.plan = func(v *plan.View) plan.Result {
-		r := plan.BalanceLeaders(v)
-		if len(r.Records) == plan.MaxBalanced { // there may be more to move at the next tick
-			leaders.last = time.Time{}
+	// This one returns partitions to their preferred leaders, as auto.leader.rebalance.enable asks.
+	balanceLeaders := &periodicTask{
+		name:     "BalanceLeaders",
+		interval: c.settings.LeaderImbalanceInterval,
+		last:     now,
+	}
+	balanceLeaders.plan = func(v *plan.View) plan.Result {
+		result := plan.BalanceLeaders(v)
+		if len(result.Records) == plan.MaxBalanced {
+			balanceLeaders.last = time.Time{} // There may be more to move, so the next tick goes on.
 		}
-		return r
+		return result
 	}
-	return []*periodicTask{
-		leaders,
-		{name: "NoOp", interval: c.settings.MaxIdleInterval, plan: noOp, ready: c.isIdle},
-		{
-			name: "DelegationTokenExpiry", interval: c.settings.TokenCheckInterval,
-			last: now, // a node that leads briefly with its clock ahead must not remove valid tokens
-			plan: plan.RemoveExpiredTokens, needed: c.hasExpiredToken,
-		},
+
+	writeNoOp := &periodicTask{
+		name:     "NoOp",
+		interval: c.settings.MaxIdleInterval,
+		plan:     noOp,
+		ready:    c.isIdle,
 	}
+
+	// The first run waits a whole interval: a node that leads briefly with its clock ahead must not remove
+	// valid tokens.
+	expireTokens := &periodicTask{
+		name:     "DelegationTokenExpiry",
+		interval: c.settings.TokenCheckInterval,
+		last:     now,
+		plan:     plan.RemoveExpiredTokens,
+		needed:   c.hasExpiredToken,
+	}
+
+	return []*periodicTask{balanceLeaders, writeNoOp, expireTokens}
 }
 
-// due reports whether an interval has passed. One of 0 never passes. The system's clock measures
-// intervals monotonically, but Config.Clock may go back, and that ends the interval.
-func due(last time.Time, every time.Duration, now time.Time) bool {
-	return every > 0 && (now.Sub(last) >= every || now.Before(last))
+// due reports whether an interval has passed since last. An interval of 0 never passes.
+func due(last time.Time, interval time.Duration, now time.Time) bool {
+	if interval <= 0 {
+		return false
+	}
+
+	// The system's clock measures intervals monotonically, but Config.Clock may go back. That ends the interval.
+	clockWentBack := now.Before(last)
+	return clockWentBack || now.Sub(last) >= interval
 }
 
-// noOp writes a record without effect. The brokers' metrics show the age of the last record, so an
-// idle cluster would look cut off from its controllers (KIP-835).
+// noOp plans a record without effect. The brokers' metrics show the age of the last record, so without
+// it an idle cluster would look cut off from its controllers (KIP-835).
 func noOp(*plan.View) plan.Result {
 	return plan.Result{Records: []records.Record{new(records.NoOp)}}
 }
 
-// isIdle reports whether the log has got no record for its interval and a broker follows it.
+// isIdle reports whether the log needs a NoOp: it has got no record for metadata.max.idle.interval.ms, and
+// a broker follows it.
 func (c *Controller) isIdle(now time.Time) bool {
 	if !due(c.writer.Proposed(), c.settings.MaxIdleInterval, now) {
 		return false
 	}
-	for b := range c.writer.Head().Brokers() {
-		if !b.Fenced && !b.Manual() {
+
+	for broker := range c.writer.Head().Brokers() {
+		if !broker.Fenced && !broker.Manual() { // A manual broker has no process that could fetch.
 			return true
 		}
 	}
 	return false
 }
 
+// hasExpiredToken reports whether there is a delegation token to remove.
 func (c *Controller) hasExpiredToken(now time.Time) bool {
-	for t := range c.writer.Head().DelegationTokens() {
-		if image.TokenExpired(t, now) {
+	for token := range c.writer.Head().DelegationTokens() {
+		if image.TokenExpired(token, now) {
 			return true
 		}
 	}

@@ -1,5 +1,11 @@
 package controller
 
+// This file has the manual operations: changes that Kafka has no request for, and that HTTP offers. They take the same
+// way through the writer's queue as a client's request, and package plan decides on their records.
+//
+// Each method here returns once the change is committed. A refusal is part of the response. An error means that ctx
+// ended first. The change may still happen then.
+
 import (
 	"context"
 	"fmt"
@@ -12,10 +18,6 @@ import (
 	"yakt/controller/plan"
 	"yakt/records"
 )
-
-// Manual operations are changes that Kafka has no request for. HTTP offers them. Each method here
-// returns once the change is committed. An error means that ctx ended first. The change may still
-// happen then.
 
 // RegisterManually registers a broker that has no process.
 func (c *Controller) RegisterManually(
@@ -43,12 +45,13 @@ func (c *Controller) RetireBroker(ctx context.Context, from access.Caller, broke
 	return c.runManual(ctx, from, "UnregisterManually", planOf(plan.RetireBroker, broker))
 }
 
-// PlanElections returns the response and the records of a request that names its partitions, and
-// changes nothing. It checks no permission.
+// PlanElections returns the response and the records that an ElectLeaders request would have, and
+// changes nothing. The request must name its partitions. It checks no permission.
 func (c *Controller) PlanElections(
 	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest,
 ) (*kmsg.ElectLeadersResponse, []records.Record, error) {
-	planned, err := c.elect(ctx, from, "PlanElections", req, balance.Choices{}, true)
+	const dryRun = true
+	planned, err := c.elect(ctx, from, "PlanElections", req, balance.Choices{}, dryRun)
 	return planned.Response, planned.Records, err
 }
 
@@ -77,40 +80,58 @@ func (c *Controller) AllocateProducerIDsFor(
 // manualPlan decides on one step of a manual operation.
 type manualPlan func(*plan.View) (plan.ManualResponse, plan.Result)
 
-// planOf returns the first step of a manual operation.
-func planOf[Q any](decide func(*plan.View, Q) (plan.ManualResponse, plan.Result), req Q) manualPlan {
+// planOf binds a request to its plan, and so returns the first step of a manual operation.
+func planOf[Req any](decide func(*plan.View, Req) (plan.ManualResponse, plan.Result), req Req) manualPlan {
 	return func(v *plan.View) (plan.ManualResponse, plan.Result) { return decide(v, req) }
 }
 
-// runManual runs an operation with all its steps, and waits for the commit.
+// manualSteps keeps the response of a manual operation while the writer runs its steps, since the writer
+// itself knows only responses of Kafka's protocol.
+type manualSteps struct {
+	// response is that of the latest step. Only the run loop uses it until the operation has ended.
+	response plan.ManualResponse
+}
+
+// forWriter returns a step in the form that the writer runs. The steps after it get that form in turn.
+func (s *manualSteps) forWriter(step manualPlan) func(*plan.View) plan.Result {
+	return func(v *plan.View) plan.Result {
+		response, result := step(v)
+		s.response = response
+		if response.Rest != nil {
+			result.Rest = s.forWriter(response.Rest)
+		}
+		return result
+	}
+}
+
+// runManual runs an operation with all its steps, and waits for the commit. name stands for the operation
+// in logs, and as the author of its records.
 func (c *Controller) runManual(
 	ctx context.Context, from access.Caller, name string, first manualPlan,
 ) (plan.ManualResponse, error) {
-	var resp plan.ManualResponse // of the latest step; only the run loop uses it until the outcome
-	var step func(manualPlan) func(*plan.View) plan.Result
-	step = func(decide manualPlan) func(*plan.View) plan.Result {
-		return func(v *plan.View) plan.Result {
-			var result plan.Result
-			resp, result = decide(v)
-			if resp.Rest != nil {
-				result.Rest = step(resp.Rest)
-			}
-			return result
-		}
-	}
+	var steps manualSteps
 	outcomes := make(chan writer.Outcome, 1)
-	done := func(o writer.Outcome) { outcomes <- o }
-	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Plan: step(first), Done: done, Arrived: c.clock()}
+	op := writer.Operation{
+		Ctx:     ctx,
+		Caller:  from,
+		Name:    name,
+		Plan:    steps.forWriter(first),
+		Done:    func(o writer.Outcome) { outcomes <- o },
+		Arrived: c.clock(),
+	}
 	c.submit(op, writer.ShareClients)
+
 	select {
-	case o := <-outcomes:
-		if o.Err == nil {
-			resp.Offset = o.End
-			return resp, nil
+	case outcome := <-outcomes:
+		if outcome.Err == nil {
+			response := steps.response
+			response.Offset = outcome.End
+			return response, nil
 		}
-		if o.Err != writer.ErrGone {
-			return plan.ManualResponse{Refusal: o.Refusal()}, nil
+		if outcome.Err != writer.ErrGone {
+			return plan.ManualResponse{Refusal: outcome.Refusal()}, nil
 		}
+		// The writer has skipped the operation because ctx had ended, which is the same as the case below.
 	case <-ctx.Done():
 	}
 	return plan.ManualResponse{}, fmt.Errorf("controller: %s: %w", name, ctx.Err())

@@ -1,5 +1,8 @@
 package controller
 
+// This file connects the table of APIs to package observers, which answers the nodes outside the quorum. Those are
+// mostly brokers that follow the metadata log (KIP-595). The writer takes no part in these requests.
+
 import (
 	"context"
 	"encoding/json"
@@ -11,13 +14,17 @@ import (
 	"yakt/controller/query"
 )
 
-// fetch serves Fetch v4–18.
+// fetch serves Fetch v4–18. The request is also evidence that its broker lives, which is noted on arrival.
 func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.FetchRequest) finishFunc {
 	c.noteOtherCluster(from, req)
-	ctx, answered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
+
+	// After the crash of another broker, waitCtx ends early. The Fetch then returns, and the next one proves
+	// that this broker has survived.
+	waitCtx, noteAnswered := c.brokers.TrackFetch(ctx, observers.ReplicaID(req))
 	return func() (answer, error) {
-		defer answered()
-		return redirectIf(c.observers.Fetch(ctx, from, req))
+		defer noteAnswered()
+		resp, disconnect := c.observers.Fetch(waitCtx, from, req)
+		return redirectIf(resp, disconnect)
 	}
 }
 
@@ -25,27 +32,43 @@ func fetch(c *Controller, ctx context.Context, from access.Caller, req *kmsg.Fet
 func fetchSnapshot(
 	c *Controller, _ context.Context, from access.Caller, req *kmsg.FetchSnapshotRequest,
 ) (answer, error) {
-	return redirectIf(c.observers.FetchSnapshot(from, req))
+	resp, disconnect := c.observers.FetchSnapshot(from, req)
+	return redirectIf(resp, disconnect)
 }
 
-// describeQuorum serves DescribeQuorum v0–2, with the field query.StopRisksTag if the request has it.
-// A client could not count these risks itself: ACLs may hide topics from it without an error.
+// describeQuorum serves DescribeQuorum v0–2.
+//
+// If the request has YAKt's own tagged field query.StopRisksTag, the active controller puts the risks of
+// stopping each broker into the same field of the response. A client could not count these risks itself:
+// ACLs may hide topics from it without an error.
 func describeQuorum(
 	c *Controller, _ context.Context, _ access.Caller, req *kmsg.DescribeQuorumRequest,
 ) (answer, error) {
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == query.StopRisksTag })
+	wantsRisks := asksForStopRisks(req)
 	resp, notLeader := c.observers.DescribeQuorum(req)
 	a := answer{response: resp, notController: notLeader}
-	if !asked || notLeader || !c.Active() {
+	if !wantsRisks || notLeader || !c.Active() {
 		return a, nil
 	}
-	risks, err := json.Marshal(query.StopRisks(c.Image(), c.SilentBrokers()))
-	resp.UnknownTags.Set(query.StopRisksTag, risks)
+
+	risks := query.StopRisks(c.Image(), c.SilentBrokers())
+	encoded, err := json.Marshal(risks)
+	resp.UnknownTags.Set(query.StopRisksTag, encoded)
 	return a, err
 }
 
-// vote serves Vote v0–2.
+// asksForStopRisks reports whether a request has the tagged field query.StopRisksTag.
+func asksForStopRisks(req *kmsg.DescribeQuorumRequest) bool {
+	found := false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == query.StopRisksTag {
+			found = true
+		}
+	})
+	return found
+}
+
+// vote serves Vote v0–2. YAKt's nodes do not elect by this API. It comes from old controllers of Apache Kafka.
 func vote(c *Controller, _ context.Context, from access.Caller, req *kmsg.VoteRequest) (answer, error) {
 	return answer{response: c.observers.Vote(from, req)}, nil
 }

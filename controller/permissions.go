@@ -1,5 +1,10 @@
 package controller
 
+// This file checks the permissions that a request needs as a whole, before it runs. Permissions for single items, such
+// as topics, are checked by the request's plan or query (docs/decisions/0020-where-rights-are-checked.md).
+//
+// ACLs are part of the metadata, so a node that lags behind the log may have old ones.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,46 +14,60 @@ import (
 	"yakt/controller/plan"
 )
 
-// checkClusterPermission refuses a request if its API needs a permission on the cluster that the caller
-// lacks.
+// checkClusterPermission returns a refusal if an API needs a permission on the cluster that the caller
+// lacks, or if this node cannot tell. It returns nil if the request may go on.
 func (c *Controller) checkClusterPermission(row *api, from access.Caller) *plan.Refusal {
 	authorizer := c.settings.Authorizer
 	if row.permission == 0 || authorizer.Trusts(from) {
 		return nil
 	}
-	// The ACLs of a snapshot may allow too much. DescribeQuorum has to work without a leader.
+
+	// Until this node has replayed the log after its start, it has the ACLs of a snapshot, which may allow too
+	// much. DescribeQuorum is exempt, because it has to work without a leader.
 	if !c.log.Replayed() && kmsg.Key(row.key) != kmsg.DescribeQuorum {
 		return askTheLeaderRefusal(row)
 	}
+
 	if authorizer.Allowed(c.Image(), from, row.permission, access.Cluster) {
 		return nil
 	}
-	if leader, _ := c.Leader(); leader != c.nodeID && row.query == nil {
+
+	// A standby may not have the ACL yet that allows the request. It denies only queries, which it would
+	// answer itself.
+	leader, _ := c.Leader()
+	if leader != c.nodeID && row.query == nil {
 		return askTheLeaderRefusal(row)
 	}
+
 	denial := access.Denial{Operation: row.permission, Resource: access.Cluster}
 	writer.LogDenial(c.logger, from, kmsg.NameForKey(row.key), denial)
 	return plan.Denied(denial)
 }
 
-// askTheLeaderRefusal is the refusal of a node that may lack the latest ACLs. It is not a denial, because
-// a broker halts if its Fetch is denied.
+// askTheLeaderRefusal returns the refusal of a node that may lack the latest ACLs. It is not a denial,
+// because a broker halts if its Fetch is denied.
 func askTheLeaderRefusal(row *api) *plan.Refusal {
-	if key := kmsg.Key(row.key); key == kmsg.Fetch || key == kmsg.FetchSnapshot {
+	switch kmsg.Key(row.key) {
+	case kmsg.Fetch, kmsg.FetchSnapshot:
 		return errNotAvailable
+	default:
+		return errNotController
 	}
-	return errNotController
 }
 
-// checkMayProduce returns an error unless the caller may use an idempotent producer. Permission to write
-// to any topic is enough (KIP-679).
+// checkMayProduce logs a denial and returns its error, unless the caller may use an idempotent producer.
+// Permission to write to any topic is enough for that (KIP-679).
 func (c *Controller) checkMayProduce(from access.Caller) *kerr.Error {
-	authorizer, image := c.settings.Authorizer, c.Image()
-	denial := access.Denial{Operation: access.IdempotentWrite, Resource: access.Cluster}
-	if authorizer.Allowed(image, from, denial.Operation, denial.Resource) ||
-		authorizer.AllowedOnAny(image, from, access.Write, access.TopicType) {
+	authorizer := c.settings.Authorizer
+	img := c.Image()
+	if authorizer.Allowed(img, from, access.IdempotentWrite, access.Cluster) {
 		return nil
 	}
+	if authorizer.AllowedOnAny(img, from, access.Write, access.TopicType) {
+		return nil
+	}
+
+	denial := access.Denial{Operation: access.IdempotentWrite, Resource: access.Cluster}
 	writer.LogDenial(c.logger, from, "InitProducerId", denial)
 	return denial.Err()
 }

@@ -1,5 +1,9 @@
 package controller
 
+// This file serves InitProducerId, which in Apache Kafka only brokers do. Clients that bootstrap from YAKt see the
+// active controller as a node, and an idempotent producer may ask any node for its id. Like a broker, this node takes a
+// block of ids from the metadata log (KIP-730), and hands them out one by one.
+
 import (
 	"context"
 	"fmt"
@@ -14,107 +18,155 @@ import (
 	"yakt/controller/plan"
 )
 
+// producerIDAttempts is how often a request tries to take an id. One new block may not be enough, because
+// a thousand other requests may use it up first.
+const producerIDAttempts = 3
+
 // producerIDs is a block of producer ids that this node assigns to its own clients. The ids were
 // committed as this node's, so they stay valid after a loss of leadership. When the process ends,
 // the unused ones are lost, as with a broker.
 //
 // Any goroutine may take an id. The writer fills the block.
 type producerIDs struct {
-	mu      sync.Mutex
-	next    int64
-	left    int32
+	// mu guards all fields.
+	mu sync.Mutex
+	// next is the id that the next request gets.
+	next int64
+	// left is the number of ids that remain in the block.
+	left int32
+	// filling says that a request has asked for a new block, so that no other one needs to.
 	filling bool
-	filled  chan struct{} // closed when filling ends, also after a failure
+	// filled is closed when that attempt ends, also after a failure.
+	filled chan struct{}
 }
 
-// take returns an id. If there is none, it returns a channel to wait for, and whether the caller
-// must fill the block.
-func (p *producerIDs) take() (id int64, filled <-chan struct{}, fill bool) {
+// take returns an id and a nil channel. If the block is empty, it returns a channel instead, after whose
+// close the caller can try again. The first such caller is told that it must fill the block.
+func (p *producerIDs) take() (id int64, filled <-chan struct{}, mustFill bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.left > 0 {
-		p.left--
+		id = p.next
 		p.next++
-		return p.next - 1, nil, false
+		p.left--
+		return id, nil, false
 	}
-	if fill = !p.filling; fill {
-		p.filling, p.filled = true, make(chan struct{})
+	if p.filling {
+		return 0, p.filled, false
 	}
-	return 0, p.filled, fill
+
+	p.filling = true
+	p.filled = make(chan struct{})
+	return 0, p.filled, true
 }
 
-// fill adds the ids of a block, or none after a failure, and ends the wait.
+// fill sets the ids of a new block, and wakes the requests that wait for it.
 func (p *producerIDs) fill(first int64, count int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.next, p.left, p.filling = first, count, false
+
+	p.next = first
+	p.left = count
+	p.filling = false
 	close(p.filled)
 }
 
-// initProducerID serves InitProducerId v0–5 for idempotent producers, which may ask any node. Since
-// KIP-360 they may send their old id, but a new one is always correct. Transactional producers must
-// ask the coordinator of their id, which is a broker.
+// fillFailed wakes the requests that wait for a new block, and leaves the block empty.
+func (p *producerIDs) fillFailed() { p.fill(0, 0) }
+
+// initProducerID serves InitProducerId v0–5 for idempotent producers. Since KIP-360 they may send their
+// old id, but a new one is always correct.
 func initProducerID(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.InitProducerIDRequest,
 ) finishFunc {
+	// A response with an error has -1 in both fields.
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	refused := func() (answer, error) { return answer{response: resp}, nil }
-	switch {
-	case req.TransactionalID == nil:
-	case *req.TransactionalID == "":
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return refused
-	default:
-		resp.ErrorCode = kerr.NotCoordinator.Code
-		return refused
+	resp.ProducerID = -1
+	resp.ProducerEpoch = -1
+
+	if err := c.checkInitProducerID(from, req); err != nil {
+		resp.ErrorCode = err.Code
+		return func() (answer, error) { return answer{response: resp}, nil }
 	}
-	if denied := c.checkMayProduce(from); denied != nil {
-		resp.ErrorCode = denied.Code
-		return refused
-	}
-	const attempts = 3 // a thousand other requests may use up the new block first
+
 	return func() (answer, error) {
-		for range attempts {
-			id, filled, fill := c.producerIDs.take()
-			if filled == nil {
-				resp.ProducerID, resp.ProducerEpoch = id, 0
-				return answer{response: resp}, nil
-			}
-			if fill {
-				c.fillProducerIDs(from)
-			}
-			select {
-			case <-filled:
-			case <-ctx.Done():
-				return answer{}, fmt.Errorf("controller: InitProducerId: %w", ctx.Err())
-			}
+		id, ok, err := c.takeProducerID(ctx, from)
+		if err != nil {
+			return answer{}, err
 		}
-		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // clients retry
+
+		if ok {
+			resp.ProducerID = id
+			resp.ProducerEpoch = 0
+		} else {
+			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // Clients retry after this error.
+		}
 		return answer{response: resp}, nil
 	}
 }
 
-// fillProducerIDs allocates the next block. On a node that is not the active controller, the wait
-// ends without ids.
+// checkInitProducerID returns the error for a request that gets no id from this node, or nil.
+func (c *Controller) checkInitProducerID(from access.Caller, req *kmsg.InitProducerIDRequest) *kerr.Error {
+	switch {
+	case req.TransactionalID == nil:
+		return c.checkMayProduce(from)
+	case *req.TransactionalID == "":
+		return kerr.InvalidRequest
+	default:
+		// A transactional producer must ask the coordinator of its id, which is a broker.
+		return kerr.NotCoordinator
+	}
+}
+
+// takeProducerID takes an unused id, and waits for a new block if necessary. ok is false if no attempt got
+// one. An error means that ctx has ended.
+func (c *Controller) takeProducerID(ctx context.Context, from access.Caller) (id int64, ok bool, err error) {
+	for range producerIDAttempts {
+		taken, filled, mustFill := c.producerIDs.take()
+		if filled == nil {
+			return taken, true, nil
+		}
+
+		if mustFill {
+			c.fillProducerIDs(from)
+		}
+		select {
+		case <-filled:
+		case <-ctx.Done():
+			return 0, false, fmt.Errorf("controller: InitProducerId: %w", ctx.Err())
+		}
+	}
+	return 0, false, nil
+}
+
+// fillProducerIDs asks the writer for the next block. On a node that is not the active controller, the
+// wait for it ends at once without ids.
 func (c *Controller) fillProducerIDs(from access.Caller) {
 	if c.activeTerm.Load() == 0 {
-		c.producerIDs.fill(0, 0)
+		c.producerIDs.fillFailed()
 		return
 	}
+
 	c.writer.Submit(&writer.Operation{
-		Ctx:    context.Background(), // other clients wait for the same block, even if this one leaves
+		// Other clients wait for the same block, so the operation goes on even if this one leaves.
+		Ctx:    context.Background(),
 		Caller: from,
-		Source: fair.Source{Share: writer.ShareBrokers}, // as a broker, this node asks for all its clients
+		// Like a broker, this node asks for all its clients.
+		Source: fair.Source{Share: writer.ShareBrokers},
 		Name:   "InitProducerId",
 		Plan:   func(v *plan.View) plan.Result { return plan.OwnProducerIDs(v, c.nodeID) },
-		Done: func(o writer.Outcome) {
-			block, _ := o.Response.(*kmsg.AllocateProducerIDsResponse)
-			if o.Err != nil || block.ErrorCode != 0 {
-				c.producerIDs.fill(0, 0)
-				return
-			}
-			c.producerIDs.fill(block.ProducerIDStart, block.ProducerIDLen)
-		},
+		Done:   c.producerIDs.fillFrom,
 	})
+}
+
+// fillFrom takes the outcome of the operation that allocates a block. Only a committed block is used, since
+// the ids of any other could be allocated again.
+func (p *producerIDs) fillFrom(outcome writer.Outcome) {
+	block, _ := outcome.Response.(*kmsg.AllocateProducerIDsResponse)
+	if outcome.Err != nil || block.ErrorCode != 0 {
+		p.fillFailed()
+		return
+	}
+	p.fill(block.ProducerIDStart, block.ProducerIDLen)
 }

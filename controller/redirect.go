@@ -1,5 +1,20 @@
 package controller
 
+// This file serves the requests by which clients find other nodes: DescribeCluster, Metadata and FindCoordinator.
+//
+// Clients ask any node for the active controller, and then stay with their connection. Java's
+// AdminClient asks another node only after the connection ends. So does a broker that fetches from
+// a leader. A node without a leader therefore does not keep them:
+//
+//   - A voter waits for the next leader before it lists the controllers.
+//   - It ends the connection after a response that names no active controller. A node outside the
+//     quorum, such as a removed one, also does so after a response that lists brokers.
+//   - A leader that has lost its majority ends the connections of brokers that fetch
+//     (internal/observers).
+//
+// Metadata and FindCoordinator may also ask for a missing topic that only a broker can create. Package referrals then
+// repeats the request at a broker, or else has the client turn to one.
+
 import (
 	"context"
 	"errors"
@@ -12,16 +27,6 @@ import (
 	"yakt/controller/query"
 )
 
-// Clients ask any node for the active controller, and then stay with their connection. Java's
-// AdminClient asks another node only after the connection ends. So does a broker that fetches from
-// a leader. A node without a leader therefore does not keep them:
-//
-//   - A voter waits for the next leader before it lists the controllers.
-//   - It ends the connection after a response that names no active controller. A node outside the
-//     quorum, such as a removed one, also does so after a response that lists brokers.
-//   - A leader that has lost its majority ends the connections of brokers that fetch
-//     (internal/observers).
-
 // maxLeaderWait limits the wait for a leader. An election takes a second or two, and clients give
 // up after thirty.
 const maxLeaderWait = 3 * time.Second
@@ -29,7 +34,7 @@ const maxLeaderWait = 3 * time.Second
 // errAskAnotherNode ends a connection after its response, so that the client asks another node.
 var errAskAnotherNode = errors.New("controller: ask another node")
 
-// redirectIf returns an answer, after which the connection may have to end.
+// redirectIf returns the answer with a response. If disconnect is set, the connection ends after it.
 func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {
 	if disconnect {
 		return answer{response: resp}, errAskAnotherNode
@@ -37,42 +42,59 @@ func redirectIf(resp kmsg.Response, disconnect bool) (answer, error) {
 	return answer{response: resp}, nil
 }
 
-// describeCluster serves DescribeCluster v0–2.
+// describeCluster serves DescribeCluster v0–2, which lists either the brokers or the controllers (KIP-919).
 func describeCluster(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.DescribeClusterRequest,
 ) (answer, error) {
-	controllers := query.AsksForControllers(req)
-	if controllers && c.isVoter() {
+	wantsControllers := query.AsksForControllers(req)
+	if wantsControllers && c.isVoter() {
 		c.awaitLeader(ctx)
 	}
-	respond := func(q *query.Context) kmsg.Response { return query.DescribeCluster(q, req) }
-	return redirectIf(c.runQuery(ctx, from, respond), c.shouldAskAnotherNode(controllers))
+
+	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
+		return query.DescribeCluster(q, req)
+	})
+	return redirectIf(resp, c.shouldAskAnotherNode(wantsControllers))
 }
 
 // metadata serves Metadata v0–13.
 func metadata(c *Controller, ctx context.Context, from access.Caller, req *kmsg.MetadataRequest) (answer, error) {
-	referred := c.referrals.Creation(ctx, c.Image(), from, req)
-	respond := func(q *query.Context) kmsg.Response {
-		q.HideController = q.HideController || referred.ByClient
+	referral := c.referrals.Creation(ctx, c.Image(), from, req)
+
+	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
+		if referral.ByClient {
+			q.HideController = true // The client must repeat its request at a broker, so it sees only brokers.
+		}
 		return query.Metadata(q, req)
-	}
-	return redirectIf(c.runQuery(ctx, from, respond), c.shouldAskAnotherNode(false) || referred.Disconnect)
+	})
+
+	const wantsControllers = false
+	disconnect := c.shouldAskAnotherNode(wantsControllers) || referral.Disconnect
+	return redirectIf(resp, disconnect)
 }
 
 // findCoordinator serves FindCoordinator v0–6.
 func findCoordinator(
 	c *Controller, ctx context.Context, from access.Caller, req *kmsg.FindCoordinatorRequest,
 ) (answer, error) {
-	respond := func(q *query.Context) kmsg.Response { return query.FindCoordinator(q, req) }
-	return redirectIf(c.runQuery(ctx, from, respond), c.referrals.Coordinator(ctx, c.Image(), from, req).Disconnect)
+	resp := c.runQuery(ctx, from, func(q *query.Context) kmsg.Response {
+		return query.FindCoordinator(q, req)
+	})
+
+	referral := c.referrals.Coordinator(ctx, c.Image(), from, req)
+	return redirectIf(resp, referral.Disconnect)
 }
 
-// shouldAskAnotherNode reports whether the client should look elsewhere. Controllers tells whether it looks
-// for controllers, not for brokers.
-func (c *Controller) shouldAskAnotherNode(controllers bool) bool {
-	return !c.knowsLeader() && (controllers || !c.isVoter())
+// shouldAskAnotherNode reports whether a client should look elsewhere, because this node knows no leader.
+// A client that only looks for brokers may stay with a voter.
+func (c *Controller) shouldAskAnotherNode(wantsControllers bool) bool {
+	if c.knowsLeader() {
+		return false
+	}
+	return wantsControllers || !c.isVoter()
 }
 
+// knowsLeader reports whether this node can name the active controller.
 func (c *Controller) knowsLeader() bool {
 	leader, _ := c.Leader()
 	return leader >= 0
@@ -85,9 +107,16 @@ func (c *Controller) isVoter() bool { return hasVoter(c.log.Voters(), c.nodeID) 
 func (c *Controller) awaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxLeaderWait)
 	defer cancel()
+
+	// The log never passes this offset, so only a change of the leader ends its Wait.
+	const unreachableOffset = math.MaxInt64
 	for {
+		// The leader is read before the check, so that Wait misses no change that comes in between.
 		leader, epoch := c.log.Leader()
-		if c.knowsLeader() || c.log.Wait(ctx, math.MaxInt64, leader, epoch) != nil {
+		if c.knowsLeader() {
+			return
+		}
+		if err := c.log.Wait(ctx, unreachableOffset, leader, epoch); err != nil {
 			return
 		}
 	}

@@ -1,5 +1,9 @@
 package controller
 
+// This file builds the responses to requests that are refused as a whole, such as a change on a standby. Many responses
+// have no error of their own, but one for each topic or resource, so the refusal goes into each of those places. The
+// table of APIs (apis.go) names the function for each API.
+
 import (
 	"reflect"
 
@@ -10,82 +14,95 @@ import (
 	"yakt/controller/plan"
 )
 
-// Refusals that send a client to another node.
+// These refusals send a client to another node.
 var (
+	// errNotController makes a client look for the active controller.
 	errNotController = writer.ErrNotController
-	errNotAvailable  = &plan.Refusal{Err: kerr.BrokerNotAvailable} // Apache's brokers ask again or elsewhere
+	// errNotAvailable is for Fetch and FetchSnapshot. After it, Apache's brokers ask again or elsewhere.
+	errNotAvailable = &plan.Refusal{Err: kerr.BrokerNotAvailable}
 )
 
-// Each function answers a whole request with one refusal, in every place where the response has
-// an error. The table of APIs names them.
-
-func refuseCreateTopics(req *kmsg.CreateTopicsRequest, r *plan.Refusal) *kmsg.CreateTopicsResponse {
+func refuseCreateTopics(req *kmsg.CreateTopicsRequest, refusal *plan.Refusal) *kmsg.CreateTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-	for _, t := range req.Topics {
-		resp.Topics = append(resp.Topics, plan.RefusedTopic(t.Topic, r))
+	for _, topic := range req.Topics {
+		resp.Topics = append(resp.Topics, plan.RefusedTopic(topic.Topic, refusal))
 	}
 	return resp
 }
 
-func refuseDeleteTopics(req *kmsg.DeleteTopicsRequest, r *plan.Refusal) *kmsg.DeleteTopicsResponse {
+func refuseDeleteTopics(req *kmsg.DeleteTopicsRequest, refusal *plan.Refusal) *kmsg.DeleteTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	add := func(name *string, id [16]byte) {
-		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID = name, id
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-		resp.Topics = append(resp.Topics, out)
+	refuseTopic := func(name *string, id [16]byte) {
+		result := kmsg.NewDeleteTopicsResponseTopic()
+		result.Topic = name
+		result.TopicID = id
+		result.ErrorCode = refusal.Err.Code
+		result.ErrorMessage = &refusal.Message
+		resp.Topics = append(resp.Topics, result)
 	}
+
+	// Up to version 5 the request lists names. Later versions list topics, each with a name or an id.
 	for _, name := range req.TopicNames {
-		add(&name, [16]byte{})
+		refuseTopic(&name, [16]byte{})
 	}
-	for _, t := range req.Topics {
-		add(t.Topic, t.TopicID)
+	for _, topic := range req.Topics {
+		refuseTopic(topic.Topic, topic.TopicID)
 	}
 	return resp
 }
 
-func refuseCreatePartitions(req *kmsg.CreatePartitionsRequest, r *plan.Refusal) *kmsg.CreatePartitionsResponse {
+func refuseCreatePartitions(req *kmsg.CreatePartitionsRequest, refusal *plan.Refusal) *kmsg.CreatePartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
-	for _, t := range req.Topics {
-		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic, out.ErrorCode, out.ErrorMessage = t.Topic, r.Err.Code, &r.Message
-		resp.Topics = append(resp.Topics, out)
+	for _, topic := range req.Topics {
+		result := kmsg.NewCreatePartitionsResponseTopic()
+		result.Topic = topic.Topic
+		result.ErrorCode = refusal.Err.Code
+		result.ErrorMessage = &refusal.Message
+		resp.Topics = append(resp.Topics, result)
 	}
 	return resp
 }
 
-func refuseAlterConfigs(req *kmsg.AlterConfigsRequest, r *plan.Refusal) *kmsg.AlterConfigsResponse {
+func refuseAlterConfigs(req *kmsg.AlterConfigsRequest, refusal *plan.Refusal) *kmsg.AlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
-	for _, asked := range req.Resources {
-		out := kmsg.NewAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-		resp.Resources = append(resp.Resources, out)
+	for _, resource := range req.Resources {
+		result := kmsg.NewAlterConfigsResponseResource()
+		result.ResourceType = resource.ResourceType
+		result.ResourceName = resource.ResourceName
+		result.ErrorCode = refusal.Err.Code
+		result.ErrorMessage = &refusal.Message
+		resp.Resources = append(resp.Resources, result)
 	}
 	return resp
 }
 
 func refuseIncrementalAlterConfigs(
-	req *kmsg.IncrementalAlterConfigsRequest, r *plan.Refusal,
+	req *kmsg.IncrementalAlterConfigsRequest, refusal *plan.Refusal,
 ) *kmsg.IncrementalAlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-	for _, asked := range req.Resources {
-		out := kmsg.NewIncrementalAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
-		out.ErrorCode, out.ErrorMessage = r.Err.Code, &r.Message
-		resp.Resources = append(resp.Resources, out)
+	for _, resource := range req.Resources {
+		result := kmsg.NewIncrementalAlterConfigsResponseResource()
+		result.ResourceType = resource.ResourceType
+		result.ResourceName = resource.ResourceName
+		result.ErrorCode = refusal.Err.Code
+		result.ErrorMessage = &refusal.Message
+		resp.Resources = append(resp.Resources, result)
 	}
 	return resp
 }
 
 // refuseRequest answers a request whose response has one error code. Some such responses also have
 // a message. Other fields keep their defaults: a broker has no epoch, and is fenced.
-func refuseRequest[Q kmsg.Request](req Q, r *plan.Refusal) kmsg.Response {
+func refuseRequest[Req kmsg.Request](req Req, refusal *plan.Refusal) kmsg.Response {
 	resp := req.ResponseKind()
+
+	// The responses share the names of these fields, but no interface to set them.
 	fields := reflect.ValueOf(resp).Elem()
-	fields.FieldByName("ErrorCode").SetInt(int64(r.Err.Code))
-	if message := fields.FieldByName("ErrorMessage"); message.IsValid() {
-		message.Set(reflect.ValueOf(&r.Message))
+	fields.FieldByName("ErrorCode").SetInt(int64(refusal.Err.Code))
+
+	message := fields.FieldByName("ErrorMessage")
+	if message.IsValid() {
+		message.Set(reflect.ValueOf(&refusal.Message))
 	}
 	return resp
 }

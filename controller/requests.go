@@ -1,5 +1,12 @@
 package controller
 
+// This file is the way of every request of Kafka's protocol. It finds the request's row in the table of APIs (apis.go)
+// and checks the permission on the cluster. Then a query is answered from the published image (queries.go), a change
+// joins the writer's queue, and anything else goes to the row's own handler.
+//
+// A request has two phases. It begins in the order of its connection, without waiting. That returns a function which
+// finishes it, and which may wait for the response. So a connection can have several requests under way.
+
 import (
 	"context"
 	"fmt"
@@ -11,9 +18,17 @@ import (
 	"yakt/controller/internal/fair"
 	"yakt/controller/internal/shared"
 	"yakt/controller/internal/writer"
-	"yakt/controller/query"
-	"yakt/records"
 	"yakt/wire/shares"
+)
+
+const (
+	// maxDirectWaits limits the responses to direct requests, those without an envelope, that wait for the
+	// brokers at one time. More concurrent changes are a bulk load, which brokers apply far too slowly for
+	// the wait to help.
+	maxDirectWaits = 8
+
+	// noBroker stands for a broker's id where there is none.
+	noBroker = -1
 )
 
 // Begin accepts a request and returns a function that waits for the response. Changes take effect
@@ -23,32 +38,34 @@ import (
 func (c *Controller) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
-	answered, ready := c.begin(ctx, from, req)
-	awaits := c.awaitsBrokers(from, req)
-	return func() (kmsg.Response, error) {
-		a, err := answered()
-		if awaits {
-			waiting := c.directWaits.Add(1)
-			defer c.directWaits.Add(-1)
-			if waiting <= maxDirectWaits {
-				c.observers.AwaitBrokers(ctx, a.end, -1)
-			}
+	finishAnswer, ready := c.begin(ctx, from, req)
+
+	// Even an answer that is ready may wait for the brokers. A standby's refusal does not.
+	awaitsBrokers := c.awaitsBrokers(from, req)
+	if ready && awaitsBrokers && c.Active() {
+		ready = false
+	}
+
+	finish = func() (kmsg.Response, error) {
+		a, err := finishAnswer()
+		if awaitsBrokers {
+			c.awaitBrokersForDirectRequest(ctx, a.end)
 		}
 		return a.response, err
-	}, ready && !(awaits && c.Active())
+	}
+	return finish, ready
 }
 
-// maxDirectWaits limits the responses to direct requests that wait for the brokers at one time. More
-// concurrent changes are a bulk load, which brokers apply far too slowly for the wait to help.
-const maxDirectWaits = 8
-
-// awaitsBrokers reports whether a request is a client's change, whose response waits until the
-// brokers have fetched it. A broker sends CreateTopics for its internal topics, too.
+// awaitsBrokers reports whether a request is a client's change. Its response waits until the brokers
+// have fetched the change, because the client reads from them (docs/decisions/0029-read-your-writes.md).
 func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
+	// The changes that clients make are those that brokers may forward for them.
 	row, ok := apis[req.Key()]
 	if !ok || row.plan == nil || !row.forwardable {
 		return false
 	}
+
+	// A broker's own requests never wait. It sends CreateTopics too, for its internal topics.
 	id := brokerIDOf(from)
 	if id < 0 {
 		return true
@@ -57,14 +74,28 @@ func (c *Controller) awaitsBrokers(from access.Caller, req kmsg.Request) bool {
 	return !isBroker
 }
 
-// begin is Begin with the whole answer, which an envelope needs.
+// awaitBrokersForDirectRequest waits until the brokers have fetched the records below end, unless too many
+// responses are waiting already.
+func (c *Controller) awaitBrokersForDirectRequest(ctx context.Context, end int64) {
+	waiting := c.directWaits.Add(1)
+	defer c.directWaits.Add(-1)
+
+	if waiting <= maxDirectWaits {
+		c.observers.AwaitBrokers(ctx, end, noBroker) // No broker has forwarded the request.
+	}
+}
+
+// begin is Begin without the wait for the brokers, and with the whole answer, which an envelope needs.
 func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Request) (_ finishFunc, ready bool) {
 	row, ok := apis[req.Key()]
-	if !ok || req.GetVersion() < row.minVersion || req.GetVersion() > row.maxVersion {
+	if !ok || !row.supports(req.GetVersion()) {
 		err := fmt.Errorf("controller: %s v%d is not supported", kmsg.NameForKey(req.Key()), req.GetVersion())
 		return func() (answer, error) { return answer{}, err }, true
 	}
-	if refusal := c.checkClusterPermission(row, from); refusal != nil {
+
+	refusal := c.checkClusterPermission(row, from)
+	if refusal != nil {
+		// A broker halts if its Fetch is denied. That must not happen because a restore has lost its ACLs.
 		if c.observers.MayHaveLostPermission(from, req) {
 			refusal = errNotAvailable
 		}
@@ -72,37 +103,46 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 		refused := row.answer(req, writer.Outcome{Err: refusal})
 		return func() (answer, error) { return refused, nil }, true
 	}
+
 	switch {
 	case row.begin != nil:
 		return row.begin(c, ctx, from, req), row.neverWaits
 	case row.query != nil:
-		delay := c.referrals.Delay(from, req)
-		return func() (answer, error) {
-			if delay != nil {
-				select {
-				case <-delay:
-				case <-ctx.Done():
-				}
-			}
-			respond := func(q *query.Context) kmsg.Response { return row.query(q, req) }
-			return answer{response: c.runQuery(ctx, from, respond)}, nil
-		}, delay == nil
+		return c.beginQuery(ctx, row, from, req)
+	default:
+		return c.beginChange(ctx, row, from, req)
 	}
-	outcomes, deposed := make(chan writer.Outcome, 1), *c.lease.expired.Load()
+}
+
+// beginChange passes a request to the writer. The function that it returns waits for the outcome.
+func (c *Controller) beginChange(
+	ctx context.Context, row *api, from access.Caller, req kmsg.Request,
+) (_ finishFunc, ready bool) {
+	outcomes := make(chan writer.Outcome, 1)
+	leaseExpired := *c.lease.expired.Load()
 	c.admit(ctx, row, from, req, func(o writer.Outcome) { outcomes <- o })
-	return func() (answer, error) {
+
+	finish := func() (answer, error) {
 		select {
-		case o := <-outcomes:
-			return row.answer(req, o), nil
-		case <-deposed:
+		case outcome := <-outcomes:
+			return row.answer(req, outcome), nil
+
+		case <-leaseExpired:
+			// Without a majority the outcome may never come, so the client has to ask another node. But select
+			// chooses at random, and an outcome that is already there comes first.
 			if len(outcomes) == 1 {
 				return row.answer(req, <-outcomes), nil
 			}
 			return row.answer(req, writer.Outcome{Err: errNotController}), nil
+
 		case <-ctx.Done():
 			return answer{}, fmt.Errorf("controller: %s: %w", kmsg.NameForKey(req.Key()), ctx.Err())
 		}
-	}, len(outcomes) == 1
+	}
+
+	// Some requests end without the writer, such as a steady heartbeat or a change on a standby.
+	ready = len(outcomes) == 1
+	return finish, ready
 }
 
 // Handle answers one request. It is for callers that have no connection to close. Unless the
@@ -110,14 +150,15 @@ func (c *Controller) begin(ctx context.Context, from access.Caller, req kmsg.Req
 func (c *Controller) Handle(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
 	finish, _ := c.begin(ctx, from, req)
 	a, err := finish()
-	resp := a.response
 	if err == errAskAnotherNode {
-		err = nil
+		err = nil // That error only asks to close the connection.
 	}
-	if large, ok := resp.(*shared.LargeResponse); ok {
-		resp = large.Build()
+
+	// A large response is normally built when it is encoded, but this caller reads its fields.
+	if large, ok := a.response.(*shared.LargeResponse); ok {
+		return large.Build(), err
 	}
-	return resp, err
+	return a.response, err
 }
 
 // Submit queues a request that changes metadata. It calls respond exactly once, on this goroutine
@@ -127,48 +168,43 @@ func (c *Controller) Submit(from access.Caller, req kmsg.Request, respond func(k
 	if !ok || row.plan == nil {
 		return fmt.Errorf("controller: %s does not change metadata", kmsg.NameForKey(req.Key()))
 	}
-	if refusal := c.checkClusterPermission(row, from); refusal != nil {
+
+	refusal := c.checkClusterPermission(row, from)
+	if refusal != nil {
 		respond(row.refuse(req, refusal))
 		return nil
 	}
-	c.admit(context.Background(), row, from, req, func(o writer.Outcome) { respond(row.answer(req, o).response) })
+
+	c.admit(context.Background(), row, from, req, func(outcome writer.Outcome) {
+		respond(row.answer(req, outcome).response)
+	})
 	return nil
 }
 
-// admit passes a request that changes metadata to the row of its API. The writer skips the request
-// if ctx ends first.
-func (c *Controller) admit(ctx context.Context, row *api, from access.Caller, req kmsg.Request, done func(writer.Outcome)) {
-	row.admit(c, writer.Operation{Ctx: ctx, Caller: from, Request: req, Decide: row.plan, Done: done, Arrived: c.clock()})
+// admit turns a request that changes metadata into an operation, and passes that to the admit function of
+// its API. The writer skips the request if ctx ends first.
+func (c *Controller) admit(
+	ctx context.Context, row *api, from access.Caller, req kmsg.Request, done func(writer.Outcome),
+) {
+	row.admit(c, writer.Operation{
+		Ctx:     ctx,
+		Caller:  from,
+		Request: req,
+		Decide:  row.plan,
+		Done:    done,
+		Arrived: c.clock(),
+	})
 }
 
-// submit queues the operation of a caller in a share of the writer's time.
-func (c *Controller) submit(op writer.Operation, share fair.Share) {
-	if c.refuseUnlessActive(op) {
-		return
-	}
-	op.Source = c.sourceOf(op.Caller, share)
-	c.writer.Submit(&op)
-}
-
-// sourceOf returns the place of a caller's operations in the writer's queue.
-func (c *Controller) sourceOf(from access.Caller, share fair.Share) fair.Source {
-	return fair.Source{Share: share, Client: c.clientOf(from), Port: from.Port}
-}
-
-// refuseUnlessActive ends an operation, and returns true, unless this node is the active controller.
-func (c *Controller) refuseUnlessActive(op writer.Operation) bool {
-	if c.Active() {
-		return false
-	}
-	op.Done(writer.Outcome{Err: errNotController})
-	return true
-}
-
+// admitClient queues a request in the clients' share of the writer's time.
 func admitClient(c *Controller, op writer.Operation) { c.submit(op, writer.ShareClients) }
 
+// admitRegistration queues the registration of a broker or controller. Those have a share of their own, so
+// that no client can keep a node from joining.
 func admitRegistration(c *Controller, op writer.Operation) { c.submit(op, writer.ShareJoining) }
 
-// admitToken lets the writer find the delegation token that a request names by its secret.
+// admitToken is admitClient for a request that names a delegation token by its secret. It first makes sure
+// that the writer can find the token. That may be slow, so a standby refuses before it.
 func admitToken(c *Controller, op writer.Operation) {
 	if c.refuseUnlessActive(op) {
 		return
@@ -177,78 +213,54 @@ func admitToken(c *Controller, op writer.Operation) {
 	c.submit(op, writer.ShareClients)
 }
 
+// submit queues the operation of a caller in a share of the writer's time. A standby refuses it instead.
+func (c *Controller) submit(op writer.Operation, share fair.Share) {
+	if c.refuseUnlessActive(op) {
+		return
+	}
+	op.Source = c.sourceOf(op.Caller, share)
+	c.writer.Submit(&op)
+}
+
+// refuseUnlessActive ends an operation with NOT_CONTROLLER, unless this node is the active controller.
+// It reports whether it has done so.
+func (c *Controller) refuseUnlessActive(op writer.Operation) (refused bool) {
+	if c.Active() {
+		return false
+	}
+	op.Done(writer.Outcome{Err: errNotController})
+	return true
+}
+
+// sourceOf returns the place of a caller's operations in the writer's queue, where shares, clients and
+// connections take turns (docs/decisions/0018-clients-take-turns.md).
+func (c *Controller) sourceOf(from access.Caller, share fair.Share) fair.Source {
+	return fair.Source{Share: share, Client: c.clientOf(from), Port: from.Port}
+}
+
 // clientOf returns the client that a request counts for: a principal at an address.
 //
-// A forwarded request counts for the client inside the envelope. An attacker could invent such
-// clients, so this holds only if a registered broker has sent heartbeats from the same address.
+// A forwarded request counts for the client inside the envelope. An attacker could invent such clients to
+// get more turns, so this holds only if a registered broker has sent heartbeats from the forwarder's address.
 func (c *Controller) clientOf(from access.Caller) fair.Client {
-	if from.Forwarder != "" && !c.brokers.HasHost(from.Forwarder, c.clock()) {
+	forwarded := from.Forwarder != ""
+	if forwarded && !c.brokers.HasHost(from.Forwarder, c.clock()) {
 		return fair.Client{Host: shares.HostOf(from.Forwarder)}
 	}
 	return fair.Client{Principal: from.Principal, Host: shares.HostOf(from.Host)}
 }
 
-// brokerIDOf returns the client id as a number, or -1. Brokers send their id there.
+// brokerIDOf returns the caller's client id as a number, or noBroker if it is none. Brokers send their
+// node id there.
 func brokerIDOf(from access.Caller) int32 {
-	if from.ClientID == "" || from.ClientID[0] > '9' { // most clients, for which an error would be garbage
-		return -1
+	// Most client ids begin with a letter. For them, ParseInt would allocate an error with each request.
+	if from.ClientID == "" || from.ClientID[0] > '9' {
+		return noBroker
 	}
+
 	id, err := strconv.ParseInt(from.ClientID, 10, 32)
 	if err != nil {
-		return -1
+		return noBroker
 	}
 	return int32(id)
-}
-
-// smallResponseBytes is the size up to which the response to a query is built at once.
-const smallResponseBytes = 256 << 10
-
-// runQuery answers a query. It does not build a large response yet, because that can take 500 MiB and
-// thousands of clients may ask at the same time. The response does so when it is encoded, and waits
-// for its turn first.
-func (c *Controller) runQuery(
-	ctx context.Context, from access.Caller, respond func(*query.Context) kmsg.Response,
-) kmsg.Response {
-	q := c.queryContext(from)
-	q.MaxResponseBytes, q.OnlyComplete = smallResponseBytes, true
-	resp := respond(q)
-	writer.LogDenial(c.logger, from, kmsg.NameForKey(resp.Key()), q.Denied)
-	if !q.Exceeded() {
-		return resp
-	}
-	empty := kmsg.ResponseForKey(resp.Key())
-	empty.SetVersion(resp.GetVersion())
-	return &shared.LargeResponse{
-		Response: empty,
-		Ctx:      ctx,
-		Host:     shares.HostOf(from.Host),
-		Gate:     &c.largeResponses,
-		Build:    func() kmsg.Response { return respond(c.queryContext(from)) }, // keeps no old image meanwhile
-	}
-}
-
-// queryContext returns the input of a query.
-func (c *Controller) queryContext(from access.Caller) *query.Context {
-	leader, _ := c.Leader()
-	img := c.Image()
-	listener := c.listenerOf(from)
-	return &query.Context{
-		Caller:           from,
-		Authorizer:       c.settings.Authorizer,
-		Image:            img,
-		Encoded:          c.encodedTopics.For(img),
-		ClusterID:        c.clusterID,
-		NodeID:           c.nodeID,
-		LeaderID:         leader,
-		Listener:         listener.name,
-		OnlyListener:     listener.additional,
-		SecurityProtocol: listener.protocol,
-		Voters:           func() []records.Voter { return c.raftVoters(img) },
-		OwnEndpoints:     c.ownEndpoints,
-		HideController:   c.hideController,
-		Properties:       c.settings.Properties,
-		SecretProperties: c.settings.SecretProperties,
-		TokenKey:         c.settings.TokenKey,
-		Versions:         versionsFor(from),
-	}
 }

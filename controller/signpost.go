@@ -15,14 +15,19 @@ import (
 )
 
 // Signpost redirects brokers to the active controller, like a node that does not lead. It runs at
-// the address of a controller that has moved. It has no log and knows nothing but the leader. Any
-// goroutine may call its methods.
+// the address of a controller that has moved, where brokers still look for one. It has no log and knows
+// nothing but the leader, which it names in its responses to Fetch (KIP-595). Any goroutine may call its
+// methods.
 type Signpost struct {
+	// redirected is told of each response that names the leader to a broker.
 	redirected func(broker int32, from access.Caller)
 
-	mu      sync.Mutex
-	leader  LeaderAt
-	changed chan struct{} // closed by the next change of leader
+	// mu guards the fields below.
+	mu sync.Mutex
+	// leader is the latest leader that Follow has reported. Its ID is -1 before the first.
+	leader LeaderAt
+	// changed is closed and replaced at the next change of the leader.
+	changed chan struct{}
 }
 
 // LeaderAt is a leader as it has described itself. Brokers stop if they hear of two leaders in one
@@ -30,19 +35,26 @@ type Signpost struct {
 type LeaderAt struct {
 	ClusterID string
 	ID, Epoch int32
-	Endpoint  records.VoterEndpoint // for brokers
+	// Endpoint is where brokers reach the leader.
+	Endpoint records.VoterEndpoint
 }
 
 // NewSignpost returns a signpost that knows no leader yet. It calls redirected for each response
 // that names the leader to a broker.
 func NewSignpost(redirected func(broker int32, from access.Caller)) *Signpost {
-	return &Signpost{redirected: redirected, leader: LeaderAt{ID: -1}, changed: make(chan struct{})}
+	return &Signpost{
+		redirected: redirected,
+		leader:     LeaderAt{ID: -1},
+		changed:    make(chan struct{}),
+	}
 }
 
-// Follow sets the leader to which brokers are redirected. It ignores an older leader.
+// Follow sets the leader to which brokers are redirected. It ignores a leader whose epoch is not later
+// than the known one.
 func (s *Signpost) Follow(leader LeaderAt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if leader.Epoch > s.leader.Epoch {
 		s.leader = leader
 		close(s.changed)
@@ -50,14 +62,16 @@ func (s *Signpost) Follow(leader LeaderAt) {
 	}
 }
 
-// await returns the leader as soon as its epoch is that of a broker or a later one. If ctx ends
-// first, it returns the latest leader. Without this wait, the broker would ask again at once.
-func (s *Signpost) await(ctx context.Context, epoch int32) LeaderAt {
+// awaitLeader returns the leader as soon as one is known whose epoch is not behind that of a broker. If ctx
+// ends first, it returns the latest leader. Without this wait, the broker would ask again at once.
+func (s *Signpost) awaitLeader(ctx context.Context, brokerEpoch int32) LeaderAt {
 	for {
 		s.mu.Lock()
-		leader, changed := s.leader, s.changed
+		leader := s.leader
+		changed := s.changed
 		s.mu.Unlock()
-		if leader.ID >= 0 && leader.Epoch >= epoch {
+
+		if leader.ID >= 0 && leader.Epoch >= brokerEpoch {
 			return leader
 		}
 		select {
@@ -79,44 +93,62 @@ func (s *Signpost) Begin(
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		return func() (kmsg.Response, error) { return s.fetch(ctx, from, fetch), nil }, false
 	}
+
 	resp, err := s.answer(from, req)
 	return func() (kmsg.Response, error) { return resp, err }, true
 }
 
+// answer returns the response to any request other than Fetch. An error ends the connection, after the
+// response if there is one.
 func (s *Signpost) answer(from access.Caller, req kmsg.Request) (kmsg.Response, error) {
 	row := apis[req.Key()]
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
-		req.ClusterID, req.NodeID = nil, -1 // the broker may expect any node here
-		return row.query(&query.Context{Image: new(image.Image), Versions: versionsFor(from)}, req), nil
+		// The broker may expect any node here, so the cluster and the node that it names are not checked.
+		req.ClusterID = nil
+		req.NodeID = -1
+		q := &query.Context{Image: new(image.Image), Versions: versionsFor(from)}
+		return row.query(q, req), nil
+
 	case *kmsg.VoteRequest:
 		return observers.DenyVote(req), nil
+
 	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
-		return row.query(nil, req), nil
+		return row.query(nil, req), nil // These queries use no context.
+
 	case *kmsg.EnvelopeRequest:
 		return row.refuse(req, errNotController), errAskAnotherNode
 	}
-	if row.plan == nil {
-		return nil, errOnlyRedirects
+
+	changesMetadata := row.plan != nil
+	if changesMetadata {
+		return row.refuse(req, errNotController), errAskAnotherNode
 	}
-	return row.refuse(req, errNotController), errAskAnotherNode
+	return nil, errOnlyRedirects
 }
 
-// fetch serves Fetch with the leader, and without records or a high watermark.
+// fetch answers a Fetch with the leader, and without records or a high watermark.
 func (s *Signpost) fetch(ctx context.Context, from access.Caller, req *kmsg.FetchRequest) kmsg.Response {
-	var epoch int32 // of the broker
-	if asked := observers.OnlyPartition(req); asked != nil {
-		epoch = asked.CurrentLeaderEpoch
+	// This is the latest leader epoch that the broker knows.
+	var brokerEpoch int32
+	partition := observers.OnlyPartition(req)
+	if partition != nil {
+		brokerEpoch = partition.CurrentLeaderEpoch
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, observers.FetchWait(req))
 	defer cancel()
-	leader := s.await(ctx, epoch)
-	known := leader.ID >= 0
-	if !known && req.ClusterID != nil {
+	leader := s.awaitLeader(ctx, brokerEpoch)
+
+	// Without a leader the signpost does not know its cluster either. It must not refuse the broker for that.
+	knowsLeader := leader.ID >= 0
+	if !knowsLeader && req.ClusterID != nil {
 		leader.ClusterID = *req.ClusterID
 	}
 	resp := observers.Redirect(req, leader.ClusterID, leader.ID, leader.Epoch, leader.Endpoint)
-	if resp.ErrorCode == 0 && known && leader.Epoch >= epoch {
+
+	brokerCanFollow := knowsLeader && leader.Epoch >= brokerEpoch
+	if resp.ErrorCode == 0 && brokerCanFollow {
 		s.redirected(observers.ReplicaID(req), from)
 	}
 	return resp

@@ -26,7 +26,7 @@ func inSteps(n int) manualPlan {
 }
 
 // startTimeless is start with a clock that stands still. On a busy machine, a plan could otherwise
-// count as slow. The next step would then wait for a commit, see writer.mustWait.
+// count as slow. The next step would then wait for a commit, see writer.yieldsToQuickChange.
 func startTimeless(t *testing.T) (*Controller, *fakeLog) {
 	return startWith(t, func(cfg *Config) { cfg.Clock = new(testClock).now })
 }

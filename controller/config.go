@@ -1,0 +1,112 @@
+package controller
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/liveness"
+	"yakt/controller/plan"
+	"yakt/records"
+)
+
+// Config has the settings of a Controller, and the functions by which it reaches the world outside the
+// metadata log. The controller opens no connection itself, so a simulator can supply all of them.
+type Config struct {
+	NodeID int32
+	// ListenerName is the name of the node's first listener, by which controllers reach each other.
+	ListenerName string
+	// HideController leaves the active controller out of the nodes that clients are told of. They see a
+	// broker as the controller instead, which forwards their requests.
+	HideController bool
+	// Settings has the server properties that decisions about the metadata depend on.
+	Settings plan.Settings
+	// Clock returns the present time. Nil means the wall clock.
+	Clock func() time.Time
+	// Rand is the source of random choices. Only the run loop uses it. Nil means one that is seeded at random.
+	Rand *rand.Rand
+	// Logger gets the controller's log lines. With nil, they are discarded.
+	Logger *slog.Logger
+	// Lease is how long this node acts as the leader after a majority has last confirmed it. With 0, it
+	// does so for as long as the log says that it leads.
+	Lease time.Duration
+	// MaxBatch limits the bytes of one operation in a batch. A larger operation becomes a metadata
+	// transaction (KIP-868). 0 means 8 MiB.
+	MaxBatch int
+
+	// OnPanic is told when the plan of a caller's request panics, or a request inside an Envelope. That
+	// request then gets UNKNOWN_SERVER_ERROR. It runs before the stack is unwound, so it can call
+	// debug.Stack. With nil, no panic is caught. Other queries panic on the goroutine of their caller.
+	OnPanic func(request, principal, host string, value any)
+
+	// OlderCluster is called when a node shows that it belongs to an older cluster, while this one is
+	// [Controller.Unused]. It gets a description of that node, and must not block. It may be nil.
+	OlderCluster func(node string)
+	// StoreWaiting gets the waiting brokers whenever they change, each with the end of its metadata log. A
+	// broker waits if that log is of another history than the controller's, as after a restore from an old
+	// backup. It may be nil.
+	StoreWaiting func(map[int32]records.SnapshotID)
+	// Waiting is the last argument that StoreWaiting got before this process started. It may be nil.
+	Waiting map[int32]records.SnapshotID
+
+	// AskBroker sends a request to a PLAINTEXT listener of a broker, so that it creates a topic for
+	// a client. With nil, clients have to turn to a broker themselves.
+	AskBroker func(ctx context.Context, addr, clientID string, req kmsg.Request) error
+
+	// ProbeBroker opens a TCP connection to a listener of a broker and closes it without sending
+	// anything. It must not block. It calls done later, with the IP address and port that accepted,
+	// or with an error, which is syscall.ECONNREFUSED for a refusal. With nil, a crashed broker is
+	// fenced only at the end of its session.
+	ProbeBroker func(ctx context.Context, addr string, done func(reached string, err error))
+	// PingRegistered checks whether a broker runs that has not found a new active controller yet. It calls
+	// answered later if the broker answers at one of its listeners; a proxy or another broker must not count.
+	// It must not block. Without it and PingBroker, a broker has one session to find a new active controller.
+	PingRegistered func(ctx context.Context, b *image.Broker, answered func())
+	// PingBroker is used if PingRegistered is nil. It gets only the listeners, so it cannot check who answers.
+	PingBroker func(ctx context.Context, listeners []records.Endpoint, answered func())
+
+	// AskLogDirs asks a broker for all its log directories. Its error tells an operator what to change.
+	// With nil, the balancer knows no sizes, and works by counts of replicas.
+	AskLogDirs func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskDisks asks a broker for its log directories without any partition. With nil, the brokers' disks are
+	// not watched.
+	AskDisks func(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	// AskOffsets sends ListOffsets to a broker, in the way that AskLogDirs sends its request. With nil, the
+	// balancer trusts an ISR once it has been steady for a while.
+	AskOffsets func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+}
+
+// setDefaults fills the fields whose zero value stands for a default.
+func (cfg *Config) setDefaults() {
+	if cfg.Clock == nil {
+		cfg.Clock = time.Now
+	}
+	if cfg.Rand == nil {
+		cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.MaxBatch == 0 {
+		cfg.MaxBatch = records.MaxBatchBytes
+	}
+}
+
+// ping returns the function that pings a broker, or nil if there is none.
+func (cfg *Config) ping() func(context.Context, *image.Broker, func()) {
+	if cfg.PingRegistered != nil {
+		return cfg.PingRegistered
+	}
+
+	pingListeners := cfg.PingBroker
+	if pingListeners == nil {
+		return nil
+	}
+	return func(ctx context.Context, b *image.Broker, answered func()) {
+		pingListeners(ctx, liveness.Endpoints(b), answered)
+	}
+}
