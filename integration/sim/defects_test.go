@@ -69,8 +69,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "truncate-committed", // a broker with lost records is served as Apache would serve it
 		File: "controller/internal/observers/fetch.go",
-		Old:  "verdict := s.treatmentOf(replica, from, asked)",
-		New:  "verdict := serveNormally",
+		Old:  "chosen := s.treatmentOf(replica, from, asked)",
+		New:  "chosen := serveNormally",
 	}, "committed-is-never-truncated"},
 	{harness.Defect{
 		Name: "tell-waiting", // a broker that waits is told the high watermark of another history

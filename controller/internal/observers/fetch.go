@@ -1,5 +1,14 @@
 package observers
 
+// This file answers Fetch for the metadata log (KIP-595). An observer sends its position, which is the end offset and
+// the last epoch of its own log. It gets one of these:
+//
+//   - An error that names the leader, if this node is not the leader of the observer's epoch.
+//   - The id of a checkpoint to load first (KIP-630), if the log cannot serve its position.
+//   - The place to which it must truncate, if its log differs from this one.
+//   - The committed records after its position. If there are none, the request waits for some.
+//   - An empty response without a high watermark, if it must not follow this log (restored.go).
+
 import (
 	"context"
 	"math"
@@ -11,8 +20,12 @@ import (
 	"yakt/records"
 )
 
-// maxFetchBytes limits a response, even if an observer asks for more.
-const maxFetchBytes = 8 << 20
+const (
+	// maxFetchBytes limits a response, even if an observer asks for more.
+	maxFetchBytes = 8 << 20
+	// commandClientID is the client id with which YAKt's own commands fetch the log, as for a backup.
+	commandClientID = "yakt-quorum"
+)
 
 // Fetch serves Fetch v4–18. It waits for new records until the request's time is up or ctx ends. The
 // request must name the one partition of the metadata log by topic id (v13); for anything else the
@@ -24,7 +37,7 @@ func (s *Server) Fetch(
 	ctx context.Context, from access.Caller, req *kmsg.FetchRequest,
 ) (_ *kmsg.FetchResponse, disconnect bool) {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	if s.showsOlderCluster(from, req) {
+	if s.reportIfOfOlderCluster(from, req) {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp, false
 	}
@@ -32,55 +45,97 @@ func (s *Server) Fetch(
 	if resp.ErrorCode != 0 {
 		return resp, false
 	}
+
 	asked := OnlyPartition(req)
 	replica := ReplicaID(req)
-	wait := FetchWait(req)
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithTimeout(ctx, FetchWait(req))
 	defer cancel()
-	if IsKafkaNode(from) && (!s.awaitContinuation(ctx, asked) || s.isOldController(replica, asked)) {
-		<-ctx.Done() // it would ask again at once
-		resp.ErrorCode = kerr.BrokerNotAvailable.Code
-		return resp, false
+
+	// An Apache controller that was replaced must not learn this log's epoch (oldcontrollers.go), so it gets an error
+	// without one. So does any node of Kafka as long as this node cannot tell which kind it is.
+	if IsKafkaNode(from) {
+		canTell := s.awaitContinuation(ctx, asked)
+		if !canTell || s.isOldController(replica, asked) {
+			<-ctx.Done() // After an early response it would ask again at once.
+			resp.ErrorCode = kerr.BrokerNotAvailable.Code
+			return resp, false
+		}
 	}
 
-	maxBytes := min(max(int(req.MaxBytes), 1), maxFetchBytes)
-	expired := wait == 0
+	partitions := s.awaitResponse(ctx, from, req)
+	out := &partitions[0]
+	if isServed(out) {
+		s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
+		s.waiting.noteServed(replica, s.clock())
+	}
+
+	endpoint, known := s.node.VoterEndpoint(out.CurrentLeader.LeaderID, from)
+	completeFetch(resp, partitions, endpoint, known)
+	return resp, s.mustDisconnect(out.ErrorCode, out.CurrentLeader.LeaderID)
+}
+
+// isServed reports whether a response lets its observer follow the log. Only then does it have a high watermark.
+func isServed(out *kmsg.FetchResponseTopicPartition) bool { return out.HighWatermark >= 0 }
+
+// awaitResponse returns the response for the one partition of a valid Fetch, as soon as there is something to tell or
+// ctx has ended. It decides again after each wait, because the leader or the log may have changed. The slice has one
+// element.
+func (s *Server) awaitResponse(
+	ctx context.Context, from access.Caller, req *kmsg.FetchRequest,
+) []kmsg.FetchResponseTopicPartition {
+	asked := OnlyPartition(req)
+	replica := ReplicaID(req)
+	expired := FetchWait(req) == 0
+
 	for waited := false; ; waited = true {
-		partitions, immediate := s.prepareResponse(replica, from, req.MaxWaitMillis, asked)
-		p := &partitions[0]
-		var t turn
-		if p.HighWatermark >= 0 && p.DivergingEpoch.EndOffset < 0 {
-			t = s.noteProgress(replica, p.CurrentLeader.LeaderEpoch, asked.FetchOffset, p.HighWatermark, waited)
+		partitions, sendNow := s.prepareResponse(replica, from, req.MaxWaitMillis, asked)
+		out := &partitions[0]
+
+		// The observer's offset shows its progress only if its log does not differ from this one.
+		var allowed turn
+		mustTruncate := out.DivergingEpoch.EndOffset >= 0
+		if isServed(out) && !mustTruncate {
+			allowed = s.noteProgress(replica, out.CurrentLeader.LeaderEpoch, asked.FetchOffset, out.HighWatermark, waited)
 		}
-		if !immediate && asked.FetchOffset < p.HighWatermark {
-			if asked.FetchOffset >= t.end && !expired {
-				expired = t.await(ctx) != nil
-				continue
-			}
-			if asked.FetchOffset >= t.end {
-				t.end = p.HighWatermark
-			}
-			p.RecordBatches, immediate = s.batches(asked.FetchOffset, t.end, maxBytes), true
+
+		hasNewRecords := asked.FetchOffset < out.HighWatermark
+		switch {
+		case sendNow:
+			return partitions
+		case hasNewRecords && asked.FetchOffset < allowed.end:
+			out.RecordBatches = s.readBatches(asked.FetchOffset, allowed.end, req.MaxBytes)
+			return partitions
+		case hasNewRecords && expired:
+			// The records belong to the next round (pace.go), but the request cannot wait any longer.
+			out.RecordBatches = s.readBatches(asked.FetchOffset, out.HighWatermark, req.MaxBytes)
+			return partitions
+		case hasNewRecords:
+			expired = allowed.awaitNext(ctx) != nil
+		case expired:
+			return partitions
+		default:
+			expired = s.awaitNews(ctx, asked, out) != nil
 		}
-		if immediate || expired {
-			if p.HighWatermark >= 0 {
-				s.notePosition(replica, asked.ReplicaDirectoryID, asked.FetchOffset)
-				s.waiting.noteServed(replica, s.clock())
-			}
-			endpoint, known := s.node.VoterEndpoint(p.CurrentLeader.LeaderID, from)
-			completeFetch(resp, partitions, endpoint, known)
-			return resp, s.mustDisconnect(p.ErrorCode, p.CurrentLeader.LeaderID)
-		}
-		offset := asked.FetchOffset
-		if p.HighWatermark < 0 { // new records are of no use to this observer
-			offset = math.MaxInt64
-		}
-		expired = s.log.Wait(ctx, offset, p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch) != nil
 	}
 }
 
-// batches returns the log between two offsets, or its beginning.
-func (s *Server) batches(offset, end int64, maxBytes int) []byte {
+// awaitNews waits until the log has records for an observer, or the leader is no longer the one in its response.
+// It fails if ctx ends first.
+func (s *Server) awaitNews(
+	ctx context.Context, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
+) error {
+	offset := asked.FetchOffset
+	if !isServed(out) {
+		offset = math.MaxInt64 // New records are of no use to this observer.
+	}
+	return s.log.Wait(ctx, offset, out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch)
+}
+
+// readBatches returns the log between two offsets, or as much of its beginning as fits into a response.
+func (s *Server) readBatches(offset, end int64, requestedBytes int32) []byte {
+	maxBytes := max(int(requestedBytes), 1)
+	maxBytes = min(maxBytes, maxFetchBytes)
+
 	batches, err := s.reader.ReadTo(s.log, offset, end, maxBytes)
 	if err != nil {
 		// The log start has moved past the offset. The next request will get a snapshot.
@@ -90,100 +145,136 @@ func (s *Server) batches(offset, end int64, maxBytes int) []byte {
 	return batches
 }
 
-// prepareResponse returns the present response for the one partition without its records, and whether to send
-// it as it is. The slice has one element.
+// prepareResponse returns the present response for the one partition, without its records. The slice has one element.
+// sendNow says that the response is complete; otherwise it gets records, or waits. An observer that must not follow
+// this log is noted as waiting.
 func (s *Server) prepareResponse(
 	replica int32, from access.Caller, maxWaitMs int32, asked *kmsg.FetchRequestTopicPartition,
-) (partitions []kmsg.FetchResponseTopicPartition, immediate bool) {
+) (partitions []kmsg.FetchResponseTopicPartition, sendNow bool) {
 	leader, epoch := s.log.Leader()
 	partitions = noRecords(leader, epoch)
 	out := &partitions[0]
 	out.LogStartOffset = s.log.StartOffset()
+
 	if !validPosition(maxWaitMs, asked) {
 		out.ErrorCode = kerr.InvalidRequest.Code
 		return partitions, true
 	}
-	if code := s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
-		out.ErrorCode = code
+
+	out.ErrorCode = s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader)
+	if out.ErrorCode != 0 {
 		switch {
 		case leader != s.nodeID && s.mayKnowAnotherLeader(asked, epoch):
+			// A broker halts if it hears of a second leader in one epoch, so this response names none.
 			out.CurrentLeader.LeaderID = -1
-		case asked.CurrentLeaderEpoch > epoch && s.missesLaterEpoch(replica, from, epoch):
+		case asked.CurrentLeaderEpoch > epoch && s.noteLaterEpoch(replica, from, epoch):
+			// This node still has its majority, so the broker knows the later epoch from another history.
 			s.keepWaiting(replica, from, asked, position{})
 		}
 		return partitions, true
 	}
-	verdict := s.treatmentOf(replica, from, asked)
-	if at := positionOf(asked); verdict == letWait || s.waiting.stillAt(replica, at) {
+
+	// A broker with committed records that this log lacks would halt if it had to truncate them. It does not even get
+	// the high watermark, which is that of another history than its own.
+	chosen := s.treatmentOf(replica, from, asked)
+	at := positionOf(asked)
+	if chosen == letWait || s.waiting.stillAt(replica, at) {
 		s.keepWaiting(replica, from, asked, at)
 		return partitions, false
 	}
-	if s.startsWithOldVoters(from, asked) {
+	if s.wouldLearnOldVoters(from, asked) {
 		return partitions, false
 	}
-	end := s.log.EndOffset()
-	out.HighWatermark = end
-	if verdict == rollBack {
+
+	out.HighWatermark = s.log.EndOffset()
+	if chosen == rollBack {
 		// Only with epoch 0 does a broker truncate to exactly this offset.
-		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = 0, asked.HighWatermark
+		out.DivergingEpoch.Epoch = 0
+		out.DivergingEpoch.EndOffset = asked.HighWatermark
 		return partitions, true
 	}
-	if id, ok := s.snapshotFor(asked); ok {
-		out.SnapshotID.EndOffset, out.SnapshotID.Epoch = id.EndOffset, id.Epoch
+	if checkpoint, needed := s.checkpointFor(asked); needed {
+		out.SnapshotID.EndOffset = checkpoint.EndOffset
+		out.SnapshotID.Epoch = checkpoint.Epoch
 		return partitions, true
 	}
-	if found, limit, ok := s.diverges(asked, end); !ok {
-		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = found, limit
+	if truncateTo, diverged := s.divergence(asked, out.HighWatermark); diverged {
+		out.DivergingEpoch.Epoch = truncateTo.Epoch
+		out.DivergingEpoch.EndOffset = truncateTo.EndOffset
 		return partitions, true
 	}
-	return partitions, end == asked.FetchOffset && end > asked.HighWatermark
+
+	// An observer that has all records still learns of a higher high watermark at once (KIP-1166).
+	hasAllRecords := asked.FetchOffset == out.HighWatermark
+	return partitions, hasAllRecords && asked.HighWatermark < out.HighWatermark
 }
 
-// startsWithOldVoters reports whether a new observer must wait for the next checkpoint. A broker registers
-// with the first voters that it reads, and those may be the controllers of the cluster that this one was
-// restored from. A backup by YAKt's command must not depend on room for a checkpoint.
-func (s *Server) startsWithOldVoters(from access.Caller, asked *kmsg.FetchRequestTopicPartition) bool {
-	log, ok := s.log.(interface{ StartsWithOldVoters() bool })
-	return ok && asked.FetchOffset < max(s.log.StartOffset(), 1) && from.ClientID != "yakt-quorum" &&
-		log.StartsWithOldVoters()
+// wouldLearnOldVoters reports whether a new observer must wait for the next checkpoint, which the log then begins to
+// write. A broker registers with the first voters that it reads, and those may be the controllers of the cluster that
+// this one was restored from.
+func (s *Server) wouldLearnOldVoters(from access.Caller, asked *kmsg.FetchRequestTopicPartition) bool {
+	log, canTell := s.log.(interface{ StartsWithOldVoters() bool })
+	if !canTell {
+		return false
+	}
+
+	startsAfresh := asked.FetchOffset < s.log.StartOffset() || asked.FetchOffset < 1
+	if !startsAfresh {
+		return false
+	}
+
+	// A backup by YAKt's command must not depend on room for a checkpoint.
+	if from.ClientID == commandClientID {
+		return false
+	}
+	return log.StartsWithOldVoters()
 }
 
-// snapshotFor returns the checkpoint that an observer must load first; ok is false if the log can
-// serve its position. Apache's controllers begin with a checkpoint at offset 0, which would leave
-// the observer where it is.
-func (s *Server) snapshotFor(asked *kmsg.FetchRequestTopicPartition) (records.SnapshotID, bool) {
-	latest, ok := s.log.LatestSnapshot()
-	if !ok || latest.EndOffset == 0 {
+// checkpointFor returns the checkpoint that an observer must load first. needed is false if the log can serve its
+// position.
+func (s *Server) checkpointFor(asked *kmsg.FetchRequestTopicPartition) (_ records.SnapshotID, needed bool) {
+	// Apache's controllers begin with a checkpoint at offset 0, which would leave the observer where it is.
+	latest, stored := s.log.LatestSnapshot()
+	if !stored || latest.EndOffset == 0 {
 		return latest, false
 	}
+
 	start := s.log.StartOffset()
 	oldest, _ := s.log.OldestSnapshot()
-	switch {
-	case asked.FetchOffset == 0, asked.FetchOffset < start:
-		return latest, true
-	case start > 0 && oldest.EndOffset == start &&
-		(asked.FetchOffset == start && asked.LastFetchedEpoch != oldest.Epoch || asked.LastFetchedEpoch < oldest.Epoch):
+	if asked.FetchOffset == 0 || asked.FetchOffset < start {
 		return latest, true
 	}
-	return latest, false
+
+	// If the log begins at a checkpoint, the observer's log may differ from it before that place. No truncation can
+	// repair that, because the records that it would need next are gone.
+	beginsAtCheckpoint := start > 0 && oldest.EndOffset == start
+	if !beginsAtCheckpoint {
+		return latest, false
+	}
+	differsAtStart := asked.FetchOffset == start && asked.LastFetchedEpoch != oldest.Epoch
+	endsInEarlierEpoch := asked.LastFetchedEpoch < oldest.Epoch
+	return latest, differsAtStart || endsInEarlierEpoch
 }
 
-// diverges compares the observer's log with this one. If neither is the beginning of the other, ok
-// is false. Epoch and limit then tell the observer how far to truncate its log.
-func (s *Server) diverges(asked *kmsg.FetchRequestTopicPartition, end int64) (epoch int32, limit int64, ok bool) {
-	if asked.FetchOffset == 0 && asked.LastFetchedEpoch == 0 {
-		return 0, 0, true
+// divergence compares the observer's log with this one, which ends at end. They have diverged unless the observer's
+// log is a beginning of this one. truncateTo then tells the observer how far to truncate its log.
+func (s *Server) divergence(asked *kmsg.FetchRequestTopicPartition, end int64) (truncateTo position, diverged bool) {
+	at := positionOf(asked)
+	if at == (position{}) { // The observer's log is empty.
+		return position{}, false
 	}
+
 	oldest, stored := s.log.OldestSnapshot()
-	if stored && asked.FetchOffset == oldest.EndOffset && asked.LastFetchedEpoch == oldest.Epoch &&
-		asked.FetchOffset == s.log.StartOffset() {
-		return 0, 0, true
+	if stored && at == oldest && at.EndOffset == s.log.StartOffset() { // It ends exactly where this log begins.
+		return position{}, false
 	}
-	found, limit, have := s.log.EpochEnd(asked.LastFetchedEpoch)
-	if !have {
-		oldest, _ = s.log.OldestSnapshot() // again, because the log start may have moved
-		return oldest.Epoch, oldest.EndOffset, false
+
+	// As in Raft, the two logs can agree at most up to where this one leaves the observer's last epoch.
+	epoch, epochEnd, inLog := s.log.EpochEnd(at.Epoch)
+	if !inLog {
+		oldest, _ = s.log.OldestSnapshot() // It is read again, because the log start may have moved.
+		return oldest, true
 	}
-	limit = min(limit, end)
-	return found, limit, found == asked.LastFetchedEpoch && asked.FetchOffset <= limit
+	truncateTo = position{EndOffset: min(epochEnd, end), Epoch: epoch}
+	return truncateTo, epoch != at.Epoch || at.EndOffset > truncateTo.EndOffset
 }

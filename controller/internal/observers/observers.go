@@ -2,18 +2,21 @@
 // and any other client that fetches it (KIP-595, KIP-630). A [Server] answers Fetch, FetchSnapshot
 // and DescribeQuorum. It only reads the log, so the controller's writer takes no part.
 //
-//	fetch.go      Fetch: records, a checkpoint to load first, or where to truncate
-//	responses.go  the parts of Fetch that need no log, which a signpost uses too
-//	snapshot.go   FetchSnapshot
-//	quorum.go     DescribeQuorum, and the positions of the observers
-//	catchup.go    lets the response to a change wait until the brokers have fetched it
-//	pace.go       under load, answers many brokers in rounds
-//	restored.go   recognizes a broker whose log has committed records that this log lacks
-//	waiting.go    remembers such brokers, which get empty responses so that they do not halt
+//	fetch.go           Fetch: records, a checkpoint to load first, or where to truncate
+//	responses.go       the parts of Fetch that need no log, which a signpost uses too
+//	snapshot.go        FetchSnapshot
+//	quorum.go          DescribeQuorum, and the positions of the observers
+//	catchup.go         lets the response to a change wait until the brokers have fetched it
+//	progress.go        knows for that wait how far each broker has fetched
+//	pace.go            under load, answers many brokers in rounds
+//	restored.go        recognizes a broker whose log has committed records that this log lacks
+//	waiting.go         remembers such brokers, which get empty responses so that they do not halt
 //	oldcontrollers.go  Vote, which keeps forgotten Apache controllers in their epoch; nodes of an older cluster
 //
 // The tests need a running controller, so they are in package controller.
 package observers
+
+// This file has the Server, what it needs from its controller, and the check that this node leads.
 
 import (
 	"context"
@@ -29,16 +32,23 @@ import (
 	"yakt/records"
 )
 
-// Log is the part of controller.Log that a Server reads. The methods are described there.
+// Log is the part of controller.Log that a Server reads. The methods are described in full there.
 type Log interface {
 	shared.StoredLog
 	ClusterID() string
+	// Confirmed reports whether a majority has confirmed, within this time, that this node leads.
 	Confirmed(within time.Duration) bool
+	// Leader returns the leader and its epoch. The id is -1 while it is unknown.
 	Leader() (id int32, epoch int32)
+	// Wait returns nil when the log ends above the offset, or when Leader differs from the given pair.
 	Wait(ctx context.Context, offset int64, leader, epoch int32) error
+	// EpochEnd returns the largest epoch up to the given one that has batches, and its end offset.
 	EpochEnd(epoch int32) (found int32, end int64, ok bool)
+	// LatestSnapshot returns the id of the newest stored checkpoint, if there is any.
 	LatestSnapshot() (id records.SnapshotID, ok bool)
+	// Progress calls a function with the position of each member of the quorum, while this node leads.
 	Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time))
+	// Voters returns the members of raft's configuration that vote.
 	Voters() []records.Voter
 }
 
@@ -56,28 +66,31 @@ type Node struct {
 	VoterEndpoint func(id int32, from access.Caller) (records.VoterEndpoint, bool)
 }
 
-// Config has the settings of a Server. The last three are optional.
+// Config has the settings of a Server.
 type Config struct {
 	NodeID int32
 	Node   Node
+	// Reader lets responses share the bytes that they read from the log.
 	Reader *shared.Reader
 	Clock  func() time.Time
 	Logger *slog.Logger
-	// SessionTimeout is how long a broker counts as waiting, or as following, after a Fetch.
+	// SessionTimeout is how long a broker counts as waiting, or as following, after a Fetch. A broker waits if it has
+	// committed records that the log lacks (waiting.go).
 	SessionTimeout time.Duration
 	// ConfirmedWithin is how long a leader may rely on a majority's last confirmation.
 	ConfirmedWithin time.Duration
-	// StoreWaiting gets the log ends of the waiting brokers whenever they change. Waiting is its last
-	// argument from before the start.
+	// StoreWaiting gets the log ends of the waiting brokers whenever they change. It is optional.
 	StoreWaiting func(map[int32]records.SnapshotID)
-	Waiting      map[int32]records.SnapshotID
-	// OlderCluster gets the description of a node of an older cluster, while this one is unused.
+	// Waiting is the last argument that StoreWaiting got before this process started. It is optional.
+	Waiting map[int32]records.SnapshotID
+	// OlderCluster gets the description of a node of an older cluster, while this one is unused. It is optional.
 	OlderCluster func(node string)
 }
 
 // Server answers the requests of observers and keeps their positions. Any goroutine may call its
 // methods.
 type Server struct {
+	// These fields come from the Config, which describes them, and from Attach.
 	nodeID          int32
 	clusterID       string
 	node            Node
@@ -87,34 +100,52 @@ type Server struct {
 	logger          *slog.Logger
 	confirmedWithin time.Duration
 	olderCluster    func(node string)
-	checkpoints     shared.Cache[checkpointPart]
-	waiting         *waiting
-	catchUp         *catchUp
 
-	mu        sync.Mutex
+	// checkpoints has the pieces of checkpoints that responses to FetchSnapshot are using.
+	checkpoints shared.Cache[checkpointPiece]
+	// waiting knows the brokers that cannot follow this log.
+	waiting *waiting
+	// catchUp knows how far the unfenced brokers have fetched.
+	catchUp *catchUp
+
+	// mu protects observers.
+	mu sync.Mutex
+	// observers has the position of each observer that has fetched lately, for DescribeQuorum.
 	observers map[records.ReplicaKey]*observer
 }
 
 // New returns a server without a log. Call Attach before the first request.
 func New(cfg Config) *Server {
 	return &Server{
-		nodeID: cfg.NodeID, node: cfg.Node, reader: cfg.Reader, clock: cfg.Clock, logger: cfg.Logger,
-		confirmedWithin: cfg.ConfirmedWithin, waiting: newWaiting(cfg), observers: map[records.ReplicaKey]*observer{},
-		catchUp: newCatchUp(), olderCluster: cfg.OlderCluster,
+		nodeID:          cfg.NodeID,
+		node:            cfg.Node,
+		reader:          cfg.Reader,
+		clock:           cfg.Clock,
+		logger:          cfg.Logger,
+		confirmedWithin: cfg.ConfirmedWithin,
+		olderCluster:    cfg.OlderCluster,
+		waiting:         newWaiting(cfg),
+		catchUp:         newCatchUp(),
+		observers:       map[records.ReplicaKey]*observer{},
 	}
 }
 
 // Attach connects the log.
-func (s *Server) Attach(log Log) { s.log, s.clusterID = log, log.ClusterID() }
+func (s *Server) Attach(log Log) {
+	s.log = log
+	s.clusterID = log.ClusterID()
+}
 
-// checkLeader returns the error that Fetch and FetchSnapshot have in common, in Apache's order. A leader
-// that has lost its majority refuses too, although its log is correct. Otherwise its brokers would
-// never find the next leader.
-func (s *Server) checkLeader(epoch, currentEpoch int32, leader int32) int16 {
-	if currentEpoch == epoch && s.leads(leader, currentEpoch) {
+// checkLeader returns 0 if this node leads the epoch that a Fetch or FetchSnapshot names. Otherwise it returns the
+// error code that sends the observer to the leader. epoch and leader are what this node knows.
+//
+// A leader that has lost its majority refuses too, although its log is correct. Otherwise its brokers would never
+// find the next leader.
+func (s *Server) checkLeader(epoch, observerEpoch int32, leader int32) int16 {
+	if observerEpoch == epoch && s.leads(leader, epoch) {
 		return 0
 	}
-	return redirectCode(epoch, currentEpoch)
+	return redirectCode(epoch, observerEpoch)
 }
 
 // leads reports whether this node is the given leader and still has its majority.

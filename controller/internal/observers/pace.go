@@ -1,67 +1,122 @@
 package observers
 
+// This file sends the log to many brokers in rounds. If each commit answered each waiting Fetch, a change would cost
+// as many responses as there are brokers. Instead, a round releases the log up to its present end, all unfenced
+// brokers get the same bytes, and later records wait for the next round.
+//
+// The rounds are limited like a token bucket: unused ones are saved up, so the first changes after a quiet time leave
+// at once. See docs/decisions/0029-read-your-writes.md.
+
 import (
 	"context"
 	"time"
 )
 
-// If each commit answered each waiting Fetch, a change would cost as many responses as there are
-// brokers. So under load the unfenced brokers get the log in rounds, and all get the same bytes in a
-// round. The first changes after a quiet time leave at once. See docs/decisions/0029-read-your-writes.md.
 const (
-	// A round lasts roundPerBroker for each broker, or longer if its responses take more than a
-	// sendingShare of it, as on a busy machine. The rest of the time is left for changes.
-	roundPerBroker = 100 * time.Microsecond
-	sendingShare   = 4 // a quarter
-	maxRound       = 400 * time.Millisecond
-	// fewBrokers are answered in about the time of a commit, and need no rounds.
+	// fewBrokers is the number of brokers that need no rounds. They are answered in about the time of a commit.
 	fewBrokers = 20
-	// savedRounds may follow each other at once after a quiet time.
-	savedRounds = 4
+	// roundPerBroker is the least time that a round lasts for each broker.
+	roundPerBroker = 100 * time.Microsecond
+	// roundPerSendTime makes a round last this many times as long as its responses took to send, if that is longer, as
+	// on a busy machine. So sending takes a quarter of the time, and the rest is left for changes.
+	roundPerSendTime = 4
+	// maxRound limits the length of a round.
+	maxRound = 400 * time.Millisecond
+	// maxSavedRounds is the number of rounds that may follow each other at once after a quiet time.
+	maxSavedRounds = 4
 )
 
-// pace knows how much of the log the brokers may have.
+// pace knows how much of the log the brokers may have. The lock of its catchUp protects it.
 type pace struct {
-	released int64         // the end of the latest round
-	began    time.Time     // that round
-	sending  time.Duration // from then until it reached the last Fetch that waited
-	saved    float64       // rounds that were unused then
-	urgent   int64         // records below it do not wait for a round
+	// releasedEnd is the end offset of the records that the latest round has released.
+	releasedEnd int64
+	// began is when the latest round began.
+	began time.Time
+	// sendTime is the time from then until the round reached the last Fetch that had waited.
+	sendTime time.Duration
+	// savedRounds is the number of unused rounds that were left when the latest one had begun.
+	savedRounds float64
+	// urgentEnd is the offset below which records do not wait for a round.
+	urgentEnd int64
 }
 
-// advance begins a round up to end if it may, and otherwise returns the time until it may.
+// advance begins a round that releases the log up to end, if that has new records and a round may begin. If none may
+// begin yet, it returns the time until one may. round is the present length of a round.
 func (p *pace) advance(end int64, round time.Duration, now time.Time) (wait time.Duration) {
-	if end <= p.released {
+	if end <= p.releasedEnd {
 		return 0
 	}
-	saved := float64(savedRounds)
-	if round > 0 {
-		saved = min(saved, p.saved+float64(now.Sub(p.began))/float64(round))
-	}
-	if wait = time.Duration((1 - saved) * float64(round)); wait > 0 && p.released >= p.urgent {
+
+	available := p.availableRounds(round, now)
+	missing := 1 - available
+	wait = time.Duration(missing * float64(round))
+	urgent := p.releasedEnd < p.urgentEnd
+	if wait > 0 && !urgent {
 		return wait
 	}
-	*p = pace{released: end, began: now, saved: max(saved-1, 0), urgent: p.urgent}
+
+	p.releasedEnd = end
+	p.began = now
+	p.sendTime = 0
+	p.savedRounds = max(available-1, 0) // An urgent round leaves no debt.
 	return 0
 }
 
-// roundLength returns the length of the present round. The caller holds mu.
+// availableRounds returns how many rounds could begin now: the saved ones, and one for each length of a round that
+// has passed since the latest began.
+func (p *pace) availableRounds(round time.Duration, now time.Time) float64 {
+	if round <= 0 {
+		return maxSavedRounds
+	}
+	earned := float64(now.Sub(p.began)) / float64(round)
+	return min(maxSavedRounds, p.savedRounds+earned)
+}
+
+// noteWaitingFetch measures how long the latest round takes to send. It gets each Fetch that has waited, with the end
+// of its broker's log.
+func (p *pace) noteWaitingFetch(end int64, now time.Time) {
+	getsRecords := end < p.releasedEnd
+	if getsRecords {
+		p.sendTime = now.Sub(p.began)
+	}
+}
+
+// roundLength returns the length of the present round, or 0 if the brokers need no rounds. The caller holds mu.
 func (c *catchUp) roundLength() time.Duration {
 	if len(c.brokers) <= fewBrokers {
 		return 0
 	}
-	return min(max(time.Duration(len(c.brokers))*roundPerBroker, sendingShare*c.pace.sending), maxRound)
+
+	forBrokers := time.Duration(len(c.brokers)) * roundPerBroker
+	forSending := roundPerSendTime * c.pace.sendTime
+	needed := max(forBrokers, forSending)
+	return min(needed, maxRound)
 }
 
 // turn is what an observer may have now.
 type turn struct {
-	end     int64           // of the records
-	wait    time.Duration   // until the next round, if it has these and the log has more
-	hurried <-chan struct{} // closed if it need not wait that long
+	// end is the offset up to which it may have records.
+	end int64
+	// wait is the time until the next round. It matters if the observer has those records, and the log has more.
+	wait time.Duration
+	// hurried is closed if the observer need not wait that long.
+	hurried <-chan struct{}
 }
 
-// await returns at the next turn, or with the error of ctx.
-func (t turn) await(ctx context.Context) error {
+// takeTurn begins a round if one is due, and returns what a broker may have whose log ends at end. The caller holds mu.
+func (c *catchUp) takeTurn(p *progress, end, highWatermark int64, round time.Duration, now time.Time) turn {
+	wait := c.pace.advance(highWatermark, round, now)
+
+	// No round delays a broker that lacks a change which it has forwarded, because a client waits for that.
+	lacksForwardedChange := end < p.forwardedEnd
+	if wait <= 0 || lacksForwardedChange {
+		return turn{end: highWatermark, wait: wait}
+	}
+	return turn{end: c.pace.releasedEnd, wait: wait, hurried: p.hurried.next()}
+}
+
+// awaitNext returns when the observer may have its next turn, or with the error of ctx.
+func (t turn) awaitNext(ctx context.Context) error {
 	select {
 	case <-time.After(t.wait):
 	case <-t.hurried:
@@ -70,12 +125,14 @@ func (t turn) await(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Hurry sends the committed records below end to all brokers without waiting for a round.
+// Hurry sends the committed records below end to all brokers without waiting for a round. It is for changes of a
+// broker, a leader or a reassignment.
 func (s *Server) Hurry(end int64) {
 	c := s.catchUp
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pace.urgent = max(c.pace.urgent, end)
+
+	c.pace.urgentEnd = max(c.pace.urgentEnd, end)
 	for _, p := range c.brokers {
 		p.hurried.send()
 	}

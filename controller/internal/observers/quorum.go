@@ -1,5 +1,9 @@
 package observers
 
+// This file answers DescribeQuorum (KIP-595, KIP-836), which shows how far each voter and observer has followed the
+// metadata log. The log knows that of the quorum's members. The positions of the other observers, such as brokers, come
+// from their Fetches and are kept here.
+
 import (
 	"cmp"
 	"maps"
@@ -14,104 +18,161 @@ import (
 )
 
 const (
+	// maxObservers limits the observers that this node remembers, because a client can send any id.
 	maxObservers = 10_000
-	observerTTL  = 5 * time.Minute // as in Apache Kafka
+	// observerTTL is how long an observer is listed after its last Fetch, as in Apache Kafka.
+	observerTTL = 5 * time.Minute
+	// nodesVersion is the first version of DescribeQuorum whose response has the endpoints of the voters.
+	nodesVersion = 2
 )
 
 // observer is how far an observer has followed the log.
 type observer struct {
-	end        int64 // of its log
-	lastFetch  time.Time
-	lastCaught time.Time // zero: it has never caught up
-	endAtLast  int64     // the high watermark at its last fetch
+	// end is the end offset of its log, or -1 if its records are not in this log.
+	end       int64
+	lastFetch time.Time
+	// lastCaughtUp is the latest time of which it has all records. It is zero if it has never caught up.
+	lastCaughtUp time.Time
+	// highWatermarkAtFetch is where this log ended at lastFetch.
+	highWatermarkAtFetch int64
 }
 
-// Count returns the number of observers that still fetch.
+// Count returns the number of observers that still fetch. It forgets the others.
 func (s *Server) Count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.expire(s.clock())
+
+	s.expireObservers(s.clock())
 	return len(s.observers)
 }
 
 // notePosition keeps the position of an observer. The offset is -1 if its records are not in this log.
 func (s *Server) notePosition(id int32, directory records.UUID, offset int64) {
-	if id < 0 {
+	if id < 0 { // A consumer is not listed.
 		return
 	}
-	now, end := s.clock(), s.log.EndOffset()
+	now := s.clock()
+	highWatermark := s.log.EndOffset()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := records.ReplicaKey{ID: id, DirectoryID: directory}
-	e := s.observers[key]
-	if e == nil {
-		if len(s.observers) >= maxObservers {
-			s.expire(now)
-			if len(s.observers) >= maxObservers {
-				return
-			}
-		}
-		e = &observer{}
-		s.observers[key] = e
+
+	o := s.ensureObserver(records.ReplicaKey{ID: id, DirectoryID: directory}, now)
+	if o == nil {
+		return
 	}
-	// It has everything now, or everything that existed at its last fetch.
+
+	// It has caught up if it has everything now, or everything that existed at its last Fetch.
 	switch {
-	case offset >= end:
-		e.lastCaught = now
-	case offset >= e.endAtLast:
-		e.lastCaught = e.lastFetch
+	case offset >= highWatermark:
+		o.lastCaughtUp = now
+	case offset >= o.highWatermarkAtFetch:
+		o.lastCaughtUp = o.lastFetch
 	}
-	e.end, e.lastFetch, e.endAtLast = offset, now, end
+	o.end = offset
+	o.lastFetch = now
+	o.highWatermarkAtFetch = highWatermark
 }
 
-// expire removes the observers that no longer fetch. The caller holds mu.
-func (s *Server) expire(now time.Time) {
-	maps.DeleteFunc(s.observers, func(_ records.ReplicaKey, e *observer) bool { return now.Sub(e.lastFetch) > observerTTL })
+// ensureObserver returns the entry of an observer, and creates a missing one. It returns nil if there is no room.
+// The caller holds mu.
+func (s *Server) ensureObserver(key records.ReplicaKey, now time.Time) *observer {
+	if o, ok := s.observers[key]; ok {
+		return o
+	}
+
+	if len(s.observers) >= maxObservers {
+		s.expireObservers(now)
+	}
+	if len(s.observers) >= maxObservers {
+		return nil
+	}
+
+	o := &observer{}
+	s.observers[key] = o
+	return o
 }
 
-// DescribeQuorum serves DescribeQuorum v0–2 (KIP-595, KIP-836): the leader, the voters, the observers
-// and their positions. notLeader reports that it refused because this node does not lead.
+// expireObservers removes the observers that no longer fetch. The caller holds mu.
+func (s *Server) expireObservers(now time.Time) {
+	maps.DeleteFunc(s.observers, func(_ records.ReplicaKey, o *observer) bool {
+		return now.Sub(o.lastFetch) > observerTTL
+	})
+}
+
+// DescribeQuorum serves DescribeQuorum v0–2: the leader, the voters, the observers and their positions.
+// notLeader reports that it refused because this node does not lead.
 func (s *Server) DescribeQuorum(req *kmsg.DescribeQuorumRequest) (_ *kmsg.DescribeQuorumResponse, notLeader bool) {
 	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
-	resp.ErrorMessage = new("") // Apache Kafka has an empty text for no error here, not null
-	if len(req.Topics) != 1 || req.Topics[0].Topic != image.MetadataTopic ||
-		len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
-		message := kerr.UnknownTopicOrPartition.Description
-		for _, t := range req.Topics {
-			topic := kmsg.DescribeQuorumResponseTopic{Topic: t.Topic}
-			for _, p := range t.Partitions {
-				topic.Partitions = append(topic.Partitions, kmsg.DescribeQuorumResponseTopicPartition{
-					Partition: p.Partition, ErrorCode: kerr.UnknownTopicOrPartition.Code, ErrorMessage: &message,
-				})
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
+	resp.ErrorMessage = new("") // Apache Kafka has an empty text for no error here, not null.
+	if !asksOnlyForMetadataLog(req) {
+		resp.Topics = unknownPartitions(req)
 		return resp, false
 	}
+
 	leader, epoch := s.log.Leader()
 	out := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: leader, LeaderEpoch: epoch, ErrorMessage: new("")}
 	leads := s.leads(leader, epoch)
-	if !leads {
+	if leads {
+		now := s.clock()
+		out.HighWatermark = s.log.EndOffset()
+		s.addMembers(resp, &out, now)
+		s.addObservers(&out, now)
+	} else {
 		out.ErrorCode = kerr.NotLeaderForPartition.Code
 		out.ErrorMessage = kmsg.StringPtr(kerr.NotLeaderForPartition.Description)
-	} else {
-		s.quorumState(resp, &out)
 	}
+
 	topic := kmsg.DescribeQuorumResponseTopic{Topic: image.MetadataTopic}
 	topic.Partitions = []kmsg.DescribeQuorumResponseTopicPartition{out}
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{topic}
 	return resp, !leads
 }
 
+// asksOnlyForMetadataLog reports whether a request names the one partition of the metadata log, and nothing else.
+func asksOnlyForMetadataLog(req *kmsg.DescribeQuorumRequest) bool {
+	if len(req.Topics) != 1 || req.Topics[0].Topic != image.MetadataTopic {
+		return false
+	}
+	partitions := req.Topics[0].Partitions
+	return len(partitions) == 1 && partitions[0].Partition == 0
+}
+
+// unknownPartitions answers each partition of a request with UNKNOWN_TOPIC_OR_PARTITION.
+func unknownPartitions(req *kmsg.DescribeQuorumRequest) []kmsg.DescribeQuorumResponseTopic {
+	message := kerr.UnknownTopicOrPartition.Description
+
+	var topics []kmsg.DescribeQuorumResponseTopic
+	for _, askedTopic := range req.Topics {
+		topic := kmsg.DescribeQuorumResponseTopic{Topic: askedTopic.Topic}
+		for _, asked := range askedTopic.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.DescribeQuorumResponseTopicPartition{
+				Partition:    asked.Partition,
+				ErrorCode:    kerr.UnknownTopicOrPartition.Code,
+				ErrorMessage: &message,
+			})
+		}
+		topics = append(topics, topic)
+	}
+	return topics
+}
+
+// replicaState is the position of one voter or observer in a response.
 type replicaState = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 
-// stateOf returns the state of a replica. Its end is unknown if it has never fetched.
+// stateOf returns the state of a replica. A zero time is unknown, and so is the end of a replica that has never
+// fetched. The response has -1 for these.
 func stateOf(id int32, directory records.UUID, end int64, fetched, caughtUp time.Time) replicaState {
 	state := replicaState{
-		ReplicaID: id, ReplicaDirectoryID: directory, LogEndOffset: -1, LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1,
+		ReplicaID:             id,
+		ReplicaDirectoryID:    directory,
+		LogEndOffset:          -1,
+		LastFetchTimestamp:    -1,
+		LastCaughtUpTimestamp: -1,
 	}
 	if !fetched.IsZero() {
-		state.LogEndOffset, state.LastFetchTimestamp = end, fetched.UnixMilli()
+		state.LogEndOffset = end
+		state.LastFetchTimestamp = fetched.UnixMilli()
 	}
 	if !caughtUp.IsZero() {
 		state.LastCaughtUpTimestamp = caughtUp.UnixMilli()
@@ -119,10 +180,11 @@ func stateOf(id int32, directory records.UUID, end int64, fetched, caughtUp time
 	return state
 }
 
-// quorumState adds all voters and observers to the response.
-func (s *Server) quorumState(resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition) {
-	now, end := s.clock(), s.log.EndOffset()
-	out.HighWatermark = end
+// addMembers adds the members of the quorum to the response. A member that does not vote yet, because it is still
+// catching up, counts as an observer.
+func (s *Server) addMembers(
+	resp *kmsg.DescribeQuorumResponse, out *kmsg.DescribeQuorumResponseTopicPartition, now time.Time,
+) {
 	members := map[records.ReplicaKey]replicaState{}
 	s.log.Progress(func(id int32, directory records.UUID, voter bool, end int64, answered, caughtUp time.Time) {
 		state := stateOf(id, directory, end, answered, caughtUp)
@@ -131,30 +193,42 @@ func (s *Server) quorumState(resp *kmsg.DescribeQuorumResponse, out *kmsg.Descri
 			out.Observers = append(out.Observers, state)
 		}
 	})
-	for _, v := range s.node.Voters() {
-		state, ok := members[records.ReplicaKey{ID: v.ID, DirectoryID: v.DirectoryID}]
+
+	for _, voter := range s.node.Voters() {
+		state, known := members[records.ReplicaKey{ID: voter.ID, DirectoryID: voter.DirectoryID}]
 		switch {
-		case v.ID == s.nodeID:
-			state = stateOf(v.ID, v.DirectoryID, end, now, now)
-		case !ok:
-			state = stateOf(v.ID, v.DirectoryID, -1, time.Time{}, time.Time{})
+		case voter.ID == s.nodeID: // The leader always has the whole log.
+			state = stateOf(voter.ID, voter.DirectoryID, out.HighWatermark, now, now)
+		case !known:
+			state = stateOf(voter.ID, voter.DirectoryID, -1, time.Time{}, time.Time{})
 		}
 		out.CurrentVoters = append(out.CurrentVoters, state)
-		if resp.Version < 2 {
-			continue
+
+		if resp.Version >= nodesVersion {
+			resp.Nodes = append(resp.Nodes, nodeOf(voter))
 		}
-		node := kmsg.DescribeQuorumResponseNode{NodeID: v.ID}
-		for _, e := range v.Endpoints {
-			l := kmsg.DescribeQuorumResponseNodeListener{Name: e.Name, Host: e.Host, Port: e.Port}
-			node.Listeners = append(node.Listeners, l)
-		}
-		resp.Nodes = append(resp.Nodes, node)
 	}
+}
+
+// nodeOf returns the endpoints of a voter as a response has them.
+func nodeOf(voter records.Voter) kmsg.DescribeQuorumResponseNode {
+	node := kmsg.DescribeQuorumResponseNode{NodeID: voter.ID}
+	for _, endpoint := range voter.Endpoints {
+		listener := kmsg.DescribeQuorumResponseNodeListener{Name: endpoint.Name, Host: endpoint.Host, Port: endpoint.Port}
+		node.Listeners = append(node.Listeners, listener)
+	}
+	return node
+}
+
+// addObservers adds the observers that still fetch to the response, and sorts all of its observers by id.
+func (s *Server) addObservers(out *kmsg.DescribeQuorumResponseTopicPartition, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.expire(now)
-	for key, e := range s.observers {
-		out.Observers = append(out.Observers, stateOf(key.ID, key.DirectoryID, e.end, e.lastFetch, e.lastCaught))
+
+	s.expireObservers(now)
+	for key, o := range s.observers {
+		state := stateOf(key.ID, key.DirectoryID, o.end, o.lastFetch, o.lastCaughtUp)
+		out.Observers = append(out.Observers, state)
 	}
 	slices.SortFunc(out.Observers, func(a, b replicaState) int { return cmp.Compare(a.ReplicaID, b.ReplicaID) })
 }

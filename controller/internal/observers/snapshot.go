@@ -1,5 +1,9 @@
 package observers
 
+// This file answers FetchSnapshot (KIP-630). An observer that the log cannot serve gets the id of a checkpoint from
+// Fetch: a file with all metadata at one offset, which Kafka's protocol calls a snapshot. It then loads that file
+// part by part. Many observers may do so at once, so their responses share the file's bytes.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,16 +13,18 @@ import (
 	"yakt/records"
 )
 
-// checkpointPiece is the unit in which responses share a checkpoint.
-const checkpointPiece = 1 << 20
+// pieceSize is the unit in which a checkpoint is read and shared. No response reaches beyond one piece.
+const pieceSize = 1 << 20
 
-// checkpointPart is the part of a checkpoint that starts at a multiple of checkpointPiece.
-type checkpointPart struct {
+// checkpointPiece names one piece of a checkpoint.
+type checkpointPiece struct {
 	id records.SnapshotID
-	at int64
+	// start is the position of the piece in the file. It is a multiple of pieceSize.
+	start int64
 }
 
-// FetchSnapshot serves FetchSnapshot v0–1: a part of a stored checkpoint. disconnect is as in Fetch.
+// FetchSnapshot serves FetchSnapshot v0–1: a part of a stored checkpoint. disconnect reports that the connection
+// must end after the response, so that the broker asks another node.
 func (s *Server) FetchSnapshot(
 	from access.Caller, req *kmsg.FetchSnapshotRequest,
 ) (_ *kmsg.FetchSnapshotResponse, disconnect bool) {
@@ -31,57 +37,81 @@ func (s *Server) FetchSnapshot(
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp, false
 	}
+
 	asked := &req.Topics[0].Partitions[0]
 	leader, epoch := s.log.Leader()
 	out := kmsg.FetchSnapshotResponseTopicPartition{Partition: asked.Partition, Position: asked.Position, Bytes: []byte{}}
-	out.SnapshotID.EndOffset, out.SnapshotID.Epoch = asked.SnapshotID.EndOffset, asked.SnapshotID.Epoch
-	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = leader, epoch
-	out.ErrorCode = s.readSnapshot(req, asked, epoch, leader, &out)
+	out.SnapshotID.EndOffset = asked.SnapshotID.EndOffset
+	out.SnapshotID.Epoch = asked.SnapshotID.Epoch
+	out.CurrentLeader.LeaderID = leader
+	out.CurrentLeader.LeaderEpoch = epoch
+
+	out.ErrorCode = s.checkSnapshotRequest(req.Topics[0].Topic, asked, epoch, leader)
+	if out.ErrorCode == 0 {
+		out.ErrorCode = s.readSnapshot(asked, req.MaxBytes, &out)
+	}
+
+	// Version 1 adds the leader's endpoint. Apache's brokers stop if they learn of a leader without one, so the response
+	// names no leader until its endpoint is known.
+	endpoint, endpointKnown := s.node.VoterEndpoint(leader, from)
+	if req.Version >= 1 {
+		if endpointKnown {
+			resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{
+				{NodeID: leader, Host: endpoint.Host, Port: endpoint.Port},
+			}
+		} else {
+			out.CurrentLeader.LeaderID = -1
+		}
+	}
 
 	topic := kmsg.FetchSnapshotResponseTopic{Topic: req.Topics[0].Topic}
 	topic.Partitions = []kmsg.FetchSnapshotResponseTopicPartition{out}
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{topic}
-	if e, ok := s.node.VoterEndpoint(leader, from); ok && req.Version >= 1 {
-		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: leader, Host: e.Host, Port: e.Port}}
-	} else if req.Version >= 1 {
-		topic.Partitions[0].CurrentLeader.LeaderID = -1 // see completeFetch
-	}
 	return resp, s.mustDisconnect(out.ErrorCode, leader)
 }
 
-// readSnapshot adds a part of a checkpoint to out, or returns an error code.
-func (s *Server) readSnapshot(
-	req *kmsg.FetchSnapshotRequest, asked *kmsg.FetchSnapshotRequestTopicPartition,
-	epoch, leader int32, out *kmsg.FetchSnapshotResponseTopicPartition,
+// checkSnapshotRequest returns an error code unless a request is for the metadata log, and this node leads the epoch
+// that it names. epoch and leader are what this node knows.
+func (s *Server) checkSnapshotRequest(
+	topic string, asked *kmsg.FetchSnapshotRequestTopicPartition, epoch, leader int32,
 ) int16 {
-	if req.Topics[0].Topic != image.MetadataTopic || asked.Partition != 0 {
+	if topic != image.MetadataTopic || asked.Partition != 0 {
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if code := s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader); code != 0 {
-		return code
-	}
+	return s.checkLeader(epoch, asked.CurrentLeaderEpoch, leader)
+}
+
+// readSnapshot adds the size of a checkpoint and the requested part of it to out, or returns an error code.
+func (s *Server) readSnapshot(
+	asked *kmsg.FetchSnapshotRequestTopicPartition, requestedBytes int32, out *kmsg.FetchSnapshotResponseTopicPartition,
+) int16 {
 	id := records.SnapshotID{EndOffset: asked.SnapshotID.EndOffset, Epoch: asked.SnapshotID.Epoch}
-	snapshot, err := s.log.OpenSnapshot(id)
+	file, err := s.log.OpenSnapshot(id)
 	if err != nil {
 		return kerr.SnapshotNotFound.Code
 	}
-	defer func() { _ = snapshot.Close() }()
-	out.Size = snapshot.Size()
+	defer func() { _ = file.Close() }()
+
+	out.Size = file.Size()
 	if asked.Position < 0 || asked.Position >= out.Size {
 		return kerr.PositionOutOfRange.Code
 	}
-	within := asked.Position % checkpointPiece
-	part := checkpointPart{id, asked.Position - within}
-	piece, err := s.checkpoints.Get(part, func() ([]byte, error) {
-		b := make([]byte, min(checkpointPiece, out.Size-part.at))
-		_, err := snapshot.ReadAt(b, part.at)
-		return b, err
+
+	withinPiece := asked.Position % pieceSize
+	piece := checkpointPiece{id: id, start: asked.Position - withinPiece}
+	content, err := s.checkpoints.Get(piece, func() ([]byte, error) {
+		length := min(pieceSize, out.Size-piece.start) // The last piece may be shorter.
+		buf := make([]byte, length)
+		_, err := file.ReadAt(buf, piece.start)
+		return buf, err
 	})
 	if err != nil {
 		s.logger.Error("cannot read a checkpoint for FetchSnapshot", "offset", id.EndOffset, "err", err)
 		return kerr.UnknownServerError.Code
 	}
-	piece = piece[within:]
-	out.Bytes = piece[:min(len(piece), max(int(req.MaxBytes), 1))]
+
+	rest := content[withinPiece:]
+	maxBytes := max(int(requestedBytes), 1)
+	out.Bytes = rest[:min(len(rest), maxBytes)]
 	return 0
 }

@@ -1,5 +1,11 @@
 package observers
 
+// This file remembers the brokers that wait. Such a broker knows committed records that the log lacks, as after a
+// restore from a backup (restored.go), and would halt if it followed the log. It gets empty responses instead, and
+// keeps serving clients until an operator has decided. It learns of no change, and may change no partition.
+//
+// A continuation is the mark that a migration, a recovery or a restore leaves in the log.
+
 import (
 	"maps"
 	"sync"
@@ -11,39 +17,53 @@ import (
 	"yakt/records"
 )
 
-// maxUnregistered limits the entries and log lines for other ids, because a client can send any.
+// maxUnregistered limits the entries and log lines for ids that no broker has, because a client can send any.
 const maxUnregistered = 1000
 
-// waiting knows the brokers that cannot follow the log, because they know records that it lacks.
-// Such a broker learns of no change, and may change no partition.
-type waiting struct {
-	recent time.Duration            // a Fetch counts for this long
-	store  func(map[int32]position) // see Config.StoreWaiting
-
-	mu       sync.Mutex
-	brokers  map[int32]waitingBroker
-	followed map[int32]time.Time // the last Fetch that was served
-	outrun   int32               // the last epoch of this node that a broker was ahead of
-	outrunAt time.Time
-}
-
-type waitingBroker struct {
-	at         position
-	fetched    time.Time
-	registered bool
-}
-
-// position is the end of an observer's log.
+// position is the end offset and the last epoch of an observer's log.
 type position = records.SnapshotID
 
+// positionOf returns the position that a Fetch names.
 func positionOf(asked *kmsg.FetchRequestTopicPartition) position {
 	return position{EndOffset: asked.FetchOffset, Epoch: asked.LastFetchedEpoch}
 }
 
+// waiting knows the brokers that cannot follow the log.
+type waiting struct {
+	// timeout is how long a broker counts as waiting, or as following, after a Fetch.
+	timeout time.Duration
+	// store keeps the positions of the waiting brokers across a restart. It is Config.StoreWaiting, and may be nil.
+	store func(map[int32]position)
+
+	// mu protects the fields below.
+	mu sync.Mutex
+	// brokers has an entry for each id that has waited, until a Fetch with that id is served.
+	brokers map[int32]waitingBroker
+	// lastServed has the time of each id's latest Fetch that was served.
+	lastServed map[int32]time.Time
+	// overtakenEpoch is the last epoch of this node that a broker was ahead of.
+	overtakenEpoch int32
+	// overtakenSince is when the first broker was ahead of that epoch.
+	overtakenSince time.Time
+}
+
+// waitingBroker is what is known about one broker that waits, or has waited.
+type waitingBroker struct {
+	// at is the end of the broker's log. It is zero unless that is certain to be in another history.
+	at position
+	// lastFetch is the time of its latest Fetch. It is zero if the entry is from before the start of this process.
+	lastFetch time.Time
+	// registered says that the metadata had a broker with this id at that Fetch.
+	registered bool
+}
+
+// newWaiting begins with the brokers that waited before this process started.
 func newWaiting(cfg Config) *waiting {
 	w := &waiting{
-		recent: cfg.SessionTimeout, store: cfg.StoreWaiting,
-		brokers: map[int32]waitingBroker{}, followed: map[int32]time.Time{},
+		timeout:    cfg.SessionTimeout,
+		store:      cfg.StoreWaiting,
+		brokers:    map[int32]waitingBroker{},
+		lastServed: map[int32]time.Time{},
 	}
 	for id, at := range cfg.Waiting {
 		w.brokers[id] = waitingBroker{at: at, registered: true}
@@ -51,94 +71,123 @@ func newWaiting(cfg Config) *waiting {
 	return w
 }
 
+// isRecent reports whether a Fetch at some time still counts.
+func (w *waiting) isRecent(fetched, now time.Time) bool { return now.Sub(fetched) < w.timeout }
+
 // save stores the positions of the registered brokers. The caller holds mu.
 func (w *waiting) save() {
 	if w.store == nil {
 		return
 	}
-	all := map[int32]position{}
+
+	positions := map[int32]position{}
 	for id, b := range w.brokers {
 		if b.registered && b.at.EndOffset > 0 {
-			all[id] = b.at
+			positions[id] = b.at
 		}
 	}
-	w.store(all)
+	w.store(positions)
 }
 
-// noteServed notes that a broker was served.
+// noteServed notes a Fetch that was served, which ends the wait of its broker.
 func (w *waiting) noteServed(id int32, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if b, waited := w.brokers[id]; waited {
 		delete(w.brokers, id)
 		if b.registered {
 			w.save()
 		}
 	}
-	if len(w.followed) >= maxObservers {
-		maps.DeleteFunc(w.followed, func(_ int32, t time.Time) bool { return now.Sub(t) >= w.recent })
+
+	// A client can send any id, so the map has a limit.
+	if len(w.lastServed) >= maxObservers {
+		maps.DeleteFunc(w.lastServed, func(_ int32, served time.Time) bool { return !w.isRecent(served, now) })
 	}
-	if len(w.followed) < maxObservers {
-		w.followed[id] = now
+	if len(w.lastServed) < maxObservers {
+		w.lastServed[id] = now
 	}
 }
 
 // noteWaiting notes a Fetch that was not served. It returns true if the operator has yet to hear of it.
-//
-// Any client can send the id of a broker. So the Fetch does not count while that broker follows.
-func (w *waiting) noteWaiting(id int32, registered bool, at position, now time.Time) (news bool) {
+// A zero position keeps the one that is known.
+func (w *waiting) noteWaiting(id int32, registered bool, at position, now time.Time) (isNew bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	before, known := w.brokers[id]
-	if id < 0 || now.Sub(w.followed[id]) < w.recent || !known && !registered && len(w.brokers) >= maxUnregistered {
+
+	if id < 0 { // The sender is a consumer.
 		return false
 	}
+	// Any client can send the id of a broker. So the Fetch does not count while that broker follows the log.
+	if w.isRecent(w.lastServed[id], now) {
+		return false
+	}
+	before, known := w.brokers[id]
+	if !known && !registered && len(w.brokers) >= maxUnregistered {
+		return false
+	}
+
 	if at.EndOffset == 0 {
 		at = before.at
 	}
-	w.brokers[id] = waitingBroker{at, now, registered}
-	news = !known || registered && now.Sub(before.fetched) >= w.recent
-	if registered && at != before.at && (news || before.at.EndOffset == 0) {
-		w.save()
+	w.brokers[id] = waitingBroker{at: at, lastFetch: now, registered: registered}
+
+	backAfterPause := registered && !w.isRecent(before.lastFetch, now)
+	isNew = !known || backAfterPause
+
+	// A position is stored when the wait begins, or when it is the first one. Later changes in the same wait are not.
+	if registered && at != before.at {
+		firstPosition := before.at.EndOffset == 0
+		if isNew || firstPosition {
+			w.save()
+		}
 	}
-	return news
+	return isNew
 }
 
-// sinceLaterEpoch notes that a broker is ahead of an epoch, and returns the time since the first one.
-func (w *waiting) sinceLaterEpoch(epoch int32, now time.Time) time.Duration {
+// noteBrokerAhead notes that a broker is ahead of this node's epoch, and returns the time since the first one was.
+func (w *waiting) noteBrokerAhead(epoch int32, now time.Time) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.outrun != epoch {
-		w.outrun, w.outrunAt = epoch, now
+
+	if w.overtakenEpoch != epoch {
+		w.overtakenEpoch = epoch
+		w.overtakenSince = now
 	}
-	return now.Sub(w.outrunAt)
+	return now.Sub(w.overtakenSince)
 }
 
-// stillAt reports whether a broker has waited at this position before. The log may have reached the
-// same offset in the same epoch since then, but with other records.
+// stillAt reports whether a broker has waited at this position before. It must then keep waiting: the log may have
+// reached the same offset in the same epoch since then, but with other records.
 func (w *waiting) stillAt(id int32, at position) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	b, ok := w.brokers[id]
-	return ok && b.at == at && at.EndOffset > 0
+
+	b, waited := w.brokers[id]
+	return waited && b.at == at && at.EndOffset > 0
 }
 
-// get returns the position of a broker that waits now.
-func (w *waiting) get(id int32, now time.Time) (position, bool) {
+// lookup returns the position of a broker, and whether it waits now. For that it must have fetched recently.
+func (w *waiting) lookup(id int32, now time.Time) (_ position, waits bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	b, ok := w.brokers[id]
-	return b.at, ok && now.Sub(b.fetched) < w.recent
+
+	b, waited := w.brokers[id]
+	return b.at, waited && w.isRecent(b.lastFetch, now)
 }
 
 // keepWaiting notes an observer that is not served, and logs the remedy. The position is zero
 // unless the observer is certain to be in another history.
 func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequestTopicPartition, at position) {
-	s.notePosition(id, asked.ReplicaDirectoryID, -1)
+	s.notePosition(id, asked.ReplicaDirectoryID, -1) // Its offset means nothing in this log.
+
 	_, registered := s.node.Image().Broker(id)
-	if !s.waiting.noteWaiting(id, registered, at, s.clock()) {
+	isNew := s.waiting.noteWaiting(id, registered, at, s.clock())
+	if !isNew {
 		return
 	}
+
 	s.logger.Error("broker knows records that are lost; it keeps serving clients, but learns of no change",
 		"broker", id, "host", from.Host, "offset", asked.FetchOffset, "epoch", asked.LastFetchedEpoch,
 		"step", "keep the broker running, and continue from a newer log: the directory of another old controller, "+
@@ -150,19 +199,19 @@ func (s *Server) keepWaiting(id int32, from access.Caller, asked *kmsg.FetchRequ
 // IsWaiting reports whether a broker waits: it fetches, but cannot follow the log because it has
 // records that the log lacks.
 func (s *Server) IsWaiting(id int32, now time.Time) bool {
-	_, waits := s.waiting.get(id, now)
+	_, waits := s.waiting.lookup(id, now)
 	return waits
 }
 
-// FromWaitingBroker reports whether a request would make a change for a broker that waits. The
-// operator may still continue from a newer log, which would not know of it. Producer ids are safe
-// after a continuation, which has a range of its own.
+// FromWaitingBroker reports whether a request would make a change for a broker that waits. It must be refused,
+// because the operator may still continue from a newer log, which would not know of the change.
 func (s *Server) FromWaitingBroker(req kmsg.Request, now time.Time) bool {
 	switch req := req.(type) {
 	case *kmsg.AlterPartitionRequest:
 		return s.IsWaiting(req.BrokerID, now)
 	case *kmsg.AllocateProducerIDsRequest:
-		at, waits := s.waiting.get(req.BrokerID, now)
+		// Producer ids are safe after a continuation, which has a range of its own.
+		at, waits := s.waiting.lookup(req.BrokerID, now)
 		return waits && !s.continuesAfter(at)
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.IsWaiting(req.BrokerID, now)
@@ -170,7 +219,7 @@ func (s *Server) FromWaitingBroker(req kmsg.Request, now time.Time) bool {
 	return false
 }
 
-// continuesAfter reports whether a migration, recovery or restore explains why a broker waits.
+// continuesAfter reports whether a migration, recovery or restore explains why a broker waits at a position.
 func (s *Server) continuesAfter(at position) bool {
 	return at.EndOffset > 0 && s.node.Image().ContinuationAfter(at.Epoch) != nil
 }
@@ -181,11 +230,18 @@ func (s *Server) WaitingBrokers() (ids []int32) {
 	if !s.node.Active() {
 		return nil
 	}
-	img, now := s.node.Image(), s.clock()
+
+	img := s.node.Image()
+	now := s.clock()
 	for b := range img.Brokers() {
-		// On a log that nothing has replaced, only heartbeats show that the Fetch came from the broker.
-		at, waits := s.waiting.get(b.ID, now)
-		if waits && !b.Manual() && (!b.Fenced || s.continuesAfter(at)) {
+		at, waits := s.waiting.lookup(b.ID, now)
+		if !waits || b.Manual() { // A broker that was registered over HTTP has no process that could fetch.
+			continue
+		}
+
+		// Any client can send the id of a broker. On a log that nothing has replaced, only heartbeats show that the
+		// Fetch came from the broker, and a fenced broker may not have sent any.
+		if !b.Fenced || s.continuesAfter(at) {
 			ids = append(ids, b.ID)
 		}
 	}
