@@ -19,11 +19,13 @@
 // returned.
 package changes
 
+// This file chooses the part of the log that fits into one response, and reads the changes in it. These are two
+// passes, because a transaction shows only at its end whether it was aborted.
+
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"yakt/controller/image"
 	"yakt/records"
@@ -35,80 +37,113 @@ const maxBytes = 4 << 20
 // ErrCompacted means that the log no longer has all changes since the given time.
 var ErrCompacted = errors.New("controller: the log begins after this time")
 
-// Find returns the part of the log after a time and up to an image, or nil if there is none. It has
+// Extent is the part of the log that a response contains. It never ends within a transaction.
+type Extent struct {
+	// Next is the timestamp up to which the changes are complete. The client's next request names it.
+	Next int64
+	// More says that the next batch had no room.
+	More bool
+
+	// from is the offset of the first record.
+	from int64
+	// until is the offset after the last record.
+	until int64
+	// aborted has the transactions in the extent that were aborted.
+	aborted []offsetRange
+
+	// The remaining fields are used only while Find adds batches.
+
+	// maxRecords limits the records, as maxBytes limits their size.
+	maxRecords int
+	// recordCount is the number of records in all batches so far.
+	recordCount int
+	// byteCount is the size of all batches so far.
+	byteCount int
+	// inTransaction says that a transaction is open at the end of the latest batch.
+	inTransaction bool
+	// transactionStart is the offset of the record that has begun that transaction.
+	transactionStart int64
+}
+
+// offsetRange has the offsets of the first and the last record of a transaction.
+type offsetRange struct {
+	first int64
+	last  int64
+}
+
+// Find returns the part of the log after a timestamp and up to an image, or nil if there is none. It has
 // about maxRecords records. The log must have reached the image.
 func (t *Timeline) Find(ctx context.Context, img *image.Image, after int64, maxRecords int) (*Extent, error) {
 	from, err := t.firstAfter(ctx, after, img)
-	if err != nil || from == img.EndOffset() {
+	if err != nil {
 		return nil, err
 	}
-	found := &Extent{maxRecords: maxRecords, from: from, until: from, Next: after}
-	for b, err := range t.batches(ctx, from, img.EndOffset()) {
+	if from == img.EndOffset() {
+		return nil, nil
+	}
+
+	extent := &Extent{Next: after, from: from, until: from, maxRecords: maxRecords}
+	for batch, err := range t.batches(ctx, from, img.EndOffset()) {
 		if err != nil {
 			return nil, err
 		}
-		if err := found.take(b); err != nil {
-			return nil, err
-		}
-		if found.More {
+		if !extent.hasRoomFor(batch) {
+			extent.More = true
 			break
 		}
+		if err := extent.add(batch); err != nil {
+			return nil, err
+		}
 	}
-	return found, nil
+	return extent, nil
 }
 
-// Extent is the part of the log that a response contains.
-type Extent struct {
-	Next int64 // the changes are complete up to this timestamp
-	More bool  // the next batch had no room
-
-	maxRecords  int
-	from, until int64      // offsets
-	aborted     [][2]int64 // first and last offset of each aborted transaction
-
-	records, bytes int   // in all batches so far
-	inTransaction  bool  // at the end of the latest batch
-	began          int64 // offset of that transaction
+// hasRoomFor reports whether a batch fits into the response. The first batch always does, or the client could never
+// get past it. So does the rest of a transaction, whose records count only together.
+func (e *Extent) hasRoomFor(batch records.Batch) bool {
+	if e.recordCount <= 0 || e.inTransaction {
+		return true
+	}
+	return e.recordCount+batch.Count() <= e.maxRecords && e.byteCount+len(batch) <= maxBytes
 }
 
-// take adds a batch, or sets More if there is no room. The first batch always fits, and so does the
-// rest of a transaction.
-func (e *Extent) take(b records.Batch) error {
-	if e.records > 0 && !e.inTransaction &&
-		(e.records+b.Count() > e.maxRecords || e.bytes+len(b) > maxBytes) {
-		e.More = true
-		return nil
-	}
-	e.records += b.Count()
-	e.bytes += len(b)
-	if !b.Control() {
-		for raw, err := range b.Records() {
+// add takes the next batch. The extent grows to its end, unless a transaction is still open there.
+func (e *Extent) add(batch records.Batch) error {
+	e.recordCount += batch.Count()
+	e.byteCount += len(batch)
+
+	if !batch.Control() { // A control batch has records of the quorum, and no metadata.
+		for raw, err := range batch.Records() {
 			if err != nil {
 				return err
 			}
-			if err := e.mark(raw.Offset, records.KeyOf(raw.Value)); err != nil {
+			if err := e.trackTransaction(raw.Offset, records.KeyOf(raw.Value)); err != nil {
 				return err
 			}
 		}
 	}
+
 	if !e.inTransaction {
-		e.until, e.Next = b.EndOffset(), b.Timestamp()
+		e.until = batch.EndOffset()
+		e.Next = batch.Timestamp()
 	}
 	return nil
 }
 
-// mark remembers the transaction that a record begins or ends.
-func (e *Extent) mark(offset int64, key records.Key) error {
+// trackTransaction notes the transaction that a record begins or ends, if any. key is the type of the record.
+func (e *Extent) trackTransaction(offset int64, key records.Key) error {
 	switch key {
 	case records.KeyBeginTransaction:
-		e.inTransaction, e.began = true, offset
+		e.inTransaction = true
+		e.transactionStart = offset
+
 	case records.KeyEndTransaction, records.KeyAbortTransaction:
 		if !e.inTransaction {
-			// The time lies within the transaction, so its first records were skipped.
+			// The client's time lies within the transaction, so its first records were skipped.
 			return ErrCompacted
 		}
 		if key == records.KeyAbortTransaction {
-			e.aborted = append(e.aborted, [2]int64{e.began, offset})
+			e.aborted = append(e.aborted, offsetRange{first: e.transactionStart, last: offset})
 		}
 		e.inTransaction = false
 	}
@@ -118,49 +153,71 @@ func (e *Extent) mark(offset int64, key records.Key) error {
 // Yield takes one change, with the timestamp of its batch. It returns false to stop.
 type Yield func(offset, timestamp int64, r records.Record, version int16) bool
 
-// Read yields the changes of a part of the log.
+// Read yields the changes in a part of the log that Find has returned.
 func (t *Timeline) Read(e *Extent, yield Yield) error {
-	next := e.from
-	for b, err := range t.batches(context.Background(), e.from, e.until) {
-		stopped := false
-		if err == nil {
-			next = b.EndOffset()
-			stopped, err = e.changesOf(b, yield)
+	nextOffset := e.from
+	for batch, err := range t.batches(context.Background(), e.from, e.until) {
+		if err != nil {
+			return t.explainFailure(err, nextOffset)
 		}
-		if err != nil && next < t.Log.StartOffset() {
-			return ErrCompacted
+		nextOffset = batch.EndOffset()
+
+		stopped, err := e.yieldChanges(batch, yield)
+		if err != nil {
+			return t.explainFailure(err, nextOffset)
 		}
-		if err != nil || stopped {
-			return err
+		if stopped {
+			return nil
 		}
 	}
 	return nil
 }
 
-// changesOf yields the changes of one batch, and reports whether yield has stopped it.
-func (e *Extent) changesOf(b records.Batch, yield Yield) (stopped bool, err error) {
-	if b.Control() {
+// explainFailure returns ErrCompacted instead of an error if the log start has moved past the next offset to read.
+// That can happen between Find and the end of Read.
+func (t *Timeline) explainFailure(err error, nextOffset int64) error {
+	if nextOffset < t.Log.StartOffset() {
+		return ErrCompacted
+	}
+	return err
+}
+
+// yieldChanges yields the changes of one batch, and reports whether yield has stopped it.
+func (e *Extent) yieldChanges(batch records.Batch, yield Yield) (stopped bool, err error) {
+	if batch.Control() {
 		return false, nil
 	}
-	for raw, err := range b.Records() {
+
+	for raw, err := range batch.Records() {
 		if err != nil {
 			return false, err
 		}
-		isAborted := func(t [2]int64) bool { return t[0] <= raw.Offset && raw.Offset <= t[1] }
-		if slices.ContainsFunc(e.aborted, isAborted) {
+		if e.isAborted(raw.Offset) {
 			continue
 		}
+
 		record, version, err := records.ReadRecord(raw.Value)
 		if err != nil {
 			return false, fmt.Errorf("offset %d: %w", raw.Offset, err)
 		}
 		switch record.(type) {
 		case *records.NoOp, *records.BeginTransaction, *records.EndTransaction:
-			continue
+			continue // These change no metadata.
 		}
-		if !yield(raw.Offset, b.Timestamp(), record, version) {
+
+		if !yield(raw.Offset, batch.Timestamp(), record, version) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// isAborted reports whether the record at an offset belongs to an aborted transaction.
+func (e *Extent) isAborted(offset int64) bool {
+	for _, transaction := range e.aborted {
+		if transaction.first <= offset && offset <= transaction.last {
+			return true
+		}
+	}
+	return false
 }
