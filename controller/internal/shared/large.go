@@ -1,5 +1,9 @@
 package shared
 
+// This file bounds the memory and the processors that large responses take, such as Metadata for all topics. Such a
+// response is built only when its connection is about to send it, and only a few are built at a time. See
+// docs/decisions/0019-unread-responses-do-not-wait.md.
+
 import (
 	"context"
 
@@ -9,37 +13,53 @@ import (
 	"yakt/wire/shares"
 )
 
-// LargeResponse is a response that is built when it is encoded, a few at a time.
+// LargeResponse stands in for a response that is built when it is encoded.
 type LargeResponse struct {
-	kmsg.Response // only has the key and the version
-	Ctx           context.Context
-	Host          string     // whose turn it takes
-	Gate          *fair.Gate // the queue before shares.TakeProcessor
-	Build         func() kmsg.Response
+	// Response is an empty response of the right kind. It only supplies the API key and the version.
+	kmsg.Response
+	// Ctx ends the wait for a turn.
+	Ctx context.Context
+	// Host is the client's host, whose turn the response takes.
+	Host string
+	// Gate is the queue in which large responses wait, before they compete for a processor with other kinds of work.
+	Gate *fair.Gate
+	// Build returns the real response.
+	Build func() kmsg.Response
 
-	countError func(code int16) // nil: errors are not counted
+	// countError gets each error code of the real response. With nil, errors are not counted.
+	countError func(code int16)
 }
 
-// EachErrorCode calls f with the error codes of the response once it is built.
+// errorCodeLister is a response that names its own error codes, for the metrics.
+type errorCodeLister interface {
+	EachErrorCode(func(code int16))
+}
+
+// EachErrorCode remembers f, and calls it with the error codes of the response once that is built.
 func (l *LargeResponse) EachErrorCode(f func(code int16)) { l.countError = f }
 
-// Deferred implements wire.DeferredResponse.
+// Deferred marks the response as a wire.DeferredResponse, whose encoding may have to wait.
 func (*LargeResponse) Deferred() {}
 
-// AppendTo implements kmsg.Response. It returns nil if the context ends first.
+// AppendTo waits for a turn, builds the response and encodes it. It returns nil if the context ends first.
+// It implements kmsg.Response.
 func (l *LargeResponse) AppendTo(dst []byte) []byte {
-	if l.Gate.Enter(l.Ctx, l.Host) != nil {
+	if err := l.Gate.Enter(l.Ctx, l.Host); err != nil {
 		return nil
 	}
 	defer l.Gate.Leave()
-	if shares.TakeProcessor(l.Ctx) != nil {
+
+	if err := shares.TakeProcessor(l.Ctx); err != nil {
 		return nil
 	}
 	defer shares.ReturnProcessor()
+
 	resp := l.Build()
 	resp.SetVersion(l.GetVersion())
-	if own, ok := resp.(interface{ EachErrorCode(func(int16)) }); ok && l.countError != nil {
-		own.EachErrorCode(l.countError)
+
+	lister, listsErrors := resp.(errorCodeLister)
+	if listsErrors && l.countError != nil {
+		lister.EachErrorCode(l.countError)
 	}
 	return resp.AppendTo(dst)
 }

@@ -12,6 +12,8 @@
 // metadata.log.max.record.bytes.between.snapshots.
 package shared
 
+// This file has the Cache, and the Reader that uses it for the batches of the log.
+
 import (
 	"bytes"
 	"io"
@@ -23,8 +25,17 @@ import (
 	"yakt/records"
 )
 
-// ShortRead limits a read of several batches. Only a single batch can be longer.
-const ShortRead = 64 << 10
+const (
+	// ShortRead limits a read of several batches. Only a single batch can be longer, and is then called long.
+	ShortRead = 64 << 10
+	// recentReads is the number of short reads that a Reader keeps.
+	recentReads = 16
+	// maxSpareFraction limits the unused capacity of a long batch that is shared to 1/maxSpareFraction of its length.
+	maxSpareFraction = 8
+	// batchPrefixSize is the size of the base offset and the length with which a batch begins. That length counts
+	// only the bytes after them.
+	batchPrefixSize = 12
+)
 
 // Cache keeps byte slices for as long as a response uses them. It holds weak pointers, so the garbage
 // collector frees a slice after the last response. The zero value is ready, and any goroutine may
@@ -34,6 +45,7 @@ type Cache[K comparable] struct {
 	entries map[K]weakBytes
 }
 
+// weakBytes refers to a slice without keeping it in memory. Go has no weak slices, so it points to the first byte.
 type weakBytes struct {
 	first  weak.Pointer[byte]
 	length int
@@ -41,50 +53,61 @@ type weakBytes struct {
 
 // Get returns the slice of a key. If no response uses it now, Get calls load, for one caller at a
 // time. Nothing may change the slice.
-func (s *Cache[K]) Get(key K, load func() ([]byte, error)) ([]byte, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if b := s.lookup(key); b != nil {
-		return b, nil
+func (c *Cache[K]) Get(key K, load func() ([]byte, error)) ([]byte, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	cached := c.lookup(key)
+	if cached != nil {
+		return cached, nil
 	}
-	b, err := load()
-	if err != nil || len(b) == 0 {
+
+	loaded, err := load()
+	if err != nil || len(loaded) == 0 {
 		return nil, err
 	}
-	s.store(key, b)
-	return b, nil
+	c.store(key, loaded)
+	return loaded, nil
 }
 
-// lookup returns the slice of a key while a response uses it, and nil otherwise. The caller holds
-// mu.
-func (s *Cache[K]) lookup(key K) []byte {
-	w := s.entries[key]
-	if first := w.first.Value(); first != nil {
-		return unsafe.Slice(first, w.length) // the slice that store received
+// lookup returns the slice of a key until the garbage collector has freed it, and nil otherwise. The caller holds mu.
+func (c *Cache[K]) lookup(key K) []byte {
+	entry := c.entries[key]
+	first := entry.first.Value()
+	if first == nil {
+		return nil
 	}
-	return nil
+
+	// This is the slice that store received. A pointer to its first byte keeps all of it in memory.
+	return unsafe.Slice(first, entry.length)
 }
 
-// store remembers a slice, and forgets those that no response uses. The caller holds mu.
-func (s *Cache[K]) store(key K, b []byte) {
-	if s.entries == nil {
-		s.entries = map[K]weakBytes{}
+// store remembers a slice, which must not be empty, and forgets those that have been freed. The caller holds mu.
+func (c *Cache[K]) store(key K, content []byte) {
+	if c.entries == nil {
+		c.entries = map[K]weakBytes{}
 	}
-	maps.DeleteFunc(s.entries, func(_ K, w weakBytes) bool { return w.first.Value() == nil })
-	s.entries[key] = weakBytes{weak.Make(&b[0]), len(b)}
+	maps.DeleteFunc(c.entries, func(_ K, entry weakBytes) bool { return entry.first.Value() == nil })
+	c.entries[key] = weakBytes{first: weak.Make(&content[0]), length: len(content)}
 }
 
 // Log is the part of controller.Log that a Reader needs.
 type Log interface {
+	// EndOffset returns the end of the committed log.
 	EndOffset() int64
+	// Read returns whole batches, from the one that contains offset: at least one, and more while they fit into
+	// maxBytes. At the end offset it returns none.
 	Read(offset int64, maxBytes int) ([]byte, error)
 }
 
-// StoredLog is a Log with its start and its checkpoints. controller.Log describes the methods.
+// StoredLog is a Log with its start and its checkpoints. controller.Log describes the methods in full.
 type StoredLog interface {
 	Log
+	// StartOffset returns the first offset that Read can serve.
 	StartOffset() int64
+	// OldestSnapshot returns the id of the oldest stored checkpoint, if there is any.
 	OldestSnapshot() (id records.SnapshotID, ok bool)
+	// OpenSnapshot opens a checkpoint. The error is fs.ErrNotExist if it is not stored.
 	OpenSnapshot(records.SnapshotID) (interface {
 		io.ReaderAt
 		io.Closer
@@ -94,66 +117,95 @@ type StoredLog interface {
 
 // Reader reads one log for many responses. The zero value is ready, and any goroutine may use it.
 type Reader struct {
-	long Cache[int64] // by base offset
-
-	// recent has the last short reads, protected by long.mu. Most observers ask for the same few
-	// ranges at the end of the log.
-	recent [16]shortRead
-	reads  int
+	// long has the long batches that responses use, by base offset. Its lock protects the other fields too.
+	long Cache[int64]
+	// recent is a ring of the last short reads. Most observers ask for the same few ranges at the end of the log.
+	recent [recentReads]shortRead
+	// shortReads counts the short reads from the log. It tells which place of the ring is overwritten next.
+	shortReads int
 }
 
+// shortRead is the result of one call of ReadTo.
 type shortRead struct {
+	// offset and end are the arguments of that call.
 	offset, end int64
-	batches     []byte
+	// batches is nil in a place of the ring that has not been used yet.
+	batches []byte
 }
 
 // Read returns batches like Log.Read. It returns at least one batch, and more while they fit into
 // both maxBytes and ShortRead. Nothing may change them.
-func (s *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
-	return s.ReadTo(log, offset, log.EndOffset(), maxBytes)
+func (r *Reader) Read(log Log, offset int64, maxBytes int) ([]byte, error) {
+	return r.ReadTo(log, offset, log.EndOffset(), maxBytes)
 }
 
 // ReadTo is Read without the further batches that begin at end or later.
-func (s *Reader) ReadTo(log Log, offset, end int64, maxBytes int) ([]byte, error) {
-	s.long.mu.Lock()
-	defer s.long.mu.Unlock()
-	for _, r := range &s.recent {
-		if r.offset == offset && r.end == end && len(r.batches) <= maxBytes && r.batches != nil {
-			return r.batches, nil
-		}
+func (r *Reader) ReadTo(log Log, offset, end int64, maxBytes int) ([]byte, error) {
+	r.long.mu.Lock()
+	defer r.long.mu.Unlock()
+
+	if batches, ok := r.findRecent(offset, end, maxBytes); ok {
+		return batches, nil
 	}
-	if b := s.long.lookup(offset); b != nil {
-		return b, nil
+	longBatch := r.long.lookup(offset)
+	if longBatch != nil {
+		return longBatch, nil
 	}
-	b, err := log.Read(offset, min(maxBytes, ShortRead))
-	if err != nil || len(b) == 0 {
+
+	batches, err := log.Read(offset, min(maxBytes, ShortRead))
+	if err != nil || len(batches) == 0 {
 		return nil, err
 	}
-	if len(b) <= ShortRead {
-		b = batchesBefore(end, b)
-		s.recent[s.reads%len(s.recent)] = shortRead{offset, end, b}
-		s.reads++
-		return b, nil
+	if len(batches) > ShortRead { // The log exceeds the limit only for a single batch.
+		return r.shareLongBatch(batches), nil
 	}
-	base := records.Batch(b).BaseOffset()
-	if known := s.long.lookup(base); known != nil { // offset lies within the batch
-		return known, nil
+
+	batches = batchesBefore(end, batches)
+	r.recent[r.shortReads%recentReads] = shortRead{offset: offset, end: end, batches: batches}
+	r.shortReads++
+	return batches, nil
+}
+
+// findRecent returns the result of a recent short read of the same range, if it fits into maxBytes. The caller holds
+// the lock.
+func (r *Reader) findRecent(offset, end int64, maxBytes int) ([]byte, bool) {
+	for _, read := range &r.recent {
+		sameRange := read.offset == offset && read.end == end
+		if sameRange && read.batches != nil && len(read.batches) <= maxBytes {
+			return read.batches, true
+		}
 	}
-	if cap(b) > len(b)+len(b)/8 {
-		b = bytes.Clone(b)
+	return nil, false
+}
+
+// shareLongBatch takes a long batch that was just read, and returns the one copy of it that all responses use.
+// The caller holds the lock.
+func (r *Reader) shareLongBatch(batch []byte) []byte {
+	// The cache may have the batch already, if the read asked for an offset within it.
+	base := records.Batch(batch).BaseOffset()
+	cached := r.long.lookup(base)
+	if cached != nil {
+		return cached
 	}
-	s.long.store(base, b)
-	return b, nil
+
+	// Unused capacity would stay in memory for as long as the batch does.
+	spare := cap(batch) - len(batch)
+	if spare > len(batch)/maxSpareFraction {
+		batch = bytes.Clone(batch)
+	}
+	r.long.store(base, batch)
+	return batch
 }
 
 // batchesBefore returns the first batch, and the others that begin before an offset.
 func batchesBefore(end int64, batches []byte) []byte {
-	n := 0
-	for n < len(batches) && (n == 0 || records.Batch(batches[n:]).BaseOffset() < end) {
-		n += batchPrefixSize + int(records.Batch(batches[n:]).LengthField())
+	size := 0
+	for size < len(batches) {
+		next := records.Batch(batches[size:])
+		if size > 0 && next.BaseOffset() >= end {
+			break
+		}
+		size += batchPrefixSize + int(next.LengthField())
 	}
-	return batches[:n:n]
+	return batches[:size:size]
 }
-
-// batchPrefixSize is the size of a batch's base offset and length.
-const batchPrefixSize = 12

@@ -1,5 +1,9 @@
 package shared
 
+// This file keeps topics as the bytes that they have in responses to Metadata and DescribeTopicPartitions, because
+// encoding them takes most of the time of these requests. A layout is one way to encode a topic: a version of
+// Metadata, or the form of DescribeTopicPartitions. See docs/decisions/0017-responses-share-encoded-topics.md.
+
 import (
 	"encoding/binary"
 	"sync"
@@ -9,85 +13,106 @@ import (
 	"yakt/controller/query"
 )
 
-// maxEncodedBytes limits the memory of encodedTopics. About 300,000 partitions with three replicas
-// fit.
-const maxEncodedBytes = 32 << 20
+const (
+	// maxEncodedBytes limits the memory of encodedTopics. About 300,000 partitions with three replicas fit.
+	maxEncodedBytes = 32 << 20
+	// entryOverhead is an estimate of the bytes that an entry takes whatever the size of its topic.
+	entryOverhead = 256
+)
 
-// encodedTopics keeps the topics of Metadata and DescribeTopicPartitions responses as bytes. It
-// implements query.Encoded for any goroutine.
+// Topics keeps the encoded topics for the latest state of the brokers. The zero value is ready, and
+// any goroutine may use it.
+type Topics struct {
+	// latest belongs to the state of the brokers in the image of the latest request.
+	latest atomic.Pointer[encodedTopics]
+}
+
+// For returns the encoded topics that belong to the brokers of an image. The leaders and the offline replicas in a
+// response depend on the brokers, so the first request after a change of them starts with an empty cache.
+func (t *Topics) For(img *image.Image) query.Encoded {
+	brokers := img.BrokerState()
+	cache := t.latest.Load()
+	if cache == nil || cache.brokers != brokers {
+		cache = &encodedTopics{brokers: brokers, topics: map[uint64]encodedTopic{}}
+		t.latest.Store(cache)
+	}
+	return cache
+}
+
+// encodedTopics is the cache for one state of the brokers. It implements query.Encoded for any goroutine.
 //
-// An entry counts only for the very topic of the image that it was made from. Each change creates
-// another topic, so no entry can be stale. The first request after a change of the brokers starts
-// with an empty one.
+// An entry counts only for the very *image.Topic that it was made from. Each change of a topic creates
+// another one, so no entry can be stale.
 type encodedTopics struct {
+	// brokers is the state of the brokers with which all entries were encoded.
 	brokers image.BrokerState
 
-	mu     sync.Mutex
-	topics map[uint64]encodedTopic // by encodedKey
-	bytes  int
+	// mu protects the fields below.
+	mu sync.Mutex
+	// topics has each entry under its encodedKey.
+	topics map[uint64]encodedTopic
+	// bytes is the sum of the costs of all entries.
+	bytes int
 }
 
-// encodedKey returns a key for an entry. Different entries with the same key replace each other.
-func encodedKey(t *image.Topic, layout int16) uint64 {
-	return binary.LittleEndian.Uint64(t.ID[:]) + uint64(layout)
-}
-
+// encodedTopic is one state of a topic in one layout.
 type encodedTopic struct {
 	topic  *image.Topic
 	layout int16
 	bytes  []byte
 }
 
-// cost returns the memory that an entry takes. It includes the topic, which the image may no longer
-// have.
-func (e encodedTopic) cost() int { return 256 + 2*len(e.bytes) }
+// encodedKey returns the key of an entry, from the first half of the topic's id and the layout. Different entries with
+// the same key replace each other, as a newer state of a topic does with an older one.
+func encodedKey(t *image.Topic, layout int16) uint64 {
+	return binary.LittleEndian.Uint64(t.ID[:]) + uint64(layout)
+}
 
-// Get implements query.Encoded.
+// cost estimates the memory that an entry takes. The bytes count twice, because the entry also keeps its topic in
+// memory, which the image may no longer have.
+func (e encodedTopic) cost() int { return entryOverhead + 2*len(e.bytes) }
+
+// Get returns this very state of a topic in a layout, or nil. It implements query.Encoded.
 func (e *encodedTopics) Get(t *image.Topic, layout int16) []byte {
 	e.mu.Lock()
 	found := e.topics[encodedKey(t, layout)]
 	e.mu.Unlock()
+
 	if found.topic != t || found.layout != layout {
 		return nil
 	}
 	return found.bytes
 }
 
-// Put implements query.Encoded. It removes random entries to make room. If a client reads all
-// topics again and again, and not all of them fit, some are still there the next time.
+// Put keeps an encoded topic, unless it alone exceeds the limit. It implements query.Encoded.
 func (e *encodedTopics) Put(t *image.Topic, layout int16, encoded []byte) {
-	added := encodedTopic{t, layout, encoded}
+	added := encodedTopic{topic: t, layout: layout, bytes: encoded}
 	if added.cost() > maxEncodedBytes {
 		return
 	}
 	key := encodedKey(t, layout)
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if old, ok := e.topics[key]; ok {
-		e.bytes -= old.cost()
+
+	if replaced, ok := e.topics[key]; ok {
+		e.bytes -= replaced.cost()
 	}
 	e.topics[key] = added
 	e.bytes += added.cost()
-	for other, old := range e.topics {
-		if e.bytes <= maxEncodedBytes {
-			break
-		}
-		delete(e.topics, other)
-		e.bytes -= old.cost()
-	}
+	e.evict()
 }
 
-// Topics keeps the encoded topics for the latest state of the brokers. The zero value is ready, and
-// any goroutine may use it.
-type Topics struct{ latest atomic.Pointer[encodedTopics] }
-
-// For returns the encoded topics that belong to the brokers of an image.
-func (t *Topics) For(img *image.Image) query.Encoded {
-	state := img.BrokerState()
-	e := t.latest.Load()
-	if e == nil || e.brokers != state {
-		e = &encodedTopics{brokers: state, topics: map[uint64]encodedTopic{}}
-		t.latest.Store(e)
+// evict removes entries until the rest is within the limit. The caller holds mu.
+//
+// The order of a map makes the choice random. If a client reads all topics again and again, and not all of them fit,
+// some are then still there the next time. Evicting the least recently used one would make each read a miss.
+func (e *encodedTopics) evict() {
+	for key, entry := range e.topics {
+		if e.bytes <= maxEncodedBytes {
+			return
+		}
+		delete(e.topics, key)
+		e.bytes -= entry.cost()
 	}
-	return e
 }
