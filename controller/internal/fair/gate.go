@@ -1,5 +1,7 @@
 package fair
 
+// This file limits expensive work that runs on the callers' own goroutines, such as building large responses.
+
 import (
 	"context"
 	"runtime"
@@ -7,80 +9,115 @@ import (
 	"sync"
 )
 
-// Gate lets goroutines work on half of the processors. Hosts take turns: a caller waits for one turn
-// of each other host, however many of their goroutines wait. The zero value is ready, and any
-// goroutine may use it.
+// Gate is a semaphore that lets goroutines work on half of the processors. Hosts take turns: a caller waits for one
+// turn of each other host, however many of their goroutines wait. The zero value is ready, and any goroutine may
+// use it.
 type Gate struct {
-	mu      sync.Mutex
+	// mu protects the fields below.
+	mu sync.Mutex
+	// working counts the goroutines that have a turn now.
 	working int
-	waiting []*waitingHost // one for each host; the first has the next turn
+	// waiting has one element for each host with waiting goroutines. The first has the next turn.
+	waiting []*waitingHost
 }
 
 // waitingHost has the goroutines that wait for one host.
 type waitingHost struct {
-	host   string
-	places []chan struct{} // closed when the turn begins
+	host string
+	// waiters has a channel for each goroutine, in the order of their arrival. It is closed when the turn begins.
+	waiters []chan struct{}
 }
+
+// maxWorking returns how many goroutines may have a turn at once: one for two processors, but at least one.
+func maxWorking() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
 // Enter waits for a turn, or until ctx ends. After nil, the caller must call Leave.
 func (g *Gate) Enter(ctx context.Context, host string) error {
-	g.mu.Lock()
-	if g.working < max(1, runtime.GOMAXPROCS(0)/2) {
-		g.working++
-		g.mu.Unlock()
+	waiter := g.enterOrEnqueue(host)
+	if waiter == nil {
 		return nil
 	}
-	place := make(chan struct{})
-	i := slices.IndexFunc(g.waiting, func(l *waitingHost) bool { return l.host == host })
+
+	select {
+	case <-waiter:
+		return nil
+	case <-ctx.Done():
+		g.giveUp(host, waiter)
+		return ctx.Err()
+	}
+}
+
+// enterOrEnqueue takes a free turn and returns nil. If there is none, it queues the caller behind the other goroutines
+// of its host, and returns the channel that is closed when its turn begins.
+func (g *Gate) enterOrEnqueue(host string) chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	if g.working < maxWorking() {
+		g.working++
+		return nil
+	}
+
+	i := g.indexOf(host)
 	if i < 0 {
 		i = len(g.waiting)
 		g.waiting = append(g.waiting, &waitingHost{host: host})
 	}
-	g.waiting[i].places = append(g.waiting[i].places, place)
-	g.mu.Unlock()
-	select {
-	case <-place:
-		return nil
-	case <-ctx.Done():
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	select {
-	case <-place: // the turn has begun meanwhile
-		g.next()
-	default:
-		g.withdraw(host, place)
-	}
-	return ctx.Err()
+	waiter := make(chan struct{})
+	g.waiting[i].waiters = append(g.waiting[i].waiters, waiter)
+	return waiter
 }
 
-// withdraw removes a place. The caller holds mu.
-func (g *Gate) withdraw(host string, place chan struct{}) {
-	i := slices.IndexFunc(g.waiting, func(l *waitingHost) bool { return l.host == host })
-	l := g.waiting[i]
-	l.places = slices.DeleteFunc(l.places, func(p chan struct{}) bool { return p == place })
-	if len(l.places) == 0 {
+// giveUp ends the wait of a goroutine that no longer wants a turn.
+func (g *Gate) giveUp(host string, waiter chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	select {
+	case <-waiter:
+		// The turn has begun meanwhile. The caller will not call Leave, so the turn would be lost for ever.
+		g.passTurn()
+	default:
+		g.removeWaiter(host, waiter)
+	}
+}
+
+// removeWaiter takes a goroutine out of the queue, and its host too if it was the last one. The caller holds mu.
+func (g *Gate) removeWaiter(host string, waiter chan struct{}) {
+	i := g.indexOf(host)
+	entry := g.waiting[i]
+	entry.waiters = slices.DeleteFunc(entry.waiters, func(other chan struct{}) bool { return other == waiter })
+	if len(entry.waiters) == 0 {
 		g.waiting = slices.Delete(g.waiting, i, i+1)
 	}
 }
 
-// Leave passes the turn on.
+// indexOf returns the place of a host among the waiting ones, or -1. The caller holds mu.
+func (g *Gate) indexOf(host string) int {
+	return slices.IndexFunc(g.waiting, func(entry *waitingHost) bool { return entry.host == host })
+}
+
+// Leave ends the caller's turn, and passes it on.
 func (g *Gate) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.next()
+	g.passTurn()
 }
 
-// next gives the caller's turn to the next host. The caller holds mu.
-func (g *Gate) next() {
+// passTurn gives the caller's turn to the next host, or frees it if none waits. The caller holds mu.
+func (g *Gate) passTurn() {
 	if len(g.waiting) == 0 {
 		g.working--
 		return
 	}
-	l := g.waiting[0]
+
+	next := g.waiting[0]
 	g.waiting = g.waiting[1:]
-	close(l.places[0])
-	if l.places = l.places[1:]; len(l.places) > 0 {
-		g.waiting = append(g.waiting, l)
+	close(next.waiters[0])
+	next.waiters = next.waiters[1:]
+
+	// The host's other goroutines wait until each other host has had a turn.
+	if len(next.waiters) > 0 {
+		g.waiting = append(g.waiting, next)
 	}
 }

@@ -4,13 +4,20 @@
 // that runs on the callers' own goroutines, and lets their hosts take turns.
 package fair
 
+// This file has the Queue. It is hierarchical fair queueing by the worker's time: a tree of lanes, in which each lane
+// serves the child that has used the least time. See docs/decisions/0018-clients-take-turns.md.
+
 import (
 	"container/heap"
 	"time"
 )
 
-// Capacity is the number of items that may wait in one share of a Queue.
-const Capacity = 10_000
+const (
+	// Capacity is the number of items that may wait in one share of a Queue.
+	Capacity = 10_000
+	// maxFreeLanes limits the empty lanes that a Queue keeps for reuse.
+	maxFreeLanes = 1000
+)
 
 // Share is the index of a kind of work, counted from 0. Each kind with waiting work gets an equal
 // part of the worker's time.
@@ -26,11 +33,15 @@ type Client struct{ Principal, Host string }
 type Source struct {
 	Share  Share
 	Client Client
-	Port   uint16 // tells the client's connections apart
+	// Port tells the client's connections apart.
+	Port uint16
 }
 
-func (s Source) clientKey() Source     { return Source{Share: s.Share, Client: s.Client} }
-func (s Source) connectionKey() Source { return Source{noShare, s.Client, s.Port} }
+// clientKey returns the key of the client's lane. A client has one lane in each share, for all its connections.
+func (s Source) clientKey() Source { return Source{Share: s.Share, Client: s.Client} }
+
+// connectionKey returns the key of the connection's lane. A connection has one lane for all shares.
+func (s Source) connectionKey() Source { return Source{Share: noShare, Client: s.Client, Port: s.Port} }
 
 // Queue holds the items that wait for a single worker. Shares, clients and connections take turns:
 //
@@ -53,37 +64,60 @@ func (s Source) connectionKey() Source { return Source{noShare, s.Client, s.Port
 // A Queue reads no clock and iterates over no map, so the simulator can repeat a run. It is not
 // safe for concurrent use.
 type Queue[T any] struct {
-	urgent   []*T
-	root     lane[T]
-	shares   []lane[T]
-	lanes    map[Source]*lane[T] // of clients and connections with items
-	unused   []*lane[T]
-	length   int
+	// urgent has the items that come before all that take turns, in the order of their arrival.
+	urgent []*T
+	// root is the parent of the shares.
+	root lane[T]
+	// shares has the lane of each Share.
+	shares []lane[T]
+	// lanes has the lanes of the clients and connections with items, by clientKey and connectionKey.
+	lanes map[Source]*lane[T]
+	// freeLanes has empty lanes for reuse. That saves allocations, because most lanes only ever have one item.
+	freeLanes []*lane[T]
+	// length counts all waiting items, including the urgent ones.
+	length int
+	// arrivals counts how often a lane has joined a line.
 	arrivals int64
-	serving  *lane[T] // the connection of the latest item; nil if that was urgent
+	// serving is the connection whose turn it is: that of the item that Next returned last. It is nil if that item was
+	// urgent, or if there was none.
+	serving *lane[T]
 }
 
 // entry is the place of an item on its connection.
 type entry[T any] struct {
-	item   *T
+	item *T
+	// client is the lane of the item's client in the item's share.
 	client *lane[T]
-	next   *entry[T]
+	// next is the following entry on the connection, or nil.
+	next *entry[T]
 }
 
-// lane is a share, a client or a connection. It has a line of other lanes, or items.
+// lane is a node of the tree: the root, a share, a client or a connection. A connection has items, and any other lane
+// has a line of its children.
 type lane[T any] struct {
-	key     Source
-	parent  *lane[T]
-	line    line[T] // lanes that wait for a turn
-	waiting int     // items of a share or client
+	// key is the key of a client or a connection in Queue.lanes.
+	key Source
+	// parent is nil only for the root. That of a connection changes with the share of its first item.
+	parent *lane[T]
+	// line has the children that wait for a turn.
+	line line[T]
+	// waiting counts the items of a share or a client.
+	waiting int
 
-	first, last *entry[T] // of a connection
+	// first and last are the ends of a connection's list of items. last means nothing while first is nil.
+	first, last *entry[T]
 
-	used     time.Duration // time that the worker has spent here
-	lastTurn time.Duration // the part of used that the latest turn took
-	now      time.Duration // time that a lane in line would have used with an equal part
-	arrival  int64         // decides between lanes that have used the same time
-	inLine   bool          // waits for a turn of its parent, or has it
+	// used is the time that the worker has spent on this lane's items. It decides the lane's place in its parent's line.
+	used time.Duration
+	// lastTurn is the part of used that the latest turn took.
+	lastTurn time.Duration
+	// virtualTime is the time that a child would have used if it had always been in line, and had got an equal part.
+	virtualTime time.Duration
+	// arrival is the value of Queue.arrivals when the lane joined the line. It decides between lanes that have used the
+	// same time.
+	arrival int64
+	// inLine says that the lane waits for a turn of its parent, or has it.
+	inLine bool
 }
 
 // NewQueue returns an empty queue with that many shares.
@@ -107,83 +141,103 @@ func (q *Queue[T]) PushUrgent(item *T) {
 // Push adds an item behind the others of its connection. It returns false if the client has used up
 // its places.
 func (q *Queue[T]) Push(item *T, from Source) bool {
-	s := &q.shares[from.Share]
-	c := q.lane(from.clientKey(), s)
-	if c.waiting >= Capacity-s.waiting {
-		if c.waiting == 0 && !c.inLine {
-			q.drop(c)
+	share := &q.shares[from.Share]
+	client := q.ensureLane(from.clientKey(), share)
+
+	freePlaces := Capacity - share.waiting
+	if client.waiting >= freePlaces {
+		// A lane that was created only for this item would stay for ever.
+		if client.waiting == 0 && !client.inLine {
+			q.removeLane(client)
 		}
 		return false
 	}
-	q.add(q.place(item, c), from)
+
+	e := q.newEntry(item, client)
+	q.appendEntry(e, from)
 	return true
 }
 
 // PushStep adds the next step of the item that Next returned last. The step comes before the other
 // items of its connection, and there is always a place for it.
 func (q *Queue[T]) PushStep(item *T, from Source) {
-	e := q.place(item, q.lane(from.clientKey(), &q.shares[from.Share]))
-	if conn := q.serving; conn != nil && conn.first != nil {
-		e.next, conn.first = conn.first, e
-	} else {
-		q.add(e, from)
+	client := q.ensureLane(from.clientKey(), &q.shares[from.Share])
+	e := q.newEntry(item, client)
+
+	conn := q.serving
+	if conn == nil || conn.first == nil { // There is no other item to overtake.
+		q.appendEntry(e, from)
+		return
 	}
+	e.next = conn.first
+	conn.first = e
 }
 
-// place counts an item against its client and its share.
-func (q *Queue[T]) place(item *T, client *lane[T]) *entry[T] {
+// newEntry counts an item against its client and its share, and returns its entry.
+func (q *Queue[T]) newEntry(item *T, client *lane[T]) *entry[T] {
 	client.waiting++
 	client.parent.waiting++
 	q.length++
 	return &entry[T]{item: item, client: client}
 }
 
-// add puts an entry at the end of its connection.
-func (q *Queue[T]) add(e *entry[T], from Source) {
-	conn := q.lane(from.connectionKey(), e.client)
+// appendEntry puts an entry at the end of its connection, and lets the connection wait for a turn.
+func (q *Queue[T]) appendEntry(e *entry[T], from Source) {
+	conn := q.ensureLane(from.connectionKey(), e.client)
 	if conn.first == nil {
 		conn.first = e
 	} else {
 		conn.last.next = e
 	}
 	conn.last = e
-	q.enter(conn)
+	q.joinLine(conn)
 }
 
-// lane returns the lane with this key, or a new one of the parent.
-func (q *Queue[T]) lane(key Source, parent *lane[T]) *lane[T] {
-	l := q.lanes[key]
-	if l != nil {
+// ensureLane returns the lane with this key. It creates a missing one as a child of parent.
+func (q *Queue[T]) ensureLane(key Source, parent *lane[T]) *lane[T] {
+	if l, ok := q.lanes[key]; ok {
 		return l
 	}
-	if last := len(q.unused) - 1; last >= 0 {
-		l, q.unused = q.unused[last], q.unused[:last]
-	} else {
-		l = new(lane[T])
-	}
-	l.key, l.parent = key, parent
+
+	l := q.takeFreeLane()
+	l.key = key
+	l.parent = parent
 	q.lanes[key] = l
 	return l
 }
 
-// drop removes a lane without items. The next lane uses its memory again, because most lanes
-// have one item.
-func (q *Queue[T]) drop(l *lane[T]) {
-	const most = 1000
+// takeFreeLane returns an empty lane. It allocates one only if none is left for reuse.
+func (q *Queue[T]) takeFreeLane() *lane[T] {
+	if len(q.freeLanes) == 0 {
+		return new(lane[T])
+	}
+	last := len(q.freeLanes) - 1
+	l := q.freeLanes[last]
+	q.freeLanes = q.freeLanes[:last]
+	return l
+}
+
+// removeLane removes a lane without items, and keeps its memory for the next one.
+func (q *Queue[T]) removeLane(l *lane[T]) {
 	delete(q.lanes, l.key)
-	if len(q.unused) < most {
+	if len(q.freeLanes) < maxFreeLanes {
 		*l = lane[T]{line: l.line[:0]}
-		q.unused = append(q.unused, l)
+		q.freeLanes = append(q.freeLanes, l)
 	}
 }
 
-// enter lets a lane wait for its next turn, and its parents too. A lane earns no credit for the
-// time in which it was idle.
-func (q *Queue[T]) enter(l *lane[T]) {
-	for ; l.parent != nil && !l.inLine; l = l.parent {
+// joinLine lets a lane wait for its next turn, and its parents too. It stops at the first that is in line already.
+func (q *Queue[T]) joinLine(l *lane[T]) {
+	for l.parent != nil && !l.inLine {
 		q.arrivals++
-		l.inLine, l.arrival, l.used = true, q.arrivals, max(l.used, l.parent.now)
+		l.arrival = q.arrivals
+		l.inLine = true
+
+		// A lane earns no credit for the time in which it was idle. With that it could shut the others out for as long.
+		l.used = max(l.used, l.parent.virtualTime)
+
 		heap.Push(&l.parent.line, l)
+		l = l.parent
 	}
 }
 
@@ -195,27 +249,47 @@ func (q *Queue[T]) enter(l *lane[T]) {
 func (q *Queue[T]) Next(spent time.Duration) (item *T, lastTurn time.Duration) {
 	q.endTurn(spent)
 	if len(q.urgent) > 0 {
-		item, q.urgent[0] = q.urgent[0], nil
-		q.urgent = q.urgent[1:]
-		q.length--
-		return item, 0
+		return q.popUrgent(), 0
 	}
+
+	conn := q.beginTurn()
+	if conn == nil {
+		return nil, 0
+	}
+
+	e := conn.first
+	conn.first = e.next
+	e.client.waiting--
+	e.client.parent.waiting--
+	q.length--
+	return e.item, max(conn.lastTurn, e.client.lastTurn)
+}
+
+// popUrgent removes and returns the first urgent item.
+func (q *Queue[T]) popUrgent() *T {
+	item := q.urgent[0]
+	q.urgent[0] = nil // The array must not keep the item in memory.
+	q.urgent = q.urgent[1:]
+	q.length--
+	return item
+}
+
+// beginTurn takes the first share out of its line, then its first client, and then that client's first connection.
+// It returns the connection, or nil if no item waits. The three stay out of their lines until endTurn.
+func (q *Queue[T]) beginTurn() *lane[T] {
 	l := &q.root
 	for len(l.line) > 0 {
 		l = heap.Pop(&l.line).(*lane[T])
 	}
-	e := l.first
-	if e == nil {
-		return nil, 0
+	if l.first == nil {
+		return nil
 	}
-	q.serving, l.first = l, e.next
-	e.client.waiting--
-	e.client.parent.waiting--
-	q.length--
-	return e.item, max(l.lastTurn, e.client.lastTurn)
+	q.serving = l
+	return l
 }
 
-// endTurn lets the connection of the latest item, and its parents, wait for their next turn.
+// endTurn charges the time of the latest item to its connection, its client and its share. Those that have more to do
+// join their lines again, and a connection or client without items is removed.
 func (q *Queue[T]) endTurn(spent time.Duration) {
 	conn := q.serving
 	if conn == nil {
@@ -223,28 +297,46 @@ func (q *Queue[T]) endTurn(spent time.Duration) {
 	}
 	q.serving = nil
 	client := conn.parent
+
 	for l := conn; l.parent != nil; l = l.parent {
-		l.used += spent
-		l.lastTurn = spent
-		l.parent.now += spent / time.Duration(len(l.parent.line)+1)
-		l.inLine = false
+		l.finishTurn(spent)
 	}
+
 	if conn.first == nil {
-		q.drop(conn)
+		q.removeLane(conn)
 	} else {
-		if conn.parent != conn.first.client {
-			conn.parent, conn.used = conn.first.client, 0 // its past does not count in another share
-		}
-		q.enter(conn)
+		q.requeueConnection(conn)
 	}
+
+	// The client and the share may have other children that wait.
 	for l := client; l.parent != nil; l = l.parent {
 		if len(l.line) > 0 {
-			q.enter(l)
+			q.joinLine(l)
 		}
 	}
 	if client.waiting == 0 {
-		q.drop(client)
+		q.removeLane(client)
 	}
+}
+
+// finishTurn charges a lane with the time of its turn. The lane is in no line afterwards.
+func (l *lane[T]) finishTurn(spent time.Duration) {
+	l.used += spent
+	l.lastTurn = spent
+	l.inLine = false
+
+	competitors := len(l.parent.line) + 1 // The lane itself left that line for its turn.
+	l.parent.virtualTime += spent / time.Duration(competitors)
+}
+
+// requeueConnection lets a connection with further items wait for its next turn, in the share of the first of them.
+func (q *Queue[T]) requeueConnection(conn *lane[T]) {
+	nextClient := conn.first.client
+	if conn.parent != nextClient {
+		conn.parent = nextClient
+		conn.used = 0 // Its past does not count in another share.
+	}
+	q.joinLine(conn)
 }
 
 // line is a heap of lanes. The one that has used the least time is the first.
@@ -256,9 +348,12 @@ func (l line[T]) Len() int { return len(l) }
 // Swap implements heap.Interface.
 func (l line[T]) Swap(i, j int) { l[i], l[j] = l[j], l[i] }
 
-// Less implements heap.Interface.
+// Less implements heap.Interface. Of two lanes that have used the same time, the earlier arrival comes first.
 func (l line[T]) Less(i, j int) bool {
-	return l[i].used < l[j].used || l[i].used == l[j].used && l[i].arrival < l[j].arrival
+	if l[i].used != l[j].used {
+		return l[i].used < l[j].used
+	}
+	return l[i].arrival < l[j].arrival
 }
 
 // Push implements heap.Interface.
@@ -267,8 +362,8 @@ func (l *line[T]) Push(x any) { *l = append(*l, x.(*lane[T])) }
 // Pop implements heap.Interface.
 func (l *line[T]) Pop() any {
 	last := len(*l) - 1
-	x := (*l)[last]
+	popped := (*l)[last]
 	(*l)[last] = nil
 	*l = (*l)[:last]
-	return x
+	return popped
 }
