@@ -24,5 +24,5 @@ func Format(format string, args ...any) string {
 	beginning := message[:maxBytes/2]
 	end := message[len(message)-maxBytes/2:]
 
-	return strings.ToValidUTF8(beginning+"…"+end, "") // the cuts may have split a character
+	return strings.ToValidUTF8(beginning+"…"+end, "") // The cuts may have split a character.
 }
