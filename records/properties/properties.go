@@ -2,9 +2,15 @@
 // mark, reads UTF-16, and refuses files that cannot be meant as properties.
 package properties
 
+// Kafka reads its settings and meta.properties with that class, so YAKt must find the same keys and values in such
+// a file. Parse has four steps:
+//
+//  1. decode, in encoding.go, turns the bytes into characters.
+//  2. logicalLines drops comments, and joins a line that ends in a backslash with the next one.
+//  3. splitKeyValue cuts each logical line into its key and its value.
+//  4. unescape replaces the escape sequences in both, such as \n and \u00e4.
+
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -16,43 +22,52 @@ import (
 	"unicode/utf8"
 )
 
-// maxFileSize is far above any real file, and keeps a wrong one from filling the memory.
-const maxFileSize = 1 << 20
+const (
+	// maxFileSize is far above any real file, and keeps a wrong one from filling the memory.
+	maxFileSize = 1 << 20
+	// maxControlChars is how many control characters the keys of a text file may have by accident. A file with more
+	// is refused, because its keys would not be the ones that were meant.
+	maxControlChars = 3
+
+	// blanks are the characters that Java skips around a key.
+	blanks = " \t\f"
+	// separators are the characters that can stand between a key and its value, besides blanks.
+	separators = "=:"
+	// lineBreaks are the characters that end a line, alone or as the pair \r\n.
+	lineBreaks = "\r\n"
+)
+
+// errTooLarge is the error for content of more than maxFileSize bytes.
+var errTooLarge = errors.New("the file is larger than 1 MiB, too large for settings; check its name")
 
 // Property is one assignment. If a key occurs twice, the later one counts.
 type Property struct {
-	Key, Value string
-	Line       int // on which the key begins, from 1
+	Key   string
+	Value string
+	// Line is the number of the line on which the key begins, counted from 1.
+	Line int
 }
-
-// Encoding tells which characters the bytes above 127 stand for. A file in UTF-16 needs none.
-type Encoding int
-
-const (
-	// Latin1 is ISO 8859-1, in which Kafka reads the files of servers and tools.
-	Latin1 Encoding = iota
-	// UTF8 reads each invalid byte as U+FFFD.
-	UTF8
-)
 
 // ReadFile returns the content of a file or a pipe of at most 1 MiB. Its errors name the path.
 func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.IsDir() {
+	defer file.Close()
+
+	info, err := file.Stat()
+	if err == nil && info.IsDir() {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("this is a directory; name a file")}
 	}
-	content, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+
+	// A pipe has no size in advance. So one more byte than allowed is read, which shows that there are too many.
+	content, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
 	if err == nil && len(content) > maxFileSize {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errTooLarge}
 	}
 	return content, err
 }
-
-var errTooLarge = errors.New("the file is larger than 1 MiB, too large for settings; check its name")
 
 // Parse returns the properties in their order. An error names each line with a mistake, but quotes
 // no value, because that may be a password.
@@ -64,190 +79,221 @@ func Parse(content []byte, encoding Encoding) ([]Property, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []Property
+
+	var properties []Property
 	var problems []error
-	controls := 0
-	for _, l := range logicalLines(text) {
-		key, value := splitKeyValue(l.text)
-		if controls += countControlChars(key); controls > maxControlChars {
+	controlChars := 0
+	for _, line := range logicalLines(text) {
+		rawKey, rawValue := splitKeyValue(line.text)
+
+		controlChars += countControlChars(rawKey)
+		if controlChars > maxControlChars {
 			return nil, fmt.Errorf("line %d has binary data or another encoding; "+
-				"use a text file in ISO 8859-1, UTF-8 or UTF-16", l.number)
+				"use a text file in ISO 8859-1, UTF-8 or UTF-16", line.number)
 		}
-		key, keyOK := unescape(key)
-		value, valueOK := unescape(value)
+
+		key, keyOK := unescape(rawKey)
+		value, valueOK := unescape(rawValue)
 		if !keyOK || !valueOK {
 			problems = append(problems, fmt.Errorf(
-				`line %d: \u is not followed by four hex digits; write a backslash as \\`, l.number))
+				`line %d: \u is not followed by four hex digits; write a backslash as \\`, line.number))
 		}
-		all = append(all, Property{key, value, l.number})
+		properties = append(properties, Property{Key: key, Value: value, Line: line.number})
 	}
+
 	if len(problems) > 0 {
 		return nil, errors.Join(problems...)
 	}
-	return all, nil
+	return properties, nil
 }
 
-// maxControlChars is how many control characters the keys of a text file may have by accident.
-const maxControlChars = 3
-
-func countControlChars(key string) (n int) {
+// countControlChars returns the number of control characters in a key, without those that are blanks.
+func countControlChars(key string) int {
+	count := 0
 	for _, c := range []byte(key) {
 		if c < ' ' && c != '\t' && c != '\f' {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
-// decode returns the characters of a file.
-func decode(content []byte, encoding Encoding) (string, error) {
-	if order := utf16Order(content); order != nil {
-		return decodeUTF16(content, order)
-	}
-	content = bytes.TrimPrefix(content, []byte("\uFEFF"))
-	if unpadded := bytes.TrimRight(content, "\x00"); bytes.HasSuffix(unpadded, []byte("\n")) {
-		content = unpadded // to Java, the padding is one more unknown key
-	}
-	if encoding == UTF8 {
-		return string(bytes.Runes(content)), nil
-	}
-	text := make([]byte, 0, len(content))
-	for _, c := range content {
-		text = utf8.AppendRune(text, rune(c))
-	}
-	return string(text), nil
-}
-
-// utf16Order recognizes UTF-16 by its byte order mark, or by four ASCII characters at its start. It
-// returns nil for anything else.
-func utf16Order(content []byte) binary.ByteOrder {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		ascii := 0
-		for i := 0; i < 8 && i+1 < len(content); i += 2 {
-			switch unit := order.Uint16(content[i:]); {
-			case i == 0 && unit == 0xFEFF:
-				return order
-			case unit >= '\t' && unit < utf8.RuneSelf:
-				ascii++
-			}
-		}
-		if ascii == 4 {
-			return order
-		}
-	}
-	return nil
-}
-
-// decodeUTF16 refuses a file to which another program has appended single bytes. Their keys would
-// turn into other characters, and so have no effect.
-func decodeUTF16(content []byte, order binary.ByteOrder) (string, error) {
-	units := make([]uint16, len(content)/2)
-	for i := range units {
-		units[i] = order.Uint16(content[2*i:])
-	}
-	text := strings.TrimPrefix(string(utf16.Decode(units)), "\uFEFF")
-	last := text[strings.LastIndexAny(text, "\r\n")+1:]
-	appended := last != "" && !strings.ContainsFunc(last, func(r rune) bool { return r < utf8.RuneSelf })
-	if len(content)%2 != 0 || appended {
-		return "", errors.New("the file begins in UTF-16 and ends in another encoding; save all of it as UTF-8")
-	}
-	return text, nil
-}
-
-// blanks are the characters that Java skips around a key.
-const blanks = " \t\f"
-
+// A logicalLine is the text of one property, which can span several lines of the file.
 type logicalLine struct {
-	text   string
+	// text has no line breaks, and none of the backslashes that continue a line.
+	text string
+	// number is the number of its first line in the file, counted from 1.
 	number int
 }
 
 // logicalLines drops comments and blank lines, and joins a line that ends in a backslash with the
 // next one.
-func logicalLines(text string) (all []logicalLine) {
+func logicalLines(text string) []logicalLine {
+	var lines []logicalLine
+	// joined has the parts of the logical line so far, and firstNumber is the line on which it begins.
 	var joined strings.Builder
-	first := 0
+	firstNumber := 0
+
 	for number := 1; text != ""; number++ {
-		end := strings.IndexAny(text, "\r\n")
-		if end < 0 {
-			end = len(text)
-		}
-		part, isLast := strings.TrimLeft(text[:end], blanks), len(text)-end <= 1
-		if strings.HasPrefix(text[end:], "\r\n") {
-			end++
-		}
-		text = text[min(end+1, len(text)):]
+		line, lineBreak, rest := cutLine(text)
+		text = rest
+		line = strings.TrimLeft(line, blanks)
+
+		// A line that continues another one is never a comment.
 		if joined.Len() == 0 {
-			if part == "" || part[0] == '#' || part[0] == '!' {
+			if isBlankOrComment(line) {
 				continue
 			}
-			first = number
+			firstNumber = number
 		}
-		continues := (len(part)-len(strings.TrimRight(part, `\`)))%2 == 1
-		if continues {
-			part = part[:len(part)-1]
-		}
+
+		part, continues := cutContinuation(line)
 		joined.WriteString(part)
-		if !continues || isLast {
-			all = append(all, logicalLine{joined.String(), first})
+
+		// The end of the text completes a logical line, even one that is just a backslash and so is empty. After
+		// \r\n, an empty one is dropped instead, and any other is added below the loop.
+		endsText := rest == "" && lineBreak != "\r\n"
+		if !continues || endsText {
+			lines = append(lines, logicalLine{text: joined.String(), number: firstNumber})
 			joined.Reset()
 		}
 	}
+
 	if joined.Len() > 0 {
-		all = append(all, logicalLine{joined.String(), first})
+		lines = append(lines, logicalLine{text: joined.String(), number: firstNumber})
 	}
-	return all
+	return lines
 }
 
-// splitKeyValue cuts a line at its first =, : or blank without a backslash.
+// cutLine splits a text into its first line, the line break after that, and the rest. The last line can lack a break.
+func cutLine(text string) (line, lineBreak, rest string) {
+	end := strings.IndexAny(text, lineBreaks)
+	if end < 0 {
+		return text, "", ""
+	}
+
+	next := end + 1
+	if strings.HasPrefix(text[end:], "\r\n") {
+		next++
+	}
+	return text[:end], text[end:next], text[next:]
+}
+
+// isBlankOrComment reports whether a line has no property. Its leading blanks must have been removed.
+func isBlankOrComment(line string) bool {
+	return line == "" || line[0] == '#' || line[0] == '!'
+}
+
+// cutContinuation reports whether a line ends in a backslash that continues it, and returns the line without that.
+func cutContinuation(line string) (part string, continues bool) {
+	// Two backslashes stand for a literal one, so only an odd number continues the line.
+	backslashes := len(line) - len(strings.TrimRight(line, `\`))
+	if backslashes%2 == 0 {
+		return line, false
+	}
+	return line[:len(line)-1], true
+}
+
+// splitKeyValue cuts a logical line at its first =, : or blank that has no backslash before it.
 func splitKeyValue(line string) (key, value string) {
 	for i := 0; i < len(line); i++ {
 		if line[i] == '\\' {
-			i++
-		} else if strings.IndexByte("=:"+blanks, line[i]) >= 0 {
-			value = strings.TrimLeft(line[i:], blanks)
-			if value != "" && (value[0] == '=' || value[0] == ':') {
-				value = strings.TrimLeft(value[1:], blanks)
-			}
-			return line[:i], value
+			i++ // The character after a backslash belongs to the key.
+			continue
+		}
+
+		endsKey := strings.IndexByte(separators+blanks, line[i]) >= 0
+		if endsKey {
+			return line[:i], trimSeparator(line[i:])
 		}
 	}
 	return line, ""
 }
 
-var escapes = map[rune]rune{'t': '\t', 'n': '\n', 'r': '\r', 'f': '\f'}
+// trimSeparator removes what stands between a key and its value: blanks, with at most one = or : among them.
+func trimSeparator(afterKey string) string {
+	value := strings.TrimLeft(afterKey, blanks)
+	hasSeparator := value != "" && strings.IndexByte(separators, value[0]) >= 0
+	if hasSeparator {
+		value = strings.TrimLeft(value[1:], blanks)
+	}
+	return value
+}
 
-// unescape replaces the backslashes of a key or value, which never ends in a single one. Half a
-// surrogate pair becomes a question mark, as it does when Java sends it.
-func unescape(text string) (_ string, ok bool) {
+// unescape replaces the escape sequences in a key or a value. It returns false for a \u without four hex digits. The
+// text must not end in a single backslash, which logicalLines ensures.
+func unescape(text string) (unescaped string, ok bool) {
 	if !strings.Contains(text, `\`) {
 		return text, true
 	}
-	in := []rune(text)
-	out := make([]rune, 0, len(in))
-	for i := 0; i < len(in); i++ {
-		r := in[i]
-		if r == '\\' {
-			i++
-			if r = in[i]; r == 'u' {
-				unit, err := strconv.ParseUint(string(in[i+1:min(i+5, len(in))]), 16, 16)
-				if i += 4; err != nil || i >= len(in) {
-					return "", false
-				}
-				r = rune(unit)
-			} else if control, ok := escapes[r]; ok {
-				r = control
-			}
+
+	rest := []rune(text)
+	result := make([]rune, 0, len(rest))
+	for len(rest) > 0 {
+		r, length, valid := firstCharacter(rest)
+		if !valid {
+			return "", false
 		}
-		if n := len(out); n > 0 && utf16.DecodeRune(out[n-1], r) != utf8.RuneError {
-			r, out = utf16.DecodeRune(out[n-1], r), out[:n-1]
-		}
-		out = append(out, r)
+		result = appendJoiningSurrogates(result, r)
+		rest = rest[length:]
 	}
-	for i, r := range out {
+
+	// Half a surrogate pair becomes a question mark, as it does when Java sends it.
+	for i, r := range result {
 		if utf16.IsSurrogate(r) {
-			out[i] = '?'
+			result[i] = '?'
 		}
 	}
-	return string(out), true
+	return string(result), true
+}
+
+// controlEscapes has the letters that stand for a control character after a backslash.
+var controlEscapes = map[rune]rune{'t': '\t', 'n': '\n', 'r': '\r', 'f': '\f'}
+
+const (
+	// escapeLength is the length of a backslash and the character after it.
+	escapeLength = 2
+	// unicodeEscapeLength is the length of \u and its four hex digits.
+	unicodeEscapeLength = escapeLength + 4
+)
+
+// firstCharacter returns the character with which a text begins, literally or as an escape sequence, and how much
+// of the text it takes. It returns false for a \u without four hex digits.
+func firstCharacter(text []rune) (r rune, length int, ok bool) {
+	if text[0] != '\\' {
+		return text[0], 1, true
+	}
+
+	escaped := text[1]
+	if escaped == 'u' {
+		if len(text) < unicodeEscapeLength {
+			return 0, 0, false
+		}
+		hexDigits := string(text[escapeLength:unicodeEscapeLength])
+		codeUnit, err := strconv.ParseUint(hexDigits, 16, 16)
+		if err != nil {
+			return 0, 0, false
+		}
+		return rune(codeUnit), unicodeEscapeLength, true
+	}
+
+	if control, ok := controlEscapes[escaped]; ok {
+		return control, escapeLength, true
+	}
+	// Any other character after a backslash stands for itself.
+	return escaped, escapeLength, true
+}
+
+// appendJoiningSurrogates appends r to a text. Java writes a character above U+FFFF as two \u sequences, a surrogate
+// pair. If r completes one, that character replaces the first half instead.
+func appendJoiningSurrogates(text []rune, r rune) []rune {
+	if len(text) > 0 {
+		last := len(text) - 1
+		joined := utf16.DecodeRune(text[last], r)
+		if joined != utf8.RuneError {
+			text[last] = joined
+			return text
+		}
+	}
+	return append(text, r)
 }
