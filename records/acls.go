@@ -1,14 +1,24 @@
 package records
 
+// This file has the metadata records for ACLs: Kafka's AccessControlEntryRecord and RemoveAccessControlEntryRecord.
+//
+// Each method fields lists a type's fields in the order of Kafka's schema, and the codec of codec.go walks that list
+// to write, read, print or parse the record. Unknown keeps the tagged fields of a newer Kafka.
+
 // AccessControlEntry adds one ACL. Its numbers are those of the Kafka protocol.
 type AccessControlEntry struct {
-	ID             UUID
-	ResourceType   int8
-	ResourceName   string
-	PatternType    int8
-	Principal      string
-	Host           string
-	Operation      int8
+	// ID identifies the ACL, so that a later record can remove it.
+	ID UUID
+	// ResourceType is a number of Kafka's enum ResourceType, such as 2 for a topic.
+	ResourceType int8
+	ResourceName string
+	// PatternType is 3 if ResourceName is a literal name, and 4 if it is a prefix.
+	PatternType int8
+	Principal   string
+	Host        string
+	// Operation is a number of Kafka's enum AclOperation, such as 3 for Read.
+	Operation int8
+	// PermissionType is 2 to deny the operation, and 3 to allow it.
 	PermissionType int8
 
 	Unknown []UnknownTag

@@ -1,5 +1,11 @@
 package records
 
+// This file reads a record batch: its header, its records, and the checks of both. The format is that of Kafka's class
+// DefaultRecordBatch. builder.go writes batches, and envelope.go has the format of each record inside one.
+//
+// There are two levels of checks. ParseBatch, Records and Decode follow Apache's readers. Check is stricter, and
+// accepts only what a KRaft controller writes.
+
 import (
 	"bytes"
 	"encoding/binary"
@@ -33,7 +39,7 @@ type Batch []byte
 // MaxBatchBytes is the largest size of a batch, as in Apache's controller.
 const MaxBatchBytes = 8 << 20
 
-// Positions in a batch.
+// These are the positions of the header's fields, in bytes from the start of a batch.
 const (
 	atLength          = 8
 	atEpoch           = 12
@@ -48,16 +54,28 @@ const (
 	atBaseSequence    = 53
 	atCount           = 57
 	atRecords         = 61
-	batchPrefixSize   = 12 // number of bytes that the length field does not count
-	minLengthField    = 14 // Apache treats a smaller length as corrupt
 )
 
 const (
-	batchMagic       = 2
+	// batchHeaderSize is the number of bytes before the first record.
+	batchHeaderSize = atRecords
+	// batchPrefixSize is the number of bytes that the length field does not count: the base offset and itself.
+	batchPrefixSize = 12
+	// minLengthField is the smallest length that Apache's readers do not treat as corrupt. It is the size of the
+	// smallest message in Kafka's oldest format, so it is less than a header needs.
+	minLengthField = 14
+
+	// batchMagic is the version of the batch format. The metadata log has no other.
+	batchMagic = 2
+	// controlAttribute is the bit of the attributes that marks a batch of control records.
 	controlAttribute = 0x20
-	compressionMask  = 0x07
+	// compressionMask selects the bits of the attributes that name a compression. They are 0 without one.
+	compressionMask = 0x07
+	// noProducer is the producer id, producer epoch and base sequence of a batch that no producer has sent.
+	noProducer = -1
 )
 
+// crcTable is for CRC-32C, the checksum of a batch.
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
 // BaseOffset returns the offset of the first record.
@@ -119,9 +137,10 @@ func ParseBatch(b []byte) (first Batch, rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, nil, io.EOF
 	}
+
 	size, err := batchSize(b)
 	if err == io.ErrUnexpectedEOF {
-		return nil, b, err
+		return nil, b, err // It is not wrapped, so that callers can compare it.
 	}
 	if err != nil {
 		return nil, b, fmt.Errorf("records: %w", err)
@@ -129,6 +148,8 @@ func ParseBatch(b []byte) (first Batch, rest []byte, err error) {
 	if size > len(b) {
 		return nil, b, io.ErrUnexpectedEOF
 	}
+
+	// The capacity is limited too, so that an append to the batch cannot overwrite the next one.
 	first = Batch(b[:size:size])
 	if err := first.checkHeader(); err != nil {
 		return nil, b, fmt.Errorf("records: %w", err)
@@ -136,44 +157,43 @@ func ParseBatch(b []byte) (first Batch, rest []byte, err error) {
 	return first, b[size:], nil
 }
 
-// batchSize returns the size of the batch that begins with b. It needs the first atMagic+1 bytes.
-func batchSize(b []byte) (int, error) {
-	if len(b) < batchPrefixSize {
+// batchSize returns the size that a batch declares in its first bytes. It needs them up to and including the magic,
+// and returns io.ErrUnexpectedEOF if there are fewer.
+func batchSize(start []byte) (int, error) {
+	if len(start) < batchPrefixSize {
 		return 0, io.ErrUnexpectedEOF
 	}
-	length := int32(binary.BigEndian.Uint32(b[atLength:]))
+	length := int32(binary.BigEndian.Uint32(start[atLength:]))
 	if length < minLengthField {
 		return 0, fmt.Errorf("the batch's length field is %d", length)
 	}
-	if len(b) <= atMagic {
+
+	if len(start) <= atMagic {
 		return 0, io.ErrUnexpectedEOF
 	}
-	if b[atMagic] != batchMagic {
-		return 0, fmt.Errorf("the batch's magic is %d, not %d", int8(b[atMagic]), batchMagic)
+	if start[atMagic] != batchMagic {
+		return 0, fmt.Errorf("the batch's magic is %d, not %d", int8(start[atMagic]), batchMagic)
 	}
-	return int(length) + batchPrefixSize, nil
+	return batchPrefixSize + int(length), nil
 }
 
-// checkHeader checks a batch whose slice has the length that its header declares.
+// checkHeader checks that a batch has a whole header, the right CRC, and at least one record. The slice must have
+// the length that the header declares.
 func (b Batch) checkHeader() error {
-	if len(b) < atRecords {
+	if len(b) < batchHeaderSize {
 		return fmt.Errorf("a batch of %d bytes is too short for its header", len(b))
 	}
-	if crc := crc32.Checksum(b[atAttributes:], crcTable); crc != b.CRC() {
+
+	computedCRC := crc32.Checksum(b[atAttributes:], crcTable)
+	if computedCRC != b.CRC() {
 		return fmt.Errorf("the batch at offset %d is damaged: its CRC is %08x, but its bytes have %08x",
-			b.BaseOffset(), b.CRC(), crc)
+			b.BaseOffset(), b.CRC(), computedCRC)
 	}
-	if n := b.Count(); n < 1 {
-		return fmt.Errorf("the batch at offset %d declares %d records", b.BaseOffset(), n)
+
+	if b.Count() < 1 {
+		return fmt.Errorf("the batch at offset %d declares %d records", b.BaseOffset(), b.Count())
 	}
 	return nil
-}
-
-// RawRecord is one record of a batch. Key and Value share the batch's memory.
-type RawRecord struct {
-	Offset int64
-	Key    []byte // nil in a data batch
-	Value  []byte
 }
 
 // Records iterates over the records and checks them like Apache's raft reader. All timestamps must
@@ -182,128 +202,72 @@ type RawRecord struct {
 func (b Batch) Records() iter.Seq2[RawRecord, error] {
 	return func(yield func(RawRecord, error) bool) {
 		if b.Attributes()&compressionMask != 0 {
-			err := fmt.Errorf("records: the batch at offset %d is compressed; the metadata log has no compression",
-				b.BaseOffset())
-			yield(RawRecord{}, err)
+			yield(RawRecord{}, errCompressed(b))
 			return
 		}
+
 		rest := []byte(b[atRecords:])
 		for i := range b.Count() {
 			offset := b.BaseOffset() + int64(i)
-			n, size := readVarint(rest)
-			if size == 0 || n <= 0 || int(n) > len(rest)-size {
+
+			// Each record begins with its length as a varint, which takes prefixSize bytes.
+			length, prefixSize := readVarint(rest)
+			if prefixSize == 0 || length <= 0 || int(length) > len(rest)-prefixSize {
 				yield(RawRecord{}, fmt.Errorf("records: the record at offset %d has no valid length", offset))
 				return
 			}
-			r := RawRecord{Offset: offset}
-			if err := r.parse(rest[size:size+int(n)], b.Control()); err != nil {
+			end := prefixSize + int(length)
+
+			record := RawRecord{Offset: offset}
+			if err := record.parse(rest[prefixSize:end], b.Control()); err != nil {
 				yield(RawRecord{}, fmt.Errorf("records: the record at offset %d %w", offset, err))
 				return
 			}
-			if !yield(r, nil) {
+			if !yield(record, nil) {
 				return
 			}
-			rest = rest[size+int(n):]
+			rest = rest[end:]
 		}
 	}
 }
 
-// Errors in a record's envelope. The caller puts "the record at offset N" before them.
-var (
-	errEnvelope  = errors.New("is cut off or malformed")
-	errTimestamp = errors.New("has a timestamp of its own")
-	errHeaders   = errors.New("has headers")
-	errKeyInData = errors.New("has a key, which only control records have")
-	errNoKey     = errors.New("has no key, which control records have")
-	errNoValue   = errors.New("has no value")
-)
-
-// parse reads the record's envelope, without the length before it:
-//
-//	int8 attributes | varlong timestamp delta | varint offset delta
-//	varint key length (-1: none) | key | varint value length | value | varint headers
-func (r *RawRecord) parse(b []byte, control bool) error {
-	pos := 1 // the attributes have no meaning
-	if pos >= len(b) {
-		return errEnvelope
-	}
-	timestamp, n := readVarlong(b[pos:])
-	if n == 0 {
-		return errEnvelope
-	}
-	if timestamp != 0 {
-		return errTimestamp
-	}
-	pos += n
-	if _, n = readVarint(b[pos:]); n == 0 { // the position determines the offset
-		return errEnvelope
-	}
-	pos += n
-	var err error
-	if r.Key, pos, err = envelopeBytes(b, pos); err != nil {
-		return err
-	}
-	if r.Value, _, err = envelopeBytes(b, pos); err != nil {
-		return err
-	}
-	// Apache's reader checks the last byte, even if the value ends earlier.
-	if b[len(b)-1] != 0 {
-		return errHeaders
-	}
-	switch {
-	case len(r.Value) == 0:
-		return errNoValue
-	case control && len(r.Key) == 0:
-		return errNoKey
-	case !control && r.Key != nil:
-		return errKeyInData
-	}
-	return nil
+// errCompressed returns the error for a batch with compressed records.
+func errCompressed(b Batch) error {
+	return fmt.Errorf("records: the batch at offset %d is compressed; the metadata log has no compression",
+		b.BaseOffset())
 }
 
-// envelopeBytes reads a length and that many bytes. A negative length means null.
-func envelopeBytes(b []byte, pos int) ([]byte, int, error) {
-	length, n := readVarint(b[pos:])
-	if n == 0 {
-		return nil, 0, errEnvelope
-	}
-	pos += n
-	if length < 0 {
-		return nil, pos, nil
-	}
-	if int(length) > len(b)-pos {
-		return nil, 0, errEnvelope
-	}
-	return b[pos : pos+int(length) : pos+int(length)], pos + int(length), nil
-}
-
-// minRecordSize is about the smallest size of a record. Decode uses it to limit its first allocation,
-// because the header can declare any number of records.
+// minRecordSize is about the smallest size of a record in bytes.
 const minRecordSize = 10
 
 // Decode returns the records of a data batch. It accepts the same batches as Apache's reader. The
 // records do not refer to the batch.
 func (b Batch) Decode() ([]Record, error) { return b.DecodeUsing(nil) }
 
-// DecodeUsing is Decode with less garbage: the first changes of partitions are the elements of spare,
-// which it overwrites. Their lists are new.
+// DecodeUsing is Decode with less garbage. It decodes the batch's PartitionChange records into the elements of
+// spare, as long as there are any left. So these records are valid only until spare is used again. The lists inside
+// them are newly allocated.
 func (b Batch) DecodeUsing(spare []PartitionChange) ([]Record, error) {
 	if b.Control() {
 		return nil, fmt.Errorf("records: the batch at offset %d holds control records", b.BaseOffset())
 	}
+
 	c := newCodec()
 	defer c.free()
 	c.spare = spare
-	records := make([]Record, 0, min(b.Count(), len(b)/minRecordSize+1))
+
+	// The header can declare any number of records, so the size of the batch limits the allocation.
+	mostThatFit := len(b)/minRecordSize + 1
+	records := make([]Record, 0, min(b.Count(), mostThatFit))
 	for raw, err := range b.Records() {
 		if err != nil {
 			return nil, err
 		}
-		r, _, err := c.readRecord(raw.Value)
+		record, _, err := c.readRecord(raw.Value)
 		if err != nil {
 			return nil, fmt.Errorf("records: offset %d: %w", raw.Offset, err)
 		}
-		records = append(records, r)
+		records = append(records, record)
 	}
 	return records, nil
 }
@@ -314,18 +278,52 @@ func (b Batch) DecodeControl() ([]ControlRecord, error) {
 	if !b.Control() {
 		return nil, fmt.Errorf("records: the batch at offset %d holds no control records", b.BaseOffset())
 	}
+
 	var records []ControlRecord
 	for raw, err := range b.Records() {
 		if err != nil {
 			return nil, err
 		}
-		r, err := ReadControl(raw.Key, raw.Value)
+		record, err := ReadControl(raw.Key, raw.Value)
 		if err != nil {
 			return nil, fmt.Errorf("records: offset %d: %w", raw.Offset, err)
 		}
-		records = append(records, r)
+		records = append(records, record)
 	}
 	return records, nil
+}
+
+// LeaderChange returns the LeaderChange record at the start of the batch, or nil.
+func (b Batch) LeaderChange() *LeaderChange {
+	if !b.Control() {
+		return nil
+	}
+	records, err := b.DecodeControl()
+	if err != nil || len(records) == 0 {
+		return nil
+	}
+
+	change, _ := records[0].(*LeaderChange)
+	return change
+}
+
+// KRaftVoters returns the last KRaftVoters record of the batch, or nil.
+func (b Batch) KRaftVoters() (last *KRaftVoters) {
+	if !b.Control() {
+		return nil
+	}
+	records, err := b.DecodeControl()
+	if err != nil {
+		// A batch that cannot be decoded, such as one with an unknown control record, names no voters.
+		return nil
+	}
+
+	for _, record := range records {
+		if voters, ok := record.(*KRaftVoters); ok {
+			last = voters
+		}
+	}
+	return last
 }
 
 // Check returns an error if KRaft would write the batch differently. It also checks the parts that
@@ -333,15 +331,24 @@ func (b Batch) DecodeControl() ([]ControlRecord, error) {
 // lengths, and bytes after the last record. It checks control records completely, but only the
 // envelope of metadata records.
 func (b Batch) Check() error {
-	if err := b.check(); err != nil {
+	err := b.checkCanonicalHeader()
+	if err == nil {
+		err = b.checkCanonicalRecords()
+	}
+	if err != nil {
 		return fmt.Errorf("records: the batch at offset %d %w", b.BaseOffset(), err)
 	}
 	return nil
 }
 
-func (b Batch) check() error {
+// checkCanonicalHeader checks that the header has values that KRaft writes. Its error completes a sentence about
+// the batch.
+func (b Batch) checkCanonicalHeader() error {
+	offsetOverflows := b.EndOffset() <= b.BaseOffset()
+	hasProducer := b.ProducerID() != noProducer || b.ProducerEpoch() != noProducer || b.BaseSequence() != noProducer
+
 	switch {
-	case b.BaseOffset() < 0 || b.EndOffset() <= b.BaseOffset():
+	case b.BaseOffset() < 0 || offsetOverflows:
 		return errors.New("has an offset out of range")
 	case b.LeaderEpoch() < 0:
 		return fmt.Errorf("has leader epoch %d", b.LeaderEpoch())
@@ -351,30 +358,40 @@ func (b Batch) check() error {
 		return fmt.Errorf("has last offset delta %d and %d records", b.LastOffsetDelta(), b.Count())
 	case b.Timestamp() != b.MaxTimestamp():
 		return errors.New("has two timestamps")
-	case b.ProducerID() != -1 || b.ProducerEpoch() != -1 || b.BaseSequence() != -1:
+	case hasProducer:
 		return errors.New("has a producer")
 	case len(b) > MaxBatchBytes:
 		return fmt.Errorf("has %d bytes, more than %d", len(b), MaxBatchBytes)
 	}
-	var canonical []byte // the current record as KRaft writes it
-	size := atRecords
+	return nil
+}
+
+// checkCanonicalRecords writes each record's key and value again as KRaft does, and checks that the batch consists
+// of exactly these bytes. Its error completes a sentence about the batch.
+func (b Batch) checkCanonicalRecords() error {
+	var canonical []byte
+	pos := atRecords
 	for raw, err := range b.Records() {
 		if err != nil {
 			return err
 		}
-		canonical = appendEnvelope(canonical[:0], int32(raw.Offset-b.BaseOffset()), raw.Key, raw.Value)
-		if !bytes.HasPrefix(b[size:], canonical) {
+
+		offsetDelta := int32(raw.Offset - b.BaseOffset())
+		canonical = appendEnvelope(canonical[:0], offsetDelta, raw.Key, raw.Value)
+		if !bytes.HasPrefix(b[pos:], canonical) {
 			return fmt.Errorf("has a record at offset %d whose envelope differs from KRaft's", raw.Offset)
 		}
-		size += len(canonical)
+		pos += len(canonical)
+
 		if b.Control() {
 			if _, err := ReadControlStrict(raw.Key, raw.Value); err != nil {
 				return fmt.Errorf("has a record at offset %d: %w", raw.Offset, err)
 			}
 		}
 	}
-	if size != len(b) {
-		return fmt.Errorf("has %d bytes after its last record", len(b)-size)
+
+	if pos != len(b) {
+		return fmt.Errorf("has %d bytes after its last record", len(b)-pos)
 	}
 	return nil
 }

@@ -1,11 +1,20 @@
 package records
 
+// This file has the metadata records about brokers and controllers: their registrations, their state, and the producer
+// ids that brokers get. Each type is Kafka's record of the same name, such as RegisterBrokerRecord.
+//
+// Each method fields lists a type's fields in the order of Kafka's schema, and the codec of codec.go walks that list
+// to write, read, print or parse the record. A call whose name begins with "tag" is for a tagged field, which is left
+// out if it has its default value. Unknown keeps the tagged fields of a newer Kafka.
+
 // Endpoint is one listener of a broker or controller.
 type Endpoint struct {
-	Name             string // listener name
-	Host             string
-	Port             uint16
-	SecurityProtocol int16 // 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
+	// Name is the name of the listener.
+	Name string
+	Host string
+	Port uint16
+	// SecurityProtocol is 0 for PLAINTEXT, 1 for SSL, 2 for SASL_PLAINTEXT and 3 for SASL_SSL.
+	SecurityProtocol int16
 
 	Unknown []UnknownTag
 }
@@ -23,17 +32,25 @@ type FeatureRange struct {
 // InControlledShutdown, version 2 IsMigratingZkBroker, version 3 LogDirs (KIP-858) and version 4
 // CordonedLogDirs (KIP-1066).
 type RegisterBroker struct {
-	BrokerID             int32
-	IsMigratingZkBroker  bool
-	IncarnationID        UUID
-	BrokerEpoch          int64 // offset of the first record of the operation that registers the broker
-	EndPoints            []Endpoint
-	Features             []FeatureRange
+	BrokerID int32
+	// IsMigratingZkBroker says that the broker still uses ZooKeeper, during a migration from it (KIP-866).
+	IsMigratingZkBroker bool
+	// IncarnationID identifies the broker's process. It changes with each start.
+	IncarnationID UUID
+	// BrokerEpoch identifies this registration. It is the offset of the first record of the operation that registers
+	// the broker.
+	BrokerEpoch int64
+	EndPoints   []Endpoint
+	Features    []FeatureRange
+	// Rack is nil for a broker without broker.rack.
 	Rack                 *string
 	Fenced               bool
 	InControlledShutdown bool
-	LogDirs              []UUID
-	CordonedLogDirs      []UUID // nil: unknown; empty: none
+	// LogDirs has the ids of the broker's log directories that are online.
+	LogDirs []UUID
+	// CordonedLogDirs has the directories that are to get no new replicas. It is nil if they are unknown, and empty
+	// if there are none.
+	CordonedLogDirs []UUID
 
 	Unknown []UnknownTag
 }
@@ -66,20 +83,35 @@ type UnfenceBroker struct {
 // on the content: 0 for fencing, 1 for controlled shutdown, 2 for log directories, 3 for cordoned
 // ones.
 type BrokerRegistrationChange struct {
-	BrokerID             int32
-	BrokerEpoch          int64
-	Fenced               int8   // 1: fence, -1: unfence, 0: no change
-	InControlledShutdown int8   // 1: begin, 0: no change
-	LogDirs              []UUID // empty: no change
-	CordonedLogDirs      []UUID // nil: no change; empty: none cordoned
+	BrokerID    int32
+	BrokerEpoch int64
+	// Fenced is 1 to fence the broker, -1 to unfence it, and 0 for no change.
+	Fenced int8
+	// InControlledShutdown is 1 to begin a controlled shutdown, and 0 for no change.
+	InControlledShutdown int8
+	// LogDirs has the log directories that are still online. An empty list means no change.
+	LogDirs []UUID
+	// CordonedLogDirs has the directories that are to get no new replicas. nil means no change, and an empty list
+	// means that none is cordoned.
+	CordonedLogDirs []UUID
 
 	Unknown []UnknownTag
 }
 
+// These are the values of Fenced and InControlledShutdown in a BrokerRegistrationChange.
+const (
+	changeNothing       = 0
+	changeFence         = 1
+	changeUnfence       = -1
+	changeBeginShutdown = 1
+)
+
 // RegisterController registers the endpoints and features of a controller (KIP-919).
 type RegisterController struct {
-	ControllerID     int32
-	IncarnationID    UUID
+	ControllerID int32
+	// IncarnationID identifies the controller's process. It changes with each start.
+	IncarnationID UUID
+	// ZkMigrationReady says that the controller is configured for a migration from ZooKeeper (KIP-866).
 	ZkMigrationReady bool
 	EndPoints        []Endpoint
 	Features         []FeatureRange
@@ -105,9 +137,10 @@ type UnregisterController struct {
 
 // ProducerIDs assigns a block of producer ids to a broker (KIP-730).
 type ProducerIDs struct {
-	BrokerID       int32
-	BrokerEpoch    int64
-	NextProducerID int64 // first id after the block
+	BrokerID    int32
+	BrokerEpoch int64
+	// NextProducerID is the first id after the block.
+	NextProducerID int64
 
 	Unknown []UnknownTag
 }
@@ -153,16 +186,16 @@ func (f *FeatureRange) fields(c *codec) {
 
 func (r *RegisterBroker) fields(c *codec) {
 	c.int32("brokerId", &r.BrokerID)
-	c.boolSince(2, "isMigratingZkBroker", &r.IsMigratingZkBroker)
+	c.boolSince(sinceVersion(2), "isMigratingZkBroker", &r.IsMigratingZkBroker)
 	c.uuid("incarnationId", &r.IncarnationID)
 	c.int64("brokerEpoch", &r.BrokerEpoch)
 	structs(c, "endPoints", &r.EndPoints)
 	structs(c, "features", &r.Features)
 	c.stringOrNull("rack", &r.Rack)
 	c.bool("fenced", &r.Fenced)
-	c.boolSince(1, "inControlledShutdown", &r.InControlledShutdown)
-	c.tagUUIDs(0, 3, "logDirs", &r.LogDirs)
-	c.tagUUIDsOrNull(1, 4, "cordonedLogDirs", &r.CordonedLogDirs)
+	c.boolSince(sinceVersion(1), "inControlledShutdown", &r.InControlledShutdown)
+	c.tagUUIDs(tagNumber(0), sinceVersion(3), "logDirs", &r.LogDirs)
+	c.tagUUIDsOrNull(tagNumber(1), sinceVersion(4), "cordonedLogDirs", &r.CordonedLogDirs)
 	c.unknownTags(&r.Unknown)
 }
 
@@ -187,10 +220,10 @@ func (r *UnfenceBroker) fields(c *codec) {
 func (r *BrokerRegistrationChange) fields(c *codec) {
 	c.int32("brokerId", &r.BrokerID)
 	c.int64("brokerEpoch", &r.BrokerEpoch)
-	c.tagInt8(0, 0, "fenced", &r.Fenced, 0)
-	c.tagInt8(1, 1, "inControlledShutdown", &r.InControlledShutdown, 0)
-	c.tagUUIDs(2, 2, "logDirs", &r.LogDirs)
-	c.tagUUIDsOrNull(3, 3, "cordonedLogDirs", &r.CordonedLogDirs)
+	c.tagInt8(tagNumber(0), sinceVersion(0), "fenced", &r.Fenced, changeNothing)
+	c.tagInt8(tagNumber(1), sinceVersion(1), "inControlledShutdown", &r.InControlledShutdown, changeNothing)
+	c.tagUUIDs(tagNumber(2), sinceVersion(2), "logDirs", &r.LogDirs)
+	c.tagUUIDsOrNull(tagNumber(3), sinceVersion(3), "cordonedLogDirs", &r.CordonedLogDirs)
 	c.unknownTags(&r.Unknown)
 }
 

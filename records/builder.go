@@ -1,5 +1,10 @@
 package records
 
+// This file writes record batches, byte for byte as a KRaft controller does. The comment on Batch has the layout of
+// the header, and the constants atLength, atEpoch and so on are the positions of its fields. The builder writes the
+// fields that it knows in advance when it begins a batch. It writes those that depend on the records when it "seals"
+// the batch, after which no record can be added.
+
 import (
 	"encoding/binary"
 	"errors"
@@ -14,35 +19,47 @@ var ErrBatchFull = fmt.Errorf("records: a batch holds at most %d bytes", MaxBatc
 // BatchBuilder builds one batch of metadata records or of control records. An error leaves the
 // batch as it was. A builder serves one goroutine.
 type BatchBuilder struct {
-	buf     []byte
-	encoder codec // encodes the next value, because its length precedes it in the batch
-	count   int32
+	// buf is the batch so far: the header and the records.
+	buf []byte
+	// encoder writes the next value into a buffer of its own, because the value's length precedes it in the batch.
+	encoder codec
+	// count is the number of records in buf.
+	count int32
+	// control says that the records are control records. It has no meaning while there are none.
 	control bool
-	sealed  bool
+	// sealed says that the header is complete, and that the caller has the batch.
+	sealed bool
 }
+
+// initialBatchCapacity is the memory in bytes with which a builder begins. It holds the header and a few records.
+const initialBatchCapacity = 512
 
 // NewBatchBuilder returns a builder whose first record gets the base offset. The timestamp is in
 // milliseconds since the Unix epoch.
 func NewBatchBuilder(baseOffset int64, epoch int32, timestampMs int64) *BatchBuilder {
-	b := &BatchBuilder{buf: make([]byte, atRecords, 512)}
+	b := &BatchBuilder{buf: make([]byte, batchHeaderSize, initialBatchCapacity)}
 	b.begin(baseOffset, epoch, timestampMs)
 	return b
 }
 
 // begin starts a new batch in the same memory and so overwrites the previous one.
 func (b *BatchBuilder) begin(baseOffset int64, epoch int32, timestampMs int64) {
-	b.buf = b.buf[:atRecords]
+	b.buf = b.buf[:batchHeaderSize]
 	b.count = 0
 	b.control = false
 	b.sealed = false
+
 	clear(b.buf)
 	binary.BigEndian.PutUint64(b.buf, uint64(baseOffset))
 	binary.BigEndian.PutUint32(b.buf[atEpoch:], uint32(epoch))
 	b.buf[atMagic] = batchMagic
 	binary.BigEndian.PutUint64(b.buf[atBaseTimestamp:], uint64(timestampMs))
 	binary.BigEndian.PutUint64(b.buf[atMaxTimestamp:], uint64(timestampMs))
+
+	// The batch has no producer. So the producer id, the producer epoch and the base sequence are -1, which has all
+	// bits set.
 	for i := atProducerID; i < atCount; i++ {
-		b.buf[i] = 0xff // no producer: all three fields are -1
+		b.buf[i] = 0xff
 	}
 }
 
@@ -52,7 +69,7 @@ func (b *BatchBuilder) Add(r Record, version int16) error {
 	if err := b.encoder.appendRecord(r, version); err != nil {
 		return err
 	}
-	return b.add(false, nil, b.encoder.output)
+	return b.addValue(b.encoder.output)
 }
 
 // AddControl appends a control record.
@@ -61,10 +78,16 @@ func (b *BatchBuilder) AddControl(r ControlRecord) error {
 	if err := b.encoder.appendControl(r); err != nil {
 		return err
 	}
-	var key [controlKeySize]byte
-	return b.add(true, AppendControlKey(key[:0], r.ControlType()), b.encoder.output)
+
+	var keyBuffer [controlKeySize]byte
+	key := AppendControlKey(keyBuffer[:0], r.ControlType())
+	return b.add(true, key, b.encoder.output)
 }
 
+// addValue appends a data record whose value is encoded already. Such a record has no key.
+func (b *BatchBuilder) addValue(value []byte) error { return b.add(false, nil, value) }
+
+// add appends an encoded record, which is a control record if control is set.
 func (b *BatchBuilder) add(control bool, key, value []byte) error {
 	if b.sealed {
 		return errors.New("records: the batch is sealed")
@@ -72,42 +95,24 @@ func (b *BatchBuilder) add(control bool, key, value []byte) error {
 	if b.count > 0 && control != b.control {
 		return errors.New("records: a batch holds either metadata records or control records")
 	}
-	length := envelopeSize(b.count, key, len(value))
-	if len(b.buf)+varintSize(int32(length))+length > MaxBatchBytes {
+
+	offsetDelta := b.count
+	length := envelopeSize(offsetDelta, key, len(value))
+	sizeAfterwards := len(b.buf) + varintSize(int32(length)) + length
+	if sizeAfterwards > MaxBatchBytes {
 		return ErrBatchFull
 	}
-	if need := length + maxVarintSize; need > cap(b.buf)-len(b.buf) {
-		b.buf = slices.Grow(b.buf, max(need, len(b.buf)))
+
+	// The buffer at least doubles when it grows. append would grow a large one in smaller steps, with more copies.
+	needed := maxVarintSize + length
+	if needed > cap(b.buf)-len(b.buf) {
+		b.buf = slices.Grow(b.buf, max(needed, len(b.buf)))
 	}
-	b.buf = appendEnvelope(b.buf, b.count, key, value)
+
+	b.buf = appendEnvelope(b.buf, offsetDelta, key, value)
 	b.count++
 	b.control = control
 	return nil
-}
-
-// appendEnvelope appends a record as KRaft writes it. A data record has a nil key.
-func appendEnvelope(dst []byte, offsetDelta int32, key, value []byte) []byte {
-	dst = appendVarint(dst, int32(envelopeSize(offsetDelta, key, len(value))))
-	dst = append(dst, 0, 0) // attributes, timestamp delta
-	dst = appendVarint(dst, offsetDelta)
-	if key == nil {
-		dst = appendVarint(dst, -1)
-	} else {
-		dst = appendVarint(dst, int32(len(key)))
-		dst = append(dst, key...)
-	}
-	dst = appendVarint(dst, int32(len(value)))
-	dst = append(dst, value...)
-	return append(dst, 0) // headers
-}
-
-// envelopeSize returns the length of a record, without the varint that holds this length.
-func envelopeSize(offsetDelta int32, key []byte, value int) int {
-	n := 2 + varintSize(offsetDelta) + 1 + varintSize(int32(value)) + value + 1
-	if key != nil {
-		n += varintSize(int32(len(key))) - 1 + len(key)
-	}
-	return n
 }
 
 // Reserve allocates memory for n more bytes, but not for more than a batch can hold.
@@ -123,25 +128,33 @@ func (b *BatchBuilder) Size() int { return len(b.buf) }
 
 // BatchMark is a state of a BatchBuilder to which Rollback can return.
 type BatchMark struct {
-	size  int
+	// size is the number of bytes that the batch had.
+	size int
+	// count is the number of records that the batch had.
 	count int32
 }
 
 // Mark returns the current state.
-func (b *BatchBuilder) Mark() BatchMark { return BatchMark{len(b.buf), b.count} }
+func (b *BatchBuilder) Mark() BatchMark { return BatchMark{size: len(b.buf), count: b.count} }
+
+// Rollback copies the batch to a smaller buffer if it has more memory than maxCapacityFactor times its size, plus
+// maxUnusedBytes. The latter spares small batches the copy.
+const (
+	maxCapacityFactor = 4
+	maxUnusedBytes    = 64 << 10
+)
 
 // Rollback removes the records added since the mark. If they were most of the batch, it also frees
 // their memory, because the batch can be kept for long.
 func (b *BatchBuilder) Rollback(m BatchMark) {
 	b.buf = b.buf[:m.size]
 	b.count = m.count
-	if cap(b.buf) > 4*m.size+maxUnusedBytes {
-		b.buf = append(make([]byte, 0, 2*m.size), b.buf...)
+
+	if cap(b.buf) > maxCapacityFactor*m.size+maxUnusedBytes {
+		smaller := make([]byte, 0, 2*m.size) // Half of it is room for further records.
+		b.buf = append(smaller, b.buf...)
 	}
 }
-
-// maxUnusedBytes is the unused memory in bytes above which Rollback copies the batch.
-const maxUnusedBytes = 64 << 10
 
 // Batch seals the batch and returns it, or nil if it has no records.
 func (b *BatchBuilder) Batch() Batch {
@@ -149,14 +162,22 @@ func (b *BatchBuilder) Batch() Batch {
 		return nil
 	}
 	if !b.sealed {
-		b.sealed = true
-		binary.BigEndian.PutUint32(b.buf[atLength:], uint32(len(b.buf)-batchPrefixSize))
-		if b.control {
-			binary.BigEndian.PutUint16(b.buf[atAttributes:], controlAttribute)
-		}
-		binary.BigEndian.PutUint32(b.buf[atLastOffsetDelta:], uint32(b.count-1))
-		binary.BigEndian.PutUint32(b.buf[atCount:], uint32(b.count))
-		binary.BigEndian.PutUint32(b.buf[atCRC:], crc32.Checksum(b.buf[atAttributes:], crcTable))
+		b.seal()
 	}
-	return Batch(b.buf[:len(b.buf):len(b.buf)])
+	return Batch(slices.Clip(b.buf))
+}
+
+// seal completes the header with the fields that depend on the records.
+func (b *BatchBuilder) seal() {
+	b.sealed = true
+	binary.BigEndian.PutUint32(b.buf[atLength:], uint32(len(b.buf)-batchPrefixSize))
+	if b.control {
+		binary.BigEndian.PutUint16(b.buf[atAttributes:], controlAttribute)
+	}
+	binary.BigEndian.PutUint32(b.buf[atLastOffsetDelta:], uint32(b.count-1))
+	binary.BigEndian.PutUint32(b.buf[atCount:], uint32(b.count))
+
+	// The checksum comes last, because it covers everything from the attributes on.
+	crc := crc32.Checksum(b.buf[atAttributes:], crcTable)
+	binary.BigEndian.PutUint32(b.buf[atCRC:], crc)
 }

@@ -1,14 +1,7 @@
 package records
 
-import (
-	"errors"
-	"fmt"
-	"io"
-	"regexp"
-	"strconv"
-)
-
-// A checkpoint is a file of batches with the metadata at one offset:
+// This file writes and reads checkpoints, the files of Kafka's snapshots (KIP-630). A checkpoint is a file of batches
+// with all metadata at one offset of the log:
 //
 //	control batch   SnapshotHeader; with kraft.version 1 also KRaftVersion and KRaftVoters
 //	data batches    the records of the image
@@ -17,12 +10,23 @@ import (
 // Its own offsets start at 0 and are not offsets of the log. Each batch has the checkpoint's epoch.
 // A file without a footer is incomplete.
 
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+)
+
 // SnapshotID identifies a snapshot of the metadata log.
 type SnapshotID struct {
-	EndOffset int64 // the offset after the last record in the snapshot
-	Epoch     int32 // leader epoch of the last batch in the snapshot
+	// EndOffset is the offset in the log after the last record that the snapshot replaces.
+	EndOffset int64
+	// Epoch is the leader epoch of the last batch that the snapshot replaces.
+	Epoch int32
 }
 
+// checkpointSuffix ends the name of each finished checkpoint.
 const checkpointSuffix = ".checkpoint"
 
 // FileName returns Kafka's name for the snapshot's file.
@@ -33,39 +37,54 @@ func (id SnapshotID) String() string {
 	return fmt.Sprintf("%020d-%010d", id.EndOffset, id.Epoch)
 }
 
+// checkpointName matches what FileName returns. Its groups are the end offset and the epoch. The last backslash
+// escapes the dot with which the suffix begins.
 var checkpointName = regexp.MustCompile(`^(\d{20})-(\d{10})\` + checkpointSuffix + `$`)
 
 // ParseSnapshotFileName returns the snapshot's id from its file name. It returns false for other
 // files, such as unfinished ones and those marked for deletion.
 func ParseSnapshotFileName(name string) (SnapshotID, bool) {
-	m := checkpointName.FindStringSubmatch(name)
-	if m == nil {
+	groups := checkpointName.FindStringSubmatch(name)
+	if groups == nil {
 		return SnapshotID{}, false
 	}
-	end, err1 := strconv.ParseInt(m[1], 10, 64)
-	epoch, err2 := strconv.ParseInt(m[2], 10, 32)
-	return SnapshotID{EndOffset: end, Epoch: int32(epoch)}, err1 == nil && err2 == nil
+
+	endOffset, offsetErr := strconv.ParseInt(groups[1], 10, 64)
+	epoch, epochErr := strconv.ParseInt(groups[2], 10, 32)
+	inRange := offsetErr == nil && epochErr == nil
+	return SnapshotID{EndOffset: endOffset, Epoch: int32(epoch)}, inRange
 }
 
-// recordsPerGroup is the number of records that the writer keeps in one batch, as in Apache's
-// writer.
+// recordsPerGroup is the number of records that the writer keeps together in one batch, as Apache's writer does.
 const recordsPerGroup = 1024
 
 // CheckpointWriter writes a checkpoint. All calls after an error return that error. A writer serves
 // one goroutine.
 //
-// It reuses the memory of one batch and one group of records. New memory for each batch would make
-// the garbage collector slow down the controller.
+// It collects the records in groups, and fills each batch with as many whole groups as fit. It reuses
+// the memory of one batch and one group of records. New memory for each batch would make the garbage
+// collector slow down the controller.
 type CheckpointWriter struct {
-	file       io.Writer
-	epoch      int32
-	timestamp  int64
-	nextOffset int64 // of the next batch
-	batch      *BatchBuilder
-	group      codec // its buffer holds the values of the group's records
-	valueEnds  []int // the end of each value in that buffer
-	err        error
+	file io.Writer
+	// epoch is the leader epoch of all batches.
+	epoch int32
+	// timestamp is the time of all batches, in milliseconds since the Unix epoch.
+	timestamp int64
+	// nextOffset is the offset after the batches that have been written to the file.
+	nextOffset int64
+	// batch has the groups that have not been written to the file yet.
+	batch *BatchBuilder
+	// group encodes the records that are not in the batch yet. Its output has their values, one after the other.
+	group codec
+	// valueEnds has the position after each of those values.
+	valueEnds []int
+	// err is the first error, or errClosed. Once it is set, nothing more is written to the file. So a checkpoint
+	// that lacks records never gets a footer.
+	err error
 }
+
+// errClosed is the error for the use of a writer after Close.
+var errClosed = errors.New("the checkpoint is closed")
 
 // NewCheckpointWriter returns a writer and writes the header. The checkpoint's batches get the
 // timestamp nowMs. lastContainedTimestamp is the timestamp of the last log batch in the checkpoint.
@@ -81,7 +100,13 @@ func NewCheckpointWriter(
 func (r *SnapshotHeader) NewWriter(
 	w io.Writer, id SnapshotID, nowMs int64, kraft *KRaftVersion, voters *KRaftVoters,
 ) *CheckpointWriter {
-	cw := &CheckpointWriter{file: w, epoch: id.Epoch, timestamp: nowMs, batch: NewBatchBuilder(0, id.Epoch, nowMs)}
+	writer := &CheckpointWriter{
+		file:      w,
+		epoch:     id.Epoch,
+		timestamp: nowMs,
+		batch:     NewBatchBuilder(0, id.Epoch, nowMs),
+	}
+
 	header := []ControlRecord{r}
 	if kraft != nil {
 		header = append(header, kraft)
@@ -89,30 +114,41 @@ func (r *SnapshotHeader) NewWriter(
 	if voters != nil {
 		header = append(header, voters)
 	}
-	cw.writeControlBatch(header...)
-	return cw
+	writer.writeControlBatch(header...)
+	return writer
 }
 
+// keepFirstError records an error, unless the writer has one already. nil changes nothing.
+func (w *CheckpointWriter) keepFirstError(err error) {
+	if w.err == nil {
+		w.err = err
+	}
+}
+
+// writeControlBatch writes one batch of control records to the file. The current batch must be empty.
 func (w *CheckpointWriter) writeControlBatch(records ...ControlRecord) {
-	for _, r := range records {
-		if err := w.batch.AddControl(r); err != nil && w.err == nil {
-			w.err = err
-		}
+	for _, record := range records {
+		err := w.batch.AddControl(record)
+		w.keepFirstError(err)
 	}
 	w.flush()
 }
 
 // Append adds records in the versions that the level uses. It does not retain them.
 func (w *CheckpointWriter) Append(records []Record, level MetadataVersion) error {
-	for _, r := range records {
+	for _, record := range records {
 		if w.err != nil {
 			break
 		}
-		if w.err = w.group.appendRecord(r, VersionOf(r, level)); w.err != nil {
+
+		w.err = w.group.appendRecord(record, VersionOf(record, level))
+		if w.err != nil {
 			break
 		}
 		w.valueEnds = append(w.valueEnds, len(w.group.output))
-		if len(w.valueEnds) == recordsPerGroup || len(w.group.output) >= MaxBatchBytes {
+
+		groupIsFull := len(w.valueEnds) == recordsPerGroup || len(w.group.output) >= MaxBatchBytes
+		if groupIsFull {
 			w.endGroup()
 		}
 	}
@@ -122,41 +158,49 @@ func (w *CheckpointWriter) Append(records []Record, level MetadataVersion) error
 // endGroup adds the group to the current batch, or to a new one if the whole group does not fit. A
 // group that is larger than a batch is split.
 func (w *CheckpointWriter) endGroup() {
-	if size := w.groupSize(); w.batch.Size()+size > MaxBatchBytes && atRecords+size <= MaxBatchBytes {
+	size := w.groupSize()
+	fitsCurrentBatch := w.batch.Size()+size <= MaxBatchBytes
+	fitsEmptyBatch := batchHeaderSize+size <= MaxBatchBytes
+	if !fitsCurrentBatch && fitsEmptyBatch {
 		w.flush()
 	}
+
 	start := 0
 	for _, end := range w.valueEnds {
 		value := w.group.output[start:end]
-		err := w.batch.add(false, nil, value)
+		err := w.batch.addValue(value)
 		if err == ErrBatchFull && w.batch.Len() > 0 {
+			// The group is split here. Only a record that is too large for an empty batch is an error.
 			w.flush()
-			err = w.batch.add(false, nil, value)
+			err = w.batch.addValue(value)
 		}
-		if err != nil && w.err == nil {
-			w.err = err
-		}
+		w.keepFirstError(err)
 		start = end
 	}
-	w.group.output, w.valueEnds = w.group.output[:0], w.valueEnds[:0]
+
+	w.group.output = w.group.output[:0]
+	w.valueEnds = w.valueEnds[:0]
 }
 
 // groupSize returns the number of bytes that the group adds to the current batch.
 func (w *CheckpointWriter) groupSize() int {
-	size, start := 0, 0
+	size := 0
+	start := 0
 	for i, end := range w.valueEnds {
-		n := envelopeSize(int32(w.batch.Len()+i), nil, end-start)
-		size += varintSize(int32(n)) + n
+		offsetDelta := int32(w.batch.Len() + i)
+		length := envelopeSize(offsetDelta, nil, end-start)
+		size += varintSize(int32(length)) + length
 		start = end
 	}
 	return size
 }
 
-// flush writes the current batch and begins the next one.
+// flush writes the current batch to the file, if it has records, and begins the next one.
 func (w *CheckpointWriter) flush() {
-	if b := w.batch.Batch(); b != nil && w.err == nil {
-		w.nextOffset = b.EndOffset()
-		_, w.err = w.file.Write(b)
+	batch := w.batch.Batch()
+	if batch != nil && w.err == nil {
+		w.nextOffset = batch.EndOffset()
+		_, w.err = w.file.Write(batch)
 	}
 	w.batch.begin(w.nextOffset, w.epoch, w.timestamp)
 }
@@ -171,78 +215,97 @@ func (w *CheckpointWriter) Close() error {
 	if w.err != nil {
 		return fmt.Errorf("records: writing a checkpoint: %w", w.err)
 	}
+
 	w.err = errClosed
 	return nil
 }
 
-var errClosed = errors.New("the checkpoint is closed")
-
 // CheckpointReader reads a checkpoint, one batch at a time. It serves one goroutine.
 type CheckpointReader struct {
-	Epoch  int32 // of all batches
+	// Epoch is the leader epoch of all batches in the checkpoint.
+	Epoch int32
+	// Header is the first record of the checkpoint.
 	Header SnapshotHeader
-	KRaft  *KRaftVersion // nil if the checkpoint has none
-	Voters *KRaftVoters  // nil if the checkpoint has none
+	// KRaft is the checkpoint's kraft.version, or nil if it has none.
+	KRaft *KRaftVersion
+	// Voters is the checkpoint's set of voters, or nil if it has none.
+	Voters *KRaftVoters
 
-	batches    *BatchReader
+	batches *BatchReader
+	// nextOffset is the base offset that the next batch must have.
 	nextOffset int64
-	done       bool
+	// done says that the footer has been read, and that the file ends there.
+	done bool
 }
 
 // ReadCheckpoint reads the header of a checkpoint and returns a reader for the rest.
 func ReadCheckpoint(r io.Reader) (*CheckpointReader, error) {
-	cr := &CheckpointReader{batches: NewBatchReader(r)}
-	b, err := cr.readBatch()
+	reader := &CheckpointReader{batches: NewBatchReader(r)}
+	first, err := reader.readBatch()
 	if err == io.EOF {
 		return nil, errors.New("records: the checkpoint is empty")
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !b.Control() {
-		return nil, errors.New("records: the checkpoint has no header")
-	}
-	controls, err := b.DecodeControl()
-	if err != nil {
+
+	if err := reader.loadHeader(first); err != nil {
 		return nil, err
 	}
-	for i, c := range controls {
-		switch c := c.(type) {
-		case *SnapshotHeader:
-			if i > 0 {
-				return nil, errors.New("records: the checkpoint has a second header")
-			}
-			cr.Header = *c
-		case *KRaftVersion:
-			cr.KRaft = c
-		case *KRaftVoters:
-			cr.Voters = c
-		default:
-			return nil, fmt.Errorf("records: the checkpoint has a %v in its header", c.ControlType())
-		}
-		if _, ok := controls[0].(*SnapshotHeader); !ok {
-			return nil, errors.New("records: the checkpoint does not begin with its header")
-		}
-	}
-	return cr, nil
+	return reader, nil
 }
 
-// readBatch returns the next batch. Its offset must follow the previous batch.
+// loadHeader sets Header, KRaft and Voters from the first batch. That must begin with the only SnapshotHeader.
+func (r *CheckpointReader) loadHeader(first Batch) error {
+	if !first.Control() {
+		return errors.New("records: the checkpoint has no header")
+	}
+	records, err := first.DecodeControl()
+	if err != nil {
+		return err
+	}
+
+	for i, record := range records {
+		switch record := record.(type) {
+		case *SnapshotHeader:
+			if i > 0 {
+				return errors.New("records: the checkpoint has a second header")
+			}
+			r.Header = *record
+		case *KRaftVersion:
+			r.KRaft = record
+		case *KRaftVoters:
+			r.Voters = record
+		default:
+			return fmt.Errorf("records: the checkpoint has a %v in its header", record.ControlType())
+		}
+
+		_, isHeader := record.(*SnapshotHeader)
+		if i == 0 && !isHeader {
+			return errors.New("records: the checkpoint does not begin with its header")
+		}
+	}
+	return nil
+}
+
+// readBatch returns the next batch of any kind. The first one sets the checkpoint's epoch.
 func (r *CheckpointReader) readBatch() (Batch, error) {
 	pos := r.batches.Position()
-	b, err := r.batches.Next()
+	batch, err := r.batches.Next()
 	if err != nil {
 		return nil, err
 	}
 	if pos == 0 {
-		r.Epoch = b.LeaderEpoch()
+		r.Epoch = batch.LeaderEpoch()
 	}
-	if b.BaseOffset() != r.nextOffset || b.LeaderEpoch() != r.Epoch {
+
+	// The checksums cannot show that a whole batch is missing or repeated, and they cover neither offset nor epoch.
+	if batch.BaseOffset() != r.nextOffset || batch.LeaderEpoch() != r.Epoch {
 		return nil, fmt.Errorf("records: byte %d: the checkpoint continues with offset %d, epoch %d instead of %d, %d",
-			pos, b.BaseOffset(), b.LeaderEpoch(), r.nextOffset, r.Epoch)
+			pos, batch.BaseOffset(), batch.LeaderEpoch(), r.nextOffset, r.Epoch)
 	}
-	r.nextOffset = b.EndOffset()
-	return b, nil
+	r.nextOffset = batch.EndOffset()
+	return batch, nil
 }
 
 // NextBatch returns the next data batch. After the last one, it checks that the file ends with the
@@ -251,34 +314,50 @@ func (r *CheckpointReader) NextBatch() (Batch, error) {
 	if r.done {
 		return nil, io.EOF
 	}
-	b, err := r.readBatch()
+
+	batch, err := r.readBatch()
 	if err == io.EOF {
+		// A file that was cut off between two batches would otherwise pass for all of the metadata.
 		return nil, fmt.Errorf("records: the checkpoint has no footer: %w", io.ErrUnexpectedEOF)
 	}
-	if err != nil || !b.Control() {
-		return b, err
-	}
-	controls, err := b.DecodeControl()
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := controls[0].(*SnapshotFooter); !ok || len(controls) > 1 {
-		return nil, fmt.Errorf("records: the checkpoint has a %v in place of its footer", controls[0].ControlType())
+	if !batch.Control() {
+		return batch, nil
 	}
-	pos := r.batches.Position()
-	if _, err := r.batches.Next(); err != io.EOF {
-		return nil, fmt.Errorf("records: byte %d: the checkpoint continues after its footer", pos)
+
+	if err := r.readEnd(batch); err != nil {
+		return nil, err
 	}
 	r.done = true
 	return nil, io.EOF
 }
 
+// readEnd checks that a control batch has nothing but the footer, and reads on to check that the file ends there.
+func (r *CheckpointReader) readEnd(control Batch) error {
+	records, err := control.DecodeControl()
+	if err != nil {
+		return err
+	}
+	_, isFooter := records[0].(*SnapshotFooter)
+	if !isFooter || len(records) > 1 {
+		return fmt.Errorf("records: the checkpoint has a %v in place of its footer", records[0].ControlType())
+	}
+
+	pos := r.batches.Position()
+	if _, err := r.batches.Next(); err != io.EOF {
+		return fmt.Errorf("records: byte %d: the checkpoint continues after its footer", pos)
+	}
+	return nil
+}
+
 // Next returns the records of the next data batch. After the last one it returns io.EOF if the
 // checkpoint is complete, and io.ErrUnexpectedEOF if it has no footer.
 func (r *CheckpointReader) Next() ([]Record, error) {
-	b, err := r.NextBatch()
+	batch, err := r.NextBatch()
 	if err != nil {
 		return nil, err
 	}
-	return b.Decode()
+	return batch.Decode()
 }

@@ -1,5 +1,24 @@
 package records
 
+// This file has the codec, which turns the structs of this package into bytes or JSON, and back. The bytes are in
+// Kafka's flexible encoding (KIP-482):
+//
+//	struct   = untagged fields in schema order, tagged section
+//	section  = uvarint(count), then count × ( uvarint(tag) uvarint(size) value ), tags ascending
+//
+// Each struct has a method fields, which calls one method of the codec for each of its fields:
+//
+//	c.int32("brokerId", &r.BrokerID)
+//	c.tagUUIDs(tagNumber(0), sinceVersion(3), "logDirs", &r.LogDirs)
+//	c.unknownTags(&r.Unknown)
+//
+// One call of fields is a "walk", and the codec's mode says what the walk does with each field. Reading, writing,
+// printing and parsing all use the same list of fields, so they cannot disagree.
+//
+// A tagged field can be declared between untagged ones. Therefore the tagged section takes a walk of its own, in
+// which untagged fields do nothing, and a tagged field acts only if the codec is at its tag. Tags may be declared
+// in any order. So that walk repeats until no tag is left, which is once if they ascend.
+
 import (
 	"encoding/json"
 	"fmt"
@@ -7,129 +26,160 @@ import (
 	"sync"
 )
 
-// A codec reads, writes, prints or parses a struct by walking its list of fields. All four use the
-// same list, so they cannot disagree. The mode selects the operation.
-//
-//	struct   = untagged fields in schema order, tagged section
-//	section  = uvarint(count), then count × ( uvarint(tag) uvarint(size) value ), tags ascending
-//
-// A tagged field can be declared between untagged ones. Therefore the tagged section is a separate
-// walk over the same list. A tagged field that equals its default is not written. Tags may be
-// declared in any order. The walk repeats until no tag is left, which is once if they ascend.
-//
-// The first error stays in err. After it, all reads return zero values. A codec serves one
-// goroutine at a time.
+// A codec reads, writes, prints or parses a struct by walking its list of fields. It serves one goroutine at a time.
 type codec struct {
-	mode    mode
-	version int16 // of the message; negative versions, which Apache's reader accepts, count as 0
-	err     error
+	// mode says what the current walk does with each field.
+	mode mode
+	// version is the schema version of the record. Apache's reader accepts negative ones. Such a record has the
+	// untagged fields of version 0.
+	version int16
+	// err is the first error. After it, all reads return zero values, so a walk need not check for errors.
+	err error
 
-	output []byte // writing and printing: the output
+	// output receives the bytes while writing, and the JSON while printing.
+	output []byte
 
-	input []byte // reading: the whole input, never retained
-	pos   int    // reading: the position of the next byte
+	// input is the whole value that is being read. No decoded record refers to it.
+	input []byte
+	// pos is the position of the next byte in input.
+	pos int
 
-	hasMember bool // printing: the current object already has a member
+	// hasMember says that the JSON object being printed has a member already, so the next one needs a comma.
+	hasMember bool
 
-	members map[string]json.RawMessage // parsing: the members of the current object that are left
+	// members has the members of the JSON object being parsed that no field has taken yet.
+	members map[string]json.RawMessage
 
-	pendingTags uint32 // writing: set of the tags whose value differs from the default
-	tag         uint32 // writingTags: the tag to write; readingTags: the tag that was read
-	tagSize     uint32 // readingTags: its declared size
-	tagsLeft    int32  // readingTags: number of tagged fields left, including the current one
-	unknown     *[]UnknownTag
+	// pendingTags has bit n set if the field with tag n still has to be written. A tagged field that equals its
+	// default is not written. In the mode listingTags, it collects all tags of the schema instead.
+	pendingTags uint32
+	// tag is the tag that is to be written next, or the one that has just been read. It is noTag after the last.
+	tag tagNumber
+	// tagSize is the size in bytes that the input declares for the value of tag.
+	tagSize uint32
+	// tagsLeft is the number of tagged fields that remain to be read, including the current one.
+	tagsLeft int32
+	// unknown points to where the current struct keeps the tagged fields that its schema lacks. It is nil if the
+	// struct does not keep them.
+	unknown *[]UnknownTag
 
-	spare []PartitionChange // see Batch.DecodeUsing
+	// spare is the caller's memory for the next PartitionChange records that are read. See Batch.DecodeUsing.
+	spare []PartitionChange
 }
 
 // mode is the operation that a codec applies to each field.
 type mode uint8
 
 const (
-	writing     mode = iota // untagged fields to bytes
-	reading                 // untagged fields from bytes; tagged ones get their default
-	writingTags             // the tagged section to bytes
-	readingTags             // the tagged section from bytes
-	listingTags             // collect the tags of the schema
-	printing                // all fields to JSON
-	parsing                 // all fields from JSON
+	// writing appends the untagged fields, and notes which tagged ones differ from their default.
+	writing mode = iota
+	// reading reads the untagged fields, and gives the tagged ones their default.
+	reading
+	// writingTags appends the tagged section. The mode changes to writing for the value of each field.
+	writingTags
+	// readingTags reads the tagged section. The mode changes to reading for the value of each field.
+	readingTags
+	// listingTags only collects the tags that the schema has.
+	listingTags
+	// printing appends all fields as JSON.
+	printing
+	// parsing reads all fields from JSON.
+	parsing
 )
 
-// noTag is a tag number that no schema uses.
-const noTag = 1 << 31
+// A tagNumber identifies a tagged field within its struct.
+type tagNumber uint32
 
-// fieldLister is a struct that lists its fields.
+// A sinceVersion is the first schema version of a record that has a field.
+type sinceVersion int16
+
+const (
+	// schemaTagLimit is above each tag in a schema, so that a set of these tags fits into the bits of a uint32.
+	schemaTagLimit = 32
+	// noTag is a tag number that no schema uses. Kafka's tags are signed, so it is also the first invalid one.
+	noTag = 1 << 31
+	// minTaggedFieldSize is the size of the smallest tagged field: one byte each for its tag and its size.
+	minTaggedFieldSize = 2
+)
+
+// A fieldLister is a struct that a codec can walk.
 type fieldLister interface {
+	// fields calls one method of the codec for each field, in the order of Kafka's schema.
 	fields(c *codec)
 }
 
-// codecPool holds codecs for reuse. Without it each call of fields through the interface would
-// allocate a codec.
+// codecPool holds codecs for reuse. Without it each call of fields through the interface would allocate a codec.
 var codecPool = sync.Pool{New: func() any { return new(codec) }}
 
+// newCodec takes a codec from the pool. The caller returns it with free.
 func newCodec() *codec { return codecPool.Get().(*codec) }
 
 // free returns the codec to the pool, without references to its caller's memory.
 func (c *codec) free() {
-	c.output, c.input, c.unknown, c.err, c.spare = nil, nil, nil, nil, nil
+	*c = codec{}
 	codecPool.Put(c)
 }
 
-// begin prepares the codec for one message.
+// begin prepares the codec for one record of a schema version.
 func (c *codec) begin(version int16) {
-	c.version, c.err, c.pos = version, nil, 0
+	c.version = version
+	c.err = nil
+	c.pos = 0
 }
 
-// fail records the first error and ends reading.
+// fail records an error about the named field, unless there is one already. While reading, it also skips the rest
+// of the input, so that all later reads return zero values.
 func (c *codec) fail(name, format string, args ...any) {
 	if c.err != nil {
 		return
 	}
-	c.err = fmt.Errorf("%s "+format, append([]any{name}, args...)...)
+
+	nameAndArgs := append([]any{name}, args...)
+	c.err = fmt.Errorf("%s "+format, nameAndArgs...)
 	if c.mode == reading || c.mode == readingTags {
 		c.err = fmt.Errorf("byte %d: %w", c.pos, c.err)
 		c.pos = len(c.input)
 	}
 }
 
-// checkFieldVersion reports whether the message's version has a field that was added in the given version.
-// Like Apache's writer, it fails if the field has a value (set) and the version does not have the
-// field.
-func (c *codec) checkFieldVersion(version int16, name string, set bool) bool {
-	if c.version >= version {
+// checkFieldVersion reports whether the record's version has a field. If it does not, and the field has a value that
+// is to be written or printed, the codec fails as Apache's writer does. The value would otherwise be lost silently.
+func (c *codec) checkFieldVersion(since sinceVersion, name string, hasValue bool) bool {
+	if c.version >= int16(since) {
 		return true
 	}
-	if set && (c.mode == writing || c.mode == printing) {
-		c.fail(name, "has a value, but version %d has no such field; use version %d or later", c.version, version)
+	if hasValue && (c.mode == writing || c.mode == printing) {
+		c.fail(name, "has a value, but version %d has no such field; use version %d or later", c.version, since)
 	}
 	return false
 }
 
-// skipsTagged reports whether a tagged field has nothing to do in this walk. It is a cheap test for the
-// modes that need speed.
-func (c *codec) skipsTagged(tag uint32, set bool) bool {
-	return c.mode == writing && !set || c.mode == writingTags && tag != c.tag
+// skipsTagged reports whether a tagged field has nothing to do in this walk: it equals its default and is not
+// written, or it is another tag's turn. It is a shortcut for speed, which saves the call of beginTagged.
+func (c *codec) skipsTagged(tag tagNumber, hasValue bool) bool {
+	return (c.mode == writing && !hasValue) || (c.mode == writingTags && tag != c.tag)
 }
 
-// beginTagged handles the tag of a tagged field. If it returns true, the caller codes the value like an
-// untagged one and then calls endTagged. The value differs from its default if set is true, and takes
-// size bytes.
-func (c *codec) beginTagged(tag uint32, since int16, name string, set bool, size int) bool {
+// beginTagged does what the mode needs for the tag of a tagged field. If it returns true, the caller codes the value
+// like an untagged one, and then calls endTagged. hasValue says that the value differs from its default, and size is
+// the number of bytes that it takes.
+func (c *codec) beginTagged(tag tagNumber, since sinceVersion, name string, hasValue bool, size int) bool {
 	switch c.mode {
 	case writing:
-		if set && c.checkFieldVersion(since, name, true) {
+		// The tagged section follows all untagged fields, so this walk only notes the tag.
+		if hasValue && c.checkFieldVersion(since, name, true) {
 			c.pendingTags |= 1 << tag
 		}
 	case writingTags:
 		if tag == c.tag {
-			c.output = appendUvarint(c.output, tag)
+			c.output = appendUvarint(c.output, uint32(tag))
 			c.output = appendUvarint(c.output, uint32(size))
 			c.mode = writing
 			return true
 		}
 	case readingTags:
 		if tag == c.tag {
-			if c.version < since {
+			if c.version < int16(since) {
 				c.fail(name, "has tag %d, which is not valid in version %d", tag, c.version)
 				return false
 			}
@@ -139,15 +189,16 @@ func (c *codec) beginTagged(tag uint32, since int16, name string, set bool, size
 	case listingTags:
 		c.pendingTags |= 1 << tag
 	case printing:
-		return set && c.checkFieldVersion(since, name, true)
+		return hasValue && c.checkFieldVersion(since, name, true)
 	case parsing:
-		_, ok := c.members[name]
-		return ok && c.version >= since // otherwise parse fails on the member that is left
+		// A member that this version does not have stays in c.members, and parse fails on it.
+		_, present := c.members[name]
+		return present && c.version >= int16(since)
 	}
 	return false
 }
 
-// endTagged ends a tagged field and selects the next tag.
+// endTagged ends the value of a tagged field. It returns to the tagged section, and selects the next tag.
 func (c *codec) endTagged() {
 	switch c.mode {
 	case writing:
@@ -160,117 +211,169 @@ func (c *codec) endTagged() {
 	}
 }
 
-// unknownTags ends each list of fields. It names the place of the tagged fields that the schema
-// does not have.
-func (c *codec) unknownTags(p *[]UnknownTag) { c.unknown = p }
+// unknownTags ends a list of fields. It names the place for the tagged fields that the schema does not have.
+func (c *codec) unknownTags(place *[]UnknownTag) { c.unknown = place }
 
-// write appends the struct: its untagged fields, then its tagged section.
-func (c *codec) write(r fieldLister) {
-	pending, unknown := c.pendingTags, c.unknown
-	c.mode, c.pendingTags, c.unknown = writing, 0, nil
-	r.fields(c)
-	if c.pendingTags == 0 && (c.unknown == nil || len(*c.unknown) == 0) {
-		c.output = append(c.output, 0)
+// write appends a struct: its untagged fields, then its tagged section.
+func (c *codec) write(s fieldLister) {
+	// The struct may be inside another one, whose walk continues afterwards.
+	outerPendingTags := c.pendingTags
+	outerUnknown := c.unknown
+
+	c.mode = writing
+	c.pendingTags = 0
+	c.unknown = nil
+	s.fields(c)
+
+	hasUnknownTags := c.unknown != nil && len(*c.unknown) > 0
+	if c.pendingTags != 0 || hasUnknownTags {
+		c.writeTags(s)
 	} else {
-		c.writeTags(r)
+		c.output = append(c.output, 0) // An empty tagged section is just its count.
 	}
-	c.mode, c.pendingTags, c.unknown = writing, pending, unknown
+
+	c.mode = writing
+	c.pendingTags = outerPendingTags
+	c.unknown = outerUnknown
 }
 
 // writeTags writes the tagged section: known and unknown fields, merged in ascending order.
-func (c *codec) writeTags(r fieldLister) {
+func (c *codec) writeTags(s fieldLister) {
 	var unknown []UnknownTag
 	if c.unknown != nil {
 		unknown = *c.unknown
 	}
-	c.output = appendUvarint(c.output, uint32(bits.OnesCount32(c.pendingTags)+len(unknown)))
+
+	count := bits.OnesCount32(c.pendingTags) + len(unknown)
+	c.output = appendUvarint(c.output, uint32(count))
 	if len(unknown) > 0 {
-		c.checkUnknownTags(r, unknown)
+		c.checkUnknownTags(s, unknown)
 	}
-	for _, u := range unknown {
-		var after uint32 // the pending tags with a larger number
-		if u.Tag < 32 {
-			after = c.pendingTags &^ (1<<u.Tag - 1)
-		}
-		c.pendingTags &^= after
-		c.writePendingTags(r)
-		c.pendingTags = after
-		c.output = appendUvarint(c.output, u.Tag)
-		c.output = appendUvarint(c.output, uint32(len(u.Data)))
-		c.output = append(c.output, u.Data...)
+
+	for _, field := range unknown {
+		c.writePendingTagsBelow(s, field.Tag)
+		c.output = appendUvarint(c.output, field.Tag)
+		c.output = appendUvarint(c.output, uint32(len(field.Data)))
+		c.output = append(c.output, field.Data...)
 	}
-	c.writePendingTags(r)
+	c.writePendingTags(s)
 }
 
-// checkUnknownTags fails on unknown tags that a reader would not return as unknown tags.
-func (c *codec) checkUnknownTags(r fieldLister, unknown []UnknownTag) {
-	pending := c.pendingTags
-	c.mode, c.pendingTags = listingTags, 0
-	r.fields(c)
-	known := c.pendingTags
-	c.pendingTags = pending
-	last := -1
-	for _, u := range unknown {
+// checkUnknownTags fails unless a reader would return these fields as unknown ones again. For that, their tags must
+// be valid, ascend, and be absent from the struct's schema.
+func (c *codec) checkUnknownTags(s fieldLister, unknown []UnknownTag) {
+	schemaTags := c.listSchemaTags(s)
+	previous := -1
+	for _, field := range unknown {
+		inOrder := field.Tag < noTag && int(field.Tag) > previous
+		inSchema := field.Tag < schemaTagLimit && schemaTags&(1<<field.Tag) != 0
 		switch {
-		case u.Tag >= noTag || int(u.Tag) <= last:
-			c.fail("unknown tag", "%d comes after tag %d", int32(u.Tag), last)
-		case u.Tag < 32 && known&(1<<u.Tag) != 0:
-			c.fail("unknown tag", "%d is a known one", u.Tag)
+		case !inOrder:
+			c.fail("unknown tag", "%d comes after tag %d", int32(field.Tag), previous)
+		case inSchema:
+			c.fail("unknown tag", "%d is a known one", field.Tag)
 		}
-		last = int(u.Tag)
+		previous = int(field.Tag)
 	}
+}
+
+// listSchemaTags walks a struct, and returns a set with one bit for each tag of its schema. It leaves the codec in
+// the mode listingTags.
+func (c *codec) listSchemaTags(s fieldLister) uint32 {
+	pending := c.pendingTags
+
+	c.mode = listingTags
+	c.pendingTags = 0
+	s.fields(c)
+	schemaTags := c.pendingTags
+
+	c.pendingTags = pending
+	return schemaTags
+}
+
+// writePendingTagsBelow writes the pending fields whose tag is less than limit. The others stay pending.
+func (c *codec) writePendingTagsBelow(s fieldLister, limit uint32) {
+	var postponed uint32
+	if limit < schemaTagLimit {
+		tagsBelow := uint32(1)<<limit - 1
+		postponed = c.pendingTags &^ tagsBelow
+	}
+
+	c.pendingTags &^= postponed
+	c.writePendingTags(s)
+	c.pendingTags = postponed
 }
 
 // writePendingTags writes the pending tagged fields in ascending order.
-func (c *codec) writePendingTags(r fieldLister) {
+func (c *codec) writePendingTags(s fieldLister) {
 	c.mode = writingTags
 	c.selectPendingTag()
 	for c.pendingTags != 0 && c.err == nil {
-		r.fields(c)
+		s.fields(c)
 	}
 }
 
+// selectPendingTag makes the lowest pending tag the one that is written next.
 func (c *codec) selectPendingTag() {
 	c.tag = noTag
 	if c.pendingTags != 0 {
-		c.tag = uint32(bits.TrailingZeros32(c.pendingTags))
+		c.tag = tagNumber(bits.TrailingZeros32(c.pendingTags))
 	}
 }
 
-// read fills the struct, which must be new.
-func (c *codec) read(r fieldLister) {
-	unknown := c.unknown
-	c.mode, c.unknown = reading, nil
-	r.fields(c)
-	// Apache's reader treats a count of more than 31 bits as 0.
-	if count := int32(c.takeUvarint("count of tagged fields")); count > 0 {
-		c.readTags(r, count)
+// read fills a struct, which must be new: its untagged fields, then its tagged section.
+func (c *codec) read(s fieldLister) {
+	// The struct may be inside another one, whose walk continues afterwards.
+	outerUnknown := c.unknown
+
+	c.mode = reading
+	c.unknown = nil
+	s.fields(c)
+
+	// Like Apache's reader, this takes a count of more than 31 bits as negative, and so reads no tagged field.
+	count := int32(c.takeUvarint("count of tagged fields"))
+	if count > 0 {
+		c.readTags(s, count)
 	}
-	c.mode, c.unknown = reading, unknown
+
+	c.mode = reading
+	c.unknown = outerUnknown
 }
 
-func (c *codec) readTags(r fieldLister, count int32) {
+// readTags reads the fields of a tagged section, whose count has been read already.
+func (c *codec) readTags(s fieldLister, count int32) {
 	c.mode = readingTags
 	c.tagsLeft = count
 	c.readTagHeader()
+
 	for c.tagsLeft > 0 && c.err == nil {
-		left := c.tagsLeft
-		r.fields(c)
-		if c.tagsLeft == left && c.err == nil { // no field in the list has this tag
-			data := c.take("unknown tagged field", int(c.tagSize))
-			if c.err == nil && c.unknown != nil {
-				if *c.unknown == nil {
-					const least = 2 // bytes of the smallest tagged field
-					*c.unknown = make([]UnknownTag, 0, min(int(c.tagsLeft), (len(c.input)-c.pos)/least+1))
-				}
-				*c.unknown = append(*c.unknown, UnknownTag{Tag: c.tag, Data: append([]byte{}, data...)})
-			}
-			c.advanceToNextTag()
+		leftBefore := c.tagsLeft
+		s.fields(c)
+
+		noFieldHasTag := c.tagsLeft == leftBefore
+		if noFieldHasTag && c.err == nil {
+			c.readUnknownTag()
 		}
 	}
 }
 
-// advanceToNextTag reads the head of the next tagged field, if one is left.
+// readUnknownTag reads the value of a tag that the schema does not have, and keeps a copy if the struct has a place
+// for it.
+func (c *codec) readUnknownTag() {
+	data := c.take("unknown tagged field", int(c.tagSize))
+	if c.err == nil && c.unknown != nil {
+		if *c.unknown == nil {
+			// Damaged input can declare any count, so the bytes that are left limit the allocation.
+			mostThatFit := (len(c.input)-c.pos)/minTaggedFieldSize + 1
+			*c.unknown = make([]UnknownTag, 0, min(int(c.tagsLeft), mostThatFit))
+		}
+		field := UnknownTag{Tag: uint32(c.tag), Data: append([]byte{}, data...)}
+		*c.unknown = append(*c.unknown, field)
+	}
+	c.advanceToNextTag()
+}
+
+// advanceToNextTag counts the current tagged field as read, and reads the header of the next one if there is any.
 func (c *codec) advanceToNextTag() {
 	c.tagsLeft--
 	c.tag = noTag
@@ -279,30 +382,9 @@ func (c *codec) advanceToNextTag() {
 	}
 }
 
-// readTagHeader reads the head of a tagged field. Like Apache's reader, the codec uses the size only for
+// readTagHeader reads the tag and the size of a tagged field. Like Apache's reader, the codec uses the size only for
 // unknown fields.
 func (c *codec) readTagHeader() {
-	c.tag = c.takeUvarint("tag")
+	c.tag = tagNumber(c.takeUvarint("tag"))
 	c.tagSize = c.takeUvarint("size of a tagged field")
-}
-
-// print appends the struct as a JSON object.
-func (c *codec) print(r fieldLister) {
-	has := c.hasMember
-	c.mode, c.hasMember = printing, false
-	c.output = append(c.output, '{')
-	r.fields(c)
-	c.output = append(c.output, '}')
-	c.hasMember = has
-}
-
-// printName begins a member of the current JSON object.
-func (c *codec) printName(name string) {
-	if c.hasMember {
-		c.output = append(c.output, ',')
-	}
-	c.hasMember = true
-	c.output = append(c.output, '"')
-	c.output = append(c.output, name...)
-	c.output = append(c.output, '"', ':')
 }

@@ -1,10 +1,12 @@
 package records
 
+// This file has the types of control records. They belong to KRaft itself and not to the cluster's metadata: they
+// mark a new leader (KIP-595), the two ends of a snapshot (KIP-630), and the members of the quorum (KIP-853).
+//
+// Each method fields lists a type's fields in the order of Kafka's schema. The codec of codec.go walks that list to
+// write, read, print or parse the record. controlcodec.go has the functions that begin such a walk.
+
 import (
-	"bytes"
-	"cmp"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -22,6 +24,12 @@ const (
 	ControlKRaftVoters    ControlType = 6
 )
 
+// These types end the transactions of producers in other topics. The metadata log does not have them.
+const (
+	controlAbort  ControlType = 0
+	controlCommit ControlType = 1
+)
+
 // ControlRecord is one control record of the metadata log: a pointer to one of the types below
 // (KIP-595, KIP-630, KIP-853).
 type ControlRecord interface {
@@ -31,18 +39,26 @@ type ControlRecord interface {
 
 // LeaderChange is the first record of a leader's epoch. Brokers read only its schema version 0.
 type LeaderChange struct {
-	LeaderID       int32
-	Voters         []int32
+	LeaderID int32
+	// Voters has the node ids of all voters.
+	Voters []int32
+	// GrantingVoters has the node ids of those that have voted for the leader.
 	GrantingVoters []int32
-	Continues      *Continuation // nil unless this epoch continues the log of other controllers
+	// Continues is nil unless this epoch continues the log of other controllers. It is YAKt's addition to the schema.
+	Continues *Continuation
 
-	version int16 // in the body; writers use 0, but Apache's reader accepts others
+	// version is the schema version at the start of the body. Writers use 0, but Apache's reader accepts others.
+	version int16
 }
 
 // SnapshotHeader is the first record of a checkpoint file.
 type SnapshotHeader struct {
-	LastContainedLogTimestamp int64         // ms since the Unix epoch
-	Continues                 *Continuation // the latest one in the log that the checkpoint replaces
+	// LastContainedLogTimestamp is the time of the last batch that the checkpoint replaces, in milliseconds since
+	// the Unix epoch.
+	LastContainedLogTimestamp int64
+	// Continues is the latest continuation in the log that the checkpoint replaces, or nil. It is YAKt's addition to
+	// the schema.
+	Continues *Continuation
 }
 
 // SnapshotFooter is the last record of a checkpoint file.
@@ -58,18 +74,21 @@ type Voter struct {
 	ID          int32
 	DirectoryID UUID
 	Endpoints   []VoterEndpoint
-	MinKRaft    int16 // the range of kraft.version that the voter supports
-	MaxKRaft    int16
+	// MinKRaft is the lowest kraft.version that the voter supports.
+	MinKRaft int16
+	// MaxKRaft is the highest kraft.version that the voter supports.
+	MaxKRaft int16
 }
 
 // Endpoint returns the voter's endpoint with this name. If there is none, it returns the first one,
 // unless exact is set.
 func (v *Voter) Endpoint(name string, exact bool) (VoterEndpoint, bool) {
-	for _, e := range v.Endpoints {
-		if e.Name == name {
-			return e, true
+	for _, endpoint := range v.Endpoints {
+		if endpoint.Name == name {
+			return endpoint, true
 		}
 	}
+
 	if exact || len(v.Endpoints) == 0 {
 		return VoterEndpoint{}, false
 	}
@@ -94,10 +113,12 @@ func (r *KRaftVoters) Address(id int32) (string, bool) {
 	if r == nil {
 		return "", false
 	}
-	for _, v := range r.Voters {
-		if v.ID == id && len(v.Endpoints) > 0 {
-			first := v.Endpoints[0]
-			return net.JoinHostPort(first.Host, strconv.Itoa(int(first.Port))), true
+
+	for _, voter := range r.Voters {
+		if voter.ID == id && len(voter.Endpoints) > 0 {
+			first := voter.Endpoints[0]
+			port := strconv.Itoa(int(first.Port))
+			return net.JoinHostPort(first.Host, port), true
 		}
 	}
 	return "", false
@@ -120,11 +141,13 @@ func (*KRaftVoters) ControlType() ControlType { return ControlKRaftVoters }
 
 // controlTypes describes each type of control record.
 var controlTypes = map[ControlType]struct {
-	name string               // as in Apache Kafka
-	new  func() ControlRecord // nil: the metadata log does not have it
+	// name is the name of the type in Apache Kafka.
+	name string
+	// new returns an empty record. It is nil for a type that the metadata log does not have.
+	new func() ControlRecord
 }{
-	0:                     {"ABORT", nil},
-	1:                     {"COMMIT", nil},
+	controlAbort:          {"ABORT", nil},
+	controlCommit:         {"COMMIT", nil},
 	ControlLeaderChange:   {"LEADER_CHANGE", func() ControlRecord { return new(LeaderChange) }},
 	ControlSnapshotHeader: {"SNAPSHOT_HEADER", func() ControlRecord { return new(SnapshotHeader) }},
 	ControlSnapshotFooter: {"SNAPSHOT_FOOTER", func() ControlRecord { return new(SnapshotFooter) }},
@@ -133,18 +156,29 @@ var controlTypes = map[ControlType]struct {
 }
 
 // String returns Apache's name of the type.
-func (t ControlType) String() string { return cmp.Or(controlTypes[t].name, "UNKNOWN") }
+func (t ControlType) String() string {
+	if description, ok := controlTypes[t]; ok {
+		return description.name
+	}
+	return "UNKNOWN"
+}
 
 // newControlRecord returns an empty record. It fails for a type that the metadata log does not have.
 func newControlRecord(t ControlType) (ControlRecord, error) {
-	if create := controlTypes[t].new; create != nil {
-		return create(), nil
+	create := controlTypes[t].new
+	if create == nil {
+		return nil, fmt.Errorf("records: the metadata log has no control records of type %d (%v)", int16(t), t)
 	}
-	return nil, fmt.Errorf("records: the metadata log has no control records of type %d (%v)", int16(t), t)
+	return create(), nil
 }
 
-// Each body begins with its own schema version. Kafka 4.3.0 writes and reads only version 0.
-// LeaderChange has a version 1 with directory ids, which Kafka does not use.
+// The body of each control record begins with its own schema version.
+const (
+	// controlVersion is the only version that Kafka 4.3.0 writes and reads.
+	controlVersion = 0
+	// highestLeaderChangeVersion is a version of LeaderChange with directory ids, which Kafka does not use.
+	highestLeaderChangeVersion = 1
+)
 
 func (r *LeaderChange) fields(c *codec) {
 	c.int16("version", &r.version)
@@ -152,7 +186,8 @@ func (r *LeaderChange) fields(c *codec) {
 	c.voterIDs("voters", &r.Voters)
 	c.voterIDs("grantingVoters", &r.GrantingVoters)
 	c.continuations(&r.Continues)
-	if r.version > 1 {
+
+	if r.version > highestLeaderChangeVersion {
 		c.fail("version", "is %d; the highest known is 1", r.version)
 	}
 }
@@ -182,7 +217,7 @@ func (v *Voter) fields(c *codec) {
 	c.nestedStruct("kRaftVersionFeature", (*voterFeature)(v))
 }
 
-// voterFeature is the part of a Voter that is a separate struct on disk.
+// voterFeature is a view of a Voter that lists only its range of kraft.version. That is a separate struct on disk.
 type voterFeature Voter
 
 func (v *voterFeature) fields(c *codec) {
@@ -196,148 +231,39 @@ func (e *VoterEndpoint) fields(c *codec) {
 	c.uint16("port", &e.Port)
 }
 
-// voterRef is a voter in a LeaderChange on disk.
+// voterRef is the struct in which a LeaderChange on disk wraps the id of each voter.
 type voterRef struct{ id int32 }
 
 func (v *voterRef) fields(c *codec) { c.int32("voterId", &v.id) }
 
-// voterIDs codes a list of ids, which is a list of voterRefs on disk.
-func (c *codec) voterIDs(name string, p *[]int32) {
+// voterIDs codes a list of node ids, which is a list of voterRefs on disk.
+func (c *codec) voterIDs(name string, field *[]int32) {
+	// The list is no tagged field, so it has no part in the walks for those.
 	if c.mode == writingTags || c.mode == readingTags {
 		return
 	}
+
 	var refs []voterRef
-	for _, id := range *p {
-		refs = append(refs, voterRef{id})
+	for _, id := range *field {
+		refs = append(refs, voterRef{id: id})
 	}
 	structs(c, name, &refs)
+
+	// Only these modes change the record. In the others, further goroutines may be reading it.
 	if c.mode == reading || c.mode == parsing {
-		*p = nil
-		for _, v := range refs {
-			*p = append(*p, v.id)
+		*field = nil
+		for _, ref := range refs {
+			*field = append(*field, ref.id)
 		}
 	}
 }
 
-// bodyVersion codes the schema version at the start of a control record's body. Only 0 exists.
+// bodyVersion codes the schema version of a control record that has no other than controlVersion. It writes that
+// one, and fails if it reads a later one.
 func (c *codec) bodyVersion() {
-	var v int16
-	c.int16("version", &v)
-	if v > 0 {
-		c.fail("version", "is %d; the highest known is 0", v)
+	version := int16(controlVersion)
+	c.int16("version", &version)
+	if version > controlVersion {
+		c.fail("version", "is %d; the highest known is 0", version)
 	}
-}
-
-// controlKeySize is the size of a control record's key: int16 version 0, int16 type.
-const controlKeySize = 4
-
-// ParseControlKey returns the type in a control record's key. Like Apache's reader, it accepts
-// later versions of the key and ignores bytes after it.
-func ParseControlKey(key []byte) (ControlType, error) {
-	if len(key) < controlKeySize {
-		return 0, fmt.Errorf("records: a control record's key has %d bytes, not %d", len(key), controlKeySize)
-	}
-	if v := int16(binary.BigEndian.Uint16(key)); v < 0 {
-		return 0, fmt.Errorf("records: a control record's key has version %d", v)
-	}
-	return ControlType(binary.BigEndian.Uint16(key[2:])), nil
-}
-
-// AppendControlKey appends the key of a control record.
-func AppendControlKey(dst []byte, t ControlType) []byte {
-	return binary.BigEndian.AppendUint16(append(dst, 0, 0), uint16(t))
-}
-
-// AppendControl appends the value of a control record. Unlike a metadata record, it has no frame.
-func AppendControl(dst []byte, r ControlRecord) ([]byte, error) {
-	c := newCodec()
-	defer c.free()
-	c.output = dst
-	if err := c.appendControl(r); err != nil {
-		return dst, err
-	}
-	return c.output, nil
-}
-
-func (c *codec) appendControl(r ControlRecord) error {
-	f, ok := r.(fieldLister)
-	if !ok {
-		return fmt.Errorf("records: %T is not a control record", r)
-	}
-	c.begin(0)
-	c.write(f)
-	if c.err != nil {
-		return fmt.Errorf("records: %v: %w", r.ControlType(), c.err)
-	}
-	return nil
-}
-
-// ReadControl reads a control record from its key and value, like Apache's raft reader. It fails
-// for types that the metadata log does not have, and ignores bytes after the value.
-func ReadControl(key, value []byte) (ControlRecord, error) {
-	t, err := ParseControlKey(key)
-	if err != nil {
-		return nil, err
-	}
-	r, err := newControlRecord(t)
-	if err != nil {
-		return nil, err
-	}
-	c := newCodec()
-	defer c.free()
-	c.begin(0)
-	c.input = value
-	c.read(r.(fieldLister))
-	if c.err != nil {
-		return nil, fmt.Errorf("records: %v: %w", t, c.err)
-	}
-	return r, nil
-}
-
-// ReadControlStrict reads a control record. It fails if AppendControl would write it differently.
-func ReadControlStrict(key, value []byte) (ControlRecord, error) {
-	r, err := ReadControl(key, value)
-	if err != nil {
-		return nil, err
-	}
-	if lc, ok := r.(*LeaderChange); ok && lc.version != 0 {
-		return nil, fmt.Errorf("records: LEADER_CHANGE has version %d, not 0", lc.version)
-	}
-	again, err := AppendControl(nil, r)
-	if err != nil {
-		return nil, err
-	}
-	if !bytes.Equal(again, value) || !bytes.Equal(AppendControlKey(nil, r.ControlType()), key) {
-		return nil, fmt.Errorf("records: %v: %w", r.ControlType(), errNotCanonical)
-	}
-	return r, nil
-}
-
-var errNotCanonical = errors.New("the bytes differ from those of Kafka's writer")
-
-// LeaderChange returns the LeaderChange record at the start of the batch, or nil.
-func (b Batch) LeaderChange() *LeaderChange {
-	if !b.Control() {
-		return nil
-	}
-	all, err := b.DecodeControl()
-	if err != nil || len(all) == 0 {
-		return nil
-	}
-	c, _ := all[0].(*LeaderChange)
-	return c
-}
-
-// KRaftVoters returns the last KRaftVoters record of the batch, or nil.
-func (b Batch) KRaftVoters() (last *KRaftVoters) {
-	if !b.Control() {
-		return nil
-	}
-	all, _ := b.DecodeControl() // an unknown control record cannot be KRaftVoters
-	for _, c := range all {
-		if v, ok := c.(*KRaftVoters); ok {
-			last = v
-		}
-	}
-	return last
 }

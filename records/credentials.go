@@ -1,12 +1,22 @@
 package records
 
+// This file has the metadata records for SCRAM credentials and delegation tokens. Each type is Kafka's record of the
+// same name, such as UserScramCredentialRecord.
+//
+// Each method fields lists a type's fields in the order of Kafka's schema, and the codec of codec.go walks that list
+// to write, read, print or parse the record. Unknown keeps the tagged fields of a newer Kafka.
+
 // UserScramCredential sets a user's credential for one mechanism (KIP-554). The salt and the keys
 // are secrets.
 type UserScramCredential struct {
-	Name       string
-	Mechanism  int8 // 1: SCRAM-SHA-256, 2: SCRAM-SHA-512
-	Salt       []byte
-	StoredKey  []byte
+	// Name is the name of the user.
+	Name string
+	// Mechanism is 1 for SCRAM-SHA-256, and 2 for SCRAM-SHA-512.
+	Mechanism int8
+	Salt      []byte
+	// StoredKey is the key with which a server checks a client's proof.
+	StoredKey []byte
+	// ServerKey is the key with which a server proves itself to the client.
 	ServerKey  []byte
 	Iterations int32
 
@@ -43,13 +53,18 @@ func (r *RemoveUserScramCredential) fields(c *codec) {
 	c.unknownTags(&r.Unknown)
 }
 
-// DelegationToken sets a delegation token (KIP-900). Times are milliseconds since the Unix epoch.
+// DelegationToken sets a delegation token (KIP-48). Times are milliseconds since the Unix epoch.
 type DelegationToken struct {
-	Owner               string
-	Requester           string
-	Renewers            []string
-	IssueTimestamp      int64
-	MaxTimestamp        int64
+	// Owner is the principal as whom the token's holder acts.
+	Owner string
+	// Requester is the principal that has asked for the token.
+	Requester string
+	// Renewers has the principals that may renew the token.
+	Renewers       []string
+	IssueTimestamp int64
+	// MaxTimestamp is the time beyond which the token cannot be renewed.
+	MaxTimestamp int64
+	// ExpirationTimestamp is the time at which the token ends, unless it is renewed.
 	ExpirationTimestamp int64
 	TokenID             string
 

@@ -1,5 +1,13 @@
 package records
 
+// This file has the "last entry", with which a quorum of YAKt hands its log back to Apache's controllers
+// (docs/decisions/0031). The quorum commits it to raft's log, and commits no record after it. Each node then writes a
+// directory for Apache's controller from its own log.
+//
+// The last entry is a batch with one record. That is no metadata record, and brokers never see it. Its value is:
+//
+//	handBackMagic | int32 epoch in which Apache's controllers start | a control batch with KRaftVoters
+
 import (
 	"bytes"
 	"encoding/binary"
@@ -8,8 +16,8 @@ import (
 	"slices"
 )
 
-// handBackMagic begins the only record of a last entry. No metadata record begins like that, so a
-// release that does not know last entries stops at one, and never counts anything after it.
+// handBackMagic begins the only record of a last entry, and ends with the version of its format. No metadata record
+// begins like that, so a release that does not know last entries stops at one, and never counts anything after it.
 const handBackMagic = "YAKtlast\x01"
 
 // ErrHandBack means that a batch is the last entry of its log. It takes no offset, and no batch
@@ -19,75 +27,101 @@ var ErrHandBack = fmt.Errorf("%w: it hands the log back to Apache's controllers"
 // HandBack is the content of the last entry that a quorum commits before Apache's controllers
 // continue its log.
 type HandBack struct {
-	Epoch int32 // in which Apache's controllers start
-	Last  Batch // ends their log, with a KRaftVoters record that names them
+	// Epoch is the leader epoch in which Apache's controllers start.
+	Epoch int32
+	// Last is the batch that ends the log which they get. It has a KRaftVoters record that names them.
+	Last Batch
 }
 
-// NewHandBack returns the HandBack of a log that ends at an offset in lastEpoch.
+// NewHandBack returns the HandBack of a log that ends at an offset in lastEpoch. Of r it uses only the
+// time. voters are Apache's controllers.
 func NewHandBack(offset int64, lastEpoch int32, r Restoration, voters []Voter) (*HandBack, error) {
-	b := NewBatchBuilder(offset, lastEpoch, r.Time.UnixMilli())
-	if err := b.AddControl(&KRaftVoters{Voters: voters}); err != nil {
+	builder := NewBatchBuilder(offset, lastEpoch, r.Time.UnixMilli())
+	if err := builder.AddControl(&KRaftVoters{Voters: voters}); err != nil {
 		return nil, err
 	}
-	return &HandBack{Epoch: r.Epoch(lastEpoch), Last: b.Batch()}, nil
+	return &HandBack{Epoch: r.Epoch(lastEpoch), Last: builder.Batch()}, nil
 }
 
 // Lists reports whether one of Apache's voters has a node id.
 func (h *HandBack) Lists(node int32) bool {
-	return slices.ContainsFunc(h.Last.KRaftVoters().Voters, func(v Voter) bool { return v.ID == node })
+	voters := h.Last.KRaftVoters().Voters
+	return slices.ContainsFunc(voters, func(v Voter) bool { return v.ID == node })
 }
 
 // Entry returns the batch for the raft log. It has the offset, the epoch and the time of Last.
 func (h *HandBack) Entry() Batch {
-	b := NewBatchBuilder(h.Last.BaseOffset(), h.Last.LeaderEpoch(), h.Last.Timestamp())
-	value := append(binary.BigEndian.AppendUint32([]byte(handBackMagic), uint32(h.Epoch)), h.Last...)
-	if err := b.add(false, nil, value); err != nil {
-		panic(err) // no quorum has that many voters
+	value := []byte(handBackMagic)
+	value = binary.BigEndian.AppendUint32(value, uint32(h.Epoch))
+	value = append(value, h.Last...)
+
+	builder := NewBatchBuilder(h.Last.BaseOffset(), h.Last.LeaderEpoch(), h.Last.Timestamp())
+	if err := builder.addValue(value); err != nil {
+		panic(err) // The batch can only be too large, and no quorum has that many voters.
 	}
-	return b.Batch()
+	return builder.Batch()
 }
 
 // Log returns the batches that a node hands to Apache's controller, and whether they are the whole log.
-// stored is the last entry that follows the node's own batches, or nil.
+// own yields the batches of the node's log. stored is the last entry that follows them, or nil.
 //
-// Only the whole log ends with Last. No other controller can stand for election, because only that batch
-// names the new directories as voters. It does vote, but not for a controller from before the migration,
-// whose log is older. An empty log would vote for any other.
+// Only the whole log ends with Last, and only that batch names the new directories as voters. So a controller
+// with a shorter log, which may lack committed records, cannot stand for election.
 func (h *HandBack) Log(own iter.Seq2[Batch, error], stored *HandBack) (log iter.Seq2[Batch, error], whole bool) {
-	if stored == nil || !bytes.Equal(stored.Entry(), h.Entry()) {
+	hasThisEntry := stored != nil && bytes.Equal(stored.Entry(), h.Entry())
+	if !hasThisEntry {
+		// The node still hands back what it has. Its controller does vote, but not for a controller from before the
+		// migration, whose log is older. With an empty log it would vote for any other.
 		return own, false
 	}
-	return func(yield func(Batch, error) bool) {
-		for b, err := range own {
-			if !yield(b, err) {
+
+	wholeLog := func(yield func(Batch, error) bool) {
+		for batch, err := range own {
+			if !yield(batch, err) {
 				return
 			}
 		}
 		yield(h.Last, nil)
-	}, true
+	}
+	return wholeLog, true
 }
 
 // ParseHandBack reads the result of Entry. It returns nil for any other data.
 func ParseHandBack(entry []byte) *HandBack {
-	b, _, err := ParseBatch(entry)
+	batch, _, err := ParseBatch(entry)
 	if err != nil {
 		return nil
 	}
-	return b.handBack()
+	return batch.handBack()
 }
 
+// handBack returns the content of a batch that is a last entry, or nil for any other batch.
 func (b Batch) handBack() *HandBack {
 	if b.Control() || b.Count() != 1 {
 		return nil
 	}
-	for raw, err := range b.Records() {
-		value, ok := bytes.CutPrefix(raw.Value, []byte(handBackMagic))
-		if err != nil || !ok || len(value) < 4 {
-			break
+
+	for only, err := range b.Records() {
+		if err != nil {
+			return nil
 		}
-		if last, _, err := ParseBatch(bytes.Clone(value[4:])); err == nil && last.KRaftVoters() != nil {
-			return &HandBack{Epoch: int32(binary.BigEndian.Uint32(value)), Last: last}
-		}
+		return parseHandBackValue(only.Value)
 	}
 	return nil
+}
+
+// parseHandBackValue reads the value of the record in a last entry. It returns nil for any other value. The result
+// does not refer to value.
+func parseHandBackValue(value []byte) *HandBack {
+	content, hasMagic := bytes.CutPrefix(value, []byte(handBackMagic))
+	if !hasMagic || len(content) < int32Size {
+		return nil
+	}
+
+	epoch := int32(binary.BigEndian.Uint32(content))
+	last, _, err := ParseBatch(bytes.Clone(content[int32Size:]))
+	if err != nil || last.KRaftVoters() == nil {
+		return nil
+	}
+	return &HandBack{Epoch: epoch, Last: last}
 }

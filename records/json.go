@@ -1,5 +1,9 @@
 package records
 
+// This file prints records as JSON; parse.go reads that JSON back. The text is the one that the JSON converters
+// generated from Kafka's schemas print, such as TopicRecordJsonConverter, down to the spelling of escapes and
+// numbers. The codec prints a record by walking its list of fields in the mode printing.
+
 import (
 	"bytes"
 	"fmt"
@@ -20,91 +24,166 @@ func MarshalControlJSON(r ControlRecord) ([]byte, error) { return AppendControlJ
 // Unknown tagged fields do not appear. Readers must not use floats, because integers can exceed
 // 2^53.
 func AppendJSON(dst []byte, r Record, version int16) ([]byte, error) {
-	k := r.APIKey()
-	f, ok := r.(fieldLister)
+	key := r.APIKey()
+	body, ok := r.(fieldLister)
 	if !ok {
 		return dst, fmt.Errorf("records: %T is not a metadata record", r)
 	}
-	if version > HighestVersion(k) {
-		return dst, errNoVersion(k, int32(version))
+	if version > HighestVersion(key) {
+		return dst, errNoVersion(key, int32(version))
 	}
-	return appendJSON(dst, f, k, version)
+	return appendJSON(dst, body, key, version)
 }
 
 // AppendControlJSON appends the control record as Apache's JSON converter prints it.
 func AppendControlJSON(dst []byte, r ControlRecord) ([]byte, error) {
-	f, ok := r.(fieldLister)
+	body, ok := r.(fieldLister)
 	if !ok {
 		return dst, fmt.Errorf("records: %T is not a control record", r)
 	}
-	return appendJSON(dst, f, r.ControlType(), 0)
+	return appendJSON(dst, body, r.ControlType(), controlVersion)
 }
 
-func appendJSON(dst []byte, f fieldLister, name fmt.Stringer, version int16) ([]byte, error) {
+// appendJSON appends a record of either kind. After an error, which names recordType, it returns dst as it was.
+func appendJSON(dst []byte, body fieldLister, recordType fmt.Stringer, version int16) ([]byte, error) {
 	c := newCodec()
 	defer c.free()
+
 	c.begin(version)
 	c.output = dst
-	c.print(f)
+	c.print(body)
 	if c.err != nil {
-		return dst, fmt.Errorf("records: %v version %d to JSON: %w", name, version, c.err)
+		return dst, fmt.Errorf("records: %v version %d to JSON: %w", recordType, version, c.err)
 	}
 	return c.output, nil
 }
 
-// shortEscapes has the letters of the control characters that JSON writes without \u.
-var shortEscapes = [' ']byte{'\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
+// print appends a struct as a JSON object.
+func (c *codec) print(s fieldLister) {
+	// The object may be inside another one, which is continued afterwards.
+	outerHasMember := c.hasMember
+
+	c.mode = printing
+	c.hasMember = false
+	c.output = append(c.output, '{')
+	s.fields(c)
+	c.output = append(c.output, '}')
+
+	c.hasMember = outerHasMember
+}
+
+// printName begins a member of the current JSON object. The caller appends its value.
+func (c *codec) printName(name string) {
+	if c.hasMember {
+		c.output = append(c.output, ',')
+	}
+	c.hasMember = true
+
+	c.output = append(c.output, '"')
+	c.output = append(c.output, name...)
+	c.output = append(c.output, '"', ':')
+}
+
+// printInt appends a member whose value is an integer.
+func (c *codec) printInt(name string, v int64) {
+	c.printName(name)
+	c.output = strconv.AppendInt(c.output, v, 10)
+}
+
+// printList appends a member whose value is a JSON array, or null if the list is nullable and nil.
+func printList[T any](c *codec, name string, list []T, nullable bool, printElement func(*T)) {
+	c.printName(name)
+	if list == nil && nullable {
+		c.output = append(c.output, "null"...)
+		return
+	}
+
+	c.output = append(c.output, '[')
+	for i := range list {
+		if i > 0 {
+			c.output = append(c.output, ',')
+		}
+		printElement(&list[i])
+	}
+	c.output = append(c.output, ']')
+}
+
+// firstPrintable is the first character after the control characters, which JSON has to escape.
+const firstPrintable = ' '
+
+// shortEscapes has, for each control character, the letter of its escape, or 0 if JSON writes it with \u.
+var shortEscapes = [firstPrintable]byte{'\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
 
 // appendJSONString appends s as a JSON string and escapes only the characters that JSON requires.
 // Each byte that is not UTF-8 becomes U+FFFD.
-func appendJSONString(b []byte, s string) []byte {
-	const hex = "0123456789ABCDEF"
-	b = append(slices.Grow(b, len(s)+2), '"')
+func appendJSONString(dst []byte, s string) []byte {
+	const hexDigits = "0123456789ABCDEF"
+
+	dst = slices.Grow(dst, len(s)+2) // That is enough for the quotes and a string without escapes.
+	dst = append(dst, '"')
 	for _, r := range s {
 		switch {
 		case r == '"', r == '\\':
-			b = append(b, '\\', byte(r))
-		case r >= ' ':
-			b = utf8.AppendRune(b, r)
+			dst = append(dst, '\\', byte(r))
+		case r >= firstPrintable:
+			dst = utf8.AppendRune(dst, r)
 		case shortEscapes[r] != 0:
-			b = append(b, '\\', shortEscapes[r])
+			dst = append(dst, '\\', shortEscapes[r])
 		default:
-			b = append(b, '\\', 'u', '0', '0', hex[r>>4], hex[r&15])
+			dst = append(dst, '\\', 'u', '0', '0', hexDigits[r>>4], hexDigits[r&0xf])
 		}
 	}
-	return append(b, '"')
+	return append(dst, '"')
 }
 
-func appendJSONUUID(b []byte, u UUID) []byte {
-	b = append(b, '"')
-	b = u.appendText(b)
-	return append(b, '"')
+// appendJSONUUID appends Kafka's text form of an id, in quotes.
+func appendJSONUUID(dst []byte, id UUID) []byte {
+	dst = append(dst, '"')
+	dst = id.appendText(dst)
+	return append(dst, '"')
 }
 
-// appendDouble appends v as Java's Double.toString prints it. NaN and the infinities are in quotes.
-//
-// Java prints the shortest digits that identify v, but at least two. From 10^-3 up to below 10^7
-// it prints them around a decimal point, otherwise with one digit before the point and an exponent.
-func appendDouble(b []byte, v float64) []byte {
+// Java prints a double without an exponent if its magnitude is at least minPlainDouble and below plainDoubleLimit.
+const (
+	minPlainDouble   = 1e-3
+	plainDoubleLimit = 1e7
+)
+
+// shortestDigits is the precision with which strconv prints the fewest digits that identify a number.
+const shortestDigits = -1
+
+// appendDouble appends v as Java's Double.toString prints it: the shortest digits that identify v, but at least two.
+// NaN and the infinities are in quotes, because JSON has no such numbers.
+func appendDouble(dst []byte, v float64) []byte {
+	magnitude := math.Abs(v)
 	switch {
 	case math.IsNaN(v):
-		return append(b, `"NaN"`...)
+		return append(dst, `"NaN"`...)
 	case math.IsInf(v, 1):
-		return append(b, `"Infinity"`...)
+		return append(dst, `"Infinity"`...)
 	case math.IsInf(v, -1):
-		return append(b, `"-Infinity"`...)
-	case math.Abs(v) < 1e7 && v == math.Trunc(v):
-		return strconv.AppendFloat(b, v, 'f', 1, 64)
-	case math.Abs(v) < 1e7 && math.Abs(v) >= 1e-3:
-		return strconv.AppendFloat(b, v, 'f', -1, 64)
+		return append(dst, `"-Infinity"`...)
+	case magnitude < plainDoubleLimit && v == math.Trunc(v):
+		return strconv.AppendFloat(dst, v, 'f', 1, 64) // A whole number, including zero, ends in ".0".
+	case magnitude < plainDoubleLimit && magnitude >= minPlainDouble:
+		return strconv.AppendFloat(dst, v, 'f', shortestDigits, 64)
 	}
-	var space [32]byte
-	text := strconv.AppendFloat(space[:0], v, 'E', -1, 64) // d[.ddd]E±xx
+	return appendDoubleWithExponent(dst, v)
+}
+
+// appendDoubleWithExponent appends v as Java prints a very large or small number: with one digit before the point,
+// at least one after it, and an exponent.
+func appendDoubleWithExponent(dst []byte, v float64) []byte {
+	var scratch [32]byte
+	text := strconv.AppendFloat(scratch[:0], v, 'E', shortestDigits, 64) // The form is d[.ddd]E±xx.
 	if !bytes.ContainsRune(text, '.') {
 		// Java looks for the nearest number of two digits here: 4.9E-324, not 5.0E-324.
-		text = strconv.AppendFloat(space[:0], v, 'E', 1, 64)
+		text = strconv.AppendFloat(scratch[:0], v, 'E', 1, 64)
 	}
-	start := bytes.IndexByte(text, 'E') + 1
-	exponent, _ := strconv.Atoi(string(text[start:])) // Java has no plus sign and no leading zero
-	return strconv.AppendInt(append(b, text[:start]...), int64(exponent), 10)
+
+	// The exponent is printed again, because Java's has no plus sign and no leading zero.
+	exponentStart := bytes.IndexByte(text, 'E') + 1
+	exponent, _ := strconv.Atoi(string(text[exponentStart:]))
+	dst = append(dst, text[:exponentStart]...)
+	return strconv.AppendInt(dst, int64(exponent), 10)
 }

@@ -1,215 +1,251 @@
 package records
 
+// This file has the codec's methods for fields that hold a list or a struct; values.go has the others. A record lists
+// its fields by calling these methods, each with the field's name in Kafka's schema and a pointer to the field.
+//
+// To "code" a field means to do what the codec's mode says: write it as bytes, read it from bytes, print it as JSON
+// or parse it from JSON. In the modes for the tagged section, an untagged field does nothing. A method whose name
+// begins with "tag" codes a tagged field (KIP-482), which is left out if it equals its default.
+//
+// A nullable list distinguishes null (nil) from empty. Any other list is read as nil if it is empty. No writer here
+// handles null, since each nullable list is a tagged field with null as its default.
+
 import (
 	"encoding/binary"
 	"fmt"
 	"strconv"
 )
 
-// This file has the fields that hold a list or a struct; values.go has the others. A nullable list
-// distinguishes null (nil) from empty.
-
-func (c *codec) int32s(name string, p *[]int32) { c.int32List(name, p, false) }
+// int32s codes an untagged list that cannot be null.
+func (c *codec) int32s(name string, field *[]int32) { c.int32List(name, field, nullForbidden) }
 
 // tagInt32sOrNull codes a tagged list whose default is null.
-func (c *codec) tagInt32sOrNull(tag uint32, since int16, name string, p *[]int32) {
-	if c.skipsTagged(tag, *p != nil) {
+func (c *codec) tagInt32sOrNull(tag tagNumber, since sinceVersion, name string, field *[]int32) {
+	hasValue := *field != nil
+	if c.skipsTagged(tag, hasValue) {
 		return
 	}
-	if c.beginTagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+4*len(*p)) {
-		c.int32List(name, p, true)
+
+	size := listSize(len(*field), int32Size)
+	if c.beginTagged(tag, since, name, hasValue, size) {
+		c.int32List(name, field, nullAllowed)
 		c.endTagged()
 	}
 }
 
-func (c *codec) int32List(name string, p *[]int32, nullable bool) {
+// int32List codes the length and the elements of a list of int32.
+func (c *codec) int32List(name string, field *[]int32, nullable bool) {
 	switch c.mode {
 	case writing:
-		buf := appendUvarint(c.output, uint32(len(*p))+1)
-		for _, v := range *p {
-			buf = binary.BigEndian.AppendUint32(buf, uint32(v))
+		output := appendLength(c.output, len(*field))
+		for _, v := range *field {
+			output = binary.BigEndian.AppendUint32(output, uint32(v))
 		}
-		c.output = buf
+		c.output = output
 	case reading:
-		n := c.takeLength(name, nullable)
-		*p = emptyOrNil[int32](n, nullable)
-		if n <= 0 {
+		length := c.takeLength(name, nullable)
+		*field = emptyOrNil[int32](length, nullable)
+		if length <= 0 {
 			return
 		}
-		b := c.take(name, 4*n)
-		if b == nil {
+
+		// The bytes are taken before the list is allocated, because damaged input can declare any length.
+		data := c.take(name, int32Size*length)
+		if data == nil {
 			return
 		}
-		s := make([]int32, n)
-		for i := range s {
-			s[i] = int32(binary.BigEndian.Uint32(b[4*i:]))
+		list := make([]int32, length)
+		for i := range list {
+			list[i] = int32(binary.BigEndian.Uint32(data[int32Size*i:]))
 		}
-		*p = s
+		*field = list
 	case printing:
-		printList(c, name, *p, nullable, func(v *int32) { c.output = strconv.AppendInt(c.output, int64(*v), 10) })
+		printList(c, name, *field, nullable, func(v *int32) {
+			c.output = strconv.AppendInt(c.output, int64(*v), 10)
+		})
 	case parsing:
-		*p = parseList(c, name, nullable, parseInt[int32])
+		*field = parseList(c, name, nullable, parseInt[int32])
 	}
 }
 
-func (c *codec) uuidsSince(version int16, name string, p *[]UUID) {
-	if c.checkFieldVersion(version, name, len(*p) > 0) {
-		c.uuidList(name, p, false)
+// uuidsSince codes an untagged list that earlier versions of the record lack. There it must be empty.
+func (c *codec) uuidsSince(since sinceVersion, name string, field *[]UUID) {
+	if c.checkFieldVersion(since, name, len(*field) > 0) {
+		c.uuidList(name, field, nullForbidden)
 	}
 }
 
 // tagUUIDs codes a tagged list whose default is empty.
-func (c *codec) tagUUIDs(tag uint32, since int16, name string, p *[]UUID) {
-	if c.skipsTagged(tag, len(*p) > 0) {
+func (c *codec) tagUUIDs(tag tagNumber, since sinceVersion, name string, field *[]UUID) {
+	hasValue := len(*field) > 0
+	if c.skipsTagged(tag, hasValue) {
 		return
 	}
-	if c.beginTagged(tag, since, name, len(*p) > 0, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
-		c.uuidList(name, p, false)
+
+	size := listSize(len(*field), uuidSize)
+	if c.beginTagged(tag, since, name, hasValue, size) {
+		c.uuidList(name, field, nullForbidden)
 		c.endTagged()
 	}
 }
 
 // tagUUIDsOrNull codes a tagged list whose default is null.
-func (c *codec) tagUUIDsOrNull(tag uint32, since int16, name string, p *[]UUID) {
-	if c.skipsTagged(tag, *p != nil) {
+func (c *codec) tagUUIDsOrNull(tag tagNumber, since sinceVersion, name string, field *[]UUID) {
+	hasValue := *field != nil
+	if c.skipsTagged(tag, hasValue) {
 		return
 	}
-	if c.beginTagged(tag, since, name, *p != nil, uvarintSize(uint32(len(*p))+1)+16*len(*p)) {
-		c.uuidList(name, p, true)
+
+	size := listSize(len(*field), uuidSize)
+	if c.beginTagged(tag, since, name, hasValue, size) {
+		c.uuidList(name, field, nullAllowed)
 		c.endTagged()
 	}
 }
 
-func (c *codec) uuidList(name string, p *[]UUID, nullable bool) {
+// uuidList codes the length and the elements of a list of ids.
+func (c *codec) uuidList(name string, field *[]UUID, nullable bool) {
 	switch c.mode {
 	case writing:
-		buf := appendUvarint(c.output, uint32(len(*p))+1)
-		for i := range *p {
-			buf = append(buf, (*p)[i][:]...)
+		output := appendLength(c.output, len(*field))
+		for i := range *field {
+			output = append(output, (*field)[i][:]...)
 		}
-		c.output = buf
+		c.output = output
 	case reading:
-		n := c.takeLength(name, nullable)
-		*p = emptyOrNil[UUID](n, nullable)
-		if n <= 0 {
+		length := c.takeLength(name, nullable)
+		*field = emptyOrNil[UUID](length, nullable)
+		if length <= 0 {
 			return
 		}
-		b := c.take(name, 16*n)
-		if b == nil {
+
+		// The bytes are taken before the list is allocated, because damaged input can declare any length.
+		data := c.take(name, uuidSize*length)
+		if data == nil {
 			return
 		}
-		s := make([]UUID, n)
-		for i := range s {
-			copy(s[i][:], b[16*i:])
+		list := make([]UUID, length)
+		for i := range list {
+			copy(list[i][:], data[uuidSize*i:])
 		}
-		*p = s
+		*field = list
 	case printing:
-		printList(c, name, *p, nullable, func(v *UUID) { c.output = appendJSONUUID(c.output, *v) })
+		printList(c, name, *field, nullable, func(id *UUID) {
+			c.output = appendJSONUUID(c.output, *id)
+		})
 	case parsing:
-		*p = parseList(c, name, nullable, (*codec).parseUUID)
+		*field = parseList(c, name, nullable, (*codec).parseUUID)
 	}
 }
 
-func (c *codec) strings(name string, p *[]string) {
+// strings codes a list of strings. Neither the list nor its elements can be null.
+func (c *codec) strings(name string, field *[]string) {
 	switch c.mode {
 	case writing:
-		c.output = appendUvarint(c.output, uint32(len(*p))+1)
-		for _, s := range *p {
+		c.output = appendLength(c.output, len(*field))
+		for _, s := range *field {
 			c.writeString(name, s)
 		}
 	case reading:
-		*p = readList(c, name, minStringSize, (*codec).readString)
+		*field = readList(c, name, minStringSize, (*codec).readString)
 	case printing:
-		printList(c, name, *p, false, func(v *string) { c.output = appendJSONString(c.output, *v) })
+		printList(c, name, *field, nullForbidden, func(s *string) {
+			c.output = appendJSONString(c.output, *s)
+		})
 	case parsing:
-		*p = parseList(c, name, false, (*codec).parseString)
+		*field = parseList(c, name, nullForbidden, (*codec).parseString)
 	}
 }
 
-// structs codes a list of structs, each with its own tagged section.
-func structs[T any, P interface {
+// structPointer is a pointer to a struct T that lists its fields. It lets generic code call fields on the elements
+// of a []T.
+type structPointer[T any] interface {
 	*T
 	fieldLister
-}](c *codec, name string, p *[]T) {
+}
+
+// structs codes a list of structs, each with its own tagged section. It is not a method of the codec, because Go's
+// methods cannot have type parameters.
+func structs[T any, Pointer structPointer[T]](c *codec, name string, field *[]T) {
 	switch c.mode {
 	case writing:
-		c.output = appendUvarint(c.output, uint32(len(*p))+1)
-		for i := range *p {
-			c.write(P(&(*p)[i]))
+		c.output = appendLength(c.output, len(*field))
+		for i := range *field {
+			element := &(*field)[i]
+			c.write(Pointer(element))
 		}
 	case reading:
-		*p = readList(c, name, minStructSize, func(c *codec, _ string, v *T) { c.read(P(v)) })
+		*field = readList(c, name, minStructSize, func(c *codec, _ string, element *T) {
+			c.read(Pointer(element))
+		})
 	case printing:
-		printList(c, name, *p, false, func(v *T) { c.print(P(v)) })
+		printList(c, name, *field, nullForbidden, func(element *T) {
+			c.print(Pointer(element))
+		})
 	case parsing:
-		*p = parseList(c, name, false, func(c *codec, name string, text []byte) (v T) {
-			c.parse(name, text, P(&v))
-			return v
+		*field = parseList(c, name, nullForbidden, func(c *codec, name string, text []byte) T {
+			var element T
+			c.parse(name, text, Pointer(&element))
+			return element
 		})
 	}
 }
 
 // nestedStruct codes one struct inside another.
-func (c *codec) nestedStruct(name string, r fieldLister) {
+func (c *codec) nestedStruct(name string, s fieldLister) {
 	switch c.mode {
 	case writing:
-		c.write(r)
+		c.write(s)
 	case reading:
-		c.read(r)
+		c.read(s)
 	case printing:
 		c.printName(name)
-		c.print(r)
+		c.print(s)
 	case parsing:
-		c.parse(name, c.takeMember(name), r)
+		c.parse(name, c.takeMember(name), s)
 	}
 }
 
-// The smallest elements of lists, in bytes. readList compares the declared length of a list with
-// the rest of the input before it allocates.
 const (
-	minStringSize = 1 // the length of an empty string
-	minStructSize = 3 // the lengths of two fields and an empty tagged section
+	// minStringSize is the size in bytes of the smallest string in a list: the length of an empty one.
+	minStringSize = 1
+	// minStructSize is the size in bytes of the smallest struct in a list: the lengths of two fields, and an empty
+	// tagged section.
+	minStructSize = 3
 )
 
-// readList reads a list that cannot be null. Each element takes at least the given number of bytes.
-func readList[T any](c *codec, name string, least int, value func(*codec, string, *T)) []T {
-	n, left := c.takeLength(name, false), len(c.input)-c.pos
-	if n > left/least {
-		c.fail(name, "has %d elements in %d bytes", n, left)
+// readList reads a list that cannot be null, and whose elements take at least minElementSize bytes each. It returns
+// nil for an empty list, and after an error.
+func readList[T any](c *codec, name string, minElementSize int, readElement func(*codec, string, *T)) []T {
+	length := c.takeLength(name, nullForbidden)
+
+	// Damaged input can declare any length. Without this check, a few bytes could allocate gigabytes.
+	bytesLeft := len(c.input) - c.pos
+	if length > bytesLeft/minElementSize {
+		c.fail(name, "has %d elements in %d bytes", length, bytesLeft)
 	}
-	if n <= 0 || c.err != nil {
+	if length <= 0 || c.err != nil {
 		return nil
 	}
-	s := make([]T, n)
-	for i := range s {
-		if value(c, name, &s[i]); c.err != nil {
+
+	list := make([]T, length)
+	for i := range list {
+		readElement(c, name, &list[i])
+		if c.err != nil {
 			c.err = fmt.Errorf("%s %d: %w", name, i, c.err)
 			return nil
 		}
 	}
-	return s
+	return list
 }
 
-// printList prints a list as a JSON array, or as null if it is nullable and nil.
-func printList[T any](c *codec, name string, list []T, nullable bool, value func(*T)) {
-	c.printName(name)
-	if list == nil && nullable {
-		c.output = append(c.output, "null"...)
-		return
-	}
-	c.output = append(c.output, '[')
-	for i := range list {
-		if i > 0 {
-			c.output = append(c.output, ',')
-		}
-		value(&list[i])
-	}
-	c.output = append(c.output, ']')
-}
+// listSize returns the number of bytes that a list takes, with its length, if its elements have a fixed size.
+func listSize(length, elementSize int) int { return lengthSize(length) + elementSize*length }
 
-// emptyOrNil returns the list for a length of 0 or -1. Only nullable lists distinguish the two.
-func emptyOrNil[T any](n int, nullable bool) []T {
-	if n == 0 && nullable {
+// emptyOrNil returns the value of a list without elements. That is nil, unless the list is nullable and has the
+// length 0: there nil would mean null.
+func emptyOrNil[T any](length int, nullable bool) []T {
+	if length == 0 && nullable {
 		return []T{}
 	}
 	return nil

@@ -1,5 +1,12 @@
 package records
 
+// This file reads records from the JSON that json.go and Apache's JSON converters print. The codec splits a JSON
+// object into its members, and walks the record's list of fields. Each field takes its own member, so a member that
+// is left at the end belongs to no field.
+//
+// The parse methods get the name of a field, for errors, and the JSON text of its value. They report an error through
+// c.fail, which keeps only the first one. The value that they return then has no meaning.
+
 import (
 	"bytes"
 	"encoding/base64"
@@ -30,39 +37,49 @@ func UnmarshalControlJSON(t ControlType, data []byte) (ControlRecord, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unmarshalJSON(r.(fieldLister), t, 0, data); err != nil {
+	if err := unmarshalJSON(r.(fieldLister), t, controlVersion, data); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func unmarshalJSON(f fieldLister, name fmt.Stringer, version int16, data []byte) error {
+// unmarshalJSON fills a new record of either kind from JSON. An error names recordType.
+func unmarshalJSON(body fieldLister, recordType fmt.Stringer, version int16, data []byte) error {
 	c := newCodec()
 	defer c.free()
+
 	c.begin(version)
-	c.parse("the text", bytes.TrimSpace(data), f)
+	c.parse("the text", bytes.TrimSpace(data), body)
 	if c.err != nil {
-		return fmt.Errorf("records: %v version %d from JSON: %w", name, version, c.err)
+		return fmt.Errorf("records: %v version %d from JSON: %w", recordType, version, c.err)
 	}
 	return nil
 }
 
-// parse fills the struct, which must be new, from a JSON object.
-func (c *codec) parse(name string, text []byte, r fieldLister) {
-	outer := c.members
-	defer func() { c.members = outer }()
-	c.mode, c.members = parsing, nil
-	if err := json.Unmarshal(text, &c.members); err != nil || c.members == nil {
+// parse fills a struct, which must be new, from a JSON object.
+func (c *codec) parse(name string, text []byte, s fieldLister) {
+	// The object may be inside another one, whose walk continues afterwards.
+	outerMembers := c.members
+	defer func() { c.members = outerMembers }()
+
+	c.mode = parsing
+	c.members = nil
+	err := json.Unmarshal(text, &c.members)
+	if err != nil || c.members == nil { // The text null causes no error, but leaves the map nil.
 		c.fail(name, "is %.40q, not a JSON object", text)
 		return
 	}
-	r.fields(c)
+
+	s.fields(c)
+
 	if len(c.members) > 0 {
-		c.fail(slices.Min(slices.Collect(maps.Keys(c.members))), "is not a field of version %d", c.version)
+		// The error names the first one in the alphabet, so that it does not depend on the order of the map.
+		leftOver := slices.Collect(maps.Keys(c.members))
+		c.fail(slices.Min(leftOver), "is not a field of version %d", c.version)
 	}
 }
 
-// takeMember removes a member from the current object and returns its value.
+// takeMember removes a member from the current object and returns its value. It fails if there is none.
 func (c *codec) takeMember(name string) []byte {
 	text, ok := c.members[name]
 	if !ok {
@@ -72,6 +89,8 @@ func (c *codec) takeMember(name string) []byte {
 	return text
 }
 
+// isNull reports whether a JSON value is null. json.Unmarshal accepts null for each type, so a field that cannot be
+// null has to ask.
 func isNull(text []byte) bool { return string(text) == "null" }
 
 func (c *codec) parseBool(name string, text []byte) bool {
@@ -81,24 +100,30 @@ func (c *codec) parseBool(name string, text []byte) bool {
 	return string(text) == "true"
 }
 
+// parseInt reads a whole number, and fails if T cannot hold it.
 func parseInt[T int8 | int16 | uint16 | int32 | int64](c *codec, name string, text []byte) T {
 	v, err := strconv.ParseInt(string(text), 10, 64)
-	if err != nil || int64(T(v)) != v {
+	fits := int64(T(v)) == v
+	if err != nil || !fits {
 		c.fail(name, "is %.40q, not a whole number of type %T", text, T(0))
 	}
 	return T(v)
 }
 
+// javaNaNBits are the bits of Java's NaN, which differ from those of Go's.
+const javaNaNBits = 0x7ff8 << 48
+
 // parseDouble reads what appendDouble writes, and any other JSON number.
 func (c *codec) parseDouble(name string, text []byte) float64 {
 	switch string(text) {
 	case `"NaN"`:
-		return math.Float64frombits(0x7ff8 << 48) // Java's NaN, which differs from Go's
+		return math.Float64frombits(javaNaNBits)
 	case `"Infinity"`:
 		return math.Inf(1)
 	case `"-Infinity"`:
 		return math.Inf(-1)
 	}
+
 	v, err := strconv.ParseFloat(string(text), 64)
 	if err != nil {
 		c.fail(name, "is %.40q, not a number of 64 bits", text)
@@ -106,45 +131,57 @@ func (c *codec) parseDouble(name string, text []byte) float64 {
 	return v
 }
 
-func (c *codec) parseString(name string, text []byte) (s string) {
-	if isNull(text) || json.Unmarshal(text, &s) != nil {
+// parseString reads a string that cannot be null.
+func (c *codec) parseString(name string, text []byte) string {
+	var s string
+	err := json.Unmarshal(text, &s)
+	if err != nil || isNull(text) {
 		c.fail(name, "is %.40q, not a JSON string", text)
 	}
 	return s
 }
 
+// parseUUID reads a string with Kafka's text form of an id.
 func (c *codec) parseUUID(name string, text []byte) UUID {
-	u, err := ParseUUID(c.parseString(name, text))
+	id, err := ParseUUID(c.parseString(name, text))
 	if err != nil {
 		c.fail(name, "is invalid: %w", err)
 	}
-	return u
+	return id
 }
 
+// parseBytes reads a string in base64. An empty one becomes nil, as it does when a record is read from bytes.
 func (c *codec) parseBytes(name string, text []byte) []byte {
-	b, err := base64.StdEncoding.DecodeString(c.parseString(name, text))
+	encoded := c.parseString(name, text)
+	data, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
 		c.fail(name, "is invalid: %w", err)
 	}
-	if len(b) == 0 {
+	if len(data) == 0 {
 		return nil
 	}
-	return b
+	return data
 }
 
-// parseList reads a member that is a JSON array, or null if the list is nullable.
-func parseList[T any](c *codec, name string, nullable bool, value func(*codec, string, []byte) T) []T {
+// parseList takes a member that is a JSON array, or null if the list is nullable, and parses each element.
+func parseList[T any](c *codec, name string, nullable bool, parseElement func(*codec, string, []byte) T) []T {
 	text := c.takeMember(name)
 	if nullable && isNull(text) {
 		return nil
 	}
+
 	var elements []json.RawMessage
-	if isNull(text) || json.Unmarshal(text, &elements) != nil {
+	err := json.Unmarshal(text, &elements)
+	if err != nil || isNull(text) {
 		c.fail(name, "is %.40q, not a JSON array", text)
 	}
+
 	list := emptyOrNil[T](0, nullable)
-	for i := 0; i < len(elements) && c.err == nil; i++ {
-		list = append(list, value(c, name, elements[i]))
+	for _, element := range elements {
+		if c.err != nil {
+			break
+		}
+		list = append(list, parseElement(c, name, element))
 	}
 	return list
 }

@@ -1,5 +1,9 @@
 package records
 
+// This file has the table of all types of metadata records, and reads and writes the value of one record. A value is
+// a frame, which names the type and its schema version, followed by the body with the fields. Kafka's class for this
+// is MetadataRecordSerde. The codec of codec.go handles the body.
+
 import "fmt"
 
 // Key is the API key of a metadata record type, as numbered by KIP-746.
@@ -50,18 +54,21 @@ type UnknownTag struct {
 	Data []byte
 }
 
-// recordTypes describes each record type, by key.
+// recordTypes describes each record type, by key. The entry of a retired key is zero.
 var recordTypes = [...]struct {
-	name    string // as in Apache Kafka
-	highest int16  // highest version; all types begin at version 0
-	new     func() Record
+	// name is the name of the type in Apache Kafka.
+	name string
+	// highest is the highest schema version. All types begin at version 0.
+	highest int16
+	// new returns an empty record of the type.
+	new func() Record
 }{
 	KeyRegisterBroker:            {"RegisterBrokerRecord", 4, newEmpty[RegisterBroker]},
 	KeyUnregisterBroker:          {"UnregisterBrokerRecord", 0, newEmpty[UnregisterBroker]},
 	KeyTopic:                     {"TopicRecord", 0, newEmpty[Topic]},
 	KeyPartition:                 {"PartitionRecord", 2, newEmpty[Partition]},
 	KeyConfig:                    {"ConfigRecord", 0, newEmpty[Config]},
-	KeyPartitionChange:           {"PartitionChangeRecord", 2, func() Record { return NewPartitionChange(UUID{}, 0) }},
+	KeyPartitionChange:           {"PartitionChangeRecord", 2, newEmptyPartitionChange},
 	KeyFenceBroker:               {"FenceBrokerRecord", 0, newEmpty[FenceBroker]},
 	KeyUnfenceBroker:             {"UnfenceBrokerRecord", 0, newEmpty[UnfenceBroker]},
 	KeyRemoveTopic:               {"RemoveTopicRecord", 0, newEmpty[RemoveTopic]},
@@ -85,12 +92,17 @@ var recordTypes = [...]struct {
 	KeyUnregisterController:      {"UnregisterControllerRecord", 0, newEmpty[UnregisterController]},
 }
 
-func newEmpty[T any, P interface {
+// recordPointer is a pointer to a struct T that is a metadata record.
+type recordPointer[T any] interface {
 	*T
 	Record
-}]() Record {
-	return P(new(T))
 }
+
+// newEmpty returns a record of type T in which all fields are zero.
+func newEmpty[T any, Pointer recordPointer[T]]() Record { return Pointer(new(T)) }
+
+// newEmptyPartitionChange returns a PartitionChange that changes nothing. Its zero value would change the leader.
+func newEmptyPartitionChange() Record { return NewPartitionChange(UUID{}, 0) }
 
 // known reports whether the key has a record type.
 func (k Key) known() bool { return int(k) < len(recordTypes) && recordTypes[k].new != nil }
@@ -143,6 +155,18 @@ func HighestVersion(k Key) int16 {
 // frameVersion is the first byte of each record value. Only the preview in Kafka 2.8 wrote 0.
 const frameVersion = 1
 
+// noKey is a key that no record type has.
+const noKey = ^Key(0)
+
+// KeyOf returns the type of a record value, or an unused key if the value does not have one.
+func KeyOf(value []byte) Key {
+	// The value begins with the frame version and the key, which take one byte each.
+	if len(value) < 2 || value[0] != frameVersion {
+		return noKey
+	}
+	return Key(value[1])
+}
+
 // AppendRecord appends the record's value as the log holds it:
 //
 //	uvarint 1 (frame version) | uvarint api key | uvarint version | body
@@ -161,25 +185,32 @@ func AppendRecord(dst []byte, r Record, version int16) ([]byte, error) {
 	return dst, err
 }
 
+// appendRecord appends the record's frame and body to the codec's output. After an error, the output can end with a
+// part of the record.
 func (c *codec) appendRecord(r Record, version int16) error {
-	k := r.APIKey()
-	f, ok := r.(fieldLister)
-	if !ok || !k.known() {
+	key := r.APIKey()
+	body, ok := r.(fieldLister)
+	if !ok || !key.known() {
 		return fmt.Errorf("records: %T is not a metadata record", r)
 	}
-	if version > recordTypes[k].highest {
-		return errNoVersion(k, int32(version))
+	if version > recordTypes[key].highest {
+		return errNoVersion(key, int32(version))
 	}
+
 	c.begin(version)
-	c.output = append(c.output, frameVersion, byte(k)) // both are below 128
+	// The frame version and the key are below 128, so each is its own varint.
+	c.output = append(c.output, frameVersion, byte(key))
+	// A negative version keeps its sign in 32 bits.
 	c.output = appendUvarint(c.output, uint32(int32(version)))
-	c.write(f)
+
+	c.write(body)
 	if c.err != nil {
-		return fmt.Errorf("records: %v version %d: %w", k, version, c.err)
+		return fmt.Errorf("records: %v version %d: %w", key, version, c.err)
 	}
 	return nil
 }
 
+// errNoVersion returns the error for a version that a record type does not have.
 func errNoVersion(k Key, version int32) error {
 	return fmt.Errorf("records: %v has no version %d; the highest known is %d", k, version, HighestVersion(k))
 }
@@ -194,49 +225,79 @@ func ReadRecord(value []byte) (Record, int16, error) {
 	return r, version, err
 }
 
+// readRecord is ReadRecord with a codec that the caller can use for many records.
 func (c *codec) readRecord(value []byte) (Record, int16, error) {
-	c.begin(0)
-	c.mode, c.input = reading, value
-	if v := c.takeUvarint("frame version"); v != frameVersion {
-		c.fail("frame version", "is %d, not %d", v, frameVersion)
+	key, err := c.readFrame(value)
+	if err != nil {
+		return nil, 0, err
 	}
-	key := c.takeUvarint("api key")
-	if key >= uint32(len(recordTypes)) || !Key(key).known() {
-		c.fail("api key", "%d is unknown", key)
-	}
-	v := int32(c.takeUvarint("version"))
-	if c.err != nil {
-		return nil, 0, fmt.Errorf("records: %w", c.err)
-	}
-	k := Key(key)
-	c.version = int16(v) // Apache's reader also drops the upper bits
-	if v > int32(recordTypes[k].highest) || c.version > recordTypes[k].highest {
-		return nil, 0, errNoVersion(k, v)
-	}
+
+	// The caller of Batch.DecodeUsing may have supplied the memory for a PartitionChange.
 	var r Record
-	if k == KeyPartitionChange && len(c.spare) > 0 {
+	if key == KeyPartitionChange && len(c.spare) > 0 {
 		c.spare[0] = *NewPartitionChange(UUID{}, 0)
-		r, c.spare = &c.spare[0], c.spare[1:]
+		r = &c.spare[0]
+		c.spare = c.spare[1:]
 	} else {
-		r = recordTypes[k].new()
+		r = recordTypes[key].new()
 	}
-	if change, ok := r.(*PartitionChange); ok && c.version >= 0 && change.readOnlyISR(value[c.pos:]) {
-		return r, c.version, nil
+
+	// The most frequent record has a fast path. That does not check the version, so it gets no negative one.
+	change, isPartitionChange := r.(*PartitionChange)
+	if isPartitionChange && c.version >= 0 {
+		if change.readIfOnlyISR(value[c.pos:]) {
+			return r, c.version, nil
+		}
 	}
+
 	c.read(r.(fieldLister))
 	if c.err == nil && c.pos < len(value) {
 		c.fail("value", "has %d bytes too many", len(value)-c.pos)
 	}
 	if c.err != nil {
-		return nil, 0, fmt.Errorf("records: %v version %d: %w", k, c.version, c.err)
+		return nil, 0, fmt.Errorf("records: %v version %d: %w", key, c.version, c.err)
 	}
 	return r, c.version, nil
 }
 
+// readFrame begins to read a record value, and returns the record's type. Afterwards the codec has the record's
+// version, and is at the start of its body.
+func (c *codec) readFrame(value []byte) (Key, error) {
+	c.begin(0)
+	c.mode = reading
+	c.input = value
+
+	frame := c.takeUvarint("frame version")
+	if frame != frameVersion {
+		c.fail("frame version", "is %d, not %d", frame, frameVersion)
+	}
+
+	// A Key has only 16 bits, so the whole number is checked too.
+	rawKey := c.takeUvarint("api key")
+	key := Key(rawKey)
+	if rawKey >= uint32(len(recordTypes)) || !key.known() {
+		c.fail("api key", "%d is unknown", rawKey)
+	}
+
+	rawVersion := int32(c.takeUvarint("version"))
+	if c.err != nil {
+		return 0, fmt.Errorf("records: %w", c.err)
+	}
+
+	// Apache's reader also drops the upper bits. That can turn a negative number into a high version, so both
+	// numbers are checked.
+	c.version = int16(rawVersion)
+	highest := recordTypes[key].highest
+	if rawVersion > int32(highest) || c.version > highest {
+		return 0, errNoVersion(key, rawVersion)
+	}
+	return key, nil
+}
+
 // UnknownTags returns the record's own unknown tagged fields, without those of structs inside it.
 func UnknownTags(r Record) []UnknownTag {
-	if p := unknownTagsOf(r); p != nil {
-		return *p
+	if place := unknownTagsOf(r); place != nil {
+		return *place
 	}
 	return nil
 }
@@ -244,18 +305,21 @@ func UnknownTags(r Record) []UnknownTag {
 // SetUnknownTags replaces the record's own unknown tagged fields. The record can only be written if
 // their tags ascend and its schema has none of them.
 func SetUnknownTags(r Record, tags []UnknownTag) {
-	if p := unknownTagsOf(r); p != nil {
-		*p = tags
+	if place := unknownTagsOf(r); place != nil {
+		*place = tags
 	}
 }
 
+// unknownTagsOf returns a pointer to the record's field Unknown, or nil for a type of another package.
 func unknownTagsOf(r Record) *[]UnknownTag {
-	f, ok := r.(fieldLister)
+	body, ok := r.(fieldLister)
 	if !ok {
 		return nil
 	}
-	// A walk for a tag that no field has reaches the end of the list and does nothing else.
+
+	// Each list of fields ends by giving the codec that pointer. A walk for a tag that no field has reaches the end
+	// of the list and does nothing else.
 	c := codec{mode: writingTags, tag: noTag}
-	f.fields(&c)
+	body.fields(&c)
 	return c.unknown
 }

@@ -1,5 +1,7 @@
 package records
 
+// This file has the identity of a member of the quorum, and its form as text.
+
 import (
 	"fmt"
 	"strconv"
@@ -18,14 +20,15 @@ func (k ReplicaKey) String() string { return strconv.Itoa(int(k.ID)) + ":" + k.D
 
 // ParseReplicaKey reads the form that String returns.
 func ParseReplicaKey(text string) (ReplicaKey, error) {
-	id, directory, found := strings.Cut(text, ":")
-	node, err := strconv.ParseInt(id, 10, 32)
-	if err != nil || !found {
+	nodeText, directoryText, hasColon := strings.Cut(text, ":")
+	nodeID, err := strconv.ParseInt(nodeText, 10, 32)
+	if err != nil || !hasColon {
 		return ReplicaKey{}, fmt.Errorf("%q is not a replica key: expected ID:DIRECTORY", text)
 	}
-	uuid, err := ParseUUID(directory)
+
+	directoryID, err := ParseUUID(directoryText)
 	if err != nil {
 		return ReplicaKey{}, fmt.Errorf("replica key %q: %w", text, err)
 	}
-	return ReplicaKey{int32(node), uuid}, nil
+	return ReplicaKey{ID: int32(nodeID), DirectoryID: directoryID}, nil
 }

@@ -1,13 +1,17 @@
 package records
 
+// This file has the strict reader of metadata records. ReadRecord is as tolerant as Apache's reader. The strict one
+// accepts only what a controller writes: the canonical bytes, with values that have a meaning in Kafka.
+
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode/utf8"
 )
+
+// errNotCanonical means that a record can be read, but would be written with other bytes.
+var errNotCanonical = errors.New("the bytes differ from those of Kafka's writer")
 
 // ReadRecordStrict reads a record value and fails if no controller would write it.
 //
@@ -19,120 +23,144 @@ func ReadRecordStrict(value []byte) (Record, int16, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
+	// AppendRecord writes a negative version back unchanged, so the comparison below would accept it.
 	if version < 0 {
 		return nil, 0, errNoVersion(r.APIKey(), int32(version))
 	}
-	again, err := AppendRecord(make([]byte, 0, len(value)), r, version)
+
+	canonical, err := AppendRecord(make([]byte, 0, len(value)), r, version)
 	if err != nil {
 		return nil, 0, err
 	}
-	if !bytes.Equal(again, value) {
-		at := 0
-		for at < len(again) && at < len(value) && again[at] == value[at] {
-			at++
-		}
-		return nil, 0, fmt.Errorf("records: %v version %d: byte %d: %w", r.APIKey(), version, at, errNotCanonical)
+	if !bytes.Equal(canonical, value) {
+		pos := firstDifference(canonical, value)
+		return nil, 0, fmt.Errorf("records: %v version %d: byte %d: %w", r.APIKey(), version, pos, errNotCanonical)
 	}
-	if err := checkNumbers(r); err != nil {
+
+	if err := checkEnums(r); err != nil {
 		return nil, 0, fmt.Errorf("records: %v: %w", r.APIKey(), err)
 	}
 	return r, version, nil
 }
 
-// checkNumbers checks the fields whose numbers or words have fixed meanings.
-func checkNumbers(r Record) error {
+// firstDifference returns the first position at which a and b differ, or at which one of them ends.
+func firstDifference(a, b []byte) int {
+	pos := 0
+	for pos < len(a) && pos < len(b) && a[pos] == b[pos] {
+		pos++
+	}
+	return pos
+}
+
+// Each pair is the first and the last value of one of Kafka's enums that a record can have. Lower values of the
+// enums of ACLs mean "unknown", or are for filters, such as "any".
+const (
+	securityPlaintext = 0
+	securitySASLSSL   = 3
+
+	scramSHA256 = 1
+	scramSHA512 = 2
+
+	aclResourceTopic = 2
+	aclResourceUser  = 7
+
+	aclPatternLiteral  = 3
+	aclPatternPrefixed = 4
+
+	aclOperationAll            = 2
+	aclOperationTwoPhaseCommit = 15
+
+	aclPermissionDeny  = 2
+	aclPermissionAllow = 3
+)
+
+// These are the types of resources whose configs are in the metadata log, as numbered by Kafka's ConfigResource.
+const (
+	configResourceTopic         = 2
+	configResourceBroker        = 4
+	configResourceClientMetrics = 16
+	configResourceGroup         = 32
+)
+
+// checkEnums checks the fields whose numbers or words have fixed meanings.
+func checkEnums(r Record) error {
 	switch r := r.(type) {
 	case *RegisterBroker:
 		return checkEndpoints(r.EndPoints)
 	case *RegisterController:
 		return checkEndpoints(r.EndPoints)
 	case *Partition:
-		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, 0, 1)
+		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, leaderRecovered, leaderRecovering)
 	case *PartitionChange:
-		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, RecoveryStateUnchanged, 1)
+		return checkRange("leaderRecoveryState", r.LeaderRecoveryState, RecoveryStateUnchanged, leaderRecovering)
 	case *Config:
-		if !slices.Contains([]int8{2, 4, 16, 32}, r.ResourceType) {
-			return fmt.Errorf("resourceType: %d is unknown", r.ResourceType)
-		}
+		return checkConfigResourceType(r.ResourceType)
 	case *BrokerRegistrationChange:
-		return cmp.Or(checkRange("fenced", r.Fenced, -1, 1), checkRange("inControlledShutdown", r.InControlledShutdown, 0, 1))
+		return checkRegistrationChange(r)
 	case *UserScramCredential:
-		return checkRange("mechanism", r.Mechanism, 1, 2)
+		return checkRange("mechanism", r.Mechanism, scramSHA256, scramSHA512)
 	case *RemoveUserScramCredential:
-		return checkRange("mechanism", r.Mechanism, 1, 2)
+		return checkRange("mechanism", r.Mechanism, scramSHA256, scramSHA512)
 	case *ClientQuota:
-		for _, e := range r.Entity {
-			if !slices.Contains([]string{"user", "client-id", "ip"}, e.Type) {
-				return fmt.Errorf("entityType: %q is unknown", e.Type)
-			}
-		}
+		return checkQuotaEntity(r.Entity)
 	case *AccessControlEntry:
-		return cmp.Or(
-			checkRange("resourceType", r.ResourceType, 2, 7),
-			checkRange("patternType", r.PatternType, 3, 4),
-			checkRange("operation", r.Operation, 2, 15),
-			checkRange("permissionType", r.PermissionType, 2, 3),
-		)
+		return checkACL(r)
 	}
 	return nil
 }
 
 func checkEndpoints(endpoints []Endpoint) error {
-	for _, e := range endpoints {
-		if e.SecurityProtocol < 0 || e.SecurityProtocol > 3 {
-			return fmt.Errorf("securityProtocol: %d is unknown", e.SecurityProtocol)
+	for _, endpoint := range endpoints {
+		if endpoint.SecurityProtocol < securityPlaintext || endpoint.SecurityProtocol > securitySASLSSL {
+			return fmt.Errorf("securityProtocol: %d is unknown", endpoint.SecurityProtocol)
 		}
 	}
 	return nil
 }
 
-func checkRange(name string, v, least, most int8) error {
-	if v < least || v > most {
-		return fmt.Errorf("%s: %d is unknown", name, v)
+func checkConfigResourceType(resourceType int8) error {
+	switch resourceType {
+	case configResourceTopic, configResourceBroker, configResourceClientMetrics, configResourceGroup:
+		return nil
+	}
+	return fmt.Errorf("resourceType: %d is unknown", resourceType)
+}
+
+func checkRegistrationChange(r *BrokerRegistrationChange) error {
+	if err := checkRange("fenced", r.Fenced, changeUnfence, changeFence); err != nil {
+		return err
+	}
+	return checkRange("inControlledShutdown", r.InControlledShutdown, changeNothing, changeBeginShutdown)
+}
+
+func checkQuotaEntity(entity []QuotaEntity) error {
+	knownTypes := []string{"user", "client-id", "ip"}
+	for _, part := range entity {
+		if !slices.Contains(knownTypes, part.Type) {
+			return fmt.Errorf("entityType: %q is unknown", part.Type)
+		}
 	}
 	return nil
 }
 
-// decodeUTF8 returns invalid UTF-8 as a valid string, exactly as Java's decoder does, because
-// Apache's brokers read the same bytes. Each incomplete character becomes one U+FFFD, and so does
-// each byte that cannot begin a character. A surrogate of three bytes counts as one incomplete
-// character.
-func decodeUTF8(b []byte) string {
-	var s strings.Builder
-	for len(b) > 0 {
-		r, n := utf8.DecodeRune(b)
-		if r == utf8.RuneError && n == 1 {
-			n = invalidRuneSize(b)
-		}
-		s.WriteRune(r)
-		b = b[n:]
+func checkACL(r *AccessControlEntry) error {
+	if err := checkRange("resourceType", r.ResourceType, aclResourceTopic, aclResourceUser); err != nil {
+		return err
 	}
-	return s.String()
+	if err := checkRange("patternType", r.PatternType, aclPatternLiteral, aclPatternPrefixed); err != nil {
+		return err
+	}
+	if err := checkRange("operation", r.Operation, aclOperationAll, aclOperationTwoPhaseCommit); err != nil {
+		return err
+	}
+	return checkRange("permissionType", r.PermissionType, aclPermissionDeny, aclPermissionAllow)
 }
 
-// invalidRuneSize returns the number of bytes that the invalid character at the start of b takes.
-func invalidRuneSize(b []byte) int {
-	more := 0 // number of further bytes that can belong to the character
-	low, high := byte(0x80), byte(0xbf)
-	switch first := b[0]; {
-	case first >= 0xe0 && first <= 0xef:
-		more = 2
-		if first == 0xe0 {
-			low = 0xa0
-		}
-	case first >= 0xf0 && first <= 0xf4:
-		more = 2
-		if first == 0xf0 {
-			low = 0x90
-		}
-		if first == 0xf4 {
-			high = 0x8f
-		}
+// checkRange returns an error for the named field unless its value is between first and last, both included.
+func checkRange(name string, value, first, last int8) error {
+	if value < first || value > last {
+		return fmt.Errorf("%s: %d is unknown", name, value)
 	}
-	n := 1
-	for n <= more && n < len(b) && b[n] >= low && b[n] <= high {
-		n++
-		low, high = 0x80, 0xbf
-	}
-	return n
+	return nil
 }

@@ -1,5 +1,12 @@
 package records
 
+// This file has the metadata records about topics and partitions. Each type is Kafka's record of the same name, such
+// as PartitionChangeRecord.
+//
+// Each method fields lists a type's fields in the order of Kafka's schema, and the codec of codec.go walks that list
+// to write, read, print or parse the record. A call whose name begins with "tag" is for a tagged field, which is left
+// out if it has its default value. Unknown keeps the tagged fields of a newer Kafka.
+
 import "encoding/binary"
 
 // Topic creates a topic without partitions.
@@ -18,46 +25,70 @@ type RemoveTopic struct {
 }
 
 // Partition sets the full state of one partition. Controllers write it for a new partition and in
-// snapshots.
-// Version 1 adds Directories (KIP-858), version 2 the eligible leader replicas (KIP-966).
+// snapshots. Version 1 adds Directories (KIP-858), version 2 the eligible leader replicas (KIP-966).
 type Partition struct {
-	PartitionID            int32
-	TopicID                UUID
-	Replicas               []int32
-	ISR                    []int32
-	RemovingReplicas       []int32
-	AddingReplicas         []int32
-	Leader                 int32 // a broker or NoLeader
-	LeaderRecoveryState    int8  // 0 recovered, 1 recovering
-	LeaderEpoch            int32
-	PartitionEpoch         int32
-	Directories            []UUID
-	EligibleLeaderReplicas []int32 // nil and empty both mean none; write nil, as Apache does
-	LastKnownELR           []int32
+	PartitionID int32
+	TopicID     UUID
+	// Replicas has the brokers that store the partition. The first one is the preferred leader.
+	Replicas []int32
+	// ISR has the replicas that are in sync with the leader.
+	ISR []int32
+	// RemovingReplicas has the replicas that a running reassignment removes.
+	RemovingReplicas []int32
+	// AddingReplicas has the replicas that a running reassignment adds.
+	AddingReplicas []int32
+	// Leader is the id of a broker, or NoLeader.
+	Leader int32
+	// LeaderRecoveryState is 1 while the leader recovers from an unclean election, and 0 otherwise.
+	LeaderRecoveryState int8
+	// LeaderEpoch rises with each change that names a leader.
+	LeaderEpoch int32
+	// PartitionEpoch rises with each change of the partition.
+	PartitionEpoch int32
+	// Directories has the log directory of each replica, in the order of Replicas.
+	Directories []UUID
+	// EligibleLeaderReplicas has the replicas that have left the ISR, but still have all records that were acknowledged
+	// with acks=all. nil and empty both mean none. Write nil, as Apache does.
+	EligibleLeaderReplicas []int32
+	// LastKnownELR has the broker that led the partition before it went offline.
+	LastKnownELR []int32
 
 	Unknown []UnknownTag
 }
 
-// Special values in a PartitionChange.
+// These values have a special meaning in a PartitionChange.
 const (
-	LeaderUnchanged        int32 = -2
-	RecoveryStateUnchanged int8  = -1
-	NoLeader               int32 = -1
+	// LeaderUnchanged is the Leader of a change that keeps the leader and the leader epoch.
+	LeaderUnchanged int32 = -2
+	// RecoveryStateUnchanged is the LeaderRecoveryState of a change that keeps that state.
+	RecoveryStateUnchanged int8 = -1
+	// NoLeader is the Leader of a partition that has none.
+	NoLeader int32 = -1
+)
+
+// These are the values of a partition's LeaderRecoveryState.
+const (
+	leaderRecovered  = 0
+	leaderRecovering = 1
 )
 
 // PartitionChange changes one partition. Create it with NewPartitionChange, because its zero value
 // changes the leader. Each change raises the partition epoch by one. It also raises the leader
 // epoch if Leader is set, even to the same id. Version 1 adds Directories (KIP-858), version 2 the
 // eligible leader replicas (KIP-966).
+//
+// Its fields replace those of the same name in Partition. In all lists, nil means unchanged and empty means none.
 type PartitionChange struct {
-	PartitionID            int32
-	TopicID                UUID
-	ISR                    []int32 // in all lists, nil means unchanged and empty means none
-	Leader                 int32   // LeaderUnchanged, NoLeader or a broker
-	Replicas               []int32
-	RemovingReplicas       []int32
-	AddingReplicas         []int32
-	LeaderRecoveryState    int8 // RecoveryStateUnchanged, 0 recovered, 1 recovering
+	PartitionID int32
+	TopicID     UUID
+	ISR         []int32
+	// Leader is the id of a broker, NoLeader or LeaderUnchanged.
+	Leader           int32
+	Replicas         []int32
+	RemovingReplicas []int32
+	AddingReplicas   []int32
+	// LeaderRecoveryState is 0 for recovered, 1 for recovering, or RecoveryStateUnchanged.
+	LeaderRecoveryState    int8
 	Directories            []UUID
 	EligibleLeaderReplicas []int32
 	LastKnownELR           []int32
@@ -77,7 +108,8 @@ func NewPartitionChange(topic UUID, partition int32) *PartitionChange {
 
 // ClearELR removes the eligible leader replicas of one topic or of all topics (KIP-966).
 type ClearELR struct {
-	TopicName string // empty: all topics
+	// TopicName is empty for all topics.
+	TopicName string
 
 	Unknown []UnknownTag
 }
@@ -116,46 +148,74 @@ func (r *Partition) fields(c *codec) {
 	c.int32s("removingReplicas", &r.RemovingReplicas)
 	c.int32s("addingReplicas", &r.AddingReplicas)
 	c.int32("leader", &r.Leader)
-	c.tagInt8(0, 0, "leaderRecoveryState", &r.LeaderRecoveryState, 0)
+	c.tagInt8(tagNumber(0), sinceVersion(0), "leaderRecoveryState", &r.LeaderRecoveryState, leaderRecovered)
 	c.int32("leaderEpoch", &r.LeaderEpoch)
 	c.int32("partitionEpoch", &r.PartitionEpoch)
-	c.uuidsSince(1, "directories", &r.Directories)
-	c.tagInt32sOrNull(1, 2, "eligibleLeaderReplicas", &r.EligibleLeaderReplicas)
-	c.tagInt32sOrNull(2, 2, "lastKnownElr", &r.LastKnownELR)
+	c.uuidsSince(sinceVersion(1), "directories", &r.Directories)
+	c.tagInt32sOrNull(tagNumber(1), sinceVersion(2), "eligibleLeaderReplicas", &r.EligibleLeaderReplicas)
+	c.tagInt32sOrNull(tagNumber(2), sinceVersion(2), "lastKnownElr", &r.LastKnownELR)
 	c.unknownTags(&r.Unknown)
 }
 
 func (r *PartitionChange) fields(c *codec) {
 	c.int32("partitionId", &r.PartitionID)
 	c.uuid("topicId", &r.TopicID)
-	c.tagInt32sOrNull(0, 0, "isr", &r.ISR)
-	c.tagInt32(1, 0, "leader", &r.Leader, LeaderUnchanged)
-	c.tagInt32sOrNull(2, 0, "replicas", &r.Replicas)
-	c.tagInt32sOrNull(3, 0, "removingReplicas", &r.RemovingReplicas)
-	c.tagInt32sOrNull(4, 0, "addingReplicas", &r.AddingReplicas)
-	c.tagInt8(5, 0, "leaderRecoveryState", &r.LeaderRecoveryState, RecoveryStateUnchanged)
-	c.tagUUIDsOrNull(8, 1, "directories", &r.Directories)
-	c.tagInt32sOrNull(6, 2, "eligibleLeaderReplicas", &r.EligibleLeaderReplicas)
-	c.tagInt32sOrNull(7, 2, "lastKnownElr", &r.LastKnownELR)
+	c.tagInt32sOrNull(tagNumber(0), sinceVersion(0), "isr", &r.ISR)
+	c.tagInt32(tagNumber(1), sinceVersion(0), "leader", &r.Leader, LeaderUnchanged)
+	c.tagInt32sOrNull(tagNumber(2), sinceVersion(0), "replicas", &r.Replicas)
+	c.tagInt32sOrNull(tagNumber(3), sinceVersion(0), "removingReplicas", &r.RemovingReplicas)
+	c.tagInt32sOrNull(tagNumber(4), sinceVersion(0), "addingReplicas", &r.AddingReplicas)
+	c.tagInt8(tagNumber(5), sinceVersion(0), "leaderRecoveryState", &r.LeaderRecoveryState, RecoveryStateUnchanged)
+	c.tagUUIDsOrNull(tagNumber(8), sinceVersion(1), "directories", &r.Directories)
+	c.tagInt32sOrNull(tagNumber(6), sinceVersion(2), "eligibleLeaderReplicas", &r.EligibleLeaderReplicas)
+	c.tagInt32sOrNull(tagNumber(7), sinceVersion(2), "lastKnownElr", &r.LastKnownELR)
 	c.unknownTags(&r.Unknown)
-}
-
-// readOnlyISR reads the fields if they change nothing but the ISR, and reports whether they do. Most
-// records of a busy cluster are such, and this is several times as fast as a walk over all tags.
-func (r *PartitionChange) readOnlyISR(b []byte) bool {
-	const tags, list = 20, 24 // after the ids: one tagged field, tag 0, its size, the length plus one
-	n := (len(b) - list) / 4
-	if n < 1 || n > 31 || len(b) != list+4*n || [4]byte(b[tags:]) != [4]byte{1, 0, byte(1 + 4*n), byte(n + 1)} {
-		return false
-	}
-	r.PartitionID, r.TopicID, r.ISR = int32(binary.BigEndian.Uint32(b)), UUID(b[4:]), make([]int32, n)
-	for i := range r.ISR {
-		r.ISR[i] = int32(binary.BigEndian.Uint32(b[list+4*i:]))
-	}
-	return true
 }
 
 func (r *ClearELR) fields(c *codec) {
 	c.string("topicName", &r.TopicName)
 	c.unknownTags(&r.Unknown)
+}
+
+// readIfOnlyISR fills the record from its body if that changes nothing but the ISR, and reports whether it does.
+// Otherwise it leaves the record as it is, for the codec. Most records of a busy cluster are such changes, and this is
+// several times as fast as a walk over all tags. Their body is:
+//
+//	 0  int32     partition id
+//	 4  16 bytes  topic id
+//	20  byte      number of tagged fields: 1
+//	21  byte      tag of the ISR: 0
+//	22  byte      size of the rest
+//	23  byte      number of replicas in the ISR, plus one
+//	24  int32 …   those replicas
+func (r *PartitionChange) readIfOnlyISR(body []byte) bool {
+	const (
+		atTopicID  = 4
+		atTags     = 20
+		atReplicas = 24
+		// maxReplicas is the longest ISR whose size still fits into a varint of one byte.
+		maxReplicas = 31
+	)
+
+	count := (len(body) - atReplicas) / int32Size
+	if count < 1 || count > maxReplicas {
+		return false
+	}
+	if len(body) != atReplicas+int32Size*count {
+		return false
+	}
+
+	// These are the bytes 20 to 23 in the table above.
+	expected := [4]byte{1, 0, byte(1 + int32Size*count), byte(count + 1)}
+	if [4]byte(body[atTags:]) != expected {
+		return false
+	}
+
+	r.PartitionID = int32(binary.BigEndian.Uint32(body))
+	r.TopicID = UUID(body[atTopicID:])
+	r.ISR = make([]int32, count)
+	for i := range r.ISR {
+		r.ISR[i] = int32(binary.BigEndian.Uint32(body[atReplicas+int32Size*i:]))
+	}
+	return true
 }

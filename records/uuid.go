@@ -1,5 +1,8 @@
 package records
 
+// This file has the ids of topics, directories, clusters and processes. They follow Kafka's classes Uuid and
+// DirectoryId.
+
 import (
 	"cmp"
 	"encoding/base64"
@@ -12,23 +15,39 @@ import (
 // type that kmsg uses.
 type UUID [16]byte
 
-// The reserved ids. For a directory, the zero id means MIGRATING, not "unassigned" (KIP-858).
+// Kafka reserves these ids for special meanings. Those for directories are from KIP-858.
 var (
-	ZeroUUID            = UUID{}
-	MetadataTopicID     = UUID{15: 1}
-	DirectoryMigrating  = UUID{}
+	// ZeroUUID stands for the absence of an id.
+	ZeroUUID = UUID{}
+	// MetadataTopicID is the id of the topic __cluster_metadata.
+	MetadataTopicID = UUID{15: 1}
+
+	// DirectoryMigrating marks a replica from the time before the cluster tracked directories. So for a directory,
+	// the zero id does not mean "unassigned".
+	DirectoryMigrating = UUID{}
+	// DirectoryUnassigned marks a replica for which its broker has not reported a directory yet.
 	DirectoryUnassigned = UUID{15: 1}
-	DirectoryLost       = UUID{15: 2}
+	// DirectoryLost marks a replica that is in some offline directory of its broker.
+	DirectoryLost = UUID{15: 2}
 )
 
-// uuidTextLength is the length of a UUID as text.
-const uuidTextLength = 22
+const (
+	// uuidTextLength is the length of a UUID as text.
+	uuidTextLength = 22
+	// uuidPadding is what base64 with padding adds to that text.
+	uuidPadding = "=="
+	// reservedIDs is the number of ids, from zero on, that Kafka keeps for directories with a special meaning.
+	reservedIDs = 100
+	// base64Dash is the value of the six bits that URL-safe base64 writes as '-'.
+	base64Dash = 62
+)
 
 // String returns Kafka's text form: 22 characters of URL-safe base64 without padding.
 func (u UUID) String() string { return string(u.appendText(nil)) }
 
-func (u UUID) appendText(b []byte) []byte {
-	return base64.RawURLEncoding.AppendEncode(b, u[:])
+// appendText appends the text that String returns.
+func (u UUID) appendText(dst []byte) []byte {
+	return base64.RawURLEncoding.AppendEncode(dst, u[:])
 }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -44,18 +63,21 @@ func (u *UUID) UnmarshalText(text []byte) (err error) {
 // bits of the last character.
 func ParseUUID(s string) (UUID, error) {
 	text := s
-	if len(text) == uuidTextLength+2 && text[uuidTextLength:] == "==" {
+	padded := len(text) == uuidTextLength+len(uuidPadding) && text[uuidTextLength:] == uuidPadding
+	if padded {
 		text = text[:uuidTextLength]
 	}
-	var u UUID
+
 	if len(text) == uuidTextLength {
+		var decoded [uuidTextLength]byte
+		size, err := base64.RawURLEncoding.Decode(decoded[:], []byte(text))
 		// The decoder skips line breaks. Therefore the number of bytes needs a check too.
-		var b [uuidTextLength]byte
-		if n, err := base64.RawURLEncoding.Decode(b[:], []byte(text)); err == nil && n == len(u) {
-			return UUID(b[:len(u)]), nil
+		if err == nil && size == uuidSize {
+			return UUID(decoded[:uuidSize]), nil
 		}
 	}
-	return u, fmt.Errorf("records: %.40q is not a Kafka id; use %d characters of URL-safe base64", s, uuidTextLength)
+	return UUID{}, fmt.Errorf("records: %.40q is not a Kafka id; use %d characters of URL-safe base64",
+		s, uuidTextLength)
 }
 
 // RandomUUID returns a version-4 UUID with random bytes from r. It is never a reserved id. Its text
@@ -63,14 +85,19 @@ func ParseUUID(s string) (UUID, error) {
 // but crypto/rand's reader never does.
 func RandomUUID(r io.Reader) UUID {
 	for {
-		var u UUID
-		if _, err := io.ReadFull(r, u[:]); err != nil {
+		var id UUID
+		if _, err := io.ReadFull(r, id[:]); err != nil {
 			panic(fmt.Sprintf("records: no random bytes: %v", err))
 		}
-		u[6] = u[6]&0x0f | 0x40 // version 4; reserved ids have 0 here
-		u[8] = u[8]&0x3f | 0x80 // the variant of RFC 9562
-		if u[0]>>2 != 62 {      // '-'
-			return u
+
+		// The upper four bits of byte 6 are the version, 4. Reserved ids have 0 there, so this is none of them.
+		id[6] = (id[6] & 0x0f) | 0x40
+		// The upper two bits of byte 8 are the variant of RFC 9562.
+		id[8] = (id[8] & 0x3f) | 0x80
+
+		firstSixBits := id[0] >> 2
+		if firstSixBits != base64Dash {
+			return id
 		}
 	}
 }
@@ -79,16 +106,20 @@ func RandomUUID(r io.Reader) UUID {
 // with a special meaning.
 func (u UUID) Reserved() bool {
 	high, low := u.halves()
-	return high == 0 && uint64(low) < 100
+	return high == 0 && uint64(low) < reservedIDs
 }
 
 // Compare returns -1, 0 or 1 by Kafka's order of ids: as two signed numbers of 64 bits.
 func (u UUID) Compare(v UUID) int {
 	uHigh, uLow := u.halves()
 	vHigh, vLow := v.halves()
-	return cmp.Or(cmp.Compare(uHigh, vHigh), cmp.Compare(uLow, vLow))
+	if uHigh != vHigh {
+		return cmp.Compare(uHigh, vHigh)
+	}
+	return cmp.Compare(uLow, vLow)
 }
 
+// halves returns the two signed numbers of which an id consists in Java.
 func (u UUID) halves() (high, low int64) {
 	return int64(binary.BigEndian.Uint64(u[:8])), int64(binary.BigEndian.Uint64(u[8:]))
 }

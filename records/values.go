@@ -1,5 +1,15 @@
 package records
 
+// This file has the codec's methods for fields that hold one value; lists.go has the others. A record lists its
+// fields by calling these methods, each with the field's name in Kafka's schema and a pointer to the field.
+//
+// To "code" a field means to do what the codec's mode says: write it as bytes, read it from bytes, print it as JSON
+// or parse it from JSON. The modes for bytes come first in each switch because they need speed. In the modes for the
+// tagged section, an untagged field does nothing. Errors go to c.fail, and the caller checks once at the end.
+//
+// A method whose name begins with "tag" codes a tagged field (KIP-482), which is left out if it equals its default.
+// It handles the tag, and then calls the plain method for the value. Numbers are big-endian, and null is a nil pointer.
+
 import (
 	"encoding/base64"
 	"encoding/binary"
@@ -9,9 +19,14 @@ import (
 	"unicode/utf8"
 )
 
-// This file has the fields that hold one value; lists.go has the others. Each method reads, writes,
-// prints or parses one field, as the codec's mode says. A tag method handles the tag and then calls
-// the plain method. The byte modes come first because they need speed. Null is a nil pointer.
+// These are the sizes in bytes of the values that have a fixed size.
+const (
+	int8Size  = 1
+	int16Size = 2
+	int32Size = 4
+	int64Size = 8
+	uuidSize  = 16
+)
 
 // maxStringBytes is the longest string in bytes that Kafka's flexible encoding can hold.
 const maxStringBytes = math.MaxInt16
@@ -19,222 +34,230 @@ const maxStringBytes = math.MaxInt16
 // ErrInvalidString is the cause of an error for a record with a string that Kafka cannot read back.
 var ErrInvalidString = errors.New("a string must be UTF-8 and have at most 32767 bytes")
 
-func (c *codec) bool(name string, p *bool) {
+// bool codes a boolean as one byte. Like Apache's reader, it takes each byte other than 0 as true.
+func (c *codec) bool(name string, field *bool) {
 	switch c.mode {
 	case writing:
-		if *p {
+		if *field {
 			c.output = append(c.output, 1)
 		} else {
 			c.output = append(c.output, 0)
 		}
 	case reading:
-		if b := c.take(name, 1); b != nil {
-			*p = b[0] != 0
+		if data := c.take(name, int8Size); data != nil {
+			*field = data[0] != 0
 		}
 	case printing:
 		c.printName(name)
-		c.output = strconv.AppendBool(c.output, *p)
+		c.output = strconv.AppendBool(c.output, *field)
 	case parsing:
-		*p = c.parseBool(name, c.takeMember(name))
+		*field = c.parseBool(name, c.takeMember(name))
 	}
 }
 
-func (c *codec) boolSince(version int16, name string, p *bool) {
-	if c.checkFieldVersion(version, name, *p) {
-		c.bool(name, p)
+// boolSince codes an untagged boolean that earlier versions of the record lack. There it must be false.
+func (c *codec) boolSince(since sinceVersion, name string, field *bool) {
+	if c.checkFieldVersion(since, name, *field) {
+		c.bool(name, field)
 	}
 }
 
-func (c *codec) int8(name string, p *int8) {
+func (c *codec) int8(name string, field *int8) {
 	switch c.mode {
 	case writing:
-		c.output = append(c.output, byte(*p))
+		c.output = append(c.output, byte(*field))
 	case reading:
-		if b := c.take(name, 1); b != nil {
-			*p = int8(b[0])
+		if data := c.take(name, int8Size); data != nil {
+			*field = int8(data[0])
 		}
 	case printing:
-		c.printInt(name, int64(*p))
+		c.printInt(name, int64(*field))
 	case parsing:
-		*p = parseInt[int8](c, name, c.takeMember(name))
+		*field = parseInt[int8](c, name, c.takeMember(name))
 	}
 }
 
-func (c *codec) tagInt8(tag uint32, since int16, name string, p *int8, def int8) {
-	if c.skipsTagged(tag, *p != def) {
+// tagInt8 codes a tagged int8. It has the default value if the input does not have the tag.
+func (c *codec) tagInt8(tag tagNumber, since sinceVersion, name string, field *int8, defaultValue int8) {
+	if c.skipsTagged(tag, *field != defaultValue) {
 		return
 	}
 	if c.mode == reading || c.mode == parsing {
-		*p = def
+		*field = defaultValue
 	}
-	if c.beginTagged(tag, since, name, *p != def, 1) {
-		c.int8(name, p)
+	if c.beginTagged(tag, since, name, *field != defaultValue, int8Size) {
+		c.int8(name, field)
 		c.endTagged()
 	}
 }
 
-func (c *codec) int16(name string, p *int16) {
+func (c *codec) int16(name string, field *int16) {
 	switch c.mode {
 	case writing:
-		c.output = binary.BigEndian.AppendUint16(c.output, uint16(*p))
+		c.output = binary.BigEndian.AppendUint16(c.output, uint16(*field))
 	case reading:
-		if b := c.take(name, 2); b != nil {
-			*p = int16(binary.BigEndian.Uint16(b))
+		if data := c.take(name, int16Size); data != nil {
+			*field = int16(binary.BigEndian.Uint16(data))
 		}
 	case printing:
-		c.printInt(name, int64(*p))
+		c.printInt(name, int64(*field))
 	case parsing:
-		*p = parseInt[int16](c, name, c.takeMember(name))
+		*field = parseInt[int16](c, name, c.takeMember(name))
 	}
 }
 
-func (c *codec) uint16(name string, p *uint16) {
+func (c *codec) uint16(name string, field *uint16) {
 	switch c.mode {
 	case writing:
-		c.output = binary.BigEndian.AppendUint16(c.output, *p)
+		c.output = binary.BigEndian.AppendUint16(c.output, *field)
 	case reading:
-		if b := c.take(name, 2); b != nil {
-			*p = binary.BigEndian.Uint16(b)
+		if data := c.take(name, int16Size); data != nil {
+			*field = binary.BigEndian.Uint16(data)
 		}
 	case printing:
-		c.printInt(name, int64(*p))
+		c.printInt(name, int64(*field))
 	case parsing:
-		*p = parseInt[uint16](c, name, c.takeMember(name))
+		*field = parseInt[uint16](c, name, c.takeMember(name))
 	}
 }
 
-func (c *codec) int32(name string, p *int32) {
+func (c *codec) int32(name string, field *int32) {
 	switch c.mode {
 	case writing:
-		c.output = binary.BigEndian.AppendUint32(c.output, uint32(*p))
+		c.output = binary.BigEndian.AppendUint32(c.output, uint32(*field))
 	case reading:
-		if b := c.take(name, 4); b != nil {
-			*p = int32(binary.BigEndian.Uint32(b))
+		if data := c.take(name, int32Size); data != nil {
+			*field = int32(binary.BigEndian.Uint32(data))
 		}
 	case printing:
-		c.printInt(name, int64(*p))
+		c.printInt(name, int64(*field))
 	case parsing:
-		*p = parseInt[int32](c, name, c.takeMember(name))
+		*field = parseInt[int32](c, name, c.takeMember(name))
 	}
 }
 
-func (c *codec) tagInt32(tag uint32, since int16, name string, p *int32, def int32) {
-	if c.skipsTagged(tag, *p != def) {
+// tagInt32 codes a tagged int32. It has the default value if the input does not have the tag.
+func (c *codec) tagInt32(tag tagNumber, since sinceVersion, name string, field *int32, defaultValue int32) {
+	if c.skipsTagged(tag, *field != defaultValue) {
 		return
 	}
 	if c.mode == reading || c.mode == parsing {
-		*p = def
+		*field = defaultValue
 	}
-	if c.beginTagged(tag, since, name, *p != def, 4) {
-		c.int32(name, p)
+	if c.beginTagged(tag, since, name, *field != defaultValue, int32Size) {
+		c.int32(name, field)
 		c.endTagged()
 	}
 }
 
-func (c *codec) int64(name string, p *int64) {
+func (c *codec) int64(name string, field *int64) {
 	switch c.mode {
 	case writing:
-		c.output = binary.BigEndian.AppendUint64(c.output, uint64(*p))
+		c.output = binary.BigEndian.AppendUint64(c.output, uint64(*field))
 	case reading:
-		if b := c.take(name, 8); b != nil {
-			*p = int64(binary.BigEndian.Uint64(b))
+		if data := c.take(name, int64Size); data != nil {
+			*field = int64(binary.BigEndian.Uint64(data))
 		}
 	case printing:
-		c.printInt(name, *p)
+		c.printInt(name, *field)
 	case parsing:
-		*p = parseInt[int64](c, name, c.takeMember(name))
+		*field = parseInt[int64](c, name, c.takeMember(name))
 	}
 }
 
-func (c *codec) printInt(name string, v int64) {
-	c.printName(name)
-	c.output = strconv.AppendInt(c.output, v, 10)
-}
-
-func (c *codec) float64(name string, p *float64) {
+// float64 codes a number as the 64 bits of IEEE 754.
+func (c *codec) float64(name string, field *float64) {
 	switch c.mode {
 	case writing:
-		c.output = binary.BigEndian.AppendUint64(c.output, math.Float64bits(*p))
+		c.output = binary.BigEndian.AppendUint64(c.output, math.Float64bits(*field))
 	case reading:
-		if b := c.take(name, 8); b != nil {
-			*p = math.Float64frombits(binary.BigEndian.Uint64(b))
+		if data := c.take(name, int64Size); data != nil {
+			*field = math.Float64frombits(binary.BigEndian.Uint64(data))
 		}
 	case printing:
 		c.printName(name)
-		c.output = appendDouble(c.output, *p)
+		c.output = appendDouble(c.output, *field)
 	case parsing:
-		*p = c.parseDouble(name, c.takeMember(name))
+		*field = c.parseDouble(name, c.takeMember(name))
 	}
 }
 
-func (c *codec) uuid(name string, p *UUID) {
+func (c *codec) uuid(name string, field *UUID) {
 	switch c.mode {
 	case writing:
-		c.output = append(c.output, p[:]...)
+		c.output = append(c.output, field[:]...)
 	case reading:
-		copy(p[:], c.take(name, len(p)))
+		copy(field[:], c.take(name, uuidSize))
 	case printing:
 		c.printName(name)
-		c.output = appendJSONUUID(c.output, *p)
+		c.output = appendJSONUUID(c.output, *field)
 	case parsing:
-		*p = c.parseUUID(name, c.takeMember(name))
+		*field = c.parseUUID(name, c.takeMember(name))
 	}
 }
 
-func (c *codec) string(name string, p *string) {
+// string codes a string that cannot be null, as its length and its bytes in UTF-8.
+func (c *codec) string(name string, field *string) {
 	switch c.mode {
 	case writing:
-		c.writeString(name, *p)
+		c.writeString(name, *field)
 	case reading:
-		c.readString(name, p)
+		c.readString(name, field)
 	case printing:
 		c.printName(name)
-		c.output = appendJSONString(c.output, *p)
+		c.output = appendJSONString(c.output, *field)
 	case parsing:
-		*p = c.parseString(name, c.takeMember(name))
+		*field = c.parseString(name, c.takeMember(name))
 	}
 }
 
-func (c *codec) stringOrNull(name string, p **string) {
+// stringOrNull codes a string that can be null.
+func (c *codec) stringOrNull(name string, field **string) {
 	switch c.mode {
 	case writing:
-		if *p == nil {
-			c.output = append(c.output, 0)
+		if *field == nil {
+			c.output = append(c.output, encodedNull)
 		} else {
-			c.writeString(name, **p)
+			c.writeString(name, **field)
 		}
 	case reading:
-		*p = nil
-		if n := c.takeLength(name, true); n >= 0 {
-			s := c.takeString(name, n)
-			*p = &s
+		*field = nil
+		length := c.takeLength(name, nullAllowed)
+		if length != nullLength {
+			s := c.takeString(name, length)
+			*field = &s
 		}
 	case printing:
 		c.printName(name)
-		if *p == nil {
+		if *field == nil {
 			c.output = append(c.output, "null"...)
 		} else {
-			c.output = appendJSONString(c.output, **p)
+			c.output = appendJSONString(c.output, **field)
 		}
 	case parsing:
-		if text := c.takeMember(name); !isNull(text) {
-			*p = new(c.parseString(name, text))
+		text := c.takeMember(name)
+		if !isNull(text) {
+			*field = new(c.parseString(name, text))
 		}
 	}
 }
 
-func (c *codec) tagStringOrNull(tag uint32, since int16, name string, p **string) {
+// tagStringOrNull codes a tagged string whose default is null.
+func (c *codec) tagStringOrNull(tag tagNumber, since sinceVersion, name string, field **string) {
+	hasValue := *field != nil
 	size := 0
-	if *p != nil {
-		size = uvarintSize(uint32(len(**p))+1) + len(**p)
+	if hasValue {
+		length := len(**field)
+		size = lengthSize(length) + length
 	}
-	if c.beginTagged(tag, since, name, *p != nil, size) {
-		c.stringOrNull(name, p)
+
+	if c.beginTagged(tag, since, name, hasValue, size) {
+		c.stringOrNull(name, field)
 		c.endTagged()
 	}
 }
 
-// writeString fails on a string that a reader would refuse or change.
+// writeString appends a string with its length. It fails on a string that a reader would refuse or change.
 func (c *codec) writeString(name, s string) {
 	if len(s) > maxStringBytes {
 		c.fail(name, "has %d bytes; %w", len(s), ErrInvalidString)
@@ -244,74 +267,107 @@ func (c *codec) writeString(name, s string) {
 		c.fail(name, "is not UTF-8; %w", ErrInvalidString)
 		return
 	}
-	c.output = appendUvarint(c.output, uint32(len(s))+1)
+
+	c.output = appendLength(c.output, len(s))
 	c.output = append(c.output, s...)
 }
 
-func (c *codec) failLong(name string, n int) {
-	c.fail(name, "has %d bytes; a string can have %d", n, maxStringBytes)
+// readString reads a string that cannot be null, with its length.
+func (c *codec) readString(name string, field *string) {
+	length := c.takeLength(name, nullForbidden)
+	*field = c.takeString(name, length)
 }
 
-func (c *codec) readString(name string, p *string) {
-	*p = c.takeString(name, c.takeLength(name, false))
-}
-
-func (c *codec) takeString(name string, n int) string {
-	if n > maxStringBytes {
-		c.failLong(name, n)
+// takeString reads the bytes of a string whose length has been read. It replaces invalid UTF-8 as Java does, so that
+// the string is the one that Apache's brokers see.
+func (c *codec) takeString(name string, length int) string {
+	if length > maxStringBytes {
+		c.failLong(name, length)
 		return ""
 	}
-	b := c.take(name, n)
-	if !utf8.Valid(b) {
-		return decodeUTF8(b)
+
+	data := c.take(name, length)
+	if !utf8.Valid(data) {
+		return decodeUTF8(data)
 	}
-	return string(b)
+	return string(data)
 }
 
-func (c *codec) bytes(name string, p *[]byte) {
+// failLong records that the input has a string that is too long.
+func (c *codec) failLong(name string, length int) {
+	c.fail(name, "has %d bytes; a string can have %d", length, maxStringBytes)
+}
+
+// bytes codes a byte string that cannot be null. JSON has it in base64. An empty one is read as nil.
+func (c *codec) bytes(name string, field *[]byte) {
 	switch c.mode {
 	case writing:
-		c.output = appendUvarint(c.output, uint32(len(*p))+1)
-		c.output = append(c.output, *p...)
+		c.output = appendLength(c.output, len(*field))
+		c.output = append(c.output, *field...)
 	case reading:
-		if b := c.take(name, c.takeLength(name, false)); len(b) > 0 {
-			*p = append(make([]byte, 0, len(b)), b...)
+		length := c.takeLength(name, nullForbidden)
+		data := c.take(name, length)
+		if len(data) > 0 {
+			*field = append(make([]byte, 0, len(data)), data...)
 		}
 	case printing:
 		c.printName(name)
 		c.output = append(c.output, '"')
-		c.output = base64.StdEncoding.AppendEncode(c.output, *p)
+		c.output = base64.StdEncoding.AppendEncode(c.output, *field)
 		c.output = append(c.output, '"')
 	case parsing:
-		*p = c.parseBytes(name, c.takeMember(name))
+		*field = c.parseBytes(name, c.takeMember(name))
 	}
 }
 
-// take returns the next n bytes of the input, or nil after an error. The caller must copy them.
+// take consumes the next n bytes of the input and returns them, or nil after an error. The caller must copy them,
+// because a record must not refer to the input.
 func (c *codec) take(name string, n int) []byte {
 	if n < 0 || n > len(c.input)-c.pos {
 		c.failShort(name, n)
 		return nil
 	}
-	b := c.input[c.pos : c.pos+n]
+
+	data := c.input[c.pos : c.pos+n]
 	c.pos += n
-	return b
+	return data
 }
 
+// failShort records that the input ends before the n bytes of a field.
 func (c *codec) failShort(name string, n int) {
 	c.fail(name, "needs %d bytes, but only %d are left", n, len(c.input)-c.pos)
 }
 
-// takeLength reads the length of a string, a byte string or a list. It returns -1 for null, and fails
-// if null is not allowed. Like Apache's reader, it treats every negative length as null.
+// A string, a byte string or a list begins with its length plus one, as an unsigned varint. That leaves 0 for null.
+const (
+	// encodedNull is the byte that stands for null.
+	encodedNull = 0
+	// nullLength is the length that takeLength returns for null.
+	nullLength = -1
+)
+
+// These are the values of each argument that says whether a field is nullable.
+const (
+	nullAllowed   = true
+	nullForbidden = false
+)
+
+// appendLength appends the length of a string, a byte string or a list that is not null.
+func appendLength(dst []byte, length int) []byte { return appendUvarint(dst, uint32(length)+1) }
+
+// lengthSize returns the number of bytes that appendLength appends.
+func lengthSize(length int) int { return uvarintSize(uint32(length) + 1) }
+
+// takeLength reads the length of a string, a byte string or a list. It returns nullLength for null, and fails if
+// null is not allowed. Like Apache's reader, it treats every negative length as null.
 func (c *codec) takeLength(name string, nullable bool) int {
-	n := int32(c.takeUvarint(name)) - 1
-	if n >= 0 {
-		return int(n)
+	length := int32(c.takeUvarint(name)) - 1
+	if length >= 0 {
+		return int(length)
 	}
 	if !nullable {
 		c.fail(name, "is null")
 		return 0
 	}
-	return -1
+	return nullLength
 }

@@ -1,5 +1,8 @@
 package records
 
+// This file has the levels of metadata.version (KIP-778), as in Kafka's enum MetadataVersion. All nodes of a cluster
+// support its level. So the level tells a controller which records, and which versions of them, each node can read.
+
 import (
 	"fmt"
 	"strconv"
@@ -10,29 +13,45 @@ import (
 // versions a controller can write. Read it from the image, never from a constant.
 type MetadataVersion int16
 
-// The levels of Kafka 4.4.0. The one above the latest is unstable.
+// These are the limits of the levels in Kafka 4.4.0, and the default.
 const (
-	MinMetadataVersion    MetadataVersion = 7
+	// MinMetadataVersion is the oldest level, 3.3-IV3.
+	MinMetadataVersion MetadataVersion = 7
+	// LatestMetadataVersion is the newest stable level, 4.4-IV2.
 	LatestMetadataVersion MetadataVersion = 33
-	maxMetadataVersion    MetadataVersion = 34
+	// maxMetadataVersion is the newest level that has a name. It is unstable.
+	maxMetadataVersion MetadataVersion = 34
 
 	// DefaultMetadataVersion is the level of a new cluster. Brokers of Kafka 4.3 support it, too.
 	DefaultMetadataVersion MetadataVersion = 30
 )
 
-// The levels that added records, versions or fields.
+// These levels have added records, versions or fields. LowestDowngrade must list each of them.
 const (
-	levelRegisterBroker2      MetadataVersion = 8
-	levelScram                MetadataVersion = 11 // KIP-900
-	levelMetadataTxns         MetadataVersion = 13
-	levelDelegationTokens     MetadataVersion = 14 // KIP-48
-	levelRegisterController   MetadataVersion = 15
-	levelDirectories          MetadataVersion = 17 // JBOD, KIP-858
-	levelELR                  MetadataVersion = 23 // KIP-966
-	levelCordonedDirs         MetadataVersion = 30 // KIP-1066
-	levelACLNetworks          MetadataVersion = 32 // KIP-1276
-	levelUnregisterController MetadataVersion = 33 // KIP-1312
+	// levelRegisterBroker2 adds version 2 of RegisterBroker, for migrations from ZooKeeper (KIP-866).
+	levelRegisterBroker2 MetadataVersion = 8
+	// levelScram adds SCRAM credentials (KIP-900).
+	levelScram MetadataVersion = 11
+	// levelMetadataTxns adds metadata transactions (KIP-868).
+	levelMetadataTxns MetadataVersion = 13
+	// levelDelegationTokens adds delegation tokens (KIP-48).
+	levelDelegationTokens MetadataVersion = 14
+	// levelRegisterController adds the registration of controllers (KIP-919).
+	levelRegisterController MetadataVersion = 15
+	// levelDirectories adds the log directories of brokers and replicas, for JBOD (KIP-858).
+	levelDirectories MetadataVersion = 17
+	// levelELR adds eligible leader replicas (KIP-966).
+	levelELR MetadataVersion = 23
+	// levelCordonedDirs adds cordoned log directories (KIP-1066).
+	levelCordonedDirs MetadataVersion = 30
+	// levelACLNetworks allows a network as the host of an ACL (KIP-1276).
+	levelACLNetworks MetadataVersion = 32
+	// levelUnregisterController adds the record that removes a controller's registration (KIP-1312).
+	levelUnregisterController MetadataVersion = 33
 )
+
+// levelKafka44 is 4.4-IV0, the first level that brokers before Kafka 4.4 do not support.
+const levelKafka44 MetadataVersion = 31
 
 // metadataVersions has the name of each level, starting with MinMetadataVersion.
 var metadataVersions = [...]string{
@@ -65,13 +84,17 @@ func (v MetadataVersion) String() string {
 // ParseMetadataVersion returns the level with a name (4.3-IV0) or number (30), or the last level of
 // a release (4.3).
 func ParseMetadataVersion(s string) (MetadataVersion, error) {
-	if n, err := strconv.ParseInt(s, 10, 16); err == nil && MetadataVersion(n).Known() {
-		return MetadataVersion(n), nil
+	number, err := strconv.ParseInt(s, 10, 16)
+	if err == nil && MetadataVersion(number).Known() {
+		return MetadataVersion(number), nil
 	}
-	for v := maxMetadataVersion; v >= MinMetadataVersion; v-- {
-		release, _, _ := strings.Cut(v.String(), "-")
-		if s == v.String() || s == release {
-			return v, nil
+
+	// The search begins with the newest level, so that it finds the last one of a release.
+	for level := maxMetadataVersion; level >= MinMetadataVersion; level-- {
+		name := level.String()
+		release, _, _ := strings.Cut(name, "-")
+		if s == name || s == release {
+			return level, nil
 		}
 	}
 	return 0, fmt.Errorf("records: %.40q is not a metadata.version; use %v to %v",
@@ -108,10 +131,7 @@ func (v MetadataVersion) HasCordonedDirectories() bool { return v >= levelCordon
 
 // HasKafka44 reports whether all brokers are of Kafka 4.4 or later. Older ones do not have this
 // level.
-func (v MetadataVersion) HasKafka44() bool {
-	const first MetadataVersion = 31 // 4.4-IV0
-	return v >= first
-}
+func (v MetadataVersion) HasKafka44() bool { return v >= levelKafka44 }
 
 // HasACLNetworks reports whether the host of an ACL can be a network, such as 10.0.0.0/8
 // (KIP-1276).
@@ -120,11 +140,11 @@ func (v MetadataVersion) HasACLNetworks() bool { return v >= levelACLNetworks }
 // LowestDowngrade returns the lowest level to which a cluster can return without loss of metadata.
 // That is the latest level that added something to the metadata.
 func (v MetadataVersion) LowestDowngrade() MetadataVersion {
-	added := [...]MetadataVersion{
+	newestFirst := [...]MetadataVersion{
 		levelUnregisterController, levelACLNetworks, levelCordonedDirs, levelELR, levelDirectories,
 		levelRegisterController, levelDelegationTokens, levelMetadataTxns, levelScram, levelRegisterBroker2,
 	}
-	for _, level := range added {
+	for _, level := range newestFirst {
 		if level <= v {
 			return level
 		}
@@ -137,6 +157,7 @@ func (v MetadataVersion) LowestDowngrade() MetadataVersion {
 func VersionOf(r Record, level MetadataVersion) int16 {
 	switch r := r.(type) {
 	case *RegisterBroker:
+		// This record and the next two get the newest version that the level has.
 		switch {
 		case level >= levelCordonedDirs:
 			return 4
@@ -146,6 +167,7 @@ func VersionOf(r Record, level MetadataVersion) int16 {
 			return 2
 		}
 		return 1
+
 	case *Partition, *PartitionChange:
 		switch {
 		case level >= levelELR:
@@ -153,15 +175,19 @@ func VersionOf(r Record, level MetadataVersion) int16 {
 		case level >= levelDirectories:
 			return 1
 		}
+
 	case *BrokerRegistrationChange:
+		// This record gets the oldest version that has all the fields which it sets.
 		switch {
 		case r.CordonedLogDirs != nil:
 			return 3
-		case r.LogDirs != nil: // empty if the last one went offline
+		case r.LogDirs != nil: // The list is empty, but not nil, if the last directory has gone offline.
 			return 2
-		case r.InControlledShutdown != 0:
+		case r.InControlledShutdown != changeNothing:
 			return 1
 		}
 	}
+
+	// This is the first version of the types above, and the only one of all others.
 	return 0
 }

@@ -27,8 +27,8 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "count-cut-off", // the batches of an unfinished transaction count
 		File: "records/sequence.go",
-		Old:  "if b.leavesOpen(",
-		New:  "if false && b.leavesOpen(",
+		Old:  "if b.leavesTransactionOpen(",
+		New:  "if false && b.leavesTransactionOpen(",
 	}, "transactions-are-whole"},
 	{harness.Defect{
 		Name: "adopt-without-identity", // a leader takes any batch for the one that it proposed
