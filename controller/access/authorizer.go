@@ -17,8 +17,8 @@ const deny = int8(kmsg.ACLPermissionTypeDeny)
 // Authorizer decides by ACLs, as Kafka's StandardAuthorizer does. Nil allows everything. It never
 // changes, so any goroutine may use it.
 type Authorizer struct {
-	superUsers map[string]bool
-	open       bool // allow.everyone.if.no.acl.found
+	superUsers   map[string]bool
+	allowIfNoACL bool // allow.everyone.if.no.acl.found
 }
 
 // New returns an authorizer for the values of super.users and allow.everyone.if.no.acl.found. The
@@ -28,7 +28,7 @@ func New(superUsers, open string) (*Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Authorizer{superUsers: map[string]bool{}, open: strings.EqualFold(strings.TrimSpace(open), "true")}
+	a := &Authorizer{superUsers: map[string]bool{}, allowIfNoACL: strings.EqualFold(strings.TrimSpace(open), "true")}
 	for _, user := range users {
 		a.superUsers[user] = true
 	}
@@ -74,7 +74,7 @@ func (a *Authorizer) Allowed(i *image.Image, from Caller, op Operation, on Resou
 			return false
 		}
 	}
-	return allowed || !found && a.open
+	return allowed || !found && a.allowIfNoACL
 }
 
 // AllowedOnAny reports whether the caller may do this on at least one resource of the type. Unlike
