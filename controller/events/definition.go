@@ -9,14 +9,14 @@ import (
 	"yakt/controller/query"
 )
 
-// factorValue is the first value of a TopicDeleted. The others are the topic's configs.
-const factorValue = "replicationFactor"
+// replicationFactorName is the first value of a TopicDeleted. The others are the topic's configs.
+const replicationFactorName = "replicationFactor"
 
 // Definition returns the values of the event that deletes a topic.
 func Definition(img *image.Image, t *image.Topic) []Value {
 	first, _ := t.Partition(0)
 	move, _ := goals.MoveOf(img, goals.Partition{Topic: t.ID})
-	values := []Value{{Name: factorValue, Before: new(strconv.Itoa(len(move.Target(&first))))}}
+	values := []Value{{Name: replicationFactorName, Before: new(strconv.Itoa(len(move.Target(&first))))}}
 	for name, value := range img.Configs(image.ConfigTopic, t.Name) {
 		secret := query.PublicConfig(image.ConfigTopic, name, "") != ""
 		if secret {
@@ -32,15 +32,15 @@ func Definition(img *image.Image, t *image.Topic) []Value {
 // Recreation returns the command that creates a deleted topic again, without its records. It returns "" if the
 // event lacks the definition: it is from an earlier release, or the caller may not describe the topic's configs.
 func (e *Event) Recreation() string {
-	if e.Type != TopicDeleted || e.before(factorValue) == "" {
+	if e.Type != TopicDeleted || e.valueBefore(replicationFactorName) == "" {
 		return ""
 	}
 	words := []string{
 		"kafka-topics.sh --bootstrap-server BROKER --create", query.ShellWord("--topic=" + e.Topic),
-		"--partitions", strconv.Itoa(e.Count), "--replication-factor", query.ShellWord(e.before(factorValue)),
+		"--partitions", strconv.Itoa(e.Count), "--replication-factor", query.ShellWord(e.valueBefore(replicationFactorName)),
 	}
 	for _, v := range e.Values {
-		if v.Name != factorValue && !v.Secret && v.Before != nil {
+		if v.Name != replicationFactorName && !v.Secret && v.Before != nil {
 			words = append(words, "--config", query.ShellWord(v.Name+"="+*v.Before))
 		}
 	}

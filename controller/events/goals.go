@@ -36,7 +36,7 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	if v, ok := policyValue(before, r, request); ok {
 		return &Event{Type: PolicyChanged, Values: []Value{v}}, true
 	}
-	switch name, isLimit := limits[key]; {
+	switch name, isLimit := limitNames[key]; {
 	case isLimit && r.Value != nil:
 		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}, true
 	case key == "confirmed" && r.Value != nil && goals.Read(before).Paused(before):
@@ -44,7 +44,7 @@ func OfBalancer(before *image.Image, r *records.Config, later []records.Record, 
 	case key == "confirmed" && r.Value == nil && goalsRemain(before, later):
 		return &Event{Type: GoalPaused}, true
 	case r.Value == nil:
-		return drained(before, r, later), true
+		return drainReachedEvent(before, r, later), true
 	}
 	return nil, true
 }
@@ -71,8 +71,8 @@ func policyValue(before *image.Image, r *records.Config, request string) (v Valu
 	return v, true
 }
 
-// limits has the settings of all goals by their keys, under their names in requests.
-var limits = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
+// limitNames has the settings of all goals by their keys, under their names in requests.
+var limitNames = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
 
 func goalEvent(kind Type, g query.Goal) *Event {
 	e := &Event{Type: kind, Name: string(g.Kind), Broker: g.Broker, Topic: g.Topic}
@@ -100,8 +100,8 @@ func goalsRemain(img *image.Image, recs []records.Record) bool {
 	return n > 0
 }
 
-// source returns the broker that a config moves a replica off, or none.
-func source(key, value string) int32 {
+// sourceOfMove returns the broker that a config moves a replica off, or none.
+func sourceOfMove(key, value string) int32 {
 	var s goals.State
 	s.Decode(key, value)
 	for _, m := range s.Moves {
@@ -110,22 +110,22 @@ func source(key, value string) int32 {
 	return goals.None
 }
 
-// drained returns the event of a drain, if a record ends the last move off its broker. The goal
+// drainReachedEvent returns the event of a drain, if a record ends the last move off its broker. The goal
 // itself stays, so no other record shows that it is reached.
-func drained(before *image.Image, r *records.Config, later []records.Record) *Event {
+func drainReachedEvent(before *image.Image, r *records.Config, later []records.Record) *Event {
 	value, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
-	broker := source(r.Name, value)
+	broker := sourceOfMove(r.Name, value)
 	if !goals.Draining(before, broker) {
 		return nil
 	}
 	for key, value := range before.Configs(r.ResourceType, r.ResourceName) {
-		if key != r.Name && source(key, value) == broker {
+		if key != r.Name && sourceOfMove(key, value) == broker {
 			return nil
 		}
 	}
 	empty := !slices.ContainsFunc(later, func(r records.Record) bool { // this spares most scans
 		c, ok := r.(*records.Config)
-		return ok && c.Value != nil && source(c.Name, *c.Value) == broker
+		return ok && c.Value != nil && sourceOfMove(c.Name, *c.Value) == broker
 	})
 	before.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
 		empty = empty && !p.HasReplica(broker)
@@ -137,21 +137,21 @@ func drained(before *image.Image, r *records.Config, later []records.Record) *Ev
 	return goalEvent(GoalReached, query.Goal{Kind: query.GoalDrain, Broker: &broker})
 }
 
-// goal names the goal of an event.
-func (e *Event) goal() string {
+// nameGoal names the goal of an event.
+func (e *Event) nameGoal() string {
 	switch {
 	case e.Broker != nil:
-		return "The goal to " + word(e.Name) + " broker " + e.broker()
+		return "The goal to " + quoteIfUnusual(e.Name) + " broker " + e.brokerText()
 	case e.Topic != "":
-		return "The goal of a replication factor of " + word(e.after("replicas")) + " for topic " + word(e.Topic)
+		return "The goal of a replication factor of " + quoteIfUnusual(e.valueAfter("replicas")) + " for topic " + quoteIfUnusual(e.Topic)
 	}
-	return "The goal to " + word(e.Name) + " the cluster"
+	return "The goal to " + quoteIfUnusual(e.Name) + " the cluster"
 }
 
 // byPolicy names the policy that has set a goal, after a space.
 func (e *Event) byPolicy() string {
-	if name := e.after("policy"); name != "" {
-		return " by the policy " + word(name)
+	if name := e.valueAfter("policy"); name != "" {
+		return " by the policy " + quoteIfUnusual(name)
 	}
 	return ""
 }

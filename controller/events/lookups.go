@@ -36,7 +36,7 @@ func LastChanges(
 		if e.Type == TopicCreated || e.Type == PartitionsAdded {
 			first := 0
 			if e.Type == PartitionsAdded {
-				first, _ = strconv.Atoi(e.before("partitions"))
+				first, _ = strconv.Atoi(e.valueBefore("partitions"))
 			}
 			for i := range e.Count {
 				found(int32(first+i), e)
@@ -44,7 +44,7 @@ func LastChanges(
 		}
 		for _, p := range e.Partitions {
 			if counts == nil || counts(p) {
-				found(p.ID, e.only(p))
+				found(p.ID, e.narrowedTo(p))
 			}
 		}
 	})
@@ -55,7 +55,7 @@ func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID
 	q := Query{ByTopic: true, Types: []Type{ReassignmentStarted}}
 	return lookUp(ctx, h, q, partitions, func(e Event, found func(PartitionID, Event)) {
 		for _, p := range e.Partitions {
-			found(PartitionID{e.Topic, p.ID}, e.only(p))
+			found(PartitionID{e.Topic, p.ID}, e.narrowedTo(p))
 		}
 	})
 }
@@ -78,8 +78,8 @@ func UncleanElections(ctx context.Context, h History, since time.Time) ([]Event,
 	return slices.DeleteFunc(page.Events, func(e Event) bool { return e.Type == Gap }), err
 }
 
-// only returns the event as if it had changed one partition.
-func (e Event) only(p Partition) Event {
+// narrowedTo returns the event as if it had changed one partition.
+func (e Event) narrowedTo(p Partition) Event {
 	e.Partitions, e.Count = []Partition{p}, 1
 	e.Shrank, e.Grew = 0, 0
 	e.Text = e.Sentence()

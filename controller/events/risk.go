@@ -28,7 +28,7 @@ func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broke
 		return ""
 	case len(p.ISR)+len(p.ELR) == 0 && slices.Equal(p.LastKnownELR, []int32{heir}):
 		return LastKnownLeader
-	case recovers, !hasAll(p, heir) && !completesReassignment(p, r):
+	case recovers, !hasAllRecords(p, heir) && !completesReassignment(p, r):
 		return OutOfSync
 	case !p.HasLeader() && r.Leader == heir && p.InISR(heir) && restarted(heir):
 		return UncleanShutdown // without ELR, the last member stays in the ISR whatever it has lost
@@ -36,8 +36,8 @@ func RiskOf(p *image.Partition, r *records.PartitionChange, restarted func(broke
 	return ""
 }
 
-// hasAll reports whether the controller relies on a replica to have every acknowledged record.
-func hasAll(p *image.Partition, broker int32) bool {
+// hasAllRecords reports whether the controller relies on a replica to have every acknowledged record.
+func hasAllRecords(p *image.Partition, broker int32) bool {
 	return p.InISR(broker) || slices.Contains(p.ELR, broker)
 }
 
@@ -61,7 +61,7 @@ func replacesDirectory(p *image.Partition, r *records.PartitionChange) bool {
 			continue
 		}
 
-		hasClaim := hasAll(p, id) || slices.Contains(p.LastKnownELR, id)
+		hasClaim := hasAllRecords(p, id) || slices.Contains(p.LastKnownELR, id)
 		if id == r.Leader || (r.Leader < 0 && hasClaim) {
 			return true
 		}

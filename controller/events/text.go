@@ -11,89 +11,89 @@ import (
 // Sentence returns the Text of an event. It is one line of printable characters, because it quotes
 // all unusual names and values.
 func (e *Event) Sentence() string {
-	subject := "Broker " + e.broker()
+	subject := "Broker " + e.brokerText()
 	switch e.Type {
 	case TopicCreated:
-		return fmt.Sprintf("Topic %s was created with %s%s.", word(e.Topic), count(e.Count, "partition"), e.values())
+		return fmt.Sprintf("Topic %s was created with %s%s.", quoteIfUnusual(e.Topic), counted(e.Count, "partition"), e.describeValues())
 	case TopicDeleted:
-		return fmt.Sprintf("Topic %s was deleted with its %s.", word(e.Topic), count(e.Count, "partition"))
+		return fmt.Sprintf("Topic %s was deleted with its %s.", quoteIfUnusual(e.Topic), counted(e.Count, "partition"))
 	case TopicConfigured:
-		return fmt.Sprintf("The configs of topic %s changed%s.", word(e.Topic), e.values())
+		return fmt.Sprintf("The configs of topic %s changed%s.", quoteIfUnusual(e.Topic), e.describeValues())
 	case PartitionsAdded:
 		return fmt.Sprintf("Topic %s grew from %s to %s partitions.",
-			word(e.Topic), e.before("partitions"), e.after("partitions"))
+			quoteIfUnusual(e.Topic), e.valueBefore("partitions"), e.valueAfter("partitions"))
 	case PartitionsChanged:
-		return cmp.Or(e.isrs(), e.partitions("Partition")+" changed") + e.because() + e.changes() + "."
+		return cmp.Or(e.describeISRChanges(), e.namePartitions("Partition")+" changed") + e.causeClause() + e.describeChanges() + "."
 	case PartitionsUnclean:
-		return "Records of " + e.partitions("partition") + " may be lost" + e.because() + e.changes() + "."
+		return "Records of " + e.namePartitions("partition") + " may be lost" + e.causeClause() + e.describeChanges() + "."
 	case ReassignmentStarted:
 		if e.Cause == ForGoal {
-			return "The balancer began to move " + e.partitions("partition") + e.changes() + "."
+			return "The balancer began to move " + e.namePartitions("partition") + e.describeChanges() + "."
 		}
-		return "A reassignment of " + e.partitions("partition") + " started" + e.changes() + "."
+		return "A reassignment of " + e.namePartitions("partition") + " started" + e.describeChanges() + "."
 	case ReassignmentEnded:
 		verb := " completed"
-		if (e.Cause == Reassignment || e.Cause == ForGoal) && len(e.Partitions) > 0 && e.Partitions[0].cancelled() {
+		if (e.Cause == Reassignment || e.Cause == ForGoal) && len(e.Partitions) > 0 && e.Partitions[0].cancelsReassignment() {
 			verb = " was cancelled"
 		} else if len(e.Partitions) == 0 {
 			verb = " ended"
 		}
-		return "The reassignment of " + e.partitions("partition") + verb + e.changes() + "."
+		return "The reassignment of " + e.namePartitions("partition") + verb + e.describeChanges() + "."
 	case BrokerRegistered:
-		if n := len(e.Values); e.after("previousShutdown") == "unclean" {
+		if n := len(e.Values); e.valueAfter("previousShutdown") == "unclean" {
 			others := Event{Values: e.Values[:n-1]}
-			return subject + " registered after an unclean shutdown" + others.values() + e.effect() + "."
+			return subject + " registered after an unclean shutdown" + others.describeValues() + e.describeEffect() + "."
 		}
-		return subject + " registered" + e.values() + e.effect() + "."
+		return subject + " registered" + e.describeValues() + e.describeEffect() + "."
 	case BrokerUnregistered:
-		return subject + " was unregistered" + e.effect() + "."
+		return subject + " was unregistered" + e.describeEffect() + "."
 	case BrokerFenced:
 		why := map[Cause]string{
 			SessionExpired: " because its heartbeats stopped", Crashed: " because it crashed", Shutdown: " to shut down",
 		}
-		return subject + " was fenced" + why[e.Cause] + e.effect() + "."
+		return subject + " was fenced" + why[e.Cause] + e.describeEffect() + "."
 	case BrokerUnfenced:
-		if e.after("crashed") == "false" {
+		if e.valueAfter("crashed") == "false" {
 			subject += " had not crashed after all, and"
 		}
-		return subject + " was unfenced" + e.effect() + "."
+		return subject + " was unfenced" + e.describeEffect() + "."
 	case BrokerStopping:
-		return subject + " began a controlled shutdown" + e.effect() + "."
+		return subject + " began a controlled shutdown" + e.describeEffect() + "."
 	case BrokerChanged:
 		if e.Cause == DirectoryFailed {
-			return subject + " lost a log directory" + e.effect() + "."
+			return subject + " lost a log directory" + e.describeEffect() + "."
 		}
-		return subject + " changed" + e.values() + e.effect() + "."
+		return subject + " changed" + e.describeValues() + e.describeEffect() + "."
 	case BrokerConfigured:
 		if e.Broker == nil {
-			return "The default configs of all brokers changed" + e.values() + "."
+			return "The default configs of all brokers changed" + e.describeValues() + "."
 		}
-		return "The configs of broker " + e.broker() + " changed" + e.values() + "."
+		return "The configs of broker " + e.brokerText() + " changed" + e.describeValues() + "."
 	case GoalSet, GoalUndone, GoalReached:
-		return e.goal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + e.byPolicy() + "."
+		return e.nameGoal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + e.byPolicy() + "."
 	case PolicyChanged:
-		if pattern := e.after("protect"); pattern != "" {
-			return word(pattern) + " was protected against deletion."
-		} else if pattern := e.before("protect"); pattern != "" {
-			return "The protection of " + word(pattern) + " was lifted."
+		if pattern := e.valueAfter("protect"); pattern != "" {
+			return quoteIfUnusual(pattern) + " was protected against deletion."
+		} else if pattern := e.valueBefore("protect"); pattern != "" {
+			return "The protection of " + quoteIfUnusual(pattern) + " was lifted."
 		}
 	case GoalEnded:
-		return e.goal() + " ended."
+		return e.nameGoal() + " ended."
 	case ACLCreated:
-		return "An ACL was created: " + e.acl(e.after) + "."
+		return "An ACL was created: " + e.describeACL(e.valueAfter) + "."
 	case ACLDeleted:
-		return "An ACL was deleted: " + e.acl(e.before) + "."
+		return "An ACL was deleted: " + e.describeACL(e.valueBefore) + "."
 	case Gap:
 		return fmt.Sprintf("This node lacks the events from offset %d to %s.",
 			e.Offset, e.ID[strings.IndexByte(e.ID, '-')+1:])
 	}
-	if sentence, ok := sentences[e.Type]; ok {
-		return strings.Replace(sentence, "NAME", word(e.Name), 1) + e.values() + "."
+	if sentence, ok := simpleSentences[e.Type]; ok {
+		return strings.Replace(sentence, "NAME", quoteIfUnusual(e.Name), 1) + e.describeValues() + "."
 	}
-	return word(string(e.Type)) + e.values() + "." // of a later release
+	return quoteIfUnusual(string(e.Type)) + e.describeValues() + "." // of a later release
 }
 
-var sentences = map[Type]string{
+var simpleSentences = map[Type]string{
 	ControllerRegistered:   "Controller NAME registered",
 	ControllerUnregistered: "Controller NAME was unregistered",
 	ControllerElected:      "Controller NAME became the active controller",
@@ -111,7 +111,7 @@ var sentences = map[Type]string{
 	MetricsConfigured:      "The client metrics subscription NAME changed",
 }
 
-var reasons = map[Cause]string{
+var causeClauses = map[Cause]string{
 	SessionExpired:  " because the heartbeats of broker ID stopped",
 	Crashed:         " because broker ID crashed",
 	Fenced:          " because broker ID was fenced",
@@ -132,66 +132,66 @@ var reasons = map[Cause]string{
 	DirectoryReplaced: " because a replica that may lead has a new log directory",
 }
 
-func (e *Event) because() string {
+func (e *Event) causeClause() string {
 	if e.Cause == LeaderRequest && e.Broker == nil {
 		return " at the request of their leaders"
 	}
-	return strings.Replace(reasons[e.Cause], "ID", e.broker(), 1)
+	return strings.Replace(causeClauses[e.Cause], "ID", e.brokerText(), 1)
 }
 
-// isrs says how leaders have changed their ISRs, if the event knows that.
-func (e *Event) isrs() string {
+// describeISRChanges says how leaders have changed their ISRs, if the event knows that.
+func (e *Event) describeISRChanges() string {
 	if e.Cause != LeaderRequest {
 		return ""
 	}
 	if len(e.Partitions) == 1 {
 		verbs := map[int]string{-1: " shrank", 0: " changed", 1: " grew"}
 		p := e.Partitions[0]
-		return "The ISR of " + e.partitions("partition") + verbs[cmp.Compare(len(p.After.ISR), len(p.Before.ISR))]
+		return "The ISR of " + e.namePartitions("partition") + verbs[cmp.Compare(len(p.After.ISR), len(p.Before.ISR))]
 	}
 	topic := ""
 	if e.Topic != "" {
-		topic = " of topic " + word(e.Topic)
+		topic = " of topic " + quoteIfUnusual(e.Topic)
 	}
 	switch {
 	case e.Shrank+e.Grew < e.Count:
 		return ""
 	case e.Shrank == 0:
-		return count(e.Grew, "ISR") + topic + " grew"
+		return counted(e.Grew, "ISR") + topic + " grew"
 	case e.Grew == 0:
-		return count(e.Shrank, "ISR") + topic + " shrank"
+		return counted(e.Shrank, "ISR") + topic + " shrank"
 	}
-	return count(e.Shrank, "ISR") + topic + " shrank and " + number(e.Grew) + " grew"
+	return counted(e.Shrank, "ISR") + topic + " shrank and " + groupDigits(e.Grew) + " grew"
 }
 
-func (e *Event) broker() string {
+func (e *Event) brokerText() string {
 	if e.Broker == nil {
 		return "?"
 	}
 	return strconv.Itoa(int(*e.Broker))
 }
 
-// partitions names the partitions of an event. noun precedes a single one.
-func (e *Event) partitions(noun string) string {
+// namePartitions names the partitions of an event. noun precedes a single one.
+func (e *Event) namePartitions(noun string) string {
 	switch {
 	case len(e.Partitions) == 1:
-		return fmt.Sprintf("%s %s-%d", noun, word(e.Topic), e.Partitions[0].ID)
+		return fmt.Sprintf("%s %s-%d", noun, quoteIfUnusual(e.Topic), e.Partitions[0].ID)
 	case e.Topic != "":
-		return count(e.Count, "partition") + " of topic " + word(e.Topic)
+		return counted(e.Count, "partition") + " of topic " + quoteIfUnusual(e.Topic)
 	}
-	return count(e.Count, "partition")
+	return counted(e.Count, "partition")
 }
 
-// changes describes a single partition in full, and several by their leaders.
-func (e *Event) changes() string {
+// describeChanges describes a single partition in full, and several by their leaders.
+func (e *Event) describeChanges() string {
 	if len(e.Partitions) != 1 {
-		return e.leaders(": ")
+		return e.describeLeaders(": ")
 	}
 	before, after := e.Partitions[0].Before, e.Partitions[0].After
 	var parts []string
 	add := func(name string, before, after []int32) {
 		if !slices.Equal(before, after) {
-			parts = append(parts, name+" "+ids(before)+" → "+ids(after))
+			parts = append(parts, name+" "+listBrokers(before)+" → "+listBrokers(after))
 		}
 	}
 	add("leader", []int32{before.Leader}, []int32{after.Leader})
@@ -199,68 +199,68 @@ func (e *Event) changes() string {
 	add("ISR", before.ISR, after.ISR)
 	add("ELR", before.ELR, after.ELR)
 	if e.Type == ReassignmentStarted && len(after.Removing) > 0 {
-		parts = append(parts, "removing "+ids(after.Removing))
+		parts = append(parts, "removing "+listBrokers(after.Removing))
 	}
-	return joined(": ", parts)
+	return listAfter(": ", parts)
 }
 
-// effect describes what the change of a broker did to partitions.
-func (e *Event) effect() string {
+// describeEffect describes what the change of a broker did to partitions.
+func (e *Event) describeEffect() string {
 	if e.Count == 0 {
 		return ""
 	}
-	return "; " + count(e.Count, "partition") + " changed" + e.leaders(", ")
+	return "; " + counted(e.Count, "partition") + " changed" + e.describeLeaders(", ")
 }
 
-func (e *Event) leaders(prefix string) string {
+func (e *Event) describeLeaders(prefix string) string {
 	var parts []string
 	if e.Leaders > 0 {
-		parts = append(parts, number(e.Leaders)+" got a new leader")
+		parts = append(parts, groupDigits(e.Leaders)+" got a new leader")
 	}
 	if e.Offline > 0 {
-		parts = append(parts, number(e.Offline)+" went offline")
+		parts = append(parts, groupDigits(e.Offline)+" went offline")
 	}
-	return joined(prefix, parts)
+	return listAfter(prefix, parts)
 }
 
-func (p Partition) cancelled() bool {
+func (p Partition) cancelsReassignment() bool {
 	kept := func(id int32) bool { return slices.Contains(p.After.Replicas, id) }
 	return slices.ContainsFunc(p.Before.Removing, kept) || len(p.Before.Adding) > 0 && !kept(p.Before.Adding[0])
 }
 
-// values lists the first values of an event.
-func (e *Event) values() string {
+// describeValues lists the first values of an event.
+func (e *Event) describeValues() string {
 	const most = 5
 	var parts []string
 	for _, v := range e.Values[:min(len(e.Values), most)] {
-		text := word(v.Name)
+		text := quoteIfUnusual(v.Name)
 		switch {
 		case v.Secret && v.After == nil:
 			text += " removed"
 		case v.Secret:
 			text += " set (not recorded)"
 		case v.Before == nil && v.After != nil:
-			text += " = " + word(*v.After)
+			text += " = " + quoteIfUnusual(*v.After)
 		case v.After == nil && v.Before != nil:
-			text += " removed (was " + word(*v.Before) + ")"
+			text += " removed (was " + quoteIfUnusual(*v.Before) + ")"
 		case v.After != nil:
-			text += " " + word(*v.Before) + " → " + word(*v.After)
+			text += " " + quoteIfUnusual(*v.Before) + " → " + quoteIfUnusual(*v.After)
 		}
 		parts = append(parts, text)
 	}
 	if len(e.Values) > most {
 		parts = append(parts, fmt.Sprintf("and %d more", len(e.Values)-most))
 	}
-	return joined(": ", parts)
+	return listAfter(": ", parts)
 }
 
-func (e *Event) acl(value func(string) string) string {
-	get := func(name string) string { return word(value(name)) }
+func (e *Event) describeACL(value func(string) string) string {
+	get := func(name string) string { return quoteIfUnusual(value(name)) }
 	return fmt.Sprintf("%s %s from %s to %s on %s %s (%s)", get("permission"), get("principal"), get("host"),
 		get("operation"), get("resourceType"), get("resourceName"), get("patternType"))
 }
 
-func (e *Event) before(name string) string {
+func (e *Event) valueBefore(name string) string {
 	for _, v := range e.Values {
 		if v.Name == name && v.Before != nil {
 			return *v.Before
@@ -269,7 +269,7 @@ func (e *Event) before(name string) string {
 	return ""
 }
 
-func (e *Event) after(name string) string {
+func (e *Event) valueAfter(name string) string {
 	for _, v := range e.Values {
 		if v.Name == name && v.After != nil {
 			return *v.After
@@ -278,9 +278,9 @@ func (e *Event) after(name string) string {
 	return ""
 }
 
-// word returns a text as it is if it looks like a name or a number, and otherwise its beginning in
+// quoteIfUnusual returns a text as it is if it looks like a name or a number, and otherwise its beginning in
 // quotes. So no text can pass for a part of the sentence.
-func word(text string) string {
+func quoteIfUnusual(text string) string {
 	const most = 250
 	unusual := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\\' }
 	switch {
@@ -292,14 +292,14 @@ func word(text string) string {
 	return text
 }
 
-func joined(prefix string, parts []string) string {
+func listAfter(prefix string, parts []string) string {
 	if len(parts) == 0 {
 		return ""
 	}
 	return prefix + strings.Join(parts, ", ")
 }
 
-func ids(brokers []int32) string {
+func listBrokers(brokers []int32) string {
 	if len(brokers) == 0 || brokers[0] < 0 {
 		return "none"
 	}
@@ -310,16 +310,16 @@ func ids(brokers []int32) string {
 	return strings.Join(parts, ",")
 }
 
-func count(n int, noun string) string {
+func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return number(n) + " " + noun
+	return groupDigits(n) + " " + noun
 }
 
-func number(n int) string {
+func groupDigits(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
 	}
-	return fmt.Sprintf("%s,%03d", number(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", groupDigits(n/1000), n%1000)
 }
