@@ -13,7 +13,7 @@ package access
 // Anonymous is the principal of a client without authentication.
 const Anonymous = "User:ANONYMOUS"
 
-// Caller is the sender of a request.
+// Caller is the sender of a request. A client may send it directly, or through a broker that forwards it.
 type Caller struct {
 	// Principal is the authenticated identity, such as "User:alice".
 	Principal string
@@ -27,8 +27,8 @@ type Caller struct {
 	// Forwarder is the IP address of the broker that forwarded the request. Port is then that of
 	// the broker. It is empty without a broker.
 	Forwarder string
-	// ForwarderPrincipal is the principal of that broker. Principal and Host are only its word. It
-	// is empty if the forwarder has proved to be a controller.
+	// ForwarderPrincipal is the principal of that broker. Principal and Host are then only what the
+	// broker claims. ForwarderPrincipal is empty if the forwarder has proved to be a controller.
 	ForwarderPrincipal string
 	// ClientID is the name that the client gives itself. It proves nothing.
 	ClientID string
@@ -39,9 +39,14 @@ type Caller struct {
 	Internal bool
 }
 
-// MayUseTokens reports whether the caller may send requests for delegation tokens (KIP-48). A token
-// does not give access to further tokens. A broker that forwards a request has already refused
-// clients without authentication.
+// MayUseTokens reports whether the caller may send requests for delegation tokens (KIP-48).
 func (c Caller) MayUseTokens() bool {
-	return !c.TokenAuthenticated && (c.Forwarder != "" || c.Principal != Anonymous)
+	// A token does not give access to further tokens.
+	if c.TokenAuthenticated {
+		return false
+	}
+
+	// A broker that forwards a request has already refused clients without authentication.
+	forwarded := c.Forwarder != ""
+	return forwarded || c.Principal != Anonymous
 }

@@ -1,5 +1,9 @@
 package access
 
+// This file decides whether a caller may do an operation on a resource, by the rules of Kafka's StandardAuthorizer.
+// Each ACL in the metadata allows or denies one operation, for a principal at a host, on the resources that match a
+// pattern. A pattern is a literal name, the literal "*" for all names, or a prefix.
+
 import (
 	"fmt"
 	"slices"
@@ -11,14 +15,22 @@ import (
 	"yakt/records"
 )
 
-// deny is a permission type of ACLs. The only other one allows.
-const deny = int8(kmsg.ACLPermissionTypeDeny)
+const (
+	// deny is the permission type of an ACL that forbids something. The only other type allows.
+	deny = int8(kmsg.ACLPermissionTypeDeny)
+	// wildcard stands for all resources as the literal name in an ACL, and for all addresses as its host.
+	wildcard = "*"
+	// anyPrincipal stands for all callers as the principal of an ACL.
+	anyPrincipal = "User:*"
+)
 
-// Authorizer decides by ACLs, as Kafka's StandardAuthorizer does. Nil allows everything. It never
+// Authorizer decides by ACLs, as Kafka's StandardAuthorizer does. A nil Authorizer allows everything. It never
 // changes, so any goroutine may use it.
 type Authorizer struct {
-	superUsers   map[string]bool
-	allowIfNoACL bool // allow.everyone.if.no.acl.found
+	// superUsers has the principals that no ACL restricts.
+	superUsers map[string]bool
+	// allowIfNoACL opens each resource without any ACL to all callers. It is allow.everyone.if.no.acl.found.
+	allowIfNoACL bool
 }
 
 // New returns an authorizer for the values of super.users and allow.everyone.if.no.acl.found. The
@@ -28,17 +40,24 @@ func New(superUsers, open string) (*Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Authorizer{superUsers: map[string]bool{}, allowIfNoACL: strings.EqualFold(strings.TrimSpace(open), "true")}
+
+	a := &Authorizer{
+		superUsers:   map[string]bool{},
+		allowIfNoACL: strings.EqualFold(strings.TrimSpace(open), "true"),
+	}
 	for _, user := range users {
 		a.superUsers[user] = true
 	}
 	return a, nil
 }
 
-// Principals returns the entries of a list with semicolons, such as "User:admin;User:root".
+// Principals returns the entries of a list with semicolons, such as "User:admin;User:root". It skips empty ones.
 func Principals(list string) (all []string, err error) {
+	// Java's String.trim removes the space and all ASCII characters before it.
+	isBlank := func(r rune) bool { return r <= ' ' }
+
 	for name := range strings.SplitSeq(list, ";") {
-		name = strings.TrimFunc(name, func(r rune) bool { return r <= ' ' }) // as Java does
+		name = strings.TrimFunc(name, isBlank)
 		if name == "" {
 			continue
 		}
@@ -50,90 +69,128 @@ func Principals(list string) (all []string, err error) {
 	return all, nil
 }
 
-// Trusts reports whether the caller may do everything, in spite of any ACL.
+// Trusts reports whether the caller may do everything, in spite of any ACL. That holds for controllers and super
+// users, and for everybody if there is no authorizer.
 func (a *Authorizer) Trusts(from Caller) bool {
 	return a == nil || from.Internal || a.superUsers[from.Principal]
 }
 
-// Allowed reports whether the caller may do this. An ACL that denies it wins over those that allow
-// it. If the resource has no ACL at all, allow.everyone.if.no.acl.found decides.
+// Allowed reports whether the caller may do an operation on a resource. An ACL that denies it wins over those that
+// allow it. If the resource has no ACL at all, allow.everyone.if.no.acl.found decides.
 func (a *Authorizer) Allowed(i *image.Image, from Caller, op Operation, on Resource) bool {
 	if a.Trusts(from) {
 		return true
 	}
+
 	host := NewHost(from.Host)
-	found, allowed := false, false
+	resourceHasACL := false
+	allowed := false
 	for acl := range i.MatchingACLs(int8(on.Type), on.Name) {
-		found = true
+		// Even an ACL for another caller ends the default for resources without ACLs.
+		resourceHasACL = true
+		if !concerns(acl, from.Principal, host) {
+			continue
+		}
+
+		// A denial implies no other denial: a caller that must not READ may still be allowed to DESCRIBE.
 		granted := Operation(acl.Operation)
-		switch {
-		case !concerns(acl, from.Principal, host):
-		case acl.PermissionType != deny:
+		if acl.PermissionType != deny {
 			allowed = allowed || granted.includes(op)
-		case granted == op || granted == All:
+		} else if granted.standsFor(op) {
 			return false
 		}
 	}
-	return allowed || !found && a.allowIfNoACL
+
+	if !resourceHasACL {
+		return a.allowIfNoACL
+	}
+	return allowed
 }
 
-// AllowedOnAny reports whether the caller may do this on at least one resource of the type. Unlike
+// AllowedOnAny reports whether the caller may do an operation on at least one resource of a type. Unlike
 // in Allowed, no operation includes another one.
 func (a *Authorizer) AllowedOnAny(i *image.Image, from Caller, op Operation, t ResourceType) bool {
-	const unnamed = "hardcode" // Kafka asks for this name to learn the default
-	if a.Allowed(i, from, op, Resource{t, unnamed}) {
+	// Kafka asks for a resource with this name to learn the default, which applies where no ACL names a resource.
+	const unnamed = "hardcode"
+	if a.Allowed(i, from, op, Resource{Type: t, Name: unnamed}) {
 		return true
 	}
+
 	host := NewHost(from.Host)
 	var allowing []*records.AccessControlEntry
-	type pattern struct {
-		patternType int8
-		name        string
-	}
-	denied := map[pattern]bool{}
+	denied := deniedPatterns{}
 	for acl := range i.ACLs() {
-		granted := Operation(acl.Operation)
-		switch {
-		case ResourceType(acl.ResourceType) != t || granted != op && granted != All:
-		case !concerns(acl, from.Principal, host):
-		case acl.PermissionType == deny:
+		relevant := ResourceType(acl.ResourceType) == t && Operation(acl.Operation).standsFor(op)
+		if !relevant || !concerns(acl, from.Principal, host) {
+			continue
+		}
+		if acl.PermissionType == deny {
 			denied[pattern{acl.PatternType, acl.ResourceName}] = true
-		default:
+		} else {
 			allowing = append(allowing, acl)
 		}
 	}
-	if denied[pattern{image.ACLLiteral, "*"}] {
-		return false
+
+	// One ACL that allows the operation is enough, unless a denial takes back all that it allows.
+	return slices.ContainsFunc(allowing, func(acl *records.AccessControlEntry) bool { return !denied.overrule(acl) })
+}
+
+// pattern is the part of an ACL that selects resources by their names.
+type pattern struct {
+	// patternType is image.ACLLiteral or image.ACLPrefixed.
+	patternType int8
+	name        string
+}
+
+// deniedPatterns has the patterns of the ACLs that deny a caller some operation.
+type deniedPatterns map[pattern]bool
+
+// overrule reports whether a denial covers all the resources that an allowing ACL covers.
+func (denied deniedPatterns) overrule(allowing *records.AccessControlEntry) bool {
+	if denied[pattern{image.ACLLiteral, wildcard}] {
+		return true
 	}
-	return slices.ContainsFunc(allowing, func(acl *records.AccessControlEntry) bool {
-		name := acl.ResourceName
-		if acl.PatternType == image.ACLLiteral && name == "*" {
-			return true
-		}
-		if acl.PatternType == image.ACLLiteral && denied[pattern{image.ACLLiteral, name}] {
+
+	name := allowing.ResourceName
+	if allowing.PatternType == image.ACLLiteral {
+		// Only the denial of all names, which is ruled out above, takes back the permission for all names.
+		if name == wildcard {
 			return false
 		}
-		for n := range len(name) + 1 {
-			if denied[pattern{image.ACLPrefixed, name[:n]}] {
-				return false
-			}
+		if denied[pattern{image.ACLLiteral, name}] {
+			return true
 		}
-		return true
-	})
-}
-
-// concerns reports whether an ACL is for this caller.
-func concerns(acl *records.AccessControlEntry, principal string, host Host) bool {
-	return (acl.Principal == principal || acl.Principal == "User:*") && host.Matches(acl.Host)
-}
-
-// includes reports whether an ACL that allows o also allows op.
-func (o Operation) includes(op Operation) bool {
-	switch op {
-	case Describe:
-		return o == Describe || o == All || o == Read || o == Write || o == Delete || o == Alter
-	case DescribeConfigs:
-		return o == DescribeConfigs || o == All || o == AlterConfigs
 	}
-	return o == op || o == All
+
+	// A denied prefix covers each name, and each longer prefix, that begins with it.
+	for length := range len(name) + 1 {
+		if denied[pattern{image.ACLPrefixed, name[:length]}] {
+			return true
+		}
+	}
+	return false
+}
+
+// concerns reports whether an ACL is for the caller with this principal and this address.
+func concerns(acl *records.AccessControlEntry, principal string, host Host) bool {
+	principalMatches := acl.Principal == principal || acl.Principal == anyPrincipal
+	return principalMatches && host.Matches(acl.Host)
+}
+
+// standsFor reports whether the operation of an ACL is exactly op, or ALL.
+func (o Operation) standsFor(op Operation) bool { return o == op || o == All }
+
+// includes reports whether an ACL that allows o also allows op. Whoever may use or change something may describe it.
+func (o Operation) includes(op Operation) bool {
+	if o.standsFor(op) {
+		return true
+	}
+
+	switch o {
+	case Read, Write, Delete, Alter:
+		return op == Describe
+	case AlterConfigs:
+		return op == DescribeConfigs
+	}
+	return false
 }

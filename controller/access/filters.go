@@ -1,5 +1,8 @@
 package access
 
+// This file has the filters with which DescribeAcls and DeleteAcls select ACLs (KIP-140). Unlike the Authorizer, a
+// filter compares the fields of an ACL as they are: "User:*" or the operation ALL only match themselves.
+
 import (
 	"fmt"
 	"iter"
@@ -11,7 +14,7 @@ import (
 	"yakt/records"
 )
 
-// Filter selects ACLs for DeleteAcls or DescribeAcls. Null and ANY match everything.
+// Filter selects ACLs for DeleteAcls or DescribeAcls. A field that is null or ANY matches everything.
 //
 // A host is compared as text. So the filter 10.0.0.1 does not select an ACL for 10.0.0.0/8.
 type Filter kmsg.DeleteACLsRequestFilter
@@ -25,6 +28,8 @@ func (o Operation) Valid() bool { return o >= All && o <= TwoPhaseCommit }
 // Problem returns a message about a number in the filter that Kafka does not have, or "".
 func (f *Filter) Problem() string {
 	const message = "There is no %s %d; use 1 for any."
+
+	// In each of Kafka's enumerations, ANY is the lowest number that a filter may use.
 	switch {
 	case f.ResourceType != kmsg.ACLResourceTypeAny && !ResourceType(f.ResourceType).Valid():
 		return fmt.Sprintf(message, "resource type", f.ResourceType)
@@ -50,32 +55,42 @@ func (f *Filter) Candidates(i *image.Image) iter.Seq[*records.AccessControlEntry
 
 // Matches reports whether the filter selects the ACL.
 func (f *Filter) Matches(acl *records.AccessControlEntry) bool {
-	equal := func(want *string, have string) bool { return want == nil || *want == have }
-	return f.matchesPattern(acl) && equal(f.Principal, acl.Principal) && equal(f.Host, acl.Host) &&
-		(f.Operation == kmsg.ACLOperationAny || int8(f.Operation) == acl.Operation) &&
-		(f.PermissionType == kmsg.ACLPermissionTypeAny || int8(f.PermissionType) == acl.PermissionType)
+	if !f.matchesResource(acl) {
+		return false
+	}
+	if !matchesText(f.Principal, acl.Principal) || !matchesText(f.Host, acl.Host) {
+		return false
+	}
+
+	operationMatches := f.Operation == kmsg.ACLOperationAny || int8(f.Operation) == acl.Operation
+	permissionMatches := f.PermissionType == kmsg.ACLPermissionTypeAny || int8(f.PermissionType) == acl.PermissionType
+	return operationMatches && permissionMatches
 }
 
-func (f *Filter) matchesPattern(acl *records.AccessControlEntry) bool {
+// matchesResource reports whether the filter selects the resource type, the pattern type and the name of an ACL.
+func (f *Filter) matchesResource(acl *records.AccessControlEntry) bool {
 	if f.ResourceType != kmsg.ACLResourceTypeAny && int8(f.ResourceType) != acl.ResourceType {
 		return false
 	}
+
 	switch f.ResourcePatternType {
 	case kmsg.ACLResourcePatternTypeAny:
-	case kmsg.ACLResourcePatternTypeMatch: // all ACLs that concern the resource
+		return matchesText(f.ResourceName, acl.ResourceName)
+	case kmsg.ACLResourcePatternTypeMatch:
+		// The filter names a resource, and asks for all ACLs that apply to it, including prefixes and the wildcard.
 		return f.ResourceName == nil || covers(acl, *f.ResourceName)
 	default:
-		if int8(f.ResourcePatternType) != acl.PatternType {
-			return false
-		}
+		return int8(f.ResourcePatternType) == acl.PatternType && matchesText(f.ResourceName, acl.ResourceName)
 	}
-	return f.ResourceName == nil || *f.ResourceName == acl.ResourceName
 }
+
+// matchesText reports whether a field of a filter is null, or equal to that of an ACL.
+func matchesText(wanted *string, actual string) bool { return wanted == nil || *wanted == actual }
 
 // covers reports whether the pattern of an ACL includes the resource with this name.
 func covers(acl *records.AccessControlEntry, name string) bool {
 	if acl.PatternType == image.ACLPrefixed {
 		return strings.HasPrefix(name, acl.ResourceName)
 	}
-	return acl.ResourceName == name || acl.ResourceName == "*"
+	return acl.ResourceName == name || acl.ResourceName == wildcard
 }

@@ -1,5 +1,8 @@
 package access
 
+// This file compares the address of a client with the host of an ACL. Apache's brokers apply the same ACLs, and
+// compare a single address as text. So addresses are written and read here as Java does that, and not as Go does.
+
 import (
 	"encoding/binary"
 	"net/netip"
@@ -10,8 +13,11 @@ import (
 // Host is the address of a client, in the form that the hosts of ACLs are compared with. Prepare it
 // once for all ACLs.
 type Host struct {
+	// text is the address as Java writes it.
 	text string
-	addr netip.Addr // invalid: the text is not an IP address, so no range contains it
+	// addr is the same address for a comparison with ranges. If the text is no IP address, addr is invalid, and no
+	// range contains it.
+	addr netip.Addr
 }
 
 // NewHost returns the host for the text of an IP address. It drops the zone of a link-local
@@ -21,6 +27,8 @@ func NewHost(address string) Host {
 	if err != nil {
 		return Host{text: address}
 	}
+
+	// Unmap turns an IPv4 address in IPv6 form, such as ::ffff:10.0.0.1, into plain IPv4.
 	addr = addr.Unmap().WithZone("")
 	return Host{text: javaText(addr), addr: addr}
 }
@@ -28,15 +36,16 @@ func NewHost(address string) Host {
 // String returns the address as Java writes it. ACLs contain this form: 0:0:0:0:0:0:0:1, not ::1.
 func (h Host) String() string { return h.text }
 
-// Matches reports whether the host of an ACL covers this address. It is "*", an equal text or a
-// range (KIP-1276).
+// Matches reports whether the host of an ACL covers this address. It does if it is "*", the same text, or a
+// range that contains the address (KIP-1276).
 func (h Host) Matches(aclHost string) bool {
-	if aclHost == "*" || aclHost == h.text {
+	if aclHost == wildcard || aclHost == h.text {
 		return true
 	}
 	if !IsRange(aclHost) {
 		return false
 	}
+
 	addresses, ok := ParseRange(aclHost)
 	return ok && addresses.Contains(h.addr)
 }
@@ -55,6 +64,7 @@ func ParseRange(aclHost string) (addresses netip.Prefix, ok bool) {
 	if err != nil {
 		return netip.Prefix{}, false
 	}
+
 	var addr netip.Addr
 	if strings.Contains(address, ":") {
 		addr, ok = parseIPv6(address)
@@ -64,46 +74,67 @@ func ParseRange(aclHost string) (addresses netip.Prefix, ok bool) {
 	if !ok {
 		return netip.Prefix{}, false
 	}
+
 	addresses, err = addr.Prefix(int(bits))
 	return addresses, err == nil
 }
 
+// parseIPv6 reads the IPv6 address of a range, with or without brackets. It refuses a zone, and an IPv4 address in
+// IPv6 form.
 func parseIPv6(text string) (netip.Addr, bool) {
-	if inner, found := strings.CutPrefix(text, "["); found {
-		text, found = strings.CutSuffix(inner, "]")
-		if !found {
+	if afterBracket, ok := strings.CutPrefix(text, "["); ok {
+		inner, closed := strings.CutSuffix(afterBracket, "]")
+		if !closed {
 			return netip.Addr{}, false
 		}
+		text = inner
 	}
+
 	addr, err := netip.ParseAddr(text)
-	return addr, err == nil && addr.Is6() && !addr.Is4In6() && addr.Zone() == ""
+	if err != nil {
+		return addr, false
+	}
+	return addr, addr.Is6() && !addr.Is4In6() && addr.Zone() == ""
 }
 
+// parseIPv4 reads four decimal numbers with dots between them. Unlike netip, it accepts leading zeros, as in 010.0.0.1.
 func parseIPv4(text string) (netip.Addr, bool) {
+	const maxDigits = 3
+
 	var octets [4]byte
 	for i := range octets {
-		field, rest, more := strings.Cut(text, ".")
-		n, err := strconv.ParseUint(field, 10, 8)
-		if err != nil || len(field) > 3 || more != (i < len(octets)-1) {
+		// A dot follows each number but the last.
+		digits, rest, hasDot := strings.Cut(text, ".")
+		needsDot := i < len(octets)-1
+		if hasDot != needsDot || len(digits) > maxDigits {
 			return netip.Addr{}, false
 		}
-		octets[i], text = byte(n), rest
+
+		octet, err := strconv.ParseUint(digits, 10, 8)
+		if err != nil {
+			return netip.Addr{}, false
+		}
+		octets[i] = byte(octet)
+		text = rest
 	}
 	return netip.AddrFrom4(octets), true
 }
 
-// javaText returns an address as InetAddress.getHostAddress does. It shortens no zeros.
+// javaText returns an address as Java's InetAddress.getHostAddress does. That writes all eight groups of an IPv6
+// address, where Go would shorten a run of zeros to "::".
 func javaText(addr netip.Addr) string {
 	if addr.Is4() {
 		return addr.String()
 	}
+
 	bytes := addr.As16()
 	text := make([]byte, 0, len("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"))
 	for i := 0; i < len(bytes); i += 2 {
 		if i > 0 {
 			text = append(text, ':')
 		}
-		text = strconv.AppendUint(text, uint64(binary.BigEndian.Uint16(bytes[i:])), 16)
+		group := binary.BigEndian.Uint16(bytes[i:])
+		text = strconv.AppendUint(text, uint64(group), 16)
 	}
 	return string(text)
 }

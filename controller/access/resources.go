@@ -1,5 +1,8 @@
 package access
 
+// This file has what a permission is about: an operation on a resource. The numbers are those of Kafka's AclOperation
+// and ResourceType, which requests and metadata records contain. They begin at 2, because 0 is UNKNOWN and 1 is ANY.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -9,7 +12,8 @@ import (
 // Operation is an operation on a resource, with its number in Kafka's ACLs.
 type Operation int8
 
-// The operations.
+// The operations. In an ACL, All stands for each of the others. ClusterAction protects the requests between brokers
+// and controllers.
 const (
 	All             Operation = 2
 	Read            Operation = 3
@@ -18,7 +22,7 @@ const (
 	Delete          Operation = 6
 	Alter           Operation = 7
 	Describe        Operation = 8
-	ClusterAction   Operation = 9 // requests between brokers and controllers
+	ClusterAction   Operation = 9
 	DescribeConfigs Operation = 10
 	AlterConfigs    Operation = 11
 	IdempotentWrite Operation = 12
@@ -27,11 +31,22 @@ const (
 	TwoPhaseCommit  Operation = 15
 )
 
+// operationNames has Kafka's name of each operation, by its number.
 var operationNames = [...]string{
-	All: "ALL", Read: "READ", Write: "WRITE", Create: "CREATE", Delete: "DELETE", Alter: "ALTER", Describe: "DESCRIBE",
-	ClusterAction: "CLUSTER_ACTION", DescribeConfigs: "DESCRIBE_CONFIGS", AlterConfigs: "ALTER_CONFIGS",
-	IdempotentWrite: "IDEMPOTENT_WRITE", CreateTokens: "CREATE_TOKENS", DescribeTokens: "DESCRIBE_TOKENS",
-	TwoPhaseCommit: "TWO_PHASE_COMMIT",
+	All:             "ALL",
+	Read:            "READ",
+	Write:           "WRITE",
+	Create:          "CREATE",
+	Delete:          "DELETE",
+	Alter:           "ALTER",
+	Describe:        "DESCRIBE",
+	ClusterAction:   "CLUSTER_ACTION",
+	DescribeConfigs: "DESCRIBE_CONFIGS",
+	AlterConfigs:    "ALTER_CONFIGS",
+	IdempotentWrite: "IDEMPOTENT_WRITE",
+	CreateTokens:    "CREATE_TOKENS",
+	DescribeTokens:  "DESCRIBE_TOKENS",
+	TwoPhaseCommit:  "TWO_PHASE_COMMIT",
 }
 
 // String returns Kafka's name of the operation, such as ALTER_CONFIGS.
@@ -50,11 +65,13 @@ const (
 	UserType            ResourceType = 7
 )
 
-// resourceTypes has the name of each type, the error of a request without a permission, and the
-// operations that responses can list (KIP-430).
+// resourceTypes describes each type of resources, by its number.
 var resourceTypes = [...]struct {
-	name       string
-	denied     *kerr.Error
+	// name is Kafka's name of the type.
+	name string
+	// denied is the error for a request that lacks a permission on such a resource.
+	denied *kerr.Error
+	// operations has those that a response can list as the caller's authorized operations (KIP-430).
 	operations []Operation
 }{
 	TopicType: {"TOPIC", kerr.TopicAuthorizationFailed, []Operation{
@@ -82,7 +99,7 @@ type Resource struct {
 }
 
 // Cluster is the only resource of its type.
-var Cluster = Resource{ClusterType, "kafka-cluster"}
+var Cluster = Resource{Type: ClusterType, Name: "kafka-cluster"}
 
 // Topic returns the resource of a topic.
 func Topic(name string) Resource { return Resource{TopicType, name} }
@@ -96,8 +113,8 @@ func User(principal string) Resource { return Resource{UserType, principal} }
 // DelegationToken returns the resource of one delegation token.
 func DelegationToken(id string) Resource { return Resource{DelegationTokenType, id} }
 
-// ConfigsOf returns the resource that protects the configs of a resource. Its type is one of
-// [image.ConfigTopic] and its neighbours. All but topics and groups belong to the cluster.
+// ConfigsOf returns the resource that protects the configs of something. kind is a type of configs, such as
+// [image.ConfigTopic]. The configs of all but topics and groups belong to the cluster.
 func ConfigsOf(kind int8, name string) Resource {
 	switch kind {
 	case image.ConfigTopic:
