@@ -1,5 +1,8 @@
 package events
 
+// This file keeps the definition of a deleted topic in the event of its deletion: the replication factor and the
+// configs. After a deletion by mistake, `yakt events --recreate` prints the command that creates the topic again.
+
 import (
 	"strconv"
 	"strings"
@@ -9,38 +12,60 @@ import (
 	"yakt/controller/query"
 )
 
-// replicationFactorName is the first value of a TopicDeleted. The others are the topic's configs.
+// replicationFactorName is the name of the first value of a TopicDeleted. The other values are the topic's configs.
 const replicationFactorName = "replicationFactor"
 
-// Definition returns the values of the event that deletes a topic.
+// Definition returns the values of the event that deletes a topic. The image must still have the topic.
 func Definition(img *image.Image, t *image.Topic) []Value {
-	first, _ := t.Partition(0)
-	move, _ := goals.MoveOf(img, goals.Partition{Topic: t.ID})
-	values := []Value{{Name: replicationFactorName, Before: new(strconv.Itoa(len(move.Target(&first))))}}
+	factor := strconv.Itoa(replicationFactor(img, t))
+	values := []Value{{Name: replicationFactorName, Before: &factor}}
+
 	for name, value := range img.Configs(image.ConfigTopic, t.Name) {
+		// The lists of throttled replicas name replicas that are gone with the topic.
+		if strings.HasSuffix(name, ".replication.throttled.replicas") {
+			continue
+		}
+
+		// PublicConfig only changes an empty value if it hides the config. The history must not record such a value.
 		secret := query.PublicConfig(image.ConfigTopic, name, "") != ""
 		if secret {
 			value = ""
 		}
-		if !strings.HasSuffix(name, ".replication.throttled.replicas") { // they name replicas that are gone
-			values = append(values, Value{Name: name, Before: &value, Secret: secret})
-		}
+		values = append(values, Value{Name: name, Before: &value, Secret: secret})
 	}
 	return values
+}
+
+// replicationFactor returns the number of replicas of a topic's first partition. While that partition moves, it has
+// both old and new replicas, so only those count that it will have afterwards.
+func replicationFactor(img *image.Image, t *image.Topic) int {
+	first, _ := t.Partition(0)
+	move, _ := goals.MoveOf(img, goals.Partition{Topic: t.ID})
+	return len(move.Target(&first))
 }
 
 // Recreation returns the command that creates a deleted topic again, without its records. It returns "" if the
 // event lacks the definition: it is from an earlier release, or the caller may not describe the topic's configs.
 func (e *Event) Recreation() string {
-	if e.Type != TopicDeleted || e.valueBefore(replicationFactorName) == "" {
+	if e.Type != TopicDeleted {
 		return ""
 	}
+	factor := e.valueBefore(replicationFactorName)
+	if factor == "" {
+		return ""
+	}
+
+	// Somebody will paste the command into a shell, so each text of the event is quoted.
 	words := []string{
-		"kafka-topics.sh --bootstrap-server BROKER --create", query.ShellWord("--topic=" + e.Topic),
-		"--partitions", strconv.Itoa(e.Count), "--replication-factor", query.ShellWord(e.valueBefore(replicationFactorName)),
+		"kafka-topics.sh --bootstrap-server BROKER --create",
+		query.ShellWord("--topic=" + e.Topic),
+		"--partitions", strconv.Itoa(e.Count),
+		"--replication-factor", query.ShellWord(factor),
 	}
 	for _, v := range e.Values {
-		if v.Name != replicationFactorName && !v.Secret && v.Before != nil {
+		isConfig := v.Name != replicationFactorName
+		isRecorded := !v.Secret && v.Before != nil
+		if isConfig && isRecorded {
 			words = append(words, "--config", query.ShellWord(v.Name+"="+*v.Before))
 		}
 	}

@@ -1,12 +1,12 @@
 // Package events describes the history of a cluster: what has changed, when, and at whose request.
 //
-//	events.go   Event and its types
-//	text.go     the sentence of an event
-//	query.go    History, with its queries and pages, and the filters that users write
-//	lookups.go  the last change of a partition or a broker
-//	goals.go    the events of the balancer and of policies
+//	events.go      Event and its types
+//	text.go        the sentence of an event
+//	query.go       History, with its queries and pages, and the filters that users write
+//	lookups.go     the last change of a partition or a broker
+//	goals.go       the events of the balancer and of policies
 //	definition.go  what is left of a deleted topic
-//	risk.go     which changes may lose records
+//	risk.go        which changes may lose records
 //
 // Events derive from the committed log alone, so all nodes have the same ones under the same ids.
 // The package has no state. A node keeps its events with cmd/internal/history.
@@ -22,37 +22,50 @@ import (
 // Event is one change of the metadata. Names, values, principals and client ids are text that
 // users have chosen, so escape them for display.
 type Event struct {
-	ID     string    `json:"id"`     // see Position
-	Time   time.Time `json:"time"`   // by the clock of the active controller, in UTC
-	Offset int64     `json:"offset"` // in the metadata log
-	Type   Type      `json:"type"`
-	Text   string    `json:"text"` // one sentence, without the author
+	// ID is the event's Position as text. It is the same on all nodes.
+	ID string `json:"id"`
+	// Time is when the change was made, by the clock of the active controller and in UTC.
+	Time time.Time `json:"time"`
+	// Offset is the place of the change in the metadata log.
+	Offset int64 `json:"offset"`
+	Type   Type  `json:"type"`
+	// Text describes the change in one sentence, without its author.
+	Text string `json:"text"`
 
-	Topic  string `json:"topic,omitempty"`
-	Broker *int32 `json:"broker,omitempty"` // that has changed, or has caused a change of partitions
-	Name   string `json:"name,omitempty"`   // of any other object, such as a user or a feature
-	Cause  Cause  `json:"cause,omitempty"`
+	// Topic is the topic that has changed, if the event is about a single one.
+	Topic string `json:"topic,omitempty"`
+	// Broker is the broker that has changed, or that has caused a change of partitions.
+	Broker *int32 `json:"broker,omitempty"`
+	// Name is the name of any other object that has changed, such as a user or a feature.
+	Name  string `json:"name,omitempty"`
+	Cause Cause  `json:"cause,omitempty"`
 
-	Count   int `json:"count,omitempty"`   // partitions that were created, deleted or changed
-	Leaders int `json:"leaders,omitempty"` // those of them that have got a new leader
-	Offline int `json:"offline,omitempty"` // those of them that have lost their leader
-	// With the cause LeaderRequest: those of them whose ISR has lost a member, or gained one.
+	// Count is the number of partitions that were created, deleted or changed.
+	Count int `json:"count,omitempty"`
+	// Leaders counts those of the partitions that have got a new leader.
+	Leaders int `json:"leaders,omitempty"`
+	// Offline counts those of the partitions that have lost their leader.
+	Offline int `json:"offline,omitempty"`
+	// Shrank counts the partitions whose ISR has lost a member. It is only set with the cause LeaderRequest.
 	Shrank int `json:"shrank,omitempty"`
-	Grew   int `json:"grew,omitempty"`
-	// Brokers have gained or lost a role in these partitions.
+	// Grew counts the partitions whose ISR has gained a member. It is only set with the cause LeaderRequest.
+	Grew int `json:"grew,omitempty"`
+	// Brokers has the brokers that have gained or lost a role in the partitions.
 	Brokers []int32 `json:"brokers,omitempty"`
 
-	Values     []Value     `json:"values,omitempty"`
-	Partitions []Partition `json:"partitions,omitempty"` // of Topic; at most 100
+	// Values has the configs, quotas or other properties that the event is about.
+	Values []Value `json:"values,omitempty"`
+	// Partitions has the changed partitions of Topic in detail, at most 100 of them.
+	Partitions []Partition `json:"partitions,omitempty"`
 
 	// Request names the request, such as DeleteTopics, or the controller's own work.
 	Request string `json:"request,omitempty"`
-	// The author is absent from the controller's own work, and for callers without the permission
-	// DESCRIBE on the cluster.
+	// Principal, ClientID and Address name the author of the request. They are absent from the controller's own
+	// work, and for callers without the permission DESCRIBE on the cluster.
 	Principal string `json:"principal,omitempty"`
 	ClientID  string `json:"clientId,omitempty"`
 	Address   string `json:"address,omitempty"`
-	// ForwardedBy has sent the request in the author's name, as a broker does.
+	// ForwardedBy names whoever has sent the request in the author's name, as a broker does.
 	ForwardedBy string `json:"forwardedBy,omitempty"`
 }
 
@@ -61,7 +74,8 @@ type Value struct {
 	Name   string  `json:"name"`
 	Before *string `json:"before,omitempty"`
 	After  *string `json:"after,omitempty"`
-	Secret bool    `json:"secret,omitempty"` // Before and After are empty if they are set
+	// Secret says that the value is not recorded. Before and After then point to an empty text where it is set.
+	Secret bool `json:"secret,omitempty"`
 }
 
 // Partition is one partition before and after an event.
@@ -73,10 +87,14 @@ type Partition struct {
 
 // PartitionState has the roles of a partition's brokers.
 type PartitionState struct {
-	Leader   int32   `json:"leader"` // -1: none
+	// Leader is -1 if the partition has no leader.
+	Leader   int32   `json:"leader"`
 	Replicas []int32 `json:"replicas"`
-	ISR      []int32 `json:"isr"`
-	ELR      []int32 `json:"elr,omitempty"`
+	// ISR has the replicas that are in sync with the leader.
+	ISR []int32 `json:"isr"`
+	// ELR has the replicas that have left the ISR, but still have all acknowledged records (KIP-966).
+	ELR []int32 `json:"elr,omitempty"`
+	// Adding and Removing have the replicas that a running reassignment adds and removes (KIP-455).
 	Adding   []int32 `json:"adding,omitempty"`
 	Removing []int32 `json:"removing,omitempty"`
 }
@@ -90,9 +108,10 @@ const (
 	TopicDeleted    Type = "topic.deleted"
 	TopicConfigured Type = "topic.configured"
 
-	PartitionsAdded     Type = "partitions.added"
-	PartitionsChanged   Type = "partitions.changed"
-	PartitionsUnclean   Type = "partitions.unclean" // a change that may lose records, see RiskOf
+	PartitionsAdded   Type = "partitions.added"
+	PartitionsChanged Type = "partitions.changed"
+	// PartitionsUnclean is a change that may lose records, as RiskOf decides.
+	PartitionsUnclean   Type = "partitions.unclean"
 	ReassignmentStarted Type = "reassignment.started"
 	ReassignmentEnded   Type = "reassignment.ended"
 
@@ -102,25 +121,29 @@ const (
 	BrokerUnfenced     Type = "broker.unfenced"
 	BrokerStopping     Type = "broker.stopping"
 	BrokerChanged      Type = "broker.changed"
-	BrokerConfigured   Type = "broker.configured" // without a broker: the defaults of all
+	// BrokerConfigured is about the default configs of all brokers if the event has no Broker.
+	BrokerConfigured Type = "broker.configured"
 
 	ControllerRegistered   Type = "controller.registered"
 	ControllerUnregistered Type = "controller.unregistered"
 	ControllerElected      Type = "controller.elected"
 	VotersChanged          Type = "voters.changed"
-	ClusterContinued       Type = "cluster.continued" // after a migration, a restore or a recovery
-	FeatureChanged         Type = "feature.changed"
+	// ClusterContinued follows a migration, a restore or a recovery.
+	ClusterContinued Type = "cluster.continued"
+	FeatureChanged   Type = "feature.changed"
 
-	// The first four have the kind of the balancer's goal as their Name.
+	// GoalSet, GoalUndone, GoalReached and GoalEnded have the kind of the balancer's goal as their Name.
 	GoalSet     Type = "goal.set"
 	GoalUndone  Type = "goal.undone"
 	GoalReached Type = "goal.reached"
-	GoalEnded   Type = "goal.ended" // without an operator, as when its broker was unregistered
+	// GoalEnded says that a goal has ended without an operator, as when its broker was unregistered.
+	GoalEnded   Type = "goal.ended"
 	GoalPaused  Type = "goal.paused"
 	GoalResumed Type = "goal.resumed"
 	GoalLimited Type = "goal.limited"
 
-	PolicyChanged Type = "policy.changed" // also the protection of topics, as the value "protect"
+	// PolicyChanged also covers the protection of topics, as a value with the name "protect".
+	PolicyChanged Type = "policy.changed"
 
 	ACLCreated        Type = "acl.created"
 	ACLDeleted        Type = "acl.deleted"
@@ -138,30 +161,50 @@ const (
 // Cause is the reason for a change of partitions, or for the fencing of a broker.
 type Cause string
 
-// The causes. Those of the first group come with a broker.
+// The causes that come with a broker, which Event.Broker names.
 const (
-	SessionExpired  Cause = "session-expired" // the broker sent no heartbeats, and was fenced
-	Crashed         Cause = "crashed"         // its connections ended and its listener refused, so it was fenced
-	Fenced          Cause = "fenced"          // at its own request or that of an operator
-	Shutdown        Cause = "shutdown"        // its controlled shutdown
-	Unfenced        Cause = "unfenced"
-	Registered      Cause = "registered" // a new process has taken the broker's id
-	Unregistered    Cause = "unregistered"
+	// SessionExpired says that the broker sent no heartbeats, and was fenced.
+	SessionExpired Cause = "session-expired"
+	// Crashed says that the broker's connections ended and its listener refused new ones, so it was fenced.
+	Crashed Cause = "crashed"
+	// Fenced says that the broker was fenced at its own request, or at that of an operator.
+	Fenced Cause = "fenced"
+	// Shutdown is the broker's controlled shutdown.
+	Shutdown Cause = "shutdown"
+	// Unfenced says that the broker was unfenced, and so may lead again.
+	Unfenced Cause = "unfenced"
+	// Registered says that a new process has taken the broker's id.
+	Registered Cause = "registered"
+	// Unregistered says that the broker was removed from the cluster.
+	Unregistered Cause = "unregistered"
+	// DirectoryFailed says that the broker has lost a log directory.
 	DirectoryFailed Cause = "directory-failed"
-	LeaderRequest   Cause = "leader-request" // the leader has changed the ISR
+	// LeaderRequest says that the broker, as the leader of the partitions, has changed their ISRs.
+	LeaderRequest Cause = "leader-request"
+)
 
-	Election     Cause = "election" // on request, or because a partition could get a leader again
-	Balancing    Cause = "balancing"
+// The causes that come without a broker.
+const (
+	// Election is an election on request, or because a partition could get a leader again.
+	Election Cause = "election"
+	// Balancing is an election that balances the leaders among the brokers.
+	Balancing Cause = "balancing"
+	// Reassignment is the reassignment of a partition.
 	Reassignment Cause = "reassignment"
-	ForGoal      Cause = "goal" // the work of the balancer
+	// ForGoal is the work of the balancer.
+	ForGoal Cause = "goal"
 )
 
 // The causes of PartitionsUnclean. They say why the next leader may lack records.
 const (
-	OutOfSync         Cause = "out-of-sync"        // it was neither in the ISR nor in the ELR
-	LastKnownLeader   Cause = "last-known-leader"  // it has left the ELR, as after an unclean shutdown
-	UncleanShutdown   Cause = "unclean-shutdown"   // it has stayed in the ISR, as its last member
-	DirectoryReplaced Cause = "directory-replaced" // its replica is in another log directory
+	// OutOfSync says that the next leader was neither in the ISR nor in the ELR.
+	OutOfSync Cause = "out-of-sync"
+	// LastKnownLeader says that the next leader has led before, but has left the ELR, as after an unclean shutdown.
+	LastKnownLeader Cause = "last-known-leader"
+	// UncleanShutdown says that the next leader has had an unclean shutdown, but stayed in the ISR as its last member.
+	UncleanShutdown Cause = "unclean-shutdown"
+	// DirectoryReplaced says that the next leader's replica is in another log directory than before.
+	DirectoryReplaced Cause = "directory-replaced"
 )
 
 // Position is a record of the metadata log. Offsets can repeat after a restore, but epochs do not.
@@ -177,11 +220,17 @@ func (p Position) String() string {
 
 // ParsePosition returns the position of an event's id.
 func ParsePosition(id string) (Position, error) {
-	first, second, _ := strings.Cut(id, "-")
-	epoch, epochErr := strconv.ParseUint(first, 10, 31)
-	offset, offsetErr := strconv.ParseUint(second, 10, 62)
+	// Neither number can be negative, and these widths make each fit its signed field.
+	const (
+		epochBits  = 31
+		offsetBits = 62
+	)
+
+	epochText, offsetText, _ := strings.Cut(id, "-")
+	epoch, epochErr := strconv.ParseUint(epochText, 10, epochBits)
+	offset, offsetErr := strconv.ParseUint(offsetText, 10, offsetBits)
 	if epochErr != nil || offsetErr != nil {
 		return Position{}, fmt.Errorf("%.40q is not the id of an event, such as 3-1207", id)
 	}
-	return Position{int32(epoch), int64(offset)}, nil
+	return Position{Epoch: int32(epoch), Offset: int64(offset)}, nil
 }

@@ -1,5 +1,10 @@
 package events
 
+// This file derives the events of the balancer and of policies. The balancer stores its goals, its limits, its running
+// moves and the policies as configs of a reserved broker id (see package goals). Each change of those is a Config
+// record, and a record without a value deletes its key. The history shows what such a record means, such as "the goal
+// was reached", and hides the ones that are only bookkeeping.
+
 import (
 	"slices"
 	"strconv"
@@ -11,147 +16,230 @@ import (
 	"yakt/records"
 )
 
-// The requests that write the balancer's state: an operator's, and the balancer's own work.
-const operatorRequest, balancerRequest = "ChangeGoals", "Balancer"
+// These are the values of Event.Request for a change of the balancer's state.
+const (
+	// operatorRequest is an operator's change of goals or policies.
+	operatorRequest = "ChangeGoals"
+	// balancerRequest is the balancer's own work.
+	balancerRequest = "Balancer"
+)
+
+const (
+	// keyPrefix begins the key of each config in the balancer's state.
+	keyPrefix = goals.Feature + "."
+	// confirmedKey is, after the prefix, the key that says that an operator has asked for the goals. A pause deletes it.
+	confirmedKey = "confirmed"
+	// protectName is the name of the value that has a pattern of protected topics, in a PolicyChanged.
+	protectName = "protect"
+)
+
+// limitNames has the limits that apply to all goals. It maps each key, without the prefix, to its name in requests.
+var limitNames = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
 
 // OfBalancer reports whether a config is the balancer's own business, and returns its event. Most
 // are bookkeeping, and have none. before is the image without the record; later has the records that
 // the same request has written after it.
 func OfBalancer(before *image.Image, r *records.Config, later []records.Record, request string) (_ *Event, own bool) {
-	goal, own := query.GoalOf(before, r)
-	key := strings.TrimPrefix(r.Name, goals.Feature+".")
-	switch {
-	case !own:
-		return nil, request == balancerRequest && r.Name == goals.ListConfig
-	case goal == nil:
-	case r.Value != nil:
-		return goalEvent(GoalSet, *goal), true
-	case request == operatorRequest:
-		return goalEvent(GoalUndone, *goal), true
-	case request == balancerRequest && goal.Broker == nil:
-		return goalEvent(GoalReached, *goal), true
-	default:
-		return goalEvent(GoalEnded, *goal), true
+	goal, isState := query.GoalOf(before, r)
+	if !isState {
+		// The balancer also writes an ordinary config of topics: the list of their throttled replicas.
+		isThrottle := request == balancerRequest && r.Name == goals.ListConfig
+		return nil, isThrottle
 	}
-	if v, ok := policyValue(before, r, request); ok {
-		return &Event{Type: PolicyChanged, Values: []Value{v}}, true
-	}
-	switch name, isLimit := limitNames[key]; {
-	case isLimit && r.Value != nil:
-		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}, true
-	case key == "confirmed" && r.Value != nil && goals.Read(before).Paused(before):
-		return &Event{Type: GoalResumed}, true
-	case key == "confirmed" && r.Value == nil && goalsRemain(before, later):
-		return &Event{Type: GoalPaused}, true
-	case r.Value == nil:
-		return drainReachedEvent(before, r, later), true
-	}
-	return nil, true
-}
 
-// policyValue returns the policy that a record changes, as people write it.
-func policyValue(before *image.Image, r *records.Config, request string) (v Value, ok bool) {
-	var text func(stored string) string
-	if p, ok := goals.PolicyOf(r.Name); ok {
-		v.Name, text = p.String(), func(stored string) string { return p.Text(p.Decode(stored)) }
-	} else if pattern, ok := goals.ProtectionOf(r.Name); ok {
-		v.Name, text = "protect", func(string) string { return pattern }
-	} else {
-		confirms := r.Name == goals.Feature+"."+goals.PolicyConfirmed && request == operatorRequest
-		paused := r.Value == nil
-		return Value{Name: "paused", After: new(strconv.FormatBool(paused))},
-			confirms && paused != goals.Read(before).PoliciesPaused(before)
+	if goal != nil {
+		return goalEvent(typeOfGoalChange(goal, r, request), *goal), true
 	}
-	if stored, had := before.Config(r.ResourceType, r.ResourceName, r.Name); had {
-		v.Before = new(text(stored))
+	if value, ok := policyValue(before, r, request); ok {
+		return &Event{Type: PolicyChanged, Values: []Value{value}}, true
 	}
 	if r.Value != nil {
-		v.After = new(text(*r.Value))
+		return eventOfSetKey(before, r), true
 	}
-	return v, true
+	return eventOfDeletedKey(before, r, later), true
 }
 
-// limitNames has the settings of all goals by their keys, under their names in requests.
-var limitNames = map[string]string{"rate": "rate", "fill": "diskLimit", "stalls": "acceptStalls"}
-
-func goalEvent(kind Type, g query.Goal) *Event {
-	e := &Event{Type: kind, Name: string(g.Kind), Broker: g.Broker, Topic: g.Topic}
-	if g.Replicas > 0 {
-		e.Values = []Value{{Name: "replicas", After: new(strconv.Itoa(g.Replicas))}}
+// typeOfGoalChange says what it means that a record stores or deletes a goal.
+func typeOfGoalChange(goal *query.Goal, r *records.Config, request string) Type {
+	switch {
+	case r.Value != nil:
+		return GoalSet
+	case request == operatorRequest:
+		return GoalUndone
+	case request == balancerRequest && goal.Broker == nil:
+		// The balancer deletes a rebalance, or a new replication factor, once it is reached.
+		return GoalReached
 	}
-	if g.Policy != "" {
-		e.Values = []Value{{Name: "policy", After: &g.Policy}}
+	return GoalEnded
+}
+
+// eventOfSetKey returns the event of a record that sets something other than a goal or a policy, or nil.
+func eventOfSetKey(before *image.Image, r *records.Config) *Event {
+	key := strings.TrimPrefix(r.Name, keyPrefix)
+	if name, ok := limitNames[key]; ok {
+		return &Event{Type: GoalLimited, Values: []Value{{Name: name, After: r.Value}}}
+	}
+
+	// A confirmation is only news if the goals were paused.
+	if key == confirmedKey && goals.Read(before).Paused(before) {
+		return &Event{Type: GoalResumed}
+	}
+	return nil
+}
+
+// eventOfDeletedKey returns the event of a record that deletes something other than a goal or a policy, or nil.
+func eventOfDeletedKey(before *image.Image, r *records.Config, later []records.Record) *Event {
+	// The end of the confirmation is no pause if no goal is left.
+	key := strings.TrimPrefix(r.Name, keyPrefix)
+	if key == confirmedKey && goalsRemain(before, later) {
+		return &Event{Type: GoalPaused}
+	}
+	return drainReachedEvent(before, r, later)
+}
+
+// policyValue returns the change of a policy that a record makes, as people write it. That includes the protection of
+// topics, and whether the policies are paused. It returns false for any other record.
+func policyValue(before *image.Image, r *records.Config, request string) (Value, bool) {
+	if policy, ok := goals.PolicyOf(r.Name); ok {
+		format := func(stored string) string { return policy.Text(policy.Decode(stored)) }
+		return changedValue(before, r, policy.String(), format), true
+	}
+
+	if pattern, ok := goals.ProtectionOf(r.Name); ok {
+		// The pattern is a part of the key, so the stored value says nothing.
+		format := func(string) string { return pattern }
+		return changedValue(before, r, protectName, format), true
+	}
+
+	// An operator pauses the policies by deleting their confirmation, and resumes them by storing it.
+	if r.Name != keyPrefix+goals.PolicyConfirmed || request != operatorRequest {
+		return Value{}, false
+	}
+	paused := r.Value == nil
+	wasPaused := goals.Read(before).PoliciesPaused(before)
+	return Value{Name: "paused", After: new(strconv.FormatBool(paused))}, paused != wasPaused
+}
+
+// changedValue returns a config before and after a record, under another name. format turns a stored value into text.
+func changedValue(before *image.Image, r *records.Config, name string, format func(stored string) string) Value {
+	value := Value{Name: name}
+	if stored, ok := before.Config(r.ResourceType, r.ResourceName, r.Name); ok {
+		value.Before = new(format(stored))
+	}
+	if r.Value != nil {
+		value.After = new(format(*r.Value))
+	}
+	return value
+}
+
+// goalEvent returns an event about a goal. Its value is the policy that has set the goal, or else the replication
+// factor that the goal asks for, if there is either.
+func goalEvent(eventType Type, goal query.Goal) *Event {
+	e := &Event{Type: eventType, Name: string(goal.Kind), Broker: goal.Broker, Topic: goal.Topic}
+	switch {
+	case goal.Policy != "":
+		e.Values = []Value{{Name: "policy", After: &goal.Policy}}
+	case goal.Replicas > 0:
+		e.Values = []Value{{Name: "replicas", After: new(strconv.Itoa(goal.Replicas))}}
 	}
 	return e
 }
 
-// goalsRemain reports whether any goal is stored after some records.
-func goalsRemain(img *image.Image, recs []records.Record) bool {
-	n := len(query.Goals(img))
-	for _, r := range recs {
-		if c, ok := r.(*records.Config); ok {
-			if g, _ := query.GoalOf(img, c); g != nil && c.Value != nil {
-				return true
-			} else if g != nil {
-				n--
-			}
+// goalsRemain reports whether any goal is stored once some later records have been applied to an image.
+func goalsRemain(img *image.Image, later []records.Record) bool {
+	remaining := len(query.Goals(img))
+	for _, record := range later {
+		config, ok := record.(*records.Config)
+		if !ok {
+			continue
 		}
+		goal, _ := query.GoalOf(img, config)
+		if goal == nil {
+			continue
+		}
+
+		if config.Value != nil {
+			return true
+		}
+		remaining--
 	}
-	return n > 0
+	return remaining > 0
 }
 
-// sourceOfMove returns the broker that a config moves a replica off, or none.
+// sourceOfMove returns the broker that a stored move takes a replica from. It returns goals.None if the config is no
+// move, or the move removes no replica.
 func sourceOfMove(key, value string) int32 {
-	var s goals.State
-	s.Decode(key, value)
-	for _, m := range s.Moves {
-		return m.Remove
+	var state goals.State
+	state.Decode(key, value)
+
+	// One config holds at most one move.
+	for _, move := range state.Moves {
+		return move.Remove
 	}
 	return goals.None
 }
 
-// drainReachedEvent returns the event of a drain, if a record ends the last move off its broker. The goal
-// itself stays, so no other record shows that it is reached.
+// drainReachedEvent returns the event that a drain is reached, if a record deletes the last move off its broker, and
+// otherwise nil. The goal itself stays stored, so no other record shows that it is reached.
 func drainReachedEvent(before *image.Image, r *records.Config, later []records.Record) *Event {
-	value, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
-	broker := sourceOfMove(r.Name, value)
+	deleted, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
+	broker := sourceOfMove(r.Name, deleted)
 	if !goals.Draining(before, broker) {
 		return nil
 	}
+
+	// Another move off the broker may be running, or begin with the same request. These two checks come first,
+	// because they spare most passes over all partitions.
 	for key, value := range before.Configs(r.ResourceType, r.ResourceName) {
 		if key != r.Name && sourceOfMove(key, value) == broker {
 			return nil
 		}
 	}
-	empty := !slices.ContainsFunc(later, func(r records.Record) bool { // this spares most scans
-		c, ok := r.(*records.Config)
-		return ok && c.Value != nil && sourceOfMove(c.Name, *c.Value) == broker
-	})
-	before.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
-		empty = empty && !p.HasReplica(broker)
-		return empty
-	})
-	if !empty {
+	if storesMoveOff(later, broker) {
+		return nil
+	}
+
+	if hasReplicas(before, broker) {
 		return nil
 	}
 	return goalEvent(GoalReached, query.Goal{Kind: query.GoalDrain, Broker: &broker})
 }
 
-// nameGoal names the goal of an event.
+// storesMoveOff reports whether one of some records stores a move that takes a replica from a broker.
+func storesMoveOff(recs []records.Record, broker int32) bool {
+	return slices.ContainsFunc(recs, func(record records.Record) bool {
+		config, ok := record.(*records.Config)
+		return ok && config.Value != nil && sourceOfMove(config.Name, *config.Value) == broker
+	})
+}
+
+// hasReplicas reports whether any partition has a replica on a broker.
+func hasReplicas(img *image.Image, broker int32) bool {
+	found := false
+	img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		found = p.HasReplica(broker)
+		return !found // The search ends with the first replica.
+	})
+	return found
+}
+
+// nameGoal names the goal of an event, as the subject of a sentence.
 func (e *Event) nameGoal() string {
 	switch {
 	case e.Broker != nil:
 		return "The goal to " + quoteIfUnusual(e.Name) + " broker " + e.brokerText()
 	case e.Topic != "":
-		return "The goal of a replication factor of " + quoteIfUnusual(e.valueAfter("replicas")) + " for topic " + quoteIfUnusual(e.Topic)
+		factor := quoteIfUnusual(e.valueAfter("replicas"))
+		return "The goal of a replication factor of " + factor + " for topic " + quoteIfUnusual(e.Topic)
 	}
 	return "The goal to " + quoteIfUnusual(e.Name) + " the cluster"
 }
 
-// byPolicy names the policy that has set a goal, after a space.
+// byPolicy names the policy that has set the goal of an event, after a space. For an operator's goal it returns "".
 func (e *Event) byPolicy() string {
-	if name := e.valueAfter("policy"); name != "" {
-		return " by the policy " + quoteIfUnusual(name)
+	policy := e.valueAfter("policy")
+	if policy == "" {
+		return ""
 	}
-	return ""
+	return " by the policy " + quoteIfUnusual(policy)
 }

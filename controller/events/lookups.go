@@ -1,5 +1,8 @@
 package events
 
+// This file answers questions such as "when did this partition last change?" by reading the history backwards. The
+// health checks use that to say since when, and why, something is wrong.
+
 import (
 	"context"
 	"math"
@@ -8,18 +11,27 @@ import (
 	"time"
 )
 
+// A lookup begins with a small page, since the event that it needs is often among the newest. Each further page is
+// larger by a factor, up to a limit.
+const (
+	firstPageSize = 4
+	pageGrowth    = 4
+	maxPageSize   = 1000
+)
+
 // PartitionID names a partition.
 type PartitionID struct {
 	Topic     string
 	Partition int32
 }
 
-// Found has the events that a lookup has found.
+// Found is the result of a lookup for some keys, such as partitions or brokers.
 type Found[K comparable] struct {
+	// Events has the newest event of each key for which the lookup has found one.
 	Events map[K]Event
-	// Since is the time back to which the history has no gap. A key without an event had none
-	// since then. Whole tells that this is the creation of the cluster.
+	// Since is the time back to which the history has no gap. A key without an event had none since then.
 	Since time.Time
+	// Whole says that Since is the creation of the cluster.
 	Whole bool
 }
 
@@ -32,30 +44,38 @@ func LastChanges(
 	q := Query{Topic: topic, Types: []Type{
 		TopicCreated, PartitionsAdded, PartitionsChanged, PartitionsUnclean, ReassignmentStarted, ReassignmentEnded,
 	}}
-	return lookUp(ctx, h, q, partitions, func(e Event, found func(int32, Event)) {
+	return lookUp(ctx, h, q, partitions, func(e Event, offer func(int32, Event)) {
+		// The event of a creation only counts its partitions, whose ids follow each other.
 		if e.Type == TopicCreated || e.Type == PartitionsAdded {
-			first := 0
-			if e.Type == PartitionsAdded {
-				first, _ = strconv.Atoi(e.valueBefore("partitions"))
-			}
+			first := e.firstCreatedPartition()
 			for i := range e.Count {
-				found(int32(first+i), e)
+				offer(int32(first+i), e)
 			}
 		}
+
 		for _, p := range e.Partitions {
 			if counts == nil || counts(p) {
-				found(p.ID, e.narrowedTo(p))
+				offer(p.ID, e.narrowedTo(p))
 			}
 		}
 	})
 }
 
+// firstCreatedPartition returns the id of the first partition that a TopicCreated or a PartitionsAdded has created.
+func (e *Event) firstCreatedPartition() int {
+	if e.Type != PartitionsAdded {
+		return 0
+	}
+	existing, _ := strconv.Atoi(e.valueBefore("partitions"))
+	return existing
+}
+
 // ReassignmentStarts returns the event with which the latest reassignment of each partition began.
 func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID) (Found[PartitionID], error) {
 	q := Query{ByTopic: true, Types: []Type{ReassignmentStarted}}
-	return lookUp(ctx, h, q, partitions, func(e Event, found func(PartitionID, Event)) {
+	return lookUp(ctx, h, q, partitions, func(e Event, offer func(PartitionID, Event)) {
 		for _, p := range e.Partitions {
-			found(PartitionID{e.Topic, p.ID}, e.narrowedTo(p))
+			offer(PartitionID{Topic: e.Topic, Partition: p.ID}, e.narrowedTo(p))
 		}
 	})
 }
@@ -63,72 +83,91 @@ func ReassignmentStarts(ctx context.Context, h History, partitions []PartitionID
 // LastFencings returns the event that last fenced each broker. A broker that has not been unfenced
 // since it registered has no such event, or an older one.
 func LastFencings(ctx context.Context, h History, brokers []int32) (Found[int32], error) {
-	return lookUp(ctx, h, Query{Types: []Type{BrokerFenced}}, brokers, func(e Event, found func(int32, Event)) {
-		found(*e.Broker, e)
+	q := Query{Types: []Type{BrokerFenced}}
+	return lookUp(ctx, h, q, brokers, func(e Event, offer func(int32, Event)) {
+		offer(*e.Broker, e)
 	})
 }
 
 // UncleanElections returns the PartitionsUnclean events since a time, the oldest first. Of more than
 // 1,000, it returns the newest. An event without a Topic stands for partitions of many topics.
 func UncleanElections(ctx context.Context, h History, since time.Time) ([]Event, error) {
+	// With Since alone, the page would have the oldest events. Before makes it have the newest.
 	end := Position{Offset: math.MaxInt64}
-	page, err := h.Read(ctx, Query{
-		Types: []Type{PartitionsUnclean}, Since: since, Before: &end, Limit: 1000, Hurry: true,
-	})
-	return slices.DeleteFunc(page.Events, func(e Event) bool { return e.Type == Gap }), err
+	q := Query{Types: []Type{PartitionsUnclean}, Since: since, Before: &end, Limit: maxPageSize, Hurry: true}
+	page, err := h.Read(ctx, q)
+
+	// A gap passes all filters, but is no election.
+	elections := slices.DeleteFunc(page.Events, func(e Event) bool { return e.Type == Gap })
+	return elections, err
 }
 
-// narrowedTo returns the event as if it had changed one partition.
+// narrowedTo returns a copy of the event, as if it had changed only one partition.
 func (e Event) narrowedTo(p Partition) Event {
-	e.Partitions, e.Count = []Partition{p}, 1
-	e.Shrank, e.Grew = 0, 0
+	e.Partitions = []Partition{p}
+	e.Count = 1
+	e.Shrank = 0
+	e.Grew = 0
 	e.Text = e.Sentence()
 	return e
 }
 
-// lookUp reads the history backwards until each key has an event. It stops at a gap, which may hide
-// newer events than those before it, and where events of its types have been dropped.
+// lookUp reads the events of a query from the newest to the oldest, until each key has an event. It calls visit with
+// each event, and visit calls offer for each key that the event is about. A key keeps the first event that is offered.
+//
+// The lookup stops where events may be missing. Otherwise it could return an older event in place of the newest.
 func lookUp[K comparable](
-	ctx context.Context, h History, q Query, keys []K, visit func(Event, func(K, Event)),
+	ctx context.Context, h History, q Query, keys []K, visit func(e Event, offer func(K, Event)),
 ) (Found[K], error) {
 	result := Found[K]{Events: map[K]Event{}}
 	missing := map[K]bool{}
-	for _, k := range keys {
-		missing[k] = true
+	for _, key := range keys {
+		missing[key] = true
 	}
-	found := func(k K, e Event) {
-		if missing[k] {
-			delete(missing, k)
-			result.Events[k] = e
+	offer := func(key K, e Event) {
+		if missing[key] {
+			delete(missing, key)
+			result.Events[key] = e
 		}
 	}
-	for q.Hurry, q.Limit = true, 4; ; q.Limit = min(4*q.Limit, 1000) {
+
+	q.Hurry = true
+	q.Limit = firstPageSize
+	for {
 		page, err := h.Read(ctx, q)
 		if err != nil {
 			return result, err
 		}
-		result.Since, result.Whole = page.Begins, page.Whole
+		result.Since = page.Begins
+		result.Whole = page.Whole
+
+		// A full history drops its oldest changes of ISRs and leaders. For a query that needs those, it begins later.
 		thinned := !page.Thinned.IsZero() && slices.Contains(q.Types, PartitionsChanged)
 		if thinned {
-			result.Since, result.Whole = page.Thinned, false
+			result.Since = page.Thinned
+			result.Whole = false
 		}
+
 		for _, e := range slices.Backward(page.Events) {
 			if thinned && !e.Time.After(page.Thinned) {
 				return result, nil
 			}
 			if e.Type == Gap {
-				result.Since, result.Whole = e.Time, false
+				result.Since = e.Time
+				result.Whole = false
 				return result, nil
 			}
-			visit(e, found)
+			visit(e, offer)
 		}
 		if len(missing) == 0 || page.Previous == "" {
 			return result, nil
 		}
+
 		before, err := ParsePosition(page.Previous)
 		if err != nil {
 			return result, err
 		}
 		q.Before = &before
+		q.Limit = min(pageGrowth*q.Limit, maxPageSize)
 	}
 }

@@ -1,5 +1,8 @@
 package events
 
+// This file has the interface through which the history is read, and the parsers for the filters that users write on
+// the command line and in URLs.
+
 import (
 	"context"
 	"errors"
@@ -26,24 +29,30 @@ var ErrAhead = errors.New("this node has not reached that event")
 // Without Topic, Principal, Types and Follow, many changes of ISRs in a row become one event. It
 // stands for those from its Offset to the offset in its id.
 type Query struct {
-	Since     time.Time
-	Topic     string
-	Broker    *int32 // matches Event.Broker and Event.Brokers
+	// Since leaves out the events before that time. The zero time sets no limit.
+	Since time.Time
+	// Topic selects the events of one topic, unless it is empty.
+	Topic string
+	// Broker selects the events that have this broker in Event.Broker or Event.Brokers, unless it is nil.
+	Broker *int32
+	// Principal selects the events of one author, unless it is empty.
 	Principal string
-	Types     []Type // nil: all
+	// Types selects the events of some types. Nil selects all.
+	Types []Type
 
 	// ByTopic replaces each event that stands for many partitions with events for their topics.
 	// A Topic implies it.
 	ByTopic bool
 
-	// With After, or with Since and no Before, the page has the oldest events that match. Otherwise
-	// it has the newest.
+	// After and Before limit the positions of the events. With After, or with Since and no Before, the page has the
+	// oldest events that match. Otherwise it has the newest.
 	After, Before *Position
-	Limit         int // 0: 100. A page of large events has fewer.
+	// Limit is the most events that the page may have; 0 means 100. A page of large events has fewer.
+	Limit int
 
-	// Follow makes Read wait for something after After, even if it does not match, and at a gap that
-	// another node may fill. After a second it returns an empty page without Next. Without After and
-	// Since, the page is empty and its Next is the present.
+	// Follow makes Read wait until there is an event after After, even one that does not match. Read then also
+	// waits at a gap that another node may fill. After a second it returns an empty page without Next. Without
+	// After and Since, the page is empty and its Next is the present.
 	Follow bool
 	// Hurry makes Read return a gap at once, although another node may be about to fill it.
 	Hurry bool
@@ -54,17 +63,19 @@ type Query struct {
 
 // Page is a part of the history.
 type Page struct {
-	Events []Event `json:"events"` // the oldest first
-	// Next continues with later events, as the parameter after. More tells that there may be some.
+	// Events has the events that match, the oldest first.
+	Events []Event `json:"events"`
+	// Next is the position at which later events continue. Pass it as the parameter after.
 	Next string `json:"next"`
-	More bool   `json:"more"`
+	// More says that there may be such later events.
+	More bool `json:"more"`
 	// Previous continues a page of the newest events with earlier ones, as the parameter before.
 	// It is absent if there are none.
 	Previous string `json:"previous,omitempty"`
-	// Begins is the time from which on this node has a history. Whole tells that this is the
-	// creation of the cluster.
+	// Begins is the time from which on this node has a history.
 	Begins time.Time `json:"begins"`
-	Whole  bool      `json:"whole"`
+	// Whole says that Begins is the creation of the cluster.
+	Whole bool `json:"whole"`
 	// Thinned is the time up to which this node has dropped the changes of ISRs and leaders, to
 	// make room. It has kept all other events.
 	Thinned time.Time `json:"thinned,omitzero"`
@@ -73,21 +84,32 @@ type Page struct {
 // ParseSince reads a time in RFC 3339, a date with an optional time in the zone of now, or an age
 // such as 90m or 7d.
 func ParseSince(text string, now time.Time) (time.Time, error) {
-	if age, err := goals.ParseDuration(text); err == nil && age >= 0 {
+	age, err := goals.ParseDuration(text)
+	if err == nil && age >= 0 {
 		return now.Add(-age), nil
 	}
+
+	// A space may stand between the date and the time.
+	timestamp := strings.Replace(text, " ", "T", 1)
 	for _, layout := range []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {
-			if t.Before(time.UnixMilli(0)) { // the zero time means no limit
-				return time.UnixMilli(0), nil
-			}
-			return t, nil
+		since, err := time.ParseInLocation(layout, timestamp, now.Location())
+		if err != nil {
+			continue
 		}
+
+		// No time before 1970 is returned, because a query would take the zero time for no limit at all.
+		earliest := time.UnixMilli(0)
+		if since.Before(earliest) {
+			return earliest, nil
+		}
+		return since, nil
 	}
+
 	return time.Time{}, fmt.Errorf("%.40q is neither an age such as 90m or 7d, nor a time such as %s",
 		text, "2026-03-01T12:00:00Z")
 }
 
+// allTypes has each type of events that this release knows.
 var allTypes = []Type{
 	TopicCreated, TopicDeleted, TopicConfigured, PartitionsAdded, PartitionsChanged, PartitionsUnclean,
 	ReassignmentStarted, ReassignmentEnded,
@@ -98,35 +120,57 @@ var allTypes = []Type{
 	GoalSet, GoalUndone, GoalReached, GoalEnded, GoalPaused, GoalResumed, GoalLimited, PolicyChanged,
 }
 
+// family returns the first word of a type, such as "topic" for "topic.created".
+func (t Type) family() string {
+	family, _, _ := strings.Cut(string(t), ".")
+	return family
+}
+
 // TypeNames returns all names that ParseTypes accepts, sorted.
 func TypeNames() (names []string) {
 	for _, t := range allTypes {
-		family, _, _ := strings.Cut(string(t), ".")
-		names = append(names, family, string(t))
+		names = append(names, t.family(), string(t))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
 // ParseTypes reads a list of types with commas. The first word of some types, such as topic, stands
-// for all of them.
+// for all of them. The result has each type once.
 func ParseTypes(list string) (types []Type, err error) {
 	for name := range strings.SplitSeq(list, ",") {
-		found := false
-		var families []string
-		for _, t := range allTypes {
-			family, _, _ := strings.Cut(string(t), ".")
-			families = append(families, family)
-			if name == family || name == string(t) {
-				if found = true; !slices.Contains(types, t) {
-					types = append(types, t)
-				}
-			}
-		}
-		if slices.Sort(families); !found {
+		named := typesNamed(name)
+		if len(named) == 0 {
 			return nil, fmt.Errorf("%.40q is not a type of events; use one such as %s, or one of %s",
-				name, TopicDeleted, strings.Join(slices.Compact(families), ", "))
+				name, TopicDeleted, strings.Join(familyNames(), ", "))
+		}
+
+		for _, t := range named {
+			if !slices.Contains(types, t) {
+				types = append(types, t)
+			}
 		}
 	}
 	return types, nil
+}
+
+// typesNamed returns the type with a name, or all types of the family with that name.
+func typesNamed(name string) []Type {
+	var types []Type
+	for _, t := range allTypes {
+		if name == t.family() || name == string(t) {
+			types = append(types, t)
+		}
+	}
+	return types
+}
+
+// familyNames returns the names of all families of types, sorted.
+func familyNames() []string {
+	var names []string
+	for _, t := range allTypes {
+		names = append(names, t.family())
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

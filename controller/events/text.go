@@ -1,98 +1,97 @@
 package events
 
+// This file puts an event into one English sentence. Most helpers return a part of that sentence together with the
+// space or the punctuation before it, or "" if they have nothing to say. So the parts can simply be concatenated.
+//
+// Names and values are text that users have chosen. They pass through quoteIfUnusual, so that none of them can forge
+// a part of the sentence.
+
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 )
 
+const (
+	// maxValuesShown limits the values that a sentence lists. It only counts the rest.
+	maxValuesShown = 5
+	// maxTextBytes limits each name or value in a sentence. The longest name of a topic, with 249 bytes, still fits.
+	maxTextBytes = 250
+)
+
 // Sentence returns the Text of an event. It is one line of printable characters, because it quotes
 // all unusual names and values.
 func (e *Event) Sentence() string {
-	subject := "Broker " + e.brokerText()
 	switch e.Type {
 	case TopicCreated:
-		return fmt.Sprintf("Topic %s was created with %s%s.", quoteIfUnusual(e.Topic), counted(e.Count, "partition"), e.describeValues())
+		return fmt.Sprintf("Topic %s was created with %s%s.",
+			quoteIfUnusual(e.Topic), counted(e.Count, "partition"), e.describeValues())
 	case TopicDeleted:
 		return fmt.Sprintf("Topic %s was deleted with its %s.", quoteIfUnusual(e.Topic), counted(e.Count, "partition"))
 	case TopicConfigured:
 		return fmt.Sprintf("The configs of topic %s changed%s.", quoteIfUnusual(e.Topic), e.describeValues())
+
 	case PartitionsAdded:
 		return fmt.Sprintf("Topic %s grew from %s to %s partitions.",
 			quoteIfUnusual(e.Topic), e.valueBefore("partitions"), e.valueAfter("partitions"))
 	case PartitionsChanged:
-		return cmp.Or(e.describeISRChanges(), e.namePartitions("Partition")+" changed") + e.causeClause() + e.describeChanges() + "."
+		return e.partitionsChangedSentence()
 	case PartitionsUnclean:
 		return "Records of " + e.namePartitions("partition") + " may be lost" + e.causeClause() + e.describeChanges() + "."
 	case ReassignmentStarted:
-		if e.Cause == ForGoal {
-			return "The balancer began to move " + e.namePartitions("partition") + e.describeChanges() + "."
-		}
-		return "A reassignment of " + e.namePartitions("partition") + " started" + e.describeChanges() + "."
+		return e.reassignmentStartedSentence()
 	case ReassignmentEnded:
-		verb := " completed"
-		if (e.Cause == Reassignment || e.Cause == ForGoal) && len(e.Partitions) > 0 && e.Partitions[0].cancelsReassignment() {
-			verb = " was cancelled"
-		} else if len(e.Partitions) == 0 {
-			verb = " ended"
-		}
-		return "The reassignment of " + e.namePartitions("partition") + verb + e.describeChanges() + "."
+		return e.reassignmentEndedSentence()
+
 	case BrokerRegistered:
-		if n := len(e.Values); e.valueAfter("previousShutdown") == "unclean" {
-			others := Event{Values: e.Values[:n-1]}
-			return subject + " registered after an unclean shutdown" + others.describeValues() + e.describeEffect() + "."
-		}
-		return subject + " registered" + e.describeValues() + e.describeEffect() + "."
+		return e.brokerRegisteredSentence()
 	case BrokerUnregistered:
-		return subject + " was unregistered" + e.describeEffect() + "."
+		return e.brokerSentence(" was unregistered")
 	case BrokerFenced:
-		why := map[Cause]string{
-			SessionExpired: " because its heartbeats stopped", Crashed: " because it crashed", Shutdown: " to shut down",
-		}
-		return subject + " was fenced" + why[e.Cause] + e.describeEffect() + "."
+		return e.brokerSentence(" was fenced" + fencingClauses[e.Cause])
 	case BrokerUnfenced:
-		if e.valueAfter("crashed") == "false" {
-			subject += " had not crashed after all, and"
-		}
-		return subject + " was unfenced" + e.describeEffect() + "."
+		return e.brokerUnfencedSentence()
 	case BrokerStopping:
-		return subject + " began a controlled shutdown" + e.describeEffect() + "."
+		return e.brokerSentence(" began a controlled shutdown")
 	case BrokerChanged:
-		if e.Cause == DirectoryFailed {
-			return subject + " lost a log directory" + e.describeEffect() + "."
-		}
-		return subject + " changed" + e.describeValues() + e.describeEffect() + "."
+		return e.brokerChangedSentence()
 	case BrokerConfigured:
-		if e.Broker == nil {
-			return "The default configs of all brokers changed" + e.describeValues() + "."
-		}
-		return "The configs of broker " + e.brokerText() + " changed" + e.describeValues() + "."
+		return e.brokerConfiguredSentence()
+
 	case GoalSet, GoalUndone, GoalReached:
-		return e.nameGoal() + " was " + strings.TrimPrefix(string(e.Type), "goal.") + e.byPolicy() + "."
-	case PolicyChanged:
-		if pattern := e.valueAfter("protect"); pattern != "" {
-			return quoteIfUnusual(pattern) + " was protected against deletion."
-		} else if pattern := e.valueBefore("protect"); pattern != "" {
-			return "The protection of " + quoteIfUnusual(pattern) + " was lifted."
-		}
+		// The second word of these types is the participle that the sentence needs.
+		participle := strings.TrimPrefix(string(e.Type), "goal.")
+		return e.nameGoal() + " was " + participle + e.byPolicy() + "."
 	case GoalEnded:
 		return e.nameGoal() + " ended."
+	case PolicyChanged:
+		return e.policyChangedSentence()
+
 	case ACLCreated:
 		return "An ACL was created: " + e.describeACL(e.valueAfter) + "."
 	case ACLDeleted:
 		return "An ACL was deleted: " + e.describeACL(e.valueBefore) + "."
+
 	case Gap:
-		return fmt.Sprintf("This node lacks the events from offset %d to %s.",
-			e.Offset, e.ID[strings.IndexByte(e.ID, '-')+1:])
+		// The gap ends at the offset in its id, which is EPOCH-OFFSET.
+		dash := strings.IndexByte(e.ID, '-')
+		return fmt.Sprintf("This node lacks the events from offset %d to %s.", e.Offset, e.ID[dash+1:])
 	}
-	if sentence, ok := simpleSentences[e.Type]; ok {
-		return strings.Replace(sentence, "NAME", quoteIfUnusual(e.Name), 1) + e.describeValues() + "."
-	}
-	return quoteIfUnusual(string(e.Type)) + e.describeValues() + "." // of a later release
+	return e.simpleSentence()
 }
 
+// simpleSentence describes an event by its name and its values.
+func (e *Event) simpleSentence() string {
+	template, known := simpleSentences[e.Type]
+	if !known {
+		// The type is one of a later release.
+		return quoteIfUnusual(string(e.Type)) + e.describeValues() + "."
+	}
+	return strings.Replace(template, "NAME", quoteIfUnusual(e.Name), 1) + e.describeValues() + "."
+}
+
+// simpleSentences has the sentences that only need the Name of the event, for which NAME stands. The values follow.
 var simpleSentences = map[Type]string{
 	ControllerRegistered:   "Controller NAME registered",
 	ControllerUnregistered: "Controller NAME was unregistered",
@@ -111,6 +110,7 @@ var simpleSentences = map[Type]string{
 	MetricsConfigured:      "The client metrics subscription NAME changed",
 }
 
+// causeClauses says for each cause why partitions have changed. ID stands for the broker of the event.
 var causeClauses = map[Cause]string{
 	SessionExpired:  " because the heartbeats of broker ID stopped",
 	Crashed:         " because broker ID crashed",
@@ -132,38 +132,158 @@ var causeClauses = map[Cause]string{
 	DirectoryReplaced: " because a replica that may lead has a new log directory",
 }
 
+// fencingClauses says why a broker was fenced. Other causes add nothing to the sentence.
+var fencingClauses = map[Cause]string{
+	SessionExpired: " because its heartbeats stopped",
+	Crashed:        " because it crashed",
+	Shutdown:       " to shut down",
+}
+
+// partitionsChangedSentence says whether ISRs grew or shrank if it can, and otherwise only that partitions changed.
+func (e *Event) partitionsChangedSentence() string {
+	what := e.describeISRChanges()
+	if what == "" {
+		what = e.namePartitions("Partition") + " changed"
+	}
+	return what + e.causeClause() + e.describeChanges() + "."
+}
+
+// reassignmentStartedSentence tells a move of the balancer from any other reassignment.
+func (e *Event) reassignmentStartedSentence() string {
+	if e.Cause == ForGoal {
+		return "The balancer began to move " + e.namePartitions("partition") + e.describeChanges() + "."
+	}
+	return "A reassignment of " + e.namePartitions("partition") + " started" + e.describeChanges() + "."
+}
+
+// reassignmentEndedSentence says how a reassignment ended, going by the first partition. An event that lists no
+// partitions cannot tell that.
+func (e *Event) reassignmentEndedSentence() string {
+	mayBeCancellation := e.Cause == Reassignment || e.Cause == ForGoal
+
+	var verb string
+	switch {
+	case len(e.Partitions) == 0:
+		verb = " ended"
+	case mayBeCancellation && e.Partitions[0].cancelsReassignment():
+		verb = " was cancelled"
+	default:
+		verb = " completed"
+	}
+	return "The reassignment of " + e.namePartitions("partition") + verb + e.describeChanges() + "."
+}
+
+// cancelsReassignment reports whether the change that ends a reassignment keeps a replica that was to be removed, or
+// drops the first one that was to be added.
+func (p Partition) cancelsReassignment() bool {
+	kept := func(broker int32) bool { return slices.Contains(p.After.Replicas, broker) }
+	if slices.ContainsFunc(p.Before.Removing, kept) {
+		return true
+	}
+	return len(p.Before.Adding) > 0 && !kept(p.Before.Adding[0])
+}
+
+// brokerSentence says what has happened to the broker of the event, and what that did to partitions.
+func (e *Event) brokerSentence(predicate string) string {
+	return "Broker " + e.brokerText() + predicate + e.describeEffect() + "."
+}
+
+// brokerRegisteredSentence points out if the broker is back from an unclean shutdown.
+func (e *Event) brokerRegisteredSentence() string {
+	if e.valueAfter("previousShutdown") != "unclean" {
+		return e.brokerSentence(" registered" + e.describeValues())
+	}
+
+	// That value is always the last one. The sentence has it in words, so the list leaves it out.
+	others := Event{Values: e.Values[:len(e.Values)-1]}
+	return e.brokerSentence(" registered after an unclean shutdown" + others.describeValues())
+}
+
+// brokerUnfencedSentence points out if the broker had been fenced as crashed, although its process still runs.
+func (e *Event) brokerUnfencedSentence() string {
+	correction := ""
+	if e.valueAfter("crashed") == "false" {
+		correction = " had not crashed after all, and"
+	}
+	return e.brokerSentence(correction + " was unfenced")
+}
+
+// brokerChangedSentence tells a failed log directory from any other change of a registration.
+func (e *Event) brokerChangedSentence() string {
+	if e.Cause == DirectoryFailed {
+		return e.brokerSentence(" lost a log directory")
+	}
+	return e.brokerSentence(" changed" + e.describeValues())
+}
+
+// brokerConfiguredSentence tells the configs of one broker from the defaults of all.
+func (e *Event) brokerConfiguredSentence() string {
+	if e.Broker == nil {
+		return "The default configs of all brokers changed" + e.describeValues() + "."
+	}
+	return "The configs of broker " + e.brokerText() + " changed" + e.describeValues() + "."
+}
+
+// policyChangedSentence tells the protection of topics from the other policies.
+func (e *Event) policyChangedSentence() string {
+	protected := e.valueAfter(protectName)
+	if protected != "" {
+		return quoteIfUnusual(protected) + " was protected against deletion."
+	}
+
+	unprotected := e.valueBefore(protectName)
+	if unprotected != "" {
+		return "The protection of " + quoteIfUnusual(unprotected) + " was lifted."
+	}
+	return e.simpleSentence()
+}
+
+// causeClause says why the partitions of the event have changed.
 func (e *Event) causeClause() string {
+	// An event that stands for the requests of several leaders has no broker.
 	if e.Cause == LeaderRequest && e.Broker == nil {
 		return " at the request of their leaders"
 	}
 	return strings.Replace(causeClauses[e.Cause], "ID", e.brokerText(), 1)
 }
 
-// describeISRChanges says how leaders have changed their ISRs, if the event knows that.
+// describeISRChanges begins a sentence with how leaders have changed their ISRs. It returns "" if the event has another
+// cause, or does not know that for all of its partitions.
 func (e *Event) describeISRChanges() string {
 	if e.Cause != LeaderRequest {
 		return ""
 	}
 	if len(e.Partitions) == 1 {
-		verbs := map[int]string{-1: " shrank", 0: " changed", 1: " grew"}
-		p := e.Partitions[0]
-		return "The ISR of " + e.namePartitions("partition") + verbs[cmp.Compare(len(p.After.ISR), len(p.Before.ISR))]
+		return "The ISR of " + e.namePartitions("partition") + e.Partitions[0].isrVerb()
 	}
-	topic := ""
+
+	ofTopic := ""
 	if e.Topic != "" {
-		topic = " of topic " + quoteIfUnusual(e.Topic)
+		ofTopic = " of topic " + quoteIfUnusual(e.Topic)
 	}
 	switch {
 	case e.Shrank+e.Grew < e.Count:
 		return ""
 	case e.Shrank == 0:
-		return counted(e.Grew, "ISR") + topic + " grew"
+		return counted(e.Grew, "ISR") + ofTopic + " grew"
 	case e.Grew == 0:
-		return counted(e.Shrank, "ISR") + topic + " shrank"
+		return counted(e.Shrank, "ISR") + ofTopic + " shrank"
 	}
-	return counted(e.Shrank, "ISR") + topic + " shrank and " + groupDigits(e.Grew) + " grew"
+	return counted(e.Shrank, "ISR") + ofTopic + " shrank and " + groupDigits(e.Grew) + " grew"
 }
 
+// isrVerb says what has happened to the size of the partition's ISR.
+func (p Partition) isrVerb() string {
+	switch {
+	case len(p.After.ISR) < len(p.Before.ISR):
+		return " shrank"
+	case len(p.After.ISR) > len(p.Before.ISR):
+		return " grew"
+	}
+	return " changed"
+}
+
+// brokerText returns the id of the event's broker, or "?" if it has none.
 func (e *Event) brokerText() string {
 	if e.Broker == nil {
 		return "?"
@@ -171,7 +291,7 @@ func (e *Event) brokerText() string {
 	return strconv.Itoa(int(*e.Broker))
 }
 
-// namePartitions names the partitions of an event. noun precedes a single one.
+// namePartitions names a single partition after a noun, as in "partition orders-3". It only counts several.
 func (e *Event) namePartitions(noun string) string {
 	switch {
 	case len(e.Partitions) == 1:
@@ -182,29 +302,33 @@ func (e *Event) namePartitions(noun string) string {
 	return counted(e.Count, "partition")
 }
 
-// describeChanges describes a single partition in full, and several by their leaders.
+// describeChanges lists all that has changed in a single partition. For several, it only counts the changes of leaders.
 func (e *Event) describeChanges() string {
 	if len(e.Partitions) != 1 {
 		return e.describeLeaders(": ")
 	}
-	before, after := e.Partitions[0].Before, e.Partitions[0].After
+	before := e.Partitions[0].Before
+	after := e.Partitions[0].After
+
 	var parts []string
-	add := func(name string, before, after []int32) {
-		if !slices.Equal(before, after) {
-			parts = append(parts, name+" "+listBrokers(before)+" → "+listBrokers(after))
+	addIfChanged := func(role string, from, to []int32) {
+		if !slices.Equal(from, to) {
+			parts = append(parts, role+" "+listBrokers(from)+" → "+listBrokers(to))
 		}
 	}
-	add("leader", []int32{before.Leader}, []int32{after.Leader})
-	add("replicas", before.Replicas, after.Replicas)
-	add("ISR", before.ISR, after.ISR)
-	add("ELR", before.ELR, after.ELR)
+	addIfChanged("leader", []int32{before.Leader}, []int32{after.Leader})
+	addIfChanged("replicas", before.Replicas, after.Replicas)
+	addIfChanged("ISR", before.ISR, after.ISR)
+	addIfChanged("ELR", before.ELR, after.ELR)
+
+	// The list of replicas shows which ones a new reassignment adds, but not yet which ones it removes.
 	if e.Type == ReassignmentStarted && len(after.Removing) > 0 {
 		parts = append(parts, "removing "+listBrokers(after.Removing))
 	}
 	return listAfter(": ", parts)
 }
 
-// describeEffect describes what the change of a broker did to partitions.
+// describeEffect says what the change of a broker did to partitions.
 func (e *Event) describeEffect() string {
 	if e.Count == 0 {
 		return ""
@@ -212,7 +336,8 @@ func (e *Event) describeEffect() string {
 	return "; " + counted(e.Count, "partition") + " changed" + e.describeLeaders(", ")
 }
 
-func (e *Event) describeLeaders(prefix string) string {
+// describeLeaders counts the partitions that got a new leader or went offline, after a separator.
+func (e *Event) describeLeaders(separator string) string {
 	var parts []string
 	if e.Leaders > 0 {
 		parts = append(parts, groupDigits(e.Leaders)+" got a new leader")
@@ -220,46 +345,52 @@ func (e *Event) describeLeaders(prefix string) string {
 	if e.Offline > 0 {
 		parts = append(parts, groupDigits(e.Offline)+" went offline")
 	}
-	return listAfter(prefix, parts)
+	return listAfter(separator, parts)
 }
 
-func (p Partition) cancelsReassignment() bool {
-	kept := func(id int32) bool { return slices.Contains(p.After.Replicas, id) }
-	return slices.ContainsFunc(p.Before.Removing, kept) || len(p.Before.Adding) > 0 && !kept(p.Before.Adding[0])
-}
-
-// describeValues lists the first values of an event.
+// describeValues lists the first values of the event, after a colon.
 func (e *Event) describeValues() string {
-	const most = 5
+	shown := min(len(e.Values), maxValuesShown)
 	var parts []string
-	for _, v := range e.Values[:min(len(e.Values), most)] {
-		text := quoteIfUnusual(v.Name)
-		switch {
-		case v.Secret && v.After == nil:
-			text += " removed"
-		case v.Secret:
-			text += " set (not recorded)"
-		case v.Before == nil && v.After != nil:
-			text += " = " + quoteIfUnusual(*v.After)
-		case v.After == nil && v.Before != nil:
-			text += " removed (was " + quoteIfUnusual(*v.Before) + ")"
-		case v.After != nil:
-			text += " " + quoteIfUnusual(*v.Before) + " → " + quoteIfUnusual(*v.After)
-		}
-		parts = append(parts, text)
+	for _, value := range e.Values[:shown] {
+		parts = append(parts, value.describe())
 	}
-	if len(e.Values) > most {
-		parts = append(parts, fmt.Sprintf("and %d more", len(e.Values)-most))
+
+	if shown < len(e.Values) {
+		parts = append(parts, fmt.Sprintf("and %d more", len(e.Values)-shown))
 	}
 	return listAfter(": ", parts)
 }
 
-func (e *Event) describeACL(value func(string) string) string {
-	get := func(name string) string { return quoteIfUnusual(value(name)) }
-	return fmt.Sprintf("%s %s from %s to %s on %s %s (%s)", get("permission"), get("principal"), get("host"),
-		get("operation"), get("resourceType"), get("resourceName"), get("patternType"))
+// describe names a value, and says how it has changed. It never shows a secret.
+func (v Value) describe() string {
+	name := quoteIfUnusual(v.Name)
+	wasSet := v.Before != nil
+	isSet := v.After != nil
+	switch {
+	case v.Secret && isSet:
+		return name + " set (not recorded)"
+	case v.Secret:
+		return name + " removed"
+	case wasSet && isSet:
+		return name + " " + quoteIfUnusual(*v.Before) + " → " + quoteIfUnusual(*v.After)
+	case isSet:
+		return name + " = " + quoteIfUnusual(*v.After)
+	case wasSet:
+		return name + " removed (was " + quoteIfUnusual(*v.Before) + ")"
+	}
+	return name
 }
 
+// describeACL puts the ACL of an event into words. Each of its fields is a value of the event, which valueOf returns.
+func (e *Event) describeACL(valueOf func(name string) string) string {
+	field := func(name string) string { return quoteIfUnusual(valueOf(name)) }
+	return fmt.Sprintf("%s %s from %s to %s on %s %s (%s)",
+		field("permission"), field("principal"), field("host"), field("operation"),
+		field("resourceType"), field("resourceName"), field("patternType"))
+}
+
+// valueBefore returns what the value with a name was before the event, or "" if it was not set.
 func (e *Event) valueBefore(name string) string {
 	for _, v := range e.Values {
 		if v.Name == name && v.Before != nil {
@@ -269,6 +400,7 @@ func (e *Event) valueBefore(name string) string {
 	return ""
 }
 
+// valueAfter returns what the value with a name is after the event, or "" if it is not set.
 func (e *Event) valueAfter(name string) string {
 	for _, v := range e.Values {
 		if v.Name == name && v.After != nil {
@@ -281,28 +413,37 @@ func (e *Event) valueAfter(name string) string {
 // quoteIfUnusual returns a text as it is if it looks like a name or a number, and otherwise its beginning in
 // quotes. So no text can pass for a part of the sentence.
 func quoteIfUnusual(text string) string {
-	const most = 250
-	unusual := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\\' }
-	switch {
-	case len(text) > most:
-		return strconv.Quote(strings.ToValidUTF8(text[:most], "")) + "…"
-	case text == "" || strings.ContainsFunc(text, unusual):
+	if len(text) > maxTextBytes {
+		// The cut may have split a character.
+		beginning := strings.ToValidUTF8(text[:maxTextBytes], "")
+		return strconv.Quote(beginning) + "…"
+	}
+	if text == "" || strings.ContainsFunc(text, needsQuotes) {
 		return strconv.Quote(text)
 	}
 	return text
 }
 
-func listAfter(prefix string, parts []string) string {
+// needsQuotes reports whether a character is anything but visible ASCII, or has a meaning inside quotes.
+func needsQuotes(r rune) bool {
+	visibleASCII := r > ' ' && r <= '~'
+	return !visibleASCII || r == '"' || r == '\\'
+}
+
+// listAfter returns a separator and then the parts, with commas between them. Without parts it returns "".
+func listAfter(separator string, parts []string) string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return prefix + strings.Join(parts, ", ")
+	return separator + strings.Join(parts, ", ")
 }
 
+// listBrokers returns a list such as "1,2,3". It returns "none" for an empty list, and for the leader -1.
 func listBrokers(brokers []int32) string {
 	if len(brokers) == 0 || brokers[0] < 0 {
 		return "none"
 	}
+
 	parts := make([]string, len(brokers))
 	for i, id := range brokers {
 		parts[i] = strconv.Itoa(int(id))
@@ -310,6 +451,7 @@ func listBrokers(brokers []int32) string {
 	return strings.Join(parts, ",")
 }
 
+// counted returns a number with a noun, such as "1 partition" or "1,200 partitions".
 func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -317,6 +459,7 @@ func counted(n int, noun string) string {
 	return groupDigits(n) + " " + noun
 }
 
+// groupDigits returns a number with commas between its groups of three digits.
 func groupDigits(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
