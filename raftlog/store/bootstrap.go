@@ -15,11 +15,11 @@ import (
 func (s *Store) Bootstrap(members raft.Configuration) error {
 	b := s.db.NewBatch()
 	setConfiguration(b, 1, 1, members)
-	if err := s.commit(b, "bootstrap the log"); err != nil {
+	if err := s.writeSynced(b, "bootstrap the log"); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.first, s.last, s.term = 1, 1, 1
+	s.firstIndex, s.lastIndex, s.term = 1, 1, 1
 	s.mu.Unlock()
 	return nil
 }
@@ -31,7 +31,7 @@ type Takeover struct {
 	Then        []records.Batch // the entries behind it
 }
 
-func (t Takeover) set(b *pebble.Batch) {
+func (t Takeover) addTo(b *pebble.Batch) {
 	setConfiguration(b, t.Index, t.Term, t.Members)
 	for i, data := range t.Then {
 		setEntry(b, &raft.Log{Index: t.Index + 1 + uint64(i), Term: t.Term, Data: data})
@@ -42,21 +42,21 @@ func (t Takeover) set(b *pebble.Batch) {
 // afterwards.
 func (s *Store) TakeOver(t Takeover) error {
 	b := s.db.NewBatch()
-	t.set(b)
-	return s.commit(b, "end the copy of the log")
+	t.addTo(b)
+	return s.writeSynced(b, "end the copy of the log")
 }
 
 // Recover makes this node the whole quorum, in one write. It also replaces the identity former with
 // now. The caller closes the store afterwards.
 func (s *Store) Recover(now, former Identity, alone Takeover) error {
 	b := s.db.NewBatch()
-	alone.set(b)
-	must(b.Set([]byte(keyFormer), []byte(former.text()), nil))
-	must(b.Set([]byte{keyIdentity}, []byte(now.text()), nil))
+	alone.addTo(b)
+	must(b.Set([]byte(keyFormerIdentity), []byte(former.databaseText()), nil))
+	must(b.Set([]byte{keyIdentity}, []byte(now.databaseText()), nil))
 	if now.Joined { // it is a member without asking
 		must(b.Set(stableKey(string(KeyAdmitted)), []byte{1}, nil))
 	}
-	return s.commit(b, "make this node the whole quorum")
+	return s.writeSynced(b, "make this node the whole quorum")
 }
 
 // setConfiguration adds an entry with the members of the quorum to b, and its term as the current
@@ -64,5 +64,5 @@ func (s *Store) Recover(now, former Identity, alone Takeover) error {
 func setConfiguration(b *pebble.Batch, index, term uint64, members raft.Configuration) {
 	data := raft.EncodeConfiguration(members)
 	setEntry(b, &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: data})
-	must(b.Set(stableKey(currentTerm), binary.BigEndian.AppendUint64(nil, term), nil))
+	must(b.Set(stableKey(currentTermName), binary.BigEndian.AppendUint64(nil, term), nil))
 }

@@ -18,7 +18,7 @@ import (
 
 // ReportFailures marks the end of the start. Before it, the first failure is an error of the
 // function that starts the store or raft. After it, onFail receives the failure.
-func (s *Store) ReportFailures() { s.running.Store(true) }
+func (s *Store) ReportFailures() { s.started.Store(true) }
 
 // Err returns the first failure of the database, or nil.
 func (s *Store) Err() error {
@@ -30,16 +30,16 @@ func (s *Store) Err() error {
 
 // fail marks the store as failed. It returns err.
 func (s *Store) fail(err error) error {
-	if s.failure.CompareAndSwap(nil, &err) && s.running.Load() {
+	if s.failure.CompareAndSwap(nil, &err) && s.started.Load() {
 		s.onFail(err)
 	}
 	return err
 }
 
-// stop ends the calling goroutine if err is not nil. Only raft's goroutines may call it. Their
+// exitOnError ends the calling goroutine if err is not nil. Only raft's goroutines may call it. Their
 // deferred functions still run, so raft can shut down. During the start, stop returns err instead.
-func (s *Store) stop(err error) error {
-	if err != nil && s.running.Load() {
+func (s *Store) exitOnError(err error) error {
+	if err != nil && s.started.Load() {
 		runtime.Goexit()
 	}
 	return err
@@ -60,8 +60,8 @@ func CatchPanic(f func() error) (err error) {
 	return f()
 }
 
-// opened is the result of openDatabase.
-type opened struct {
+// openResult is the result of openDatabase.
+type openResult struct {
 	db  *pebble.DB
 	err error
 }
@@ -70,31 +70,31 @@ type opened struct {
 // waits for a flush while it opens, and repeats one that fails forever, as on a full disk. Nothing
 // can cancel that. So the database is abandoned, and holds its lock until the process ends.
 func (s *Store) openDatabase(dir string, opts *pebble.Options) (*pebble.DB, error) {
-	result := make(chan opened, 1)
-	s.opening.Store(&result)
+	result := make(chan openResult, 1)
+	s.pendingOpen.Store(&result)
 	go func() {
-		var o opened
+		var o openResult
 		o.err = CatchPanic(func() (err error) {
 			o.db, err = pebble.Open(dir, opts)
 			return err
 		})
-		s.endOpening(o)
+		s.finishOpen(o)
 	}()
 	o := <-result
 	return o.db, o.err
 }
 
-// endOpening reports whether openDatabase was still waiting.
-func (s *Store) endOpening(o opened) bool {
-	result := s.opening.Swap(nil)
+// finishOpen reports whether openDatabase was still waiting.
+func (s *Store) finishOpen(o openResult) bool {
+	result := s.pendingOpen.Swap(nil)
 	if result != nil {
 		*result <- o
 	}
 	return result != nil
 }
 
-// listener receives the failures that Pebble encounters on its own goroutines.
-func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener {
+// eventListener receives the failures that Pebble encounters on its own goroutines.
+func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventListener {
 	var flushErr atomic.Pointer[error] // of the latest flush; it may also say that there was no data
 	return &pebble.EventListener{
 		FlushEnd: func(info pebble.FlushInfo) { flushErr.Store(&info.Err) },
@@ -106,7 +106,7 @@ func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener 
 				return
 			}
 			s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
-			if flush := flushErr.Load(); flush != nil && errors.Is(err, *flush) && s.endOpening(opened{err: err}) {
+			if flush := flushErr.Load(); flush != nil && errors.Is(err, *flush) && s.finishOpen(openResult{err: err}) {
 				select {} // to return would start the next attempt
 			}
 		},
@@ -120,19 +120,19 @@ func (s *Store) listener(dir string, logger *slog.Logger) *pebble.EventListener 
 
 // pebbleLogger passes Pebble's log lines to slog.
 type pebbleLogger struct {
-	to    *slog.Logger
-	store *Store
+	logger *slog.Logger
+	store  *Store
 }
 
 func (l pebbleLogger) Infof(format string, args ...any) {
 	const level = slog.LevelDebug - 4
-	if l.to.Enabled(context.Background(), level) {
-		l.to.Log(context.Background(), level, "pebble: "+fmt.Sprintf(format, args...))
+	if l.logger.Enabled(context.Background(), level) {
+		l.logger.Log(context.Background(), level, "pebble: "+fmt.Sprintf(format, args...))
 	}
 }
 
 func (l pebbleLogger) Errorf(format string, args ...any) {
-	l.to.Warn("pebble: " + fmt.Sprintf(format, args...))
+	l.logger.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
 // Fatalf ends the goroutine. Pebble calls it after a failed write to its log or manifest, and would
@@ -141,11 +141,11 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("raftlog: the database failed: "+format, args...)
 	for _, arg := range args {
 		if cause, ok := arg.(error); ok {
-			err = &reworded{err.Error(), cause}
+			err = &rewordedError{err.Error(), cause}
 		}
 	}
 	l.store.fail(err)
-	if !l.store.endOpening(opened{err: err}) && !l.store.running.Load() {
+	if !l.store.finishOpen(openResult{err: err}) && !l.store.started.Load() {
 		panic(err) // for CatchPanic
 	}
 	runtime.Goexit()
@@ -157,14 +157,14 @@ func firstLine(err error) error {
 	if !more {
 		return err
 	}
-	return &reworded{text, err}
+	return &rewordedError{text, err}
 }
 
-// reworded is an error with another text.
-type reworded struct {
+// rewordedError is an error with another text.
+type rewordedError struct {
 	text string
 	error
 }
 
-func (s *reworded) Error() string { return s.text }
-func (s *reworded) Unwrap() error { return s.error }
+func (s *rewordedError) Error() string { return s.text }
+func (s *rewordedError) Unwrap() error { return s.error }

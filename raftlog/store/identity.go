@@ -48,7 +48,7 @@ func OpenIdentity(
 	}
 	id, err = ReadIdentity(fs, dir)
 	if err == nil {
-		return id, false, id.check(dir, cluster, node)
+		return id, false, id.checkConfigured(dir, cluster, node)
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		return id, false, err
@@ -67,8 +67,8 @@ func OpenIdentity(
 	return id, true, id.Write(fs, dir)
 }
 
-// check returns an error if the identity is not the configured one.
-func (id Identity) check(dir, cluster string, node int32) error {
+// checkConfigured returns an error if the identity is not the configured one.
+func (id Identity) checkConfigured(dir, cluster string, node int32) error {
 	if id.Node != node {
 		return fmt.Errorf("raftlog: %s belongs to node %d, not to node %d. "+
 			"Start it with --node-id %d, or give node %d another directory", dir, id.Node, node, id.Node, node)
@@ -103,8 +103,8 @@ func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
 	}
 	if !known {
 		b := s.db.NewBatch()
-		must(b.Set([]byte{keyIdentity}, []byte(id.text()), nil))
-		return id, s.commit(b, "store the identity")
+		must(b.Set([]byte{keyIdentity}, []byte(id.databaseText()), nil))
+		return id, s.writeSynced(b, "store the identity")
 	}
 	if valid != id {
 		return valid, valid.Write(fs, dir)
@@ -120,16 +120,16 @@ func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, er
 	if err != nil {
 		return id, false, err
 	}
-	if stored == "" || stored == id.text() {
+	if stored == "" || stored == id.databaseText() {
 		return id, stored != "", nil
 	}
-	former, err := s.identityRow([]byte(keyFormer))
+	former, err := s.identityRow([]byte(keyFormerIdentity))
 	if err != nil {
 		return id, false, err
 	}
-	if former != id.text() {
+	if former != id.databaseText() {
 		return id, true, fmt.Errorf("raftlog: the database in %s was written with a different %s, with %q instead of %q. "+
-			"Restore the directory, or start with an empty one", dir, MetaFile, stored, id.text())
+			"Restore the directory, or start with an empty one", dir, MetaFile, stored, id.databaseText())
 	}
 	valid, err = parseIdentity("the database in "+dir, stored)
 	valid.Joined = id.Joined
@@ -147,7 +147,7 @@ func (s *Store) identityRow(key []byte) (string, error) {
 	}
 	text := string(value)
 	if id, err := parseIdentity("", text); err == nil {
-		text = id.text() // a migrated cluster id may be stored with Java's escapes
+		text = id.databaseText() // a migrated cluster id may be stored with Java's escapes
 	}
 	return text, closer.Close()
 }

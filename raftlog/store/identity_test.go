@@ -18,12 +18,12 @@ func testIdentity(node int32) Identity {
 func TestIdentityIsKafkasMetaProperties(t *testing.T) {
 	const kafkas = "#\nversion=1\ncluster.id=c\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAEA\n"
 	id := testIdentity(1)
-	if got := id.file(); got != kafkas {
+	if got := id.fileText(); got != kafkas {
 		t.Errorf("%q", got)
 	}
 	id.Joined = true
 	id.Listed = "1,2,3"
-	if got := id.file(); got != kafkas+"yakt.joined=true\nyakt.listed=1,2,3\n" {
+	if got := id.fileText(); got != kafkas+"yakt.joined=true\nyakt.listed=1,2,3\n" {
 		t.Errorf("%q", got)
 	}
 }
@@ -110,7 +110,7 @@ func TestMetaPropertiesHasJavasEscapes(t *testing.T) {
 	if err != nil || id.Cluster != `shop:a\b=` || id.Node != 1 {
 		t.Fatal(id, err)
 	}
-	if again, err := parseIdentity(MetaFile, id.file()); err != nil || again != id {
+	if again, err := parseIdentity(MetaFile, id.fileText()); err != nil || again != id {
 		t.Fatal(again, err)
 	}
 }
@@ -118,13 +118,13 @@ func TestMetaPropertiesHasJavasEscapes(t *testing.T) {
 func TestMetaPropertiesKeepsAnyClusterID(t *testing.T) {
 	for _, cluster := range []string{"shop-staging", " a b ", "\ta\nnode.id=2\\", "=#!:", "shöp", "店🛒"} {
 		id := NewIdentity(cluster, 1)
-		if again, err := parseIdentity(MetaFile, id.file()); err != nil || again != id {
+		if again, err := parseIdentity(MetaFile, id.fileText()); err != nil || again != id {
 			t.Errorf("%q: %+v, %v", cluster, again, err)
 		}
 	}
 	// Kafka's format tool writes UTF-8, and its brokers read ISO 8859-1.
 	const formatted = "version=1\ncluster.id=shöp\nnode.id=1\ndirectory.id=AAAAAAAAAAAAAAAAAAAAEA\n"
-	if id, err := parseIdentity(MetaFile, formatted); err != nil || id.Cluster != "shÃ¶p" || id.text() != formatted {
+	if id, err := parseIdentity(MetaFile, formatted); err != nil || id.Cluster != "shÃ¶p" || id.databaseText() != formatted {
 		t.Error(id, err)
 	}
 }
@@ -141,7 +141,7 @@ func FuzzMetaProperties(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := parseIdentity(MetaFile, id.file()); err != nil || again != id {
+		if again, err := parseIdentity(MetaFile, id.fileText()); err != nil || again != id {
 			t.Fatal(again, err)
 		}
 	})

@@ -15,7 +15,7 @@ var ErrInUse = errors.New("raftlog: in use")
 
 // Lock locks a data directory. The kernel releases the lock when the process ends.
 func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
-	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), locker{fs})
+	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), lockingFS{fs})
 	var path *os.PathError
 	if errors.As(err, &path) { // the LOCK file cannot be opened, or the file system has no locks
 		return nil, fmt.Errorf("raftlog: lock %s: %w", dir, err)
@@ -53,8 +53,8 @@ func CheckLockFile(path string) error {
 	return nil
 }
 
-// locker makes Pebble use LockFile.
-type locker struct{ vfs.FS }
+// lockingFS makes Pebble use LockFile.
+type lockingFS struct{ vfs.FS }
 
 // Lock implements vfs.FS.
-func (l locker) Lock(path string) (io.Closer, error) { return LockFile(l.FS, path) }
+func (l lockingFS) Lock(path string) (io.Closer, error) { return LockFile(l.FS, path) }

@@ -11,9 +11,9 @@ import (
 	"syscall"
 )
 
-// held has the files that this process has locked. The kernel would grant it a second lock, and
+// lockedFiles has the files that this process has locked. The kernel would grant it a second lock, and
 // would release both when either file is closed.
-var held = struct {
+var lockedFiles = struct {
 	sync.Mutex
 	files map[*os.File]os.FileInfo
 }{files: map[*os.File]os.FileInfo{}}
@@ -22,10 +22,10 @@ var held = struct {
 type diskLock struct{ file *os.File }
 
 func lockOnDisk(path string) (io.Closer, error) {
-	held.Lock()
-	defer held.Unlock()
+	lockedFiles.Lock()
+	defer lockedFiles.Unlock()
 	if info, err := os.Lstat(path); err == nil {
-		for _, other := range held.files {
+		for _, other := range lockedFiles.files {
 			if os.SameFile(info, other) {
 				return nil, syscall.EAGAIN
 			}
@@ -39,7 +39,7 @@ func lockOnDisk(path string) (io.Closer, error) {
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	held.files[file] = info
+	lockedFiles.files[file] = info
 	return diskLock{file}, nil
 }
 
@@ -81,8 +81,8 @@ func lockOpenFile(file *os.File) (os.FileInfo, error) {
 
 // Close implements io.Closer.
 func (l diskLock) Close() error {
-	held.Lock()
-	defer held.Unlock()
-	delete(held.files, l.file)
+	lockedFiles.Lock()
+	defer lockedFiles.Unlock()
+	delete(lockedFiles.files, l.file)
 	return l.file.Close()
 }

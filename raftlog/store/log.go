@@ -12,14 +12,14 @@ var _ raft.LogStore = (*Store)(nil)
 func (s *Store) FirstIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.first, nil
+	return s.firstIndex, nil
 }
 
 // LastIndex implements raft.LogStore.
 func (s *Store) LastIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last, nil
+	return s.lastIndex, nil
 }
 
 // StoreLog implements raft.LogStore.
@@ -30,7 +30,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	defer s.waitForDisk()()
+	defer s.markBlocked()()
 	first, last := logs[0].Index, logs[len(logs)-1].Index
 	if end, _ := s.LastIndex(); end != 0 && first != end+1 {
 		panic(fmt.Sprintf("raftlog: entry %d would follow entry %d", first, end))
@@ -44,16 +44,16 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 		setEntry(b, l)
 	}
 	s.addCommitted(b)
-	if err := s.commit(b, "append to the log"); err != nil {
-		return s.stop(err)
+	if err := s.writeSynced(b, "append to the log"); err != nil {
+		return s.exitOnError(err)
 	}
-	s.written.entries.Add(int64(len(logs)))
-	s.written.bytes.Add(int64(size))
+	s.counters.entries.Add(int64(len(logs)))
+	s.counters.bytes.Add(int64(size))
 	s.mu.Lock()
-	if s.last == 0 {
-		s.first = first
+	if s.lastIndex == 0 {
+		s.firstIndex = first
 	}
-	s.last = last
+	s.lastIndex = last
 	s.mu.Unlock()
 	return nil
 }
@@ -69,7 +69,7 @@ func (s *Store) KeepFrom(index uint64) {
 // log. Otherwise it removes the end of the log, which differs from the new leader's.
 func (s *Store) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
-	first, last, keepFrom := s.first, s.last, s.keepFrom
+	first, last, keepFrom := s.firstIndex, s.lastIndex, s.keepFrom
 	s.mu.Unlock()
 	switch {
 	case last == 0 || from > last || to < first:
@@ -95,10 +95,10 @@ func (s *Store) compact(from, to uint64) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if to == s.last {
-		s.first, s.last = 0, 0
+	if to == s.lastIndex {
+		s.firstIndex, s.lastIndex = 0, 0
 	} else {
-		s.first = to + 1
+		s.firstIndex = to + 1
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (s *Store) truncate(from, to uint64) error {
 		return err
 	}
 	s.mu.Lock()
-	s.last = from - 1
+	s.lastIndex = from - 1
 	s.mu.Unlock()
 	return nil
 }
@@ -117,5 +117,5 @@ func (s *Store) truncate(from, to uint64) error {
 func (s *Store) deleteEntries(from, to uint64) error {
 	b := s.db.NewBatch()
 	must(b.DeleteRange(entryKey(from), entryKey(to+1), nil))
-	return s.stop(s.commit(b, fmt.Sprintf("delete entries %d to %d", from, to)))
+	return s.exitOnError(s.writeSynced(b, fmt.Sprintf("delete entries %d to %d", from, to)))
 }

@@ -20,8 +20,8 @@ const (
 	listedKey = "yakt.listed"
 )
 
-// text returns the part that the database stores.
-func (id Identity) text() string {
+// databaseText returns the part that the database stores.
+func (id Identity) databaseText() string {
 	return fmt.Sprintf("version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
 		escape(id.Cluster), id.Node, id.Directory)
 }
@@ -46,9 +46,9 @@ func escape(value string) string {
 	return string(b)
 }
 
-// file returns the content of meta.properties.
-func (id Identity) file() string {
-	text := "#\n" + id.text()
+// fileText returns the content of meta.properties.
+func (id Identity) fileText() string {
+	text := "#\n" + id.databaseText()
 	if id.Joined {
 		text += joinedKey + "=true\n"
 	}
@@ -138,7 +138,7 @@ func ReadIdentityFile(fs vfs.FS, path string) (Identity, error) {
 
 // Write replaces meta.properties in dir. After a crash, the file is either the old or the new one.
 func (id Identity) Write(fs vfs.FS, dir string) error {
-	return ReplaceFile(fs, fs.PathJoin(dir, MetaFile), id.file())
+	return ReplaceFile(fs, fs.PathJoin(dir, MetaFile), id.fileText())
 }
 
 // ReplaceFile writes a small file. After a crash, it has the old text or the new one.

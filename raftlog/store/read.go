@@ -18,12 +18,12 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	case ErrClosed:
 		return raft.ErrLogNotFound // raft's goroutine for metrics may outlive the store
 	}
-	return s.stop(err)
+	return s.exitOnError(err)
 }
 
 // Entry copies the entry at index into l. It returns raft.ErrLogNotFound if there is none.
 func (s *Store) Entry(index uint64, l *raft.Log) error {
-	done, err := s.use()
+	done, err := s.keepOpen()
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (s *Store) Entry(index uint64, l *raft.Log) error {
 // has more than maxBytes, but an empty out always gets the first entry. The indexes are ascending.
 // If an entry does not exist, the error is raft.ErrLogNotFound.
 func (s *Store) Read(out []byte, indexes []uint64, maxBytes int) (_ []byte, taken int, err error) {
-	done, err := s.use()
+	done, err := s.keepOpen()
 	if err != nil {
 		return out, 0, err
 	}

@@ -42,12 +42,12 @@ func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) er
 		must(b.DeleteRange(entryKey(0), entryKey(index), nil))
 		setEntry(b, &raft.Log{Index: index, Term: term, Type: raft.LogNoop})
 	}
-	if err := s.commit(b, "store the row of snapshot "+name); err != nil || inLog {
-		return s.stop(err)
+	if err := s.writeSynced(b, "store the row of snapshot "+name); err != nil || inLog {
+		return s.exitOnError(err)
 	}
 	s.mu.Lock()
-	s.first = index
-	s.last = max(s.last, index)
+	s.firstIndex = index
+	s.lastIndex = max(s.lastIndex, index)
 	s.mu.Unlock()
 	return nil
 }
@@ -56,5 +56,5 @@ func (s *Store) StoreSnapshotRow(index, term uint64, name string, row []byte) er
 func (s *Store) DeleteSnapshotRow(name string) error {
 	b := s.db.NewBatch()
 	must(b.Delete(snapshotKey(name), nil))
-	return s.stop(s.commit(b, "delete the row of snapshot "+name))
+	return s.exitOnError(s.writeSynced(b, "delete the row of snapshot "+name))
 }

@@ -18,9 +18,9 @@ var ErrNotFound = errors.New("not found")
 
 // raft's names of the term and the vote.
 const (
-	currentTerm   = "CurrentTerm"
-	voteTerm      = "LastVoteTerm"
-	voteCandidate = "LastVoteCand"
+	currentTermName   = "CurrentTerm"
+	voteTermName      = "LastVoteTerm"
+	voteCandidateName = "LastVoteCand"
 )
 
 // The names of the values that record how this node entered its quorum, for Value and SetValue.
@@ -39,25 +39,25 @@ func stableKey(name string) []byte { return append([]byte{keyStable}, name...) }
 
 // Set implements raft.StableStore.
 func (s *Store) Set(key, value []byte) error {
-	defer s.waitForDisk()()
+	defer s.markBlocked()()
 	b := s.db.NewBatch()
-	if string(key) == voteCandidate {
+	if string(key) == voteCandidateName {
 		s.mu.Lock()
 		if s.votePending {
 			s.votePending = false
-			must(b.Set(stableKey(voteTerm), binary.BigEndian.AppendUint64(nil, s.voteTerm), nil))
+			must(b.Set(stableKey(voteTermName), binary.BigEndian.AppendUint64(nil, s.pendingVoteTerm), nil))
 		}
 		s.mu.Unlock()
 	}
 	must(b.Set(stableKey(string(key)), value, nil))
-	return s.stop(s.commit(b, "store "+string(key)))
+	return s.exitOnError(s.writeSynced(b, "store "+string(key)))
 }
 
 // Get implements raft.StableStore. Only raft may call it, because a failure ends the goroutine.
 func (s *Store) Get(key []byte) ([]byte, error) {
 	value, err := s.Value(key)
 	if err != nil && err != ErrNotFound {
-		return nil, s.stop(err)
+		return nil, s.exitOnError(err)
 	}
 	return value, err
 }
@@ -67,19 +67,19 @@ func (s *Store) Get(key []byte) ([]byte, error) {
 // a vote.
 func (s *Store) SetUint64(key []byte, v uint64) error {
 	switch string(key) {
-	case voteTerm:
+	case voteTermName:
 		s.mu.Lock()
-		s.voteTerm = v
+		s.pendingVoteTerm = v
 		s.votePending = true
 		s.mu.Unlock()
 		return nil
-	case currentTerm:
+	case currentTermName:
 		return s.setTerm(v)
 	}
-	defer s.waitForDisk()()
+	defer s.markBlocked()()
 	b := s.db.NewBatch()
 	must(b.Set(stableKey(string(key)), binary.BigEndian.AppendUint64(nil, v), nil))
-	return s.stop(s.commit(b, "store "+string(key)))
+	return s.exitOnError(s.writeSynced(b, "store "+string(key)))
 }
 
 func (s *Store) setTerm(term uint64) error {
@@ -89,11 +89,11 @@ func (s *Store) setTerm(term uint64) error {
 	if term == s.Term() {
 		return nil // at start, raft stores the term that it has just read
 	}
-	defer s.waitForDisk()()
+	defer s.markBlocked()()
 	b := s.db.NewBatch()
-	must(b.Set(stableKey(currentTerm), binary.BigEndian.AppendUint64(nil, term), nil))
-	if err := s.commit(b, "store the term"); err != nil {
-		return s.stop(err)
+	must(b.Set(stableKey(currentTermName), binary.BigEndian.AppendUint64(nil, term), nil))
+	if err := s.writeSynced(b, "store the term"); err != nil {
+		return s.exitOnError(err)
 	}
 	s.mu.Lock()
 	s.term = term
@@ -107,9 +107,9 @@ func (s *Store) setTerm(term uint64) error {
 // GetUint64 implements raft.StableStore. Only raft may call it, because a failure ends the
 // goroutine.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
-	if string(key) == voteTerm {
+	if string(key) == voteTermName {
 		s.mu.Lock()
-		v, pending := s.voteTerm, s.votePending
+		v, pending := s.pendingVoteTerm, s.votePending
 		s.mu.Unlock()
 		if pending {
 			return v, nil
@@ -120,7 +120,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, s.stop(s.fail(fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8", key, len(value))))
+		return 0, s.exitOnError(s.fail(fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8", key, len(value))))
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
@@ -135,24 +135,24 @@ func (s *Store) Term() uint64 {
 // Vote returns the candidate that this node has voted for in a term, in the transport's form. It
 // returns nothing without a vote.
 func (s *Store) Vote(term uint64) []byte {
-	voted, err := s.Value([]byte(voteTerm))
+	voted, err := s.Value([]byte(voteTermName))
 	if err != nil || len(voted) != 8 || binary.BigEndian.Uint64(voted) != term {
 		return nil
 	}
-	candidate, _ := s.Value([]byte(voteCandidate))
+	candidate, _ := s.Value([]byte(voteCandidateName))
 	return candidate
 }
 
 // Unused reports whether this node has never voted, and was never recovered.
 func (s *Store) Unused() bool {
-	_, noVote := s.Value([]byte(voteTerm))
-	former, err := s.identityRow([]byte(keyFormer))
+	_, noVote := s.Value([]byte(voteTermName))
+	former, err := s.identityRow([]byte(keyFormerIdentity))
 	return noVote == ErrNotFound && err == nil && former == ""
 }
 
 // Value returns a stable value, or ErrNotFound. Any goroutine may call it.
 func (s *Store) Value(key []byte) ([]byte, error) {
-	done, err := s.use()
+	done, err := s.keepOpen()
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (s *Store) SetValue(key, value []byte) error {
 	go func() {
 		err := fmt.Errorf("raftlog: %s: the database failed", operation)
 		defer func() { outcome <- err }()
-		err = s.commit(b, operation)
+		err = s.writeSynced(b, operation)
 	}()
 	return <-outcome
 }

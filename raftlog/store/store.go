@@ -62,7 +62,7 @@ import (
 //	'p' file name                  raft's metadata of one snapshot
 //	's' name                       a stable value, such as CurrentTerm
 //
-// The store begins no write before the previous one is durable. checkTail relies on that.
+// The store begins no write before the previous one is durable. checkWALTail relies on that.
 type Store struct {
 	db     *pebble.DB
 	onFail func(error) // receives the first failure after ReportFailures
@@ -74,36 +74,36 @@ type Store struct {
 	// Slow is a test hook around each write that raft's main goroutine waits for.
 	Slow func()
 
-	failure      atomic.Pointer[error]       // the first failure
-	running      atomic.Bool                 // set by ReportFailures
-	opening      atomic.Pointer[chan opened] // set until openDatabase has its result
-	blockedSince atomic.Pointer[time.Time]   // when raft's main goroutine began to wait for the disk, or nil
+	failure      atomic.Pointer[error]           // the first failure
+	started      atomic.Bool                     // set by ReportFailures
+	pendingOpen  atomic.Pointer[chan openResult] // set until openDatabase has its result
+	blockedSince atomic.Pointer[time.Time]       // when raft's main goroutine began to wait for the disk, or nil
 
-	writing sync.Mutex // held during one synced write
+	writeMu sync.Mutex // held during one synced write
 
-	using  sync.RWMutex // held for reading while the database must stay open
+	openMu sync.RWMutex // held for reading while the database must stay open
 	closed bool
 
-	mu          sync.Mutex
-	first, last uint64 // the ends of the log; 0 and 0 if it is empty
-	keepFrom    uint64 // compaction deletes no entry from here on; 0: it deletes none at all
-	term        uint64
-	voteTerm    uint64 // a LastVoteTerm that waits for its LastVoteCand, see SetUint64
-	votePending bool
+	mu                    sync.Mutex
+	firstIndex, lastIndex uint64 // the ends of the log; 0 and 0 if it is empty
+	keepFrom              uint64 // compaction deletes no entry from here on; 0: it deletes none at all
+	term                  uint64
+	pendingVoteTerm       uint64 // a LastVoteTerm that waits for its LastVoteCand, see SetUint64
+	votePending           bool
 
 	committed       uint64 // All entries up to this index are committed, see committed.go.
 	storedCommitted uint64 // The database has this value of committed.
 
-	written written
+	counters writeCounters
 }
 
 // The first bytes of the keys.
 const (
-	keyEntry    = 'e'
-	keyIdentity = 'i'
-	keyFormer   = "iwas"
-	keySnapshot = 'p'
-	keyStable   = 's'
+	keyEntry          = 'e'
+	keyIdentity       = 'i'
+	keyFormerIdentity = "iwas"
+	keySnapshot       = 'p'
+	keyStable         = 's'
 )
 
 // ErrClosed means that the store was closed.
@@ -143,7 +143,7 @@ func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.L
 		Lock:               lock,
 		FormatMajorVersion: pebbleFormat,
 		Logger:             pebbleLogger{logger, s},
-		EventListener:      s.listener(dir, logger),
+		EventListener:      s.eventListener(dir, logger),
 
 		// A controller is idle most of the time, and its log is short. Brokers read new entries at
 		// once, from the memtable.
@@ -158,7 +158,7 @@ func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.L
 }
 
 func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
-	if err := checkTail(opts.FS, dir); err != nil {
+	if err := checkWALTail(opts.FS, dir); err != nil {
 		return nil, err
 	}
 	if !opts.ReadOnly {
@@ -190,10 +190,10 @@ func (s *Store) load() error {
 		return fmt.Errorf("raftlog: read the log: %w", err)
 	}
 	if it.First() {
-		s.first = entryIndex(it.Key())
+		s.firstIndex = entryIndex(it.Key())
 	}
 	if it.Last() {
-		s.last = entryIndex(it.Key())
+		s.lastIndex = entryIndex(it.Key())
 	}
 	if err := it.Close(); err != nil {
 		return fmt.Errorf("raftlog: read the log: %w", err)
@@ -201,7 +201,7 @@ func (s *Store) load() error {
 	if err := s.loadCommitted(); err != nil {
 		return err
 	}
-	s.term, err = s.GetUint64([]byte(currentTerm))
+	s.term, err = s.GetUint64([]byte(currentTermName))
 	if err == ErrNotFound {
 		return nil
 	}
@@ -210,8 +210,8 @@ func (s *Store) load() error {
 
 // Close closes the database. Later reads return ErrClosed. Only the first call has an effect.
 func (s *Store) Close() error {
-	s.using.Lock()
-	defer s.using.Unlock()
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
 	if s.closed {
 		return nil
 	}
@@ -219,31 +219,31 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
-// use keeps the database open until the caller calls done. Pebble panics if a closed database is
+// keepOpen keeps the database open until the caller calls done. Pebble panics if a closed database is
 // read.
-func (s *Store) use() (done func(), err error) {
-	s.using.RLock()
+func (s *Store) keepOpen() (done func(), err error) {
+	s.openMu.RLock()
 	if s.closed {
-		s.using.RUnlock()
+		s.openMu.RUnlock()
 		return nil, ErrClosed
 	}
-	return s.using.RUnlock, nil
+	return s.openMu.RUnlock, nil
 }
 
-// commit writes b and returns once it is durable. The error names the operation.
-func (s *Store) commit(b *pebble.Batch, operation string) error {
+// writeSynced writes b and returns once it is durable. The error names the operation.
+func (s *Store) writeSynced(b *pebble.Batch, operation string) error {
 	defer b.Close()
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	if s.Err() != nil {
 		return errors.New("raftlog: an earlier write failed")
 	}
-	s.written.syncs.Add(1)
+	s.counters.syncs.Add(1)
 	start := time.Now()
 	if err := s.db.Apply(b, pebble.Sync); err != nil {
 		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
 	}
-	s.written.times.ObserveTime(time.Since(start))
+	s.counters.times.ObserveTime(time.Since(start))
 	if s.Err() != nil { // Pebble reports a failed write to its logger, and Apply returns nil
 		return fmt.Errorf("raftlog: %s: the database failed", operation)
 	}
@@ -257,9 +257,9 @@ func must(err error) {
 	}
 }
 
-// waitForDisk marks the beginning of a write on raft's main goroutine. The caller calls done after
+// markBlocked marks the beginning of a write on raft's main goroutine. The caller calls done after
 // it.
-func (s *Store) waitForDisk() (done func()) {
+func (s *Store) markBlocked() (done func()) {
 	now := time.Now()
 	s.blockedSince.Store(&now)
 	if s.Slow != nil {
@@ -298,18 +298,18 @@ type Metrics struct {
 }
 
 // written holds the counters behind Metrics.
-type written struct {
+type writeCounters struct {
 	syncs, entries, bytes atomic.Int64
 	times                 histogram.Histogram
 }
 
 // Metrics returns the present counts. After Close it knows nothing of the files.
 func (s *Store) Metrics() Metrics {
-	w := &s.written
+	w := &s.counters
 	m := Metrics{
 		Syncs: w.syncs.Load(), Entries: w.entries.Load(), Bytes: w.bytes.Load(), SyncTimes: w.times.Values(),
 	}
-	if done, err := s.use(); err == nil {
+	if done, err := s.keepOpen(); err == nil {
 		defer done()
 		db := s.db.Metrics()
 		m.Files, m.DiskBytes = db.WAL.Files+db.Total().TablesCount, db.WAL.Size+db.Table.Local.LiveSize

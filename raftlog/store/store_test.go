@@ -179,22 +179,22 @@ func TestInstalledSnapshotReplacesOldEntries(t *testing.T) {
 func TestVoteIsOneWrite(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	s, _ := openTest(t, disk)
-	must(s.SetUint64([]byte(voteTerm), 3))
-	must(s.Set([]byte(voteCandidate), []byte("node 1")))
+	must(s.SetUint64([]byte(voteTermName), 3))
+	must(s.Set([]byte(voteCandidateName), []byte("node 1")))
 	before := s.Metrics().Syncs
-	must(s.SetUint64([]byte(voteTerm), 8))
-	if got, _ := s.GetUint64([]byte(voteTerm)); got != 8 {
+	must(s.SetUint64([]byte(voteTermName), 8))
+	if got, _ := s.GetUint64([]byte(voteTermName)); got != 8 {
 		t.Fatal(got)
 	}
 	half := disk.CrashClone(vfs.CrashCloneCfg{})
-	must(s.Set([]byte(voteCandidate), []byte("node 2")))
+	must(s.Set([]byte(voteCandidateName), []byte("node 2")))
 	if syncs := s.Metrics().Syncs - before; syncs != 1 {
 		t.Fatalf("%d writes", syncs)
 	}
 	whole := disk.CrashClone(vfs.CrashCloneCfg{})
 	for disk, want := range map[*vfs.MemFS]uint64{half: 3, whole: 8} {
 		after, _ := openTest(t, disk)
-		if got, err := after.GetUint64([]byte(voteTerm)); err != nil || got != want {
+		if got, err := after.GetUint64([]byte(voteTermName)); err != nil || got != want {
 			t.Errorf("the term of the vote is %d instead of %d: %v", got, want, err)
 		}
 	}

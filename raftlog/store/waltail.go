@@ -32,7 +32,7 @@ import (
 //   - A log ends with a chunk that has the next log number. One flipped bit can create such a
 //     chunk.
 //
-// So a flipped bit can silently remove acknowledged entries. checkTail adds a rule: the store
+// So a flipped bit can silently remove acknowledged entries. checkWALTail adds a rule: the store
 // begins no write before the previous one is synced. If a later write is intact, all bytes before
 // it had been synced, and a bad chunk among them is damage. Only damage to the very last write
 // still looks like an interrupted write.
@@ -46,13 +46,13 @@ import (
 // The four kinds in a row are: a whole write, its first chunk, a middle one, and its last one.
 // Integers are little-endian. The CRC covers everything from the kind on.
 const (
-	walBlock        = 32 << 10
-	walHeader       = 11
-	walMarkedHeader = 19
+	walBlockSize       = 32 << 10
+	walHeaderLen       = 11
+	walMarkedHeaderLen = 19
 )
 
-// checkTail returns an error if the newest write-ahead log is damaged before its last write.
-func checkTail(fs vfs.FS, dir string) error {
+// checkWALTail returns an error if the newest write-ahead log is damaged before its last write.
+func checkWALTail(fs vfs.FS, dir string) error {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
 		return fmt.Errorf("raftlog: list the write-ahead logs: %w", err)
@@ -88,7 +88,7 @@ func findDamage(data []byte, number uint32) (at int, offset int64, damaged bool)
 	bad := -1
 	var write []byte // the chunks of the current write
 	for pos := 0; pos < len(data); {
-		block := data[pos:min(len(data), pos-pos%walBlock+walBlock)] // the rest of it
+		block := data[pos:min(len(data), pos-pos%walBlockSize+walBlockSize)] // the rest of it
 		chunk, ok := readChunk(block, number)
 		switch {
 		case ok && bad < 0:
@@ -102,7 +102,7 @@ func findDamage(data []byte, number uint32) (at int, offset int64, damaged bool)
 			pos += chunk.size
 		case ok && chunk.begins:
 			return bad, offset, true
-		case len(block) < walMarkedHeader && isZero(block): // too short for a chunk
+		case len(block) < walMarkedHeaderLen && isZero(block): // too short for a chunk
 			pos += len(block)
 		default: // a damaged length hides where the next chunk begins, so try each byte
 			if bad < 0 {
@@ -122,13 +122,13 @@ type walChunk struct {
 
 // readChunk reads the chunk at the start of block. ok is false if it is not intact.
 func readChunk(block []byte, number uint32) (c walChunk, ok bool) {
-	if len(block) < walHeader || binary.LittleEndian.Uint32(block[7:]) != number {
+	if len(block) < walHeaderLen || binary.LittleEndian.Uint32(block[7:]) != number {
 		return c, false
 	}
 	kind := block[6]
-	header := walHeader
+	header := walHeaderLen
 	if kind >= 9 {
-		header = walMarkedHeader
+		header = walMarkedHeaderLen
 	}
 	c.size = header + int(binary.LittleEndian.Uint16(block[4:]))
 	if kind < 5 || kind > 12 || c.size > len(block) {

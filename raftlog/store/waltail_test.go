@@ -102,7 +102,7 @@ func TestDamageBeforeTheLastWriteIsRefused(t *testing.T) {
 // old log before it does so.
 func TestUpgradeDropsNoDamagedLog(t *testing.T) {
 	disk := vfs.NewCrashableMem()
-	logger := pebbleLogger{to: slog.New(slog.DiscardHandler)}
+	logger := pebbleLogger{logger: slog.New(slog.DiscardHandler)}
 	opts := &pebble.Options{FS: disk, FormatMajorVersion: pebbleFormat - 1, Logger: logger}
 	db, err := pebble.Open("raft", opts)
 	if err != nil {
@@ -128,7 +128,7 @@ func TestUpgradeDropsNoDamagedLog(t *testing.T) {
 // FuzzWriteAheadLog checks that no log causes a panic.
 func FuzzWriteAheadLog(f *testing.F) {
 	f.Add([]byte{}, uint32(1))
-	f.Add(bytes.Repeat([]byte{0}, walBlock+100), uint32(1))
+	f.Add(bytes.Repeat([]byte{0}, walBlockSize+100), uint32(1))
 	f.Add([]byte("\x00\x00\x00\x00\x05\x00\x09\x06\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00hello"), uint32(6))
 	f.Fuzz(func(t *testing.T, data []byte, number uint32) {
 		if at, _, damaged := findDamage(data, number); damaged && (at < 0 || at >= len(data)) {
