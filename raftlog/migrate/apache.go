@@ -54,23 +54,23 @@ type Apache struct {
 	// Complete is for the caller to set, if it has proven that the log has all committed records.
 	Complete bool
 
-	fixed []int32 // ids of the voters in a static quorum, from quorum-state or else the last LeaderChange
-	fs    vfs.FS
-	root  string
-	dir   string    // the part of root with the log
-	lock  io.Closer // nil: another part of the program has locked it
+	staticVoters []int32 // ids of the voters in a static quorum, from quorum-state or else the last LeaderChange
+	fs           vfs.FS
+	root         string
+	logDir       string    // the part of root with the log
+	lock         io.Closer // nil: another part of the program has locked it
 
-	staysAsItIs bool     // a move neither seals nor unseals it; see Copy.Read and TakeOver
-	others      []string // see Replaces
-	draft       *Draft   // see Adopt
+	leaveUnchanged bool     // a move neither seals nor unseals it; see Copy.Read and TakeOver
+	otherDirs      []string // see Replaces
+	draft          *Draft   // see Adopt
 
 	writeCheckpoint func(io.Writer) error // see StartAt
 }
 
 const (
-	lockFile      = ".lock" // in Kafka's log directories
-	segmentSuffix = ".log"
-	quorumState   = "quorum-state"
+	lockFile        = ".lock" // in Kafka's log directories
+	segmentSuffix   = ".log"
+	quorumStateFile = "quorum-state"
 )
 
 // OpenApache locks the directory that meta.properties is in, and checks the whole log. The error is
@@ -122,20 +122,20 @@ func (a *Apache) Close() error {
 
 // readApache is openApache for a directory that is locked.
 func readApache(fs vfs.FS, dir string) (*Apache, error) {
-	a := &Apache{fs: fs, root: dir, dir: fs.PathJoin(dir, store.MetadataDir)}
+	a := &Apache{fs: fs, root: dir, logDir: fs.PathJoin(dir, store.MetadataDir)}
 	var err error
 	a.Identity, a.Sealed, err = readIdentity(fs, dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.survey(); err != nil {
+	if err := a.scanLog(); err != nil {
 		return nil, err
 	}
 	return a, a.readQuorumState()
 }
 
-// survey reads the whole log, and finds its end and its voters.
-func (a *Apache) survey() error {
+// scanLog reads the whole log, and finds its end and its voters.
+func (a *Apache) scanLog() error {
 	if err := a.findCheckpoint(); err != nil {
 		return err
 	}
@@ -148,25 +148,25 @@ func (a *Apache) survey() error {
 		}
 		if b.BaseOffset() != a.End || b.LeaderEpoch() < a.LastEpoch {
 			return fmt.Errorf("the log in %s has a gap: offset %d of epoch %d follows offset %d of epoch %d",
-				a.dir, b.BaseOffset(), b.LeaderEpoch(), a.End, a.LastEpoch)
+				a.logDir, b.BaseOffset(), b.LeaderEpoch(), a.End, a.LastEpoch)
 		}
 		a.End, a.LastEpoch = b.EndOffset(), b.LeaderEpoch()
 		if v := b.KRaftVoters(); v != nil {
 			a.Voters = v
 		}
 		if c := b.LeaderChange(); c != nil {
-			a.fixed = c.Voters
+			a.staticVoters = c.Voters
 		}
 	}
 	if a.End == 0 {
-		return fmt.Errorf("the log in %s is empty", a.dir)
+		return fmt.Errorf("the log in %s is empty", a.logDir)
 	}
 	return nil
 }
 
 // findCheckpoint takes the newest complete checkpoint. An interrupted one has another name.
 func (a *Apache) findCheckpoint() error {
-	names, err := a.fs.List(a.dir)
+	names, err := a.fs.List(a.logDir)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (a *Apache) findCheckpoint() error {
 		if !ok {
 			continue
 		}
-		file, err := a.fs.Open(a.fs.PathJoin(a.dir, name))
+		file, err := a.fs.Open(a.fs.PathJoin(a.logDir, name))
 		if err != nil {
 			return err
 		}
@@ -214,15 +214,15 @@ func (a *Apache) OpenCheckpoint() (io.ReadCloser, error) {
 		go func() { w.CloseWithError(a.writeCheckpoint(w)) }()
 		return r, nil
 	}
-	return a.fs.Open(a.fs.PathJoin(a.dir, a.Checkpoint.FileName()))
+	return a.fs.Open(a.fs.PathJoin(a.logDir, a.Checkpoint.FileName()))
 }
 
 // Batches yields the batches after the checkpoint, in order. A batch that is cut short is the end
 // of the log: the process ended while it wrote it. Any other error ends the sequence.
-func (a *Apache) Batches() iter.Seq2[records.Batch, error] { return a.batchesAfter(a.start()) }
+func (a *Apache) Batches() iter.Seq2[records.Batch, error] { return a.batchesAfter(a.startOffset()) }
 
-// start returns the offset after the checkpoint.
-func (a *Apache) start() int64 {
+// startOffset returns the offset after the checkpoint.
+func (a *Apache) startOffset() int64 {
 	if a.Checkpoint == nil {
 		return 0
 	}
@@ -238,7 +238,7 @@ func (a *Apache) batchesAfter(from int64) iter.Seq2[records.Batch, error] {
 			return
 		}
 		for i, name := range segments {
-			if !a.batchesOf(name, from, i == len(segments)-1, yield) {
+			if !a.yieldSegment(name, from, i == len(segments)-1, yield) {
 				return
 			}
 		}
@@ -247,7 +247,7 @@ func (a *Apache) batchesAfter(from int64) iter.Seq2[records.Batch, error] {
 
 // segments returns the names of the log's files, without those that end before an offset.
 func (a *Apache) segments(from int64) ([]string, error) {
-	names, err := a.fs.List(a.dir)
+	names, err := a.fs.List(a.logDir)
 	if err != nil {
 		return nil, err
 	}
@@ -280,9 +280,9 @@ func segmentsOf(names []string) (all []segment) {
 	return all
 }
 
-// batchesOf yields the batches of one file. It returns false when the iteration has ended.
-func (a *Apache) batchesOf(name string, from int64, last bool, yield func(records.Batch, error) bool) bool {
-	file, err := a.fs.Open(a.fs.PathJoin(a.dir, name), vfs.SequentialReadsOption)
+// yieldSegment yields the batches of one file. It returns false when the iteration has ended.
+func (a *Apache) yieldSegment(name string, from int64, last bool, yield func(records.Batch, error) bool) bool {
+	file, err := a.fs.Open(a.fs.PathJoin(a.logDir, name), vfs.SequentialReadsOption)
 	if err != nil {
 		yield(nil, err)
 		return false
@@ -345,7 +345,7 @@ func isCutShort(file vfs.File, at int64) bool {
 // readQuorumState takes the highest epoch that the process has heard of, and the static voters.
 func (a *Apache) readQuorumState() error {
 	a.Epoch = a.LastEpoch
-	path := a.fs.PathJoin(a.dir, quorumState)
+	path := a.fs.PathJoin(a.logDir, quorumStateFile)
 	text, err := readText(a.fs, path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -362,10 +362,10 @@ func (a *Apache) readQuorumState() error {
 	}
 	a.Epoch = max(a.Epoch, state.LeaderEpoch)
 	if len(state.CurrentVoters) > 0 {
-		a.fixed = nil
+		a.staticVoters = nil
 	}
 	for _, v := range state.CurrentVoters {
-		a.fixed = append(a.fixed, v.VoterID)
+		a.staticVoters = append(a.staticVoters, v.VoterID)
 	}
 	return nil
 }
@@ -376,7 +376,7 @@ func (a *Apache) Dir() string { return a.root }
 // VoterIDs returns the ids of the controllers in ascending order, or none if they are not known.
 func (a *Apache) VoterIDs() (ids []int32) {
 	if a.Voters == nil {
-		return slices.Sorted(slices.Values(a.fixed))
+		return slices.Sorted(slices.Values(a.staticVoters))
 	}
 	for _, v := range a.Voters.Voters {
 		ids = append(ids, v.ID)
@@ -388,5 +388,5 @@ func (a *Apache) VoterIDs() (ids []int32) {
 // Follows reports whether the directory is that of a broker. Its copy may lack the newest records.
 func (a *Apache) Follows() bool {
 	ids := a.VoterIDs()
-	return a.Node == copyNode || len(ids) > 0 && !slices.Contains(ids, a.Node)
+	return a.Node == copyNodeID || len(ids) > 0 && !slices.Contains(ids, a.Node)
 }

@@ -19,9 +19,9 @@ import (
 
 // The names in a backup, which is a tar archive. docs/formats.md describes it.
 const (
-	backupInfo    = "backup.json" // the first file
-	backupSums    = "SHA256SUMS"  // the last file
-	backupVersion = 1
+	backupInfoFile = "backup.json" // the first file
+	backupSumsFile = "SHA256SUMS"  // the last file
+	backupVersion  = 1
 )
 
 // Backup describes the log in a backup file.
@@ -64,7 +64,7 @@ func CheckBackupName(path string) error {
 	}
 	defer file.Close()
 	first, err := tar.NewReader(file).Next()
-	if err != nil || first.Name != backupInfo {
+	if err != nil || first.Name != backupInfoFile {
 		return taken
 	}
 	return nil
@@ -93,7 +93,7 @@ func (a *Apache) packTo(path string, b Backup, progress func(int64)) error {
 	if err := a.fs.RemoveAll(path); err != nil { // an old file may be open to other users
 		return err
 	}
-	file, err := create(a.fs, path)
+	file, err := createFile(a.fs, path)
 	if err != nil {
 		return err
 	}
@@ -112,10 +112,10 @@ func (a *Apache) writeBackup(to io.Writer, b Backup, progress func(int64)) error
 		return err
 	}
 	w := &backupWriter{tar: tar.NewWriter(to), made: b.Time, read: Counter{Progress: progress}}
-	if err := w.addText(backupInfo, string(info)+"\n"); err != nil {
+	if err := w.addText(backupInfoFile, string(info)+"\n"); err != nil {
 		return err
 	}
-	names, err := a.segments(a.start())
+	names, err := a.segments(a.startOffset())
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (a *Apache) writeBackup(to io.Writer, b Backup, progress func(int64)) error
 			return err
 		}
 	}
-	if err := w.addText(backupSums, w.sums); err != nil {
+	if err := w.addText(backupSumsFile, w.sums); err != nil {
 		return err
 	}
 	return w.tar.Close()

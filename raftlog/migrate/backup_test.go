@@ -110,7 +110,7 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	check := func(change string, at int, text []byte) (refused int) {
-		damaged, err := create(fs, "damaged")
+		damaged, err := createFile(fs, "damaged")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -32,10 +32,10 @@ func toBroker(fs vfs.FS, dir, copied string) error {
 	}
 	owner, err := firstOwner(fs, fs.PathJoin(dir, store.SealedFile), dir)
 	if err == nil {
-		err = owner.give(fs, copied)
+		err = owner.chownAll(fs, copied)
 	}
 	if err == nil {
-		if err = owner.give(fs, fs.PathJoin(dir, lockFile)); isMissing(err) {
+		if err = owner.chownAll(fs, fs.PathJoin(dir, lockFile)); isMissing(err) {
 			err = nil
 		}
 	}

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// copyNode is the node id in a copy. It tells a copy from the directory of a node.
-	copyNode = math.MaxInt32
-	// copySegment is the size of the files of a copy. To shorten the log, one of them is rewritten.
-	copySegment = 64 << 20
+	// copyNodeID is the node id in a copy. It tells a copy from the directory of a node.
+	copyNodeID = math.MaxInt32
+	// copySegmentBytes is the size of the files of a copy. To shorten the log, one of them is rewritten.
+	copySegmentBytes = 64 << 20
 	// partSuffix marks files that are not complete. Neither side reads them.
 	partSuffix = ".part"
 )
@@ -31,13 +31,13 @@ const (
 // At any moment, the process can be killed. The directory then has a part of the log without gaps,
 // and OpenCopy continues it. A copy serves one goroutine and holds one batch in memory.
 type Copy struct {
-	fs    vfs.FS
-	root  string
-	dir   string // the part of root with the log
-	lock  io.Closer
-	log   *segmentWriter
-	end   int64
-	epoch int32 // of the last batch, or of the checkpoint
+	fs     vfs.FS
+	root   string
+	logDir string // the part of root with the log
+	lock   io.Closer
+	writer *segmentWriter
+	end    int64
+	epoch  int32 // of the last batch, or of the checkpoint
 }
 
 // CopyBeside returns the directory for the copy from which a file or a directory is written.
@@ -52,8 +52,8 @@ func CopyInside(dir string) string { return vfs.Default.PathJoin(dir, workCopy) 
 func OpenCopy(dir, cluster string) (*Copy, error) { return openCopy(vfs.Default, dir, cluster) }
 
 func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
-	c := &Copy{fs: fs, root: dir, dir: fs.PathJoin(dir, store.MetadataDir)}
-	if err := c.claim(cluster); err != nil {
+	c := &Copy{fs: fs, root: dir, logDir: fs.PathJoin(dir, store.MetadataDir)}
+	if err := c.claimDir(cluster); err != nil {
 		return nil, err
 	}
 	var err error
@@ -64,7 +64,7 @@ func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: another process is copying to %s: %w", store.ErrInUse, dir, err)
 	}
-	if err := c.load(); err != nil {
+	if err := c.repairAndFindEnd(); err != nil {
 		return nil, errors.Join(err, c.lock.Close())
 	}
 	return c, nil
@@ -74,7 +74,7 @@ func openCopy(fs vfs.FS, dir, cluster string) (*Copy, error) {
 func RemoveCopy(dir string) error { return removeCopy(vfs.Default, dir) }
 
 func removeCopy(fs vfs.FS, dir string) error {
-	if id, _, err := readIdentity(fs, dir); err != nil || id.Node != copyNode {
+	if id, _, err := readIdentity(fs, dir); err != nil || id.Node != copyNodeID {
 		return nil
 	}
 	names, err := fs.List(dir)
@@ -82,23 +82,23 @@ func removeCopy(fs vfs.FS, dir string) error {
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == store.MetaFile })
-	if err := each(names, func(name string) error { return fs.RemoveAll(fs.PathJoin(dir, name)) }); err != nil {
+	if err := forEach(names, func(name string) error { return fs.RemoveAll(fs.PathJoin(dir, name)) }); err != nil {
 		return err
 	}
 	return fs.RemoveAll(dir)
 }
 
-// claim writes the identity of a new copy, or checks that of an old one.
-func (c *Copy) claim(cluster string) error {
+// claimDir writes the identity of a new copy, or checks that of an old one.
+func (c *Copy) claimDir(cluster string) error {
 	id, err := store.ReadIdentity(c.fs, c.root)
 	switch {
-	case err == nil && id.Node != copyNode:
+	case err == nil && id.Node != copyNodeID:
 		return fmt.Errorf("%s belongs to node %d; choose another directory for the copy", c.root, id.Node)
 	case err == nil && id.Cluster != cluster:
 		return fmt.Errorf("%s has a copy of cluster %s, not of %s; choose another directory",
 			c.root, id.Cluster, cluster)
 	case err == nil:
-		return store.MakeDir(c.fs, c.dir)
+		return store.MakeDir(c.fs, c.logDir)
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
@@ -112,30 +112,30 @@ func (c *Copy) claim(cluster string) error {
 	if err := store.MakeDir(c.fs, c.root); err != nil {
 		return err
 	}
-	id = store.Identity{Cluster: cluster, Node: copyNode, Directory: records.RandomUUID(rand.Reader)}
+	id = store.Identity{Cluster: cluster, Node: copyNodeID, Directory: records.RandomUUID(rand.Reader)}
 	if err := id.Write(c.fs, c.root); err != nil {
 		return err
 	}
-	return store.MakeDir(c.fs, c.dir)
+	return store.MakeDir(c.fs, c.logDir)
 }
 
-// load finds the end of the log, and removes a damaged end. If the log is empty or
+// repairAndFindEnd finds the end of the log, and removes a damaged end. If the log is empty or
 // damaged elsewhere, the copy begins anew.
-func (c *Copy) load() error {
-	c.log = &segmentWriter{fs: c.fs, dir: c.dir, limit: copySegment}
-	a := &Apache{fs: c.fs, root: c.root, dir: c.dir}
-	err := a.survey()
+func (c *Copy) repairAndFindEnd() error {
+	c.writer = &segmentWriter{fs: c.fs, dir: c.logDir, limit: copySegmentBytes}
+	a := &Apache{fs: c.fs, root: c.root, logDir: c.logDir}
+	err := a.scanLog()
 	if err != nil && !isIOError(err) { // a power failure may have torn the batches after the last Sync
 		if err = c.shorten(math.MaxInt64, math.MaxInt32); err == nil {
-			a = &Apache{fs: c.fs, root: c.root, dir: c.dir}
-			err = a.survey()
+			a = &Apache{fs: c.fs, root: c.root, logDir: c.logDir}
+			err = a.scanLog()
 		}
 	}
 	if isIOError(err) {
 		return err
 	} else if err != nil {
 		c.end, c.epoch = 0, 0
-		return c.clear()
+		return c.removeLog()
 	}
 	c.end, c.epoch = a.End, a.LastEpoch
 	return c.shorten(a.End, a.LastEpoch)
@@ -143,13 +143,13 @@ func (c *Copy) load() error {
 
 // Close writes everything to disk and unlocks the directory.
 func (c *Copy) Close() error {
-	return errors.Join(c.log.close(), store.SyncDir(c.fs, c.dir), c.lock.Close())
+	return errors.Join(c.writer.close(), store.SyncDir(c.fs, c.logDir), c.lock.Close())
 }
 
 // Sync returns once all batches are on disk.
 func (c *Copy) Sync() error {
-	if s := c.log.segment; s != nil {
-		return errors.Join(s.Flush(), s.file.Sync(), store.SyncDir(c.fs, c.dir))
+	if s := c.writer.segment; s != nil {
+		return errors.Join(s.Flush(), s.file.Sync(), store.SyncDir(c.fs, c.logDir))
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (c *Copy) Sync() error {
 func (c *Copy) Read() (*Apache, error) {
 	a, err := readApache(c.fs, c.root)
 	if err == nil {
-		a.staysAsItIs = true // no controller starts on it, and a repeated command must open it
+		a.leaveUnchanged = true // no controller starts on it, and a repeated command must open it
 	}
 	return a, err
 }
@@ -174,7 +174,7 @@ func (c *Copy) Append(batches []byte) error {
 	for rest := batches; ; {
 		b, next, err := records.ParseBatch(rest)
 		if err == io.EOF || err == io.ErrUnexpectedEOF && len(rest) < len(batches) {
-			return c.log.segment.Flush()
+			return c.writer.segment.Flush()
 		}
 		if err != nil {
 			return fmt.Errorf("the batch at offset %d: %w", c.end, err)
@@ -183,7 +183,7 @@ func (c *Copy) Append(batches []byte) error {
 			return fmt.Errorf("the leader sends offset %d of epoch %d after offset %d of epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), c.end, c.epoch)
 		}
-		if err := c.log.write(b); err != nil {
+		if err := c.writer.write(b); err != nil {
 			return err
 		}
 		c.end, c.epoch, rest = b.EndOffset(), b.LeaderEpoch(), next
@@ -193,19 +193,19 @@ func (c *Copy) Append(batches []byte) error {
 // Truncate removes the batches that end behind an offset, and those of later epochs. If that
 // changes nothing, or is before the checkpoint, the copy begins anew.
 func (c *Copy) Truncate(offset int64, epoch int32) error {
-	if err := c.log.close(); err != nil {
+	if err := c.writer.close(); err != nil {
 		return err
 	}
 	before := c.end
 	if err := c.shorten(offset, epoch); err != nil {
 		return err
 	}
-	if err := c.load(); err != nil {
+	if err := c.repairAndFindEnd(); err != nil {
 		return err
 	}
 	if c.end == before || c.end > offset {
 		c.end, c.epoch = 0, 0
-		return c.clear()
+		return c.removeLog()
 	}
 	return nil
 }
@@ -213,8 +213,8 @@ func (c *Copy) Truncate(offset int64, epoch int32) error {
 // Replace replaces the log by a checkpoint of this size.
 func (c *Copy) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	name := records.SnapshotID{EndOffset: offset, Epoch: epoch}.FileName()
-	part := c.fs.PathJoin(c.dir, name+partSuffix)
-	to, err := create(c.fs, part)
+	part := c.fs.PathJoin(c.logDir, name+partSuffix)
+	to, err := createFile(c.fs, part)
 	if err != nil {
 		return err
 	}
@@ -231,19 +231,19 @@ func (c *Copy) Replace(offset int64, epoch int32, size int64, file io.Reader) er
 	if err := errors.Join(err, to.close()); err != nil {
 		return fmt.Errorf("copy the checkpoint %s: %w", name, err)
 	}
-	if err := errors.Join(c.log.close(), c.clear()); err != nil {
+	if err := errors.Join(c.writer.close(), c.removeLog()); err != nil {
 		return err
 	}
-	if err := c.fs.Rename(part, c.fs.PathJoin(c.dir, name)); err != nil {
+	if err := c.fs.Rename(part, c.fs.PathJoin(c.logDir, name)); err != nil {
 		return err
 	}
 	c.end, c.epoch = offset, epoch
-	return store.SyncDir(c.fs, c.dir)
+	return store.SyncDir(c.fs, c.logDir)
 }
 
-// clear removes the log and then its checkpoint. Until the last step, the rest is a valid log.
-func (c *Copy) clear() error {
-	names, err := c.fs.List(c.dir)
+// removeLog removes the log and then its checkpoint. Until the last step, the rest is a valid log.
+func (c *Copy) removeLog() error {
+	names, err := c.fs.List(c.logDir)
 	if err != nil {
 		return err
 	}
@@ -258,17 +258,17 @@ func (c *Copy) clear() error {
 		}
 	}
 	for _, name := range old {
-		if err := c.fs.Remove(c.fs.PathJoin(c.dir, name)); err != nil {
+		if err := c.fs.Remove(c.fs.PathJoin(c.logDir, name)); err != nil {
 			return err
 		}
 	}
-	return store.SyncDir(c.fs, c.dir)
+	return store.SyncDir(c.fs, c.logDir)
 }
 
 // shorten removes all bytes behind the last batch that ends at or before an offset and is not of a
 // later epoch.
 func (c *Copy) shorten(offset int64, epoch int32) error {
-	names, err := c.fs.List(c.dir)
+	names, err := c.fs.List(c.logDir)
 	if err != nil {
 		return err
 	}
@@ -283,7 +283,7 @@ func (c *Copy) shorten(offset int64, epoch int32) error {
 
 // shortenSegment returns how many bytes of a file are left. It removes an empty file.
 func (c *Copy) shortenSegment(name string, offset int64, epoch int32) (kept int64, err error) {
-	path := c.fs.PathJoin(c.dir, name)
+	path := c.fs.PathJoin(c.logDir, name)
 	file, err := c.fs.Open(path)
 	if err != nil {
 		return 0, err

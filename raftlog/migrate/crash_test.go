@@ -236,7 +236,7 @@ func checkCrash(t *testing.T, d direction, at string, crashed func() *vfs.MemFS)
 		if wanted == d.old {
 			command = d.undo
 		}
-		if rest, _ := content(fs, d.new+"/"+workWhole); starts(fs, wanted) && len(rest) == 0 {
+		if rest, _ := listContent(fs, d.new+"/"+workWhole); starts(fs, wanted) && len(rest) == 0 {
 			command = func(vfs.FS) error { return nil }
 		}
 		if err := command(fs); err != nil {
@@ -293,16 +293,16 @@ func TestInterruptedSealCanBeRepeated(t *testing.T) {
 		if err := unseal(disk, "old"); err != nil { // with a former move
 			t.Fatal(err)
 		}
-		command := func(fs vfs.FS) error { return locked(fs, "old", first) }
+		command := func(fs vfs.FS) error { return withLock(fs, "old", first) }
 		crashEverywhere(t, disk, command, func(at string, crashed func() *vfs.MemFS) {
 			fs := crashed()
-			if err := locked(fs, "old", seal); err != nil || starts(fs, "old") || formats(fs, "old") {
+			if err := withLock(fs, "old", seal); err != nil || starts(fs, "old") || formats(fs, "old") {
 				t.Errorf("crash at %s: the sealed directory starts: %v", at, err)
 			}
 			if to, _, err := sealedFor(fs, "old"); to != "" {
 				t.Errorf("crash at %s: the directory was sealed for %s: %v", at, to, err)
 			}
-			if err := locked(fs, "old", unseal); err != nil || !starts(fs, "old") {
+			if err := withLock(fs, "old", unseal); err != nil || !starts(fs, "old") {
 				t.Errorf("crash at %s: the directory does not start again: %v", at, err)
 			}
 		})
@@ -369,7 +369,7 @@ func TestUndoNeedsAnUnusedDirectory(t *testing.T) {
 	check(moveIn(disk, "old", "other"), "migrated to")
 	after(t, disk, toApache.move)
 	check(toYakt.undo(disk), "is sealed")
-	index, err := create(disk, "out/2/"+store.MetadataDir+"/00000000000000000000.index")
+	index, err := createFile(disk, "out/2/"+store.MetadataDir+"/00000000000000000000.index")
 	if err := errors.Join(err, index.close()); err != nil {
 		t.Fatal(err)
 	}

@@ -23,18 +23,18 @@ const chunkBytes = 4 << 20
 // Draft is a directory of YAKt whose log still grows. It serves one goroutine. No later process
 // continues it.
 type Draft struct {
-	fs    vfs.FS
-	dir   string
-	alone raft.Configuration
-	end   int64
-	epoch int32 // of the last batch, or of the checkpoint
+	fs        vfs.FS
+	dir       string
+	soleVoter raft.Configuration
+	end       int64
+	epoch     int32 // of the last batch, or of the checkpoint
 
 	healthy context.Context // ends with the first failure of the database
 	fail    context.CancelCauseFunc
 
 	mu   sync.Mutex // held by the goroutine of try
 	lock io.Closer
-	log  *store.Store
+	db   *store.Store
 }
 
 // Draft writes the log of a Copy for a node with this id and address. It replaces an earlier draft
@@ -51,9 +51,9 @@ func (a *Apache) newDraft(dir string, node int32, address string, progress func(
 	id := store.Identity{Cluster: a.Cluster, Node: node, Directory: records.RandomUUID(rand.Reader)}
 	server := records.ReplicaKey{ID: node, DirectoryID: id.Directory}.String()
 	d := &Draft{fs: a.fs, dir: dir, end: a.End, epoch: a.LastEpoch}
-	d.alone.Servers = []raft.Server{{ID: raft.ServerID(server), Address: raft.ServerAddress(address)}}
+	d.soleVoter.Servers = []raft.Server{{ID: raft.ServerID(server), Address: raft.ServerAddress(address)}}
 	d.healthy, d.fail = context.WithCancelCause(context.Background())
-	err := d.try(func() error { return d.create(id, a) })
+	err := d.runOrFail(func() error { return d.create(id, a) })
 	if err == nil {
 		err = d.copyBatches(a, progress)
 	}
@@ -64,9 +64,9 @@ func (a *Apache) newDraft(dir string, node int32, address string, progress func(
 	return d, nil
 }
 
-// try returns the first error of f or of the database. The database also writes on goroutines that
+// runOrFail returns the first error of f or of the database. The database also writes on goroutines that
 // cannot return an error, and a failed write can end the goroutine of f.
-func (d *Draft) try(f func() error) error {
+func (d *Draft) runOrFail(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		d.mu.Lock()
@@ -98,17 +98,17 @@ func (d *Draft) create(id store.Identity, from *Apache) error {
 	}
 	d.lock = lock
 	quiet := slog.New(slog.DiscardHandler)
-	d.log, err = store.OpenReporting(d.fs, database, lock, quiet, d.fail)
+	d.db, err = store.OpenReporting(d.fs, database, lock, quiet, d.fail)
 	if err != nil {
 		return err
 	}
-	if _, err := id.Claim(d.fs, d.log, d.dir); err != nil {
+	if _, err := id.Claim(d.fs, d.db, d.dir); err != nil {
 		return err
 	}
 	if from.Checkpoint == nil {
-		return d.log.Bootstrap(d.alone)
+		return d.db.Bootstrap(d.soleVoter)
 	}
-	return from.copyCheckpoint(snapshot.New(d.fs, metadata, d.log, quiet), d.alone)
+	return from.copyCheckpoint(snapshot.New(d.fs, metadata, d.db, quiet), d.soleVoter)
 }
 
 // copyCheckpoint stores the checkpoint as the snapshot after entry 2. Entry 1 would be the
@@ -158,14 +158,14 @@ func (d *Draft) Append(batches []records.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	index, _ := d.log.LastIndex()
+	index, _ := d.db.LastIndex()
 	var entries []*raft.Log
 	for _, b := range batches {
 		index++
 		entries = append(entries, &raft.Log{Index: index, Term: uint64(b.LeaderEpoch()), Data: b})
 		d.end, d.epoch = b.EndOffset(), b.LeaderEpoch()
 	}
-	return d.try(func() error { return d.log.StoreLogs(entries) })
+	return d.runOrFail(func() error { return d.db.StoreLogs(entries) })
 }
 
 // Adopt adds the rest of this log to a draft, and returns that rest. In and Restore then finish the
@@ -197,9 +197,9 @@ func (a *Apache) Adopt(d *Draft) (rest []records.Batch, ok bool, err error) {
 
 // finish ends the log, closes the draft and moves it to dir.
 func (d *Draft) finish(to store.Takeover, dir string) error {
-	last, _ := d.log.LastIndex()
-	to.Members, to.Index = d.alone, last+1
-	err := d.try(func() error { return d.log.TakeOver(to) })
+	last, _ := d.db.LastIndex()
+	to.Members, to.Index = d.soleVoter, last+1
+	err := d.runOrFail(func() error { return d.db.TakeOver(to) })
 	if err := cmp.Or(err, d.Close()); err != nil || dir == d.dir {
 		return err
 	}
@@ -208,16 +208,16 @@ func (d *Draft) finish(to store.Takeover, dir string) error {
 
 // Close closes the database. A second call does nothing.
 func (d *Draft) Close() error {
-	return d.try(func() (err error) {
+	return d.runOrFail(func() (err error) {
 		if d.lock == nil {
 			return nil
 		}
 		lock := d.lock
 		d.lock = nil
 		defer func() { err = errors.Join(err, lock.Close()) }()
-		if d.log == nil {
+		if d.db == nil {
 			return nil
 		}
-		return d.log.Close()
+		return d.db.Close()
 	})
 }

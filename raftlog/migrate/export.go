@@ -61,7 +61,7 @@ type segmentWriter struct {
 	dir     string
 	limit   int64
 	names   []string
-	segment *newFile
+	segment *bufferedFile
 	size    int64 // of segment
 }
 
@@ -70,7 +70,7 @@ func (w *segmentWriter) begin(offset int64) error {
 		return err
 	}
 	name := fmt.Sprintf("%020d%s", offset, segmentSuffix)
-	segment, err := create(w.fs, w.fs.PathJoin(w.dir, name))
+	segment, err := createFile(w.fs, w.fs.PathJoin(w.dir, name))
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func exportSnapshot(fs vfs.FS, s *offline.Directory, id records.SnapshotID, dir 
 
 // writeFrom creates a file with the content of a reader. It syncs the file, but not its directory.
 func writeFrom(fs vfs.FS, path string, from io.Reader) error {
-	to, err := create(fs, path)
+	to, err := createFile(fs, path)
 	if err != nil {
 		return err
 	}
@@ -119,18 +119,18 @@ func writeFrom(fs vfs.FS, path string, from io.Reader) error {
 	return errors.Join(err, to.close())
 }
 
-// newFile is a buffered file that close writes to disk.
-type newFile struct {
+// bufferedFile is a buffered file that close writes to disk.
+type bufferedFile struct {
 	*bufio.Writer
 	file vfs.File
 }
 
-func create(fs vfs.FS, path string) (*newFile, error) {
+func createFile(fs vfs.FS, path string) (*bufferedFile, error) {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
-	return &newFile{bufio.NewWriterSize(f, 64<<10), f}, nil
+	return &bufferedFile{bufio.NewWriterSize(f, 64<<10), f}, nil
 }
 
-func (f *newFile) close() error { return errors.Join(f.Flush(), f.file.Sync(), f.file.Close()) }
+func (f *bufferedFile) close() error { return errors.Join(f.Flush(), f.file.Sync(), f.file.Close()) }

@@ -51,8 +51,8 @@ type HandBack struct {
 	Combined bool `json:"combined,omitempty"` // the entry lists combined nodes instead of this one
 	Led      bool `json:"led,omitempty"`      // then: this node has committed it
 
-	fs   vfs.FS
-	home string // has the note
+	fs      vfs.FS
+	noteDir string // has the note
 }
 
 // NewHandBack returns the hand-back of a running node, and changes nothing. Without apacheDir, the
@@ -64,10 +64,10 @@ func NewHandBack(dataDir, apacheDir string, id store.Identity) *HandBack {
 func newHandBack(fs vfs.FS, dataDir, apacheDir string, id store.Identity) *HandBack {
 	h := &HandBack{
 		Cluster: id.Cluster, Node: id.Node, Directory: id.Directory.String(), ApacheDir: apacheDir,
-		fs: fs, home: dataDir,
+		fs: fs, noteDir: dataDir,
 	}
 	if apacheDir == "" || resolved(apacheDir) == resolved(dataDir) {
-		h.ApacheDir, h.InPlace, h.home = dataDir, true, fs.PathJoin(dataDir, InnerFolder)
+		h.ApacheDir, h.InPlace, h.noteDir = dataDir, true, fs.PathJoin(dataDir, InnerFolder)
 	}
 	return h
 }
@@ -87,7 +87,7 @@ func ReadHandBack(dataDir, apacheDir string) (*HandBack, error) {
 
 func readHandBack(fs vfs.FS, dataDir, apacheDir string) (*HandBack, error) {
 	for _, home := range []string{dataDir, fs.PathJoin(dataDir, InnerFolder)} {
-		h := &HandBack{fs: fs, home: home}
+		h := &HandBack{fs: fs, noteDir: home}
 		path := fs.PathJoin(home, handBackNote)
 		if _, err := fs.Stat(path); err != nil && (home != dataDir || isMissing(err)) {
 			continue
@@ -130,14 +130,14 @@ func (h *HandBack) dataDir() string {
 	if h.InPlace {
 		return h.ApacheDir
 	}
-	return h.home
+	return h.noteDir
 }
 
-// note stores a change. If that fails, the change has not happened.
-func (h *HandBack) note(change func(*HandBack)) error {
+// updateNote stores a change. If that fails, the change has not happened.
+func (h *HandBack) updateNote(change func(*HandBack)) error {
 	next := *h
 	change(&next)
-	err := writeNote(h.fs, h.fs.PathJoin(h.home, handBackNote), &next)
+	err := writeNote(h.fs, h.fs.PathJoin(h.noteDir, handBackNote), &next)
 	if err == nil {
 		*h = next
 	}
@@ -147,12 +147,12 @@ func (h *HandBack) note(change func(*HandBack)) error {
 // Begin notes that the quorum has committed its last entry. The node may still run.
 func (h *HandBack) Begin(last *records.HandBack) error {
 	if h.Combined {
-		h.home, h.InPlace, h.ApacheDir = h.dataDir(), false, ""
+		h.noteDir, h.InPlace, h.ApacheDir = h.dataDir(), false, ""
 	}
-	if err := store.MakeDir(h.fs, h.home); err != nil {
+	if err := store.MakeDir(h.fs, h.noteDir); err != nil {
 		return err
 	}
-	return h.note(func(h *HandBack) { h.Entry = last.Entry() })
+	return h.updateNote(func(h *HandBack) { h.Entry = last.Entry() })
 }
 
 // Finish lets Apache's controller start on its directory, and nothing on the data directory. The
@@ -162,12 +162,12 @@ func (h *HandBack) Finish() error {
 		return nil
 	}
 	if h.Combined {
-		if err := h.note(func(h *HandBack) { h.Done = true }); err != nil { // until then the log must open
+		if err := h.updateNote(func(h *HandBack) { h.Done = true }); err != nil { // until then the log must open
 			return err
 		}
 		return h.sealDataDir()
 	}
-	owner, err := h.owner()
+	owner, err := h.apacheOwner()
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (h *HandBack) Finish() error {
 	if err != nil {
 		return err
 	}
-	if err = owner.give(h.fs, h.fs.PathJoin(h.ApacheDir, lockFile)); isMissing(err) { // a kill would leave it
+	if err = owner.chownAll(h.fs, h.fs.PathJoin(h.ApacheDir, lockFile)); isMissing(err) { // a kill would leave it
 		err = nil
 	}
 	if err == nil && !h.Staged {
@@ -191,7 +191,7 @@ func (h *HandBack) Finish() error {
 		err = h.install()
 	}
 	if err == nil {
-		err = h.note(func(h *HandBack) { h.Done = true })
+		err = h.updateNote(func(h *HandBack) { h.Done = true })
 	}
 	return errors.Join(err, lock.Close())
 }
@@ -208,7 +208,7 @@ func (h *HandBack) stage(owner owner) (err error) {
 		return err
 	}
 	if epoch >= last.Epoch { // Apache has joined its new quorum from there, and may have voted
-		return h.note(func(h *HandBack) { h.Staged = true })
+		return h.updateNote(func(h *HandBack) { h.Staged = true })
 	}
 	from, err := offline.OpenFS(fs, h.dataDir())
 	if err != nil {
@@ -228,18 +228,18 @@ func (h *HandBack) stage(owner owner) (err error) {
 		err = h.identity().Write(fs, stage)
 	}
 	if err == nil {
-		err = owner.give(fs, stage)
+		err = owner.chownAll(fs, stage)
 	}
 	if err != nil {
 		return errors.Join(err, fs.RemoveAll(stage)) // the disk may be full
 	}
-	return h.note(func(h *HandBack) { h.Staged, h.Empty = true, !whole })
+	return h.updateNote(func(h *HandBack) { h.Staged, h.Empty = true, !whole })
 }
 
 // checkShortLog checks the log that a node without the last entry has written.
 func (h *HandBack) checkShortLog(from *offline.Directory, dir string) error {
-	written := &Apache{fs: h.fs, dir: dir}
-	if err := written.survey(); from.EndOffset() > 0 && (err != nil || written.Voters != nil) {
+	written := &Apache{fs: h.fs, logDir: dir}
+	if err := written.scanLog(); from.EndOffset() > 0 && (err != nil || written.Voters != nil) {
 		return err
 	}
 	// Without voters in its log, Apache would take those in its properties, and stand.
@@ -252,7 +252,7 @@ func (h *HandBack) checkShortLog(from *offline.Directory, dir string) error {
 func (h *HandBack) sealDataDir() error {
 	fs := h.fs
 	if !h.InPlace {
-		return locked(fs, h.home, seal)
+		return withLock(fs, h.noteDir, seal)
 	}
 	// Once Apache's log has left the stage, the names in the directory are Apache's.
 	if staged, err := store.Exists(fs, fs.PathJoin(h.ApacheDir, stageFolder, store.MetadataDir)); !staged {
@@ -263,11 +263,11 @@ func (h *HandBack) sealDataDir() error {
 		return err
 	}
 	if slices.Contains(names, store.DatabaseDir) {
-		if err := locked(fs, h.ApacheDir, seal); err != nil {
+		if err := withLock(fs, h.ApacheDir, seal); err != nil {
 			return err
 		}
 	}
-	if err := writeText(fs, fs.PathJoin(h.home, store.MetaFile), marker); err != nil {
+	if err := writeText(fs, fs.PathJoin(h.noteDir, store.MetaFile), sealMarker); err != nil {
 		return err
 	}
 	if names, err = fs.List(h.ApacheDir); err != nil {
@@ -275,15 +275,15 @@ func (h *HandBack) sealDataDir() error {
 	}
 	slices.Sort(names) // the database moves before its identity, which a repeated seal needs
 	slices.Reverse(names)
-	names = slices.DeleteFunc(names, func(name string) bool { return !ofNode(name) || name == store.MetaFile })
-	return moveEach(fs, names, h.ApacheDir, h.home)
+	names = slices.DeleteFunc(names, func(name string) bool { return !isNodeFile(name) || name == store.MetaFile })
+	return moveEach(fs, names, h.ApacheDir, h.noteDir)
 }
 
-// ofNode reports whether a node writes a file of this name into its data directory.
-func ofNode(name string) bool {
+// isNodeFile reports whether a node writes a file of this name into its data directory.
+func isNodeFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	return strings.HasPrefix(name, "jwks-") && strings.HasSuffix(name, ".json") || slices.Contains([]string{
-		store.MetaFile, store.SealedFile, markerPart, movedFile, store.DatabaseDir, store.MetadataDir, "set-aside",
+		store.MetaFile, store.SealedFile, sealMarkerPart, movedFile, store.DatabaseDir, store.MetadataDir, "set-aside",
 		"history", "security.json", "older-cluster.json", "waiting-brokers.json", "old-controllers.json",
 		"advertised.json",
 	}, name)
@@ -312,10 +312,10 @@ func (h *HandBack) install() error {
 
 func (h *HandBack) replaceLog(stage string, logIsStaged bool) error {
 	fs, dir := h.fs, h.ApacheDir
-	if err := store.ReplaceFile(fs, fs.PathJoin(dir, store.MetaFile), marker); err != nil {
+	if err := store.ReplaceFile(fs, fs.PathJoin(dir, store.MetaFile), sealMarker); err != nil {
 		return err
 	}
-	old := []string{TakeOverNote, movedFile, store.SealedFile, markerPart}
+	old := []string{TakeOverNote, movedFile, store.SealedFile, sealMarkerPart}
 	staged := []string{store.MetaFile}
 	if logIsStaged {
 		old = append(old, store.MetadataDir)
@@ -351,7 +351,7 @@ func (h *HandBack) ApacheHasRun() bool {
 		return false
 	}
 	names, _ := h.fs.List(h.fs.PathJoin(h.ApacheDir, store.MetadataDir))
-	if !slices.ContainsFunc(names, ofStartedApache) {
+	if !slices.ContainsFunc(names, showsApacheStarted) {
 		return false
 	}
 	epoch, _ := h.apacheEpoch()
@@ -365,22 +365,22 @@ func (h *HandBack) Clear() error {
 		return err
 	}
 	if h.Combined {
-		return h.clear()
+		return h.removeNodeFiles()
 	}
 	lock, err := lockApache(h.fs, h.ApacheDir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(h.clear(), lock.Close())
+	return errors.Join(h.removeNodeFiles(), lock.Close())
 }
 
-func (h *HandBack) clear() error {
-	names, err := h.fs.List(h.home)
+func (h *HandBack) removeNodeFiles() error {
+	names, err := h.fs.List(h.noteDir)
 	if err == nil {
-		err = removeNames(h.fs, h.home, slices.DeleteFunc(names, func(name string) bool { return !ofNode(name) }))
+		err = removeNames(h.fs, h.noteDir, slices.DeleteFunc(names, func(name string) bool { return !isNodeFile(name) }))
 	}
 	if err == nil {
-		err = removeNames(h.fs, h.home, []string{handBackNote + ".tmp", handBackNote})
+		err = removeNames(h.fs, h.noteDir, []string{handBackNote + ".tmp", handBackNote})
 	}
 	return err
 }

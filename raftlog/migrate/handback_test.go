@@ -98,8 +98,8 @@ func (l *layout) apacheStarts(fs vfs.FS) bool {
 // checkApache requires a complete directory, beside which nothing of YAKt starts.
 func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 	t.Helper()
-	a := &Apache{fs: fs, dir: fs.PathJoin(l.apache, store.MetadataDir)}
-	err := errors.Join(a.survey(), a.readQuorumState())
+	a := &Apache{fs: fs, logDir: fs.PathJoin(l.apache, store.MetadataDir)}
+	err := errors.Join(a.scanLog(), a.readQuorumState())
 	id, isSealed, idErr := readIdentity(fs, l.apache)
 	if err != nil || idErr != nil || isSealed || a.End != l.last.Last.EndOffset() || a.Epoch != l.last.Epoch ||
 		a.Voters == nil || len(a.Voters.Voters) != 3 || (a.Voters.Voters[0].DirectoryID == id.Directory) == l.missed {
@@ -111,7 +111,7 @@ func (l *layout) checkApache(t *testing.T, at string, fs vfs.FS) {
 		}
 	}
 	h, err := readHandBack(fs, l.data, l.apache)
-	if h == nil || !mentionsSeal(store.CheckSealed(fs, h.home)) || starts(fs, h.home) {
+	if h == nil || !mentionsSeal(store.CheckSealed(fs, h.noteDir)) || starts(fs, h.noteDir) {
 		t.Errorf("%s: YAKt's directory is not sealed: %v", at, err)
 	}
 }
@@ -199,7 +199,7 @@ func TestCrashedClearIsRepeated(t *testing.T) {
 		disk := after(t, l.prepare(t), l.handBack)
 		l.runApache(t, disk)
 		h, err := readHandBack(disk, l.data, l.apache)
-		check(t, err, writeText(disk, h.home+"/notes.txt", "of the operator"))
+		check(t, err, writeText(disk, h.noteDir+"/notes.txt", "of the operator"))
 		clear := func(fs vfs.FS) error {
 			h, err := readHandBack(fs, l.data, l.apache)
 			if h == nil {
@@ -211,7 +211,7 @@ func TestCrashedClearIsRepeated(t *testing.T) {
 			for range 2 {
 				fs := crashed()
 				err := clear(fs)
-				if left, _ := fs.List(h.home); err != nil || !slices.Equal(left, []string{"notes.txt"}) ||
+				if left, _ := fs.List(h.noteDir); err != nil || !slices.Equal(left, []string{"notes.txt"}) ||
 					!l.apacheStarts(fs) {
 					t.Errorf("%s, crash at %s: %v are left: %v", name, at, left, err)
 				}

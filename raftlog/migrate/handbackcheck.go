@@ -18,7 +18,7 @@ const spareBytes = 16 << 20
 // Check returns an error if Finish would fail for a running node in this epoch, whose log and
 // checkpoints have this size. It also returns the user who will own Apache's directory.
 func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
-	owner, err := h.owner()
+	owner, err := h.apacheOwner()
 	if err != nil {
 		return "", err
 	}
@@ -30,7 +30,7 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 		return "", fmt.Errorf("%s has a log of epoch %d, which is newer than this quorum; move it away",
 			h.ApacheDir, theirs)
 	}
-	dir := h.nearest()
+	dir := h.nearestExistingDir()
 	if dir == h.ApacheDir {
 		lock, err := lockApache(h.fs, dir)
 		if err != nil {
@@ -51,8 +51,8 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 	return userName(owner.uid), nil
 }
 
-// nearest returns Apache's directory, or else the closest one above it that exists.
-func (h *HandBack) nearest() string {
+// nearestExistingDir returns Apache's directory, or else the closest one above it that exists.
+func (h *HandBack) nearestExistingDir() string {
 	dir := h.ApacheDir
 	for {
 		if _, err := h.fs.Stat(dir); !isMissing(err) || h.fs.PathDir(dir) == dir {
@@ -95,7 +95,7 @@ func (h *HandBack) checkApacheDir() (epoch int32, err error) {
 
 // apacheEpoch returns the epoch in Apache's directory, or 0.
 func (h *HandBack) apacheEpoch() (int32, error) {
-	a := &Apache{fs: h.fs, dir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
+	a := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
 	err := a.readQuorumState()
 	return a.Epoch, err
 }
@@ -103,11 +103,11 @@ func (h *HandBack) apacheEpoch() (int32, error) {
 // owner is the user of Apache's controller.
 type owner struct{ uid, gid int }
 
-// owner returns the user who has formatted Apache's directory, or else its owner. Only root can
+// apacheOwner returns the user who has formatted Apache's directory, or else its owner. Only root can
 // write files for another user.
-func (h *HandBack) owner() (owner, error) {
+func (h *HandBack) apacheOwner() (owner, error) {
 	paths := []string{h.fs.PathJoin(h.ApacheDir, store.SealedFile), h.fs.PathJoin(h.ApacheDir, store.MetaFile)}
-	if dir := h.nearest(); dir == h.ApacheDir || os.Geteuid() == 0 {
+	if dir := h.nearestExistingDir(); dir == h.ApacheDir || os.Geteuid() == 0 {
 		paths = append(paths, dir)
 	}
 	return firstOwner(h.fs, paths...)
@@ -146,11 +146,11 @@ func (o owner) makeDir(fs vfs.FS, dir string) error {
 	if err := store.MakeDir(fs, dir); err != nil {
 		return err
 	}
-	return o.give(fs, dir)
+	return o.chownAll(fs, dir)
 }
 
-// give passes a file, or a folder with its content, to the owner.
-func (o owner) give(fs vfs.FS, path string) error {
+// chownAll passes a file, or a folder with its content, to the owner.
+func (o owner) chownAll(fs vfs.FS, path string) error {
 	if o.uid == os.Geteuid() {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (o owner) give(fs vfs.FS, path string) error {
 		names, _ = fs.List(path)
 	}
 	for _, name := range names {
-		if err := o.give(fs, fs.PathJoin(path, name)); err != nil {
+		if err := o.chownAll(fs, fs.PathJoin(path, name)); err != nil {
 			return err
 		}
 	}

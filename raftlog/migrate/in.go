@@ -52,7 +52,7 @@ func (a *Apache) Restore(
 		if err != nil {
 			return err
 		}
-		return a.compare(part, to.Then)
+		return a.verifyWritten(part, to.Then)
 	})
 }
 
@@ -61,17 +61,17 @@ func (a *Apache) Restore(
 func (a *Apache) Replaces(all []*Apache) {
 	for _, other := range all {
 		if other != a {
-			a.others = append(a.others, other.root)
+			a.otherDirs = append(a.otherDirs, other.root)
 			a.Epoch = max(a.Epoch, other.Epoch)
 		}
 	}
 }
 
 func (a *Apache) moveTo(dir string) move {
-	if a.staysAsItIs {
-		return move{a.fs, a.others, dir}
+	if a.leaveUnchanged {
+		return move{a.fs, a.otherDirs, dir}
 	}
-	return move{a.fs, append([]string{a.root}, a.others...), dir}
+	return move{a.fs, append([]string{a.root}, a.otherDirs...), dir}
 }
 
 // Finish seals the old directories, and gives the one that In has written its name.
@@ -107,9 +107,9 @@ func checkNeverLed(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// compare reads the new directory as a starting node does. It must have the same log, and then the
+// verifyWritten reads the new directory as a starting node does. It must have the same log, and then the
 // added batches.
-func (a *Apache) compare(dir string, added []records.Batch) error {
+func (a *Apache) verifyWritten(dir string, added []records.Batch) error {
 	d, err := offline.OpenFS(a.fs, dir)
 	if err != nil {
 		return err

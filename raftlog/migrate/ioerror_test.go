@@ -17,7 +17,7 @@ import (
 func TestReadErrorIsNoDamage(t *testing.T) {
 	disk := newApache(t, "")
 	err := errors.Join(draftOf(t, disk, 3).Close(), pack(disk),
-		writeText(disk, "old/"+store.MetadataDir+"/"+quorumState, "{}"))
+		writeText(disk, "old/"+store.MetadataDir+"/"+quorumStateFile, "{}"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,8 +47,8 @@ func withDir(dir string, f func() error) error {
 	})
 }
 
-// locked calls f while no process of either side can use the directory.
-func locked(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
+// withLock calls f while no process of either side can use the directory.
+func withLock(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
 	lock, err := lockDir(fs, dir)
 	if err != nil {
 		return err

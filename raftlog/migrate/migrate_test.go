@@ -39,7 +39,7 @@ func newApache(t *testing.T, further string) *vfs.MemFS {
 		}
 		log += string(b.Batch())
 	}
-	file, err := create(fs, apacheLog)
+	file, err := createFile(fs, apacheLog)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestCopyOfABrokerIsRecognized(t *testing.T) {
 		`"data_version":1`: false,
 	} {
 		fs := newApache(t, "")
-		file, err := create(fs, "old/"+store.MetadataDir+"/"+quorumState)
+		file, err := createFile(fs, "old/"+store.MetadataDir+"/"+quorumStateFile)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -25,13 +25,13 @@ import (
 //
 // The caller has locked old.
 type move struct {
-	fs  vfs.FS
-	old []string
-	new string
+	fs      vfs.FS
+	oldDirs []string
+	newDir  string
 }
 
-// each calls f for one directory after the other, until it fails.
-func each(dirs []string, f func(dir string) error) error {
+// forEach calls f for one directory after the other, until it fails.
+func forEach(dirs []string, f func(dir string) error) error {
 	for _, dir := range dirs {
 		if err := f(dir); err != nil {
 			return err
@@ -52,47 +52,47 @@ func (m move) state() (s moveState, err error) {
 	if err := m.checkNames(); err != nil {
 		return s, err
 	}
-	for _, old := range m.old {
+	for _, old := range m.oldDirs {
 		to, isSealed, err := sealedFor(m.fs, old)
 		switch {
 		case err != nil:
 			return s, err
-		case isSealed && to != absolute(m.new):
+		case isSealed && to != absolute(m.newDir):
 			return s, &MovedError{old, to}
 		case isSealed:
 			s.sealed = append(s.sealed, old)
 		}
 	}
-	names, err := content(m.fs, m.new)
+	names, err := listContent(m.fs, m.newDir)
 	if err != nil {
 		return s, err
 	}
-	rest, err := content(m.fs, m.whole())
+	rest, err := listContent(m.fs, m.wholePath())
 	if err != nil {
 		return s, err
 	}
 	s.hasNew, s.split = len(names) > 0, len(rest) > 0
-	s.hasPart, err = store.Exists(m.fs, m.part())
+	s.hasPart, err = store.Exists(m.fs, m.partPath())
 	return s, err
 }
 
 // checkNames refuses directories that overlap, because the move removes and renames some.
 func (m move) checkNames() error {
-	if name := filepath.Base(m.new); name == "." || name == ".." {
-		return fmt.Errorf("%q is not a valid directory name; choose another one", m.new)
+	if name := filepath.Base(m.newDir); name == "." || name == ".." {
+		return fmt.Errorf("%q is not a valid directory name; choose another one", m.newDir)
 	}
-	if _, err := os.Readlink(absolute(m.new)); err == nil {
-		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.new)
+	if _, err := os.Readlink(absolute(m.newDir)); err == nil {
+		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.newDir)
 	}
 	within := func(inner, outer string) bool {
 		path, err := filepath.Rel(resolved(outer), resolved(inner))
 		return err == nil && filepath.IsLocal(path)
 	}
-	for i, old := range m.old {
-		if isWork(filepath.Base(old)) { // an unpacked backup
+	for i, old := range m.oldDirs {
+		if isWorkName(filepath.Base(old)) { // an unpacked backup
 			continue
 		}
-		for _, other := range append([]string{m.new, m.part()}, m.old[:i]...) {
+		for _, other := range append([]string{m.newDir, m.partPath()}, m.oldDirs[:i]...) {
 			if within(old, other) || within(other, old) {
 				return fmt.Errorf("%s and %s overlap; name separate directories", old, other)
 			}
@@ -115,10 +115,10 @@ func (m move) check() (moveState, error) {
 		return s, err
 	case s.split:
 	case len(s.sealed) > 0 && (s.hasNew || !s.hasPart):
-		return s, &MovedError{s.sealed[0], absolute(m.new)}
+		return s, &MovedError{s.sealed[0], absolute(m.newDir)}
 	case s.hasNew:
 		return s, fmt.Errorf("%s already exists and is not empty; choose another directory, or a new folder in it",
-			m.new)
+			m.newDir)
 	}
 	return s, nil
 }
@@ -131,19 +131,19 @@ func (m move) begin() error {
 	if err != nil {
 		return err
 	}
-	if err := m.giveBack(); err != nil {
+	if err := m.rollBack(); err != nil {
 		return err
 	}
-	return each(m.old, func(old string) error { return noteMove(m.fs, old, m.new) })
+	return forEach(m.oldDirs, func(old string) error { return writeMovedFile(m.fs, old, m.newDir) })
 }
 
 // withdrawSplit is withdraw after an interruption. Apache's controllers have a folder each, so one
 // may have started although the others are missing.
 func (m move) withdrawSplit() error {
-	isYakt, err := store.Exists(m.fs, m.fs.PathJoin(m.whole(), store.MetaFile))
+	isYakt, err := store.Exists(m.fs, m.fs.PathJoin(m.wholePath(), store.MetaFile))
 	if err == nil && !isYakt {
 		if err = m.moveUp(); err == nil {
-			err = checkNeverStarted(m.fs, m.new)
+			err = checkNeverStarted(m.fs, m.newDir)
 		}
 	}
 	if err != nil {
@@ -152,9 +152,9 @@ func (m move) withdrawSplit() error {
 	return m.withdraw()
 }
 
-// giveBack lets the old side start again, and removes the unfinished directory.
-func (m move) giveBack() error {
-	if err := each(m.old, func(old string) error { return unseal(m.fs, old) }); err != nil {
+// rollBack lets the old side start again, and removes the unfinished directory.
+func (m move) rollBack() error {
+	if err := forEach(m.oldDirs, func(old string) error { return unseal(m.fs, old) }); err != nil {
 		return err
 	}
 	return m.removePart()
@@ -163,17 +163,17 @@ func (m move) giveBack() error {
 // write calls f, which writes the new directory. After an error the disk may be full, so write
 // leaves no part of that directory.
 func (m move) write(f func(part string) error) error {
-	if err := f(m.part()); err != nil {
+	if err := f(m.partPath()); err != nil {
 		return errors.Join(err, m.removePart())
 	}
 	return nil
 }
 
 func (m move) finish() error {
-	if err := each(m.old, func(old string) error { return prepareSeal(m.fs, old) }); err != nil {
+	if err := forEach(m.oldDirs, func(old string) error { return prepareSeal(m.fs, old) }); err != nil {
 		return errors.Join(err, m.removePart())
 	}
-	err := each(m.old, func(old string) error { return applySeal(m.fs, old) })
+	err := forEach(m.oldDirs, func(old string) error { return applySeal(m.fs, old) })
 	if err == nil {
 		err = m.publish()
 	}
@@ -189,7 +189,7 @@ func (m move) undo(checkUnused func() error) error {
 	if err != nil {
 		return err
 	}
-	tried := slices.ContainsFunc(m.old, func(old string) bool { return triedMove(m.fs, old, m.new) })
+	tried := slices.ContainsFunc(m.oldDirs, func(old string) bool { return triedMove(m.fs, old, m.newDir) })
 	switch {
 	case s.split:
 		err = m.withdrawSplit()
@@ -200,14 +200,14 @@ func (m move) undo(checkUnused func() error) error {
 	case s.hasPart:
 	case len(s.sealed) > 0:
 		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run `yakt migrate seal DIR --undo` for %s",
-			m.new, strings.Join(s.sealed, ", "))
+			m.newDir, strings.Join(s.sealed, ", "))
 	case s.hasNew || !tried:
-		err = fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.old, ", "), m.new)
+		err = fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.oldDirs, ", "), m.newDir)
 	}
 	if err != nil {
 		return err
 	}
-	return m.giveBack()
+	return m.rollBack()
 }
 
 // A MovedError means that another directory continues the log of Dir.

@@ -37,7 +37,7 @@ func out(
 	fs vfs.FS, old, new, listener string, controllers []Controller, progress func(folder string, offset int64),
 ) (err error) {
 	m := move{fs, []string{old}, new}
-	if err := locked(fs, old, func(vfs.FS, string) error { return m.begin() }); err != nil {
+	if err := withLock(fs, old, func(vfs.FS, string) error { return m.begin() }); err != nil {
 		return err
 	}
 	from, err := offline.OpenFS(fs, old)
@@ -54,7 +54,7 @@ func out(
 			folder := fmt.Sprint(v.ID)
 			id := store.Identity{Cluster: from.ClusterID(), Node: v.ID, Directory: v.DirectoryID}
 			show := func(offset int64) { progress(folder, offset) }
-			if err := outTo(fs, from, fs.PathJoin(part, folder), id, last, show); err != nil {
+			if err := writeControllerDir(fs, from, fs.PathJoin(part, folder), id, last, show); err != nil {
 				return err
 			}
 		}
@@ -87,7 +87,7 @@ func newVoters(
 	return r.Voters, b.Batch(), nil
 }
 
-func outTo(
+func writeControllerDir(
 	fs vfs.FS, from *offline.Directory, dir string, id store.Identity, last records.Batch, progress func(int64),
 ) error {
 	metadata := fs.PathJoin(dir, store.MetadataDir)
@@ -105,7 +105,7 @@ func outTo(
 // writeQuorumState lets Apache's controller start in an epoch far above YAKt's. An epoch is then
 // never used twice, even if an old node starts by mistake.
 func writeQuorumState(fs vfs.FS, metadata string, epoch int32) error {
-	return writeText(fs, fs.PathJoin(metadata, quorumState), fmt.Sprintf(
+	return writeText(fs, fs.PathJoin(metadata, quorumStateFile), fmt.Sprintf(
 		`{"leaderId":-1,"leaderEpoch":%d,"votedId":-1,"votedDirectoryId":"%s","data_version":1}`, epoch, records.UUID{}))
 }
 
@@ -115,7 +115,7 @@ func writeQuorumState(fs vfs.FS, metadata string, epoch int32) error {
 func UndoOut(old, new string) error { return undoOut(vfs.Default, old, new) }
 
 func undoOut(fs vfs.FS, old, new string) error {
-	return locked(fs, old, func(vfs.FS, string) error {
+	return withLock(fs, old, func(vfs.FS, string) error {
 		return move{fs, []string{old}, new}.undo(func() error { return checkNeverStarted(fs, new) })
 	})
 }
@@ -123,7 +123,7 @@ func undoOut(fs vfs.FS, old, new string) error {
 // checkNeverStarted looks for files that Apache Kafka creates at its start. The voters in the log
 // tell which folders there must be.
 func checkNeverStarted(fs vfs.FS, dir string) error {
-	folders, err := content(fs, dir)
+	folders, err := listContent(fs, dir)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 		if err != nil {
 			return fmt.Errorf("%w; move the folders of all controllers back first", err)
 		}
-		if slices.ContainsFunc(files, ofStartedApache) {
+		if slices.ContainsFunc(files, showsApacheStarted) {
 			return fmt.Errorf("a controller has started on %s since the migration; "+
 				"go back with `yakt migrate in`", folder)
 		}
@@ -151,8 +151,8 @@ func checkNeverStarted(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// ofStartedApache reports whether a file beside the log is one that YAKt does not write.
-func ofStartedApache(file string) bool {
+// showsApacheStarted reports whether a file beside the log is one that YAKt does not write.
+func showsApacheStarted(file string) bool {
 	_, isCheckpoint := records.ParseSnapshotFileName(file)
-	return !isCheckpoint && !strings.HasSuffix(file, segmentSuffix) && file != quorumState
+	return !isCheckpoint && !strings.HasSuffix(file, segmentSuffix) && file != quorumStateFile
 }

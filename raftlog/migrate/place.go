@@ -38,7 +38,7 @@ func UnpackDir(dir string) string { return workPath(vfs.Default, dir, workPrefix
 // one with such folders, and otherwise beside it.
 func workPath(fs vfs.FS, path, name string) string {
 	names, err := fs.List(path)
-	begun := slices.ContainsFunc(names, func(n string) bool { return isWork(n) && n != workLock })
+	begun := slices.ContainsFunc(names, func(n string) bool { return isWorkName(n) && n != workLock })
 	if err == nil && (begun || !slices.ContainsFunc(names, isContent)) {
 		return fs.PathJoin(path, name)
 	}
@@ -47,11 +47,11 @@ func workPath(fs vfs.FS, path, name string) string {
 
 func beside(path, suffix string) string { return strings.TrimRight(path, "/\\") + suffix }
 
-func isWork(name string) bool    { return strings.HasPrefix(name, workPrefix) }
-func isContent(name string) bool { return !isWork(name) && name != lostFound }
+func isWorkName(name string) bool { return strings.HasPrefix(name, workPrefix) }
+func isContent(name string) bool  { return !isWorkName(name) && name != lostFound }
 
-// content returns the names in a directory that keep it from being empty. It need not exist.
-func content(fs vfs.FS, dir string) ([]string, error) {
+// listContent returns the names in a directory that keep it from being empty. It need not exist.
+func listContent(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -60,37 +60,37 @@ func content(fs vfs.FS, dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return !isContent(name) }), err
 }
 
-// part also finds the rest of an attempt from before the new directory was created.
-func (m move) part() string {
-	if _, err := m.fs.Stat(beside(m.new, workPart)); err == nil {
-		return beside(m.new, workPart)
+// partPath also finds the rest of an attempt from before the new directory was created.
+func (m move) partPath() string {
+	if _, err := m.fs.Stat(beside(m.newDir, workPart)); err == nil {
+		return beside(m.newDir, workPart)
 	}
-	return workPath(m.fs, m.new, workPart)
+	return workPath(m.fs, m.newDir, workPart)
 }
 
 // removePart looks first, because a read-only parent also refuses to remove what it lacks.
 func (m move) removePart() error {
-	if found, err := store.Exists(m.fs, m.part()); !found {
+	if found, err := store.Exists(m.fs, m.partPath()); !found {
 		return err
 	}
-	return m.fs.RemoveAll(m.part())
+	return m.fs.RemoveAll(m.partPath())
 }
 
-func (m move) whole() string { return m.fs.PathJoin(m.new, workWhole) }
+func (m move) wholePath() string { return m.fs.PathJoin(m.newDir, workWhole) }
 
 // publish gives the unfinished directory its name.
 func (m move) publish() error {
-	exists, err := store.Exists(m.fs, m.new)
+	exists, err := store.Exists(m.fs, m.newDir)
 	if err != nil {
 		return err
 	}
 	if !exists {
-		return renamePath(m.fs, m.part(), m.new)
+		return renamePath(m.fs, m.partPath(), m.newDir)
 	}
-	if err := m.fs.RemoveAll(m.whole()); err != nil { // it is empty, see begin
+	if err := m.fs.RemoveAll(m.wholePath()); err != nil { // it is empty, see begin
 		return err
 	}
-	if err := renamePath(m.fs, m.part(), m.whole()); err != nil {
+	if err := renamePath(m.fs, m.partPath(), m.wholePath()); err != nil {
 		return err
 	}
 	return m.moveUp()
@@ -98,14 +98,14 @@ func (m move) publish() error {
 
 // moveUp completes a split directory.
 func (m move) moveUp() error {
-	names, err := startLast(m.fs, m.whole())
+	names, err := listIdentityLast(m.fs, m.wholePath())
 	if err == nil {
-		err = moveEach(m.fs, names, m.whole(), m.new)
+		err = moveEach(m.fs, names, m.wholePath(), m.newDir)
 	}
 	if err != nil {
 		return err
 	}
-	return m.fs.Remove(m.whole())
+	return m.fs.Remove(m.wholePath())
 }
 
 // withdraw is the opposite of publish, also for a split directory.
@@ -113,27 +113,27 @@ func (m move) withdraw() error {
 	if err := m.removePart(); err != nil {
 		return err
 	}
-	all, _ := m.fs.List(m.new) // the folders that are no content must stay where they are
-	if !slices.Contains(all, lostFound) && !slices.Contains(all, workCopy) && m.fs.Rename(m.new, beside(m.new, workPart)) == nil {
-		return store.SyncDir(m.fs, m.fs.PathDir(m.new))
+	all, _ := m.fs.List(m.newDir) // the folders that are no content must stay where they are
+	if !slices.Contains(all, lostFound) && !slices.Contains(all, workCopy) && m.fs.Rename(m.newDir, beside(m.newDir, workPart)) == nil {
+		return store.SyncDir(m.fs, m.fs.PathDir(m.newDir))
 	}
-	names, err := startLast(m.fs, m.new)
+	names, err := listIdentityLast(m.fs, m.newDir)
 	if err != nil {
 		return err
 	}
 	slices.Reverse(names)
-	if err := store.MakeDir(m.fs, m.whole()); err != nil {
+	if err := store.MakeDir(m.fs, m.wholePath()); err != nil {
 		return err
 	}
-	if err := moveEach(m.fs, names, m.new, m.whole()); err != nil {
+	if err := moveEach(m.fs, names, m.newDir, m.wholePath()); err != nil {
 		return err
 	}
-	return renamePath(m.fs, m.whole(), m.fs.PathJoin(m.new, workPart))
+	return renamePath(m.fs, m.wholePath(), m.fs.PathJoin(m.newDir, workPart))
 }
 
-// startLast is content with meta.properties at the end.
-func startLast(fs vfs.FS, dir string) ([]string, error) {
-	names, err := content(fs, dir)
+// listIdentityLast is content with meta.properties at the end.
+func listIdentityLast(fs vfs.FS, dir string) ([]string, error) {
+	names, err := listContent(fs, dir)
 	if i := slices.Index(names, store.MetaFile); i >= 0 {
 		names = append(slices.Delete(names, i, i+1), store.MetaFile)
 	}
@@ -141,7 +141,7 @@ func startLast(fs vfs.FS, dir string) ([]string, error) {
 }
 
 func moveEach(fs vfs.FS, names []string, from, to string) error {
-	return each(names, func(name string) error {
+	return forEach(names, func(name string) error {
 		return renamePath(fs, fs.PathJoin(from, name), fs.PathJoin(to, name))
 	})
 }

@@ -18,30 +18,30 @@ import (
 // movedFile is the file of a sealed directory with the name of the new one.
 const movedFile = "migrated.to"
 
-// marker is meta.properties in a sealed directory. Kafka takes a directory without that file for
+// sealMarker is meta.properties in a sealed directory. Kafka takes a directory without that file for
 // empty, and containers format those before each start. It takes one with an unknown version for
 // unreadable, which it neither formats nor accepts for the metadata log.
-const marker = "# Sealed by `yakt migrate`. The original is " + store.SealedFile + ".\nversion=99\n"
+const sealMarker = "# Sealed by `yakt migrate`. The original is " + store.SealedFile + ".\nversion=99\n"
 
-// markerPart is the name of the marker until the directory is sealed.
-const markerPart = store.MetaFile + partSuffix
+// sealMarkerPart is the name of the marker until the directory is sealed.
+const sealMarkerPart = store.MetaFile + partSuffix
 
 // Seal prevents a process from starting on a directory. Sealing it again completes a seal that
 // lacks the marker, and changes nothing else.
 //
 // The error is store.ErrInUse if a process is running there.
-func Seal(dir string) error { return locked(vfs.Default, dir, seal) }
+func Seal(dir string) error { return withLock(vfs.Default, dir, seal) }
 
 func seal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
 	if err != nil {
 		return err
 	}
-	if text, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)); isSealed && text == marker {
+	if text, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)); isSealed && text == sealMarker {
 		return nil
 	}
 	if !isSealed {
-		if err := removeNote(fs, dir); err != nil {
+		if err := removeMovedFile(fs, dir); err != nil {
 			return err
 		}
 	}
@@ -53,8 +53,8 @@ func seal(fs vfs.FS, dir string) error {
 
 // prepareSeal is the part of a seal that needs disk space. It has no effect yet.
 func prepareSeal(fs vfs.FS, dir string) error {
-	path := fs.PathJoin(dir, markerPart)
-	if err := writeText(fs, path, marker); err != nil {
+	path := fs.PathJoin(dir, sealMarkerPart)
+	if err := writeText(fs, path, sealMarker); err != nil {
 		return errors.Join(fmt.Errorf("cannot seal %s: %w", dir, err), fs.RemoveAll(path))
 	}
 	return nil
@@ -64,12 +64,12 @@ func prepareSeal(fs vfs.FS, dir string) error {
 func applySeal(fs vfs.FS, dir string) error {
 	isSealed, err := store.Sealed(fs, dir)
 	if err == nil && !isSealed {
-		err = rename(fs, dir, store.MetaFile, store.SealedFile)
+		err = renameInDir(fs, dir, store.MetaFile, store.SealedFile)
 	}
 	if err != nil {
 		return err
 	}
-	return rename(fs, dir, markerPart, store.MetaFile)
+	return renameInDir(fs, dir, sealMarkerPart, store.MetaFile)
 }
 
 // CheckSeal returns an error if this user could not seal a directory. Its process may still run.
@@ -87,21 +87,21 @@ func CheckSeal(dir string) error {
 }
 
 // Unseal is the opposite of Seal.
-func Unseal(dir string) error { return locked(vfs.Default, dir, unseal) }
+func Unseal(dir string) error { return withLock(vfs.Default, dir, unseal) }
 
 func unseal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
 	if err == nil && isSealed {
-		err = rename(fs, dir, store.SealedFile, store.MetaFile)
+		err = renameInDir(fs, dir, store.SealedFile, store.MetaFile)
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(fs.RemoveAll(fs.PathJoin(dir, markerPart)), removeNote(fs, dir))
+	return errors.Join(fs.RemoveAll(fs.PathJoin(dir, sealMarkerPart)), removeMovedFile(fs, dir))
 }
 
-// removeNote removes the name of a new directory, which only counts in a sealed one.
-func removeNote(fs vfs.FS, dir string) error {
+// removeMovedFile removes the name of a new directory, which only counts in a sealed one.
+func removeMovedFile(fs vfs.FS, dir string) error {
 	err := fs.Remove(fs.PathJoin(dir, movedFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -109,8 +109,8 @@ func removeNote(fs vfs.FS, dir string) error {
 	return errors.Join(err, store.SyncDir(fs, dir))
 }
 
-// rename durably gives a file of dir another name.
-func rename(fs vfs.FS, dir, from, to string) error {
+// renameInDir durably gives a file of dir another name.
+func renameInDir(fs vfs.FS, dir, from, to string) error {
 	return renamePath(fs, fs.PathJoin(dir, from), fs.PathJoin(dir, to))
 }
 
@@ -156,8 +156,8 @@ func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
 	return strings.TrimSpace(text), true, err
 }
 
-// noteMove writes the name of the new directory, which counts as soon as the old one is sealed.
-func noteMove(fs vfs.FS, old, new string) error {
+// writeMovedFile writes the name of the new directory, which counts as soon as the old one is sealed.
+func writeMovedFile(fs vfs.FS, old, new string) error {
 	return writeText(fs, fs.PathJoin(old, movedFile), absolute(new)+"\n")
 }
 
@@ -180,7 +180,7 @@ func readText(fs vfs.FS, path string) (string, error) {
 
 // writeText writes a small file durably.
 func writeText(fs vfs.FS, path, text string) error {
-	file, err := create(fs, path)
+	file, err := createFile(fs, path)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func writeText(fs vfs.FS, path, text string) error {
 
 // Seal seals this directory for the node whose data directory is dir.
 func (a *Apache) Seal(dir string) error {
-	if err := noteMove(a.fs, a.root, dir); err != nil {
+	if err := writeMovedFile(a.fs, a.root, dir); err != nil {
 		return err
 	}
 	if err := prepareSeal(a.fs, a.root); err != nil {
@@ -211,11 +211,11 @@ func (a *Apache) TakeOver(dir, address string, r records.Restoration) error {
 // Continue is Restore for a node that serves only after a majority of some members has joined it. The old
 // directory stays as it is.
 func (a *Apache) Continue(dir string, node int32, address string, r records.Restoration, members []int32) error {
-	a.staysAsItIs = true
+	a.leaveUnchanged = true
 	if err := a.Restore(dir, node, address, r, func(int64) {}); err != nil {
 		return err
 	}
-	part := a.moveTo(dir).part()
+	part := a.moveTo(dir).partPath()
 	id, err := store.ReadIdentity(a.fs, part)
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (a *Apache) Continue(dir string, node int32, address string, r records.Rest
 
 // UnsealIf is Unseal, unless a check of the locked directory fails. It removes a note afterwards.
 func UnsealIf(dir string, check func() error, note string) error {
-	return locked(vfs.Default, dir, func(fs vfs.FS, dir string) error {
+	return withLock(vfs.Default, dir, func(fs vfs.FS, dir string) error {
 		if err := check(); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ func TestSealWithoutMarkerIsRecognized(t *testing.T) {
 			fs := newApache(t, "")
 			err := errors.Join(
 				writeText(fs, "old/"+store.SealedFile, original), fs.Remove("old/"+store.MetaFile),
-				noteMove(fs, "old", "yakt"))
+				writeMovedFile(fs, "old", "yakt"))
 			if err == nil && formatted {
 				err = store.Identity{Cluster: "c", Node: 1, Directory: records.UUID{7}}.Write(fs, "old")
 			}

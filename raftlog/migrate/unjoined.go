@@ -49,7 +49,7 @@ const unfinishedIdentity = store.MetaFile + ".tmp"
 // holdsOnlyAJoin reports whether a directory has a database folder without a database, and no other content.
 // It returns false for a directory that cannot be read; the check for an empty directory then reports the error.
 func holdsOnlyAJoin(fs vfs.FS, dir string) bool {
-	names, err := content(fs, dir)
+	names, err := listContent(fs, dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == unfinishedIdentity })
 	if err != nil || !slices.Equal(names, []string{store.DatabaseDir}) {
 		return false

@@ -29,7 +29,7 @@ func Unpack(file, dir string, progress func(bytes int64)) (Backup, error) {
 func UnpackStream(from io.Reader, name, dir string, progress func(bytes int64)) (Backup, error) {
 	counted := &Counter{Reader: from, Progress: progress}
 	buffered := bufio.NewReaderSize(counted, 64<<10)
-	b, err := unpackWith(vfs.Default, dir, func(take takeFile) (Backup, error) {
+	b, err := unpackWith(vfs.Default, dir, func(take fileHandler) (Backup, error) {
 		return readArchive(buffered, name, take)
 	})
 	if err != nil {
@@ -38,19 +38,19 @@ func UnpackStream(from io.Reader, name, dir string, progress func(bytes int64)) 
 	const block = 512 // an archive ends with two empty ones
 	rest, err := io.Copy(io.Discard, buffered)
 	if err == nil && (rest < 2*block || counted.bytes%block != 0) {
-		err = damaged(name, io.EOF)
+		err = damagedBackupError(name, io.EOF)
 	}
 	return b, err
 }
 
 func unpack(fs vfs.FS, file, dir string, progress func(int64)) (Backup, error) {
-	return unpackWith(fs, dir, func(take takeFile) (Backup, error) { return readBackup(fs, file, progress, take) })
+	return unpackWith(fs, dir, func(take fileHandler) (Backup, error) { return readBackup(fs, file, progress, take) })
 }
 
-// takeFile gets a file of the log in a backup.
-type takeFile func(name string, from io.Reader) error
+// fileHandler gets a file of the log in a backup.
+type fileHandler func(name string, from io.Reader) error
 
-func unpackWith(fs vfs.FS, dir string, read func(takeFile) (Backup, error)) (Backup, error) {
+func unpackWith(fs vfs.FS, dir string, read func(fileHandler) (Backup, error)) (Backup, error) {
 	if err := fs.RemoveAll(dir); err != nil {
 		return Backup{}, err
 	}
@@ -62,7 +62,7 @@ func unpackWith(fs vfs.FS, dir string, read func(takeFile) (Backup, error)) (Bac
 
 // readBackup passes each file of the log to take, and compares all checksums. It fails unless the
 // file is a whole backup.
-func readBackup(fs vfs.FS, path string, progress func(int64), take takeFile) (Backup, error) {
+func readBackup(fs vfs.FS, path string, progress func(int64), take fileHandler) (Backup, error) {
 	file, err := fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
 		return Backup{}, err
@@ -71,7 +71,7 @@ func readBackup(fs vfs.FS, path string, progress func(int64), take takeFile) (Ba
 	return readArchive(bufio.NewReaderSize(&Counter{Reader: file, Progress: progress}, 64<<10), path, take)
 }
 
-func readArchive(from io.Reader, name string, take takeFile) (_ Backup, err error) {
+func readArchive(from io.Reader, name string, take fileHandler) (_ Backup, err error) {
 	r := &backupReader{tar: tar.NewReader(from), take: take}
 	for !r.complete && err == nil {
 		err = r.next()
@@ -79,10 +79,10 @@ func readArchive(from io.Reader, name string, take takeFile) (_ Backup, err erro
 	if err == nil || isIOError(err) {
 		return r.backup, err
 	}
-	return r.backup, damaged(name, err)
+	return r.backup, damagedBackupError(name, err)
 }
 
-func damaged(name string, err error) error {
+func damagedBackupError(name string, err error) error {
 	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("its end is missing")
 	}
@@ -92,7 +92,7 @@ func damaged(name string, err error) error {
 // backupReader reads the files of an archive in their order.
 type backupReader struct {
 	tar      *tar.Reader
-	take     takeFile
+	take     fileHandler
 	backup   Backup
 	sums     string
 	complete bool // the checksums of all files are correct
@@ -107,13 +107,13 @@ func (r *backupReader) next() error {
 	sum := sha256.New()
 	from := io.TeeReader(r.tar, sum)
 	switch {
-	case r.sums == "" && h.Name == backupInfo:
+	case r.sums == "" && h.Name == backupInfoFile:
 		err = r.readInfo(from)
 	case r.sums == "":
-		return errors.New("it does not begin with " + backupInfo)
-	case h.Name == backupSums:
+		return errors.New("it does not begin with " + backupInfoFile)
+	case h.Name == backupSumsFile:
 		return r.check()
-	case !partOfLog(h.Name):
+	case !isLogFileName(h.Name):
 		return fmt.Errorf("it has the unknown file %.40q", h.Name)
 	default:
 		err = r.take(h.Name, from)
@@ -131,7 +131,7 @@ func (r *backupReader) readInfo(from io.Reader) error {
 		return err
 	}
 	if err := json.Unmarshal(text, &r.backup); err != nil {
-		return fmt.Errorf("%s: %w", backupInfo, err)
+		return fmt.Errorf("%s: %w", backupInfoFile, err)
 	}
 	if r.backup.Version != backupVersion {
 		return fmt.Errorf("its format has version %d, and this program reads version %d",
@@ -152,8 +152,8 @@ func (r *backupReader) check() error {
 	return nil
 }
 
-// partOfLog reports whether a backup can have a file of this name. No other name reaches the disk.
-func partOfLog(name string) bool {
+// isLogFileName reports whether a backup can have a file of this name. No other name reaches the disk.
+func isLogFileName(name string) bool {
 	name, inside := strings.CutPrefix(name, store.MetadataDir+"/")
 	if !inside {
 		return name == store.MetaFile
