@@ -32,7 +32,7 @@ func (l *Log) Append(b records.Batch, author []byte, done func(error)) {
 	p := &proposal{data: b, author: author, done: done, begun: time.Now()}
 	if l.diskFull.Load() && !b.Control() {
 		p.err = fmt.Errorf("%w: %s has less than %d bytes left; nothing is written until space is freed",
-			ErrDiskFull, l.config.Dir, l.floor())
+			ErrDiskFull, l.config.Dir, l.criticalFreeBytes())
 	} else {
 		l.counters.appended.Add(uint64(b.Count()))
 	}
@@ -47,10 +47,10 @@ func (l *Log) Barrier(done func(error)) { l.proposals.propose(&proposal{done: do
 // futures that are in its queues when it shuts down.
 func (l *Log) wait(f raft.Future) error {
 	answer := make(chan error, 1)
-	l.asked.Add(1)
+	l.pendingFutures.Add(1)
 	go func() {
 		answer <- f.Error()
-		l.asked.Add(-1)
+		l.pendingFutures.Add(-1)
 	}()
 	select {
 	case err := <-answer:
@@ -58,19 +58,19 @@ func (l *Log) wait(f raft.Future) error {
 			return fmt.Errorf("raftlog: %w", err)
 		}
 		return nil
-	case <-l.dead:
+	case <-l.waitsAborted:
 		return ErrClosed
 	}
 }
 
-// answered returns when raft has answered all futures, or when the log has failed.
-func (l *Log) answered() {
+// awaitPendingFutures returns when raft has answered all futures, or when the log has failed.
+func (l *Log) awaitPendingFutures() {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
-	for l.asked.Load() > 0 {
+	for l.pendingFutures.Load() > 0 {
 		select {
 		case <-ticker.C:
-		case <-l.dead:
+		case <-l.waitsAborted:
 			return
 		}
 	}

@@ -25,7 +25,7 @@ func TestCloseAnswersAllWaitingRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var delay atomic.Int64
 		n := openNode(t, vfs.NewMem(), "d", func(config *Config) {
-			config.slow = func() { time.Sleep(time.Duration(delay.Load())) } // virtual
+			config.slowWrite = func() { time.Sleep(time.Duration(delay.Load())) } // virtual
 		})
 		n.lead()
 		delay.Store(int64(10 * time.Second))

@@ -231,7 +231,7 @@ func TestRemovedNodeFindsOutWhileOthersHang(t *testing.T) {
 		c := newClusterOf(t, 6)
 		l := c.leader(c.others(nil)...)
 		if c.index(l) != 2 {
-			if err := (local{l.Log}).Transfer(c.nodes[2].self); err != nil {
+			if err := (localNode{l.Log}).Transfer(c.nodes[2].self); err != nil {
 				t.Fatal(err)
 			}
 			l = c.leader(2)

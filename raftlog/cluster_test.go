@@ -121,10 +121,10 @@ func (c *cluster) compare(n *node) {
 			c.pairs[epoch] = id
 		}
 	}
-	n.leaders.mu.Lock()
-	published(n.leaders.id, n.leaders.epoch)
-	n.leaders.watch = published
-	n.leaders.mu.Unlock()
+	n.published.mu.Lock()
+	published(n.published.id, n.published.epoch)
+	n.published.watch = published
+	n.published.mu.Unlock()
 }
 
 func (c *cluster) stop(i int) {

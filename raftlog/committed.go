@@ -28,8 +28,8 @@ type entryID struct {
 }
 
 // CheckEntries is called by link. It returns an error if raft must not see the request.
-func (n local) CheckEntries(req *raft.AppendEntriesRequest) error {
-	l := n.l
+func (n localNode) CheckEntries(req *raft.AppendEntriesRequest) error {
+	l := n.log
 	committed, binding := l.committedFor(req.Term)
 	if binding {
 		l.checkLeaderEntry(req.Term, committed, entryID{req.PrevLogEntry, req.PrevLogTerm})
@@ -43,8 +43,8 @@ func (n local) CheckEntries(req *raft.AppendEntriesRequest) error {
 }
 
 // CheckSnapshot is called by link. It returns an error if raft must not see the request.
-func (n local) CheckSnapshot(req *raft.InstallSnapshotRequest) error {
-	l := n.l
+func (n localNode) CheckSnapshot(req *raft.InstallSnapshotRequest) error {
+	l := n.log
 	committed, binding := l.committedFor(req.Term)
 	if binding {
 		l.checkLeaderEntry(req.Term, committed, entryID{req.LastLogIndex, req.LastLogTerm})
@@ -145,5 +145,5 @@ func (l *Log) checkLeaderBatch(leaderTerm uint64, committed entryID, theirs *raf
 }
 
 func (l *Log) setAsideByLeader(leaderTerm uint64) {
-	contacted{l}.SetAside(contact.LeaderLacksChanges(leaderTerm))
+	contactNode{l}.SetAside(contact.LeaderLacksChanges(leaderTerm))
 }

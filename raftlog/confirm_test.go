@@ -41,7 +41,7 @@ func TestOldResponsesConfirmNoLeader(t *testing.T) {
 		l := c.leader(0, 1, 2)
 		l.set("a", "1")
 		c.converge()
-		if err := (local{l.Log}).Confirm(); err != nil {
+		if err := (localNode{l.Log}).Confirm(); err != nil {
 			t.Fatal(err)
 		}
 		var resume []func()
@@ -56,7 +56,7 @@ func TestOldResponsesConfirmNoLeader(t *testing.T) {
 		synctest.Wait() // the followers have answered
 		c.net.limitBytes(address(c.index(l)), 0)
 		confirmed := make(chan error, 1)
-		go func() { confirmed <- local{l.Log}.Confirm() }()
+		go func() { confirmed <- localNode{l.Log}.Confirm() }()
 		synctest.Wait()
 		thaw()
 		if err := <-confirmed; err == nil {
@@ -79,7 +79,7 @@ func TestNonVoterConfirmsNoLeader(t *testing.T) {
 		c.stop(others[0])
 		l.raft.DemoteVoter(c.ids[others[1]].ID, 0, 0) // it takes effect before its commit
 		time.Sleep(time.Millisecond)                  // virtual
-		if err := (local{l.Log}).Confirm(); err == nil {
+		if err := (localNode{l.Log}).Confirm(); err == nil {
 			t.Error("a non-voter confirms the leader")
 		}
 	})

@@ -31,7 +31,7 @@ func (l *Log) DiskBlocked() time.Duration { return l.store.Blocked() }
 // Led reports whether a leader works with this node now. It waits briefly for a request of the leader,
 // or as the leader for the responses of a majority.
 func (l *Log) Led(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, hearing/2)
+	ctx, cancel := context.WithTimeout(ctx, leaderContactWindow/2)
 	defer cancel()
 	for since := time.Now(); ; {
 		leader, _ := l.Leader()
@@ -47,16 +47,16 @@ func (l *Log) Led(ctx context.Context) bool {
 	}
 }
 
-// hearing is how long a follower counts as hearing its leader after a request.
-const hearing = time.Second
+// leaderContactWindow is how long a follower counts as hearing its leader after a request.
+const leaderContactWindow = time.Second
 
-// contacted is this node as package contact needs it.
-type contacted struct{ *Log }
+// contactNode is this node as package contact needs it.
+type contactNode struct{ *Log }
 
-var _ contact.Node = contacted{}
+var _ contact.Node = contactNode{}
 
 // Open implements contact.Node.
-func (n contacted) Open(ctx context.Context, address string) (net.Conn, link.Hello, error) {
+func (n contactNode) Open(ctx context.Context, address string) (net.Conn, link.Hello, error) {
 	c, peer, err := n.conns.Ask(ctx, address, n.hello())
 	if err == nil && peer.Process != "" {
 		if err = BeginQuestion(c, contact.RPCKind); err != nil {
@@ -67,7 +67,7 @@ func (n contacted) Open(ctx context.Context, address string) (net.Conn, link.Hel
 }
 
 // Identify implements contact.Node. It names no server id, because a node refuses a caller with its own.
-func (n contacted) Identify(ctx context.Context, address string) (link.Hello, error) {
+func (n contactNode) Identify(ctx context.Context, address string) (link.Hello, error) {
 	anonymous := n.hello()
 	anonymous.From = ""
 	c, peer, err := n.conns.Ask(ctx, address, anonymous)
@@ -79,11 +79,11 @@ func (n contacted) Identify(ctx context.Context, address string) (link.Hello, er
 }
 
 // Members implements contact.Node.
-func (n contacted) Members() (all []contact.Member) {
-	for _, m := range (local{n.Log}).Latest() {
+func (n contactNode) Members() (all []contact.Member) {
+	for _, m := range (localNode{n.Log}).Latest() {
 		if m.ReplicaKey == n.self {
 			m.Address = m.Configured
-			if recorded := n.recordedAt.Load(); recorded != nil {
+			if recorded := n.recordedAddress.Load(); recorded != nil {
 				m.Address = *recorded
 			}
 		}
@@ -93,8 +93,8 @@ func (n contacted) Members() (all []contact.Member) {
 }
 
 // State implements contact.Node.
-func (n contacted) State() contact.NodeState {
-	self := local{n.Log}
+func (n contactNode) State() contact.NodeState {
+	self := localNode{n.Log}
 	committed := n.commitIndex() // before the term, see contact.NodeState.CommitIndex
 	card := contact.NodeState{Term: self.Term(), Replayed: n.Replayed(), DiskFull: n.Full()}
 	card.CommitIndex = committed
@@ -102,47 +102,47 @@ func (n contacted) State() contact.NodeState {
 	card.LastIndex, card.LastTerm = self.LastEntry()
 	if _, leads := n.Leading(); leads {
 		card.Leader = self.ID()
-	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < hearing && n.Verdict() == "" {
+	} else if _, id := n.raft.LeaderWithID(); time.Since(n.raft.LastContact()) < leaderContactWindow && n.Verdict() == "" {
 		card.Leader = id
 	}
 	var since int64
-	if card.Restored = n.restored; n.restored != nil {
-		since = n.restored.Offset
+	if card.Restored = n.restoreRank; n.restoreRank != nil {
+		since = n.restoreRank.Offset
 	}
-	card.UsedByBroker = n.inUse.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
+	card.UsedByBroker = n.usedByBroker.Load() || n.config.HasBrokers != nil && n.config.HasBrokers(since)
 	return card
 }
 
 // MarkInUse implements contact.Node.
-func (n contacted) MarkInUse() {
-	if !n.inUse.Swap(true) {
+func (n contactNode) MarkInUse() {
+	if !n.usedByBroker.Swap(true) {
 		_ = n.store.SetValue(store.KeyInUse, []byte(n.self.DirectoryID.String())) // a failure ends the process
 	}
 }
 
 // Checksum implements contact.Node.
-func (n contacted) Checksum(r contact.Range) contact.Checksum { return n.offsets.checksum(r) }
+func (n contactNode) Checksum(r contact.Range) contact.Checksum { return n.offsets.checksum(r) }
 
 // LastDroppedIndex implements contact.Node.
-func (n contacted) LastDroppedIndex() uint64 { return n.dropped.Load() }
+func (n contactNode) LastDroppedIndex() uint64 { return n.lastDroppedIndex.Load() }
 
 // HasBatch implements contact.Node.
-func (n contacted) HasBatch(index uint64) bool { return n.offsets.has(index) }
+func (n contactNode) HasBatch(index uint64) bool { return n.offsets.has(index) }
 
 // Removed implements contact.Node.
-func (n contacted) Removed() bool { return n.quorum.Removed() }
+func (n contactNode) Removed() bool { return n.quorum.Removed() }
 
 // Transfer implements contact.Node.
-func (n contacted) Transfer(to raft.ServerID) error {
+func (n contactNode) Transfer(to raft.ServerID) error {
 	key, err := records.ParseReplicaKey(string(to))
 	if err != nil {
 		return err
 	}
-	return local{n.Log}.Transfer(key)
+	return localNode{n.Log}.Transfer(key)
 }
 
-// move is quorum.Config.Move.
-func (l *Log) move(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
+// changeAddress is quorum.Config.Move.
+func (l *Log) changeAddress(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
 	claim := contact.ByAnnouncement
 	if ordered {
 		claim = contact.ByOperator
@@ -160,23 +160,23 @@ func (l *Log) Verdict() string {
 }
 
 // SetAside implements contact.Node. The verdict is stored with the directory id, so a recovery ends it.
-func (n contacted) SetAside(why string) {
-	if !n.judged(why) {
+func (n contactNode) SetAside(why string) {
+	if !n.adoptVerdict(why) {
 		return
 	}
 	n.conns.HangUp()
-	n.advanced()
-	n.wake()
+	n.wakeWaiters()
+	n.wakeNotifier()
 	_ = n.store.SetValue(store.KeyVerdict, []byte(n.self.DirectoryID.String()+why)) // a failure ends the process
 }
 
 // loadVerdict reads what SetAside and MarkInUse have stored.
 func (l *Log) loadVerdict() error {
 	used, _ := l.store.Value(store.KeyInUse) // the next call reports a damaged store
-	l.inUse.Store(string(used) == l.self.DirectoryID.String())
+	l.usedByBroker.Store(string(used) == l.self.DirectoryID.String())
 	stored, err := l.store.Value(store.KeyVerdict)
 	if why, own := strings.CutPrefix(string(stored), l.self.DirectoryID.String()); own {
-		l.judged(why)
+		l.adoptVerdict(why)
 	}
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
@@ -184,8 +184,8 @@ func (l *Log) loadVerdict() error {
 	return err
 }
 
-// judged reports whether a verdict is the first one.
-func (l *Log) judged(why string) bool {
+// adoptVerdict reports whether a verdict is the first one.
+func (l *Log) adoptVerdict(why string) bool {
 	first := l.verdict.CompareAndSwap(nil, &why)
 	if first {
 		l.logger.Error("raftlog: this node takes no part in its quorum", "why", why, "advice",
@@ -198,19 +198,19 @@ func (l *Log) judged(why string) bool {
 func (l *Log) contest() (err error) {
 	var origin records.Origin
 	// A take-over has listed its voters, and has agreed with them on the log.
-	if len(l.config.Peers) > 0 && l.openedIn >= records.RestoredGap && l.identity.Listed == "" && l.Verdict() == "" {
+	if len(l.config.Peers) > 0 && l.termAtOpen >= records.RestoredGap && l.identity.Listed == "" && l.Verdict() == "" {
 		if origin, err = l.origin(); err != nil {
 			return fmt.Errorf("raftlog: find the origin of the log: %w", err)
 		}
 	}
 	if origin.Epoch > 0 {
-		l.restored = &contact.RestoreRank{Offset: origin.Offset, ID: serverID(l.self)}
+		l.restoreRank = &contact.RestoreRank{Offset: origin.Offset, ID: serverID(l.self)}
 	}
-	if l.restored == nil || origin.Epoch != l.openedIn {
+	if l.restoreRank == nil || origin.Epoch != l.termAtOpen {
 		l.listen(l.hello())
 		return nil
 	}
-	l.contacts.MarkUndecided(*l.restored)
+	l.contacts.MarkUndecided(*l.restoreRank)
 	l.listen(l.hello())
 	l.config.Awaits("this node was restored, and waits for a controller in its settings that is starting too")
 	defer l.config.Awaits("")

@@ -174,7 +174,7 @@ func TestDirectoryLeftBehindByAMoveStaysOut(t *testing.T) {
 		original.stop(2)
 		moved := original.moveTo(2, "moved:9093")
 		original.awaitAddresses(address(0), address(1), "moved:9093")
-		if err := (local{original.nodes[0].Log}).Transfer(moved.self); err != nil {
+		if err := (localNode{original.nodes[0].Log}).Transfer(moved.self); err != nil {
 			t.Fatal(err)
 		}
 		original.leader(2).set("since", "1")
@@ -217,7 +217,7 @@ func (c *cluster) restartEach(option func(*Config)) {
 
 func (c *cluster) letLead(i int, among ...int) *node {
 	if l := c.elected(among...); l != c.nodes[i] {
-		if err := (local{l.Log}).Transfer(c.nodes[i].self); err != nil {
+		if err := (localNode{l.Log}).Transfer(c.nodes[i].self); err != nil {
 			c.t.Fatal(err)
 		}
 	}

@@ -91,7 +91,7 @@ func TestUnreachableLeaderKeepsItsTimeout(t *testing.T) {
 		start := time.Now()
 		c.net.isolate(address(c.index(l)), true)
 		c.elected(c.others(l)...)
-		if took := time.Since(start); took < l.config.silence*3/4 {
+		if took := time.Since(start); took < l.config.silenceTimeout*3/4 {
 			t.Errorf("an unreachable leader was replaced after %v", took)
 		}
 		c.net.isolate(address(c.index(l)), false)
@@ -110,7 +110,7 @@ func clusterWithSlowDisks(t *testing.T) (*cluster, []*atomic.Int64) {
 		delay := &atomic.Int64{}
 		delays = append(delays, delay)
 		ups = append(ups, c.startListed(i, func(config *Config) {
-			config.slow = func() { time.Sleep(time.Duration(delay.Load())) } // virtual
+			config.slowWrite = func() { time.Sleep(time.Duration(delay.Load())) } // virtual
 		}))
 	}
 	c.awaitQuorum(ups...)

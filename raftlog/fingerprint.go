@@ -20,8 +20,8 @@ import (
 const fingerprintMark = "previous entry "
 
 // WithFingerprint is called by link. It returns a copy of a request with the fingerprint, if there is one.
-func (n local) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	fingerprint, known := n.l.fingerprintOf(entryID{req.PrevLogEntry, req.PrevLogTerm})
+func (n localNode) WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	fingerprint, known := n.log.fingerprintOf(entryID{req.PrevLogEntry, req.PrevLogTerm})
 	if !known {
 		return req
 	}
@@ -42,7 +42,7 @@ func (l *Log) checkFingerprint(req *raft.AppendEntriesRequest) {
 
 	own, known := l.fingerprintOf(entryID{req.PrevLogEntry, req.PrevLogTerm})
 	if known && !bytes.Equal(own, theirs) {
-		contacted{l}.SetAside(fmt.Sprintf("it has other changes of epoch %d than the leader", req.PrevLogTerm))
+		contactNode{l}.SetAside(fmt.Sprintf("it has other changes of epoch %d than the leader", req.PrevLogTerm))
 	}
 }
 

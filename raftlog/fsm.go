@@ -24,15 +24,15 @@ var ErrDropped = errors.New("raftlog: the batch was dropped")
 // snapshot's index. ApplyBatch returns after the state machine has published, because raft labels a
 // snapshot with the last entry that it passed on.
 type fsm struct {
-	log    *Log
-	seq    records.Sequence
-	held   []placed             // the batches that seq holds back
-	voters *records.KRaftVoters // the last record; nil: none
-	lost   bool                 // this node has another log than its quorum, see origin.go
+	log      *Log
+	sequence records.Sequence
+	held     []committedBatch     // the batches that seq holds back
+	voters   *records.KRaftVoters // the last record; nil: none
+	diverged bool                 // this node has another log than its quorum, see origin.go
 }
 
-// placed is a batch with the index of its entry.
-type placed struct {
+// committedBatch is a batch with the index of its entry.
+type committedBatch struct {
 	batch   records.Batch
 	index   uint64
 	authors []byte
@@ -68,20 +68,20 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		counts, err := f.next(l)
 		if errors.Is(err, records.ErrHandBack) {
-			f.log.handedBack(l)
+			f.log.applyHandBack(l)
 			continue
 		}
-		if err != nil && !f.lost {
+		if err != nil && !f.diverged {
 			if err := f.checkDropped(l); err != nil {
-				f.lost = true
+				f.diverged = true
 				f.log.fail(err)
 			}
 		}
 		if err != nil {
 			answers[i] = err
-			f.log.dropped.Store(l.Index)
+			f.log.lastDroppedIndex.Store(l.Index)
 			f.log.logger.Warn("raftlog: dropped a batch", "index", l.Index, "term", l.Term, "err", err)
-			f.log.wake() // a batch of another term shows that leadership was lost
+			f.log.wakeNotifier() // a batch of another term shows that leadership was lost
 			continue
 		}
 		for _, p := range counts {
@@ -107,15 +107,15 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if len(batches) > 0 {
 		f.log.counters.apply(f.log, batches, logs[len(logs)-1].Index)
-		f.log.offsets.advance(f.seq.End)
-		f.log.grown(size)
+		f.log.offsets.advance(f.sequence.End)
+		f.log.noteAppliedBytes(size)
 	}
 	if len(logs) > 0 {
 		f.log.replay.applied.Store(logs[len(logs)-1].Index)
-		f.log.offsets.noteApplied(logs[len(logs)-1].Index, f.seq.End)
+		f.log.offsets.noteApplied(logs[len(logs)-1].Index, f.sequence.End)
 	}
 	if led != nil {
-		f.log.tookOver(led.LeaderID, f.seq.Epoch)
+		f.log.publishOwnLeadership(led.LeaderID, f.sequence.Epoch)
 	}
 	if voters != nil {
 		f.log.setMembers(*voters, votersIndex)
@@ -125,28 +125,28 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // next returns the batches that count from a command entry on. It returns none if the entry's own
 // batch is held back.
-func (f *fsm) next(l *raft.Log) ([]placed, error) {
-	if f.lost {
+func (f *fsm) next(l *raft.Log) ([]committedBatch, error) {
+	if f.diverged {
 		return nil, ErrDropped
 	}
-	b, n, err := f.seq.NextBytes(l.Data, int32(l.Term))
+	b, n, err := f.sequence.NextBytes(l.Data, int32(l.Term))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDropped, err)
 	}
-	var counts []placed
-	f.held, counts = records.Hold(f.held, placed{b, l.Index, l.Extensions}, n)
+	var counts []committedBatch
+	f.held, counts = records.Hold(f.held, committedBatch{b, l.Index, l.Extensions}, n)
 	return counts, nil
 }
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.seq.End == 0 || f.lost || f.log.ending.index.Load() > 0 { // a snapshot would hide the entry that tells
+	if f.sequence.End == 0 || f.diverged || f.log.handBack.index.Load() > 0 { // a snapshot would hide the entry that tells
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if f.log.Verdict() != "" { // its log may be the only one with some records
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	if f.seq.Holding() {
+	if f.sequence.Holding() {
 		return nil, errors.New("postponed: a metadata transaction is still open")
 	}
 	id, write, err := f.log.machine.Checkpoint()
@@ -155,7 +155,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	// raft labels the snapshot with the last entry that it passed on, so the state must include
 	// that entry.
-	if at := (records.SnapshotID{EndOffset: f.seq.End, Epoch: f.seq.Epoch}); id != at {
+	if at := (records.SnapshotID{EndOffset: f.sequence.End, Epoch: f.sequence.Epoch}); id != at {
 		return nil, fmt.Errorf("postponed: the state is at offset %d of epoch %d, the log at %d of %d",
 			id.EndOffset, id.Epoch, at.EndOffset, at.Epoch)
 	}
@@ -177,14 +177,14 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	if err := l.machine.Restore(id, from); err != nil {
 		return fmt.Errorf("raftlog: restore snapshot %s: %w", id.FileName(), err)
 	}
-	f.seq, f.held = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}, nil
-	if err := errors.Join(l.index(of), f.restoreVoters(id)); err != nil {
+	f.sequence, f.held = records.Sequence{End: id.EndOffset, Epoch: id.Epoch}, nil
+	if err := errors.Join(l.rebuildOffsets(of), f.restoreVoters(id)); err != nil {
 		return err
 	}
 	l.setMembers(of.Row.Configuration, of.Row.ConfigurationIndex)
 	l.replay.applied.Store(of.Row.Index)
 	l.offsets.noteApplied(of.Row.Index, id.EndOffset)
-	l.advanced()
+	l.wakeWaiters()
 	l.logger.Info("raftlog: restored a snapshot", "offset", id.EndOffset, "epoch", id.Epoch, "index", of.Row.Index)
 	return nil
 }
@@ -207,4 +207,4 @@ func (l *Log) Replayed() bool {
 }
 
 // Committed implements link.Node.
-func (n local) Committed(index uint64) { n.l.replay.noteCommit(index) }
+func (n localNode) Committed(index uint64) { n.log.replay.noteCommit(index) }

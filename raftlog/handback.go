@@ -18,16 +18,16 @@ import (
 // entry when it applies its log, before it can commit a record.
 
 const (
-	// leastLinger lets raft tell the followers that the last entry is committed.
-	leastLinger = 150 * time.Millisecond
-	// mostLinger is how long a leader sends the end of its log to a follower that lags.
-	mostLinger = 5 * time.Second
+	// minHandBackLinger lets raft tell the followers that the last entry is committed.
+	minHandBackLinger = 150 * time.Millisecond
+	// maxHandBackLinger is how long a leader sends the end of its log to a follower that lags.
+	maxHandBackLinger = 5 * time.Second
 )
 
 var errHandingBack = errors.New("raftlog: the quorum hands its log back to Apache's controllers")
 
-// ending is the state of a hand-back.
-type ending struct {
+// handBackState is the state of a hand-back.
+type handBackState struct {
 	epoch atomic.Int32  // nothing is appended in this epoch or an earlier one
 	index atomic.Uint64 // of the last entry, once it is applied
 }
@@ -37,16 +37,16 @@ type ending struct {
 // not, the quorum continues. Config.HandedBack tells.
 func (l *Log) HandBack(voters []records.Voter) (err error) {
 	term, leads := l.Leading()
-	before := l.ending.epoch.Load()
+	before := l.handBack.epoch.Load()
 	switch {
 	case !leads:
 		return errors.New("raftlog: this node is not the leader")
-	case before >= term || !l.ending.epoch.CompareAndSwap(before, term):
+	case before >= term || !l.handBack.epoch.CompareAndSwap(before, term):
 		return errHandingBack
 	}
 	defer func() {
 		if err != nil {
-			l.ending.epoch.CompareAndSwap(term, before)
+			l.handBack.epoch.CompareAndSwap(term, before)
 		}
 	}()
 	settled := make(chan error, 1)
@@ -55,7 +55,7 @@ func (l *Log) HandBack(voters []records.Voter) (err error) {
 		return err
 	}
 	// The nodes that store the entry must overlap with each majority of Apache's controllers.
-	members := local{l}.Latest()
+	members := localNode{l}.Latest()
 	unlisted := func(m quorum.Member) bool {
 		return !m.Voter || !slices.ContainsFunc(voters, func(v records.Voter) bool { return v.ID == m.ID })
 	}
@@ -75,14 +75,16 @@ func (l *Log) HandBack(voters []records.Voter) (err error) {
 	return err
 }
 
-// handsBack reports whether the last entry is proposed in this term, or applied.
-func (l *Log) handsBack() bool { return uint64(l.ending.epoch.Load()) >= max(1, l.raft.CurrentTerm()) }
+// isHandingBack reports whether the last entry is proposed in this term, or applied.
+func (l *Log) isHandingBack() bool {
+	return uint64(l.handBack.epoch.Load()) >= max(1, l.raft.CurrentTerm())
+}
 
-// handedBack is called when the last entry is applied.
-func (l *Log) handedBack(entry *raft.Log) {
-	l.ending.epoch.Store(math.MaxInt32)
-	l.ending.index.Store(entry.Index)
-	l.logger.Info("raftlog: the last entry is committed", "offset", l.fsm.seq.End, "epoch", entry.Term)
+// applyHandBack is called when the last entry is applied.
+func (l *Log) applyHandBack(entry *raft.Log) {
+	l.handBack.epoch.Store(math.MaxInt32)
+	l.handBack.index.Store(entry.Index)
+	l.logger.Info("raftlog: the last entry is committed", "offset", l.fsm.sequence.End, "epoch", entry.Term)
 	if l.config.HandedBack != nil {
 		l.config.HandedBack(records.ParseHandBack(entry.Data))
 	}
@@ -90,7 +92,7 @@ func (l *Log) handedBack(entry *raft.Log) {
 
 // PendingHandBack returns the last entry if this node has stored one, committed or not.
 func (l *Log) PendingHandBack() *records.HandBack {
-	for index := (local{l}).LastIndex(); index > 0; index-- {
+	for index := (localNode{l}).LastIndex(); index > 0; index-- {
 		var e raft.Log
 		if l.store.Entry(index, &e) != nil {
 			break
@@ -108,7 +110,7 @@ func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
 	if _, leads := l.Leading(); leads || time.Since(l.raft.LastContact()) < within || !l.Member() {
 		return nil
 	}
-	for _, m := range (local{l}).others() {
+	for _, m := range (localNode{l}).others() {
 		addresses = append(addresses, m.Address)
 	}
 	return addresses
@@ -117,7 +119,7 @@ func (l *Log) MissedPeers(within time.Duration) (addresses []string) {
 // resign lets another voter lead. After the last entry there is nothing to lead, so the leader only
 // stays until the followers that answer have that entry.
 func (l *Log) resign() {
-	last := l.ending.index.Load()
+	last := l.handBack.index.Load()
 	if last == 0 {
 		_, leads := l.Leading()
 		l.resigned.Store(leads)
@@ -128,9 +130,9 @@ func (l *Log) resign() {
 		p, ok := l.transport.Progress(serverID(m.ReplicaKey))
 		return m.ReplicaKey != l.self && ok && p.Match < last && time.Since(p.Answered) < time.Second
 	}
-	for start := time.Now(); time.Since(start) < mostLinger; <-time.After(10 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < maxHandBackLinger; <-time.After(10 * time.Millisecond) {
 		_, leads := l.Leading()
-		if !leads || time.Since(start) > leastLinger && !slices.ContainsFunc(local{l}.Latest(), lags) {
+		if !leads || time.Since(start) > minHandBackLinger && !slices.ContainsFunc(localNode{l}.Latest(), lags) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"yakt/records"
 )
 
-func (n *node) handedBack() bool { return n.ending.index.Load() > 0 }
+func (n *node) handedBack() bool { return n.handBack.index.Load() > 0 }
 
 // TestNothingIsCommittedAfterTheLastEntry cuts the leader off at each point of a hand-back: its
 // requests or the responses end after more and more bytes. Either the next leader continues, and no
@@ -87,7 +87,7 @@ func TestLastEntrySurvivesSnapshotsAndRestarts(t *testing.T) {
 		if !errors.Is(err, errHandingBack) {
 			t.Errorf("a change of the members: %v", err)
 		}
-		l.ending.epoch.Store(0)
+		l.handBack.epoch.Store(0)
 		if err := l.append(l.build("a", "3")); !errors.Is(err, ErrDropped) {
 			t.Errorf("a change without the refusal: %v", err)
 		}

@@ -294,7 +294,7 @@ func TestJoinerMayLeadBeforeItsJoinIsAnswered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := (local{l.Log}).Transfer(next); err != nil {
+		if err := (localNode{l.Log}).Transfer(next); err != nil {
 			t.Fatal(err)
 		}
 		n := <-joined

@@ -13,8 +13,8 @@ import (
 // stop every broker that sees both. So a pair is published only with proof, and never changes
 // within its epoch.
 
-// leaders is the published pair.
-type leaders struct {
+// publishedLeader is the published pair.
+type publishedLeader struct {
 	mu    sync.Mutex
 	id    int32 // -1: unknown
 	epoch int32
@@ -26,7 +26,7 @@ type leaders struct {
 
 // publish sets the pair if it is newer, and reports whether it was. It returns an error for a
 // second leader of one epoch.
-func (p *leaders) publish(id, epoch int32) (news bool, err error) {
+func (p *publishedLeader) publish(id, epoch int32) (news bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -46,14 +46,14 @@ func (p *leaders) publish(id, epoch int32) (news bool, err error) {
 	return true, nil
 }
 
-func (p *leaders) get() (id, epoch int32) {
+func (p *publishedLeader) get() (id, epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.id, p.epoch
 }
 
 // latest returns the last pair with a leader, or epoch 0.
-func (p *leaders) latest() (id, epoch int32) {
+func (p *publishedLeader) latest() (id, epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.last.id, p.last.epoch
@@ -61,7 +61,7 @@ func (p *leaders) latest() (id, epoch int32) {
 
 // publish sets the pair and wakes its observers.
 func (l *Log) publish(id, epoch int32) {
-	news, err := l.leaders.publish(id, epoch)
+	news, err := l.published.publish(id, epoch)
 	switch {
 	case err != nil:
 		l.logger.Error(err.Error())
@@ -69,8 +69,8 @@ func (l *Log) publish(id, epoch int32) {
 		if id != -1 {
 			l.logger.Info("raftlog: new leader", "leader", id, "epoch", epoch)
 		}
-		l.advanced()
-		l.wake()
+		l.wakeWaiters()
+		l.wakeNotifier()
 	}
 }
 
@@ -92,7 +92,7 @@ func (l *Log) Leading() (term int32, ok bool) {
 // Leader returns the pair for brokers. The id is -1 while the leader of the epoch is unknown. It is
 // this node's id only after this node has applied its own LeaderChange.
 func (l *Log) Leader() (id int32, epoch int32) {
-	if id, epoch = l.leaders.get(); l.verdict.Load() != nil {
+	if id, epoch = l.published.get(); l.verdict.Load() != nil {
 		id = -1
 	}
 	return id, epoch
@@ -137,12 +137,12 @@ func (l *Log) Confirmed(within time.Duration) bool {
 	if l.store.Blocked() > l.config.LeaderTimeout && !l.quorum.OnlyVoter() {
 		return false
 	}
-	last := l.confirmed.Load()
+	last := l.confirmedAt.Load()
 	if last != nil && time.Since(*last) <= within {
 		return true
 	}
 	now := l.transport.Confirmed()
-	l.confirmed.Store(&now)
+	l.confirmedAt.Store(&now)
 	return time.Since(now) <= within
 }
 
@@ -152,19 +152,19 @@ func (l *Log) Notify(f func()) {
 	l.mu.Lock()
 	l.notify = f
 	l.mu.Unlock()
-	l.wake()
+	l.wakeNotifier()
 }
 
-// wake makes the notifier call the function of Notify. It never blocks, and several calls may cause
+// wakeNotifier makes the notifier call the function of Notify. It never blocks, and several calls may cause
 // one.
-func (l *Log) wake() { signal(l.woken) }
+func (l *Log) wakeNotifier() { signal(l.notifyDue) }
 
 // notifier calls the function of Notify.
 func (l *Log) notifier() {
 	var led int32
 	for {
 		select {
-		case <-l.woken:
+		case <-l.notifyDue:
 		case <-l.closing:
 			return
 		}
@@ -185,8 +185,8 @@ func (l *Log) notifier() {
 	}
 }
 
-// tookOver publishes this node as the leader once its LeaderChange is applied.
-func (l *Log) tookOver(id, epoch int32) {
+// publishOwnLeadership publishes this node as the leader once its LeaderChange is applied.
+func (l *Log) publishOwnLeadership(id, epoch int32) {
 	if term, ok := l.Leading(); ok && term == epoch && id == l.config.NodeID {
 		l.replay.noteCommit(l.replay.applied.Load())
 		l.publish(id, epoch)

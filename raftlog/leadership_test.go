@@ -19,7 +19,7 @@ func TestNoLeadershipChangeIsMissed(t *testing.T) {
 }
 
 func TestOneEpochHasOnePublishedLeader(t *testing.T) {
-	p := &leaders{id: -1}
+	p := &publishedLeader{id: -1}
 	for i, c := range []struct {
 		id, epoch        int32
 		changed, invalid bool

@@ -144,8 +144,8 @@ type Config struct {
 	MinFreeBytes     int64         // the reserve, see Full; default DefaultMinFreeBytes, negative: none
 	DiskInterval     time.Duration // between checks of the disk; default 10 s
 
-	silence time.Duration // after which a leader is replaced
-	slow    func()        // for tests: runs before and after each write that raft waits for
+	silenceTimeout time.Duration // after which a leader is replaced
+	slowWrite      func()        // for tests: runs before and after each write that raft waits for
 }
 
 var discard = slog.New(slog.DiscardHandler)
@@ -179,9 +179,9 @@ func (c *Config) setDefaults() error {
 			os.Exit(1)
 		}
 	}
-	c.silence = cmp.Or(c.silence, c.LeaderTimeout)
+	c.silenceTimeout = cmp.Or(c.silenceTimeout, c.LeaderTimeout)
 	if c.LeaderTimeout <= 0 {
-		c.LeaderTimeout, c.silence = 2*time.Second, time.Second
+		c.LeaderTimeout, c.silenceTimeout = 2*time.Second, time.Second
 	}
 	if c.SnapshotBytes <= 0 {
 		c.SnapshotBytes = 20 << 20
@@ -197,66 +197,66 @@ func (c *Config) setDefaults() error {
 
 // Log is an open metadata log. Any goroutine may use it.
 type Log struct {
-	config    Config
-	logger    *slog.Logger
-	machine   StateMachine
-	identity  store.Identity
-	self      records.ReplicaKey
-	process   string               // see link.Hello
-	known     *records.KRaftVoters // in the log at start; nil: none
-	openedIn  int32                // the term at start
-	restored  *contact.RestoreRank // nil unless it may have rivals
-	contacts  *contact.Monitor
-	lock      *pebble.Lock
-	store     *store.Store
-	snapshots *snapshot.Store
-	offsets   *offsets
-	fsm       *fsm
-	conns     *link.Connections
-	transport *link.Transport
-	quorum    *quorum.Quorum
-	raft      *raft.Raft
-	leaders   leaders
-	replay    replay
-	proposals *proposals
-	ending    ending
+	config       Config
+	logger       *slog.Logger
+	machine      StateMachine
+	identity     store.Identity
+	self         records.ReplicaKey
+	processID    string               // see link.Hello
+	votersAtOpen *records.KRaftVoters // in the log at start; nil: none
+	termAtOpen   int32                // the term at start
+	restoreRank  *contact.RestoreRank // nil unless it may have rivals
+	contacts     *contact.Monitor
+	lock         *pebble.Lock
+	store        *store.Store
+	snapshots    *snapshot.Store
+	offsets      *offsets
+	fsm          *fsm
+	conns        *link.Connections
+	transport    *link.Transport
+	quorum       *quorum.Quorum
+	raft         *raft.Raft
+	published    publishedLeader
+	replay       replay
+	proposals    *proposals
+	handBack     handBackState
 
 	// lastCommitted saves committedFor a read of the store for each request. Nothing else uses it.
 	lastCommitted entryID
 
-	woken          chan struct{} // something for the notifier
+	notifyDue      chan struct{} // something for the notifier
 	snapshotDue    chan struct{}
 	diskDue        chan struct{}
 	started        chan struct{}   // closed once the store and raft are open
 	closing        chan struct{}   // Close was called
-	dead           chan struct{}   // raft answers no more: the log has failed or is closed
+	waitsAborted   chan struct{}   // raft answers no more: the log has failed or is closed
 	ctx            context.Context // ends when the log is closing or has failed
-	end            context.CancelCauseFunc
-	deadOnce       sync.Once
+	cancel         context.CancelCauseFunc
+	abortWaitsOnce sync.Once
 	shutdownOnce   sync.Once
 	shutdownFuture raft.Future
 	closeOnce      sync.Once
 	closeErr       error
 	running        sync.WaitGroup
 
-	unsnapped  atomic.Int64              // bytes applied since the last snapshot
-	snappedAt  atomic.Pointer[time.Time] // with its monotonic clock
-	snapping   chan struct{}             // one snapshot at a time; a mutex would stop virtual time
-	unlooked   atomic.Int64              // bytes applied since the last look at the disk
-	diskLow    atomic.Bool               // only the reserve is free
-	diskFull   atomic.Bool               // the reserve is used up too
-	handedOver time.Time                 // when a low disk last moved leadership; only checkDisk uses it
-	freeBytes  atomic.Pointer[uint64]    // at the last look at the disk; nil: unknown
-	counters   counters
-	recordedAt atomic.Pointer[string]    // this node's address in the last KRaftVoters record; nil: none
-	retired    atomic.Int64              // the end of the last such record that lacks an address of the one before
-	dropped    atomic.Uint64             // the index of the last entry whose batch has not counted
-	resigned   atomic.Bool               // it led when it began to close
-	verdict    atomic.Pointer[string]    // see Verdict
-	inUse      atomic.Bool               // see contacted.MarkInUse
-	asked      atomic.Int64              // raft's futures that have not answered yet
-	silent     atomic.Bool               // a write has blocked for too long
-	confirmed  atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it
+	unsnapped         atomic.Int64              // bytes applied since the last snapshot
+	snappedAt         atomic.Pointer[time.Time] // with its monotonic clock
+	snapping          chan struct{}             // one snapshot at a time; a mutex would stop virtual time
+	unlooked          atomic.Int64              // bytes applied since the last look at the disk
+	diskLow           atomic.Bool               // only the reserve is free
+	diskFull          atomic.Bool               // the reserve is used up too
+	handedOver        time.Time                 // when a low disk last moved leadership; only checkDisk uses it
+	freeBytes         atomic.Pointer[uint64]    // at the last look at the disk; nil: unknown
+	counters          counters
+	recordedAddress   atomic.Pointer[string]    // this node's address in the last KRaftVoters record; nil: none
+	retiredAddressEnd atomic.Int64              // the end of the last such record that lacks an address of the one before
+	lastDroppedIndex  atomic.Uint64             // the index of the last entry whose batch has not counted
+	resigned          atomic.Bool               // it led when it began to close
+	verdict           atomic.Pointer[string]    // see Verdict
+	usedByBroker      atomic.Bool               // see contacted.MarkInUse
+	pendingFutures    atomic.Int64              // raft's futures that have not answered yet
+	diskHangs         atomic.Bool               // a write has blocked for too long
+	confirmedAt       atomic.Pointer[time.Time] // a majority followed this leader then; Confirmed renews it
 
 	// endingVerdict lets one EndVerdict run at a time.
 	endingVerdict sync.Mutex
@@ -300,7 +300,7 @@ func (l *Log) Read(offset int64, maxBytes int) ([]byte, error) {
 	var room [256]uint64
 	var out []byte
 	for {
-		indexes, next, err := l.offsets.from(offset, room[:0])
+		indexes, next, err := l.offsets.indexesFrom(offset, room[:0])
 		if err != nil || len(indexes) == 0 {
 			return out, err
 		}
@@ -342,8 +342,8 @@ func (l *Log) Wait(ctx context.Context, offset int64, leader, epoch int32) error
 	}
 }
 
-// advanced wakes the callers of Wait.
-func (l *Log) advanced() {
+// wakeWaiters wakes the callers of Wait.
+func (l *Log) wakeWaiters() {
 	l.mu.Lock()
 	if l.changed != nil {
 		close(l.changed)

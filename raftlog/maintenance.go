@@ -10,15 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// grown counts applied bytes. Enough of them cause a snapshot or a check of the disk.
-func (l *Log) grown(bytes int) {
-	l.advanced()
+// noteAppliedBytes counts applied bytes. Enough of them cause a snapshot or a check of the disk.
+func (l *Log) noteAppliedBytes(bytes int) {
+	l.wakeWaiters()
 	if l.unsnapped.Add(int64(bytes)) >= l.config.SnapshotBytes {
 		signal(l.snapshotDue)
 	}
 	margin := l.config.MinFreeBytes
 	if l.diskLow.Load() {
-		margin = l.floor()
+		margin = l.criticalFreeBytes()
 	}
 	if margin > 0 && l.unlooked.Add(int64(bytes)) >= margin/4 {
 		signal(l.diskDue)
@@ -35,7 +35,7 @@ func signal(c chan struct{}) {
 
 // maintenance takes snapshots by size and age, and watches the disk.
 func (l *Log) maintenance() {
-	age := time.NewTimer(l.untilDue())
+	age := time.NewTimer(l.untilSnapshotDue())
 	defer age.Stop()
 	disk := time.NewTicker(l.config.DiskInterval)
 	defer disk.Stop()
@@ -48,15 +48,15 @@ func (l *Log) maintenance() {
 			if l.unsnapped.Load() < l.config.SnapshotBytes {
 				why = "a new reader"
 			}
-			if time.Since(failed) >= snapshotPause && !l.snapshotNow(why) {
+			if time.Since(failed) >= snapshotRetryInterval && !l.trySnapshot(why) {
 				failed = time.Now()
 			}
-			age.Reset(l.untilDue())
+			age.Reset(l.untilSnapshotDue())
 		case <-age.C:
 			if l.unsnapped.Load() > 0 {
-				l.snapshotNow("age")
+				l.trySnapshot("age")
 			}
-			age.Reset(l.untilDue())
+			age.Reset(l.untilSnapshotDue())
 		case <-disk.C:
 			l.checkDisk()
 		case <-l.diskDue:
@@ -67,22 +67,22 @@ func (l *Log) maintenance() {
 	}
 }
 
-// snapshotPause is the time between attempts after a failed snapshot. The disk may be full, or a
+// snapshotRetryInterval is the time between attempts after a failed snapshot. The disk may be full, or a
 // metadata transaction may be open.
-const snapshotPause = time.Second
+const snapshotRetryInterval = time.Second
 
-// untilDue returns the time until the next snapshot by age. After a failed snapshot by size it is
+// untilSnapshotDue returns the time until the next snapshot by age. After a failed snapshot by size it is
 // short, even if no client writes.
-func (l *Log) untilDue() time.Duration {
+func (l *Log) untilSnapshotDue() time.Duration {
 	if l.unsnapped.Load() >= l.config.SnapshotBytes {
-		return snapshotPause
+		return snapshotRetryInterval
 	}
 	interval := l.config.SnapshotInterval
 	due := interval - time.Since(*l.snappedAt.Load())
 	return max(due, interval/100, time.Millisecond)
 }
 
-func (l *Log) snapshotNow(why string) bool {
+func (l *Log) trySnapshot(why string) bool {
 	err := l.checkRoomForSnapshot()
 	if err == nil {
 		err = l.Snapshot()
@@ -136,9 +136,9 @@ func (l *Log) FreeBytes() (uint64, bool) {
 	return 0, false
 }
 
-// floor returns the free bytes below which the reserve counts as used up. The database needs them
+// criticalFreeBytes returns the free bytes below which the reserve counts as used up. The database needs them
 // for its own files, and a failed write would end the process.
-func (l *Log) floor() int64 { return l.config.MinFreeBytes / 16 }
+func (l *Log) criticalFreeBytes() int64 { return l.config.MinFreeBytes / 16 }
 
 // checkRoomForSnapshot keeps a snapshot from taking the last bytes away from the log.
 func (l *Log) checkRoomForSnapshot() error {
@@ -146,16 +146,16 @@ func (l *Log) checkRoomForSnapshot() error {
 	if newest, ok := l.snapshots.Newest(); ok {
 		need = newest.Row.Size
 	}
-	if free := l.freeBytes.Load(); free != nil && *free < uint64(need+l.floor()) {
+	if free := l.freeBytes.Load(); free != nil && *free < uint64(need+l.criticalFreeBytes()) {
 		return fmt.Errorf("%w: a snapshot needs about %d bytes; free some space", ErrDiskFull, need)
 	}
 	return nil
 }
 
-// handOverPause is the time between two transfers of leadership from a nearly full disk. The disks
+// diskTransferInterval is the time between two transfers of leadership from a nearly full disk. The disks
 // of all voters may be as full, and each new leader renews all sessions. With constant transfers, no
 // dead broker would be fenced. A voter that says that it has room gets leadership sooner, see package contact.
-const handOverPause = 5 * time.Minute
+const diskTransferInterval = 5 * time.Minute
 
 // checkDisk notices a nearly full disk and transfers leadership, as long as the disk still works.
 func (l *Log) checkDisk() {
@@ -173,17 +173,17 @@ func (l *Log) checkDisk() {
 	free := usage.AvailBytes
 	l.freeBytes.Store(&free)
 	low, wasLow := below(&l.diskLow, free, l.config.MinFreeBytes)
-	full, wasFull := below(&l.diskFull, free, l.floor())
+	full, wasFull := below(&l.diskFull, free, l.criticalFreeBytes())
 	logger := l.logger.With("dir", l.config.Dir, "free", free)
 	switch {
 	case full && !wasFull:
-		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.floor())
+		logger.Error("raftlog: disk full; refusing all changes, so no broker can be fenced", "need", l.criticalFreeBytes())
 	case low && !full && (!wasLow || wasFull):
 		logger.Error("raftlog: disk nearly full; refusing changes from users", "need", l.config.MinFreeBytes)
 	case !low && wasLow:
 		logger.Info("raftlog: disk has free space again; accepting all changes")
 	}
-	due := full || low && time.Since(l.handedOver) >= handOverPause
+	due := full || low && time.Since(l.handedOver) >= diskTransferInterval
 	if _, leads := l.Leading(); due && leads && !l.quorum.OnlyVoter() {
 		if err := l.quorum.TransferToBest(); err != nil {
 			l.logger.Warn("raftlog: cannot transfer leadership from a full disk", "err", err)

@@ -90,12 +90,12 @@ func TestReserveTakesBatchesButNoLargeSnapshot(t *testing.T) {
 	n.lead()
 	n.checkDisk()
 	n.set("a", strings.Repeat("x", 30000))
-	if !n.Full() || n.snapshotNow("test") {
+	if !n.Full() || n.trySnapshot("test") {
 		t.Errorf("full: %t, or a snapshot takes the rest of the reserve", n.Full())
 	}
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 500 << 10, TotalBytes: 1 << 40})
 	for range 3 { // a check of the log itself may still store the former value
-		if n.checkDisk(); n.snapshotNow("test") {
+		if n.checkDisk(); n.trySnapshot("test") {
 			return
 		}
 	}

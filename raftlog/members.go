@@ -22,13 +22,13 @@ import (
 // changeTimeout is how long a change of the members may wait for the one before it.
 const changeTimeout = 5 * time.Second
 
-// local is this node as link and quorum need it.
-type local struct{ l *Log }
+// localNode is this node as link and quorum need it.
+type localNode struct{ log *Log }
 
 var (
-	_ link.Node      = local{}
-	_ quorum.Log     = local{}
-	_ quorum.Network = local{}
+	_ link.Node      = localNode{}
+	_ quorum.Log     = localNode{}
+	_ quorum.Network = localNode{}
 )
 
 func serverID(key records.ReplicaKey) raft.ServerID { return raft.ServerID(key.String()) }
@@ -39,23 +39,23 @@ func (l *Log) setMembers(c raft.Configuration, index uint64) {
 	l.members, l.membersVersion = c, index
 	l.mu.Unlock()
 	l.quorum.Changed()
-	l.wake()
+	l.wakeNotifier()
 }
 
 // Voters returns the committed voters with their current addresses. Each has one endpoint, named
 // Config.ListenerName. A node outside the quorum returns the members that it knows, so that a
 // client finds them. Notify reports changes.
 func (l *Log) Voters() []records.Voter {
-	members, _ := local{l}.Members()
+	members, _ := localNode{l}.Members()
 	if !l.Member() {
-		members = local{l}.others()
+		members = localNode{l}.others()
 	}
 	return l.votersAmong(members)
 }
 
 // LatestVoters is Voters by the newest entry of the log, which need not be committed. After a start,
 // nothing beyond the snapshot counts as committed until there is a leader.
-func (l *Log) LatestVoters() []records.Voter { return l.votersAmong(local{l}.Latest()) }
+func (l *Log) LatestVoters() []records.Voter { return l.votersAmong(localNode{l}.Latest()) }
 
 func (l *Log) votersAmong(members []quorum.Member) []records.Voter {
 	var voters []records.Voter
@@ -78,10 +78,10 @@ func (l *Log) votersAmong(members []quorum.Member) []records.Voter {
 
 // others returns the members without this node. Before the first entry these are the configured
 // peers.
-func (n local) others() (others []quorum.Member) {
+func (n localNode) others() (others []quorum.Member) {
 	latest := n.Latest()
 	if len(latest) == 0 {
-		for _, p := range n.l.config.Peers {
+		for _, p := range n.log.config.Peers {
 			if p.NodeID != AnyNode {
 				key := records.ReplicaKey{ID: p.NodeID}
 				others = append(others, quorum.Member{ReplicaKey: key, Address: p.Addr, Voter: true})
@@ -89,7 +89,7 @@ func (n local) others() (others []quorum.Member) {
 		}
 	}
 	for _, m := range latest {
-		if m.ReplicaKey != n.l.self {
+		if m.ReplicaKey != n.log.self {
 			others = append(others, m)
 		}
 	}
@@ -100,7 +100,7 @@ func (n local) others() (others []quorum.Member) {
 // leader has said that the node was removed, because the node may have missed that entry.
 func (l *Log) Member() bool {
 	self := serverID(l.self)
-	return slices.ContainsFunc(local{l}.Servers(), func(s raft.Server) bool { return s.ID == self }) && !l.quorum.Removed()
+	return slices.ContainsFunc(localNode{l}.Servers(), func(s raft.Server) bool { return s.ID == self }) && !l.quorum.Removed()
 }
 
 // Progress calls f for each member, this node included, while this node leads.
@@ -111,7 +111,7 @@ func (l *Log) Member() bool {
 // was none in this epoch.
 func (l *Log) Progress(f func(node int32, directory records.UUID, voter bool, end int64,
 	answered, caughtUp time.Time)) {
-	members, _ := local{l}.Members()
+	members, _ := localNode{l}.Members()
 	for _, m := range members {
 		if m.ReplicaKey == l.self {
 			now := time.Now()
@@ -166,23 +166,25 @@ func splitHostPort(address string) (host string, port uint16, err error) {
 }
 
 // ID implements link.Node.
-func (n local) ID() raft.ServerID { return serverID(n.l.self) }
+func (n localNode) ID() raft.ServerID { return serverID(n.log.self) }
 
 // Leading implements link.Node and quorum.Log.
-func (n local) Leading() (term int32, leads bool) { return n.l.Leading() }
+func (n localNode) Leading() (term int32, leads bool) { return n.log.Leading() }
 
 // Term implements link.Node.
-func (n local) Term() uint64 { return n.l.raft.CurrentTerm() }
+func (n localNode) Term() uint64 { return n.log.raft.CurrentTerm() }
 
 // CheckTerm implements link.Node.
-func (n local) CheckTerm(term uint64) error { return store.CheckTerm(term, time.Now()) }
+func (n localNode) CheckTerm(term uint64) error { return store.CheckTerm(term, time.Now()) }
 
 // Servers implements link.Node.
-func (n local) Servers() []raft.Server { return n.l.raft.GetConfiguration().Configuration().Servers }
+func (n localNode) Servers() []raft.Server {
+	return n.log.raft.GetConfiguration().Configuration().Servers
+}
 
 // LastLeader implements link.Node.
-func (n local) LastLeader() (raft.ServerID, int32) {
-	id, epoch := n.l.leaders.latest()
+func (n localNode) LastLeader() (raft.ServerID, int32) {
+	id, epoch := n.log.published.latest()
 	for _, m := range n.Latest() {
 		if m.ID == id {
 			return serverID(m.ReplicaKey), epoch
@@ -192,39 +194,39 @@ func (n local) LastLeader() (raft.ServerID, int32) {
 }
 
 // LastIndex implements link.Node and quorum.Log.
-func (n local) LastIndex() uint64 {
-	last, _ := n.l.store.LastIndex()
+func (n localNode) LastIndex() uint64 {
+	last, _ := n.log.store.LastIndex()
 	return last
 }
 
 // LastEntry implements link.Node. An unreadable entry gets a term that no candidate reaches.
-func (n local) LastEntry() (index, term uint64) {
-	index = n.l.raft.LastIndex()
+func (n localNode) LastEntry() (index, term uint64) {
+	index = n.log.raft.LastIndex()
 	if index == 0 {
 		return 0, 0
 	}
 	var e raft.Log
-	if err := n.l.store.Entry(index, &e); err == nil {
+	if err := n.log.store.Entry(index, &e); err == nil {
 		return index, e.Term
 	}
-	if c, ok := n.l.snapshots.Newest(); ok && c.Row.Index == index {
+	if c, ok := n.log.snapshots.Newest(); ok && c.Row.Index == index {
 		return index, c.Row.Term
 	}
 	return index, math.MaxUint64
 }
 
 // Removed implements link.Node.
-func (n local) Removed() bool { return n.l.quorum.Removed() || n.l.Verdict() != "" }
+func (n localNode) Removed() bool { return n.log.quorum.Removed() || n.log.Verdict() != "" }
 
 // DiskHangs implements link.Node. It reports whether raft has waited for one write for half of
 // LeaderTimeout. A leader then sends nothing, and the others notice that during the second half. Its
 // heartbeats come from another goroutine than the blocked one. They would keep the others from
 // electing a node that can write.
-func (n local) DiskHangs() bool {
-	l := n.l
+func (n localNode) DiskHangs() bool {
+	l := n.log
 	waited := l.store.Blocked()
 	hangs := waited > l.config.LeaderTimeout/2
-	was := l.silent.Swap(hangs)
+	was := l.diskHangs.Swap(hangs)
 	if hangs && !was {
 		l.logger.Warn("raftlog: disk hangs; another node may be elected", "dir", l.config.Dir, "for", waited)
 	}
@@ -232,57 +234,57 @@ func (n local) DiskHangs() bool {
 }
 
 // Moved implements link.Node. The active controller then writes the new address to the log.
-func (n local) Moved(server raft.ServerID, address string) {
-	n.l.logger.Info("raftlog: member runs at another address", "node", string(server), "address", address)
-	n.l.wake()
+func (n localNode) Moved(server raft.ServerID, address string) {
+	n.log.logger.Info("raftlog: member runs at another address", "node", string(server), "address", address)
+	n.log.wakeNotifier()
 }
 
 // Heard implements link.Node.
-func (n local) Heard(leader raft.ServerID, address string, term uint64) {
+func (n localNode) Heard(leader raft.ServerID, address string, term uint64) {
 	key, err := records.ParseReplicaKey(string(leader))
 	if err != nil {
-		n.l.logger.Error("raftlog: leader without a server id", "err", err)
+		n.log.logger.Error("raftlog: leader without a server id", "err", err)
 		return
 	}
-	if id, epoch := n.l.Leader(); id == key.ID && epoch == int32(term) {
+	if id, epoch := n.log.Leader(); id == key.ID && epoch == int32(term) {
 		return
 	}
-	n.l.transport.Learn(leader, address) // first, because a broker keeps the first address that it gets for an epoch
-	n.l.publish(key.ID, int32(term))
+	n.log.transport.Learn(leader, address) // first, because a broker keeps the first address that it gets for an epoch
+	n.log.publish(key.ID, int32(term))
 }
 
 // Leader implements quorum.Log.
-func (n local) Leader() (id, epoch int32) { return n.l.Leader() }
+func (n localNode) Leader() (id, epoch int32) { return n.log.Leader() }
 
 // LastContact implements quorum.Log.
-func (n local) LastContact() time.Time { return n.l.raft.LastContact() }
+func (n localNode) LastContact() time.Time { return n.log.raft.LastContact() }
 
 // Confirm implements quorum.Log.
-func (n local) Confirm() error { return n.l.confirm() }
+func (n localNode) Confirm() error { return n.log.confirm() }
 
 // Members implements quorum.Log.
-func (n local) Members() ([]quorum.Member, uint64) {
-	n.l.mu.Lock()
-	committed, version := n.l.members, n.l.membersVersion
-	n.l.mu.Unlock()
+func (n localNode) Members() ([]quorum.Member, uint64) {
+	n.log.mu.Lock()
+	committed, version := n.log.members, n.log.membersVersion
+	n.log.mu.Unlock()
 	return n.members(committed.Servers), version
 }
 
 // Latest implements quorum.Log.
-func (n local) Latest() []quorum.Member { return n.members(n.Servers()) }
+func (n localNode) Latest() []quorum.Member { return n.members(n.Servers()) }
 
-func (n local) members(servers []raft.Server) []quorum.Member {
+func (n localNode) members(servers []raft.Server) []quorum.Member {
 	members := make([]quorum.Member, 0, len(servers))
 	for _, s := range servers {
 		key, err := records.ParseReplicaKey(string(s.ID))
 		if err != nil {
-			n.l.logger.Error("raftlog: member without a server id", "err", err)
+			n.log.logger.Error("raftlog: member without a server id", "err", err)
 			continue
 		}
 		m := quorum.Member{ReplicaKey: key, Configured: string(s.Address), Voter: s.Suffrage == raft.Voter}
-		m.Address = n.l.config.Advertise
-		if key != n.l.self {
-			m.Address = cmp.Or(n.l.transport.Address(s.ID), m.Configured) // the newest entry may have removed it
+		m.Address = n.log.config.Advertise
+		if key != n.log.self {
+			m.Address = cmp.Or(n.log.transport.Address(s.ID), m.Configured) // the newest entry may have removed it
 		}
 		members = append(members, m)
 	}
@@ -290,11 +292,11 @@ func (n local) members(servers []raft.Server) []quorum.Member {
 }
 
 // Change implements quorum.Log.
-func (n local) Change(c quorum.Change, version uint64) (uint64, error) {
-	if n.l.handsBack() {
+func (n localNode) Change(c quorum.Change, version uint64) (uint64, error) {
+	if n.log.isHandingBack() {
 		return 0, errHandingBack
 	}
-	id, r := serverID(c.Server), n.l.raft
+	id, r := serverID(c.Server), n.log.raft
 	members, _ := n.Members()
 	address := raft.ServerAddress(quorum.UniqueAddress(members, c.Server, c.Address))
 	var change raft.IndexFuture
@@ -311,15 +313,15 @@ func (n local) Change(c quorum.Change, version uint64) (uint64, error) {
 	case quorum.Remove:
 		change = r.RemoveServer(id, version, changeTimeout)
 	}
-	if err := n.l.wait(change); err != nil {
+	if err := n.log.wait(change); err != nil {
 		return 0, err
 	}
 	return change.Index(), nil
 }
 
 // Progress implements quorum.Log.
-func (n local) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
-	p, ok := n.l.transport.Progress(serverID(member))
+func (n localNode) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
+	p, ok := n.log.transport.Progress(serverID(member))
 	return quorum.Progress{Match: p.Match, Answered: p.Answered}, ok
 }
 
@@ -328,30 +330,30 @@ func (n local) Progress(member records.ReplicaKey) (quorum.Progress, bool) {
 const announceTimeout = 50 * time.Millisecond
 
 // Transfer implements quorum.Log. Heartbeats announce the transfer to the other voters first.
-func (n local) Transfer(to records.ReplicaKey) error {
+func (n localNode) Transfer(to records.ReplicaKey) error {
 	id := serverID(to)
-	enough, all, end := n.l.transport.AnnounceTransfer(id)
+	enough, all, end := n.log.transport.AnnounceTransfer(id)
 	defer end()
 	if err := n.Confirm(); err != nil { // this also sends heartbeats at once
 		return err
 	}
 	select {
 	case <-enough:
-	case <-n.l.dead:
+	case <-n.log.waitsAborted:
 		return ErrClosed
-	case <-time.After(n.l.config.LeaderTimeout):
+	case <-time.After(n.log.config.LeaderTimeout):
 		return errors.New("raftlog: too few voters answer for a transfer of leadership; try again")
 	}
 	select {
 	case <-all:
 	case <-time.After(announceTimeout):
 	}
-	return n.l.wait(n.l.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
+	return n.log.wait(n.log.raft.LeadershipTransferToServer(id, raft.ServerAddress(id)))
 }
 
 // Marked implements quorum.Log.
-func (n local) Marked(m quorum.Mark) (bool, error) {
-	_, err := n.l.store.Value(markKey(m))
+func (n localNode) Marked(m quorum.Mark) (bool, error) {
+	_, err := n.log.store.Value(markKey(m))
 	if errors.Is(err, store.ErrNotFound) {
 		return false, nil
 	}
@@ -359,7 +361,7 @@ func (n local) Marked(m quorum.Mark) (bool, error) {
 }
 
 // SetMark implements quorum.Log.
-func (n local) SetMark(m quorum.Mark) error { return n.l.store.SetValue(markKey(m), []byte{1}) }
+func (n localNode) SetMark(m quorum.Mark) error { return n.log.store.SetValue(markKey(m), []byte{1}) }
 
 func markKey(m quorum.Mark) []byte {
 	if m == quorum.Admitted {
@@ -369,15 +371,15 @@ func markKey(m quorum.Mark) []byte {
 }
 
 // Reach implements quorum.Network. A server that is not a member must also have this log, or none.
-func (n local) Reach(ctx context.Context, server records.ReplicaKey, address string) error {
+func (n localNode) Reach(ctx context.Context, server records.ReplicaKey, address string) error {
 	var origin error
-	if !n.l.quorum.IsMember(server) {
-		origin = n.l.checkOrigin(ctx, server, address)
+	if !n.log.quorum.IsMember(server) {
+		origin = n.log.checkOrigin(ctx, server, address)
 	}
 	if errors.Is(origin, errOtherLog) { // that node would refuse raft's connection, and not say why
 		return origin
 	}
-	c, err := n.l.conns.Connect(ctx, serverID(server), address)
+	c, err := n.log.conns.Connect(ctx, serverID(server), address)
 	if err != nil {
 		return err
 	}
@@ -385,7 +387,7 @@ func (n local) Reach(ctx context.Context, server records.ReplicaKey, address str
 }
 
 // Learn implements quorum.Network.
-func (n local) Learn(server records.ReplicaKey, address string) {
-	n.l.transport.Learn(serverID(server), address)
-	n.l.contacts.NoteKnowsOurAddress(serverID(server))
+func (n localNode) Learn(server records.ReplicaKey, address string) {
+	n.log.transport.Learn(serverID(server), address)
+	n.log.contacts.NoteKnowsOurAddress(serverID(server))
 }

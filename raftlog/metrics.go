@@ -95,10 +95,10 @@ func (l *Log) Metrics() Metrics {
 		Commits: l.counters.commits.Values(), Applies: l.counters.applies.Values(),
 		SnapshotTaken: *l.snappedAt.Load(), FreeBytes: l.freeBytes.Load(),
 	}
-	l.leaders.mu.Lock()
-	m.Leader, m.Epoch = l.leaders.id, l.leaders.epoch
-	m.Leaders, m.Elections = l.leaders.elections.leaders, l.leaders.elections.times.Values()
-	l.leaders.mu.Unlock()
+	l.published.mu.Lock()
+	m.Leader, m.Epoch = l.published.id, l.published.epoch
+	m.Leaders, m.Elections = l.published.elections.leaders, l.published.elections.times.Values()
+	l.published.mu.Unlock()
 	m.StartOffset, m.HighWatermark = l.offsets.bounds()
 	m.EndOffset, m.EndEpoch = l.logEnd(m.HighWatermark)
 	if c, ok := l.snapshots.Newest(); ok {
@@ -127,7 +127,7 @@ func (l *Log) logEnd(highWatermark int64) (end int64, epoch int32) {
 
 // describeQuorum adds the members and this node's role.
 func (l *Log) describeQuorum(m *Metrics) {
-	members, version := local{l}.Members()
+	members, version := localNode{l}.Members()
 	m.MembershipOpen = l.raft.GetConfiguration().Index() > version
 	term, leads := l.Leading()
 	recent := time.Now().Add(-l.config.LeaderTimeout)

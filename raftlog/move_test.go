@@ -122,9 +122,9 @@ func sameSet(a, b []string) bool {
 
 // expectAddress checks the address of a leader each time that the node publishes that leader.
 func (c *cluster) expectAddress(n *node, leader int32, want string) {
-	n.leaders.mu.Lock()
-	defer n.leaders.mu.Unlock()
-	n.leaders.watch = func(id, epoch int32) {
+	n.published.mu.Lock()
+	defer n.published.mu.Unlock()
+	n.published.watch = func(id, epoch int32) {
 		for _, v := range n.Voters() {
 			at := fmt.Sprintf("%s:%d", v.Endpoints[0].Host, v.Endpoints[0].Port)
 			if v.ID == id && id == leader && at != want {
@@ -184,7 +184,7 @@ func TestFollowerThatMissedAMoveFollowsTheMover(t *testing.T) {
 		want := []string{address(0), address(1), address(2), address(3), address(4)}
 		want[mover] = "moved:9093"
 		c.awaitAddresses(want...)
-		if err := (local{l.Log}).Transfer(n.self); err != nil {
+		if err := (localNode{l.Log}).Transfer(n.self); err != nil {
 			t.Fatal(err)
 		}
 		c.leader(mover).set("a", "2")
@@ -319,7 +319,7 @@ func TestMembersExchangeAddresses(t *testing.T) {
 		for _, leader := range []int{1, 2, 0} {
 			l := c.elected(0, 1, 2)
 			if l != c.nodes[leader] {
-				if err := (local{l.Log}).Transfer(c.nodes[leader].self); err != nil {
+				if err := (localNode{l.Log}).Transfer(c.nodes[leader].self); err != nil {
 					t.Fatal(err)
 				}
 			}

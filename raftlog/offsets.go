@@ -25,7 +25,7 @@ type offsets struct {
 	start   int64  // log start offset
 	end     int64  // high watermark
 	sum     uint64 // of the hashes of all batches that were ever added
-	batches []position
+	batches []batchPosition
 	epochs  []epochStart // ascending; if start > 0, the first is that of the last batch below start
 
 	// appliedIndex and appliedEnd change together. end moves earlier, so it may belong to a later entry.
@@ -33,7 +33,7 @@ type offsets struct {
 	appliedEnd   int64
 }
 
-type position struct {
+type batchPosition struct {
 	offset int64 // of the batch's first record
 	index  uint64
 	sum    uint64 // the hash of the batch; in offsets, the sum of the hashes before it
@@ -42,10 +42,10 @@ type position struct {
 // hashedBytes is the beginning of a batch: its offset, length, leader epoch, version and the CRC of the rest.
 const hashedBytes = 21
 
-func positionOf(b records.Batch, index uint64) position {
+func positionOf(b records.Batch, index uint64) batchPosition {
 	hash := fnv.New64a()
 	hash.Write(b[:hashedBytes])
-	return position{b.BaseOffset(), index, hash.Sum64()}
+	return batchPosition{b.BaseOffset(), index, hash.Sum64()}
 }
 
 type epochStart struct {
@@ -70,7 +70,7 @@ func (o *offsets) replace(with *offsets) {
 }
 
 // add appends a batch that counts. advance makes it visible.
-func (o *offsets) add(epoch int32, p position) {
+func (o *offsets) add(epoch int32, p batchPosition) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.sum, p.sum = o.sum+p.sum, o.sum
@@ -108,9 +108,9 @@ func (o *offsets) bounds() (start, end int64) {
 	return o.start, o.end
 }
 
-// from returns the raft indexes of visible batches, in the space that into has. The first batch
+// indexesFrom returns the raft indexes of visible batches, in the space that into has. The first batch
 // contains the offset. next is the offset after the last one.
-func (o *offsets) from(offset int64, into []uint64) (indexes []uint64, next int64, err error) {
+func (o *offsets) indexesFrom(offset int64, into []uint64) (indexes []uint64, next int64, err error) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	if offset < o.start || offset > o.end {

@@ -77,7 +77,7 @@ func TestOffsetsMatchASimpleModel(t *testing.T) {
 				}
 				index += 2 + uint64(rng.IntN(3))
 				batch := b.Batch()
-				o.add(epoch, position{offset: batch.BaseOffset(), index: index})
+				o.add(epoch, batchPosition{offset: batch.BaseOffset(), index: index})
 				d.batches, d.indexes = append(d.batches, batch), append(d.indexes, index)
 			}
 			if start, end := o.bounds(); start != d.start || end != d.end {
@@ -91,7 +91,7 @@ func TestOffsetsMatchASimpleModel(t *testing.T) {
 				}
 			}
 			offset := d.start - 1 + rng.Int64N(d.end-d.start+3)
-			got, next, err := o.from(offset, make([]uint64, 0, 4))
+			got, next, err := o.indexesFrom(offset, make([]uint64, 0, 4))
 			if outside := offset < d.start || offset > d.end; outside != errors.Is(err, ErrOutOfRange) {
 				t.Fatal(offset, err)
 			} else if outside {

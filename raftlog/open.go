@@ -35,34 +35,34 @@ func Open(config Config) (*Log, error) {
 		return nil, errors.Join(err, closeListener(config))
 	}
 	l := &Log{
-		config: config, logger: config.Logger, machine: config.Machine, offsets: &offsets{}, leaders: leaders{id: -1},
-		woken: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), diskDue: make(chan struct{}, 1),
-		closing: make(chan struct{}), dead: make(chan struct{}), snapping: make(chan struct{}, 1),
-		started: make(chan struct{}), process: rand.Text(),
+		config: config, logger: config.Logger, machine: config.Machine, offsets: &offsets{}, published: publishedLeader{id: -1},
+		notifyDue: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1), diskDue: make(chan struct{}, 1),
+		closing: make(chan struct{}), waitsAborted: make(chan struct{}), snapping: make(chan struct{}, 1),
+		started: make(chan struct{}), processID: rand.Text(),
 	}
-	l.ctx, l.end = context.WithCancelCause(context.Background())
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	l.fsm = &fsm{log: l}
 	l.proposals = newProposals(l)
 	l.snappedAt.Store(new(time.Now()))
 	voters := quorum.Config{
 		NodeID: config.NodeID, ClusterID: config.ClusterID, Dir: config.Dir, Advertise: config.Advertise,
 		Peers: config.Peers, Voters: config.Voters, Wait: config.Wait, InUse: config.InUse, Logger: config.Logger,
-		Awaits: config.Awaits, Standalone: config.Standalone, Move: l.move,
+		Awaits: config.Awaits, Standalone: config.Standalone, Move: l.changeAddress,
 	}
 	if err := voters.SetVoters(); err != nil {
 		return nil, errors.Join(err, closeListener(config))
 	}
 	l.config.Peers = voters.Peers
-	l.quorum = quorum.New(l.ctx, voters, local{l}, local{l})
+	l.quorum = quorum.New(l.ctx, voters, localNode{l}, localNode{l})
 	l.contacts = contact.New(contact.Config{
-		Node: contacted{l}, Address: config.Advertise, ProcessID: l.process, ListedPeers: voters.Peers, Logger: config.Logger,
+		Node: contactNode{l}, Address: config.Advertise, ProcessID: l.processID, ListedPeers: voters.Peers, Logger: config.Logger,
 	})
 	err := store.CatchPanic(l.openDirectory)
 	if err == nil {
 		err = store.CatchPanic(l.openRaft)
 	}
 	if err != nil {
-		l.end(ErrClosed)
+		l.cancel(ErrClosed)
 		return nil, errors.Join(err, l.closeRaft(), l.closeDirectory())
 	}
 	l.start()
@@ -77,7 +77,7 @@ func (l *Log) start() {
 	l.contacts.Run(l.ctx, serverID(l.self), l.transport, l.running.Go)
 	close(l.started)
 	l.transport.Start()
-	l.transport.WatchLeader(l.config.silence)
+	l.transport.WatchLeader(l.config.silenceTimeout)
 	l.proposals.start()
 	l.running.Go(l.notifier)
 	l.running.Go(l.maintenance)
@@ -129,7 +129,7 @@ func (l *Log) openDirectory() error {
 		return err
 	}
 	l.counters.old, _ = l.store.LastIndex()
-	l.openedIn = int32(l.store.Term())
+	l.termAtOpen = int32(l.store.Term())
 	if err := errors.Join(l.loadVerdict(), l.openSnapshots()); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (l *Log) openIdentity() error {
 	}
 	var learn func(store.Identity) (store.Identity, error)
 	if len(l.config.Peers) > 0 {
-		learn = l.learn
+		learn = l.discoverCluster
 	}
 	l.identity, _, err = store.OpenIdentity(fs, dir, l.config.ClusterID, l.config.NodeID, learn)
 	return err
@@ -161,7 +161,7 @@ func (l *Log) openStore() error {
 	if l.store, err = store.Open(fs, fs.PathJoin(dir, store.DatabaseDir), l.lock, l.logger, l.fail); err != nil {
 		return err
 	}
-	l.store.Slow = l.config.slow
+	l.store.Slow = l.config.slowWrite
 	if err := store.CheckTerm(l.store.Term(), time.Now()); err != nil {
 		return fmt.Errorf("%w. A forged vote has raised the term of %s. Start this node with an empty directory, "+
 			"as a new member; if no quorum is left, run \"yakt quorum recover\"", err, dir)
@@ -198,7 +198,7 @@ func (l *Log) openSnapshots() error {
 	if l.snapshots, err = snapshot.Open(fs, metadata, l.store, l.logger); err != nil {
 		return err
 	}
-	l.known, err = snapshot.CheckLog(dir, l.store, l.snapshots)
+	l.votersAtOpen, err = snapshot.CheckLog(dir, l.store, l.snapshots)
 	return err
 }
 
@@ -251,17 +251,17 @@ func (l *Log) openRaft() error {
 			l.offsets.trim(c[0].ID, c[0].Row.Index)
 		}
 	}
-	l.transport = link.NewTransport(l.conns, l.config.Advertise, local{l}, l.config.LeaderTimeout, l.logger)
+	l.transport = link.NewTransport(l.conns, l.config.Advertise, localNode{l}, l.config.LeaderTimeout, l.logger)
 	snapshots := snapshotsWithTerms{l.snapshots, l}
 	var err error
 	if l.raft, err = raft.NewRaft(l.raftConfig(), l.fsm, l.store, l.store, snapshots, l.transport); err != nil {
 		return fmt.Errorf("raftlog: start raft: %w", err)
 	}
-	l.learnVoters(l.known, nil)
+	l.learnVoters(l.votersAtOpen, nil)
 	// An observer's filter runs inside raft's change of state. Unlike a channel, it cannot miss
 	// one.
 	l.raft.RegisterObserver(raft.NewObserver(nil, false, func(*raft.Observation) bool {
-		l.wake()
+		l.wakeNotifier()
 		return false
 	}))
 	l.store.ReportFailures()
@@ -272,23 +272,23 @@ func (l *Log) openRaft() error {
 }
 
 func (l *Log) hello() link.Hello {
-	return link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self), Address: l.config.Advertise, Process: l.process}
+	return link.Hello{Cluster: l.identity.Cluster, From: serverID(l.self), Address: l.config.Advertise, Process: l.processID}
 }
 
 // listen accepts connections from now on, or changes how this node introduces itself.
 func (l *Log) listen(self link.Hello) {
-	self.Address, self.Process = l.config.Advertise, l.process
+	self.Address, self.Process = l.config.Advertise, l.processID
 	if l.conns == nil {
 		c := l.config
 		l.conns = link.ListenGuarded(c.Listener, c.Dial, self, l.serveRequest, c.Sender, l.contacts, l.logger)
-		l.conns.OnMistaken(l.mistaken)
+		l.conns.OnMistaken(l.reportMistaken)
 		return
 	}
 	l.conns.Become(self)
 }
 
-// mistaken passes a controller that expects another node here to Config.Mistaken.
-func (l *Log) mistaken(by raft.ServerID, from net.Addr) {
+// reportMistaken passes a controller that expects another node here to Config.Mistaken.
+func (l *Log) reportMistaken(by raft.ServerID, from net.Addr) {
 	key, err := records.ParseReplicaKey(string(by))
 	if err == nil && l.config.Mistaken != nil {
 		host, _, _ := net.SplitHostPort(from.String())
@@ -296,8 +296,8 @@ func (l *Log) mistaken(by raft.ServerID, from net.Addr) {
 	}
 }
 
-// learn asks the peers which cluster an empty directory belongs to from now on.
-func (l *Log) learn(id store.Identity) (store.Identity, error) {
+// discoverCluster asks the peers which cluster an empty directory belongs to from now on.
+func (l *Log) discoverCluster(id store.Identity) (store.Identity, error) {
 	self := quorum.Self{Cluster: id.Cluster, ReplicaKey: records.ReplicaKey{ID: id.Node, DirectoryID: id.Directory}}
 	l.quorum.SetEmpty(true, func() { l.listen(link.Hello{From: serverID(self.ReplicaKey)}) })
 	newCluster := func() string { return store.NewIdentity("", id.Node).Cluster }
@@ -322,8 +322,8 @@ func (l *Log) learn(id store.Identity) (store.Identity, error) {
 // fail is called once, for the first failed write or damaged entry. raft stops there.
 func (l *Log) fail(err error) {
 	l.logger.Error("raftlog: the log has failed", "err", err)
-	l.stopWaiting()
-	l.end(ErrClosed)
+	l.abortWaits()
+	l.cancel(ErrClosed)
 	l.shutdown()
 	go l.config.Fatal(err)
 }
@@ -339,12 +339,12 @@ func (l *Log) abandonWithoutMajority() {
 		return
 	}
 	if _, leads := l.Leading(); leads && !l.Confirmed(stopTimeout/2) {
-		l.stopWaiting()
+		l.abortWaits()
 	}
 }
 
-// stopWaiting ends all present and later waits for raft with ErrClosed.
-func (l *Log) stopWaiting() { l.deadOnce.Do(func() { close(l.dead) }) }
+// abortWaits ends all present and later waits for raft with ErrClosed.
+func (l *Log) abortWaits() { l.abortWaitsOnce.Do(func() { close(l.waitsAborted) }) }
 
 // shutdown stops raft. Only the first call gets a future that waits for it, so it is kept.
 func (l *Log) shutdown() raft.Future {
@@ -355,7 +355,7 @@ func (l *Log) shutdown() raft.Future {
 // stopped reports whether raft takes nothing more.
 func (l *Log) stopped() bool {
 	select {
-	case <-l.dead:
+	case <-l.waitsAborted:
 		return true
 	case <-l.closing:
 		return true
@@ -370,27 +370,27 @@ func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		defer time.AfterFunc(stopTimeout, l.abandonWithoutMajority).Stop()
 		l.resign()
-		l.showPosition()
+		l.awaitAckToNextLeader()
 		// raft forgets its queues when it stops, and a caller would wait forever. So all proposals
 		// are settled first.
 		l.proposals.close()
 		close(l.closing)
-		l.end(ErrClosed)
-		l.answered()
-		l.stopWaiting()
+		l.cancel(ErrClosed)
+		l.awaitPendingFutures()
+		l.abortWaits()
 		l.running.Wait()
-		l.advanced()
+		l.wakeWaiters()
 		l.closeErr = errors.Join(l.closeRaft(), l.store.SyncCommitted(), l.closeDirectory())
 	})
 	return l.closeErr
 }
 
-// showPosition lets a node that has resigned stay until it has acknowledged an entry of the next leader.
+// awaitAckToNextLeader lets a node that has resigned stay until it has acknowledged an entry of the next leader.
 // Only a leader that knows its position admits it at another address.
-func (l *Log) showPosition() {
+func (l *Log) awaitAckToNextLeader() {
 	var stored time.Time // when it had that entry; the next request shows that the response has left
-	for start := time.Now(); l.resigned.Load() && time.Since(start) < hearing/2; <-time.After(time.Millisecond) {
-		_, term := local{l}.LastEntry()
+	for start := time.Now(); l.resigned.Load() && time.Since(start) < leaderContactWindow/2; <-time.After(time.Millisecond) {
+		_, term := localNode{l}.LastEntry()
 		switch leader, epoch := l.Leader(); {
 		case leader < 0, leader == l.self.ID:
 			return
@@ -429,15 +429,15 @@ func (l *Log) closeDirectory() error {
 	return err
 }
 
-// index rebuilds the offsets up to the end of the snapshot c, which is all committed.
-func (l *Log) index(c snapshot.Snapshot) error {
+// rebuildOffsets rebuilds the offsets up to the end of the snapshot c, which is all committed.
+func (l *Log) rebuildOffsets(c snapshot.Snapshot) error {
 	base, ok := l.snapshots.Base(c.Row.Index)
 	if !ok {
 		return fmt.Errorf("raftlog: the log does not continue after snapshot %s", c.ID.FileName())
 	}
 	o := offsetsAfter(base.ID)
 	seq := records.Sequence{End: base.ID.EndOffset, Epoch: base.ID.Epoch}
-	var held, counts []position
+	var held, counts []batchPosition
 	err := l.store.Scan(base.Row.Index+1, c.Row.Index, func(index, term uint64, kind raft.LogType, data []byte) error {
 		if kind != raft.LogCommand {
 			return nil

@@ -115,14 +115,14 @@ func (f *fsm) checkDropped(l *raft.Log) error {
 	if err != nil || uint64(b.LeaderEpoch()) != l.Term {
 		return nil
 	}
-	missed := b.LeaderEpoch()-f.seq.Epoch >= records.RestoredGap
+	missed := b.LeaderEpoch()-f.sequence.Epoch >= records.RestoredGap
 	if change := b.LeaderChange(); change != nil {
-		missed = change.Continues != nil || b.LeaderEpoch() > f.seq.Epoch && b.BaseOffset() > f.seq.End
+		missed = change.Continues != nil || b.LeaderEpoch() > f.sequence.Epoch && b.BaseOffset() > f.sequence.End
 	}
 	if !missed {
 		return nil
 	}
 	return fmt.Errorf("raftlog: this node has another log than its quorum: offset %d of epoch %d does not continue "+
 		"the log in %s, which ends at %d of epoch %d; %s",
-		b.BaseOffset(), l.Term, f.log.config.Dir, f.seq.End, f.seq.Epoch, emptyItAdvice)
+		b.BaseOffset(), l.Term, f.log.config.Dir, f.sequence.End, f.sequence.Epoch, emptyItAdvice)
 }

@@ -27,14 +27,14 @@ type proposal struct {
 // the order of the calls.
 type proposals struct {
 	log                 *Log
-	toPropose, toSettle *line[*proposal]
-	toVerify            *line[func(error)]
+	toPropose, toSettle *queue[*proposal]
+	toVerify            *queue[func(error)]
 	running             sync.WaitGroup
 }
 
 func newProposals(l *Log) *proposals {
 	return &proposals{
-		log: l, toPropose: newLine[*proposal](), toSettle: newLine[*proposal](), toVerify: newLine[func(error)](),
+		log: l, toPropose: newQueue[*proposal](), toSettle: newQueue[*proposal](), toVerify: newQueue[func(error)](),
 	}
 }
 
@@ -70,7 +70,7 @@ func (p *proposals) proposer() {
 			one.err = ErrClosed
 		case one.data == nil:
 			one.future = p.log.raft.Barrier(0)
-		case p.log.handsBack():
+		case p.log.isHandingBack():
 			one.err = errHandingBack
 		default:
 			one.future = p.log.raft.ApplyLog(raft.Log{Data: one.data, Extensions: one.author}, 0)
@@ -118,22 +118,22 @@ func (p *proposals) verifier() {
 	}
 }
 
-// line is an unbounded queue: push never blocks, and pop waits.
-type line[T any] struct {
+// queue is an unbounded queue: push never blocks, and pop waits.
+type queue[T any] struct {
 	mu     sync.Mutex
 	more   sync.Cond
 	items  []T
 	closed bool
 }
 
-func newLine[T any]() *line[T] {
-	q := &line[T]{}
+func newQueue[T any]() *queue[T] {
+	q := &queue[T]{}
 	q.more.L = &q.mu
 	return q
 }
 
 // push returns false if the line is closed.
-func (q *line[T]) push(item T) bool {
+func (q *queue[T]) push(item T) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -145,7 +145,7 @@ func (q *line[T]) push(item T) bool {
 }
 
 // pop returns false if the line is closed and empty.
-func (q *line[T]) pop() (item T, ok bool) {
+func (q *queue[T]) pop() (item T, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.items) == 0 {
@@ -160,7 +160,7 @@ func (q *line[T]) pop() (item T, ok bool) {
 	return item, true
 }
 
-func (q *line[T]) popAll() (items []T, ok bool) {
+func (q *queue[T]) popAll() (items []T, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.items) == 0 {
@@ -174,7 +174,7 @@ func (q *line[T]) popAll() (items []T, ok bool) {
 }
 
 // close refuses new items. Those in the line can still be taken.
-func (q *line[T]) close() {
+func (q *queue[T]) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.more.Broadcast()

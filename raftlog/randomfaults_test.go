@@ -269,7 +269,7 @@ func (s *faultRun) launch(i int) {
 				}
 				return dial(ctx, to)
 			}
-			c.slow = slowBy(m.delay, seed)
+			c.slowWrite = slowBy(m.delay, seed)
 			s.configure(i, c)
 		})
 		if err != nil {

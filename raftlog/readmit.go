@@ -55,7 +55,7 @@ func (l *Log) answerReadmit(ctx context.Context) quorum.Reply {
 }
 
 // EndVerdict implements contact.Node.
-func (n contacted) EndVerdict(why string) error {
+func (n contactNode) EndVerdict(why string) error {
 	// A second request must not erase a verdict that has followed the first one's end.
 	n.endingVerdict.Lock()
 	defer n.endingVerdict.Unlock()
@@ -69,7 +69,7 @@ func (n contacted) EndVerdict(why string) error {
 	}
 	n.verdict.Store(nil)
 	n.logger.Warn("raftlog: an operator has readmitted this node to its quorum", "verdict", why)
-	n.advanced()
-	n.wake()
+	n.wakeWaiters()
+	n.wakeNotifier()
 	return nil
 }

@@ -101,7 +101,7 @@ func TestOnlyAnOperatorEndsAWrongVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := threeVoters(t)
 		for _, i := range []int{1, 2} {
-			contacted{c.nodes[i].Log}.SetAside(wrongVerdict)
+			contactNode{c.nodes[i].Log}.SetAside(wrongVerdict)
 		}
 		c.stop(2)
 		c.join(2)
@@ -132,7 +132,7 @@ func TestACLsReadmitNobody(t *testing.T) {
 		n := c.moveTo(2, address(2), func(config *Config) {
 			config.Sender = func(net.Conn) Sender { return Sender{Operator: true} }
 		})
-		contacted{n.Log}.SetAside(wrongVerdict)
+		contactNode{n.Log}.SetAside(wrongVerdict)
 
 		if err := c.readmit(3, address(2)); !mentions(err, "super user") || n.Verdict() == "" {
 			t.Errorf("got %v, and the verdict is %q", err, n.Verdict())
@@ -181,7 +181,7 @@ func TestNodeWithAnotherLogIsNotReadmitted(t *testing.T) {
 				n := c.join(2)
 				await(t, n, "a difference", func() bool { return len(n.Standing().Differing) > 0 || n.Verdict() != "" })
 				if takenForCopyFirst {
-					contacted{n.Log}.SetAside(wrongVerdict)
+					contactNode{n.Log}.SetAside(wrongVerdict)
 				}
 				c.join(1)
 				await(t, n, "a verdict", func() bool { return n.Verdict() != "" })

@@ -159,9 +159,9 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
 	var reply quorum.Reply
-	if why := denied(from.Sender, req.Kind); why != "" {
+	if why := whyDenied(from.Sender, req.Kind); why != "" {
 		reply = quorum.Reply{Outcome: quorum.Refused, Why: why}
-		if !isOperators(req.Kind) && errors.Is(from.Sender.Stranger, ErrUndecided) {
+		if !isOperatorRequest(req.Kind) && errors.Is(from.Sender.Stranger, ErrUndecided) {
 			reply.Outcome = quorum.NotNow
 		}
 	} else if req.Kind == quorum.Readmit {
@@ -177,32 +177,32 @@ func (l *Log) serveRequest(ctx context.Context, c net.Conn, from link.Hello) {
 	}
 }
 
-// isOperators reports whether operators send a request. All other requests belong to controllers.
-func isOperators(kind quorum.RequestKind) bool {
+// isOperatorRequest reports whether operators send a request. All other requests belong to controllers.
+func isOperatorRequest(kind quorum.RequestKind) bool {
 	return kind == quorum.Transfer || kind == quorum.Readmit
 }
 
-// denied returns why a sender may not send a request, or nothing.
-func denied(from Sender, kind quorum.RequestKind) string {
+// whyDenied returns why a sender may not send a request, or nothing.
+func whyDenied(from Sender, kind quorum.RequestKind) string {
 	switch {
 	case kind == quorum.Readmit && !from.Trusted:
 		// A node that is set aside gets no new entries, so its ACLs may allow what has long been revoked.
 		return "this requires a super user or the credentials of a controller"
-	case isOperators(kind) && !from.Operator:
+	case isOperatorRequest(kind) && !from.Operator:
 		return "this requires the ALTER permission on the cluster"
-	case !isOperators(kind) && from.Stranger != nil:
+	case !isOperatorRequest(kind) && from.Stranger != nil:
 		return from.Stranger.Error()
 	}
 	return ""
 }
 
 // Ask implements quorum.Network.
-func (n local) Ask(ctx context.Context, address string, self quorum.Self,
+func (n localNode) Ask(ctx context.Context, address string, self quorum.Self,
 	request func(peer quorum.Self) (quorum.Request, error)) (quorum.Reply, quorum.Self, error) {
 	ctx, cancel := context.WithTimeout(ctx, quorum.AskTimeout)
 	defer cancel()
-	c, hello, err := n.l.conns.Ask(ctx, address, helloOf(self))
-	if absent(err) {
+	c, hello, err := n.log.conns.Ask(ctx, address, helloOf(self))
+	if provesNodeAbsent(err) {
 		err = fmt.Errorf("%w: %w", quorum.ErrAbsent, err)
 	}
 	if err != nil {
@@ -219,8 +219,8 @@ func (n local) Ask(ctx context.Context, address string, self quorum.Self,
 	return reply, peer, err
 }
 
-// absent reports whether a failed connection shows that no other node runs at the address.
-func absent(err error) bool {
+// provesNodeAbsent reports whether a failed connection shows that no other node runs at the address.
+func provesNodeAbsent(err error) bool {
 	const refusedOnWindows = syscall.Errno(10061)
 	var name *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows) ||

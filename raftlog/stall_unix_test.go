@@ -14,7 +14,7 @@ func TestStallOfAllNodesIsNoSilence(t *testing.T) {
 	c := emptyCluster(t, 3)
 	for i := range c.nodes {
 		_, err := c.tryStart(i, func(config *Config) {
-			config.silence, config.LeaderTimeout = time.Second, time.Minute // raft's lease does not end meanwhile
+			config.silenceTimeout, config.LeaderTimeout = time.Second, time.Minute // raft's lease does not end meanwhile
 			config.Peers = peersOf([]int{0}[:min(i, 1)]...)
 		})
 		if err != nil {

@@ -155,7 +155,7 @@ func TestTransferWaitsForASlowVoter(t *testing.T) {
 		c.net.block(address(2), address(0))
 		resume := c.net.pause(address(1))
 		result := make(chan error, 1)
-		go func() { result <- local{l.Log}.Transfer(c.nodes[2].self) }()
+		go func() { result <- localNode{l.Log}.Transfer(c.nodes[2].self) }()
 		time.Sleep(10 * time.Millisecond) // virtual
 		if state := c.nodes[2].raft.State(); state != raft.Follower {
 			t.Errorf("the successor is a %v before the third node knows of the transfer", state)

@@ -31,7 +31,7 @@ func votersIn(r *records.KRaftVoters) []records.Voter {
 // learnVoters takes the addresses that a record has changed. The current leader keeps the one that it
 // sends with its requests.
 func (l *Log) learnVoters(r, before *records.KRaftVoters) {
-	leader, _ := local{l}.LastLeader()
+	leader, _ := localNode{l}.LastLeader()
 	if id, _ := l.Leader(); id < 0 {
 		leader = ""
 	}
@@ -41,7 +41,7 @@ func (l *Log) learnVoters(r, before *records.KRaftVoters) {
 		switch {
 		case address == "":
 		case key == l.self:
-			l.recordedAt.Store(&address)
+			l.recordedAddress.Store(&address)
 		case serverID(key) != leader && !slices.ContainsFunc(votersIn(before), same):
 			l.transport.Learn(serverID(key), address)
 		}
@@ -49,11 +49,11 @@ func (l *Log) learnVoters(r, before *records.KRaftVoters) {
 }
 
 // applyVoters takes a committed record with the place of its batch.
-func (f *fsm) applyVoters(r *records.KRaftVoters, p placed) {
+func (f *fsm) applyVoters(r *records.KRaftVoters, p committedBatch) {
 	l, before := f.log, f.voters
 	f.voters = r
 	switch term, leads := l.Leading(); {
-	case p.index <= l.counters.old && p.batch.LeaderEpoch() <= l.openedIn: // Open has taken the last of these
+	case p.index <= l.counters.old && p.batch.LeaderEpoch() <= l.termAtOpen: // Open has taken the last of these
 	case leads && term == p.batch.LeaderEpoch(): // it has written the record, and may know newer addresses
 		l.learnVoters(r, r)
 	default:
@@ -61,7 +61,7 @@ func (f *fsm) applyVoters(r *records.KRaftVoters, p placed) {
 	}
 	for _, was := range votersIn(before) {
 		if !slices.ContainsFunc(r.Voters, func(v records.Voter) bool { return addressOf(v) == addressOf(was) }) {
-			l.retired.Store(p.batch.EndOffset())
+			l.retiredAddressEnd.Store(p.batch.EndOffset())
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (l *Log) readCheckpoint(id records.SnapshotID) (*records.CheckpointReader, 
 // has left it. If so, it causes the snapshot that ends this.
 func (l *Log) StartsWithOldVoters() bool {
 	latest, _ := l.LatestSnapshot()
-	old := l.retired.Load() > latest.EndOffset
+	old := l.retiredAddressEnd.Load() > latest.EndOffset
 	if old {
 		signal(l.snapshotDue)
 	}
@@ -106,7 +106,7 @@ func (l *Log) StartsWithOldVoters() bool {
 // one was copied or restored from. That ends when it has caught up with a leader that knows its address.
 func (l *Log) MayNameOtherVoters() bool {
 	if l.Replayed() {
-		recorded := l.recordedAt.Load() // usually spares each Metadata request the list of members
+		recorded := l.recordedAddress.Load() // usually spares each Metadata request the list of members
 		return (recorded == nil || *recorded != l.config.Advertise) && l.contacts.AwaitsNewAddress()
 	}
 	leader, _ := l.Leader()

@@ -248,10 +248,10 @@ func TestUnknownCandidateNeedsALongEnoughLog(t *testing.T) {
 			c.stop(i)
 		}
 		last, term = n.raft.LastIndex(), n.raft.CurrentTerm()
-		if i, of := (local{n.Log}).LastEntry(); i != last || of > term {
+		if i, of := (localNode{n.Log}).LastEntry(); i != last || of > term {
 			t.Errorf("the last entry is %d of term %d, not %d of %d", i, of, last, term)
 		}
-		_, of := local{n.Log}.LastEntry()
+		_, of := localNode{n.Log}.LastEntry()
 		time.Sleep(10 * time.Second) // virtual: the node forgets its leader
 		for _, test := range []struct {
 			index, of uint64
