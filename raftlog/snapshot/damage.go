@@ -46,14 +46,14 @@ func (s *Store) verify(c Snapshot) error {
 	return nil
 }
 
-// giveUp deletes the row of a damaged snapshot and sets its file aside. The caller holds writing, or
+// quarantine deletes the row of a damaged snapshot and sets its file aside. The caller holds writing, or
 // opens the store.
-func (s *Store) giveUp(f *file) error {
+func (s *Store) quarantine(f *trackedFile) error {
 	if err := s.log.DeleteSnapshotRow(f.ID.FileName()); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.kept = slices.DeleteFunc(s.kept, func(k *file) bool { return k == f })
+	s.kept = slices.DeleteFunc(s.kept, func(k *trackedFile) bool { return k == f })
 	s.mu.Unlock()
 	s.setAside(f.ID.FileName())
 	return nil
@@ -98,7 +98,7 @@ func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVot
 			"and no good snapshot has the entries before. If the files of %s are elsewhere, put them back. "+
 			"If not: %s", dir, first, store.MetadataDir, store.DamageAdvice)
 	}
-	voters, err := snapshots.voters(base)
+	voters, err := snapshots.readVoters(base)
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +129,8 @@ func CheckLog(dir string, log *store.Store, snapshots *Store) (*records.KRaftVot
 	return voters, nil
 }
 
-// voters returns the KRaftVoters record of a snapshot, or nil.
-func (s *Store) voters(of Snapshot) (*records.KRaftVoters, error) {
+// readVoters returns the KRaftVoters record of a snapshot, or nil.
+func (s *Store) readVoters(of Snapshot) (*records.KRaftVoters, error) {
 	if of.ID.EndOffset == 0 {
 		return nil, nil
 	}

@@ -19,10 +19,10 @@ import (
 // snapshot.
 type File struct {
 	vfs.File
-	store    *Store
-	of       *file
-	snapshot Snapshot // as it was in OpenFile
-	once     sync.Once
+	store     *Store
+	tracked   *trackedFile
+	snapshot  Snapshot // as it was in OpenFile
+	closeOnce sync.Once
 }
 
 // OpenFile opens the file of a kept snapshot. The error is os.ErrNotExist if there is none.
@@ -41,7 +41,7 @@ func (s *Store) OpenFile(id records.SnapshotID) (*File, error) {
 		s.release(of)
 		return nil, fmt.Errorf("raftlog: open a snapshot: %w", err)
 	}
-	return &File{File: f, store: s, of: of, snapshot: snapshot}, nil
+	return &File{File: f, store: s, tracked: of, snapshot: snapshot}, nil
 }
 
 // Size returns the length of the file.
@@ -49,23 +49,23 @@ func (f *File) Size() int64 { return f.snapshot.Row.Size }
 
 // Close closes the file. Only the first call has an effect.
 func (f *File) Close() (err error) {
-	f.once.Do(func() {
+	f.closeOnce.Do(func() {
 		err = f.File.Close()
-		f.store.release(f.of)
+		f.store.release(f.tracked)
 	})
 	return err
 }
 
 // release removes one reader. The last reader of a removed snapshot deletes its file. It does not
 // wait for a writer, which deletes such files too.
-func (s *Store) release(f *file) {
+func (s *Store) release(f *trackedFile) {
 	s.mu.Lock()
 	f.readers--
 	last := f.readers == 0 && slices.Contains(s.removed, f)
 	s.mu.Unlock()
 	if last && s.writing.TryLock() {
 		defer s.writing.Unlock()
-		s.removeFiles()
+		s.deleteUnreadFiles()
 	}
 }
 
@@ -84,7 +84,7 @@ func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		if !isDamage(err) {
 			return nil, nil, fmt.Errorf("raftlog: read snapshot %s: %w", name, err)
 		}
-		err = errors.Join(err, s.giveUpOnce(f.of, err))
+		err = errors.Join(err, s.quarantineIfKept(f.tracked, err))
 		return nil, nil, fmt.Errorf("raftlog: snapshot %s is corrupt: %w", name, err)
 	}
 	stream := struct {
@@ -94,8 +94,8 @@ func (s *Store) Open(name string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return f.snapshot.meta(), stream, nil
 }
 
-// giveUpOnce gives up a snapshot, unless another goroutine has just done so.
-func (s *Store) giveUpOnce(f *file, reason error) error {
+// quarantineIfKept gives up a snapshot, unless another goroutine has just done so.
+func (s *Store) quarantineIfKept(f *trackedFile, reason error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.mu.Lock()
@@ -106,5 +106,5 @@ func (s *Store) giveUpOnce(f *file, reason error) error {
 	}
 	s.logger.Error("raftlog: ignoring a corrupt snapshot", "file", f.ID.FileName(), "err", reason)
 	defer s.protectLog()
-	return s.giveUp(f)
+	return s.quarantine(f)
 }

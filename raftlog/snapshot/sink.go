@@ -24,14 +24,14 @@ const syncEvery = 1 << 20
 
 // A sink writes one snapshot. Only one goroutine may use it.
 type sink struct {
-	to     *Store
-	row    Row
-	head   []byte // the preamble, as far as it was written
-	id     records.SnapshotID
-	part   string // path of the unfinished file
-	file   vfs.File
-	buf    *bufio.Writer
-	closed bool
+	store    *Store
+	row      Row
+	preamble []byte // the preamble, as far as it was written
+	id       records.SnapshotID
+	partPath string // path of the unfinished file
+	file     vfs.File
+	buf      *bufio.Writer
+	closed   bool
 
 	// reuse means that the store already keeps this state. Its file stays, because an observer may
 	// have fetched a part of it.
@@ -43,7 +43,7 @@ func (s *Store) Create(
 	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	row := Row{RaftVersion: version, Index: index, Term: term, Configuration: members, ConfigurationIndex: membersIndex}
-	return &sink{to: s, row: row}, nil
+	return &sink{store: s, row: row}, nil
 }
 
 // ID implements raft.SnapshotSink. It is valid after the preamble.
@@ -52,10 +52,10 @@ func (w *sink) ID() string { return w.id.FileName() }
 // Write implements raft.SnapshotSink.
 func (w *sink) Write(p []byte) (int, error) {
 	n := 0
-	if missing := preambleLen - len(w.head); missing > 0 {
+	if missing := preambleLen - len(w.preamble); missing > 0 {
 		n = min(missing, len(p))
-		w.head = append(w.head, p[:n]...)
-		if len(w.head) < preambleLen {
+		w.preamble = append(w.preamble, p[:n]...)
+		if len(w.preamble) < preambleLen {
 			return n, nil
 		}
 		if err := w.create(); err != nil {
@@ -69,7 +69,7 @@ func (w *sink) Write(p []byte) (int, error) {
 		piece := p[n:min(n+syncEvery, len(p))]
 		w.row.CRC32C = crc32.Update(w.row.CRC32C, castagnoli, piece) // first, because vfs.File may change piece
 		if _, err := w.buf.Write(piece); err != nil {
-			return n, fmt.Errorf("raftlog: write snapshot %s: %w", w.part, err)
+			return n, fmt.Errorf("raftlog: write snapshot %s: %w", w.partPath, err)
 		}
 		w.row.Size += int64(len(piece))
 		n += len(piece)
@@ -79,12 +79,12 @@ func (w *sink) Write(p []byte) (int, error) {
 
 // create creates the file that the preamble names, unless the store has it.
 func (w *sink) create() error {
-	id, err := parsePreamble(w.head)
+	id, err := parsePreamble(w.preamble)
 	if err != nil {
 		return err
 	}
 	w.id = id
-	s := w.to
+	s := w.store
 	if same, ok := s.WithID(id); ok && s.verify(same) == nil {
 		w.reuse = true
 		w.row.Size = same.Row.Size
@@ -92,8 +92,8 @@ func (w *sink) create() error {
 		return nil
 	}
 	name := strings.TrimSuffix(id.FileName(), ".checkpoint")
-	w.part = s.fs.PathJoin(s.dir, fmt.Sprintf("%s-%d%s", name, w.row.Index, partSuffix))
-	file, err := s.fs.Create(w.part, vfs.WriteCategoryUnspecified)
+	w.partPath = s.fs.PathJoin(s.dir, fmt.Sprintf("%s-%d%s", name, w.row.Index, partSuffix))
+	file, err := s.fs.Create(w.partPath, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fmt.Errorf("raftlog: create a snapshot: %w", err)
 	}
@@ -107,15 +107,15 @@ func (w *sink) Close() error {
 	if w.closed {
 		return nil
 	}
-	if len(w.head) < preambleLen {
-		return fmt.Errorf("raftlog: the snapshot ends after %d bytes, inside its preamble", len(w.head))
+	if len(w.preamble) < preambleLen {
+		return fmt.Errorf("raftlog: the snapshot ends after %d bytes, inside its preamble", len(w.preamble))
 	}
 	if !w.reuse {
 		if err := w.finish(); err != nil {
 			return w.abort(err)
 		}
 	}
-	s := w.to
+	s := w.store
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if newest, ok := s.Newest(); ok && w.row.Index < newest.Row.Index {
@@ -140,8 +140,8 @@ func (w *sink) finish() error {
 	}
 	err := w.file.Close()
 	w.file = nil
-	if err == nil && w.to.fs == vfs.Default {
-		err = os.Chmod(w.part, 0o400)
+	if err == nil && w.store.fs == vfs.Default {
+		err = os.Chmod(w.partPath, 0o400)
 	}
 	return err
 }
@@ -149,11 +149,11 @@ func (w *sink) finish() error {
 // rename gives the file its final name. The caller holds writing, because the store may be about to
 // delete an older file with that name.
 func (w *sink) rename() error {
-	s := w.to
-	if err := s.fs.Rename(w.part, s.path(w.id)); err != nil {
+	s := w.store
+	if err := s.fs.Rename(w.partPath, s.path(w.id)); err != nil {
 		return err
 	}
-	w.part = ""
+	w.partPath = ""
 	return store.SyncDir(s.fs, s.dir)
 }
 
@@ -172,8 +172,8 @@ func (w *sink) Cancel() error {
 	if w.file != nil {
 		err = w.file.Close()
 	}
-	if w.part != "" {
-		err = errors.Join(err, w.to.fs.Remove(w.part))
+	if w.partPath != "" {
+		err = errors.Join(err, w.store.fs.Remove(w.partPath))
 	}
 	return err
 }

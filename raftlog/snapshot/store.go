@@ -60,9 +60,9 @@ type Store struct {
 
 	writing sync.Mutex // held while the set of snapshots changes on disk; locked before mu
 
-	mu      sync.Mutex // never held during disk access
-	kept    []*file    // by index, oldest first
-	removed []*file    // not kept, but their files still exist
+	mu      sync.Mutex     // never held during disk access
+	kept    []*trackedFile // by index, oldest first
+	removed []*trackedFile // not kept, but their files still exist
 }
 
 // A Snapshot describes one checkpoint file.
@@ -84,7 +84,7 @@ type Row struct {
 
 // A file is a snapshot with its number of readers. Store.mu protects both, because the row changes
 // when the same state is stored again at a later entry.
-type file struct {
+type trackedFile struct {
 	Snapshot
 	readers int
 }
@@ -110,7 +110,7 @@ func Open(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) (*Store,
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	for _, f := range damaged {
-		if err := s.giveUp(f); err != nil {
+		if err := s.quarantine(f); err != nil {
 			return nil, err
 		}
 	}
@@ -131,13 +131,13 @@ func OpenReadOnly(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) 
 }
 
 // load reads the rows and compares the files with them.
-func (s *Store) load() (damaged []*file, err error) {
+func (s *Store) load() (damaged []*trackedFile, err error) {
 	err = s.log.SnapshotRows(func(name string, row []byte) error {
 		id, ok := records.ParseSnapshotFileName(name)
 		if !ok {
 			return fmt.Errorf("the database has a row for %q, which is not the name of a snapshot", name)
 		}
-		f := &file{Snapshot: Snapshot{ID: id}}
+		f := &trackedFile{Snapshot: Snapshot{ID: id}}
 		if err := json.Unmarshal(row, &f.Row); err != nil {
 			return fmt.Errorf("the row of snapshot %s is damaged: %w", name, err)
 		}
@@ -155,7 +155,7 @@ func (s *Store) load() (damaged []*file, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: read the snapshots: %w", err)
 	}
-	slices.SortFunc(s.kept, func(a, b *file) int { return cmp.Compare(a.Row.Index, b.Row.Index) })
+	slices.SortFunc(s.kept, func(a, b *trackedFile) int { return cmp.Compare(a.Row.Index, b.Row.Index) })
 	return damaged, nil
 }
 
@@ -205,7 +205,7 @@ func (s *Store) add(added Snapshot) error {
 	if same := s.find(added.ID); same != nil {
 		same.Row = added.Row
 	} else {
-		s.kept = append(s.kept, &file{Snapshot: added})
+		s.kept = append(s.kept, &trackedFile{Snapshot: added})
 	}
 	old := slices.Clone(s.kept[:max(0, len(s.kept)-maxKept)])
 	s.mu.Unlock()
@@ -215,29 +215,29 @@ func (s *Store) add(added Snapshot) error {
 		}
 	}
 	s.protectLog()
-	s.removeFiles()
+	s.deleteUnreadFiles()
 	return nil
 }
 
 // remove deletes the row of f, and its file once nothing reads it. The caller is one of raft's
 // goroutines and holds writing.
-func (s *Store) remove(f *file) error {
+func (s *Store) remove(f *trackedFile) error {
 	if err := s.log.DeleteSnapshotRow(f.ID.FileName()); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.kept = slices.DeleteFunc(s.kept, func(k *file) bool { return k == f })
+	s.kept = slices.DeleteFunc(s.kept, func(k *trackedFile) bool { return k == f })
 	s.removed = append(s.removed, f)
 	s.mu.Unlock()
-	s.removeFiles()
+	s.deleteUnreadFiles()
 	return nil
 }
 
-// removeFiles deletes the files of removed snapshots without readers. The caller holds writing.
-func (s *Store) removeFiles() {
+// deleteUnreadFiles deletes the files of removed snapshots without readers. The caller holds writing.
+func (s *Store) deleteUnreadFiles() {
 	var names []string
 	s.mu.Lock()
-	s.removed = slices.DeleteFunc(s.removed, func(f *file) bool {
+	s.removed = slices.DeleteFunc(s.removed, func(f *trackedFile) bool {
 		if f.readers > 0 {
 			return false
 		}
@@ -258,7 +258,7 @@ func (s *Store) removeFiles() {
 func (s *Store) path(id records.SnapshotID) string { return s.fs.PathJoin(s.dir, id.FileName()) }
 
 // find returns a kept snapshot, or nil. The caller holds mu, or opens the store.
-func (s *Store) find(id records.SnapshotID) *file {
+func (s *Store) find(id records.SnapshotID) *trackedFile {
 	for _, f := range s.kept {
 		if f.ID == id {
 			return f
