@@ -41,7 +41,7 @@ type Directory struct {
 	verdict   string            // It is empty unless the directory is set aside.
 
 	// survey fills these fields from the entries.
-	log        records.Sequence // the end of the log
+	logEnd     records.Sequence // the end of the log
 	incomplete map[uint64]bool  // indexes of batches in metadata transactions without an end
 	epochStart int64            // offset of the last LeaderChange
 	dropped    int
@@ -105,7 +105,7 @@ func (d *Directory) open() error {
 		return err
 	}
 	d.base, _ = d.snapshots.Base(math.MaxUint64)
-	return d.survey()
+	return d.summarizeLog()
 }
 
 // openStore locks the directory and opens the database. It creates no file.
@@ -162,7 +162,7 @@ func (d *Directory) Self() Member {
 // uncommitted.
 func (d *Directory) Members() []Member { return d.members }
 
-func members(c raft.Configuration) []Member {
+func membersOf(c raft.Configuration) []Member {
 	var all []Member
 	for _, s := range c.Servers {
 		key, err := records.ParseReplicaKey(string(s.ID))
@@ -219,10 +219,10 @@ func (d *Directory) Term() int32 { return int32(d.store.Term()) }
 func (d *Directory) StartOffset() int64 { return d.base.ID.EndOffset }
 
 // EndOffset returns the end of the log. Its last records may be uncommitted.
-func (d *Directory) EndOffset() int64 { return d.log.End }
+func (d *Directory) EndOffset() int64 { return d.logEnd.End }
 
 // Epoch returns the leader epoch of the last batch that counts.
-func (d *Directory) Epoch() int32 { return d.log.Epoch }
+func (d *Directory) Epoch() int32 { return d.logEnd.Epoch }
 
 // HandBack returns the last entry of a quorum that hands its log back, or nil. It may be uncommitted.
 func (d *Directory) HandBack() *records.HandBack { return d.handBack }
@@ -238,7 +238,7 @@ func (d *Directory) Dropped() int { return d.dropped }
 // voter, its whole log is committed.
 func (d *Directory) Committed() int64 {
 	if d.Alone() {
-		return d.log.End
+		return d.logEnd.End
 	}
 	newest, _ := d.snapshots.Newest()
 	return max(newest.ID.EndOffset, d.epochStart)

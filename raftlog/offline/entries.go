@@ -86,7 +86,7 @@ func (d *Directory) scan(f func(e Entry, counts int) error) error {
 			}
 		case raft.LogConfiguration:
 			e.Kind = KindConfiguration
-			e.Members = members(raft.DecodeConfiguration(data))
+			e.Members = membersOf(raft.DecodeConfiguration(data))
 		case raft.LogBarrier:
 			e.Kind = KindBarrier
 		case raft.LogNoop:
@@ -98,21 +98,21 @@ func (d *Directory) scan(f func(e Entry, counts int) error) error {
 	})
 }
 
-// survey reads the log once to find incomplete transactions, and once more for the fields of d.
-func (d *Directory) survey() error {
+// summarizeLog reads the log once to find incomplete transactions, and once more for the fields of d.
+func (d *Directory) summarizeLog() error {
 	if err := d.findIncomplete(); err != nil {
 		return err
 	}
-	d.log = records.Sequence{End: d.base.ID.EndOffset, Epoch: d.base.ID.Epoch}
+	d.logEnd = records.Sequence{End: d.base.ID.EndOffset, Epoch: d.base.ID.Epoch}
 	d.lastTerm = int32(d.base.Row.Term)
-	d.members = members(d.base.Row.Configuration)
+	d.members = membersOf(d.base.Row.Configuration)
 	return d.scan(func(e Entry, _ int) error {
 		d.lastTerm = e.Term
 		switch {
 		case e.Kind == KindConfiguration:
 			d.members = e.Members
 		case e.Counts():
-			d.log = records.Sequence{End: e.Batch.EndOffset(), Epoch: e.Term}
+			d.logEnd = records.Sequence{End: e.Batch.EndOffset(), Epoch: e.Term}
 			if e.Batch.LeaderChange() != nil {
 				d.epochStart = e.Batch.BaseOffset()
 			}
