@@ -1,5 +1,8 @@
 package configs
 
+// This file answers what the table brokers.txt knows about a broker config: its type, whether it is secret, and
+// whether it is dynamic, which means that it can change while the broker runs (KIP-226). dynamic.go checks the values.
+
 import (
 	_ "embed"
 	"strings"
@@ -12,28 +15,37 @@ import (
 //go:embed brokers.txt
 var brokerTable string
 
-var brokerTypes, dynamic, brokerLists = parseBrokerTable()
+// The columns of brokerTable that this package reads. Column 3 is for a test of the node's settings.
+const (
+	nameColumn        = 0
+	typeColumn        = 1
+	dynamicColumn     = 2
+	listDefaultColumn = 4
+)
+
+// These maps have the columns of brokerTable, by the name of the config. brokerTypes has its type, dynamic says
+// whether a change takes effect without a restart, and brokerListDefaults has the default if the config is a list.
+var brokerTypes, dynamic, brokerListDefaults = parseBrokerTable()
 
 // parseBrokerTable returns the type of each config, whether it takes effect without a restart, and
 // the defaults of lists.
-func parseBrokerTable() (types map[string]kmsg.ConfigType, dynamic map[string]bool, lists map[string]string) {
-	types, dynamic, lists = map[string]kmsg.ConfigType{}, map[string]bool{}, map[string]string{}
-	for line := range strings.Lines(brokerTable) {
-		if column := strings.Fields(line); len(column) > 0 && column[0] != "#" {
-			name := column[0]
-			types[name], _ = kmsg.ParseConfigType(column[1])
-			dynamic[name], lists[name] = column[2] == "dynamic", strings.Join(column[4:], "")
-		}
-	}
-	return types, dynamic, lists
-}
+func parseBrokerTable() (types map[string]kmsg.ConfigType, isDynamic map[string]bool, listDefaults map[string]string) {
+	types = map[string]kmsg.ConfigType{}
+	isDynamic = map[string]bool{}
+	listDefaults = map[string]string{}
 
-func parseNames(text string) map[string]bool {
-	out := map[string]bool{}
-	for _, name := range strings.Fields(text) {
-		out[name] = true
+	for line := range strings.Lines(brokerTable) {
+		columns := strings.Fields(line)
+		if len(columns) == 0 || columns[0] == "#" {
+			continue
+		}
+
+		name := columns[nameColumn]
+		types[name], _ = kmsg.ParseConfigType(columns[typeColumn])
+		isDynamic[name] = columns[dynamicColumn] == "dynamic"
+		listDefaults[name] = strings.Join(columns[listDefaultColumn:], "") // Most lines lack this column.
 	}
-	return out
+	return types, isDynamic, listDefaults
 }
 
 // BrokerType returns the type of a broker config, or 0 if the name is unknown. The config of a
@@ -43,25 +55,30 @@ func BrokerType(name string) kmsg.ConfigType { return brokerTypes[withoutListene
 // BrokerSensitive reports whether responses must hide the value of a broker config. This includes
 // unknown configs, because they can be the password of a plug-in.
 func BrokerSensitive(name string) bool {
-	t := BrokerType(name)
-	return t == 0 || t == kmsg.ConfigTypePassword
+	configType := BrokerType(name)
+	unknown := configType == 0
+	return unknown || configType == kmsg.ConfigTypePassword
 }
 
 // BrokerReadOnly reports whether a change takes effect only after a restart of the broker.
 func BrokerReadOnly(name string) bool { return !dynamic[name] }
 
 // withoutListener removes the prefix listener.name.<listener>. from the config of a single
-// listener.
+// listener. It returns any other name as it is.
 func withoutListener(name string) string {
-	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
-		if _, own, ok := strings.Cut(rest, "."); ok && own != "" {
-			return own
-		}
+	rest, ok := strings.CutPrefix(name, "listener.name.")
+	if !ok {
+		return name
 	}
-	return name
+
+	_, generalName, ok := strings.Cut(rest, ".")
+	if !ok || generalName == "" {
+		return name
+	}
+	return generalName
 }
 
 // BrokerList returns the default of a list config, or false if the broker config is not a list.
 func BrokerList(name string) (string, bool) {
-	return brokerLists[name], brokerTypes[name] == list
+	return brokerListDefaults[name], brokerTypes[name] == list
 }

@@ -1,26 +1,37 @@
 package configs
 
+// This file defines the configs of a subscription to client metrics (KIP-714, Kafka's ClientMetricsConfigs).
+// A subscription tells brokers which metrics to ask of which clients, and how often.
+
 import (
 	"iter"
 	"slices"
 	"strings"
 )
 
-// clientMetrics lists the configs of a subscription to client metrics by name (KIP-714).
+// clientMetrics lists the configs of a subscription. It must be sorted by name.
 var clientMetrics = []Def{
 	{Name: MetricsInterval, Type: integer, Default: "300000"},
 	{Name: MetricsMatch, Type: list, Default: ""},
 	{Name: "metrics", Type: list, Default: "", rule: noEmptyElement},
 }
 
-var noEmptyElement = rule{"a list without empty elements", func(v any) bool { return !slices.Contains(v.([]string), "") }}
+// noEmptyElement allows a list, even an empty one, unless one of its elements is empty.
+var noEmptyElement = rule{
+	description: "a list without empty elements",
+	test:        func(value any) bool { return !slices.Contains(value.([]string), "") },
+}
 
 // Names and limits of the client metrics configs that plans check.
 const (
+	// MetricsInterval is the config that says how often a client sends its metrics.
 	MetricsInterval = "interval.ms"
-	MetricsMatch    = "match"
+	// MetricsMatch is the config that selects the clients. [CheckMatch] checks each of its elements.
+	MetricsMatch = "match"
 
+	// MinMetricsInterval is the lowest value of MetricsInterval, in milliseconds.
 	MinMetricsInterval = 100
+	// MaxMetricsInterval is the highest value of MetricsInterval, in milliseconds. That is one hour.
 	MaxMetricsInterval = 3_600_000
 )
 
@@ -40,18 +51,23 @@ var clientAttributes = []string{
 // CheckMatch checks one selector of a subscription, which has the form name=pattern. It returns a
 // sentence that explains why the selector is not allowed, or "" if it is.
 func CheckMatch(selector string) string {
-	name, pattern, ok := strings.Cut(selector, "=")
-	name = trim(name)
-	switch {
-	case strings.Contains(pattern, "="): // brokers split a selector at each =
+	attribute, pattern, hasEquals := strings.Cut(selector, "=")
+	if strings.Contains(pattern, "=") {
+		// Brokers split a selector at each =, so a pattern cannot contain one.
 		return Quote(selector) + ` has a second =, which brokers refuse: write \x3D for it, and (?!(?!X)) for (?=X).`
-	case !ok || pattern == "":
-		return Quote(selector) + " is not a selector: use a name, = and a regular expression."
-	case !slices.Contains(clientAttributes, name):
-		return Quote(name) + " selects no clients: it must be one of " + strings.Join(clientAttributes, ", ") + "."
 	}
-	if !isJavaRegexp(trim(pattern)) {
-		return Quote(trim(pattern)) + " is not a valid Java regular expression."
+	if !hasEquals || pattern == "" {
+		return Quote(selector) + " is not a selector: use a name, = and a regular expression."
+	}
+
+	attribute = trim(attribute)
+	if !slices.Contains(clientAttributes, attribute) {
+		return Quote(attribute) + " selects no clients: it must be one of " + strings.Join(clientAttributes, ", ") + "."
+	}
+
+	pattern = trim(pattern)
+	if !isJavaRegexp(pattern) {
+		return Quote(pattern) + " is not a valid Java regular expression."
 	}
 	return ""
 }

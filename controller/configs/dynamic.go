@@ -1,5 +1,12 @@
 package configs
 
+// A dynamic config is one that can change while a broker runs (KIP-226). It is set for one broker, or as the default
+// for all of them.
+//
+// A broker checks a change of its configs before it forwards the request (Kafka's DynamicBrokerConfig). A request that
+// reaches the controller directly has had no such check, and one value that a broker cannot apply makes it
+// drop all its later changes. This file has the part of that check that needs no broker.
+
 import (
 	"fmt"
 	"regexp"
@@ -7,13 +14,10 @@ import (
 	"strings"
 )
 
-// A broker checks a change of its configs before it forwards the request. A request that reaches
-// the controller directly has had no such check, and one value that a broker cannot apply makes it
-// drop all its later changes. This file has the part of that check that needs no broker.
-
-// plainConfigs defines the dynamic broker configs whose validity follows from the value alone. The
-// defaults of topic configs are missing where they have the rules of those configs.
-var plainConfigs = map[string]Def{
+// selfContainedConfigs defines the dynamic broker configs whose validity follows from the value alone. It omits
+// those that are the default of a topic config and have its rule, because [CheckProperty] checks them.
+// The definitions lack their Name, which is the key.
+var selfContainedConfigs = map[string]Def{
 	"errors.deadletterqueue.auto.create.topics.enable": {Type: boolean},
 	"errors.deadletterqueue.topic.name.prefix":         {Type: text},
 	"follower.fetch.last.tiered.offset.enable":         {Type: boolean},
@@ -45,34 +49,60 @@ var plainConfigs = map[string]Def{
 }
 
 // defaultCleanupPolicy is stricter than the rule of the topic config, which may repeat a policy.
-var defaultCleanupPolicy = rule{"a list of any of compact, delete, without repeated elements", func(v any) bool {
-	return subsetOf("compact", "delete").ok(v) && distinct.ok(v)
-}}
+var defaultCleanupPolicy = rule{
+	description: "a list of any of compact, delete, without repeated elements",
+	test: func(value any) bool {
+		return subsetOf("compact", "delete").allows(value) && distinct.allows(value)
+	},
+}
 
-var retentionTime = rule{"1 or more, or -1 for no limit", func(v any) bool { return v.(int64) >= 1 || v.(int64) == -1 }}
+// retentionTime is stricter than the rule of the topic config, which also allows 0.
+var retentionTime = rule{
+	description: "1 or more, or -1 for no limit",
+	test: func(value any) bool {
+		millis := value.(int64)
+		return millis >= 1 || millis == -1
+	},
+}
 
-var (
-	hostLimit  = regexp.MustCompile(`^\s*[0-9a-zA-Z%._:-]+\s*:\s*([0-9]+)\s*$`)
-	hostLimits = rule{"a list of host:count", func(v any) bool {
-		if v == "" {
+// hostLimit matches one entry host:count, and captures the count. The host may be an IPv6 address with a zone.
+var hostLimit = regexp.MustCompile(`^\s*[0-9a-zA-Z%._:-]+\s*:\s*([0-9]+)\s*$`)
+
+// hostLimits allows a text that is empty, or lists hosts with the number of connections that each may open.
+var hostLimits = rule{
+	description: "a list of host:count",
+	test: func(value any) bool {
+		entries := value.(string)
+		if entries == "" {
 			return true
 		}
-		for entry := range strings.SplitSeq(v.(string), ",") {
-			parts := hostLimit.FindStringSubmatch(entry)
-			if parts == nil {
+
+		for entry := range strings.SplitSeq(entries, ",") {
+			match := hostLimit.FindStringSubmatch(entry)
+			if match == nil {
 				return false
 			}
-			if _, err := strconv.ParseInt(parts[1], 10, 32); err != nil {
+			count := match[1]
+			if _, err := strconv.ParseInt(count, 10, 32); err != nil {
 				return false
 			}
 		}
 		return true
-	}}
-)
+	},
+}
 
-// stateful lists the configs that are the same for all brokers, but that each one compares with its
+// nameSet returns the set of the names in a text, which are separated by white space.
+func nameSet(names string) map[string]bool {
+	set := map[string]bool{}
+	for _, name := range strings.Fields(names) {
+		set[name] = true
+	}
+	return set
+}
+
+// dependsOnBrokerState has the configs that can be a default for all brokers, but that each one compares with its
 // current thread counts, its properties file or its class path.
-var stateful = parseNames(`
+var dependsOnBrokerState = nameSet(`
 		background.threads config.providers group.consumer.assignment.interval.ms group.share.assignment.interval.ms
 		group.streams.assignment.interval.ms log.cleaner.dedupe.buffer.size log.cleaner.threads
 		log.local.retention.bytes log.local.retention.ms log.remote.copy.lag.bytes log.remote.copy.lag.ms
@@ -80,16 +110,20 @@ var stateful = parseNames(`
 		remote.log.manager.copier.thread.pool.size remote.log.manager.expiration.thread.pool.size
 		remote.log.manager.follower.thread.pool.size remote.log.reader.threads`)
 
-// listenerLimits lists the configs of a single listener that all brokers may share.
-var listenerLimits = parseNames("max.connection.creation.rate max.connections num.network.threads")
+// clusterWideListenerConfigs has the configs of a single listener that can be a default for all brokers.
+var clusterWideListenerConfigs = nameSet("max.connection.creation.rate max.connections num.network.threads")
 
-// perBroker reports whether a config cannot be a default for all brokers.
-func perBroker(name string) bool {
-	if base := withoutListener(name); base != name {
-		return !listenerLimits[base]
+// isPerBroker reports whether a config can only be set for one broker, and not as a default for all. Such are
+// most configs of a single listener, and the dynamic ones about listeners, security and cordoned directories.
+func isPerBroker(name string) bool {
+	generalName := withoutListener(name)
+	ofSingleListener := generalName != name
+	if ofSingleListener {
+		return !clusterWideListenerConfigs[generalName]
 	}
-	first, _, _ := strings.Cut(name, ".")
-	switch first {
+
+	firstWord, _, _ := strings.Cut(name, ".")
+	switch firstWord {
 	case "cordoned", "listener", "listeners", "principal", "sasl", "ssl":
 		return dynamic[name]
 	}
@@ -98,32 +132,38 @@ func perBroker(name string) bool {
 
 // NeedsBroker reports whether only a broker can tell if a change of a dynamic config is valid.
 func NeedsBroker(name string) bool {
-	return perBroker(name) || stateful[withoutListener(name)] || strings.HasPrefix(name, "config.providers.")
+	return isPerBroker(name) ||
+		dependsOnBrokerState[withoutListener(name)] ||
+		strings.HasPrefix(name, "config.providers.")
 }
 
 // CheckDynamic checks the name, type and range of a dynamic config of one broker, or of the default
 // for all. It returns a sentence that explains why no broker would apply it, or "". Like a broker,
 // it accepts unknown names, which can belong to a plug-in.
 func CheckDynamic(name, value string, allBrokers bool) string {
-	switch {
-	case !dynamic[name] && brokerTypes[name] != 0:
+	known := brokerTypes[name] != 0
+	if known && !dynamic[name] {
 		return fmt.Sprintf("%s cannot change at run time; set it in the properties file and restart the broker.", name)
-	case allBrokers && perBroker(name):
-		return fmt.Sprintf("%s cannot be a default for all brokers; set it for each broker by its id.", Quote(name))
-	case perBroker(name):
-		return ""
 	}
-	base := withoutListener(name)
-	if d, ok := plainConfigs[base]; ok {
-		d.Name = base
-		return d.Check(value)
+
+	if isPerBroker(name) {
+		if allBrokers {
+			return fmt.Sprintf("%s cannot be a default for all brokers; set it for each broker by its id.", Quote(name))
+		}
+		return "" // Only the broker can check the value, as NeedsBroker tells the caller.
+	}
+
+	generalName := withoutListener(name)
+	if def, ok := selfContainedConfigs[generalName]; ok {
+		def.Name = generalName
+		return def.Check(value)
 	}
 	return CheckProperty(name, value)
 }
 
 // controllerConfigs lists the dynamic configs that a controller applies, from its own id or else
 // from the defaults for all brokers.
-var controllerConfigs = parseNames(`
+var controllerConfigs = nameSet(`
 		max.connection.creation.rate max.connections max.connections.per.ip max.connections.per.ip.overrides
 		min.insync.replicas unclean.leader.election.enable`)
 

@@ -1,5 +1,9 @@
 package configs
 
+// A subscription to client metrics selects clients by regular expressions, and the controller refuses invalid ones.
+// Only brokers evaluate these patterns, with java.util.regex. That dialect has much that Go's lacks, such as lookahead
+// and backreferences. So this file checks Java's syntax itself, with a recursive-descent parser that builds nothing.
+
 import (
 	"regexp"
 	"slices"
@@ -9,192 +13,309 @@ import (
 	"unicode/utf8"
 )
 
-// Only brokers evaluate the patterns of client metrics, with java.util.regex. That dialect has much
-// that Go's lacks, such as lookahead and backreferences. So this file checks Java's syntax itself.
-
+// These expressions recognize the tokens of a Java pattern. The numbers in brackets are the submatches in use.
 var (
-	javaQuoted     = regexp.MustCompile(`(?s)\\Q(.*?)(\\E|$)|\\.`)
-	javaGroup      = regexp.MustCompile(`^\((\?(<?[=!]|>|<([a-zA-Z][a-zA-Z0-9]*)>|([idmsuxUc]*)(-[idmsuxUc]*)?[:)]))?`)
+	// javaQuoted matches a quoted section \Q…\E, whose end may be missing. It also matches any other escape, so that
+	// the Q after an escaped backslash begins no section.
+	javaQuoted = regexp.MustCompile(`(?s)\\Q(.*?)(\\E|$)|\\.`)
+
+	// javaGroup matches the opening of a group, such as "(", "(?=", "(?<name>" or "(?i:", or flags such as "(?i-x)".
+	// [2] is all that follows the "?", [3] is the name, [4] has the flags to turn on, and [5] those to turn off.
+	javaGroup = regexp.MustCompile(`^\((\?(<?[=!]|>|<([a-zA-Z][a-zA-Z0-9]*)>|([idmsuxUc]*)(-[idmsuxUc]*)?[:)]))?`)
+
+	// javaQuantifier matches *, +, ?, {n}, {n,} and {n,m}, also if they are lazy or possessive. [2] is n, and [4] is m.
 	javaQuantifier = regexp.MustCompile(`^([*+?]|\{(\d+)(,(\d*))?\})[?+]?`)
-	javaReference  = regexp.MustCompile(`^\\([1-9]|k<([a-zA-Z][a-zA-Z0-9]*)>)`)
-	javaBoundary   = regexp.MustCompile(`^\\(b\{g\}|[bBAGZzRX])`)
-	javaSet        = regexp.MustCompile(`^\\([dDsSwWhHvV]|[pP]([A-Z]|\{([^}]+)\}))`)
-	javaCharacter  = regexp.MustCompile(`(?s)^\\(0([0-3][0-7]{2}|[0-7]{1,2})|` +
+
+	// javaReference matches a backreference, such as \1 or \k<name>. [2] is the name.
+	javaReference = regexp.MustCompile(`^\\([1-9]|k<([a-zA-Z][a-zA-Z0-9]*)>)`)
+
+	// javaBoundary matches the other escapes that cannot be in a character class: boundaries such as \b, the line
+	// break \R and the grapheme \X.
+	javaBoundary = regexp.MustCompile(`^\\(b\{g\}|[bBAGZzRX])`)
+
+	// javaPredefinedClass matches a class such as \d, \pL or \p{Alpha}. [2] is the name after the p, with its braces.
+	javaPredefinedClass = regexp.MustCompile(`^\\([dDsSwWhHvV]|[pP]([A-Z]|\{([^}]+)\}))`)
+
+	// javaCharacter matches an escape for one character. [1] is all that follows the backslash. [2] has the digits of
+	// an octal code, and [3], [4] and [5] those of \xhh, \x{h…h} and \uhhhh.
+	javaCharacter = regexp.MustCompile(`(?s)^\\(0([0-3][0-7]{2}|[0-7]{1,2})|` +
 		`x([[:xdigit:]]{2})|x\{([[:xdigit:]]+)\}|u([[:xdigit:]]{4})|c.|N\{[^}]+\}|[tnrfae]|[^a-zA-Z0-9])`)
-	// javaProperty matches the classes other than general categories. Go has no list of the scripts,
+
+	// javaProperty matches the names in \p{…} other than Unicode's general categories. Go has no list of the scripts,
 	// blocks and methods that Java knows, so any name counts after their prefixes.
 	javaProperty = regexp.MustCompile(`^((Is|In|java|\w+=).+|Lower|Upper|ASCII|Alpha|Digit|Alnum|Punct|Graph|Print|` +
 		`Blank|Cntrl|XDigit|Space|LD|L1|all)$`)
 )
 
-// javaPattern reads a regular expression from left to right.
-type javaPattern struct {
-	rest     string
-	names    []string // of the groups so far
-	comments bool     // the flag x is on
+// javaParser reads a regular expression from left to right. Its parse methods consume one construct each, and report
+// whether it is valid.
+type javaParser struct {
+	// rest is the part of the pattern that has not been read yet.
+	rest string
+	// groupNames has the names of the groups so far.
+	groupNames []string
+	// commentsMode says that the flag x is on, with which Java ignores white space and comments.
+	commentsMode bool
 }
 
 // isJavaRegexp reports whether Java can compile a regular expression.
 func isJavaRegexp(pattern string) bool {
-	p := javaPattern{rest: javaQuoted.ReplaceAllStringFunc(pattern, unquote)}
-	return p.sequence(false) && p.rest == ""
+	p := javaParser{rest: javaQuoted.ReplaceAllStringFunc(pattern, unquote)}
+	if !p.parseSequence(false) {
+		return false
+	}
+	return p.rest == "" // Otherwise the parser has stopped at a ")" that closes no group.
 }
 
-// unquote replaces a section \Q…\E by escaped characters.
+// unquote replaces a section \Q…\E by escaped characters. It returns any other escape as it is.
 func unquote(section string) string {
 	quoted, ok := strings.CutPrefix(section, `\Q`)
 	if !ok {
 		return section
 	}
-	var out strings.Builder
+
+	var escaped strings.Builder
 	for _, r := range strings.TrimSuffix(quoted, `\E`) {
-		out.WriteString(`\x{` + strconv.FormatInt(int64(r), 16) + `}`)
+		escaped.WriteString(`\x{` + strconv.FormatInt(int64(r), 16) + `}`)
 	}
-	return out.String()
+	return escaped.String()
 }
 
-// take consumes a match at the start of the rest, and returns its groups or nil.
-func (p *javaPattern) take(re *regexp.Regexp) []string {
-	match := re.FindStringSubmatch(p.rest)
+// consumeToken consumes the next token if it is of a kind, and returns its submatches. Otherwise it returns nil.
+func (p *javaParser) consumeToken(kind *regexp.Regexp) []string {
+	match := kind.FindStringSubmatch(p.rest)
 	if match != nil {
 		p.rest = p.rest[len(match[0]):]
 	}
 	return match
 }
 
-func (p *javaPattern) cut(prefix string) (found bool) {
+// consume consumes a text if it comes next, and reports whether it did.
+func (p *javaParser) consume(prefix string) (found bool) {
 	p.rest, found = strings.CutPrefix(p.rest, prefix)
 	return found
 }
 
-// more skips what the flag x ignores, and reports whether anything follows.
-func (p *javaPattern) more() bool {
-	for p.comments {
-		if p.rest = strings.TrimLeft(p.rest, " \t\n\v\f\r"); !p.cut("#") {
+// skipToNextToken skips what the flag x ignores, and reports whether anything follows.
+func (p *javaParser) skipToNextToken() bool {
+	for p.commentsMode {
+		p.rest = strings.TrimLeft(p.rest, " \t\n\v\f\r")
+		if !p.consume("#") {
 			break
 		}
-		_, p.rest, _ = strings.Cut(p.rest, "\n")
+		_, p.rest, _ = strings.Cut(p.rest, "\n") // A comment ends with its line.
 	}
 	return p.rest != ""
 }
 
-// sequence reads up to the end of a group. Within a lookbehind, Java must know the greatest length.
-func (p *javaPattern) sequence(behind bool) bool {
-	for p.more() && p.rest[0] != ')' {
-		ok, repeatable := true, true
-		switch p.rest[0] {
-		case '|':
-			p.cut("|")
+// parseSequence reads alternatives and their elements, up to the end of the pattern or the ")" of the current group.
+func (p *javaParser) parseSequence(inLookbehind bool) bool {
+	for p.skipToNextToken() && p.rest[0] != ')' {
+		if p.consume("|") {
 			continue
-		case '*', '+', '?':
-			return false
-		case '{': // Java repeats the empty string
-			ok = javaQuantifier.MatchString(p.rest)
-		case '(':
-			ok, repeatable = p.group(behind)
-		case '[':
-			ok = p.class()
-		default:
-			if ref := p.take(javaReference); ref != nil {
-				ok = !behind && (ref[2] == "" || slices.Contains(p.names, ref[2]))
-			} else if p.take(javaBoundary) == nil {
-				_, ok = p.character()
-			}
 		}
-		if !ok || repeatable && p.more() && !validQuantifier(p.take(javaQuantifier)) {
+
+		ok, repeatable := p.parseElement(inLookbehind)
+		if !ok {
+			return false
+		}
+		if repeatable && !p.parseOptionalQuantifier() {
 			return false
 		}
 	}
 	return true
 }
 
-func validQuantifier(match []string) bool {
-	if match == nil || match[2] == "" {
-		return true
+// parseElement reads one element of a sequence, such as a character, a class or a group. repeatable says that a
+// quantifier may follow it.
+func (p *javaParser) parseElement(inLookbehind bool) (ok, repeatable bool) {
+	switch p.rest[0] {
+	case '*', '+', '?':
+		return false, false // This quantifier has nothing to repeat.
+	case '{':
+		// Java takes this for a quantifier that repeats the empty string. The caller reads it.
+		return javaQuantifier.MatchString(p.rest), true
+	case '(':
+		return p.parseGroup(inLookbehind)
+	case '[':
+		return p.parseClass(), true
 	}
-	least, err := strconv.ParseInt(match[2], 10, 32)
-	if err != nil || match[4] == "" {
-		return err == nil
-	}
-	most, err := strconv.ParseInt(match[4], 10, 32)
-	return err == nil && least <= most
-}
 
-// group reads a group, or flags such as (?i), which cannot be repeated.
-func (p *javaPattern) group(behind bool) (ok, repeatable bool) {
-	match := p.take(javaGroup)
-	kind, name, on, off := match[2], match[3], match[4], match[5]
-	if name != "" {
-		if slices.Contains(p.names, name) {
-			return false, false
-		}
-		p.names = append(p.names, name)
+	if reference := p.consumeToken(javaReference); reference != nil {
+		// Within a lookbehind, Java must know the greatest length, which a backreference does not have.
+		name := reference[2]
+		groupKnown := name == "" || slices.Contains(p.groupNames, name)
+		return groupKnown && !inLookbehind, true
 	}
-	outside := p.comments
-	p.comments = (outside || strings.Contains(on, "x")) && !strings.Contains(off, "x")
-	if strings.HasSuffix(kind, ")") {
-		return true, false
+	if p.consumeToken(javaBoundary) != nil {
+		return true, true
 	}
-	ahead := kind == "=" || kind == "!"
-	ok = p.sequence(behind && !ahead || kind == "<=" || kind == "<!") && p.cut(")")
-	p.comments = outside
+	_, ok = p.parseCharacter()
 	return ok, true
 }
 
-// class reads a character class, which can contain others.
-func (p *javaPattern) class() bool {
-	p.cut("[")
-	p.cut("^")
-	for first := true; p.more(); first = false {
-		if !first && p.cut("]") {
+// parseOptionalQuantifier reads a quantifier if one comes next. It returns false if its counts do not fit Java's int,
+// or are in the wrong order.
+func (p *javaParser) parseOptionalQuantifier() bool {
+	if !p.skipToNextToken() {
+		return true
+	}
+	match := p.consumeToken(javaQuantifier)
+	if match == nil {
+		return true
+	}
+
+	leastDigits := match[2]
+	if leastDigits == "" {
+		return true // It is *, + or ?.
+	}
+	least, err := strconv.ParseInt(leastDigits, 10, 32)
+	if err != nil {
+		return false
+	}
+
+	mostDigits := match[4]
+	if mostDigits == "" {
+		return true // It is {n} or {n,}.
+	}
+	most, err := strconv.ParseInt(mostDigits, 10, 32)
+	return err == nil && least <= most
+}
+
+// parseGroup reads a group, or flags such as (?i), which cannot be repeated.
+func (p *javaParser) parseGroup(inLookbehind bool) (ok, repeatable bool) {
+	opening := p.consumeToken(javaGroup)
+	kind := opening[2]
+	name := opening[3]
+	flagsOn := opening[4]
+	flagsOff := opening[5]
+
+	if name != "" {
+		if slices.Contains(p.groupNames, name) {
+			return false, false
+		}
+		p.groupNames = append(p.groupNames, name)
+	}
+
+	outerCommentsMode := p.commentsMode
+	if strings.Contains(flagsOn, "x") {
+		p.commentsMode = true
+	}
+	if strings.Contains(flagsOff, "x") {
+		p.commentsMode = false
+	}
+	onlyFlags := strings.HasSuffix(kind, ")")
+	if onlyFlags {
+		return true, false // The flags hold until the enclosing group ends.
+	}
+
+	switch kind {
+	case "<=", "<!":
+		inLookbehind = true
+	case "=", "!":
+		inLookbehind = false // A lookahead adds nothing to the length of a lookbehind around it.
+	}
+	ok = p.parseSequence(inLookbehind) && p.consume(")")
+	p.commentsMode = outerCommentsMode
+	return ok, true
+}
+
+// parseClass reads a character class in brackets, which can contain others.
+func (p *javaParser) parseClass() bool {
+	p.consume("[")
+	p.consume("^")
+
+	for first := true; p.skipToNextToken(); first = false {
+		// A "]" in the first place is an ordinary character.
+		if !first && p.consume("]") {
 			return true
 		}
-		if p.rest[0] == '[' {
-			if !p.class() {
-				return false
-			}
-			continue
-		}
-		from, ok := p.character()
-		if ok && from >= 0 && !strings.HasPrefix(p.rest, "-]") && !strings.HasPrefix(p.rest, "-[") && p.cut("-") {
-			to, valid := p.character()
-			ok = valid && from <= to
-		}
-		if !ok {
+		if !p.parseClassMember() {
 			return false
 		}
 	}
-	return false
+	return false // The closing bracket is missing.
 }
 
-// character reads a character and returns its code, or a predefined class and returns -1.
-func (p *javaPattern) character() (code rune, ok bool) {
+// parseClassMember reads one member of a class: another class, a character, or a range such as a-z.
+func (p *javaParser) parseClassMember() bool {
+	if p.rest[0] == '[' {
+		return p.parseClass()
+	}
+
+	from, ok := p.parseCharacter()
+	if !ok {
+		return false
+	}
+
+	// A "-" is an ordinary character after a predefined class, and before a bracket.
+	hyphenIsLiteral := from == noSingleCharacter || strings.HasPrefix(p.rest, "-]") || strings.HasPrefix(p.rest, "-[")
+	if hyphenIsLiteral || !p.consume("-") {
+		return true
+	}
+	to, ok := p.parseCharacter()
+	return ok && from <= to
+}
+
+// noSingleCharacter is the code that stands for a predefined class. It is below all characters, so no range can end
+// with it.
+const noSingleCharacter = -1
+
+// parseCharacter reads a character and returns its code, or a predefined class and returns noSingleCharacter.
+func (p *javaParser) parseCharacter() (code rune, ok bool) {
 	if !strings.HasPrefix(p.rest, `\`) {
-		code, size := utf8.DecodeRuneInString(p.rest)
+		literal, size := utf8.DecodeRuneInString(p.rest)
 		p.rest = p.rest[size:]
-		return code, size > 0
+		return literal, size > 0
 	}
-	if set := p.take(javaSet); set != nil {
-		name := strings.Trim(set[2], "{}")
-		return -1, name == "" || unicode.Categories[name] != nil || javaProperty.MatchString(name)
+
+	if class := p.consumeToken(javaPredefinedClass); class != nil {
+		name := strings.Trim(class[2], "{}")
+		known := name == "" || unicode.Categories[name] != nil || javaProperty.MatchString(name)
+		return noSingleCharacter, known
 	}
-	match := p.take(javaCharacter)
-	if match == nil {
+
+	escape := p.consumeToken(javaCharacter)
+	if escape == nil {
 		return 0, false
 	}
-	digits, base := match[3]+match[4]+match[5], 16
-	if match[2] != "" {
-		digits, base = match[2], 8
+	return decodeEscape(escape)
+}
+
+// decodeEscape returns the character that a match of javaCharacter stands for, or false if Unicode has no such code.
+func decodeEscape(match []string) (code rune, ok bool) {
+	octalDigits := match[2]
+	if octalDigits != "" {
+		return parseCodePoint(octalDigits, 8)
 	}
-	if digits != "" {
-		n, err := strconv.ParseInt(digits, base, 32)
-		return rune(n), err == nil && n <= unicode.MaxRune
+	hexDigits := match[3] + match[4] + match[5] // At most one of them is set.
+	if hexDigits != "" {
+		return parseCodePoint(hexDigits, 16)
 	}
-	code, size := utf8.DecodeRuneInString(match[1])
-	if i := strings.IndexRune("tnrfae", code); i >= 0 {
-		code = rune("\t\n\r\f\a\x1b"[i])
-	} else if code == 'c' {
-		code = rune(match[1][size]) ^ 64
+
+	// The escapes \t, \n and so on stand for the control character at the same index.
+	const (
+		controlLetters    = "tnrfae"
+		controlCharacters = "\t\n\r\f\a\x1b"
+	)
+	afterBackslash := match[1]
+	letter, size := utf8.DecodeRuneInString(afterBackslash)
+	if i := strings.IndexRune(controlLetters, letter); i >= 0 {
+		return rune(controlCharacters[i]), true
 	}
-	return code, true
+
+	// The escape \cX stands for Control-X, whose code differs from that of X in one bit.
+	if letter == 'c' {
+		const controlBit = 64
+		return rune(afterBackslash[size]) ^ controlBit, true
+	}
+
+	// Any other escaped character stands for itself. A named one, \N{…}, is not looked up and counts as N.
+	return letter, true
+}
+
+// parseCodePoint returns the character with a numeric code, or false if Unicode has no such code.
+func parseCodePoint(digits string, base int) (code rune, ok bool) {
+	n, err := strconv.ParseInt(digits, base, 32)
+	return rune(n), err == nil && n <= unicode.MaxRune
 }

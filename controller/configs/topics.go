@@ -1,5 +1,9 @@
 package configs
 
+// This file defines the configs of topics, as Kafka's LogConfig does. It also finds the effective value of a config:
+// a topic that does not set it inherits it from a synonym, which is a broker config with the same meaning, such as
+// log.retention.hours for retention.ms. If no synonym is set either, the default of the definition applies.
+
 import (
 	"strconv"
 	"strings"
@@ -29,8 +33,10 @@ const (
 )
 
 const (
-	maxLong  = "9223372036854775807" // the largest value of a long
-	maxArray = 2147483639            // the length of the largest array in Java
+	// maxLong is the largest value of Java's long. As a default, it means that there is no limit.
+	maxLong = "9223372036854775807"
+	// maxArray is the length of the largest array in Java.
+	maxArray = 2147483639
 )
 
 var (
@@ -38,8 +44,8 @@ var (
 	timestampType   = oneOf("CreateTime", "LogAppendTime")
 )
 
-// topicConfigs lists the 37 documented topic configs of Apache Kafka 4.4.0 by name, and an internal
-// one for tests.
+// topicConfigs lists the 37 documented topic configs of Apache Kafka 4.4.0, and an internal one for tests. It must be
+// sorted by name. The arguments of topic are the name, the type, the default, the rule, and then the synonyms.
 var topicConfigs = []Def{
 	topic(CleanupPolicy, list, "delete", subsetOf("compact", "delete"), "log.cleanup.policy"),
 	topic("compression.gzip.level", integer, "-1", gzipLevel, "compression.gzip.level"),
@@ -83,19 +89,30 @@ var topicConfigs = []Def{
 	topic("unclean.leader.election.enable", boolean, "false", anyValue, "unclean.leader.election.enable"),
 }
 
-// topic defines a topic config. The name of a synonym shows its unit if it is not the same.
-func topic(name string, t kmsg.ConfigType, otherwise string, r rule, synonyms ...string) Def {
-	d := Def{Name: name, Type: t, Default: otherwise, rule: r}
-	for _, s := range synonyms {
-		var unit time.Duration
-		switch {
-		case strings.HasSuffix(s, ".minutes"):
-			unit = time.Minute
-		case strings.HasSuffix(s, ".hours"):
-			unit = time.Hour
-		}
-		d.Synonyms = append(d.Synonyms, Synonym{Name: s, unit: unit})
+// topic defines a topic config. Its synonyms are in the order of their priority, the highest first.
+func topic(name string, configType kmsg.ConfigType, defaultValue string, allowed rule, synonyms ...string) Def {
+	def := Def{Name: name, Type: configType, Default: defaultValue, rule: allowed}
+	for _, synonym := range synonyms {
+		def.Synonyms = append(def.Synonyms, Synonym{Name: synonym, unit: unitInName(synonym)})
 	}
+	return def
+}
+
+// unitInName returns the unit with which the name of a synonym ends. It returns 0 if the synonym has the same unit as
+// its topic config.
+func unitInName(synonym string) time.Duration {
+	switch {
+	case strings.HasSuffix(synonym, ".minutes"):
+		return time.Minute
+	case strings.HasSuffix(synonym, ".hours"):
+		return time.Hour
+	}
+	return 0
+}
+
+// since44 marks a config that brokers before Kafka 4.4 do not have.
+func since44(d Def) Def {
+	d.since44 = true
 	return d
 }
 
@@ -104,8 +121,9 @@ func Topic(name string) (*Def, bool) { return find(topicConfigs, name) }
 
 // Effective is a config with its effective value and the source of the value.
 type Effective struct {
-	Def    *Def
-	Value  *string // nil if the config has neither a value nor a default, or is secret
+	Def *Def
+	// Value is nil if the config has neither a value nor a default, or if its value is secret.
+	Value  *string
 	Source kmsg.ConfigSource
 }
 
@@ -116,94 +134,116 @@ func (e Effective) Secret() bool {
 
 // Layers holds the configs that determine a topic's effective configs, highest priority first.
 type Layers struct {
-	Topic   map[string]string // of the topic
-	Node    map[string]string // of the broker that gets the request
-	Cluster map[string]string // of all brokers
-	Static  map[string]string // the node's properties
-	Secret  map[string]bool   // the keys of Static whose values no response may show
-	Kafka44 bool              // the brokers have the configs of Kafka 4.4
-}
-
-// since44 marks a config that brokers before Kafka 4.4 do not have.
-func since44(d Def) Def {
-	d.since44 = true
-	return d
+	// Topic has the configs that the topic sets itself.
+	Topic map[string]string
+	// Node has the dynamic configs of the broker that gets the request.
+	Node map[string]string
+	// Cluster has the dynamic configs that are the defaults for all brokers.
+	Cluster map[string]string
+	// Static has the node's properties.
+	Static map[string]string
+	// Secret has the keys of Static whose values no response may show.
+	Secret map[string]bool
+	// Kafka44 says that the brokers have the configs of Kafka 4.4.
+	Kafka44 bool
 }
 
 // EffectiveTopic returns the effective configs of a topic by name. It omits configs that the topic
 // does not set if they are internal or too new for the brokers.
 func EffectiveTopic(l Layers) []Effective {
-	out := make([]Effective, 0, len(topicConfigs))
-	for d := range each(withExtra(topicConfigs, l.Static[PropertyExtraTopicConfigs])) {
-		if _, set := l.Topic[d.Name]; !set && (d.internal || d.since44 && !l.Kafka44) {
-			continue
+	table := withExtra(topicConfigs, l.Static[PropertyExtraTopicConfigs])
+	effective := make([]Effective, 0, len(topicConfigs))
+	for def := range each(table) {
+		_, setByTopic := l.Topic[def.Name]
+		tooNew := def.since44 && !l.Kafka44
+		alwaysListed := !def.internal && !tooNew
+		if setByTopic || alwaysListed {
+			effective = append(effective, def.Effective(l))
 		}
-		out = append(out, d.Effective(l))
 	}
-	return out
+	return effective
 }
 
-// Effective returns the effective value of the config and its source.
+// Effective returns the effective value of the config and its source. Any synonym in a higher layer wins over all
+// synonyms in a lower one.
 func (d *Def) Effective(l Layers) Effective {
 	if value, ok := l.Topic[d.Name]; ok {
-		return Effective{d, new(value), kmsg.ConfigSourceDynamicTopicConfig}
+		return Effective{Def: d, Value: new(value), Source: kmsg.ConfigSourceDynamicTopicConfig}
 	}
-	for _, layer := range []struct {
-		set    map[string]string
-		source kmsg.ConfigSource
-	}{
-		{l.Node, kmsg.ConfigSourceDynamicBrokerConfig},
-		{l.Cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig},
-		{l.Static, kmsg.ConfigSourceStaticBrokerConfig},
-	} {
-		for _, s := range d.Synonyms {
-			if set, ok := layer.set[s.Name]; ok {
-				if layer.source == kmsg.ConfigSourceStaticBrokerConfig && l.Secret[s.Name] {
-					return Effective{d, nil, layer.source}
-				}
-				if value, ok := s.convert(set); ok {
-					return Effective{d, new(value), layer.source}
-				}
-			}
+
+	if value, ok := d.inherit(l.Node, nil); ok {
+		return Effective{Def: d, Value: value, Source: kmsg.ConfigSourceDynamicBrokerConfig}
+	}
+	if value, ok := d.inherit(l.Cluster, nil); ok {
+		return Effective{Def: d, Value: value, Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig}
+	}
+	if value, ok := d.inherit(l.Static, l.Secret); ok {
+		return Effective{Def: d, Value: value, Source: kmsg.ConfigSourceStaticBrokerConfig}
+	}
+
+	hasNoDefault := d.internal && d.Default == ""
+	if hasNoDefault {
+		return Effective{Def: d, Value: nil, Source: kmsg.ConfigSourceDefaultConfig}
+	}
+	return Effective{Def: d, Value: &d.Default, Source: kmsg.ConfigSourceDefaultConfig}
+}
+
+// inherit returns the value of the first synonym that is set in one layer of broker configs, or false if none is.
+// It skips a value that it cannot convert. For a secret synonym it returns nil and true, so that no response shows it.
+func (d *Def) inherit(layer map[string]string, secret map[string]bool) (*string, bool) {
+	for _, synonym := range d.Synonyms {
+		brokerValue, isSet := layer[synonym.Name]
+		if !isSet {
+			continue
+		}
+		if secret[synonym.Name] {
+			return nil, true
+		}
+		if value, ok := synonym.convert(brokerValue); ok {
+			return new(value), true
 		}
 	}
-	if d.internal && d.Default == "" {
-		return Effective{d, nil, kmsg.ConfigSourceDefaultConfig}
-	}
-	return Effective{d, &d.Default, kmsg.ConfigSourceDefaultConfig}
+	return nil, false
 }
 
 // convert returns the value of the broker config as a value of the topic config. It returns false
 // if the value must be a number, but is not.
 func (s Synonym) convert(value string) (string, bool) {
 	value = trim(value)
-	if s.many {
+	if s.isList {
 		first, _, _ := strings.Cut(value, ",")
 		return trim(first), true
 	}
 	if s.unit == 0 {
 		return value, true
 	}
-	n, err := strconv.ParseInt(value, 10, 32)
-	return strconv.FormatInt(n*s.unit.Milliseconds(), 10), err == nil
+
+	units, err := strconv.ParseInt(value, 10, 32)
+	millis := units * s.unit.Milliseconds()
+	return strconv.FormatInt(millis, 10), err == nil
 }
 
 // CheckProperty checks the value of a broker config that provides the default of a topic config. It
 // returns a sentence that explains why the value is not allowed, or "" if it is. It accepts all
 // values of other broker configs.
 func CheckProperty(name, value string) string {
-	for d := range each(topicConfigs) {
-		for _, s := range d.Synonyms {
-			if s.Name != name {
-				continue
+	for def := range each(topicConfigs) {
+		for _, synonym := range def.Synonyms {
+			if synonym.Name == name {
+				return def.checkSynonym(synonym, value)
 			}
-			property := *d
-			property.Name = name
-			if s.unit != 0 {
-				property.Type = integer // the least value is -1, 0 or 1, which all units share
-			}
-			return property.Check(value)
 		}
 	}
 	return ""
+}
+
+// checkSynonym checks the value of a synonym by the rule of its topic config, like [Def.Check].
+func (d *Def) checkSynonym(synonym Synonym, value string) string {
+	property := *d
+	property.Name = synonym.Name
+	if synonym.unit != 0 {
+		// Minutes and hours have 32 bits. The rule needs no conversion: its lowest value is -1, 0 or 1 in all units.
+		property.Type = integer
+	}
+	return property.Check(value)
 }

@@ -20,7 +20,7 @@ func TestTopicConfigsAreSortedAndHaveValidDefaults(t *testing.T) {
 		if found, ok := Topic(d.Name); !ok || found != d {
 			t.Errorf("Topic does not find %s", d.Name)
 		}
-		if d.allowed() == "" {
+		if d.describeAllowedValues() == "" {
 			t.Errorf("%s does not describe its allowed values", d.Name)
 		}
 	}
