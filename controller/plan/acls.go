@@ -1,5 +1,8 @@
 package plan
 
+// This file plans CreateAcls, as Kafka's AclControlManager does. An ACL allows or denies one operation to a principal
+// that connects from a host, on the resources that a pattern selects. deleteacls.go removes ACLs.
+
 import (
 	"strings"
 
@@ -12,22 +15,6 @@ import (
 	"yakt/records"
 )
 
-// The writer plans nothing else while it searches for the ACLs of a DeleteAcls request.
-const (
-	// indexAfter is the number of ACLs that filters read one by one. Then an aclIndex is worth its
-	// pass over all ACLs.
-	indexAfter = 10_000
-	// maxACLsListed limits the response, in which an ACL is listed for each filter that it matches.
-	maxACLsListed = 200_000
-	// maxACLsMissed limits the ACLs that are read in vain. With the index, only MATCH filters do that.
-	maxACLsMissed = 20_000_000
-)
-
-// noAuthorizer refuses changes of ACLs that nothing would check.
-func noAuthorizer() *Refusal {
-	return refuse(kerr.SecurityDisabled, "No Authorizer is configured; set authorizer.class.name to use ACLs.")
-}
-
 // CreateACLs (v1–3) adds ACLs. A refused one does not affect the others. An ACL that exists already
 // is a success without a record.
 func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
@@ -35,20 +22,29 @@ func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 	existing := newACLSet(v.Image)
 	var recs []records.Record
 	for i := range req.Creations {
-		c := &req.Creations[i]
-		out := kmsg.NewCreateACLsResponseResult()
-		out.ErrorMessage = new(string) // as Apache Kafka answers; DeleteAcls has null here
-		if r := v.checkACL(c); r != nil {
-			out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-		} else if existing.add(contentOf(c)) {
-			recs = append(recs, v.newACL(c))
+		creation := &req.Creations[i]
+		answer := kmsg.NewCreateACLsResponseResult()
+
+		if refused := v.checkACL(creation); refused != nil {
+			answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+			resp.Results = append(resp.Results, answer)
+			continue
 		}
-		resp.Results = append(resp.Results, out)
+
+		isNew := existing.add(requestedACLContent(creation))
+		if isNew {
+			recs = append(recs, v.newACL(creation))
+		}
+		// Apache Kafka reports success with an empty message here, and with null in DeleteAcls.
+		answer.ErrorMessage = new(string)
+		resp.Results = append(resp.Results, answer)
 	}
+
 	if len(recs) > maxRecords {
-		return Result{Response: CreateACLsRefusal(req, refuse(kerr.PolicyViolation,
+		tooLarge := refuse(kerr.PolicyViolation,
 			"The request creates %d ACLs, but at most %d are allowed; split it into several requests.",
-			len(recs), maxRecords))}
+			len(recs), maxRecords)
+		return Result{Response: CreateACLsRefusal(req, tooLarge)}
 	}
 	return Result{Response: resp, Records: recs}
 }
@@ -57,13 +53,14 @@ func CreateACLs(v *View, req *kmsg.CreateACLsRequest) Result {
 func CreateACLsRefusal(req *kmsg.CreateACLsRequest, r *Refusal) *kmsg.CreateACLsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	for range req.Creations {
-		out := kmsg.NewCreateACLsResponseResult()
-		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-		resp.Results = append(resp.Results, out)
+		answer := kmsg.NewCreateACLsResponseResult()
+		answer.ErrorCode, answer.ErrorMessage = r.codeAndMessage()
+		resp.Results = append(resp.Results, answer)
 	}
 	return resp
 }
 
+// newACL returns the record of a requested ACL, with a random id.
 func (v *View) newACL(c *kmsg.CreateACLsRequestCreation) *records.AccessControlEntry {
 	return &records.AccessControlEntry{
 		ID:             records.RandomUUID(randomReader{v.Rand}),
@@ -77,30 +74,40 @@ func (v *View) newACL(c *kmsg.CreateACLsRequestCreation) *records.AccessControlE
 	}
 }
 
+// noAuthorizer refuses changes of ACLs that nothing would check.
+func noAuthorizer() *Refusal {
+	return refuse(kerr.SecurityDisabled, "No Authorizer is configured; set authorizer.class.name to use ACLs.")
+}
+
 // checkACL refuses an ACL that could never apply. As in Apache Kafka, the operation need not exist
 // for the type of resource.
 func (v *View) checkACL(c *kmsg.CreateACLsRequestCreation) *Refusal {
+	// These are the messages for a field whose valid values are a range, and for one that has two valid values.
 	const (
-		outside = "An ACL cannot have %s %d; use %d to %d."
-		neither = "An ACL cannot have %s %d; use %d (%s) or %d (%s)."
+		outOfRange   = "An ACL cannot have %s %d; use %d to %d."
+		neitherOfTwo = "An ACL cannot have %s %d; use %d (%s) or %d (%s)."
 	)
+	validPatternType := c.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral ||
+		c.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed
+	validPermission := c.PermissionType == kmsg.ACLPermissionTypeDeny ||
+		c.PermissionType == kmsg.ACLPermissionTypeAllow
+
 	switch {
 	case v.Settings.Authorizer == nil:
 		return noAuthorizer()
 	case !access.ResourceType(c.ResourceType).Valid():
-		return refuse(kerr.InvalidRequest, outside, "resource type", c.ResourceType, access.TopicType, access.UserType)
+		return refuse(kerr.InvalidRequest, outOfRange, "resource type", c.ResourceType, access.TopicType, access.UserType)
 	case c.ResourceType == kmsg.ACLResourceTypeCluster && c.ResourceName != access.Cluster.Name:
 		return refuse(kerr.InvalidRequest, "The name of the cluster resource in an ACL must be %s.", access.Cluster.Name)
 	case c.ResourceName == "":
 		return refuse(kerr.InvalidRequest, "The ACL names no resource; use * for all resources of the type.")
-	case c.ResourcePatternType != kmsg.ACLResourcePatternTypeLiteral &&
-		c.ResourcePatternType != kmsg.ACLResourcePatternTypePrefixed:
-		return refuse(kerr.InvalidRequest, neither, "pattern type", c.ResourcePatternType,
+	case !validPatternType:
+		return refuse(kerr.InvalidRequest, neitherOfTwo, "pattern type", c.ResourcePatternType,
 			kmsg.ACLResourcePatternTypeLiteral, "literal", kmsg.ACLResourcePatternTypePrefixed, "prefixed")
 	case !access.Operation(c.Operation).Valid():
-		return refuse(kerr.InvalidRequest, outside, "operation", c.Operation, access.All, access.TwoPhaseCommit)
-	case c.PermissionType != kmsg.ACLPermissionTypeDeny && c.PermissionType != kmsg.ACLPermissionTypeAllow:
-		return refuse(kerr.InvalidRequest, neither, "permission type", c.PermissionType,
+		return refuse(kerr.InvalidRequest, outOfRange, "operation", c.Operation, access.All, access.TwoPhaseCommit)
+	case !validPermission:
+		return refuse(kerr.InvalidRequest, neitherOfTwo, "permission type", c.PermissionType,
 			kmsg.ACLPermissionTypeDeny, "deny", kmsg.ACLPermissionTypeAllow, "allow")
 	case !strings.Contains(c.Principal, ":"):
 		return refuse(kerr.InvalidRequest, "The principal %s has no type; write it as User:NAME.",
@@ -117,13 +124,17 @@ func (v *View) checkACL(c *kmsg.CreateACLsRequestCreation) *Refusal {
 // (KIP-1276). Any other text is valid, but only "*" and an address as Java writes it match a
 // client.
 func (v *View) checkACLHost(host string) *Refusal {
-	ranges := v.level().HasACLNetworks()
-	switch {
-	case host == "" && ranges: // Kafka 4.3 accepts it
+	rangesSupported := v.level().HasACLNetworks()
+
+	// Kafka 4.3 accepts an empty host. So it is refused only at a metadata.version of Kafka 4.4, which has ranges.
+	if host == "" && rangesSupported {
 		return refuse(kerr.InvalidRequest, "The ACL has no host; use * for all hosts.")
-	case !access.IsRange(host):
+	}
+	if !access.IsRange(host) {
 		return nil
-	case !ranges:
+	}
+
+	if !rangesSupported {
 		return refuse(kerr.UnsupportedVersion,
 			"CIDR ranges need metadata.version 4.4-IV1; upgrade it, or name single addresses.")
 	}
@@ -134,9 +145,9 @@ func (v *View) checkACLHost(host string) *Refusal {
 	return nil
 }
 
-// aclContent is an ACL without its id.
+// aclContent is an ACL without its id. Two ACLs with equal content are duplicates.
 type aclContent struct {
-	aclPattern
+	pattern               aclPattern
 	principal, host       string
 	operation, permission int8
 }
@@ -147,131 +158,59 @@ type aclPattern struct {
 	name                      string
 }
 
-func contentOf(c *kmsg.CreateACLsRequestCreation) aclContent {
+// requestedACLContent returns the content of an ACL in a request.
+func requestedACLContent(c *kmsg.CreateACLsRequestCreation) aclContent {
 	return aclContent{
-		aclPattern{int8(c.ResourceType), int8(c.ResourcePatternType), c.ResourceName},
-		c.Principal, c.Host, int8(c.Operation), int8(c.PermissionType),
+		pattern: aclPattern{
+			resourceType: int8(c.ResourceType),
+			patternType:  int8(c.ResourcePatternType),
+			name:         c.ResourceName,
+		},
+		principal:  c.Principal,
+		host:       c.Host,
+		operation:  int8(c.Operation),
+		permission: int8(c.PermissionType),
 	}
 }
 
-// aclSet contains the ACLs of the image and those of the request. It reads the ACLs of a pattern
-// from the image when the first one is added.
+// aclSet finds the duplicates among the ACLs of the image and those of one request. It reads the ACLs of a pattern
+// from the image only when the request first adds one with that pattern.
 type aclSet struct {
 	image *image.Image
-	read  map[aclPattern]bool
-	all   map[aclContent]bool
+	// loadedPatterns has the patterns whose ACLs have been read from the image.
+	loadedPatterns map[aclPattern]bool
+	// members has the ACLs that have been read from the image, and those that the request has added.
+	members map[aclContent]bool
 }
 
-func newACLSet(i *image.Image) *aclSet {
-	return &aclSet{image: i, read: map[aclPattern]bool{}, all: map[aclContent]bool{}}
+func newACLSet(img *image.Image) *aclSet {
+	return &aclSet{image: img, loadedPatterns: map[aclPattern]bool{}, members: map[aclContent]bool{}}
 }
 
-// add reports whether the ACL is new.
+// add puts an ACL into the set, and reports whether it is new.
 func (s *aclSet) add(acl aclContent) bool {
-	p := acl.aclPattern
-	if !s.read[p] {
-		s.read[p] = true
-		for a := range s.image.ACLsOf(p.resourceType, p.patternType, p.name) {
-			s.all[aclContent{p, a.Principal, a.Host, a.Operation, a.PermissionType}] = true
-		}
+	if !s.loadedPatterns[acl.pattern] {
+		s.load(acl.pattern)
 	}
-	if s.all[acl] {
+
+	if s.members[acl] {
 		return false
 	}
-	s.all[acl] = true
+	s.members[acl] = true
 	return true
 }
 
-// DeleteACLs (v1–3) removes all ACLs that match at least one of the filters. The response lists
-// them for each filter. A refused filter does not affect the others, unless the whole request is
-// too large.
-func DeleteACLs(v *View, req *kmsg.DeleteACLsRequest) Result {
-	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
-	d := aclDeletion{image: v.Image, filters: req.Filters, removed: map[records.UUID]bool{}}
-	for i := range req.Filters {
-		f := (*access.Filter)(&req.Filters[i])
-		out := kmsg.NewDeleteACLsResponseResult()
-		if r := v.checkFilter(f); r != nil {
-			out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-		} else if out.MatchingACLs, r = d.remove(f); r != nil {
-			return Result{Response: DeleteACLsRefusal(req, r)}
+// load puts the image's ACLs with one pattern into the set.
+func (s *aclSet) load(pattern aclPattern) {
+	s.loadedPatterns[pattern] = true
+	for stored := range s.image.ACLsOf(pattern.resourceType, pattern.patternType, pattern.name) {
+		content := aclContent{
+			pattern:    pattern,
+			principal:  stored.Principal,
+			host:       stored.Host,
+			operation:  stored.Operation,
+			permission: stored.PermissionType,
 		}
-		resp.Results = append(resp.Results, out)
+		s.members[content] = true
 	}
-	return Result{Response: resp, Records: d.recs}
-}
-
-// DeleteACLsRefusal answers a whole DeleteAcls request with one refusal.
-func DeleteACLsRefusal(req *kmsg.DeleteACLsRequest, r *Refusal) *kmsg.DeleteACLsResponse {
-	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
-	for range req.Filters {
-		out := kmsg.NewDeleteACLsResponseResult()
-		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-		resp.Results = append(resp.Results, out)
-	}
-	return resp
-}
-
-func (v *View) checkFilter(f *access.Filter) *Refusal {
-	if v.Settings.Authorizer == nil {
-		return noAuthorizer()
-	}
-	if problem := f.Problem(); problem != "" {
-		return refuse(kerr.InvalidRequest, "%s", problem)
-	}
-	return nil
-}
-
-// aclDeletion holds the removed ACLs of one request.
-type aclDeletion struct {
-	image   *image.Image
-	filters []kmsg.DeleteACLsRequestFilter
-	index   *aclIndex // nil until the filters have read many ACLs
-	removed map[records.UUID]bool
-	recs    []records.Record
-	read    int // ACLs that the filters were compared with
-	listed  int // ACLs in the response; one that matches two filters counts twice
-}
-
-// remove removes all ACLs that match the filter, and returns them. A refusal concerns the whole
-// request. Its error code is that of Apache Kafka.
-func (d *aclDeletion) remove(f *access.Filter) ([]kmsg.DeleteACLsResponseResultMatchingACL, *Refusal) {
-	var matching []kmsg.DeleteACLsResponseResultMatchingACL
-	candidates := f.Candidates(d.image)
-	if d.read >= indexAfter {
-		if d.index == nil {
-			d.index = newACLIndex(d.image, d.filters)
-		}
-		candidates = d.index.candidates(f)
-	}
-	for acl := range candidates {
-		d.read++
-		if d.listed > maxACLsListed || d.read-d.listed > maxACLsMissed {
-			return nil, refuse(kerr.InvalidRequest, "There are too many ACLs for so many filters; send fewer filters.")
-		}
-		if !f.Matches(acl) {
-			continue
-		}
-		d.listed++
-		matching = append(matching, matchingACL(acl))
-		if !d.removed[acl.ID] {
-			d.removed[acl.ID] = true
-			d.recs = append(d.recs, &records.RemoveAccessControlEntry{ID: acl.ID})
-		}
-		if len(d.recs) > maxRecords {
-			return nil, refuse(kerr.InvalidRequest,
-				"The filters match more than %d ACLs; delete those of one principal or resource at a time.", maxRecords)
-		}
-	}
-	return matching, nil
-}
-
-func matchingACL(acl *records.AccessControlEntry) kmsg.DeleteACLsResponseResultMatchingACL {
-	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
-	out.ResourceType = kmsg.ACLResourceType(acl.ResourceType)
-	out.ResourceName = acl.ResourceName
-	out.ResourcePatternType = kmsg.ACLResourcePatternType(acl.PatternType)
-	out.Principal, out.Host = acl.Principal, acl.Host
-	out.Operation, out.PermissionType = kmsg.ACLOperation(acl.Operation), kmsg.ACLPermissionType(acl.PermissionType)
-	return out
 }

@@ -1,5 +1,12 @@
 package plan
 
+// This file checks changes of the dynamic configs of brokers and controllers (KIP-226). The name of such a config
+// resource is the id of a node, or empty for the defaults of all brokers. The functions here call that name node.
+//
+// A broker checks a change before it forwards the request. But a client can also send it straight to the controller,
+// and one value that a broker cannot apply makes it drop all its later changes. So the controller checks what it can,
+// and refuses a direct request that only a broker could check.
+
 import (
 	"slices"
 	"strconv"
@@ -11,164 +18,258 @@ import (
 	"yakt/controller/image"
 )
 
+// These are the names of the broker configs that have rules of their own in this file.
 const (
 	cordonedLogDirs      = "cordoned.log.dirs"
 	connectionsPerIP     = "max.connections.per.ip"
 	connectionsOverrides = "max.connections.per.ip.overrides"
 )
 
-// checkNodeConfigs refuses changes that a broker or controller would not apply. name is its id, or
-// empty for all brokers. was is the previous set.
-func (v *View) checkNodeConfigs(name string, changes []configChange, was map[string]string) *Refusal {
-	if r := v.checkNode(name); r != nil {
-		return r
+// checkNodeConfigs refuses changes that a broker or controller would not apply. before has the node's configs
+// without the changes.
+func (v *View) checkNodeConfigs(node string, changes []configChange, before map[string]string) *Refusal {
+	if refused := v.checkConfigNode(node); refused != nil {
+		return refused
 	}
-	check := v.checkBrokerChange
-	id, _ := strconv.Atoi(name)
-	if _, broker := v.Image.Broker(int32(id)); name != "" && !broker {
-		check = v.checkControllerChange
-	}
-	for _, c := range changes {
-		if c.value != nil && name != "" && name != strconv.Itoa(id) {
+
+	id, _ := strconv.Atoi(node) // It is a number by now, or empty.
+	_, isBroker := v.Image.Broker(int32(id))
+	forController := node != "" && !isBroker
+	// A name such as "01" is a valid number, but the node reads only the configs that are stored under "1".
+	oddSpelling := node != "" && node != strconv.Itoa(id)
+
+	for _, change := range changes {
+		if oddSpelling && change.value != nil {
 			return refuse(kerr.InvalidRequest, "Node %[1]d does not read the configs of %[2]s; write its id as %[1]d.",
-				id, configs.Quote(name))
+				id, configs.Quote(node))
 		}
-		if r := check(name, c, was); r != nil {
-			return r
+
+		var refused *Refusal
+		if forController {
+			refused = checkControllerConfigChange(node, change)
+		} else {
+			refused = v.checkBrokerConfigChange(node, change, before)
+		}
+		if refused != nil {
+			return refused
 		}
 	}
 	return nil
 }
 
-// checkNode refuses a name that is not the id of a node. An empty name stands for all brokers.
-func (v *View) checkNode(name string) *Refusal {
-	if name == "" {
+// checkConfigNode refuses a name that is neither empty nor the id of a broker or controller.
+func (v *View) checkConfigNode(node string) *Refusal {
+	if node == "" {
 		return nil
 	}
-	id, err := strconv.ParseInt(name, 10, 32)
-	switch {
-	case err != nil:
+
+	id, err := strconv.ParseInt(node, 10, 32)
+	if err != nil {
 		return refuse(kerr.InvalidRequest, "%s is not a broker id; use a whole number, or no name for all brokers.",
-			configs.Quote(name))
-	case id < 0:
+			configs.Quote(node))
+	}
+	if id < 0 {
 		return refuse(kerr.InvalidRequest, "%d is not a broker id; use 0 or more.", id)
 	}
-	if _, ok := v.Image.Broker(int32(id)); !ok && !v.isController(int32(id)) {
+
+	_, isBroker := v.Image.Broker(int32(id))
+	if !isBroker && !v.isController(int32(id)) {
 		return refuse(kerr.BrokerIDNotRegistered, "Node %d is not registered; check the id.", id)
 	}
 	return nil
 }
 
-// checkControllerChange refuses a config that a controller would ignore. Any config can be deleted.
-func (v *View) checkControllerChange(id string, c configChange, _ map[string]string) *Refusal {
-	switch {
-	case c.value == nil:
+// checkControllerConfigChange refuses a value that a controller would ignore, or that is invalid. Any config can be
+// deleted.
+func checkControllerConfigChange(node string, change configChange) *Refusal {
+	if change.value == nil {
 		return nil
-	case strings.Contains(c.key, "ssl.keystore.") || strings.Contains(c.key, "ssl.truststore.") ||
-		strings.HasSuffix(c.key, "ssl.key.password"):
+	}
+
+	switch {
+	case isTLSStoreConfig(change.key):
 		return refuse(kerr.InvalidConfig, "Node %s is a controller and does not apply %s at run time; "+
 			"replace the store that its properties file names, which it reloads without a restart.",
-			id, configs.Quote(c.key))
-	case !configs.ControllerApplies(c.key):
+			node, configs.Quote(change.key))
+	case !configs.ControllerApplies(change.key):
 		return refuse(kerr.InvalidConfig, "Node %s is a controller and does not apply %s at run time; "+
 			"set it for a broker or for all brokers, or change the controller's properties file and restart it.",
-			id, configs.Quote(c.key))
-	case c.key == connectionsPerIP && isZero(*c.value):
-		return refuse(kerr.InvalidConfig, "%s=0 would lock all clients out of controller %s; use 1 or more.", c.key, id)
+			node, configs.Quote(change.key))
+	case change.key == connectionsPerIP && isZeroConfigValue(*change.value):
+		return refuse(kerr.InvalidConfig, "%s=0 would lock all clients out of controller %s; use 1 or more.",
+			change.key, node)
 	}
-	if wrong := configs.CheckDynamic(c.key, *c.value, false); wrong != "" {
-		return refuse(kerr.InvalidConfig, "%s", wrong)
+
+	const allBrokers = false
+	if problem := configs.CheckDynamic(change.key, *change.value, allBrokers); problem != "" {
+		return refuse(kerr.InvalidConfig, "%s", problem)
 	}
 	return nil
 }
 
-// checkBrokerChange refuses a change that is invalid, or that a broker must check and has not seen.
-func (v *View) checkBrokerChange(name string, c configChange, was map[string]string) *Refusal {
-	if c.key == cordonedLogDirs && c.value != nil && !v.level().HasCordonedDirectories() {
+// isTLSStoreConfig reports whether a config describes a key store or a trust store, of all listeners or of one.
+func isTLSStoreConfig(key string) bool {
+	return strings.Contains(key, "ssl.keystore.") ||
+		strings.Contains(key, "ssl.truststore.") ||
+		strings.HasSuffix(key, "ssl.key.password")
+}
+
+// checkBrokerConfigChange refuses a change that is invalid, or that a broker must check and has not seen.
+func (v *View) checkBrokerConfigChange(node string, change configChange, before map[string]string) *Refusal {
+	setsCordon := change.key == cordonedLogDirs && change.value != nil
+	if setsCordon && !v.level().HasCordonedDirectories() {
 		return refuse(kerr.InvalidConfig, "%s needs metadata.version 4.3-IV0; upgrade it with kafka-features.sh.",
-			c.key)
+			change.key)
 	}
-	if v.Caller.Forwarder != "" {
-		return nil // the broker has checked it
+
+	checkedByBroker := v.Caller.Forwarder != ""
+	if checkedByBroker {
+		return nil
 	}
-	old, found := was[c.key]
-	if c.value == nil {
-		// A running broker must be able to return to the value below, unless it has never applied
-		// this one. A stopped broker starts afresh, and may need the deletion to start at all.
-		applied := found && configs.CheckDynamic(c.key, old, name == "") == ""
-		if !applied || c.key == cordonedLogDirs || !v.anyRunning(name) {
+
+	allBrokers := node == ""
+	if change.value == nil {
+		if v.isHarmlessConfigDeletion(node, change.key, before) {
 			return nil
 		}
 	} else {
-		if wrong := configs.CheckDynamic(c.key, *c.value, name == ""); wrong != "" {
-			return refuse(kerr.InvalidConfig, "%s", wrong)
+		if problem := configs.CheckDynamic(change.key, *change.value, allBrokers); problem != "" {
+			return refuse(kerr.InvalidConfig, "%s", problem)
 		}
-		reloads := strings.HasSuffix(c.key, "store.location") // even with the same value
-		if found && old == *c.value && !reloads || c.key == cordonedLogDirs && isSublist(*c.value, old) {
+		if isHarmlessConfigValue(change.key, *change.value, before) {
 			return nil
 		}
 	}
-	if !v.needsBroker(name, c) {
+	if !v.onlyBrokerCanCheck(node, change) {
 		return nil
 	}
-	broker := "a broker"
-	if name != "" {
-		broker = "broker " + name
+
+	brokerToAsk := "a broker"
+	if !allBrokers {
+		brokerToAsk = "broker " + node
 	}
 	return refuse(kerr.InvalidConfig, "Only a broker can check this change of %s, and the request went straight to "+
-		"a controller; ask %s, with its address as --bootstrap-server.", configs.Quote(c.key), broker)
+		"a controller; ask %s, with its address as --bootstrap-server.", configs.Quote(change.key), brokerToAsk)
 }
 
-// needsBroker reports whether the validity of a change depends on the state of a broker.
-func (v *View) needsBroker(name string, c configChange) bool {
-	switch c.key {
-	case "log.retention.ms", "log.retention.bytes":
-		// With tiered storage, they must not fall below local limits, which a broker's file may set.
-		unit := strings.TrimPrefix(c.key, "log.retention.")
-		tiered, _ := configs.ParseBool(v.Settings.Properties[configs.PropertyRemoteStorage])
-		return tiered || len(v.brokerValues(name, "log.local.retention."+unit)) > 0 ||
-			len(v.brokerValues(name, "log.remote.copy.lag."+unit)) > 0
-	case connectionsPerIP: // 0 is valid only with overrides
-		return c.value != nil && isZero(*c.value)
-	case connectionsOverrides:
-		none := c.value == nil || strings.TrimSpace(*c.value) == ""
-		return none && slices.ContainsFunc(v.brokerValues(name, connectionsPerIP), isZero)
+// isHarmlessConfigDeletion reports whether a broker config can be deleted without a check by a broker. Otherwise a
+// running broker has to fall back to the value from a lower layer, such as its properties file, and may fail to.
+func (v *View) isHarmlessConfigDeletion(node, key string, before map[string]string) bool {
+	old, isSet := before[key]
+	if !isSet {
+		return true
 	}
-	return configs.NeedsBroker(c.key)
+
+	allBrokers := node == ""
+	neverApplied := configs.CheckDynamic(key, old, allBrokers) != ""
+	if neverApplied {
+		return true
+	}
+	if key == cordonedLogDirs {
+		return true // Only additions to that list need a broker.
+	}
+
+	// A stopped broker starts afresh, and may need the deletion to start at all.
+	return !v.configsReachRunningBroker(node)
 }
 
-// brokerValues returns the stored values of a config that concern a broker, or any broker if the
-// name is empty.
-func (v *View) brokerValues(name, key string) (values []string) {
-	for other := range v.Image.ConfigResources(image.ConfigBroker) {
-		value, ok := v.Image.Config(image.ConfigBroker, other, key)
-		if ok && (name == "" || other == "" || other == name) {
+// isHarmlessConfigValue reports whether a broker config can get a value without a check by a broker, because the value
+// is the old one, or only removes directories from those that are cordoned.
+func isHarmlessConfigValue(key, value string, before map[string]string) bool {
+	old, isSet := before[key]
+	unchanged := isSet && old == value
+	// A broker reloads a key store or trust store when its location is written, even with the same value.
+	reloadsStore := strings.HasSuffix(key, "store.location")
+	if unchanged && !reloadsStore {
+		return true
+	}
+	return key == cordonedLogDirs && isConfigSublist(value, old)
+}
+
+// onlyBrokerCanCheck reports whether the validity of a change depends on the state of a broker.
+func (v *View) onlyBrokerCanCheck(node string, change configChange) bool {
+	switch change.key {
+	case "log.retention.ms", "log.retention.bytes":
+		unit := strings.TrimPrefix(change.key, "log.retention.")
+		return v.mayHaveLocalRetention(node, unit)
+
+	case connectionsPerIP:
+		// The value 0 is valid only together with overrides.
+		return change.value != nil && isZeroConfigValue(*change.value)
+
+	case connectionsOverrides:
+		// For the same reason, the overrides must not vanish while that limit is 0.
+		removesOverrides := change.value == nil || strings.TrimSpace(*change.value) == ""
+		if !removesOverrides {
+			return false
+		}
+		limits := v.brokerConfigValues(node, connectionsPerIP)
+		return slices.ContainsFunc(limits, isZeroConfigValue)
+	}
+	return configs.NeedsBroker(change.key)
+}
+
+// mayHaveLocalRetention reports whether a broker may have limits for its local data under tiered storage, in the unit
+// "ms" or "bytes". The retention of all data must not fall below those.
+func (v *View) mayHaveLocalRetention(node, unit string) bool {
+	tieredStorage, _ := configs.ParseBool(v.Settings.Properties[configs.PropertyRemoteStorage])
+	if tieredStorage {
+		return true // The broker's properties file may set such limits, and the controller cannot see it.
+	}
+	return len(v.brokerConfigValues(node, "log.local.retention."+unit)) > 0 ||
+		len(v.brokerConfigValues(node, "log.remote.copy.lag."+unit)) > 0
+}
+
+// brokerConfigValues returns the stored values of a config that concern a broker: its own, and the default for all.
+// If node is empty, it returns the values of every broker.
+func (v *View) brokerConfigValues(node, key string) []string {
+	var values []string
+	for resource := range v.Image.ConfigResources(image.ConfigBroker) {
+		concernsNode := node == "" || resource == "" || resource == node
+		value, isSet := v.Image.Config(image.ConfigBroker, resource, key)
+		if concernsNode && isSet {
 			values = append(values, value)
 		}
 	}
 	return values
 }
 
-// anyRunning reports whether a broker is unfenced, or any broker if the name is empty.
-func (v *View) anyRunning(name string) bool {
-	for b := range v.Image.Brokers() {
-		if !b.Fenced && (name == "" || name == strconv.Itoa(int(b.ID))) {
+// configsReachRunningBroker reports whether the broker is unfenced, or any broker if node is empty.
+func (v *View) configsReachRunningBroker(node string) bool {
+	for broker := range v.Image.Brokers() {
+		if broker.Fenced {
+			continue
+		}
+		if node == "" || node == strconv.Itoa(int(broker.ID)) {
 			return true
 		}
 	}
 	return false
 }
 
-func isZero(value string) bool {
+// isZeroConfigValue reports whether a value is the number 0, in any spelling.
+func isZeroConfigValue(value string) bool {
 	n, err := strconv.Atoi(strings.TrimSpace(value))
 	return err == nil && n == 0
 }
 
-// isSublist reports whether all elements of a list are in another one.
-func isSublist(list, of string) bool {
-	all := strings.Split(of, ",")
-	return strings.TrimSpace(list) == "" || !slices.ContainsFunc(strings.Split(list, ","), func(e string) bool {
-		e = strings.TrimSpace(e)
-		return e == "" || !slices.ContainsFunc(all, func(a string) bool { return strings.TrimSpace(a) == e })
-	})
+// isConfigSublist reports whether all elements of a list with commas are in another such list. That holds for a blank
+// list, but not for one with an empty element.
+func isConfigSublist(list, superset string) bool {
+	if strings.TrimSpace(list) == "" {
+		return true
+	}
+
+	allowed := strings.Split(superset, ",")
+	for i := range allowed {
+		allowed[i] = strings.TrimSpace(allowed[i])
+	}
+
+	for element := range strings.SplitSeq(list, ",") {
+		element = strings.TrimSpace(element)
+		if element == "" || !slices.Contains(allowed, element) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,10 +1,13 @@
 package plan
 
+// This file plans the two requests that change configs, as Kafka's ConfigurationControlManager does. Both are first
+// turned into a list of new values for each resource, and then take the same path: alterConfigs.
+//
+// The rules of each type of resource are in topicconfigs.go, brokerconfigs.go, groupconfigs.go and metricsconfigs.go.
+
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -19,7 +22,9 @@ import (
 
 // configResource identifies a resource with configs, such as a topic.
 type configResource struct {
+	// kind is the type of the resource, such as image.ConfigTopic.
 	kind int8
+	// name is the name of the resource. For a broker it is the id, or empty for the defaults of all brokers.
 	name string
 }
 
@@ -29,28 +34,38 @@ type configChange struct {
 	value *string
 }
 
+// configAnswer is the answer for one resource. refusal is nil if the request changes it.
+type configAnswer struct {
+	resource configResource
+	refusal  *Refusal
+}
+
 // IncrementalAlterConfigs (v0–1, KIP-339) sets and deletes configs, and changes elements of lists.
 //
 // The plan accepts or refuses each resource as a whole, independently of the others. If a key is
 // repeated, the last entry counts. A null value deletes the config. A null to append and an unknown
 // operation are refused. They end the active controller of Apache Kafka 4.3.0.
 func IncrementalAlterConfigs(v *View, req *kmsg.IncrementalAlterConfigsRequest) Result {
-	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	resources := make([]configResource, len(req.Resources))
 	for i, r := range req.Resources {
-		resources[i] = configResource{int8(r.ResourceType), r.ResourceName}
+		resources[i] = configResource{kind: int8(r.ResourceType), name: r.ResourceName}
 	}
-	answers, recs := v.alterConfigs(resources, func(i int) ([]configChange, *Refusal) {
+
+	changesOf := func(i int) ([]configChange, *Refusal) {
 		return v.incrementalChanges(resources[i], req.Resources[i].Configs)
-	})
-	for _, a := range answers {
-		out := kmsg.NewIncrementalAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.kind), a.name
-		out.ErrorCode, out.ErrorMessage = a.refusal.codeAndMessage()
-		resp.Resources = append(resp.Resources, out)
 	}
+	answers, recs := v.alterConfigs(resources, changesOf)
 	if req.ValidateOnly {
 		recs = nil
+	}
+
+	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
+	for _, answer := range answers {
+		out := kmsg.NewIncrementalAlterConfigsResponseResource()
+		out.ResourceType = kmsg.ConfigResourceType(answer.resource.kind)
+		out.ResourceName = answer.resource.name
+		out.ErrorCode, out.ErrorMessage = answer.refusal.codeAndMessage()
+		resp.Resources = append(resp.Resources, out)
 	}
 	return Result{Response: resp, Records: recs}
 }
@@ -60,68 +75,81 @@ func IncrementalAlterConfigs(v *View, req *kmsg.IncrementalAlterConfigsRequest) 
 // It loses concurrent changes of other clients. So clients since 2.3 prefer the incremental
 // request.
 func AlterConfigs(v *View, req *kmsg.AlterConfigsRequest) Result {
-	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	resources := make([]configResource, len(req.Resources))
 	for i, r := range req.Resources {
-		resources[i] = configResource{int8(r.ResourceType), r.ResourceName}
+		resources[i] = configResource{kind: int8(r.ResourceType), name: r.ResourceName}
 	}
-	answers, recs := v.alterConfigs(resources, func(i int) ([]configChange, *Refusal) {
+
+	changesOf := func(i int) ([]configChange, *Refusal) {
 		return v.replacingChanges(resources[i], req.Resources[i].Configs), nil
-	})
-	for _, a := range answers {
-		out := kmsg.NewAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.kind), a.name
-		out.ErrorCode, out.ErrorMessage = a.refusal.codeAndMessage()
-		resp.Resources = append(resp.Resources, out)
 	}
+	answers, recs := v.alterConfigs(resources, changesOf)
 	if req.ValidateOnly {
 		recs = nil
+	}
+
+	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
+	for _, answer := range answers {
+		out := kmsg.NewAlterConfigsResponseResource()
+		out.ResourceType = kmsg.ConfigResourceType(answer.resource.kind)
+		out.ResourceName = answer.resource.name
+		out.ErrorCode, out.ErrorMessage = answer.refusal.codeAndMessage()
+		resp.Resources = append(resp.Resources, out)
 	}
 	return Result{Response: resp, Records: recs}
 }
 
-// configAnswer is the answer for one resource. refusal is nil if the request changes it.
-type configAnswer struct {
-	configResource
-	refusal *Refusal
-}
-
-// alterConfigs returns one answer for each resource and the records of all changes. changes returns
-// the requested changes of the resource at an index.
+// alterConfigs returns one answer for each resource and the records of all changes.
+//
+// changesOf returns the requested changes of the resource at an index. It is a function because it can refuse, and
+// that refusal must come after those about the resource and the caller's permission.
 func (v *View) alterConfigs(
-	resources []configResource, changes func(int) ([]configChange, *Refusal),
+	resources []configResource, changesOf func(int) ([]configChange, *Refusal),
 ) ([]configAnswer, []records.Record) {
-	times := make(map[configResource]int, len(resources)) // 0: answered
-	for _, r := range resources {
-		times[r]++
+	// A repeated resource gets a single answer. Its count is then set to 0, so that its other entries are skipped.
+	occurrences := make(map[configResource]int, len(resources))
+	for _, resource := range resources {
+		occurrences[resource]++
 	}
+
 	var answers []configAnswer
 	var recs []records.Record
-	for i, r := range resources {
-		switch n := times[r]; {
-		case n == 0:
-		case n > 1 && knownConfigs(r.kind):
-			answers = append(answers, configAnswer{r, repeated("resource")})
-			times[r] = 0
-		default:
-			altered, refused := v.alterResource(r, func() ([]configChange, *Refusal) { return changes(i) })
-			answers = append(answers, configAnswer{r, refused})
-			recs = append(recs, altered...)
+	for i, resource := range resources {
+		count := occurrences[resource]
+		if count == 0 {
+			continue
 		}
+		// A type without stored configs is refused for that reason instead, in each of its entries.
+		if count > 1 && hasStoredConfigs(resource.kind) {
+			answers = append(answers, configAnswer{resource: resource, refusal: repeated("resource")})
+			occurrences[resource] = 0
+			continue
+		}
+
+		changes := func() ([]configChange, *Refusal) { return changesOf(i) }
+		resourceRecs, refused := v.alterResource(resource, changes)
+		answers = append(answers, configAnswer{resource: resource, refusal: refused})
+		recs = append(recs, resourceRecs...)
 	}
 	recs = append(recs, v.clearELR(recs)...)
-	if excess := checkRecordCount(recs); excess != nil {
-		answers = nil
-		for _, r := range slices.Compact(slices.Clone(resources)) {
-			answers = append(answers, configAnswer{r, excess})
-		}
-		return answers, nil
+
+	if tooLarge := checkRecordCount(recs); tooLarge != nil {
+		return refuseConfigResources(resources, tooLarge), nil
 	}
 	return answers, recs
 }
 
-// knownConfigs reports whether the metadata log stores configs of this resource type.
-func knownConfigs(kind int8) bool {
+// refuseConfigResources answers all resources with one refusal. Equal entries that follow each other share an answer.
+func refuseConfigResources(resources []configResource, refusal *Refusal) []configAnswer {
+	var answers []configAnswer
+	for _, resource := range slices.Compact(slices.Clone(resources)) {
+		answers = append(answers, configAnswer{resource: resource, refusal: refusal})
+	}
+	return answers
+}
+
+// hasStoredConfigs reports whether the metadata log stores configs of this resource type.
+func hasStoredConfigs(kind int8) bool {
 	switch kind {
 	case image.ConfigTopic, image.ConfigBroker, image.ConfigGroup, image.ConfigClientMetrics:
 		return true
@@ -132,119 +160,161 @@ func knownConfigs(kind int8) bool {
 // alterResource returns the records that change one resource. Like Apache Kafka, it checks the
 // requested changes before it looks for the resource.
 func (v *View) alterResource(
-	r configResource, changes func() ([]configChange, *Refusal),
+	resource configResource, requestedChanges func() ([]configChange, *Refusal),
 ) ([]records.Record, *Refusal) {
-	switch {
-	case r.kind == image.ConfigLogger:
-		return nil, refuse(kerr.InvalidRequest,
-			"Controllers cannot change log levels at run time; for the loggers of a broker, ask that broker.")
-	case !knownConfigs(r.kind):
-		return nil, refuse(kerr.UnsupportedVersion,
-			"Resource type %d is unknown; use topic (%d), broker (%d), client metrics (%d) or group (%d).",
-			r.kind, image.ConfigTopic, image.ConfigBroker, image.ConfigClientMetrics, image.ConfigGroup)
-	case len(r.name) > configs.MaxValue || !utf8.ValidString(r.name):
-		return nil, refuse(kerr.InvalidRequest,
-			"The resource name must be UTF-8 of at most %d bytes.", configs.MaxValue)
+	if refused := checkConfigResource(resource); refused != nil {
+		return nil, refused
 	}
-	if denied := v.needs(access.AlterConfigs, access.ConfigsOf(r.kind, r.name)); denied != nil {
+	if denied := v.needs(access.AlterConfigs, access.ConfigsOf(resource.kind, resource.name)); denied != nil {
 		return nil, denied
 	}
-	asked, refused := changes()
+
+	changes, refused := requestedChanges()
 	if refused != nil {
 		return nil, refused
 	}
-	for i, c := range asked {
-		if c.value != nil {
-			asked[i].value = new(storedValue(r.kind, c.key, *c.value))
+
+	// The checks and the records get each value as it will be stored, in a spelling that brokers can read.
+	for i, change := range changes {
+		if change.value != nil {
+			changes[i].value = new(storedValue(resource.kind, change.key, *change.value))
+		}
+	}
+	for _, change := range changes {
+		if refused := v.checkConfigChange(resource, change); refused != nil {
+			return nil, refused
 		}
 	}
 
-	was := maps.Collect(v.Image.Configs(r.kind, r.name))
-	set := maps.Clone(was)
-	var recs []records.Record
-	for _, c := range asked {
-		if refused := v.checkChange(r, c); refused != nil {
-			return nil, refused
-		}
-		old, found := was[c.key]
-		same := found && c.value != nil && *c.value == old || !found && c.value == nil
-		if c.value == nil {
-			delete(set, c.key)
+	before := maps.Collect(v.Image.Configs(resource.kind, resource.name))
+	after := configsAfter(before, changes)
+	dropInvalidUnchangedConfigs(resource.kind, after, before)
+	if refused := v.checkResourceConfigs(resource, changes, after, before); refused != nil {
+		return nil, refused
+	}
+	return configChangeRecords(resource, changes, before), nil
+}
+
+// checkConfigResource refuses a resource whose configs the metadata log cannot store.
+func checkConfigResource(resource configResource) *Refusal {
+	switch {
+	case resource.kind == image.ConfigLogger:
+		return refuse(kerr.InvalidRequest,
+			"Controllers cannot change log levels at run time; for the loggers of a broker, ask that broker.")
+	case !hasStoredConfigs(resource.kind):
+		return refuse(kerr.UnsupportedVersion,
+			"Resource type %d is unknown; use topic (%d), broker (%d), client metrics (%d) or group (%d).",
+			resource.kind, image.ConfigTopic, image.ConfigBroker, image.ConfigClientMetrics, image.ConfigGroup)
+	case len(resource.name) > configs.MaxValue || !utf8.ValidString(resource.name):
+		return refuse(kerr.InvalidRequest,
+			"The resource name must be UTF-8 of at most %d bytes.", configs.MaxValue)
+	}
+	return nil
+}
+
+// configsAfter returns a copy of a resource's configs with the changes applied.
+func configsAfter(before map[string]string, changes []configChange) map[string]string {
+	after := maps.Clone(before)
+	for _, change := range changes {
+		if change.value == nil {
+			delete(after, change.key)
 		} else {
-			set[c.key] = *c.value
+			after[change.key] = *change.value
 		}
-		// Brokers reload a keystore when its config is written, even with the same value
-		// (KAFKA-14136).
-		if !same || r.kind == image.ConfigBroker {
+	}
+	return after
+}
+
+// configChangeRecords returns a record for each change that has an effect.
+func configChangeRecords(resource configResource, changes []configChange, before map[string]string) []records.Record {
+	// Brokers reload a keystore when its config is written, even with the same value (KAFKA-14136).
+	writeUnchanged := resource.kind == image.ConfigBroker
+
+	var recs []records.Record
+	for _, change := range changes {
+		if writeUnchanged || change.differsFrom(before) {
 			recs = append(recs, &records.Config{
-				ResourceType: r.kind, ResourceName: r.name, Name: c.key, Value: c.value,
+				ResourceType: resource.kind, ResourceName: resource.name, Name: change.key, Value: change.value,
 			})
 		}
 	}
-	if refused := v.checkResourceConfigs(r, asked, set, was); refused != nil {
-		return nil, refused
-	}
-	return recs, nil
+	return recs
 }
 
-// incrementalChanges converts a resource's operations into new values, by key.
-func (v *View) incrementalChanges(
-	r configResource, asked []kmsg.IncrementalAlterConfigsRequestResourceConfig,
-) ([]configChange, *Refusal) {
-	last := make(map[string]kmsg.IncrementalAlterConfigsRequestResourceConfig, len(asked))
-	for _, c := range asked {
-		last[c.Name] = c
+// differsFrom reports whether the change would alter these configs.
+func (c configChange) differsFrom(before map[string]string) bool {
+	old, isSet := before[c.key]
+	if c.value == nil {
+		return isSet
 	}
-	out := make([]configChange, 0, len(last))
-	for _, key := range slices.Sorted(maps.Keys(last)) {
-		c := last[key]
-		switch c.Op {
+	return !isSet || *c.value != old
+}
+
+// incrementalChanges converts a resource's operations into new values, sorted by key. Of several operations on one
+// key, only the last counts.
+func (v *View) incrementalChanges(
+	resource configResource, operations []kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) ([]configChange, *Refusal) {
+	lastByKey := make(map[string]kmsg.IncrementalAlterConfigsRequestResourceConfig, len(operations))
+	for _, operation := range operations {
+		lastByKey[operation.Name] = operation
+	}
+
+	changes := make([]configChange, 0, len(lastByKey))
+	for _, key := range slices.Sorted(maps.Keys(lastByKey)) {
+		operation := lastByKey[key]
+		switch operation.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			out = append(out, configChange{key, c.Value})
+			changes = append(changes, configChange{key: key, value: operation.Value})
 		case kmsg.IncrementalAlterConfigOpDelete:
-			out = append(out, configChange{key, nil})
+			changes = append(changes, configChange{key: key, value: nil})
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-			value, refused := v.changedList(r, c)
+			list, refused := v.listConfigAfter(resource, operation)
 			if refused != nil {
 				return nil, refused
 			}
-			out = append(out, configChange{key, &value})
+			changes = append(changes, configChange{key: key, value: &list})
 		default:
 			return nil, refuse(kerr.InvalidRequest,
 				"Operation %d on %s is unknown; use 0 (set), 1 (delete), 2 (append) or 3 (subtract).",
-				c.Op, configs.Quote(key))
+				operation.Op, configs.Quote(key))
 		}
 	}
-	return out, nil
+	return changes, nil
 }
 
-// changedList returns the new value of a list after one append or subtract operation.
-func (v *View) changedList(
-	r configResource, c kmsg.IncrementalAlterConfigsRequestResourceConfig,
+// listConfigAfter returns the new value of a list after one append or subtract operation. If the resource does not
+// set the config, the operation starts from its default.
+func (v *View) listConfigAfter(
+	resource configResource, operation kmsg.IncrementalAlterConfigsRequestResourceConfig,
 ) (string, *Refusal) {
-	defaultValue, isList := v.listConfig(r.kind, c.Name)
-	switch {
-	case !isList:
+	key := operation.Name
+	defaultValue, isList := v.listConfigDefault(resource.kind, key)
+	if !isList {
 		return "", refuse(kerr.InvalidConfig, "%s is not a list; set it instead of appending or subtracting.",
-			configs.Quote(c.Name))
-	case c.Value == nil:
-		return "", refuse(kerr.InvalidRequest,
-			"The request has no elements to append to %[1]s or subtract from it; to clear %[1]s, delete it.", c.Name)
+			configs.Quote(key))
 	}
-	current, ok := v.Image.Config(r.kind, r.name, c.Name)
-	if !ok {
+	if operation.Value == nil {
+		return "", refuse(kerr.InvalidRequest,
+			"The request has no elements to append to %[1]s or subtract from it; to clear %[1]s, delete it.", key)
+	}
+
+	current, isSet := v.Image.Config(resource.kind, resource.name, key)
+	if !isSet {
 		current = defaultValue
 	}
-	return alteredList(current, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpAppend), nil
+	add := operation.Op == kmsg.IncrementalAlterConfigOpAppend
+	return alteredList(current, *operation.Value, add), nil
 }
 
-// listConfig returns the default of a list config, or false if the config is not a list. As in
+// listConfigDefault returns the default of a list config, or false if the config is not a list. As in
 // Apache Kafka, only topics and brokers have lists that can be appended to.
-func (v *View) listConfig(kind int8, key string) (string, bool) {
+func (v *View) listConfigDefault(kind int8, key string) (string, bool) {
 	switch kind {
 	case image.ConfigTopic:
-		if d, ok := configs.TopicWith(v.Settings.Properties, key); ok && d.Type == kmsg.ConfigTypeList {
-			return d.Default, true
+		def, known := configs.TopicWith(v.Settings.Properties, key)
+		if known && def.Type == kmsg.ConfigTypeList {
+			return def.Default, true
 		}
 	case image.ConfigBroker:
 		return configs.BrokerList(key)
@@ -252,13 +322,15 @@ func (v *View) listConfig(kind int8, key string) (string, bool) {
 	return "", false
 }
 
-// alteredList adds the missing elements to a list, or removes the first occurrence of each element.
+// alteredList adds the missing elements to a list, or removes the first occurrence of each element. All three lists
+// have commas between their elements. Empty elements of the current list are dropped.
 func alteredList(current, elements string, add bool) string {
 	list := strings.FieldsFunc(current, func(r rune) bool { return r == ',' })
-	for _, e := range strings.Split(elements, ",") {
-		switch i := slices.Index(list, e); {
+	for _, element := range strings.Split(elements, ",") {
+		i := slices.Index(list, element)
+		switch {
 		case add && i < 0:
-			list = append(list, e)
+			list = append(list, element)
 		case !add && i >= 0:
 			list = slices.Delete(list, i, i+1)
 		}
@@ -267,235 +339,133 @@ func alteredList(current, elements string, add bool) string {
 }
 
 // replacingChanges returns the changes that replace all configs of a resource. The new values come
-// first, by key, then the deletions.
-func (v *View) replacingChanges(r configResource, asked []kmsg.AlterConfigsRequestResourceConfig) []configChange {
-	last := make(map[string]*string, len(asked))
-	for _, c := range asked {
-		last[c.Name] = c.Value
+// first, by key, then the deletions. Of several entries for one key, only the last counts.
+func (v *View) replacingChanges(
+	resource configResource, entries []kmsg.AlterConfigsRequestResourceConfig,
+) []configChange {
+	lastByKey := make(map[string]*string, len(entries))
+	for _, entry := range entries {
+		lastByKey[entry.Name] = entry.Value
 	}
-	out := make([]configChange, 0, len(last))
-	for _, key := range slices.Sorted(maps.Keys(last)) {
-		out = append(out, configChange{key, last[key]})
+
+	changes := make([]configChange, 0, len(lastByKey))
+	for _, key := range slices.Sorted(maps.Keys(lastByKey)) {
+		changes = append(changes, configChange{key: key, value: lastByKey[key]})
 	}
-	for key := range v.Image.Configs(r.kind, r.name) {
-		if _, ok := last[key]; !ok {
-			out = append(out, configChange{key, nil})
+
+	for key := range v.Image.Configs(resource.kind, resource.name) {
+		if _, requested := lastByKey[key]; !requested {
+			changes = append(changes, configChange{key: key, value: nil})
 		}
 	}
-	return out
+	return changes
 }
 
-// checkChange refuses a change of one config that is invalid on its own.
-func (v *View) checkChange(r configResource, c configChange) *Refusal {
-	if r.kind == image.ConfigBroker && c.key == configs.MinISR && v.Image.ELREnabled() {
-		// ELR needs one value of min.insync.replicas for all brokers (KIP-966).
-		switch {
-		case r.name != "":
+// checkConfigChange refuses a change of one config that is invalid on its own.
+func (v *View) checkConfigChange(resource configResource, change configChange) *Refusal {
+	// Eligible leader replicas need one value of min.insync.replicas for all brokers (KIP-966).
+	isBrokerMinISR := resource.kind == image.ConfigBroker && change.key == configs.MinISR
+	if isBrokerMinISR && v.Image.ELREnabled() {
+		if resource.name != "" {
 			return refuse(kerr.InvalidConfig,
 				"%s cannot differ between brokers while eligible leader replicas are on; set it for all brokers.",
-				c.key)
-		case c.value == nil:
+				change.key)
+		}
+		if change.value == nil {
 			return refuse(kerr.InvalidConfig,
-				"%s cannot be removed while eligible leader replicas are on; set it to another value.", c.key)
+				"%s cannot be removed while eligible leader replicas are on; set it to another value.", change.key)
 		}
 	}
-	switch {
-	case len(c.key) > configs.MaxValue || c.value != nil && len(*c.value) > configs.MaxValue:
+
+	// Brokers read the name and the value as UTF-8 strings with a 16-bit length.
+	var value string
+	if change.value != nil {
+		value = *change.value
+	}
+	if len(change.key) > configs.MaxValue || len(value) > configs.MaxValue {
 		return refuse(kerr.InvalidConfig, "A config name or value is too long; use at most %d bytes.", configs.MaxValue)
-	case !utf8.ValidString(c.key) || c.value != nil && !utf8.ValidString(*c.value):
+	}
+	if !utf8.ValidString(change.key) || !utf8.ValidString(value) {
 		return refuse(kerr.InvalidConfig, "A config name or value is not valid text; use UTF-8.")
 	}
 	return nil
 }
 
-// clearELR returns the records that clear eligible leader replicas after a change of
-// min.insync.replicas (KIP-966).
-func (v *View) clearELR(altered []records.Record) []records.Record {
+// clearELR returns the records that must follow some config records if those change min.insync.replicas. They clear
+// the eligible leader replicas (KIP-966), whose claim to have all acknowledged records rests on the old value.
+func (v *View) clearELR(configRecs []records.Record) []records.Record {
 	if !v.Image.ELREnabled() {
 		return nil
 	}
-	var out []records.Record
-	for _, r := range altered {
-		c, ok := r.(*records.Config)
-		switch {
-		case !ok || c.Name != configs.MinISR:
-		case c.ResourceType == image.ConfigTopic, c.ResourceType == image.ConfigBroker && c.ResourceName == "":
-			out = append(out, &records.ClearELR{TopicName: c.ResourceName}) // no name: all topics
+
+	var recs []records.Record
+	for _, rec := range configRecs {
+		config, ok := rec.(*records.Config)
+		if !ok || config.Name != configs.MinISR {
+			continue
+		}
+
+		ofTopic := config.ResourceType == image.ConfigTopic
+		ofAllBrokers := config.ResourceType == image.ConfigBroker && config.ResourceName == ""
+		if ofTopic || ofAllBrokers {
+			// The default of all brokers has an empty name, which in this record means all topics.
+			recs = append(recs, &records.ClearELR{TopicName: config.ResourceName})
 		}
 	}
-	return out
+	return recs
 }
 
-// checkResourceConfigs refuses an invalid set of configs for a resource. was is the previous set.
-func (v *View) checkResourceConfigs(r configResource, asked []configChange, set, was map[string]string) *Refusal {
-	// The log can hold configs that Kafka has removed, or values that an older release allowed. They
-	// must not block other changes, so they count only if the request changes them.
-	maps.DeleteFunc(set, func(key, value string) bool {
-		old, found := was[key]
-		return found && old == value && !validAlone(r.kind, key, value)
+// dropInvalidUnchangedConfigs hides some configs from the checks of a resource, by deleting them from after.
+//
+// The log can hold configs that Kafka has removed, or values that an older release allowed. They
+// must not block other changes, so they count only if the request changes them.
+func dropInvalidUnchangedConfigs(kind int8, after, before map[string]string) {
+	maps.DeleteFunc(after, func(key, value string) bool {
+		old, wasSet := before[key]
+		unchanged := wasSet && old == value
+		return unchanged && !isConfigValidAlone(kind, key, value)
 	})
-	switch r.kind {
-	case image.ConfigTopic:
-		return v.checkTopic(r.name, set, was)
-	case image.ConfigBroker:
-		return v.checkNodeConfigs(r.name, asked, was)
-	case image.ConfigGroup:
-		return v.checkGroup(r.name, set, was)
-	}
-	return checkClientMetrics(r.name, set, was)
 }
 
-// validAlone reports whether a config of a topic or group is known, and has a value in its range.
-// Rules between configs need such values. Other resources have no such rules.
-func validAlone(kind int8, key, value string) bool {
-	find := configs.Topic
+// isConfigValidAlone reports whether a config of a topic or group is known, and has a value in its range.
+// Rules between configs need such values. Other resources have no such rules, so any config of theirs passes.
+func isConfigValidAlone(kind int8, key, value string) bool {
+	var def *configs.Def
+	var known bool
 	switch kind {
 	case image.ConfigTopic:
+		def, known = configs.Topic(key)
 	case image.ConfigGroup:
-		find = configs.Group
+		def, known = configs.Group(key)
 	default:
 		return true
 	}
-	d, ok := find(key)
-	return ok && d.Check(value) == ""
+	return known && def.Check(value) == ""
 }
 
-// changedKeys returns the keys of a set that are new or have another value, in order.
-func changedKeys(set, was map[string]string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(key string) bool {
-		old, found := was[key]
-		return found && old == set[key]
-	})
+// checkResourceConfigs applies the rules of the resource's type. after has the resource's configs with the changes,
+// and before has them without.
+func (v *View) checkResourceConfigs(
+	resource configResource, changes []configChange, after, before map[string]string,
+) *Refusal {
+	switch resource.kind {
+	case image.ConfigTopic:
+		return v.checkExistingTopicConfigs(resource.name, after, before)
+	case image.ConfigBroker:
+		return v.checkNodeConfigs(resource.name, changes, before)
+	case image.ConfigGroup:
+		return v.checkGroupConfigs(resource.name, after, before)
+	default: // checkConfigResource has refused all other types.
+		return checkClientMetrics(resource.name, after, before)
+	}
 }
 
-func (v *View) checkTopic(name string, set, was map[string]string) *Refusal {
-	if name == "" {
-		return refuse(kerr.InvalidRequest,
-			"The request names no topic; for all topics, set the default of all brokers.")
+// changedConfigKeys returns the keys of the configs that are new or have another value, in order.
+func changedConfigKeys(after, before map[string]string) []string {
+	unchanged := func(key string) bool {
+		old, wasSet := before[key]
+		return wasSet && old == after[key]
 	}
-	if err := image.CheckTopicName(name); err != nil {
-		return invalidTopicName(err)
-	}
-	if r := v.checkTopicConfigs(set, was); r != nil {
-		return r
-	}
-	if _, ok := v.Image.TopicByName(name); !ok {
-		return unknownTopic(name)
-	}
-	return nil
-}
-
-// checkGroup refuses invalid configs of a group. Their limits are properties of this controller.
-func (v *View) checkGroup(name string, set, was map[string]string) *Refusal {
-	if name == "" {
-		return refuse(kerr.InvalidRequest,
-			"The request names no group; for all groups, set a group.* config of all brokers.")
-	}
-	for _, key := range changedKeys(set, was) {
-		d, ok := configs.GroupWith(v.Settings.Properties, key)
-		if !ok {
-			return refuse(kerr.InvalidConfig, unknownConfig, "group", configs.Quote(key), configs.PropertyExtraGroupConfigs)
-		}
-		if wrong := d.Check(set[key]); wrong != "" {
-			return refuse(kerr.InvalidConfig, "%s", wrong)
-		}
-		if key == configs.StreamsAssignor {
-			if r := v.checkStreamsAssignor(set[key]); r != nil {
-				return r
-			}
-		}
-		for _, bound := range configs.GroupBounds(key) {
-			parsed, _ := d.Parse(set[key])
-			limit := v.propertyNumber(bound.Property, bound.Default)
-			value := parsed.(int64)
-			switch {
-			case bound.Above && value > limit:
-				return refuse(kerr.InvalidConfig, aboveLimit, key, value, bound.Property, limit)
-			case !bound.Above && value < limit:
-				return refuse(kerr.InvalidConfig, belowLimit, key, value, bound.Property, limit)
-			}
-		}
-	}
-	for _, kind := range configs.GroupSessions {
-		session := kind + ".session.timeout.ms"
-		heartbeat := kind + ".heartbeat.interval.ms"
-		timeout := v.groupNumber(set, session)
-		interval := v.groupNumber(set, heartbeat)
-		if timeout <= interval {
-			return refuse(kerr.InvalidConfig, "%s (%d) must be above %s (%d); raise the first or lower the second.",
-				session, timeout, heartbeat, interval)
-		}
-	}
-	return nil
-}
-
-// checkStreamsAssignor refuses an assignor for streams groups (KIP-1071) that this controller's
-// properties do not list. They can also list classes. Only brokers know the short names of those, so
-// any name is valid then, except that of a class itself.
-func (v *View) checkStreamsAssignor(name string) *Refusal {
-	known := false
-	for listed := range strings.SplitSeq(cmp.Or(v.Settings.Properties[configs.PropertyStreamsAssignors], "sticky"), ",") {
-		isClass, same := strings.Contains(listed, "."), strings.TrimSpace(listed) == strings.TrimSpace(name)
-		if isClass && same {
-			return refuse(kerr.InvalidConfig, "%s cannot be %s: that is a class; use the short name of its assignor.",
-				configs.StreamsAssignor, configs.Quote(name))
-		}
-		known = known || isClass || same
-	}
-	if !known {
-		return refuse(kerr.InvalidConfig, "%s cannot be %s: add that name to %s first, or use one from there.",
-			configs.StreamsAssignor, configs.Quote(name), configs.PropertyStreamsAssignors)
-	}
-	return nil
-}
-
-// groupNumber returns the effective value of a group's config. The set must be valid.
-func (v *View) groupNumber(set map[string]string, key string) int64 {
-	d, _ := configs.Group(key)
-	if value, ok := set[key]; ok {
-		parsed, _ := d.Parse(value)
-		return parsed.(int64)
-	}
-	defaultValue, _ := strconv.ParseInt(d.Default, 10, 64)
-	return v.propertyNumber(d.Synonyms[0].Name, defaultValue)
-}
-
-// propertyNumber returns a property of this controller, or the default if it is missing or invalid.
-func (v *View) propertyNumber(name string, defaultValue int64) int64 {
-	n, err := strconv.ParseInt(strings.TrimSpace(v.Settings.Properties[name]), 10, 64)
-	if err != nil {
-		return defaultValue
-	}
-	return n
-}
-
-// checkClientMetrics refuses an invalid subscription to client metrics (KIP-714).
-func checkClientMetrics(name string, set, was map[string]string) *Refusal {
-	if name == "" {
-		return refuse(kerr.InvalidRequest, "The client metrics subscription has no name; add one.")
-	}
-	for _, key := range changedKeys(set, was) {
-		d, ok := configs.ClientMetrics(key)
-		if !ok {
-			return refuse(kerr.InvalidRequest,
-				"There is no client metrics config %s; use interval.ms, match or metrics.", configs.Quote(key))
-		}
-		if wrong := d.Check(set[key]); wrong != "" {
-			return refuse(kerr.InvalidConfig, "%s", wrong)
-		}
-		switch value, _ := d.Parse(set[key]); key {
-		case configs.MetricsInterval:
-			if n := value.(int64); n < configs.MinMetricsInterval || n > configs.MaxMetricsInterval {
-				return refuse(kerr.InvalidRequest, "%s cannot be %d; use %d to %d (one hour).",
-					key, n, configs.MinMetricsInterval, configs.MaxMetricsInterval)
-			}
-		case configs.MetricsMatch:
-			for _, selector := range value.([]string) {
-				if wrong := configs.CheckMatch(selector); wrong != "" {
-					return refuse(kerr.InvalidConfig, "%s", wrong)
-				}
-			}
-		}
-	}
-	return nil
+	keys := slices.Sorted(maps.Keys(after))
+	return slices.DeleteFunc(keys, unchanged)
 }

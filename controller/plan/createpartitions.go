@@ -1,5 +1,8 @@
 package plan
 
+// This file plans CreatePartitions (KIP-195), which adds partitions to topics that exist. Like new topics, they count
+// against the sender's quota (mutations.go) and against the operator's policies (partitionlimits.go).
+
 import (
 	"slices"
 
@@ -12,6 +15,9 @@ import (
 	"yakt/records"
 )
 
+// createPartitionsQuotaVersion is the first version of CreatePartitions that a quota can refuse (KIP-599).
+const createPartitionsQuotaVersion = 3
+
 // CreatePartitions (v0–3) adds partitions to existing topics.
 //
 // Count is the number of partitions afterwards. So a client may safely repeat a request after a
@@ -22,50 +28,57 @@ import (
 // 4.3.0 answers such a request with UNKNOWN_SERVER_ERROR and still creates the first 10,000
 // partitions.
 func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
-	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
-	times := make(map[string]int, len(req.Topics)) // how often the request names a topic; 0: answered
+	// pending counts the entries for each topic. A topic gets one answer, with which it leaves this map.
+	pending := make(map[string]int, len(req.Topics))
 	for i := range req.Topics {
-		times[req.Topics[i].Topic]++
+		pending[req.Topics[i].Topic]++
 	}
-	answer := func(name string, r *Refusal) {
+
+	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	answer := func(name string, refused *Refusal) {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = name
-		out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
+		out.ErrorCode, out.ErrorMessage = refused.codeAndMessage()
 		resp.Topics = append(resp.Topics, out)
+		delete(pending, name)
 	}
+
+	// Permissions come first, so that a denied topic does not count towards the size of the request.
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
-		if times[name] != 1 {
-			continue
+		if pending[name] != 1 {
+			continue // A repeated topic is refused below in any case.
 		}
 		if denied := v.needs(access.Alter, access.Topic(name)); denied != nil {
 			answer(name, denied)
-			times[name] = 0
 		}
 	}
+	tooLarge := checkNewPartitions(v.countAdditionalPartitions(req.Topics, pending))
+
 	var quota *mutationQuota
 	if !req.ValidateOnly {
-		quota = v.newMutationQuota(req.Version >= 3)
+		quota = v.newMutationQuota(req.Version >= createPartitionsQuotaVersion)
 	}
-	excess := v.checkGrowth(req.Topics, times)
 	limits := v.newPartitionLimits()
+
 	var recs []records.Record
 	for i := range req.Topics {
-		t := &req.Topics[i]
+		requested := &req.Topics[i]
+		entries := pending[requested.Topic]
 		switch {
-		case times[t.Topic] == 0:
-		case excess != nil:
-			answer(t.Topic, excess)
-			times[t.Topic] = 0
-		case times[t.Topic] > 1:
-			answer(t.Topic, repeated("topic"))
-			times[t.Topic] = 0
+		case entries == 0:
+			// The topic has its answer already.
+		case tooLarge != nil:
+			answer(requested.Topic, tooLarge)
+		case entries > 1:
+			answer(requested.Topic, repeated("topic"))
 		default:
-			created, refused := v.growTopic(t, quota, limits)
-			answer(t.Topic, refused)
-			recs = append(recs, created...)
+			topicRecs, refused := v.growTopic(requested, quota, limits)
+			answer(requested.Topic, refused)
+			recs = append(recs, topicRecs...)
 		}
 	}
+
 	if req.ValidateOnly {
 		recs = nil
 	}
@@ -73,98 +86,119 @@ func CreatePartitions(v *View, req *kmsg.CreatePartitionsRequest) Result {
 	return Result{Response: resp, Records: recs, Bucket: quota.finishBucket()}
 }
 
-// checkGrowth refuses a request for too many partitions before the plan builds their records.
-func (v *View) checkGrowth(topics []kmsg.CreatePartitionsRequestTopic, times map[string]int) *Refusal {
+// countAdditionalPartitions returns the number of partitions that a request would add. With it the plan can refuse a
+// request for too many before it builds their records. Only topics that exist and have one pending entry count.
+func (v *View) countAdditionalPartitions(topics []kmsg.CreatePartitionsRequestTopic, pending map[string]int) int64 {
 	var total int64
 	for i := range topics {
-		if t, ok := v.Image.TopicByName(topics[i].Topic); ok && times[t.Name] == 1 {
-			total += max(0, int64(topics[i].Count)-int64(t.NumPartitions()))
+		requested := &topics[i]
+		topic, exists := v.Image.TopicByName(requested.Topic)
+		if !exists || pending[topic.Name] != 1 {
+			continue
+		}
+
+		additional := int64(requested.Count) - int64(topic.NumPartitions())
+		if additional > 0 {
+			total += additional
 		}
 	}
-	return checkNewPartitions(total)
+	return total
 }
 
-// checkNewPartitions refuses a request that creates more partitions than one operation may write.
-func checkNewPartitions(total int64) *Refusal {
-	if total <= maxRecords {
-		return nil
+// growTopic returns the records that add partitions to one topic. It counts them against the quota and the limits,
+// either of which may be nil. The quota is charged first, and stays charged if a later check refuses the topic.
+func (v *View) growTopic(
+	requested *kmsg.CreatePartitionsRequestTopic, quota *mutationQuota, limits *partitionLimits,
+) ([]records.Record, *Refusal) {
+	topic, exists := v.Image.TopicByName(requested.Topic)
+	if !exists {
+		return nil, unknownTopic(requested.Topic)
 	}
-	return refuse(kerr.PolicyViolation,
-		"The request creates %d partitions, but at most %d are allowed; split it into several requests.",
-		total, maxRecords)
-}
+	if refused := checkTopicGrowth(topic, requested); refused != nil {
+		return nil, refused
+	}
 
-// growTopic returns the records that add partitions to one topic.
-func (v *View) growTopic(t *kmsg.CreatePartitionsRequestTopic, quota *mutationQuota, limits *partitionLimits) ([]records.Record, *Refusal) {
-	topic, ok := v.Image.TopicByName(t.Topic)
-	if !ok {
-		return nil, unknownTopic(t.Topic)
+	existing := topic.NumPartitions()
+	additional := int(requested.Count) - existing
+	if refused := quota.take(additional); refused != nil {
+		return nil, refused
 	}
-	have := topic.NumPartitions()
-	additional := int(t.Count) - have
-	switch {
-	case additional == 0:
-		return nil, refuse(kerr.InvalidPartitions, "Topic already has %s; ask for more.", amount(have, "partition"))
-	case additional < 0:
-		return nil, refuse(kerr.InvalidPartitions,
-			"Topic %q has %s and cannot shrink to %d; ask for more.", topic.Name, amount(have, "partition"), t.Count)
-	case t.Count > image.MaxPartitions:
-		return nil, refuse(kerr.InvalidPartitions, "Topic %q cannot have %d partitions; ask for at most %d.",
-			topic.Name, t.Count, image.MaxPartitions)
-	case t.Assignment != nil && len(t.Assignment) != additional:
-		return nil, refuse(kerr.InvalidReplicaAssignment,
-			"The request adds %s but assigns replicas to %d; assign replicas to each new partition or to none.",
-			amount(additional, "partition"), len(t.Assignment))
+
+	limits = limits.forTopic(topic.Name)
+	replicas, refused := v.additionalReplicas(topic, additional, requested.Assignment, limits)
+	if refused != nil {
+		return nil, refused
 	}
-	if r := quota.take(additional); r != nil {
-		return nil, r
-	}
-	replicas, r := v.newReplicas(topic, additional, t.Assignment)
-	if r != nil {
-		return nil, r
-	}
-	if limits = limits.forTopic(topic.Name); t.Assignment == nil {
-		v.avoidFullBrokers(replicas, limits)
-	}
-	recs, partitions := make([]records.Record, additional), make([]*records.Partition, additional)
-	for i := range recs {
-		partitions[i] = v.newPartition(topic.ID, int32(have+i), replicas[i])
+
+	partitions := make([]*records.Partition, additional)
+	recs := make([]records.Record, additional)
+	for i := range partitions {
+		partitions[i] = v.newPartition(topic.ID, int32(existing+i), replicas[i])
 		recs[i] = partitions[i]
 	}
-	if r := limits.check(topic.Name, have, partitions); r != nil {
-		return nil, r
+
+	if refused := limits.check(topic.Name, existing, partitions); refused != nil {
+		return nil, refused
 	}
 	limits.count(partitions)
 	return recs, nil
 }
 
-// newReplicas returns the replicas of additional partitions: the assigned ones, or else placed
-// ones.
-func (v *View) newReplicas(
-	topic *image.Topic, additional int, assigned []kmsg.CreatePartitionsRequestTopicAssignment,
-) ([][]int32, *Refusal) {
-	first, _ := topic.Partition(0)
-	move, _ := goals.MoveOf(v.Image, goals.Partition{Topic: topic.ID})
-	factor := len(move.Target(&first)) // Apache Kafka also counts the replicas that are leaving
-	if assigned == nil {
-		return v.place(topic, additional, factor)
+// checkTopicGrowth refuses a number of partitions that the topic cannot grow to, or that the assignment does not fit.
+func checkTopicGrowth(topic *image.Topic, requested *kmsg.CreatePartitionsRequestTopic) *Refusal {
+	existing := topic.NumPartitions()
+	additional := int(requested.Count) - existing
+	switch {
+	case additional == 0:
+		// Some tools tell this case from the next one by the first words of the message.
+		return refuse(kerr.InvalidPartitions, "Topic already has %s; ask for more.", amount(existing, "partition"))
+	case additional < 0:
+		return refuse(kerr.InvalidPartitions, "Topic %q has %s and cannot shrink to %d; ask for more.",
+			topic.Name, amount(existing, "partition"), requested.Count)
+	case requested.Count > image.MaxPartitions:
+		return refuse(kerr.InvalidPartitions, "Topic %q cannot have %d partitions; ask for at most %d.",
+			topic.Name, requested.Count, image.MaxPartitions)
+	case requested.Assignment != nil && len(requested.Assignment) != additional:
+		return refuse(kerr.InvalidReplicaAssignment,
+			"The request adds %s but assigns replicas to %d; assign replicas to each new partition or to none.",
+			amount(additional, "partition"), len(requested.Assignment))
 	}
-	out := make([][]int32, additional)
-	for i, a := range assigned {
-		id := int32(topic.NumPartitions() + i)
-		if r := v.checkAssignment(id, a.Replicas, factor); r != nil {
-			return nil, r
-		}
-		if !slices.ContainsFunc(a.Replicas, v.isActiveBroker) {
-			return nil, noActiveReplica(id, a.Replicas)
-		}
-		out[i] = slices.Clone(a.Replicas)
-	}
-	return out, nil
+	return nil
 }
 
-// isActiveBroker reports whether the broker exists and may lead partitions.
-func (v *View) isActiveBroker(broker int32) bool {
-	b, ok := v.Image.Broker(broker)
-	return ok && b.Active()
+// additionalReplicas returns the replicas of each additional partition of a topic. They are those of the request's
+// assignments. If that is nil, the controller places them.
+func (v *View) additionalReplicas(
+	topic *image.Topic, additional int, assignments []kmsg.CreatePartitionsRequestTopicAssignment, limits *partitionLimits,
+) ([][]int32, *Refusal) {
+	factor := v.factorOfAdditionalPartitions(topic)
+	if assignments == nil {
+		placed, refused := v.place(topic, additional, factor)
+		if refused != nil {
+			return nil, refused
+		}
+		v.avoidFullBrokers(placed, limits)
+		return placed, nil
+	}
+
+	assigned := make([][]int32, additional)
+	for i, assignment := range assignments {
+		partition := int32(topic.NumPartitions() + i)
+		if refused := v.checkAssignment(partition, assignment.Replicas, factor); refused != nil {
+			return nil, refused
+		}
+		if !slices.ContainsFunc(assignment.Replicas, v.isActiveBroker) {
+			return nil, noActiveReplica(partition, assignment.Replicas)
+		}
+		assigned[i] = slices.Clone(assignment.Replicas)
+	}
+	return assigned, nil
+}
+
+// factorOfAdditionalPartitions returns the number of replicas that partition 0 will have once its reassignment or the
+// balancer's move has ended. Apache Kafka also counts the replicas that are leaving.
+func (v *View) factorOfAdditionalPartitions(topic *image.Topic) int {
+	first, _ := topic.Partition(0)
+	move, _ := goals.MoveOf(v.Image, goals.Partition{Topic: topic.ID}) // Without a move, the zero value works too.
+	return len(move.Target(&first))
 }

@@ -1,5 +1,8 @@
 package plan
 
+// This file plans DeleteTopics. A deletion cannot be undone, so a topic must pass several checks: deletion is enabled,
+// the request names it in one way only, the caller has the permission, no policy protects it, and the quota allows it.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,42 +14,71 @@ import (
 	"yakt/records"
 )
 
+const (
+	// deleteTopicsDisabledVersion is the first version of DeleteTopics whose clients know TOPIC_DELETION_DISABLED.
+	deleteTopicsDisabledVersion = 3
+	// deleteTopicsQuotaVersion is the first version of DeleteTopics that a quota can refuse (KIP-599).
+	deleteTopicsQuotaVersion = 5
+	// deleteTopicsIDVersion is the first version of DeleteTopics that can name a topic by its id (KIP-516).
+	deleteTopicsIDVersion = 6
+)
+
 // DeleteTopics (v1–6) deletes topics by name or, from version 6 (KIP-516), by id.
 //
 // A repeated entry deletes nothing. Neither does a name together with the id of the same topic. The
 // answers never tell a caller whether a topic exists that it may not describe.
 func DeleteTopics(v *View, req *kmsg.DeleteTopicsRequest) Result {
-	asked := req.Topics
-	if req.Version < 6 {
-		asked = nil
-		for _, name := range req.TopicNames {
-			asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: &name})
-		}
-	}
+	entries := deleteTopicsEntries(req)
 	d := &topicDeletion{
-		view:  v,
-		resp:  req.ResponseKind().(*kmsg.DeleteTopicsResponse),
-		names: map[string]int{},
-		ids:   map[records.UUID]int{},
-		all:   v.allowed(access.Delete, access.Cluster),
-		quota: v.newMutationQuota(req.Version >= 5),
+		view:         v,
+		resp:         req.ResponseKind().(*kmsg.DeleteTopicsResponse),
+		mayDeleteAny: v.allowed(access.Delete, access.Cluster),
+		quota:        v.newMutationQuota(req.Version >= deleteTopicsQuotaVersion),
+		protection:   newProtection(goals.Protections(v.Image)),
+		nameCounts:   map[string]int{},
+		idCounts:     map[records.UUID]int{},
+	}
+	if disabled := v.checkDeletionEnabled(req.Version); disabled != nil {
+		return d.refuseAll(entries, disabled)
+	}
 
-		protection: newProtection(goals.Protections(v.Image)),
+	d.countEntries(entries)
+	for _, entry := range entries {
+		d.deleteEntry(entry)
 	}
-	refused := v.checkDeletionEnabled(req.Version)
-	if refused == nil {
-		d.deleteAll(asked)
-		refused = checkRecordCount(d.recs)
+	if tooLarge := checkRecordCount(d.recs); tooLarge != nil {
+		return d.refuseAll(entries, tooLarge)
 	}
-	if refused != nil {
-		d.resp.Topics = nil
-		for _, t := range asked {
-			d.answer(t.Topic, t.TopicID, refused)
-		}
-		return Result{Response: d.resp}
-	}
+
 	d.resp.ThrottleMillis = d.quota.throttleMillis()
 	return Result{Response: d.resp, Records: d.recs, Bucket: d.quota.finishBucket()}
+}
+
+// deleteTopicsEntries returns the topics of a request in the form of version 6, whatever its own version.
+func deleteTopicsEntries(req *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
+	if req.Version >= deleteTopicsIDVersion {
+		return req.Topics
+	}
+
+	var entries []kmsg.DeleteTopicsRequestTopic
+	for _, name := range req.TopicNames {
+		entries = append(entries, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	return entries
+}
+
+// checkDeletionEnabled refuses all deletions if the controller's properties disable them.
+func (v *View) checkDeletionEnabled(version int16) *Refusal {
+	enabled, isBoolean := configs.ParseBool(v.Settings.Properties[configs.PropertyDeleteTopics])
+	if enabled || !isBoolean { // Deletion is enabled by default.
+		return nil
+	}
+
+	err := kerr.TopicDeletionDisabled
+	if version < deleteTopicsDisabledVersion {
+		err = kerr.InvalidRequest
+	}
+	return refuse(err, "Topic deletion is disabled; set %s=true on the controllers.", configs.PropertyDeleteTopics)
 }
 
 // topicDeletion collects the answers and records of one DeleteTopics request.
@@ -54,137 +86,163 @@ type topicDeletion struct {
 	view *View
 	resp *kmsg.DeleteTopicsResponse
 	recs []records.Record
-	all  bool // the caller may delete every topic
 
-	quota      *mutationQuota
+	// mayDeleteAny says that the caller has the permission Delete on the cluster, and so needs none on a topic.
+	mayDeleteAny bool
+	// quota counts the deleted partitions against the sender's quota. It is nil without one.
+	quota *mutationQuota
+	// protection has the topics that an operator has protected against deletion.
 	protection protection
 
-	// How often the request contains a name or an id, or answered after a repeated one.
-	names map[string]int
-	ids   map[records.UUID]int
+	// nameCounts counts the entries that have only a name, by that name.
+	nameCounts map[string]int
+	// idCounts counts the entries that have no name, by their id.
+	idCounts map[records.UUID]int
 }
 
-const answered = -1
+// repeatAnswered replaces the count of a repeated name or id once it has been refused, so that it gets one answer only.
+const repeatAnswered = -1
 
-// deleteAll plans all entries of the request.
-func (d *topicDeletion) deleteAll(asked []kmsg.DeleteTopicsRequestTopic) {
-	for _, t := range asked {
+// countEntries fills nameCounts and idCounts.
+func (d *topicDeletion) countEntries(entries []kmsg.DeleteTopicsRequestTopic) {
+	for _, entry := range entries {
 		switch {
-		case t.Topic == nil:
-			d.ids[t.TopicID]++
-		case t.TopicID == records.ZeroUUID:
-			d.names[*t.Topic]++
-		}
-	}
-	for _, t := range asked {
-		hasID := t.TopicID != records.ZeroUUID
-		switch {
-		case t.Topic != nil && hasID:
-			d.answer(t.Topic, t.TopicID,
-				refuse(kerr.InvalidRequest, "The entry has both a topic name and a topic id; send only one of them."))
-		case t.Topic != nil:
-			d.deleteByName(*t.Topic)
-		case hasID:
-			d.deleteByID(t.TopicID)
-		default:
-			d.answer(nil, t.TopicID,
-				refuse(kerr.InvalidRequest, "The entry has neither a topic name nor a topic id; add one of them."))
+		case entry.Topic == nil:
+			d.idCounts[entry.TopicID]++
+		case entry.TopicID == records.ZeroUUID:
+			d.nameCounts[*entry.Topic]++
 		}
 	}
 }
 
-func (d *topicDeletion) deleteByName(name string) {
+// deleteEntry plans one entry of the request, which must have either a name or an id.
+func (d *topicDeletion) deleteEntry(entry kmsg.DeleteTopicsRequestTopic) {
+	hasName := entry.Topic != nil
+	hasID := entry.TopicID != records.ZeroUUID
 	switch {
-	case d.names[name] == answered:
+	case hasName && hasID:
+		refused := refuse(kerr.InvalidRequest, "The entry has both a topic name and a topic id; send only one of them.")
+		d.answer(entry.Topic, entry.TopicID, refused)
+	case hasName:
+		d.deleteByName(*entry.Topic)
+	case hasID:
+		d.deleteByID(entry.TopicID)
+	default:
+		refused := refuse(kerr.InvalidRequest, "The entry has neither a topic name nor a topic id; add one of them.")
+		d.answer(nil, entry.TopicID, refused)
+	}
+}
+
+// deleteByName plans an entry that has only a name.
+func (d *topicDeletion) deleteByName(name string) {
+	if d.nameCounts[name] == repeatAnswered {
 		return
-	case d.names[name] > 1:
-		d.names[name] = answered
+	}
+	if d.nameCounts[name] > 1 {
+		d.nameCounts[name] = repeatAnswered
 		d.answer(&name, records.ZeroUUID, repeated("topic"))
 		return
 	}
-	topic, ok := d.view.Image.TopicByName(name)
-	denied := d.denied(access.Describe, name)
-	if ok && denied == nil {
-		denied = d.denied(access.Delete, name)
-	}
-	switch {
-	case denied != nil:
+
+	// A caller that may not describe the topic gets the same answer whether it exists or not.
+	if denied := d.needs(access.Describe, name); denied != nil {
 		d.answer(&name, records.ZeroUUID, denied)
-	case !ok:
-		refused := unknownTopic(name)
-		refused.Message += " This server does not host this topic-partition." // tools take it for "already deleted"
-		d.answer(&name, records.ZeroUUID, refused)
-	case d.ids[topic.ID] != 0:
-		d.answer(&name, topic.ID,
-			refuse(kerr.InvalidRequest, "The request contains this topic by name and by id; send only one of them."))
-	default:
-		d.delete(topic)
+		return
 	}
+	topic, exists := d.view.Image.TopicByName(name)
+	if !exists {
+		refused := unknownTopic(name)
+		// Some tools look for this sentence, and take it for "already deleted".
+		refused.Message += " This server does not host this topic-partition."
+		d.answer(&name, records.ZeroUUID, refused)
+		return
+	}
+	if denied := d.needs(access.Delete, name); denied != nil {
+		d.answer(&name, records.ZeroUUID, denied)
+		return
+	}
+
+	alsoByID := d.idCounts[topic.ID] != 0
+	if alsoByID {
+		refused := refuse(kerr.InvalidRequest, "The request contains this topic by name and by id; send only one of them.")
+		d.answer(&name, topic.ID, refused)
+		return
+	}
+	d.delete(topic)
 }
 
+// deleteByID plans an entry that has only an id.
 func (d *topicDeletion) deleteByID(id records.UUID) {
-	switch {
-	case d.ids[id] == answered:
+	if d.idCounts[id] == repeatAnswered {
 		return
-	case d.ids[id] > 1:
-		d.ids[id] = answered
+	}
+	if d.idCounts[id] > 1 {
+		d.idCounts[id] = repeatAnswered
 		d.answer(nil, id, repeated("topic id"))
 		return
 	}
-	topic, ok := d.view.Image.Topic(id)
-	if !ok {
+
+	topic, exists := d.view.Image.Topic(id)
+	if !exists {
 		d.answer(nil, id, unknownTopicID(id))
 		return
 	}
-	denied := d.denied(access.Delete, topic.Name)
-	switch {
-	case denied != nil && d.view.allowed(access.Describe, access.Topic(topic.Name)):
-		d.answer(&topic.Name, id, denied)
-	case denied != nil:
-		denied.Message = "You do not have permission to delete this topic; ask an administrator for an ACL." // without its name
+
+	if denied := d.needs(access.Delete, topic.Name); denied != nil {
+		if d.view.allowed(access.Describe, access.Topic(topic.Name)) {
+			d.answer(&topic.Name, id, denied)
+			return
+		}
+		// The caller must not learn the name of a topic that it may not describe, and the usual message has that name.
+		denied.Message = "You do not have permission to delete this topic; ask an administrator for an ACL."
 		d.answer(nil, id, denied)
-	case d.names[topic.Name] == 1: // deleteByName answers for both
-	default:
-		d.delete(topic)
+		return
 	}
+
+	alsoByName := d.nameCounts[topic.Name] == 1
+	if alsoByName {
+		return // deleteByName gives one answer for both entries.
+	}
+	d.delete(topic)
 }
 
-// denied refuses an operation on a topic, unless the caller may delete every topic.
-func (d *topicDeletion) denied(op access.Operation, name string) *Refusal {
-	if d.all {
+// needs refuses an operation on a topic for which the caller lacks the permission, unless it may delete every topic.
+func (d *topicDeletion) needs(op access.Operation, topic string) *Refusal {
+	if d.mayDeleteAny {
 		return nil
 	}
-	return d.view.needs(op, access.Topic(name))
+	return d.view.needs(op, access.Topic(topic))
 }
 
-func (d *topicDeletion) delete(t *image.Topic) {
-	refused := d.protection.check(t.Name)
-	if refused == nil {
-		refused = d.quota.take(t.NumPartitions())
+// delete removes a topic that the caller may delete, unless a policy protects it or the quota is used up.
+func (d *topicDeletion) delete(topic *image.Topic) {
+	if refused := d.protection.check(topic.Name); refused != nil {
+		d.answer(&topic.Name, topic.ID, refused)
+		return
 	}
-	if refused == nil {
-		d.recs = append(d.recs, &records.RemoveTopic{TopicID: t.ID})
+	if refused := d.quota.take(topic.NumPartitions()); refused != nil {
+		d.answer(&topic.Name, topic.ID, refused)
+		return
 	}
-	d.answer(&t.Name, t.ID, refused)
+
+	d.recs = append(d.recs, &records.RemoveTopic{TopicID: topic.ID})
+	d.answer(&topic.Name, topic.ID, nil)
 }
 
-// answer adds the answer for one topic. r is nil if the request deletes it.
-func (d *topicDeletion) answer(name *string, id records.UUID, r *Refusal) {
+// answer adds the answer for one topic. refused is nil if the request deletes it.
+func (d *topicDeletion) answer(name *string, id records.UUID, refused *Refusal) {
 	out := kmsg.NewDeleteTopicsResponseTopic()
-	out.Topic, out.TopicID = name, id
-	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
+	out.Topic = name
+	out.TopicID = id
+	out.ErrorCode, out.ErrorMessage = refused.codeAndMessage()
 	d.resp.Topics = append(d.resp.Topics, out)
 }
 
-// checkDeletionEnabled refuses all deletions if the controller's properties disable them.
-func (v *View) checkDeletionEnabled(version int16) *Refusal {
-	on, ok := configs.ParseBool(v.Settings.Properties[configs.PropertyDeleteTopics])
-	if on || !ok {
-		return nil
+// refuseAll replaces the answers so far by one refusal for each entry. The result has no records and uses no quota.
+func (d *topicDeletion) refuseAll(entries []kmsg.DeleteTopicsRequestTopic, refused *Refusal) Result {
+	d.resp.Topics = nil
+	for _, entry := range entries {
+		d.answer(entry.Topic, entry.TopicID, refused)
 	}
-	e := kerr.TopicDeletionDisabled
-	if version < 3 { // clients of these versions do not know the error
-		e = kerr.InvalidRequest
-	}
-	return refuse(e, "Topic deletion is disabled; set %s=true on the controllers.", configs.PropertyDeleteTopics)
+	return Result{Response: d.resp}
 }

@@ -1,5 +1,9 @@
 package plan
 
+// This file plans UpdateFeatures, as Kafka's FeatureControlManager does. A feature, such as metadata.version, has one
+// level for the whole cluster, and each broker and controller reports the range of levels that it supports. The plan
+// refuses a level that some node could not follow, and a downgrade that would lose metadata.
+
 import (
 	"fmt"
 	"maps"
@@ -13,18 +17,22 @@ import (
 	"yakt/records"
 )
 
-// The lowest and the highest upgrade type. Type 2 is a safe downgrade. An unsafe one may delete
-// metadata, but like Apache Kafka, the plan refuses to do so.
+// These are the values of UpgradeType in a request.
 const (
-	upgradeFeature    = 1
+	upgradeFeature  = 1
+	downgradeSafely = 2
+	// downgradeUnsafely permits a downgrade that deletes metadata. Like Apache Kafka, the plan still refuses to do so.
 	downgradeUnsafely = 3
 )
 
-// everywhereSupported is the metadata.version whose features every release of YAKt supports.
+// everywhereSupported is the metadata.version whose features every release of YAKt supports. It is 4.4-IV2.
 const everywhereSupported records.MetadataVersion = 33
 
-// levelKRaftVersion is the first metadata.version whose release has kraft.version 1.
+// levelKRaftVersion is the first metadata.version whose release has kraft.version 1. It is 3.9-IV0.
 const levelKRaftVersion records.MetadataVersion = 21
+
+// featureUpdate is the requested change of one feature. Its MaxVersionLevel is the new level.
+type featureUpdate = kmsg.UpdateFeaturesRequestFeatureUpdate
 
 // UpdateFeatures (v0–2, KIP-584, KIP-1022) changes the levels of features for the whole cluster.
 //
@@ -38,10 +46,11 @@ func UpdateFeatures(v *View, req *kmsg.UpdateFeaturesRequest) Result {
 		resp.ErrorCode, resp.ErrorMessage = refused.codeAndMessage()
 		return Result{Response: resp, Refusal: refused}
 	}
-	for _, u := range req.FeatureUpdates {
-		result := kmsg.NewUpdateFeaturesResponseResult()
-		result.Feature = u.Feature
-		resp.Results = append(resp.Results, result)
+
+	for _, update := range req.FeatureUpdates {
+		answer := kmsg.NewUpdateFeaturesResponseResult()
+		answer.Feature = update.Feature
+		resp.Results = append(resp.Results, answer)
 	}
 	if req.ValidateOnly {
 		recs = nil
@@ -49,82 +58,124 @@ func UpdateFeatures(v *View, req *kmsg.UpdateFeaturesRequest) Result {
 	return Result{Response: resp, Records: recs}
 }
 
-// updateFeatures returns the records of all updates, or the refusal of the first invalid one.
-func (v *View) updateFeatures(asked []kmsg.UpdateFeaturesRequestFeatureUpdate) ([]records.Record, *Refusal) {
-	updates := make(map[string]kmsg.UpdateFeaturesRequestFeatureUpdate, len(asked))
-	for _, u := range asked {
-		updates[u.Feature] = u
+// updateFeatures returns the records of all updates, or the refusal of the first invalid one by name.
+func (v *View) updateFeatures(requested []featureUpdate) ([]records.Record, *Refusal) {
+	updates := make(map[string]featureUpdate, len(requested))
+	for _, update := range requested {
+		updates[update.Feature] = update
 	}
-	level := v.level()
-	if u, ok := updates[records.FeatureMetadataVersion]; ok {
-		level = records.MetadataVersion(u.MaxVersionLevel)
-		// A downgrade to a release names all its features. A static quorum of Apache Kafka accepts it,
-		// since it has kraft.version 0 already. Here that level stays, and the others go down.
-		k := updates[records.FeatureKRaftVersion]
-		downgrade := k.UpgradeType > upgradeFeature && k.UpgradeType <= downgradeUnsafely
-		if downgrade && k.MaxVersionLevel == 0 && level < levelKRaftVersion {
+
+	newMetadataVersion := v.level()
+	if update, ok := updates[records.FeatureMetadataVersion]; ok {
+		newMetadataVersion = records.MetadataVersion(update.MaxVersionLevel)
+
+		// A downgrade to a release names all its features, so one to a release before 3.9 names kraft.version 0.
+		// A static quorum of Apache Kafka accepts that, since it has that level already. YAKt cannot lower the
+		// level, so it skips that entry, and lets the other features go down.
+		if newMetadataVersion < levelKRaftVersion && isDowngradeToZero(updates[records.FeatureKRaftVersion]) {
 			delete(updates, records.FeatureKRaftVersion)
 		}
 	}
+
 	var recs []records.Record
 	for _, name := range slices.Sorted(maps.Keys(updates)) {
-		u := updates[name]
-		if refused := v.checkFeatureUpdate(&u, level); refused != nil {
+		update := updates[name]
+		if refused := v.checkFeatureUpdate(&update, newMetadataVersion); refused != nil {
 			return nil, refused
 		}
-		if name != records.FeatureKRaftVersion { // control records hold its level, which cannot change
-			recs = append(recs, &records.FeatureLevel{Name: name, Level: u.MaxVersionLevel})
+		// The level of kraft.version cannot change. It is in control records of the log, and has no FeatureLevel record.
+		if name != records.FeatureKRaftVersion {
+			recs = append(recs, &records.FeatureLevel{Name: name, Level: update.MaxVersionLevel})
 		}
 	}
-	if elr, ok := updates[records.FeatureELRVersion]; ok && elr.MaxVersionLevel > 0 {
-		recs = append(v.enableELR(), recs...)
-	} else if ok {
-		recs = append(v.disableELR(), recs...)
+
+	// Eligible leader replicas need further records, which apply before the new levels.
+	if elr, ok := updates[records.FeatureELRVersion]; ok {
+		if elr.MaxVersionLevel > 0 {
+			recs = append(v.enableELR(), recs...)
+		} else {
+			recs = append(v.disableELR(), recs...)
+		}
 	}
 	return recs, checkRecordCount(recs)
 }
 
-// checkFeatureUpdate refuses an invalid change of one feature. metadataVersion is the level after
+// isFeatureDowngrade reports whether an update declares itself a downgrade, of either type.
+func isFeatureDowngrade(update *featureUpdate) bool {
+	return update.UpgradeType == downgradeSafely || update.UpgradeType == downgradeUnsafely
+}
+
+// isDowngradeToZero reports whether an update turns its feature off. The zero value of an update does not.
+func isDowngradeToZero(update featureUpdate) bool {
+	return isFeatureDowngrade(&update) && update.MaxVersionLevel == 0
+}
+
+// checkFeatureUpdate refuses an invalid change of one feature. newMetadataVersion is the level after
 // the whole request.
-func (v *View) checkFeatureUpdate(
-	u *kmsg.UpdateFeaturesRequestFeatureUpdate, metadataVersion records.MetadataVersion,
-) *Refusal {
-	name, from, to := u.Feature, v.featureLevel(u.Feature), u.MaxVersionLevel
-	refused := func(format string, args ...any) *Refusal {
-		return refuse(kerr.InvalidUpdateVersion, "Feature %s cannot change from level %d to %d, because %s.",
-			configs.Quote(name), from, to, fmt.Sprintf(format, args...))
+func (v *View) checkFeatureUpdate(update *featureUpdate, newMetadataVersion records.MetadataVersion) *Refusal {
+	reason := v.whyFeatureCannotChange(update, newMetadataVersion)
+	if reason == "" {
+		return nil
 	}
-	if u.UpgradeType < upgradeFeature || u.UpgradeType > downgradeUnsafely {
-		return refused("upgrade type %d is unknown; use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)",
-			u.UpgradeType)
+	return refuse(kerr.InvalidUpdateVersion, "Feature %s cannot change from level %d to %d, because %s.",
+		configs.Quote(update.Feature), v.featureLevel(update.Feature), update.MaxVersionLevel, reason)
+}
+
+// whyFeatureCannotChange returns the reason why an update is invalid, or "". The reason follows the word "because".
+func (v *View) whyFeatureCannotChange(update *featureUpdate, newMetadataVersion records.MetadataVersion) string {
+	from := v.featureLevel(update.Feature)
+	to := update.MaxVersionLevel
+	declaresUpgrade := update.UpgradeType == upgradeFeature
+
+	if !declaresUpgrade && !isFeatureDowngrade(update) {
+		return fmt.Sprintf("upgrade type %d is unknown; use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)",
+			update.UpgradeType)
 	}
 	if to < 0 {
-		return refused("levels cannot be negative; use 0 to turn it off")
+		return "levels cannot be negative; use 0 to turn it off"
 	}
-	if reason := v.unsupported(name, from, to); reason != "" {
-		return refused("%s", reason)
+	if reason := v.whyNodesCannotFollow(update.Feature, from, to); reason != "" {
+		return reason
 	}
-	switch {
-	case to < from && u.UpgradeType == upgradeFeature:
-		return refused("that is a downgrade; use kafka-features downgrade")
-	case to > from && u.UpgradeType != upgradeFeature:
-		return refused("that is an upgrade; use kafka-features upgrade")
-	case name == records.FeatureKRaftVersion && to < from:
-		return refused("the metadata log contains the voters; keep level %d", from)
-	case name == records.FeatureELRVersion && to > 0 && !metadataVersion.HasELR():
-		return refused("it needs %s 4.0-IV1; raise that first", records.FeatureMetadataVersion)
-	case name == records.FeatureELRVersion && to == 0:
-		if partition := v.needsELR(); partition != "" {
-			return refused("partition %s has no in-sync replica and needs it; start the brokers of that partition",
-				partition)
+	if to < from && declaresUpgrade {
+		return "that is a downgrade; use kafka-features downgrade"
+	}
+	if to > from && !declaresUpgrade {
+		return "that is an upgrade; use kafka-features upgrade"
+	}
+
+	// Three features have rules of their own.
+	switch update.Feature {
+	case records.FeatureKRaftVersion:
+		if to < from {
+			return fmt.Sprintf("the metadata log contains the voters; keep level %d", from)
 		}
-	case name == records.FeatureMetadataVersion:
+	case records.FeatureELRVersion:
+		return v.whyELRCannotChange(to, newMetadataVersion)
+	case records.FeatureMetadataVersion:
 		lowest := records.MetadataVersion(from).LowestDowngrade()
 		if to < int16(lowest) {
-			return refused("that would delete metadata; stay at level %d (%v) or above", lowest, lowest)
+			return fmt.Sprintf("that would delete metadata; stay at level %d (%v) or above", lowest, lowest)
 		}
 	}
-	return nil
+	return ""
+}
+
+// whyELRCannotChange returns the reason why the feature of eligible leader replicas cannot have a level, or "".
+func (v *View) whyELRCannotChange(to int16, newMetadataVersion records.MetadataVersion) string {
+	if to > 0 {
+		if !newMetadataVersion.HasELR() {
+			return fmt.Sprintf("it needs %s 4.0-IV1; raise that first", records.FeatureMetadataVersion)
+		}
+		return ""
+	}
+
+	// Turning the feature off clears all ELRs. A partition with an empty ISR would lose its only safe leaders.
+	if partition := v.partitionNeedingELR(); partition != "" {
+		return fmt.Sprintf("partition %s has no in-sync replica and needs it; start the brokers of that partition",
+			partition)
+	}
+	return ""
 }
 
 // featureLevel returns the finalized level of any feature, including kraft.version.
@@ -135,51 +186,56 @@ func (v *View) featureLevel(name string) int16 {
 	return v.Image.FeatureLevel(name)
 }
 
-// unsupported returns the reason why a node could not follow the change of a feature, or "".
+// whyNodesCannotFollow returns the reason why some node could not follow the change of a feature, or "".
 //
 // All registered brokers and all voters must support the new level. Registrations of controllers
 // outside the quorum do not count, because most levels have no record that removes them. In Apache
 // Kafka they count.
-func (v *View) unsupported(name string, from, to int16) string {
-	if reason := outside(records.SupportedFeatures(), name, to); reason != "" {
+func (v *View) whyNodesCannotFollow(feature string, from, to int16) string {
+	if reason := whyLevelUnsupported(records.SupportedFeatures(), feature, to); reason != "" {
 		return "the active controller " + reason + "; use another level or a newer release"
 	}
-	for b := range v.Image.Brokers() {
-		if reason := outside(b.Features, name, to); reason != "" {
-			return fmt.Sprintf("broker %d %s; use another release there or unregister it", b.ID, reason)
+
+	for broker := range v.Image.Brokers() {
+		if reason := whyLevelUnsupported(broker.Features, feature, to); reason != "" {
+			return fmt.Sprintf("broker %d %s; use another release there or unregister it", broker.ID, reason)
 		}
 	}
-	voters := v.Image.Voters()
-	if voters == nil || to <= from {
-		return "" // releases only add levels, so voters support those below the present one
+
+	// Releases only add levels, so voters support those below the present one.
+	quorum := v.Image.Voters()
+	if quorum == nil || to <= from {
+		return ""
 	}
-	for _, voter := range voters.Voters {
-		if self := v.Settings.Self; self != nil && self.ControllerID == voter.ID {
-			continue
+	self := v.Settings.Self
+	for _, voter := range quorum.Voters {
+		if self != nil && self.ControllerID == voter.ID {
+			continue // This is the active controller, which was checked first.
 		}
-		if reason := v.unsupportedBy(voter.ID, name, to); reason != "" {
+		if reason := v.whyVoterCannotFollow(voter.ID, feature, to); reason != "" {
 			return fmt.Sprintf("controller %d %s", voter.ID, reason)
 		}
 	}
 	return ""
 }
 
-// unsupportedBy returns the reason why a voter could not follow an upgrade, or "".
-//
-// A voter may have no registration yet, or metadata.version may be too low for one. Such a voter
-// can follow to the levels that every release of YAKt supports.
-func (v *View) unsupportedBy(voter int32, name string, to int16) string {
-	if c, registered := v.Image.Controller(voter); registered {
-		if reason := outside(c.Features, name, to); reason != "" {
+// whyVoterCannotFollow returns the reason why a voter could not follow an upgrade, or "".
+func (v *View) whyVoterCannotFollow(voter int32, feature string, to int16) string {
+	if controller, ok := v.Image.Controller(voter); ok {
+		if reason := whyLevelUnsupported(controller.Features, feature, to); reason != "" {
 			return reason + "; use another release there or remove it from the quorum"
 		}
 		return ""
 	}
-	for _, f := range records.FeatureDefaults(everywhereSupported) {
-		if f.Name == name && to <= f.Level {
+
+	// A voter may have no registration yet, or metadata.version may be too low for one. Such a voter
+	// can follow to the levels that every release of YAKt supports.
+	for _, supported := range records.FeatureDefaults(everywhereSupported) {
+		if supported.Name == feature && to <= supported.Level {
 			return ""
 		}
 	}
+
 	if !v.level().HasControllerRegistration() {
 		return fmt.Sprintf("cannot report its levels yet; raise %s to %v first",
 			records.FeatureMetadataVersion, everywhereSupported)
@@ -187,33 +243,43 @@ func (v *View) unsupportedBy(voter int32, name string, to int16) string {
 	return "has not reported its levels; start it or remove it from the quorum"
 }
 
-// outside returns the reason why the supported features do not include the level, or "".
-func outside(supported []records.FeatureRange, name string, level int16) string {
-	var r records.FeatureRange // a node without the feature supports only level 0
-	if i := slices.IndexFunc(supported, func(f records.FeatureRange) bool { return f.Name == name }); i >= 0 {
-		r = supported[i]
+// whyLevelUnsupported returns the reason why a node with these features does not support a level, or "".
+func whyLevelUnsupported(nodeFeatures []records.FeatureRange, feature string, level int16) string {
+	// A node without the feature supports only level 0.
+	var supported records.FeatureRange
+	for _, candidate := range nodeFeatures {
+		if candidate.Name == feature {
+			supported = candidate
+			break
+		}
 	}
+
 	switch {
-	case r.Min <= level && level <= r.Max:
+	case supported.Min <= level && level <= supported.Max:
 		return ""
-	case r.Max == 0:
+	case supported.Max == 0:
 		return "does not support this feature"
 	}
-	return fmt.Sprintf("supports only levels %d to %d", r.Min, r.Max)
+	return fmt.Sprintf("supports only levels %d to %d", supported.Min, supported.Max)
 }
 
-// enableELR returns the configs that make eligible leader replicas safe (KIP-966). All brokers must
-// use one value of min.insync.replicas.
+// enableELR returns the config records that make eligible leader replicas safe (KIP-966). All brokers must
+// use one value of min.insync.replicas. So the records set a default for all if there is none, and delete the values of
+// single brokers.
 func (v *View) enableELR() []records.Record {
 	var recs []records.Record
-	if _, ok := v.Image.Config(image.ConfigBroker, "", configs.MinISR); !ok {
+	_, hasDefault := v.Image.Config(image.ConfigBroker, "", configs.MinISR)
+	if !hasDefault {
 		recs = append(recs, defaultMinISR(v.Settings))
 	}
-	for name := range v.Image.ConfigResources(image.ConfigBroker) {
-		if _, ok := v.Image.Config(image.ConfigBroker, name, configs.MinISR); ok && name != "" {
-			recs = append(recs, &records.Config{
-				ResourceType: image.ConfigBroker, ResourceName: name, Name: configs.MinISR,
-			})
+
+	for broker := range v.Image.ConfigResources(image.ConfigBroker) {
+		if broker == "" {
+			continue // This resource has the defaults for all brokers.
+		}
+		if _, ok := v.Image.Config(image.ConfigBroker, broker, configs.MinISR); ok {
+			deletion := &records.Config{ResourceType: image.ConfigBroker, ResourceName: broker, Name: configs.MinISR}
+			recs = append(recs, deletion)
 		}
 	}
 	return recs
@@ -224,23 +290,23 @@ func (v *View) enableELR() []records.Record {
 // While the feature is off, leaders may acknowledge writes without these replicas. Apache Kafka
 // keeps the old ELRs. If the feature is turned on again, it can elect such a replica and lose data.
 func (v *View) disableELR() []records.Record {
-	var recs []records.Record
-	v.Image.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
-		if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
-			return true
-		}
-		recs = []records.Record{&records.ClearELR{}}
-		return false
+	found := false
+	v.Image.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) (keepLooking bool) {
+		found = len(p.ELR) > 0 || len(p.LastKnownELR) > 0
+		return !found
 	})
-	return recs
+	if !found {
+		return nil
+	}
+	return []records.Record{&records.ClearELR{}} // Without a topic name, it applies to all topics.
 }
 
-// needsELR returns the name of a partition that only an eligible leader replica can lead, or "".
-func (v *View) needsELR() string {
+// partitionNeedingELR returns the name of a partition that only an eligible leader replica can lead, or "".
+func (v *View) partitionNeedingELR() string {
 	found := ""
-	v.Image.EachLeaderless(func(t *image.Topic, id int32, p *image.Partition) bool {
+	v.Image.EachLeaderless(func(topic *image.Topic, id int32, p *image.Partition) (keepLooking bool) {
 		if len(p.ISR) == 0 {
-			found = fmt.Sprintf("%s-%d", t.Name, id)
+			found = fmt.Sprintf("%s-%d", topic.Name, id)
 		}
 		return found == ""
 	})

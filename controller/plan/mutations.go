@@ -1,5 +1,11 @@
 package plan
 
+// This file enforces the quota controller_mutation_rate (KIP-599), which limits how fast a user or client creates and
+// deletes partitions. It is a token bucket that can go into debt: a change passes as long as the bucket has no debt,
+// however many tokens it takes. Later ones have to wait until the debt is paid.
+//
+// A plan changes no state itself. It works on a copy of the bucket, and returns that in its Result.
+
 import (
 	"math"
 	"slices"
@@ -16,37 +22,54 @@ import (
 // rate of the quota, and holds those of Settings.MutationWindow. Each partition that a request
 // creates or deletes takes one token.
 type MutationBucket struct {
-	Key    string    // identifies the users and clients that share the bucket
-	Tokens float64   // negative after a request that took more than there were
-	Time   time.Time // of Tokens
-	Full   time.Time // then the bucket is full again, like a new one
+	// Key identifies the users and clients that share the bucket.
+	Key string
+	// Tokens is what the bucket holds. It is negative after a request that took more than there were.
+	Tokens float64
+	// Time is the moment at which the bucket held Tokens.
+	Time time.Time
+	// Full is the moment at which the bucket is full again. From then on it is like a new one.
+	Full time.Time
 }
 
 // mutationQuota counts the partitions that one request creates and deletes. Nil means that its sender
-// has no quota.
+// has no quota. The methods that plans call accept nil.
 type mutationQuota struct {
-	strict   bool // refuse changes while the bucket has a debt
-	rate     float64
-	window   time.Duration
-	bucket   MutationBucket
-	exceeded bool
+	// strict says that changes are refused while the bucket has a debt. Otherwise they only count.
+	strict bool
+	// rate is the quota, in tokens a second. It is above 0.
+	rate float64
+	// window is the time for which unused tokens add up.
+	window time.Duration
+	// bucket is the sender's bucket, less the tokens that this request has taken so far.
+	bucket MutationBucket
+	// throttled says that the response tells the client to wait.
+	throttled bool
 }
 
-// newMutationQuota returns the quota for the sender of a request. Older clients do not know the error, so
-// for them a quota only sets the throttle time of the response.
+// newMutationQuota returns the quota for the sender of a request, or nil if it has none. Older clients do not know the
+// error of a refusal. For them strict is false, and a quota only sets the throttle time of the response.
 func (v *View) newMutationQuota(strict bool) *mutationQuota {
 	rate, key := v.mutationRate()
 	if rate == 0 {
 		return nil
 	}
+
 	window := v.Settings.MutationWindow
-	m := &mutationQuota{strict: strict, rate: rate, window: window, bucket: MutationBucket{Key: key, Time: v.Now}}
-	m.bucket.Tokens = rate * window.Seconds()
+	capacity := rate * window.Seconds()
+	tokens := capacity // A bucket that the view lacks is full.
 	if old, ok := v.Mutations[key]; ok {
-		elapsed := max(0, v.Now.Sub(old.Time)) // the clock can go back
-		m.bucket.Tokens = min(m.bucket.Tokens, old.Tokens+rate*elapsed.Seconds())
+		elapsed := max(0, v.Now.Sub(old.Time)) // The clock can go back.
+		refilled := old.Tokens + rate*elapsed.Seconds()
+		tokens = min(capacity, refilled)
 	}
-	return m
+
+	return &mutationQuota{
+		strict: strict,
+		rate:   rate,
+		window: window,
+		bucket: MutationBucket{Key: key, Tokens: tokens, Time: v.Now},
+	}
 }
 
 // mutationRate returns the rate of the quota for the sender, and the key of its bucket. The rate is
@@ -55,72 +78,102 @@ func (v *View) mutationRate() (rate float64, key string) {
 	if v.Image.NumQuotas() == 0 {
 		return 0, ""
 	}
-	_, name, _ := strings.Cut(v.Caller.Principal, ":")
-	users := quotaChoices(image.QuotaUser, name)
+
+	_, userName, _ := strings.Cut(v.Caller.Principal, ":")
+	users := quotaChoices(image.QuotaUser, userName)
 	clients := quotaChoices(image.QuotaClientID, v.Caller.ClientID)
-	for u, user := range users {
-		for c, client := range clients {
-			quota, _ := v.Image.Quota(slices.Concat(client, user)...)
-			rate, ok := quota.Value(MutationRate)
-			if !ok {
+
+	for userChoice, user := range users {
+		for clientChoice, client := range clients {
+			entity := slices.Concat(client, user)
+			quotas, _ := v.Image.Quota(entity...)
+			value, isSet := quotas.Value(MutationRate)
+			if !isSet {
 				continue
 			}
-			// Each user and client that a default applies to has its own bucket.
-			if u == 1 {
-				user = users[0]
+
+			// Each user and client that a default applies to has its own bucket, so the key has their names.
+			if userChoice == quotaChoiceDefault {
+				user = users[quotaChoiceNamed]
 			}
-			if c == 1 {
-				client = clients[0]
+			if clientChoice == quotaChoiceDefault {
+				client = clients[quotaChoiceNamed]
 			}
-			return rate, image.QuotaKey(slices.Concat(client, user))
+			bucketOwner := slices.Concat(client, user)
+			return value, image.QuotaKey(bucketOwner)
 		}
 	}
 	return 0, ""
 }
 
-// quotaChoices returns the parts of entities that include a name: the name, the default, and none.
-func quotaChoices(kind, name string) [][]records.QuotaEntity {
+// These are indexes in the result of quotaChoices.
+const (
+	quotaChoiceNamed   = 0
+	quotaChoiceDefault = 1
+)
+
+// quotaChoices returns the ways in which the entity of a quota can include a user or a client, the most specific first:
+// it has the name, it has the default of that type, or it has no part of that type. For an empty name only the last
+// way exists. Each way is the list of the parts that it adds to the entity.
+func quotaChoices(entityType, name string) [][]records.QuotaEntity {
 	if name == "" {
 		return [][]records.QuotaEntity{nil}
 	}
-	return [][]records.QuotaEntity{{{Type: kind, Name: &name}}, {{Type: kind}}, nil}
+	return [][]records.QuotaEntity{
+		{{Type: entityType, Name: &name}},
+		{{Type: entityType}},
+		nil,
+	}
 }
 
 // take counts a change of some partitions, or refuses it.
-func (m *mutationQuota) take(partitions int) *Refusal {
-	if m == nil {
+func (q *mutationQuota) take(partitions int) *Refusal {
+	if q == nil {
 		return nil
 	}
-	if m.strict && m.bucket.Tokens < 0 {
-		m.exceeded = true
+	if q.strict && q.inDebt() {
+		q.throttled = true
 		return refuse(kerr.ThrottlingQuotaExceeded,
-			"The quota %s of this user or client is exceeded; retry in %d ms.", MutationRate, m.waitMillis())
+			"The quota %s of this user or client is exceeded; retry in %d ms.", MutationRate, q.waitMillis())
 	}
-	m.bucket.Tokens -= float64(partitions)
-	m.exceeded = !m.strict && m.bucket.Tokens < 0
+
+	q.bucket.Tokens -= float64(partitions)
+	// A client that can be refused is told to wait only with a refusal. An older one is told as soon as it is in debt.
+	q.throttled = !q.strict && q.inDebt()
 	return nil
 }
 
-// waitMillis returns the time until the bucket has no debt, in milliseconds.
-func (m *mutationQuota) waitMillis() int32 {
-	return int32(min(math.MaxInt32, math.Round(max(0, -m.bucket.Tokens)/m.rate*1000)))
+func (q *mutationQuota) inDebt() bool { return q.bucket.Tokens < 0 }
+
+// waitMillis returns the time until the bucket has no debt, or the longest time that fits a response.
+func (q *mutationQuota) waitMillis() int32 {
+	const millisPerSecond = 1000
+	debt := max(0, -q.bucket.Tokens)
+	millis := math.Round(debt / q.rate * millisPerSecond)
+	return int32(min(math.MaxInt32, millis))
 }
 
 // throttleMillis returns the throttle time for the response.
-func (m *mutationQuota) throttleMillis() int32 {
-	if m == nil || !m.exceeded {
+func (q *mutationQuota) throttleMillis() int32 {
+	if q == nil || !q.throttled {
 		return 0
 	}
-	return m.waitMillis()
+	return q.waitMillis()
 }
 
-// finishBucket returns the bucket after the request.
-func (m *mutationQuota) finishBucket() *MutationBucket {
-	if m == nil {
+// finishBucket notes when the bucket will be full again, and returns it for the Result of the plan.
+func (q *mutationQuota) finishBucket() *MutationBucket {
+	if q == nil {
 		return nil
 	}
-	const century = 100 * 365 * 24 * time.Hour // a small rate could need longer than a Duration holds
-	seconds := min(m.window.Seconds()-m.bucket.Tokens/m.rate, century.Seconds())
-	m.bucket.Full = m.bucket.Time.Add(time.Duration(seconds * float64(time.Second)))
-	return &m.bucket
+
+	// An empty bucket needs one window to fill. Its tokens shorten that time, and a debt lengthens it.
+	secondsToFill := q.window.Seconds() - q.bucket.Tokens/q.rate
+	// A small rate could need longer than a Duration holds.
+	const century = 100 * 365 * 24 * time.Hour
+	secondsToFill = min(secondsToFill, century.Seconds())
+
+	timeToFill := time.Duration(secondsToFill * float64(time.Second))
+	q.bucket.Full = q.bucket.Time.Add(timeToFill)
+	return &q.bucket
 }

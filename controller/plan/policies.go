@@ -1,125 +1,185 @@
 package plan
 
+// This file stores an operator's policies, which Kafka does not have. A policy lets the balancer move replicas on its
+// own, limits new partitions, or protects topics against deletion. Package goals keeps them in config records.
+//
+// This file also enforces the protections. partitionlimits.go enforces the limits.
+
 import (
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"yakt/controller/access"
-	"yakt/controller/image"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/shell"
 	"yakt/records"
 )
 
-// This file stores an operator's policies, and enforces those that refuse requests.
-
 // PolicyChange is the request of [ChangePolicies].
 type PolicyChange struct {
-	Set                map[string]string // by name, as people write them; "off" removes one
-	Protect, Unprotect []string          // names of topics, or patterns with * and ?
-	Hold               string            // for how long no automatic move starts, such as 2h; "off" ends that
+	// Set has the new values of policies by name, as people write them. The value "off" removes a policy.
+	Set map[string]string
+	// Protect and Unprotect add and remove protections. Each element is the name of a topic, or a pattern with * and ?.
+	Protect, Unprotect []string
+	// Hold says for how long no automatic move starts, such as "2h". The value "off" ends a hold, and "" leaves it.
+	Hold string
 }
 
-// Each deleted topic is matched against each pattern.
-const maxProtections, maxPatterns = 2000, 100
+const (
+	// maxProtections limits the protected names and patterns together, in the cluster and in one request.
+	maxProtections = 2000
+	// maxPatterns limits the patterns among them, because each deleted topic is matched against each pattern.
+	maxPatterns = 100
+)
 
-// ChangePolicies changes some policies, all or nothing. A caller may repeat it. unknown is the refusal
-// if some voter could not enforce a policy; removing one and a hold are always possible.
+// ChangePolicies changes some policies, all or nothing. A caller may repeat it.
+//
+// unknown is nil, unless some voter could not enforce a policy after a failover. Then it is the refusal for a change
+// that sets one. It is always possible to remove a policy, and to begin or end a hold.
 func ChangePolicies(v *View, c PolicyChange, unknown *Refusal) Result {
 	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
 		if denied := v.needs(op, access.Cluster); denied != nil {
 			return Result{Refusal: denied}
 		}
 	}
-	recs, refused := v.setPolicies(c)
+
+	recs, refused := v.policyRecords(c)
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
-	protections, refused := v.setProtections(c)
+	protectionRecs, refused := v.protectionRecords(c)
 	if refused != nil {
 		return Result{Refusal: refused}
 	}
-	recs = append(recs, protections...)
-	adds := func(r records.Record) bool {
-		p, _ := goals.PolicyOf(r.(*records.Config).Name)
-		return r.(*records.Config).Value != nil && p != goals.HoldUntil
-	}
-	if unknown != nil && slices.ContainsFunc(recs, adds) {
+	recs = append(recs, protectionRecs...)
+
+	if unknown != nil && slices.ContainsFunc(recs, setsPolicy) {
 		return Result{Refusal: unknown}
 	}
 	return Result{Records: recs}
 }
 
-func (v *View) setPolicies(c PolicyChange) (recs []records.Record, _ *Refusal) {
-	s := goals.Read(v.Image)
-	before := s.Policies
-	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
-		p, value, err := goals.ParsePolicy(name, c.Set[name])
+// setsPolicy reports whether a record of ChangePolicies stores a value. The time at which a hold ends does not count.
+func setsPolicy(rec records.Record) bool {
+	config := rec.(*records.Config)
+	policy, _ := goals.PolicyOf(config.Name)
+	return config.Value != nil && policy != goals.HoldUntil
+}
+
+// policyRecords returns the records for the fields Set and Hold of a change.
+func (v *View) policyRecords(change PolicyChange) ([]records.Record, *Refusal) {
+	state := goals.Read(v.Image)
+	before := state.Policies // This copies the array.
+
+	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
+		policy, value, err := goals.ParsePolicy(name, change.Set[name])
 		if err != nil {
 			return nil, refuse(kerr.InvalidRequest, "Nothing has changed: %v.", err)
 		}
-		if s.Policies[p] = value; p == goals.RelieveAbove {
-			s.Relieved = nil // an operator lets a relief that has gained nothing try again
+		state.Policies[policy] = value
+
+		// By setting this policy, an operator lets a relief of a full disk try again although it has gained nothing.
+		if policy == goals.RelieveAbove {
+			state.Relieved = nil
 		}
 	}
-	switch d, err := goals.ParseDuration(c.Hold); {
-	case c.Hold == "":
-	case strings.EqualFold(c.Hold, "off") || err == nil && d == 0:
-		s.Policies[goals.HoldUntil] = 0
-	case err != nil || d < 0 || d > goals.LongestWait:
-		return nil, refuse(kerr.InvalidRequest, "%.40q is not a time of up to 30 days; write it as 90m, 2h or 1d, or use off.", c.Hold)
-	default:
-		s.Policies[goals.HoldUntil] = v.Now.Add(d).UnixMilli()
+
+	if change.Hold != "" {
+		holdUntil, refused := v.endOfHold(change.Hold)
+		if refused != nil {
+			return nil, refused
+		}
+		state.Policies[goals.HoldUntil] = holdUntil
 	}
+
+	// The policies that move replicas hold the leader epoch in which an operator confirmed them, so that a later restore
+	// or migration pauses them. Turning on the first one confirms them. Any other change leaves a pause in place.
 	if !before.Automatic() {
-		s.PolicyConfirmed = v.Image.Epoch()
+		state.PolicyConfirmed = v.Image.Epoch()
 	}
-	for p, value := range s.Policies {
-		if value != before[p] {
-			recs = append(recs, goals.Policy(p).Record(value))
+
+	var recs []records.Record
+	for policy, value := range state.Policies {
+		if value != before[policy] {
+			recs = append(recs, goals.Policy(policy).Record(value))
 		}
 	}
-	return append(recs, s.Records(v.Image)...), nil
+	// These records store the rest of the state. They leave out the policies themselves.
+	return append(recs, state.Records(v.Image)...), nil
 }
 
-func (v *View) setProtections(c PolicyChange) (recs []records.Record, _ *Refusal) {
-	tooMany := refuse(kerr.InvalidRequest, "At most %d names can be protected, and %d of them may be patterns.",
-		maxProtections, maxPatterns)
-	if len(c.Protect)+len(c.Unprotect) > maxProtections {
-		return nil, tooMany
+// endOfHold returns the time at which a requested hold ends, in milliseconds since 1970, or 0 for no hold.
+func (v *View) endOfHold(hold string) (int64, *Refusal) {
+	if strings.EqualFold(hold, "off") {
+		return 0, nil
 	}
-	for _, pattern := range slices.Concat(c.Protect, c.Unprotect) {
-		if !goals.IsPattern(pattern) {
+
+	duration, err := goals.ParseDuration(hold)
+	if err != nil || duration < 0 || duration > goals.LongestWait {
+		return 0, refuse(kerr.InvalidRequest,
+			"%.40q is not a time of up to 30 days; write it as 90m, 2h or 1d, or use off.", hold)
+	}
+	if duration == 0 {
+		return 0, nil
+	}
+	return v.Now.Add(duration).UnixMilli(), nil
+}
+
+// protectionRecords returns the records for the fields Protect and Unprotect of a change. An entry that is in both ends
+// up protected.
+func (v *View) protectionRecords(change PolicyChange) ([]records.Record, *Refusal) {
+	if len(change.Protect)+len(change.Unprotect) > maxProtections {
+		return nil, tooManyProtections()
+	}
+	for _, entry := range slices.Concat(change.Protect, change.Unprotect) {
+		if !goals.IsPattern(entry) { // A plain name passes too.
 			return nil, refuse(kerr.InvalidRequest, "%.300q is neither the name of a topic nor a pattern; "+
-				"in a pattern, * stands for any text and ? for one character.", pattern)
+				"in a pattern, * stands for any text and ? for one character.", entry)
 		}
 	}
-	all := goals.Protections(v.Image)
-	for _, pattern := range c.Unprotect {
-		if i := slices.Index(all, pattern); i >= 0 {
-			all, recs = slices.Delete(all, i, i+1), append(recs, goals.Protect(pattern, false))
+
+	var recs []records.Record
+	protected := goals.Protections(v.Image)
+	for _, entry := range change.Unprotect {
+		i := slices.Index(protected, entry)
+		if i >= 0 {
+			protected = slices.Delete(protected, i, i+1)
+			recs = append(recs, goals.Protect(entry, false))
 		}
 	}
-	for _, pattern := range c.Protect {
-		if !slices.Contains(all, pattern) {
-			all, recs = append(all, pattern), append(recs, goals.Protect(pattern, true))
+	for _, entry := range change.Protect {
+		if !slices.Contains(protected, entry) {
+			protected = append(protected, entry)
+			recs = append(recs, goals.Protect(entry, true))
 		}
 	}
-	if len(all) > maxProtections || len(newProtection(all).patterns) > maxPatterns {
-		return nil, tooMany
+
+	if len(protected) > maxProtections || len(newProtection(protected).patterns) > maxPatterns {
+		return nil, tooManyProtections()
 	}
 	return recs, nil
 }
 
-// protection has the topics that cannot be deleted.
-type protection struct{ names, patterns []string }
+func tooManyProtections() *Refusal {
+	return refuse(kerr.InvalidRequest, "At most %d names can be protected, and %d of them may be patterns.",
+		maxProtections, maxPatterns)
+}
 
-func newProtection(sorted []string) (p protection) {
-	for _, entry := range sorted {
+// protection has the topics that cannot be deleted.
+type protection struct {
+	// names are the entries without a wildcard.
+	names []string
+	// patterns are the entries with * or ?.
+	patterns []string
+}
+
+// newProtection divides the protected entries into names and patterns. The method check needs them sorted.
+func newProtection(entries []string) protection {
+	var p protection
+	for _, entry := range entries {
 		if strings.ContainsAny(entry, "*?") {
 			p.patterns = append(p.patterns, entry)
 		} else {
@@ -129,149 +189,22 @@ func newProtection(sorted []string) (p protection) {
 	return p
 }
 
-// check refuses the deletion of a protected topic.
+// check refuses the deletion of a protected topic. The message names all entries that protect it, because the operator
+// has to lift each of them.
 func (p protection) check(topic string) *Refusal {
-	var entries []string
-	if _, named := slices.BinarySearch(p.names, topic); named {
-		entries = append(entries, topic)
+	var matching []string
+	if _, ok := slices.BinarySearch(p.names, topic); ok {
+		matching = append(matching, topic)
 	}
 	for _, pattern := range p.patterns {
 		if goals.Matches(pattern, topic) {
-			entries = append(entries, pattern)
+			matching = append(matching, pattern)
 		}
 	}
-	if entries == nil {
+
+	if len(matching) == 0 {
 		return nil
 	}
 	return refuse(kerr.PolicyViolation, "Topic %s is protected against deletion; to lift that, run `%s`.",
-		topic, shell.Command("protect", entries, "--undo"))
-}
-
-// partitionLimits checks the new partitions of one request against the policies. Nil allows everything.
-type partitionLimits struct {
-	image                                *image.Image
-	factor, perTopic, perBroker, cluster int
-
-	added    load  // by the topics of this request that have passed
-	internal *load // of Kafka's own topics, which do not count; nil until a limit is near
-}
-
-// load counts partitions, and the replicas of each broker.
-type load struct {
-	partitions int
-	replicas   map[int32]int
-}
-
-func (l *load) add(replicas ...int32) {
-	for _, id := range replicas {
-		goals.Put(&l.replicas, id, l.replicas[id]+1)
-	}
-}
-
-func (v *View) newPartitionLimits() *partitionLimits {
-	if v.Image.NumConfigs(image.ConfigBroker, goals.Resource) == 0 {
-		return nil
-	}
-	of := func(p goals.Policy) int { return int(p.In(v.Image)) }
-	return &partitionLimits{
-		image:  v.Image,
-		factor: of(goals.MinFactor), perTopic: of(goals.MaxPerTopic),
-		perBroker: of(goals.MaxPerBroker), cluster: of(goals.MaxPartitions),
-	}
-}
-
-// remoteLogMetadataTopic holds the state of tiered storage (KIP-405). Kafka does not flag it as internal.
-const remoteLogMetadataTopic = "__remote_log_metadata"
-
-// brokersOwnTopics are the topics that brokers create for themselves. No limit applies to them: without
-// them no group or transaction starts, and a broker with tiered storage shuts down.
-var brokersOwnTopics = append(image.InternalTopics(), remoteLogMetadataTopic)
-
-// forTopic returns the limits that apply to a topic.
-func (l *partitionLimits) forTopic(topic string) *partitionLimits {
-	if slices.Contains(brokersOwnTopics, topic) {
-		return nil
-	}
-	return l
-}
-
-func (l *partitionLimits) exempt() *load {
-	if l.internal == nil {
-		l.internal = new(load)
-		for _, name := range brokersOwnTopics {
-			if t, ok := l.image.TopicByName(name); ok {
-				for _, p := range t.Partitions() {
-					l.internal.partitions++
-					l.internal.add(p.Replicas...)
-				}
-			}
-		}
-	}
-	return l.internal
-}
-
-// exceeds reports whether a broker would have too many replicas with some more.
-func (l *partitionLimits) exceeds(broker int32, more int) bool {
-	if l == nil || l.perBroker == 0 {
-		return false
-	}
-	n, _ := l.image.NumReplicas(broker)
-	return n+l.added.replicas[broker]+more > l.perBroker && more > l.room(broker) // the first test is cheaper
-}
-
-// room returns the replicas that a broker may still get.
-func (l *partitionLimits) room(broker int32) int {
-	if l == nil || l.perBroker == 0 {
-		return math.MaxInt32
-	}
-	n, _ := l.image.NumReplicas(broker)
-	return max(l.perBroker-n-l.added.replicas[broker]+l.exempt().replicas[broker], 0)
-}
-
-// check refuses the new partitions of a topic, which may have some already.
-func (l *partitionLimits) check(topic string, had int, partitions []*records.Partition) *Refusal {
-	if l == nil {
-		return nil
-	}
-	violation := func(p goals.Policy, limit int, format string, a ...any) *Refusal {
-		return refuse(kerr.PolicyViolation, "The policy %s is %d, but "+format, append([]any{p, limit}, a...)...)
-	}
-	switch factor, total := len(partitions[0].Replicas), l.image.NumPartitions()+l.added.partitions+len(partitions); {
-	case factor < l.factor && had > 0:
-		return violation(goals.MinFactor, l.factor, "the partitions of topic %s have %s; first run `%s`.",
-			topic, amount(factor, "replica"), shell.Command("replicas", []string{topic, goals.MinFactor.Text(int64(l.factor))}))
-	case factor < l.factor:
-		return violation(goals.MinFactor, l.factor, "topic %s would have %s; ask for more, or raise "+
-			"default.replication.factor if the topic is created automatically.", topic, amount(factor, "replica"))
-	case l.perTopic > 0 && had+len(partitions) > l.perTopic:
-		return violation(goals.MaxPerTopic, l.perTopic, "topic %s would have %d partitions; ask for fewer.",
-			topic, had+len(partitions))
-	case l.cluster > 0 && total > l.cluster && total-l.exempt().partitions > l.cluster:
-		return violation(goals.MaxPartitions, l.cluster, "the cluster would have %d partitions; delete topics, "+
-			"or have the policy raised.", total-l.exempt().partitions)
-	}
-	var own load
-	for i := 0; l.perBroker > 0 && i < len(partitions); i++ {
-		for _, id := range partitions[i].Replicas {
-			if !l.exceeds(id, len(partitions)) { // this spares nearly all counting
-				continue
-			}
-			if own.add(id); l.exceeds(id, own.replicas[id]) {
-				return violation(goals.MaxPerBroker, l.perBroker, "broker %d would have more replicas; "+
-					"ask for fewer partitions, or add a broker.", id)
-			}
-		}
-	}
-	return nil
-}
-
-// count notes partitions that the request creates.
-func (l *partitionLimits) count(partitions []*records.Partition) {
-	if l == nil {
-		return
-	}
-	l.added.partitions += len(partitions)
-	for i := 0; l.perBroker > 0 && i < len(partitions); i++ {
-		l.added.add(partitions[i].Replicas...)
-	}
+		topic, shell.Command("protect", matching, "--undo"))
 }

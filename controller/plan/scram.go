@@ -1,5 +1,9 @@
 package plan
 
+// This file plans AlterUserScramCredentials (KIP-554), as Kafka's ScramControlManager does. A user has at most one
+// credential for each mechanism of SCRAM. The client salts and hashes the password itself. From that salted password the
+// controller derives the keys with which brokers check a login (RFC 5802).
+
 import (
 	"crypto/hmac"
 	"crypto/sha256"
@@ -13,54 +17,80 @@ import (
 	"yakt/records"
 )
 
-// A client chooses the number of iterations. More would make authentication too slow on a
-// broker.
+// A client chooses how often it hashes the password, within this range. More iterations would make authentication too
+// slow on a broker.
 const (
 	MinScramIterations = 4096
 	MaxScramIterations = 16384
 )
+
+// scramHashes has the hash function of each mechanism.
+var scramHashes = map[int8]func() hash.Hash{image.ScramSHA256: sha256.New, image.ScramSHA512: sha512.New}
 
 // AlterUserScramCredentials (v0) creates, replaces and deletes credentials for SCRAM (KIP-554).
 //
 // A user can occur only once in a request, even with two mechanisms. A refused user does not affect
 // the others.
 func AlterUserScramCredentials(v *View, req *kmsg.AlterUserSCRAMCredentialsRequest) Result {
-	type alteration struct {
-		user    string
-		record  records.Record
-		refused *Refusal
-	}
-	var all []*alteration
-	byUser := map[string]*alteration{}
-	add := func(user string, decide func() (records.Record, *Refusal)) {
-		a, ok := byUser[user]
-		switch {
-		case !ok:
-			a = &alteration{user: user}
-			a.record, a.refused = decide()
-			byUser[user], all = a, append(all, a)
-		case a.refused == nil:
-			a.refused = refuse(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
-		}
-	}
+	changes := scramChanges{byUser: map[string]*scramChange{}}
 	for i := range req.Deletions {
-		add(req.Deletions[i].Name, func() (records.Record, *Refusal) { return v.deleteScram(&req.Deletions[i]) })
+		deletion := &req.Deletions[i]
+		change, isFirst := changes.add(deletion.Name)
+		if isFirst {
+			change.record, change.refused = v.deleteScram(deletion)
+		}
 	}
 	for i := range req.Upsertions {
-		add(req.Upsertions[i].Name, func() (records.Record, *Refusal) { return v.upsertScram(&req.Upsertions[i]) })
-	}
-	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
-	var recs []records.Record
-	for _, a := range all {
-		resp.Results = append(resp.Results, scramAnswer(a.user, a.refused))
-		if a.refused == nil {
-			recs = append(recs, a.record)
+		upsertion := &req.Upsertions[i]
+		change, isFirst := changes.add(upsertion.Name)
+		if isFirst {
+			change.record, change.refused = v.upsertScram(upsertion)
 		}
 	}
-	if excess := checkRecordCount(recs); excess != nil {
-		return Result{Response: AlterUserScramCredentialsRefusal(req, excess)}
+
+	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
+	var recs []records.Record
+	for _, change := range changes.inOrder {
+		resp.Results = append(resp.Results, scramAnswer(change.user, change.refused))
+		if change.refused == nil {
+			recs = append(recs, change.record)
+		}
+	}
+
+	if tooLarge := checkRecordCount(recs); tooLarge != nil {
+		return Result{Response: AlterUserScramCredentialsRefusal(req, tooLarge)}
 	}
 	return Result{Response: resp, Records: recs}
+}
+
+// scramChange is the outcome of a request for one user. Its record counts only if refused is nil.
+type scramChange struct {
+	user    string
+	record  records.Record
+	refused *Refusal
+}
+
+// scramChanges has one outcome for each user of a request.
+type scramChanges struct {
+	// inOrder has the users in the order of their first entries, which is that of the response.
+	inOrder []*scramChange
+	byUser  map[string]*scramChange
+}
+
+// add notes an entry for a user. If it is the user's first one, the caller fills in the outcome. A further entry refuses
+// the user as repeated, unless the user has a refusal already.
+func (c *scramChanges) add(user string) (change *scramChange, isFirst bool) {
+	if earlier, ok := c.byUser[user]; ok {
+		if earlier.refused == nil {
+			earlier.refused = refuse(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
+		}
+		return earlier, false
+	}
+
+	change = &scramChange{user: user}
+	c.byUser[user] = change
+	c.inOrder = append(c.inOrder, change)
+	return change, true
 }
 
 // AlterUserScramCredentialsRefusal returns the response that refuses a whole request. It repeats
@@ -70,51 +100,59 @@ func AlterUserScramCredentialsRefusal(
 ) *kmsg.AlterUserSCRAMCredentialsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	answered := map[string]bool{}
-	add := func(user string) {
+	answerOnce := func(user string) {
 		if !answered[user] {
 			answered[user] = true
 			resp.Results = append(resp.Results, scramAnswer(user, r))
 		}
 	}
-	for _, d := range req.Deletions {
-		add(d.Name)
+
+	for _, deletion := range req.Deletions {
+		answerOnce(deletion.Name)
 	}
-	for _, u := range req.Upsertions {
-		add(u.Name)
+	for _, upsertion := range req.Upsertions {
+		answerOnce(upsertion.Name)
 	}
 	return resp
 }
 
-func scramAnswer(user string, r *Refusal) kmsg.AlterUserSCRAMCredentialsResponseResult {
-	out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-	out.User = user
-	out.ErrorCode, out.ErrorMessage = r.codeAndMessage()
-	return out
+// scramAnswer returns the answer for one user. refused is nil for a success.
+func scramAnswer(user string, refused *Refusal) kmsg.AlterUserSCRAMCredentialsResponseResult {
+	answer := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
+	answer.User = user
+	answer.ErrorCode, answer.ErrorMessage = refused.codeAndMessage()
+	return answer
 }
 
-func (v *View) deleteScram(d *kmsg.AlterUserSCRAMCredentialsRequestDeletion) (records.Record, *Refusal) {
-	if r := v.checkScram(d.Name, d.Mechanism); r != nil {
-		return nil, r
+// deleteScram returns the record that removes a credential, which must exist.
+func (v *View) deleteScram(deletion *kmsg.AlterUserSCRAMCredentialsRequestDeletion) (records.Record, *Refusal) {
+	if refused := v.checkScramSupported(); refused != nil {
+		return nil, refused
 	}
-	if _, ok := v.Image.ScramCredential(d.Name, d.Mechanism); !ok {
+	if refused := checkScramUser(deletion.Name, deletion.Mechanism); refused != nil {
+		return nil, refused
+	}
+	if _, ok := v.Image.ScramCredential(deletion.Name, deletion.Mechanism); !ok {
+		// Some tools match the words "delete a user credential that does not exist".
 		return nil, refuse(kerr.ResourceNotFound,
 			"Cannot delete a user credential that does not exist; check the name and the mechanism.")
 	}
-	return &records.RemoveUserScramCredential{Name: d.Name, Mechanism: d.Mechanism}, nil
+	return &records.RemoveUserScramCredential{Name: deletion.Name, Mechanism: deletion.Mechanism}, nil
 }
 
-func (v *View) upsertScram(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (records.Record, *Refusal) {
-	if r := v.checkScram(u.Name, u.Mechanism); r != nil {
-		return nil, r
+// upsertScram returns the record that creates a credential, or replaces the one that exists.
+func (v *View) upsertScram(upsertion *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (records.Record, *Refusal) {
+	if refused := v.checkScramSupported(); refused != nil {
+		return nil, refused
 	}
-	return ScramCredential(u)
+	return ScramCredential(upsertion)
 }
 
-// ScramCredential returns the record of a credential. The log has only the keys that check a
-// password, and not the salted password, which would allow one.
+// ScramCredential returns the record of a credential. The log has only the keys that check a password. It does not have
+// the salted password, with which a reader of the log could log in as the user.
 func ScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (*records.UserScramCredential, *Refusal) {
-	if r := checkScramUser(u.Name, u.Mechanism); r != nil {
-		return nil, r
+	if refused := checkScramUser(u.Name, u.Mechanism); refused != nil {
+		return nil, refused
 	}
 	switch {
 	case u.Iterations < MinScramIterations:
@@ -126,28 +164,35 @@ func ScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (*record
 	case len(u.SaltedPassword) == 0:
 		return nil, refuse(kerr.UnacceptableCredential, "The salted password is empty; send one.")
 	}
+
+	// The names of the three keys are those of RFC 5802. The stored key is the hash of the client key.
 	newHash := scramHashes[u.Mechanism]
-	stored := newHash()
-	stored.Write(scramKey(newHash, u.SaltedPassword, "Client Key"))
+	clientKey := scramKey(newHash, u.SaltedPassword, "Client Key")
+	serverKey := scramKey(newHash, u.SaltedPassword, "Server Key")
+	digest := newHash()
+	digest.Write(clientKey)
+	storedKey := digest.Sum(nil)
+
 	return &records.UserScramCredential{
 		Name:       u.Name,
 		Mechanism:  u.Mechanism,
 		Salt:       u.Salt,
-		StoredKey:  stored.Sum(nil),
-		ServerKey:  scramKey(newHash, u.SaltedPassword, "Server Key"),
+		StoredKey:  storedKey,
+		ServerKey:  serverKey,
 		Iterations: u.Iterations,
 	}, nil
 }
 
-// checkScram refuses a user or mechanism that cannot have a credential.
-func (v *View) checkScram(user string, mechanism int8) *Refusal {
+// checkScramSupported refuses all changes of credentials while metadata.version has no records for them.
+func (v *View) checkScramSupported() *Refusal {
 	if !v.level().HasScram() {
 		return refuse(kerr.UnsupportedVersion,
 			"metadata.version %v has no SCRAM credentials; upgrade it first.", v.level())
 	}
-	return checkScramUser(user, mechanism)
+	return nil
 }
 
+// checkScramUser refuses a user or mechanism that cannot have a credential.
 func checkScramUser(user string, mechanism int8) *Refusal {
 	switch {
 	case user == "":
@@ -162,12 +207,9 @@ func checkScramUser(user string, mechanism int8) *Refusal {
 	return nil
 }
 
-// scramHashes has the hash function of each mechanism.
-var scramHashes = map[int8]func() hash.Hash{image.ScramSHA256: sha256.New, image.ScramSHA512: sha512.New}
-
 // scramKey derives a key from a salted password (RFC 5802, section 3).
-func scramKey(newHash func() hash.Hash, saltedPassword []byte, name string) []byte {
+func scramKey(newHash func() hash.Hash, saltedPassword []byte, keyName string) []byte {
 	mac := hmac.New(newHash, saltedPassword)
-	mac.Write([]byte(name))
+	mac.Write([]byte(keyName))
 	return mac.Sum(nil)
 }

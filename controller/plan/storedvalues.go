@@ -1,5 +1,12 @@
 package plan
 
+// This file decides how the value of a config is spelled in the metadata log. Nearly always, that is as requested.
+//
+// But brokers parse some configs twice: by their type, and then more strictly from the stored text. With a
+// space or an empty element, the second step fails and the config has no effect. That concerns the
+// throttles of replication (TopicConfigHandler, BrokerConfigHandler), and the configs of groups that
+// a broker keeps within its limits (GroupConfig.evaluate).
+
 import (
 	"strings"
 
@@ -7,32 +14,41 @@ import (
 	"yakt/controller/image"
 )
 
-// Brokers parse some configs twice: by their type, and then more strictly from the stored text. With a
-// space or an empty element, the second step fails and the config has no effect. That concerns the
-// throttles of replication (TopicConfigHandler, BrokerConfigHandler), and the configs of groups that
-// a broker keeps within its limits (GroupConfig.evaluate).
-
-// storedValue returns the text to store for a config. It has the meaning of the requested one, and
-// differs from it only if brokers could not read that.
+// storedValue returns the text to store for a config of a resource type, such as image.ConfigTopic. It has the meaning
+// of the requested text, and differs from it only if brokers could not read that.
 func storedValue(kind int8, key, requested string) string {
-	if kind == image.ConfigGroup && len(configs.GroupBounds(key)) > 0 {
-		return javaTrim(requested)
-	}
-	switch key {
-	case "leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
-		if kind == image.ConfigTopic {
+	switch kind {
+	case image.ConfigGroup:
+		hasLimits := len(configs.GroupBounds(key)) > 0
+		if hasLimits {
+			return javaTrim(requested)
+		}
+	case image.ConfigTopic:
+		if isThrottledReplicasConfig(key) {
 			return storedReplicas(requested)
 		}
-	case "leader.replication.throttled.rate", "follower.replication.throttled.rate",
-		"replica.alter.log.dirs.io.max.bytes.per.second":
-		if kind == image.ConfigBroker {
+	case image.ConfigBroker:
+		if isThrottleRateConfig(key) {
 			return javaTrim(requested)
 		}
 	}
 	return requested
 }
 
-// storedReplicas is storedValue for a list of throttled replicas.
+// isThrottledReplicasConfig reports whether a topic config lists the replicas to which a throttle applies.
+func isThrottledReplicasConfig(key string) bool {
+	return key == "leader.replication.throttled.replicas" || key == "follower.replication.throttled.replicas"
+}
+
+// isThrottleRateConfig reports whether a broker config is the rate of a throttle.
+func isThrottleRateConfig(key string) bool {
+	return key == "leader.replication.throttled.rate" ||
+		key == "follower.replication.throttled.rate" ||
+		key == "replica.alter.log.dirs.io.max.bytes.per.second"
+}
+
+// storedReplicas returns the text to store for a list of throttled replicas. That is the requested text if brokers can
+// read it, and otherwise the same list without spaces and empty elements.
 func storedReplicas(requested string) string {
 	var elements []string
 	for element := range strings.SplitSeq(requested, ",") {
@@ -41,17 +57,19 @@ func storedReplicas(requested string) string {
 			elements = append(elements, element)
 		}
 	}
-	plain := strings.Join(elements, ",")
+	normalized := strings.Join(elements, ",")
 
-	// Brokers ignore spaces around the whole text, and commas at the end of a list of replicas.
-	read := javaTrim(requested)
-	if plain != "*" {
-		read = strings.TrimRight(read, ",")
+	// Brokers ignore spaces around the whole text. They also ignore commas at the end of a list of replicas, but not
+	// after the "*" that stands for all replicas.
+	asBrokersRead := javaTrim(requested)
+	if normalized != "*" {
+		asBrokersRead = strings.TrimRight(asBrokersRead, ",")
 	}
-	if read == plain {
+
+	if asBrokersRead == normalized {
 		return requested
 	}
-	return plain
+	return normalized
 }
 
 // javaTrim removes the same characters as Java's String.trim.

@@ -1,5 +1,11 @@
 package plan
 
+// This file checks the configs of a topic, when it is created and when they change. It has the rules of Kafka's
+// LogConfig that relate several configs. Package configs knows the type and the range of each single one.
+//
+// Most of these rules are about tiered storage (KIP-405). With it, a broker copies old segments to remote storage, and
+// keeps only the newer data on its own disks. So a topic has a limit for all its data, and one for its local data.
+
 import (
 	"maps"
 	"slices"
@@ -11,31 +17,7 @@ import (
 	"yakt/records"
 )
 
-// checkTopicConfigs refuses an invalid set of configs for a topic. was is the previous set. Rules
-// between configs also consider the values that a topic inherits from the controller's properties.
-func (v *View) checkTopicConfigs(set, was map[string]string) *Refusal {
-	for _, name := range slices.Sorted(maps.Keys(set)) {
-		d, ok := configs.TopicWith(v.Settings.Properties, name)
-		if !ok {
-			return unknownTopicConfig(name)
-		}
-		if wrong := d.Check(set[name]); wrong != "" {
-			return refuse(kerr.InvalidConfig, "%s", wrong)
-		}
-	}
-	layers := topicLayers{set, v.Settings.Properties}
-	least := layers.number(configs.MinCompactionLag)
-	most := layers.number(configs.MaxCompactionLag)
-	if least > most {
-		return refuse(kerr.InvalidConfig, aboveLimit, configs.MinCompactionLag, least, configs.MaxCompactionLag, most)
-	}
-	return layers.checkRemoteStorage(was)
-}
-
-func unknownTopicConfig(name string) *Refusal {
-	return refuse(kerr.InvalidConfig, unknownConfig, "topic", configs.Quote(name), configs.PropertyExtraTopicConfigs)
-}
-
+// unknownConfig is the message about an unknown config of a topic or group. Some tools match its first words.
 const unknownConfig = "Unknown %s config name: %s; correct it, or list it in %s if the brokers are newer than Kafka 4.4."
 
 // Messages about a value beyond the limit that another config or property sets.
@@ -44,91 +26,178 @@ const (
 	belowLimit = "%s (%d) must not be below %s (%d); raise the first or lower the second."
 )
 
+const (
+	// unlimitedRetention as a limit of a topic's data says that there is none.
+	unlimitedRetention = -1
+	// sameAsTotal as a limit of a topic's local data stands for the limit of all its data.
+	sameAsTotal = -2
+)
+
+// checkExistingTopicConfigs refuses a change of the configs of a topic. Like Apache Kafka, it reports invalid configs
+// before it reports that the topic does not exist.
+func (v *View) checkExistingTopicConfigs(topic string, after, before map[string]string) *Refusal {
+	if topic == "" {
+		return refuse(kerr.InvalidRequest,
+			"The request names no topic; for all topics, set the default of all brokers.")
+	}
+	if err := image.CheckTopicName(topic); err != nil {
+		return invalidTopicName(err)
+	}
+	if refused := v.checkTopicConfigs(after, before); refused != nil {
+		return refused
+	}
+	if _, ok := v.Image.TopicByName(topic); !ok {
+		return unknownTopic(topic)
+	}
+	return nil
+}
+
+// checkTopicConfigs refuses an invalid set of configs for a topic. after has the configs with the requested changes,
+// and before has them without. Rules between configs also consider the values that a topic inherits from the
+// controller's properties.
+func (v *View) checkTopicConfigs(after, before map[string]string) *Refusal {
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		def, known := configs.TopicWith(v.Settings.Properties, name)
+		if !known {
+			return unknownTopicConfig(name)
+		}
+		if problem := def.Check(after[name]); problem != "" {
+			return refuse(kerr.InvalidConfig, "%s", problem)
+		}
+	}
+
+	layers := topicLayers{topic: after, properties: v.Settings.Properties}
+	minLag := layers.number(configs.MinCompactionLag)
+	maxLag := layers.number(configs.MaxCompactionLag)
+	if minLag > maxLag {
+		return refuse(kerr.InvalidConfig, aboveLimit, configs.MinCompactionLag, minLag, configs.MaxCompactionLag, maxLag)
+	}
+
+	if layers.isTrue(configs.RemoteStorage) {
+		return layers.checkRemoteStorageOn()
+	}
+	return layers.checkRemoteStorageOff(before)
+}
+
+// unknownTopicConfig refuses the name of a config that topics do not have.
+func unknownTopicConfig(name string) *Refusal {
+	return refuse(kerr.InvalidConfig, unknownConfig, "topic", configs.Quote(name), configs.PropertyExtraTopicConfigs)
+}
+
 // topicLayers are a topic's configs on top of the controller's properties. They omit the defaults
 // for all brokers, because those may change later without a check of the topic.
-type topicLayers struct{ topic, static map[string]string }
+type topicLayers struct {
+	topic      map[string]string
+	properties map[string]string
+}
 
-// value returns the value of a config in its own type.
+// value returns the effective value of a config, parsed to its type. If that value is invalid, which a property can
+// be, it returns Kafka's default.
 func (l topicLayers) value(name string) any {
-	d, _ := configs.Topic(name)
-	if e := d.Effective(configs.Layers{Topic: l.topic, Static: l.static}); e.Value != nil {
-		if value, ok := d.Parse(*e.Value); ok {
+	def, _ := configs.Topic(name)
+	effective := def.Effective(configs.Layers{Topic: l.topic, Static: l.properties})
+	if effective.Value != nil {
+		if value, ok := def.Parse(*effective.Value); ok {
 			return value
 		}
 	}
-	value, _ := d.Parse(d.Default) // the property is invalid
-	return value
+
+	defaultValue, _ := def.Parse(def.Default)
+	return defaultValue
 }
 
 func (l topicLayers) number(name string) int64  { return l.value(name).(int64) }
 func (l topicLayers) isTrue(name string) bool   { return l.value(name).(bool) }
 func (l topicLayers) list(name string) []string { return l.value(name).([]string) }
 
-// checkRemoteStorage checks the rules of tiered storage (KIP-405, KIP-950).
-func (l topicLayers) checkRemoteStorage(was map[string]string) *Refusal {
-	if !l.isTrue(configs.RemoteStorage) {
-		if (topicLayers{topic: was}).isTrue(configs.RemoteStorage) && !l.isTrue(configs.RemoteDelete) {
-			return refuse(kerr.InvalidConfig,
-				"Turning off %s deletes the remote data; confirm with %s=true, or only stop copying with %s=true.",
-				configs.RemoteStorage, configs.RemoteDelete, configs.RemoteCopyDisable)
-		}
-		return nil
+// checkRemoteStorageOff checks a topic that is to have no tiered storage. Turning it off deletes the remote data, so
+// the topic's configs must confirm that (KIP-950).
+func (l topicLayers) checkRemoteStorageOff(before map[string]string) *Refusal {
+	previous := topicLayers{topic: before}
+	turnsOff := previous.isTrue(configs.RemoteStorage)
+	if turnsOff && !l.isTrue(configs.RemoteDelete) {
+		return refuse(kerr.InvalidConfig,
+			"Turning off %s deletes the remote data; confirm with %s=true, or only stop copying with %s=true.",
+			configs.RemoteStorage, configs.RemoteDelete, configs.RemoteCopyDisable)
 	}
-	if on, _ := configs.ParseBool(l.static[configs.PropertyRemoteStorage]); !on {
+	return nil
+}
+
+// retentionConfigs names the configs that limit a topic's data in one unit, bytes or milliseconds.
+type retentionConfigs struct {
+	// total limits all data of the topic.
+	total string
+	// local limits the data on the brokers' disks.
+	local string
+	// copyLag delays the copy to remote storage.
+	copyLag string
+}
+
+// checkRemoteStorageOn checks a topic that is to have tiered storage (KIP-405, KIP-950).
+func (l topicLayers) checkRemoteStorageOn() *Refusal {
+	clusterHasIt, _ := configs.ParseBool(l.properties[configs.PropertyRemoteStorage])
+	if !clusterHasIt {
 		return refuse(kerr.InvalidConfig, "%s needs tiered storage; set %s=true on brokers and controllers first.",
 			configs.RemoteStorage, configs.PropertyRemoteStorage)
 	}
-	if slices.ContainsFunc(l.list(configs.CleanupPolicy), func(p string) bool { return p != "delete" }) {
-		return refuse(kerr.InvalidConfig, "%s does not support compaction; set %s to delete or leave it empty.",
-			configs.RemoteStorage, configs.CleanupPolicy)
-	}
-	for _, kind := range []struct{ local, total, copyLag string }{
-		{configs.LocalRetentionBytes, configs.RetentionBytes, configs.RemoteCopyLagBytes},
-		{configs.LocalRetentionMs, configs.RetentionMs, configs.RemoteCopyLagMs},
-	} {
-		if r := l.checkLocalRetention(kind.local, kind.total); r != nil {
-			return r
+
+	for _, policy := range l.list(configs.CleanupPolicy) {
+		if policy != "delete" {
+			return refuse(kerr.InvalidConfig, "%s does not support compaction; set %s to delete or leave it empty.",
+				configs.RemoteStorage, configs.CleanupPolicy)
 		}
-		if r := l.checkCopyLag(kind.copyLag, kind.local, kind.total); r != nil {
-			return r
+	}
+
+	inBothUnits := []retentionConfigs{
+		{total: configs.RetentionBytes, local: configs.LocalRetentionBytes, copyLag: configs.RemoteCopyLagBytes},
+		{total: configs.RetentionMs, local: configs.LocalRetentionMs, copyLag: configs.RemoteCopyLagMs},
+	}
+	for _, names := range inBothUnits {
+		if refused := l.checkLocalRetention(names); refused != nil {
+			return refused
+		}
+		if refused := l.checkCopyLag(names); refused != nil {
+			return refused
 		}
 	}
 	return nil
 }
 
-// sameAsTotal as a limit of a topic's local data stands for the limit of all its data.
-const sameAsTotal = -2
+// checkLocalRetention refuses a limit of a topic's local data above the limit of all its data. While nothing is copied
+// to remote storage, the two limits must be equal.
+func (l topicLayers) checkLocalRetention(names retentionConfigs) *Refusal {
+	local := l.number(names.local)
+	total := l.number(names.total)
+	totalIsLimited := total >= 0
 
-// checkCopyLag refuses a delay of copies beyond the limit of a topic's local data. The local data
-// would be deleted before it is copied.
-func (l topicLayers) checkCopyLag(lagName, localName, totalName string) *Refusal {
-	lag := l.number(lagName)
-	limitName := localName
-	if l.number(localName) == sameAsTotal {
-		limitName = totalName
-	}
-	if limit := l.number(limitName); limit >= 0 && lag > 0 && lag > limit {
-		return refuse(kerr.InvalidConfig, aboveLimit, lagName, lag, limitName, limit)
-	}
-	return nil
-}
-
-// checkLocalRetention checks the limit of a topic's local data against the limit of all its data.
-func (l topicLayers) checkLocalRetention(localName, totalName string) *Refusal {
-	const unlimited = -1
-	local := l.number(localName)
-	total := l.number(totalName)
 	switch {
 	case local == sameAsTotal:
 		return nil
-	case total >= 0 && local == unlimited:
+	case totalIsLimited && local == unlimitedRetention:
 		return refuse(kerr.InvalidConfig, "%s cannot be unlimited (-1) while %s is %d; set a limit.",
-			localName, totalName, total)
-	case total >= 0 && local > total:
-		return refuse(kerr.InvalidConfig, aboveLimit, localName, local, totalName, total)
+			names.local, names.total, total)
+	case totalIsLimited && local > total:
+		return refuse(kerr.InvalidConfig, aboveLimit, names.local, local, names.total, total)
 	case local != total && l.isTrue(configs.RemoteCopyDisable):
 		return refuse(kerr.InvalidConfig, "%s (%d) must equal %s (%d) while %s is true; set it to -2.",
-			localName, local, totalName, total, configs.RemoteCopyDisable)
+			names.local, local, names.total, total, configs.RemoteCopyDisable)
+	}
+	return nil
+}
+
+// checkCopyLag refuses a delay of copies beyond the limit of a topic's local data. The local data
+// would be deleted before it is copied.
+func (l topicLayers) checkCopyLag(names retentionConfigs) *Refusal {
+	limitName := names.local
+	if l.number(names.local) == sameAsTotal {
+		limitName = names.total
+	}
+	limit := l.number(limitName)
+	isLimited := limit >= 0
+
+	lag := l.number(names.copyLag)
+	if isLimited && lag > limit {
+		return refuse(kerr.InvalidConfig, aboveLimit, names.copyLag, lag, limitName, limit)
 	}
 	return nil
 }
@@ -136,12 +205,12 @@ func (l topicLayers) checkLocalRetention(localName, totalName string) *Refusal {
 // topicConfigRecords returns the records of a new topic's configs, by name. If one of them is
 // min.insync.replicas, a ClearELR record follows (KIP-966). A new topic has no ELR, but brokers
 // expect the record.
-func (v *View) topicConfigRecords(topic string, set map[string]string) []records.Record {
-	var out []records.Record
-	for _, name := range slices.Sorted(maps.Keys(set)) {
-		out = append(out, &records.Config{
-			ResourceType: image.ConfigTopic, ResourceName: topic, Name: name, Value: new(set[name]),
+func (v *View) topicConfigRecords(topic string, topicConfigs map[string]string) []records.Record {
+	var recs []records.Record
+	for _, name := range slices.Sorted(maps.Keys(topicConfigs)) {
+		recs = append(recs, &records.Config{
+			ResourceType: image.ConfigTopic, ResourceName: topic, Name: name, Value: new(topicConfigs[name]),
 		})
 	}
-	return append(out, v.clearELR(out)...)
+	return append(recs, v.clearELR(recs)...)
 }

@@ -1,10 +1,12 @@
 package plan
 
+// This file plans CreateTopics, as Kafka's ReplicationControlManager does: it checks the request, and builds the records
+// and the response. newpartitions.go builds the partitions of each topic.
+
 import (
 	"encoding/binary"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,8 +15,18 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/configs"
 	"yakt/controller/image"
-	"yakt/controller/internal/goals"
 	"yakt/records"
+)
+
+// countUnspecified stands for a number of partitions or a replication factor that is not given. In a request it asks for
+// the controller's default, or leaves the number to the request's own assignment of replicas.
+const countUnspecified = -1
+
+const (
+	// createTopicsConfigsVersion is the first version of CreateTopics whose response describes the topic (KIP-525).
+	createTopicsConfigsVersion = 5
+	// createTopicsQuotaVersion is the first version of CreateTopics that a quota can refuse (KIP-599).
+	createTopicsQuotaVersion = 6
 )
 
 // CreateTopics (v2–7) creates topics with the requested partitions, placement and configs.
@@ -27,87 +39,104 @@ import (
 //
 // A refused topic does not affect the others, unless the whole request is too large.
 func CreateTopics(v *View, req *kmsg.CreateTopicsRequest) Result {
-	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-	times := make(map[string]int, len(req.Topics))
+	// Repeated names and the name of the metadata log are refused without a further look, at the end of the response.
+	occurrences := make(map[string]int, len(req.Topics))
 	for i := range req.Topics {
-		times[req.Topics[i].Topic]++
+		occurrences[req.Topics[i].Topic]++
 	}
-	once := slices.DeleteFunc(slices.Clone(req.Topics), func(t kmsg.CreateTopicsRequestTopic) bool {
-		return times[t.Topic] > 1 || t.Topic == image.MetadataTopic
-	})
-	var recs []records.Record
-	var defaults []kmsg.CreateTopicsResponseTopicConfig
-	var quota *mutationQuota
+	candidates := make([]*kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
+	for i := range req.Topics {
+		requested := &req.Topics[i]
+		if occurrences[requested.Topic] == 1 && requested.Topic != image.MetadataTopic {
+			candidates = append(candidates, requested)
+		}
+	}
+	if tooLarge := checkNewPartitions(v.countRequestedPartitions(candidates)); tooLarge != nil {
+		return refuseCreateTopics(req, tooLarge)
+	}
+
+	creation := topicCreation{
+		view:         v,
+		version:      req.Version,
+		mayCreateAny: v.allowed(access.Create, access.Cluster),
+		limits:       v.newPartitionLimits(),
+	}
 	if !req.ValidateOnly {
-		quota = v.newMutationQuota(req.Version >= 6)
+		creation.quota = v.newMutationQuota(req.Version >= createTopicsQuotaVersion)
 	}
-	excess := v.checkPartitionCount(once)
-	all, limits := v.allowed(access.Create, access.Cluster), v.newPartitionLimits()
-	for i := 0; excess == nil && i < len(once); i++ {
-		t := &once[i]
-		if !all {
-			if denied := v.needs(access.Create, access.Topic(t.Topic)); denied != nil {
-				resp.Topics = append(resp.Topics, RefusedTopic(t.Topic, denied))
-				continue
-			}
-		}
-		out, created, refused := v.createTopic(t, req.Version, &defaults, quota, limits.forTopic(t.Topic))
-		if refused != nil {
-			out = RefusedTopic(t.Topic, refused)
-		}
-		resp.Topics = append(resp.Topics, out)
-		recs = append(recs, created...)
-		excess = checkRecordCount(recs)
-	}
-	if excess != nil {
-		resp.Topics = nil
-		for i := range req.Topics {
-			resp.Topics = append(resp.Topics, RefusedTopic(req.Topics[i].Topic, excess))
-		}
-		return Result{Response: resp}
-	}
-	for i := range req.Topics {
-		name := req.Topics[i].Topic
-		switch {
-		case times[name] > 1:
-			resp.Topics = append(resp.Topics, RefusedTopic(name, repeated("topic")))
-			times[name] = 0 // answered
-		case times[name] == 1 && name == image.MetadataTopic:
-			resp.Topics = append(resp.Topics, RefusedTopic(name,
-				refuse(kerr.InvalidRequest, "%s is the metadata log of the controllers; choose another name.", name)))
+
+	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+	var recs []records.Record
+	for _, requested := range candidates {
+		answer, topicRecs := creation.create(requested)
+		resp.Topics = append(resp.Topics, answer)
+		recs = append(recs, topicRecs...)
+		if tooLarge := checkRecordCount(recs); tooLarge != nil {
+			return refuseCreateTopics(req, tooLarge)
 		}
 	}
+	resp.Topics = appendRepeatedAndReservedTopics(resp.Topics, req, occurrences)
+
 	if req.ValidateOnly {
 		recs = nil
 	}
-	resp.ThrottleMillis = quota.throttleMillis()
-	return Result{Response: resp, Records: recs, Bucket: quota.finishBucket()}
+	resp.ThrottleMillis = creation.quota.throttleMillis()
+	return Result{Response: resp, Records: recs, Bucket: creation.quota.finishBucket()}
+}
+
+// appendRepeatedAndReservedTopics appends one refusal for each name that the request repeats, and one for the name of
+// the metadata log. occurrences counts the names in the request. The function uses it up.
+func appendRepeatedAndReservedTopics(
+	answers []kmsg.CreateTopicsResponseTopic, req *kmsg.CreateTopicsRequest, occurrences map[string]int,
+) []kmsg.CreateTopicsResponseTopic {
+	for i := range req.Topics {
+		name := req.Topics[i].Topic
+		switch {
+		case occurrences[name] > 1:
+			answers = append(answers, RefusedTopic(name, repeated("topic")))
+			occurrences[name] = 0 // The other entries with this name get no answer.
+		case occurrences[name] == 1 && name == image.MetadataTopic:
+			reserved := refuse(kerr.InvalidRequest, "%s is the metadata log of the controllers; choose another name.", name)
+			answers = append(answers, RefusedTopic(name, reserved))
+		}
+	}
+	return answers
+}
+
+// refuseCreateTopics answers each entry of a request with one refusal. The result has no records and uses no quota.
+func refuseCreateTopics(req *kmsg.CreateTopicsRequest, refusal *Refusal) Result {
+	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+	for i := range req.Topics {
+		resp.Topics = append(resp.Topics, RefusedTopic(req.Topics[i].Topic, refusal))
+	}
+	return Result{Response: resp}
 }
 
 // RefusedTopic returns the answer for a topic that a request could not create.
 func RefusedTopic(name string, r *Refusal) kmsg.CreateTopicsResponseTopic {
-	out := kmsg.NewCreateTopicsResponseTopic()
-	out.Topic, out.ErrorCode, out.ErrorMessage = name, r.Err.Code, &r.Message
-	out.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // not null, because Java's AdminClient fails on null
-	return out
+	answer := kmsg.NewCreateTopicsResponseTopic()
+	answer.Topic = name
+	answer.ErrorCode = r.Err.Code
+	answer.ErrorMessage = &r.Message
+	answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // Java's AdminClient fails on null.
+	return answer
 }
 
-// checkPartitionCount refuses a request for too many partitions before the plan builds their
-// records.
-func (v *View) checkPartitionCount(topics []kmsg.CreateTopicsRequestTopic) *Refusal {
+// countRequestedPartitions returns the number of partitions that some new topics would have together. With it the plan
+// can refuse a request for too many before it builds their records. A topic with an invalid number counts as none.
+func (v *View) countRequestedPartitions(topics []*kmsg.CreateTopicsRequestTopic) int64 {
 	var total int64
-	for i := range topics {
-		t := &topics[i]
+	for _, requested := range topics {
 		switch {
-		case len(t.ReplicaAssignment) > 0:
-			total += int64(len(t.ReplicaAssignment))
-		case t.NumPartitions == -1:
+		case len(requested.ReplicaAssignment) > 0:
+			total += int64(len(requested.ReplicaAssignment))
+		case requested.NumPartitions == countUnspecified:
 			total += int64(v.Settings.NumPartitions)
-		case t.NumPartitions > 0:
-			total += int64(t.NumPartitions)
+		case requested.NumPartitions > 0:
+			total += int64(requested.NumPartitions)
 		}
 	}
-	return checkNewPartitions(total)
+	return total
 }
 
 // checkRecordCount refuses an operation with too many records.
@@ -119,90 +148,161 @@ func checkRecordCount(recs []records.Record) *Refusal {
 	return nil
 }
 
-// createTopic returns the answer and the records for one topic. The answers of all topics without
-// own configs share the list defaults, which the first of them sets. A request can have thousands.
-func (v *View) createTopic(
-	t *kmsg.CreateTopicsRequestTopic, version int16, defaults *[]kmsg.CreateTopicsResponseTopicConfig,
-	quota *mutationQuota, limits *partitionLimits,
-) (kmsg.CreateTopicsResponseTopic, []records.Record, *Refusal) {
-	out := kmsg.NewCreateTopicsResponseTopic()
-	if r := v.checkNewTopicName(t.Topic); r != nil {
-		return out, nil, r
-	}
-	set, r := newTopicConfigs(t.Configs)
-	if r == nil {
-		r = v.checkTopicConfigs(set, nil)
-	}
-	if r != nil {
-		return out, nil, r
-	}
-	id := records.RandomUUID(randomReader{v.Rand})
-	partitions, r := v.newTopicPartitions(t, id, limits)
-	if r == nil {
-		r = limits.check(t.Topic, 0, partitions)
-	}
-	if r == nil {
-		r = quota.take(len(partitions))
-	}
-	if r != nil {
-		return out, nil, r
-	}
-	limits.count(partitions)
-	recs := make([]records.Record, 0, 2+len(set)+len(partitions))
-	recs = append(recs, &records.Topic{Name: t.Topic, TopicID: id})
-	recs = append(recs, v.topicConfigRecords(t.Topic, set)...)
-	for _, p := range partitions {
-		recs = append(recs, p)
-	}
-	out.Topic, out.TopicID = t.Topic, id
-	out.NumPartitions, out.ReplicationFactor = int32(len(partitions)), int16(len(partitions[0].Replicas))
-	switch {
-	case version < 5:
-	case !v.allowed(access.DescribeConfigs, access.Topic(t.Topic)):
-		out.NumPartitions, out.ReplicationFactor = -1, -1
-		out.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
-	case len(set) > 0:
-		out.Configs = v.createdConfigs(set)
-	default:
-		if *defaults == nil {
-			*defaults = v.createdConfigs(nil)
-		}
-		out.Configs = *defaults
-	}
-	return out, recs, nil
+// topicCreation has what the topics of one CreateTopics request share.
+type topicCreation struct {
+	view *View
+	// version is the version of the request.
+	version int16
+	// mayCreateAny says that the caller has the permission Create on the cluster, and so needs none on a topic.
+	mayCreateAny bool
+	// quota counts the new partitions against the sender's quota. It is nil without one, and if the request only
+	// validates.
+	quota *mutationQuota
+	// limits counts the new partitions against the operator's policies. It may be nil, which allows everything.
+	limits *partitionLimits
+	// defaultConfigs describes the configs of a topic that sets none. The first such topic fills it in, and the answers
+	// of all share it, because a request can have thousands.
+	defaultConfigs []kmsg.CreateTopicsResponseTopicConfig
 }
 
-// createdConfigs returns the configs of a new topic with this set.
-func (v *View) createdConfigs(set map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
+// create returns the answer and the records for one topic. A refused topic has no records.
+func (c *topicCreation) create(
+	requested *kmsg.CreateTopicsRequestTopic,
+) (kmsg.CreateTopicsResponseTopic, []records.Record) {
+	name := requested.Topic
+	topicConfigs, refused := c.checkNameAndConfigs(requested)
+	if refused != nil {
+		return RefusedTopic(name, refused), nil
+	}
+
+	id := records.RandomUUID(randomReader{c.view.Rand})
+	partitions, refused := c.admitPartitions(requested, id)
+	if refused != nil {
+		return RefusedTopic(name, refused), nil
+	}
+
+	const otherRecords = 2 // They are the topic's own record, and perhaps a ClearELR after its configs.
+	recs := make([]records.Record, 0, otherRecords+len(topicConfigs)+len(partitions))
+	recs = append(recs, &records.Topic{Name: name, TopicID: id})
+	recs = append(recs, c.view.topicConfigRecords(name, topicConfigs)...)
+	for _, partition := range partitions {
+		recs = append(recs, partition)
+	}
+
+	answer := kmsg.NewCreateTopicsResponseTopic()
+	answer.Topic = name
+	answer.TopicID = id
+	answer.NumPartitions = int32(len(partitions))
+	answer.ReplicationFactor = int16(len(partitions[0].Replicas))
+	if c.version >= createTopicsConfigsVersion {
+		c.describeConfigs(&answer, topicConfigs)
+	}
+	return answer, recs
+}
+
+// checkNameAndConfigs refuses a topic that the caller may not create, or whose name or configs are invalid. Otherwise it
+// returns the configs to store. The permission comes first, so that a caller without it does not learn which topics
+// exist.
+func (c *topicCreation) checkNameAndConfigs(requested *kmsg.CreateTopicsRequestTopic) (map[string]string, *Refusal) {
+	if !c.mayCreateAny {
+		if denied := c.view.needs(access.Create, access.Topic(requested.Topic)); denied != nil {
+			return nil, denied
+		}
+	}
+	if refused := c.view.checkNewTopicName(requested.Topic); refused != nil {
+		return nil, refused
+	}
+
+	topicConfigs, refused := newTopicConfigs(requested.Configs)
+	if refused != nil {
+		return nil, refused
+	}
+	if refused := c.view.checkTopicConfigs(topicConfigs, nil); refused != nil {
+		return nil, refused
+	}
+	return topicConfigs, nil
+}
+
+// admitPartitions builds the partitions of a topic, and counts them against the policies and the quota. A refused topic
+// counts against neither.
+func (c *topicCreation) admitPartitions(
+	requested *kmsg.CreateTopicsRequestTopic, id records.UUID,
+) ([]*records.Partition, *Refusal) {
+	limits := c.limits.forTopic(requested.Topic)
+	partitions, refused := c.view.newTopicPartitions(requested, id, limits)
+	if refused != nil {
+		return nil, refused
+	}
+
+	const existingPartitions = 0
+	if refused := limits.check(requested.Topic, existingPartitions, partitions); refused != nil {
+		return nil, refused
+	}
+	if refused := c.quota.take(len(partitions)); refused != nil {
+		return nil, refused
+	}
+	limits.count(partitions)
+	return partitions, nil
+}
+
+// describeConfigs adds the effective configs of a new topic to its answer. A caller that may not read them gets an error
+// code in their place, and does not learn the numbers of partitions and replicas either.
+func (c *topicCreation) describeConfigs(answer *kmsg.CreateTopicsResponseTopic, topicConfigs map[string]string) {
+	if !c.view.allowed(access.DescribeConfigs, access.Topic(answer.Topic)) {
+		answer.NumPartitions = countUnspecified
+		answer.ReplicationFactor = countUnspecified
+		answer.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+		return
+	}
+	if len(topicConfigs) > 0 {
+		answer.Configs = c.view.createdConfigs(topicConfigs)
+		return
+	}
+
+	if c.defaultConfigs == nil {
+		c.defaultConfigs = c.view.createdConfigs(nil)
+	}
+	answer.Configs = c.defaultConfigs
+}
+
+// createdConfigs returns all effective configs of a new topic that sets these, in the form of the response.
+func (v *View) createdConfigs(topicConfigs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 	effective := configs.EffectiveTopic(configs.Layers{
-		Topic:   set,
+		Topic:   topicConfigs,
 		Cluster: maps.Collect(v.Image.Configs(image.ConfigBroker, "")),
 		Static:  v.Settings.Properties,
 		Secret:  v.Settings.SecretProperties,
 		Kafka44: v.level().HasKafka44(),
 	})
-	all := make([]kmsg.CreateTopicsResponseTopicConfig, len(effective))
-	for i, c := range effective {
-		all[i].Name, all[i].Value, all[i].Source = c.Def.Name, c.Value, int8(c.Source)
-		all[i].IsSensitive = c.Secret()
+
+	described := make([]kmsg.CreateTopicsResponseTopicConfig, len(effective))
+	for i, config := range effective {
+		described[i].Name = config.Def.Name
+		described[i].Value = config.Value
+		described[i].Source = int8(config.Source)
+		described[i].IsSensitive = config.Secret()
 	}
-	return all
+	return described
 }
 
 // checkNewTopicName refuses a name that is invalid or in use.
 func (v *View) checkNewTopicName(name string) *Refusal {
 	if _, ok := v.Image.TopicByName(name); ok {
+		// Some tools match the first sentence, with its single quotes.
 		return refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists. Choose another name.", name)
 	}
 	if err := image.CheckTopicName(name); err != nil {
 		return invalidTopicName(err)
 	}
-	if strings.ContainsAny(name, "._") {
-		for other := range v.Image.CollidingTopics(name) {
-			return refuse(kerr.InvalidTopicException,
-				"Metrics would confuse topic %q with %q, because they treat '.' and '_' alike; choose another name.",
-				name, other)
-		}
+
+	canCollide := strings.ContainsAny(name, "._")
+	if !canCollide {
+		return nil
+	}
+	for other := range v.Image.CollidingTopics(name) { // The first collision is enough.
+		return refuse(kerr.InvalidTopicException,
+			"Metrics would confuse topic %q with %q, because they treat '.' and '_' alike; choose another name.",
+			name, other)
 	}
 	return nil
 }
@@ -212,160 +312,30 @@ func invalidTopicName(err error) *Refusal {
 	return refuse(kerr.InvalidTopicException, "The topic name is invalid: %v.", err)
 }
 
-// newTopicConfigs returns the requested configs by name. If a name is repeated, the last value
-// counts.
-func newTopicConfigs(asked []kmsg.CreateTopicsRequestTopicConfig) (map[string]string, *Refusal) {
-	set := make(map[string]string, len(asked))
-	for _, c := range asked {
-		if c.Value == nil {
+// newTopicConfigs returns the requested configs by name, spelled as they will be stored. If a name is repeated, the
+// last value counts.
+func newTopicConfigs(requested []kmsg.CreateTopicsRequestTopicConfig) (map[string]string, *Refusal) {
+	byName := make(map[string]string, len(requested))
+	for _, config := range requested {
+		if config.Value == nil {
 			return nil, refuse(kerr.InvalidConfig, "Config %s has a null value; omit the config to use its default.",
-				configs.Quote(c.Name))
+				configs.Quote(config.Name))
 		}
-		set[c.Name] = storedValue(image.ConfigTopic, c.Name, *c.Value)
+		byName[config.Name] = storedValue(image.ConfigTopic, config.Name, *config.Value)
 	}
-	return set, nil
+	return byName, nil
 }
 
-// newTopicPartitions returns the partitions of a new topic, by id. There is at least one.
-func (v *View) newTopicPartitions(
-	t *kmsg.CreateTopicsRequestTopic, id records.UUID, limits *partitionLimits,
-) ([]*records.Partition, *Refusal) {
-	if len(t.ReplicaAssignment) > 0 {
-		return v.assignedPartitions(t, id)
-	}
-	partitions, replicas := int(t.NumPartitions), int(t.ReplicationFactor)
-	if partitions == -1 {
-		partitions = int(v.Settings.NumPartitions)
-	}
-	if replicas == -1 {
-		replicas = int(v.Settings.DefaultReplicationFactor)
-	}
-	switch {
-	case replicas < 1:
-		return nil, refuse(kerr.InvalidReplicationFactor,
-			"The replication factor must be 1 or more, or -1 for the default of %d.",
-			v.Settings.DefaultReplicationFactor)
-	case partitions < 1:
-		return nil, refuse(kerr.InvalidPartitions,
-			"The number of partitions must be 1 or more, or -1 for the default of %d.", v.Settings.NumPartitions)
-	}
-	placed, r := v.place(nil, partitions, replicas)
-	if r != nil {
-		return nil, r
-	}
-	v.avoidFullBrokers(placed, limits)
-	out := make([]*records.Partition, partitions)
-	for i, replicas := range placed {
-		out[i] = v.newPartition(id, int32(i), replicas)
-	}
-	return out, nil
-}
+// randomReader reads random bytes from the random source of a view. So new ids, too, follow from the view alone.
+type randomReader struct{ source *rand.Rand }
 
-// assignedPartitions returns the partitions of a new topic if the request assigns their replicas.
-func (v *View) assignedPartitions(
-	t *kmsg.CreateTopicsRequestTopic, id records.UUID,
-) ([]*records.Partition, *Refusal) {
-	switch {
-	case t.ReplicationFactor != -1:
-		return nil, refuse(kerr.InvalidRequest,
-			"The request assigns replicas, so the replication factor must be -1, not %d.", t.ReplicationFactor)
-	case t.NumPartitions != -1:
-		return nil, refuse(kerr.InvalidRequest,
-			"The request assigns replicas, so the number of partitions must be -1, not %d.", t.NumPartitions)
-	}
-	byID := make(map[int32]*records.Partition, len(t.ReplicaAssignment))
-	factor := -1
-	for _, a := range t.ReplicaAssignment {
-		if byID[a.Partition] != nil {
-			return nil, refuse(kerr.InvalidReplicaAssignment,
-				"The request assigns replicas to partition %d more than once; do so once.", a.Partition)
-		}
-		if r := v.checkAssignment(a.Partition, a.Replicas, factor); r != nil {
-			return nil, r
-		}
-		factor = len(a.Replicas)
-		p := v.newPartition(id, a.Partition, slices.Clone(a.Replicas))
-		if p.Leader == records.NoLeader {
-			return nil, noActiveReplica(a.Partition, a.Replicas)
-		}
-		byID[a.Partition] = p
-	}
-	out := make([]*records.Partition, len(byID))
-	for i := range out {
-		p, ok := byID[int32(i)]
-		if !ok {
-			return nil, refuse(kerr.InvalidReplicaAssignment,
-				"The request assigns replicas to %s but not to partition %d; number the partitions from 0.",
-				amount(len(out), "partition"), i)
-		}
-		out[i] = p
-	}
-	return out, nil
-}
-
-// checkAssignment refuses an invalid list of replicas. factor is their required number, -1 for any.
-// present are the replicas that the partition has already.
-func (v *View) checkAssignment(partition int32, replicas []int32, factor int, present ...int32) *Refusal {
-	if len(replicas) == 0 {
-		return refuse(kerr.InvalidReplicaAssignment,
-			"Partition %d has no replicas; assign at least one broker.", partition)
-	}
-	seen := make(map[int32]bool, len(replicas))
-	for _, id := range replicas {
-		switch b, ok := v.Image.Broker(id); {
-		case !ok:
-			return refuse(kerr.InvalidReplicaAssignment,
-				"Broker %d is not registered; assign partition %d to another broker.", id, partition)
-		case b.Cordoned(): // as in Apache Kafka 4.4, also if the broker has the replica already
-			return refuse(kerr.InvalidReplicaAssignment,
-				"All log directories of broker %d are cordoned; assign partition %d to another broker, "+
-					"or change its cordoned.log.dirs.", id, partition)
-		case !slices.Contains(present, id) && goals.Draining(v.Image, id):
-			return refuse(kerr.InvalidReplicaAssignment,
-				"Broker %d is being drained; assign partition %d to another broker, or run `yakt drain %[1]d --undo`.",
-				id, partition)
-		case seen[id]:
-			return refuse(kerr.InvalidReplicaAssignment,
-				"The replicas of partition %d contain broker %d more than once; list each broker once.", partition, id)
-		}
-		seen[id] = true
-	}
-	if factor >= 0 && len(replicas) != factor {
-		return refuse(kerr.InvalidReplicaAssignment,
-			"Partition %d has %s, but other partitions have %d; assign %[3]d.",
-			partition, amount(len(replicas), "replica"), factor)
-	}
-	return nil
-}
-
-// newPartition returns the record of a new partition. All active replicas are in sync, and the
-// first of them that is not impaired leads. Without active replicas it has no leader, which callers
-// refuse. The record keeps the slice replicas.
-func (v *View) newPartition(topic records.UUID, partition int32, replicas []int32) *records.Partition {
-	p := &records.Partition{PartitionID: partition, TopicID: topic, Replicas: replicas}
-	for _, id := range replicas {
-		if v.isActiveBroker(id) {
-			p.ISR = append(p.ISR, id)
-		}
-	}
-	p.Leader = v.bestLeader(p.ISR, func(int32) bool { return true })
-	if v.level().HasDirectories() {
-		p.Directories = make([]records.UUID, len(replicas))
-		for i, id := range replicas {
-			p.Directories[i] = v.defaultDirectory(id)
-		}
-	}
-	return p
-}
-
-// randomReader reads random bytes from the random source of a view.
-type randomReader struct{ r *rand.Rand }
-
+// Read fills p, and never fails.
 func (r randomReader) Read(p []byte) (int, error) {
-	for n := 0; n < len(p); n += 8 {
-		var word [8]byte
-		binary.LittleEndian.PutUint64(word[:], r.r.Uint64())
-		copy(p[n:], word[:])
+	const wordBytes = 8
+	for filled := 0; filled < len(p); filled += wordBytes {
+		var word [wordBytes]byte
+		binary.LittleEndian.PutUint64(word[:], r.source.Uint64())
+		copy(p[filled:], word[:])
 	}
 	return len(p), nil
 }
