@@ -1,48 +1,58 @@
 package link
 
+// This file accepts connections, and keeps track of all that are open, in both directions. After its handshake
+// (handshake.go), a connection is one of two kinds. A raft connection names the server that it wants, and goes to
+// raft. Any other carries one request about the quorum, such as that of a node which wants to join.
+
 import (
 	"context"
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"yakt/records/histogram"
 )
 
 const (
-	maxOpening  = 64 // connections in their handshake
-	maxRequests = 64 // connections with a request about the quorum
-	maxLost     = 64 // ended connections that the detector has not seen yet
+	// maxHandshakes limits the accepted connections that are in their handshake.
+	maxHandshakes = 64
+	// maxRequests limits the accepted connections that have a request about the quorum.
+	maxRequests = 64
+	// maxDisconnects limits the ended connections that wait for the detector to look at them.
+	maxDisconnects = 64
 )
 
 // Sender says what the other end of an accepted connection may do. It holds decisions, and no
 // identity.
 type Sender struct {
-	Stranger error // why it is not a controller; only controllers may join, vote and send entries
-	Operator bool  // it may transfer leadership
-	Unknown  bool  // it is unauthenticated, so it learns nothing and may ask nothing
+	// Stranger says why the caller is not a controller, and is nil if it is one. Only controllers may join, vote and
+	// send entries.
+	Stranger error
+	// Operator is set if the caller may transfer leadership.
+	Operator bool
+	// Unknown is set if the caller is unauthenticated, so that it learns nothing and may ask nothing.
+	// Stranger must then be set too.
+	Unknown bool
 
 	// Trusted is set if the caller needs no ACL: it is a controller or a super user, or there is no authorizer.
 	Trusted bool
 }
 
-// A Doubt is a Sender.Stranger that can take a closer, slower look. That happens only if the caller
-// introduces itself as a server, so tools do not wait for it.
+// A Doubt is a Sender.Stranger that a slower check may still clear, such as one that dials the voters' addresses.
+// That check runs only if the caller introduces itself as a server, so tools do not wait for it.
 type Doubt interface {
 	error
+	// Resolve runs the check, and returns the final decision.
 	Resolve() Sender
 }
 
-// ErrUndecided starts a Sender.Stranger if a later connection may be recognized. The caller then
+// ErrUndecided begins the text of a Sender.Stranger if a later connection may be recognized. The caller then
 // tries again.
 var ErrUndecided = errors.New("not known yet")
 
-// Anyone is the Sender of all connections without authentication.
+// Anyone is the Sender of all connections to a node without authentication. It allows everything.
 func Anyone(net.Conn) Sender { return Sender{Operator: true, Trusted: true} }
 
 // A Guard decides with which servers this node speaks raft, once their ids are right.
@@ -57,31 +67,46 @@ type Guard interface {
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
 // Connections accepts and dials the connections between controllers. Every connection opens with a
-// handshake, beside the accept loop. Any goroutine may use it.
+// handshake, which runs beside the accept loop. Any goroutine may use it.
 type Connections struct {
-	listener net.Listener // nil: other nodes cannot connect
-	dial     Dialer       // nil: this node cannot connect to others
-	serve    func(ctx context.Context, c net.Conn, from Hello)
-	sender   func(net.Conn) Sender
-	guard    Guard // nil: none
-	logger   *slog.Logger
-	self     atomic.Pointer[Hello]
-	mistaken atomic.Pointer[func(by raft.ServerID, from net.Addr)]
+	// listener is nil if other nodes cannot connect to this one.
+	listener net.Listener
+	// dial is nil if this node cannot connect to others.
+	dial Dialer
+	// serve answers one request about the quorum.
+	serve func(ctx context.Context, c net.Conn, from Hello)
+	// senderOf decides what the other end of an accepted connection may do.
+	senderOf func(net.Conn) Sender
+	// guard is nil if the right ids are enough for a raft connection.
+	guard  Guard
+	logger *slog.Logger
 
-	ready   chan net.Conn      // for raft
-	lost    chan raft.ServerID // the other end of a raft connection that has ended
-	ctx     context.Context
-	cancel  context.CancelFunc
-	stopped sync.WaitGroup
+	// self is how this node introduces itself.
+	self atomic.Pointer[Hello]
+	// onMistaken has the function that OnMistaken has set, if any.
+	onMistaken atomic.Pointer[func(by raft.ServerID, from net.Addr)]
+
+	// forRaft passes accepted raft connections to Accept, after their handshake.
+	forRaft chan net.Conn
+	// disconnects tells the detector which server has opened a raft connection that has now ended.
+	disconnects chan raft.ServerID
+
+	// ctx ends with Close.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// goroutines has the accept loop, and the goroutine of each accepted connection.
+	goroutines sync.WaitGroup
 
 	// speaksVersion2 has a key for each dialed address that has last answered in version 2 of the handshake.
 	speaksVersion2 sync.Map
 
-	opening  connLimit
-	requests connLimit
-	traffic  traffic
+	handshakeLimit connLimit
+	requestLimit   connLimit
+	traffic        traffic
 
-	mu   sync.Mutex
+	// mu guards open, and the fields of each conn that say so.
+	mu sync.Mutex
+	// open has the accepted connections and the dialed raft connections, until they are closed.
 	open map[*conn]struct{}
 }
 
@@ -96,14 +121,23 @@ func Listen(l net.Listener, dial Dialer, self Hello, serve func(context.Context,
 func ListenGuarded(l net.Listener, dial Dialer, self Hello, serve func(context.Context, net.Conn, Hello),
 	sender func(net.Conn) Sender, guard Guard, logger *slog.Logger) *Connections {
 	s := &Connections{
-		listener: l, dial: dial, serve: serve, sender: sender, guard: guard, logger: logger,
-		ready: make(chan net.Conn), lost: make(chan raft.ServerID, maxLost), open: map[*conn]struct{}{},
-		opening: connLimit{capacity: maxOpening}, requests: connLimit{capacity: maxRequests},
+		listener:       l,
+		dial:           dial,
+		serve:          serve,
+		senderOf:       sender,
+		guard:          guard,
+		logger:         logger,
+		forRaft:        make(chan net.Conn),
+		disconnects:    make(chan raft.ServerID, maxDisconnects),
+		handshakeLimit: connLimit{capacity: maxHandshakes},
+		requestLimit:   connLimit{capacity: maxRequests},
+		open:           map[*conn]struct{}{},
 	}
 	s.Become(self)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+
 	if l != nil {
-		s.stopped.Go(s.accept)
+		s.goroutines.Go(s.acceptLoop)
 	}
 	return s
 }
@@ -112,134 +146,91 @@ func ListenGuarded(l net.Listener, dial Dialer, self Hello, serve func(context.C
 func (s *Connections) Become(self Hello) { s.self.Store(&self) }
 
 // OnMistaken sets the function to call after a controller has asked for another server than this one.
-func (s *Connections) OnMistaken(f func(by raft.ServerID, from net.Addr)) { s.mistaken.Store(&f) }
+func (s *Connections) OnMistaken(f func(by raft.ServerID, from net.Addr)) { s.onMistaken.Store(&f) }
 
-// accept ends with the listener, which retries failed attempts itself.
-func (s *Connections) accept() {
+// acceptLoop starts a goroutine for each new connection. Any error ends it, because the listener retries failed
+// attempts itself.
+func (s *Connections) acceptLoop() {
 	for {
 		accepted, err := s.listener.Accept()
 		if err != nil {
 			return
 		}
+
 		c := s.track(accepted)
-		s.stopped.Go(func() { s.handshake(c) })
+		s.goroutines.Go(func() { s.handleAccepted(c) })
 	}
 }
 
-// handshake does the handshake on an accepted connection. Then raft or serve gets it.
-func (s *Connections) handshake(c *conn) {
-	leave := s.opening.enter(func() { c.Close() })
-	defer leave()
+// handleAccepted does the handshake on an accepted connection. It then hands the connection to raft, or serves the
+// request about the quorum that follows.
+func (s *Connections) handleAccepted(c *conn) {
+	leaveHandshakes := s.handshakeLimit.enter(func() { c.Close() })
+	defer leaveHandshakes()
+
 	self := *s.self.Load()
-	peer, err := acceptHandshake(s.ctx, c, self, s.sender(c.Conn), s.guard)
+	sender := s.senderOf(c.Conn)
+	caller, err := acceptHandshake(s.ctx, c, self, sender, s.guard)
 	if err != nil {
-		s.logger.Warn("raftlog: refused a connection", "from", c.RemoteAddr(), "peer", string(peer.From), "err", err)
+		s.logger.Warn("raftlog: refused a connection", "from", c.RemoteAddr(), "peer", string(caller.From), "err", err)
 		c.Close()
-		if tell := s.mistaken.Load(); tell != nil && peer.expectsAnother(self) {
-			(*tell)(peer.From, c.RemoteAddr())
+
+		onMistaken := s.onMistaken.Load()
+		if onMistaken != nil && caller.expectsAnother(self) {
+			(*onMistaken)(caller.From, c.RemoteAddr())
 		}
 		return
 	}
-	if peer.to == "" {
-		leave()
-		s.serveRequest(c, peer)
+
+	if caller.wantsRaft() {
+		s.handToRaft(c, caller)
 		return
 	}
+
+	leaveHandshakes() // A request may take long, and has a limit of its own.
+	s.serveRequest(c, caller)
+}
+
+// handToRaft notes who has opened a raft connection, and waits until raft accepts it.
+func (s *Connections) handToRaft(c *conn, caller Hello) {
 	s.mu.Lock()
-	c.peer, c.address, c.process = peer.From, peer.Address, peer.Process
+	c.caller = caller.From
+	c.address = caller.Address
+	c.process = caller.Process
 	s.mu.Unlock()
+
 	select {
-	case s.ready <- c:
+	case s.forRaft <- c:
 	case <-s.ctx.Done():
 		c.Close()
 	}
 }
 
-func (s *Connections) serveRequest(c *conn, from Hello) {
+// serveRequest answers one request about the quorum, and closes its connection. The request is cancelled if too many
+// newer ones arrive meanwhile.
+func (s *Connections) serveRequest(c *conn, caller Hello) {
 	defer c.Close()
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
+
 	evict := func() {
 		cancel()
 		c.Close()
 	}
-	defer s.requests.enter(evict)()
-	s.serve(ctx, c, from)
+	leaveRequests := s.requestLimit.enter(evict)
+	defer leaveRequests()
+
+	s.serve(ctx, c, caller)
 }
 
-// Accept implements net.Listener for raft.
+// Accept implements net.Listener for raft. It returns the next raft connection whose handshake has succeeded.
 func (s *Connections) Accept() (net.Conn, error) {
 	select {
-	case c := <-s.ready:
+	case c := <-s.forRaft:
 		return c, nil
 	case <-s.ctx.Done():
 		return nil, net.ErrClosed
 	}
-}
-
-// openedBy returns the raft connections that a server has opened to this node.
-func (s *Connections) openedBy(id raft.ServerID) []*conn {
-	return s.matching(func(c *conn) bool { return c.peer == id })
-}
-
-func (s *Connections) matching(match func(*conn) bool) (all []*conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.open {
-		if match(c) {
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
-// closeIf closes the connections that match.
-func (s *Connections) closeIf(match func(*conn) bool) {
-	for _, c := range s.matching(match) {
-		c.Close()
-	}
-}
-
-// hangUpIf closes the raft connections with a server that match.
-func (s *Connections) hangUpIf(id raft.ServerID, match func(*conn) bool) {
-	s.closeIf(func(c *conn) bool { return (c.peer == id || c.target == id) && match(c) })
-}
-
-// HangUp closes all raft connections. The guard decides about new ones.
-func (s *Connections) HangUp() {
-	s.closeIf(func(c *conn) bool { return c.peer != "" || c.target != "" })
-}
-
-// track makes Close end a connection, too. It closes a connection that comes after Close.
-func (s *Connections) track(opened net.Conn) *conn {
-	c := &conn{Conn: opened, from: s}
-	s.traffic.opened.Add(1)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil {
-		opened.Close()
-	} else {
-		s.open[c] = struct{}{}
-	}
-	return c
-}
-
-// Close ends the listener and every connection, and waits for their goroutines.
-func (s *Connections) Close() error {
-	s.cancel()
-	var err error
-	if s.listener != nil {
-		err = s.listener.Close()
-	}
-	s.mu.Lock()
-	conns := s.open
-	s.open = map[*conn]struct{}{}
-	s.mu.Unlock()
-	for c := range conns {
-		c.Close()
-	}
-	s.stopped.Wait()
-	return err
 }
 
 // Addr implements net.Listener.
@@ -250,110 +241,117 @@ func (s *Connections) Addr() net.Addr {
 	return &net.TCPAddr{}
 }
 
-// conn is a tracked connection.
-type conn struct {
-	net.Conn
-	from   *Connections
-	dialed bool          // by this node
-	peer   raft.ServerID // opened it and speaks raft on it; empty for others. Guarded by from.mu
-	target raft.ServerID // this node opened it to speak raft with that server. Guarded by from.mu
-	// These are of the peer or the target; empty for a peer of version 1. Guarded by from.mu.
-	address, process string
+// track adds a new connection to the open ones, so that Close ends it too. It closes one that comes after Close.
+func (s *Connections) track(opened net.Conn) *conn {
+	c := &conn{Conn: opened, owner: s}
+	s.traffic.opened.Add(1)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		opened.Close()
+	} else {
+		s.open[c] = struct{}{}
+	}
+	return c
 }
 
-// Close implements net.Conn. raft closes a connection that another node opened only after a read
-// failed.
-func (c *conn) Close() error {
-	c.from.mu.Lock()
-	_, was := c.from.open[c]
-	delete(c.from.open, c)
-	peer := c.peer
-	c.from.mu.Unlock()
-	err := c.Conn.Close()
-	if was && peer != "" {
-		select {
-		case c.from.lost <- peer:
-		default: // the detector has been busy for long
+// matching returns the open connections that meet a condition, which runs under the lock.
+func (s *Connections) matching(match func(*conn) bool) []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	var matches []*conn
+	for c := range s.open {
+		if match(c) {
+			matches = append(matches, c)
 		}
 	}
+	return matches
+}
+
+// openedBy returns the raft connections that a server has opened to this node.
+func (s *Connections) openedBy(id raft.ServerID) []*conn {
+	return s.matching(func(c *conn) bool { return c.caller == id })
+}
+
+// closeIf closes the connections that meet a condition.
+func (s *Connections) closeIf(match func(*conn) bool) {
+	for _, c := range s.matching(match) {
+		c.Close()
+	}
+}
+
+// hangUpIf closes those raft connections with a server, of both directions, that meet a condition.
+func (s *Connections) hangUpIf(id raft.ServerID, match func(*conn) bool) {
+	s.closeIf(func(c *conn) bool {
+		isWithServer := c.caller == id || c.callee == id
+		return isWithServer && match(c)
+	})
+}
+
+// HangUp closes all raft connections. The guard decides about new ones.
+func (s *Connections) HangUp() {
+	s.closeIf(func(c *conn) bool { return c.caller != "" || c.callee != "" })
+}
+
+// Close ends the listener and every connection, and waits for their goroutines.
+func (s *Connections) Close() error {
+	s.cancel()
+	var err error
+	if s.listener != nil {
+		err = s.listener.Close()
+	}
+
+	// The connections leave the set first, so the detector is not told that they have ended.
+	s.mu.Lock()
+	conns := s.open
+	s.open = map[*conn]struct{}{}
+	s.mu.Unlock()
+	for c := range conns {
+		c.Close()
+	}
+
+	s.goroutines.Wait()
 	return err
 }
 
-// connLimit bounds the connections whose purpose is not known yet. When it is full, it closes the
-// oldest one and admits the new one. Silent clients therefore cannot keep others out. A real peer
-// is done long before its turn.
-type connLimit struct {
-	capacity int
-	mu       sync.Mutex
-	open     []*admitted // oldest first
+// A conn is a connection that Connections keeps track of. metrics.go has its Read and Write.
+type conn struct {
+	net.Conn
+	owner *Connections
+	// dialed is set if this node has opened the connection.
+	dialed bool
+
+	// The lock of the owner guards the fields below. They are empty unless this is a raft connection.
+
+	// caller is the server that has opened the connection to this node. It is empty if this node has dialed.
+	caller raft.ServerID
+	// callee is the server that this node has dialed. It is empty if this node has accepted the connection.
+	callee raft.ServerID
+	// address is the address that this node has dialed, or else the one that the caller advertises. A caller that
+	// speaks version 1 of the handshake names none.
+	address string
+	// process is the id of the process at the other end. It is empty after version 1 of the handshake.
+	process string
 }
 
-type admitted struct{ evict func() }
+// Close implements net.Conn. If another server has opened this raft connection, Close also tells the detector. That
+// is a sign that the server's process may have ended, since raft closes such a connection only after a read has failed.
+func (c *conn) Close() error {
+	c.owner.mu.Lock()
+	_, wasOpen := c.owner.open[c]
+	delete(c.owner.open, c)
+	caller := c.caller
+	c.owner.mu.Unlock()
 
-// enter admits a connection. evict must close it. The caller calls leave, once or more, when the
-// connection has ended or needs no limit any more.
-func (l *connLimit) enter(evict func()) (leave func()) {
-	a := &admitted{evict}
-	l.mu.Lock()
-	var oldest *admitted
-	if len(l.open) >= l.capacity {
-		oldest = l.open[0]
-		l.open = slices.Delete(l.open, 0, 1)
+	err := c.Conn.Close()
+
+	if wasOpen && caller != "" {
+		select {
+		case c.owner.disconnects <- caller:
+		default: // The detector has been busy for long, and Close must not wait for it.
+		}
 	}
-	l.open = append(l.open, a)
-	l.mu.Unlock()
-	if oldest != nil {
-		oldest.evict()
-	}
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.open = slices.DeleteFunc(l.open, func(one *admitted) bool { return one == a })
-	}
-}
-
-// Metrics counts the traffic between this controller and the others since its start.
-type Metrics struct {
-	Open, Opened uint64 // connections, of both directions
-	BytesIn      uint64
-	BytesOut     uint64
-	Requests     histogram.Values // lengths of the writes on connections that this node has opened
-	Responses    uint64           // followers' responses to entries and heartbeats
-}
-
-// traffic holds the values behind Metrics.
-type traffic struct {
-	opened, bytesIn, bytesOut, responses atomic.Uint64
-	requests                             histogram.Histogram
-}
-
-// Read implements net.Conn.
-func (c *conn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.from.traffic.bytesIn.Add(uint64(n))
-	return n, err
-}
-
-// Write implements net.Conn. raft writes each request and each response in one call, unless it is
-// large.
-func (c *conn) Write(b []byte) (int, error) {
-	n, err := c.Conn.Write(b)
-	c.from.traffic.bytesOut.Add(uint64(n))
-	if c.dialed {
-		c.from.traffic.requests.Observe(int64(n))
-	}
-	return n, err
-}
-
-// Metrics returns the present counts.
-func (t *Transport) Metrics() Metrics {
-	s := t.conns
-	s.mu.Lock()
-	open := len(s.open)
-	s.mu.Unlock()
-	return Metrics{
-		Open: uint64(open), Opened: s.traffic.opened.Load(),
-		BytesIn: s.traffic.bytesIn.Load(), BytesOut: s.traffic.bytesOut.Load(),
-		Requests: s.traffic.requests.Values(), Responses: s.traffic.responses.Load(),
-	}
+	return err
 }

@@ -1,17 +1,32 @@
-// Package link connects the controllers of a quorum.
+// Package link connects the controllers of a quorum. It is the network below hashicorp/raft, which the comments
+// call raft. They say "epoch" for a term whose leader is known; the number is the same.
 //
-//	connections.go  accepts and counts connections, and bounds the unidentified ones
-//	dial.go         opens connections to where a server runs now, also to older releases
+// Connections:
+//
+//	connections.go  accepts connections, and keeps track of all that are open
+//	limit.go        bounds the connections of callers that are not identified yet
+//	dial.go         opens connections, also to older releases
 //	handshake.go    proves on each connection which server is at the other end
-//	transport.go    raft's transport
+//	addresses.go    knows where each server runs now
+//	metrics.go      counts connections and bytes
+//
+// raft's messages:
+//
+//	transport.go    raft's transport, and the requests that it sends
+//	inbound.go      checks the requests of other nodes, and passes them to raft
 //	progress.go     knows how far each follower is, from the responses to raft's entries
-//	transfer.go     which announced change of leader a voter believes
+//	position.go     asks a server of any release where its log ends
+//	logger.go       passes raft's log lines to slog
+//
+// Changes of the leader:
+//
+//	transfer.go     decides which announced change of leader a voter believes
 //	detector.go     starts an election as soon as the leader's process ends
 //	candidacy.go    keeps two voters with slow disks from standing at once
-//	silence.go      starts one when a majority no longer hears the leader
+//	silence.go      starts an election when a majority no longer hears the leader
 //	undelivered.go  lets a leader fall silent if its entries do not get through
-//	votes.go        works around hashicorp/raft 1.8.0, as do reach.go, stale.go and stalled.go
-//	logger.go       passes raft's log lines to slog
+//
+// The files votes.go, installed.go, reach.go, stale.go and stalled.go work around hashicorp/raft 1.8.0.
 //
 // Goroutines: one accepts connections, one passes requests to raft, one is the detector, and one
 // measures the leader's silence. Each new connection has one for its handshake.

@@ -1,5 +1,8 @@
 package link
 
+// This file lets a leader know how far each follower is, and when a majority last followed it. It reads that from the
+// responses to raft's AppendEntries, on their way to raft.
+
 import (
 	"slices"
 	"sync"
@@ -10,21 +13,30 @@ import (
 
 // Progress is how far a follower is, by its responses to the leader of the current term.
 type Progress struct {
-	Match    uint64    // the index of the last entry that it is known to have; 0: unknown
-	Answered time.Time // the last response
-	CaughtUp time.Time // the last request whose response showed that it had the whole log
-	Followed time.Time // the last request whose response showed that it followed the leader
+	// Match is the index of the last entry that the follower is known to have. It is 0 if none is known.
+	Match uint64
+	// Answered is when the follower's last response has arrived.
+	Answered time.Time
+	// CaughtUp is when the leader sent the last request whose response showed that the follower had the whole log.
+	CaughtUp time.Time
+	// Followed is when the leader sent the last request whose response showed that the follower accepted its term.
+	Followed time.Time
 }
 
-// progressTracker keeps the Progress of each follower.
+// A progressTracker keeps the Progress of each follower.
 type progressTracker struct {
+	// lastIndex returns the index of the last entry of the leader's own log.
 	lastIndex func() uint64
-	mu        sync.Mutex
-	term      uint64 // of the responses
-	known     map[raft.ServerID]Progress
+
+	mu sync.Mutex
+	// term is the term of the requests from which all of known comes.
+	term uint64
+	// known has the followers that have answered in that term.
+	known map[raft.ServerID]Progress
 }
 
-func (p *progressTracker) noteResponse(id raft.ServerID, asked time.Time, req *raft.AppendEntriesRequest,
+// noteResponse takes a follower's response to a request that was sent at a time.
+func (p *progressTracker) noteResponse(id raft.ServerID, sentAt time.Time, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) {
 	now := time.Now()
 	p.mu.Lock()
@@ -33,23 +45,30 @@ func (p *progressTracker) noteResponse(id raft.ServerID, asked time.Time, req *r
 		return
 	}
 	p.enterTerm(req.Term)
-	k := p.known[id]
-	k.Answered = now
-	if resp.Term == req.Term && asked.After(k.Followed) {
-		k.Followed = asked
+
+	progress := p.known[id]
+	progress.Answered = now
+
+	// The time of the request counts, since the follower may have voted for another node right after its response.
+	// Heartbeats and entries travel apart, so responses can arrive out of order.
+	acceptedTerm := resp.Term == req.Term
+	if acceptedTerm && sentAt.After(progress.Followed) {
+		progress.Followed = sentAt
 	}
-	match := req.PrevLogEntry + uint64(len(req.Entries)) // a heartbeat names no entry
-	if resp.Success && match > 0 {
-		k.Match = max(k.Match, match)
-		if k.Match >= p.lastIndex() {
-			k.CaughtUp = asked
+
+	lastSent := req.PrevLogEntry + uint64(len(req.Entries)) // This is 0 for a heartbeat, which names no entry.
+	if resp.Success && lastSent > 0 {
+		progress.Match = max(progress.Match, lastSent)
+		if progress.Match >= p.lastIndex() {
+			progress.CaughtUp = sentAt
 		}
 	}
-	p.known[id] = k
+
+	p.known[id] = progress
 }
 
 // enterTerm forgets the responses to earlier terms. Entries that matched then may have been replaced
-// since.
+// since. The caller holds the lock.
 func (p *progressTracker) enterTerm(term uint64) {
 	if term > p.term {
 		p.term = term
@@ -75,44 +94,57 @@ func (t *Transport) EnterTerm(term uint64) {
 // Confirmed returns the latest time at which a majority followed this node. Their responses belong
 // to requests that it sent at that time or later.
 func (t *Transport) Confirmed() time.Time {
+	// There is one time for each voter. It is zero for this node, and for a voter that has not answered.
 	var followed []time.Time
-	for _, s := range t.node.Servers() {
-		if s.Suffrage == raft.Voter {
-			p, _ := t.Progress(s.ID) // without a response, and for this node, the time is zero
-			followed = append(followed, p.Followed)
+	for _, server := range t.node.Servers() {
+		if server.Suffrage == raft.Voter {
+			progress, _ := t.Progress(server.ID)
+			followed = append(followed, progress.Followed)
 		}
 	}
-	others := len(followed) / 2 // that make a majority together with this node
-	if others == 0 {
+
+	followersNeeded := len(followed) / 2 // These make a majority together with this node.
+	if followersNeeded == 0 {
 		return time.Now()
 	}
-	slices.SortFunc(followed, func(a, b time.Time) int { return b.Compare(a) })
-	return followed[others-1]
+
+	latestFirst := func(a, b time.Time) int { return b.Compare(a) }
+	slices.SortFunc(followed, latestFirst)
+	return followed[followersNeeded-1]
 }
 
-// pipeline reads the responses of raft's own pipeline on their way to raft.
+// A pipeline is raft's own pipeline to one follower, in which requests do not wait for each other's responses.
+// It adds the checks and the notes that Transport.AppendEntries makes for a single request.
 type pipeline struct {
 	raft.AppendPipeline
-	maySend func(term uint64) error
-	answers chan raft.AppendFuture
-	done    chan struct{}
-	stopped sync.WaitGroup
-	once    sync.Once
+	// checkMaySend returns an error unless this node may send as the leader of a term.
+	checkMaySend func(term uint64) error
+	// responses passes the completed requests on to raft.
+	responses chan raft.AppendFuture
+
+	// done is closed by Close, and ends relayResponses.
+	done      chan struct{}
+	relaying  sync.WaitGroup
+	closeOnce sync.Once
 }
 
-func (p *pipeline) relay(id raft.ServerID, progress *progressTracker, traffic *traffic) {
+// relayResponses notes each response of a follower and passes it on to raft, until Close.
+func (p *pipeline) relayResponses(id raft.ServerID, progress *progressTracker, traffic *traffic) {
 	for {
+		var future raft.AppendFuture
 		select {
-		case f := <-p.AppendPipeline.Consumer():
-			if f.Error() == nil {
-				progress.noteResponse(id, f.Start(), f.Request(), f.Response())
-				traffic.responses.Add(1)
-			}
-			select {
-			case p.answers <- f:
-			case <-p.done:
-				return
-			}
+		case future = <-p.AppendPipeline.Consumer():
+		case <-p.done:
+			return
+		}
+
+		if future.Error() == nil {
+			progress.noteResponse(id, future.Start(), future.Request(), future.Response())
+			traffic.responses.Add(1)
+		}
+
+		select {
+		case p.responses <- future:
 		case <-p.done:
 			return
 		}
@@ -122,19 +154,19 @@ func (p *pipeline) relay(id raft.ServerID, progress *progressTracker, traffic *t
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if err := p.maySend(req.Term); err != nil {
+	if err := p.checkMaySend(req.Term); err != nil {
 		return nil, err
 	}
 	return p.AppendPipeline.AppendEntries(req, resp)
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // Close implements raft.AppendPipeline.
 func (p *pipeline) Close() error {
 	err := p.AppendPipeline.Close()
-	p.once.Do(func() { close(p.done) })
-	p.stopped.Wait()
+	p.closeOnce.Do(func() { close(p.done) })
+	p.relaying.Wait()
 	return err
 }

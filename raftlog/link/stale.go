@@ -1,14 +1,5 @@
 package link
 
-import (
-	"errors"
-	"io"
-	"net"
-	"os"
-
-	"github.com/hashicorp/raft"
-)
-
 // This file works around hashicorp/raft 1.8.0 (net_transport.go, genericRPC). Delete it when raft
 // checks the connections that it takes from its pool.
 //
@@ -18,52 +9,79 @@ import (
 //   - The other process has ended. The request fails at once, so it is sent again. raft's requests
 //     are safe to repeat.
 //   - The other machine has gone, or a firewall has forgotten the connection. The request would
-//     hang, so an election never uses an old connection, and one timeout condemns them all.
+//     hang, so an election never uses an old connection, and one timeout closes them all.
 
-// maxPool is the number of idle connections that raft keeps to each server.
-const maxPool = 3
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
 
-// dialError is the failure to open a new connection. The pool is empty then.
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// maxPool is the number of idle connections that raft keeps to each server.
+	maxPool = 3
+	// maxSendAttempts lets a request fail on each connection of the pool, and then get a new one.
+	maxSendAttempts = maxPool + 1
+)
+
+// dialError is the failure to open a new connection. raft dials only if its pool is empty.
 type dialError struct{ error }
 
 func (e dialError) Unwrap() error { return e.error }
 
-// deliver calls send until it has had a connection that works, or a new one.
-func (t *Transport) deliver(to raft.ServerID, send func() error) (err error) {
-	for range maxPool + 1 {
-		if err = send(); err == nil || errors.As(err, new(dialError)) {
-			return err
+// sendWithRetries calls send, which sends one request to a server. It does so again for as long as the request fails
+// on a stale connection from raft's pool.
+func (t *Transport) sendWithRetries(to raft.ServerID, send func() error) error {
+	var err error
+	for range maxSendAttempts {
+		err = send()
+		if err == nil {
+			return nil
 		}
-		cause := err
-		var coded interface{ Cause() error } // the errors of raft's codec have no Unwrap
-		if errors.As(err, &coded) {
-			cause = coded.Cause()
+		if errors.As(err, new(dialError)) {
+			return err // No stale connection is left to blame.
 		}
+
+		cause := causeOf(err)
 		if errors.Is(cause, os.ErrDeadlineExceeded) {
-			t.conns.forget(to)
+			// Each other connection in the pool would hang for as long.
+			t.conns.closeDialed(to)
 			return err
 		}
-		if !broken(cause) {
+		if !isBrokenConnection(cause) {
 			return err
 		}
 	}
 	return err
 }
 
-// sendVoteRequest delivers a request of a candidate on a new connection. The winner's first
-// heartbeats then find no old connection either.
-func (t *Transport) sendVoteRequest(to raft.ServerID, send func() error) error {
-	t.conns.forget(to)
-	return t.deliver(to, send)
+// sendOnNewConnection is sendWithRetries for the request of a candidate, which must not hang on an old connection.
+// The winner's first heartbeats then find no old connection either.
+func (t *Transport) sendOnNewConnection(to raft.ServerID, send func() error) error {
+	t.conns.closeDialed(to)
+	return t.sendWithRetries(to, send)
 }
 
-// broken reports whether an error comes from the connection, and not from the other server.
-func broken(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.ErrClosedPipe) ||
-		errors.Is(err, net.ErrClosed) || errors.As(err, new(*net.OpError))
+// causeOf returns the error behind one of raft's codec, whose errors have no Unwrap. It returns any other error itself.
+func causeOf(err error) error {
+	var codecErr interface{ Cause() error }
+	if errors.As(err, &codecErr) {
+		return codecErr.Cause()
+	}
+	return err
 }
 
-// forget closes the raft connections that this node has opened to a server.
-func (s *Connections) forget(id raft.ServerID) {
-	s.closeIf(func(c *conn) bool { return c.target == id })
+// isBrokenConnection reports whether an error comes from the connection, and not from the other server.
+func isBrokenConnection(err error) bool {
+	endedThere := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	closed := errors.Is(err, io.ErrClosedPipe) || errors.Is(err, net.ErrClosed)
+	return endedThere || closed || errors.As(err, new(*net.OpError))
+}
+
+// closeDialed closes the raft connections that this node has opened to a server.
+func (s *Connections) closeDialed(id raft.ServerID) {
+	s.closeIf(func(c *conn) bool { return c.callee == id })
 }

@@ -1,5 +1,13 @@
 package link
 
+// This file works around hashicorp/raft 1.8.0 (raft.go, installSnapshot). Delete it when raft reads
+// a snapshot with a deadline or beside its main goroutine.
+//
+// raft's main goroutine reads a snapshot from the connection without a deadline. If the leader is
+// paused or cut off in the middle, the follower does not vote until TCP gives up. A quorum of three
+// could then elect no leader. So this file watches the reads, and closes the leader's connections
+// if no data arrives within the timeout for a silent leader.
+
 import (
 	"io"
 	"sync/atomic"
@@ -8,70 +16,74 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file works around hashicorp/raft 1.8.0 (raft.go, installSnapshot). Delete it when raft reads
-// a snapshot with a deadline or beside its main goroutine.
-//
-// raft's main goroutine reads a snapshot from the connection without a deadline. If the leader is
-// paused or cut off in the middle, the follower does not vote until TCP gives up. A quorum of three
-// could then elect no leader. So this file watches the reads, and closes the leader's connections
-// if no data arrives for as long as a silent leader gets.
-
 // stallTicks is the number of ticks in a row that must find the same read blocked. It counts ticks
 // and not time, because after a pause of this process all others seem silent.
 const stallTicks = 8
 
-// watchedReader counts its reads and knows whether one is blocked.
+// A watchedReader is a reader whose progress another goroutine can see.
 type watchedReader struct {
 	io.Reader
-	reads   atomic.Int64
-	reading atomic.Bool
+	// readsBegun counts the calls of Read.
+	readsBegun atomic.Int64
+	// isReading is set during a call of Read. Between two calls, raft does not wait for the leader.
+	isReading atomic.Bool
 }
 
 // Read implements io.Reader.
 func (r *watchedReader) Read(p []byte) (int, error) {
-	r.reads.Add(1)
-	r.reading.Store(true)
-	defer r.reading.Store(false)
+	r.readsBegun.Add(1)
+	r.isReading.Store(true)
+	defer r.isReading.Store(false)
 	return r.Reader.Read(p)
 }
 
-// watch calls stalled once if a read blocks for as long as patience. It returns when done is
-// closed.
-func (r *watchedReader) watch(patience time.Duration, done <-chan struct{}, stalled func()) {
-	ticker := time.NewTicker(patience / stallTicks)
+// waitForStall returns true once one read has blocked for as long as a timeout, or false when done is closed.
+func (r *watchedReader) waitForStall(timeout time.Duration, done <-chan struct{}) bool {
+	ticker := time.NewTicker(timeout / stallTicks)
 	defer ticker.Stop()
-	var last int64
-	for same := 0; same < stallTicks; {
+
+	var readsAtLastTick int64
+	blockedTicks := 0
+	for blockedTicks < stallTicks {
 		select {
 		case <-ticker.C:
 		case <-done:
-			return
+			return false
 		}
-		now := r.reads.Load()
-		if now == last && r.reading.Load() {
-			same++
-			continue
+
+		reads := r.readsBegun.Load()
+		sameReadBlocks := reads == readsAtLastTick && r.isReading.Load()
+		if sameReadBlocks {
+			blockedTicks++
+		} else {
+			blockedTicks = 0
 		}
-		last, same = now, 0
+		readsAtLastTick = reads
 	}
-	stalled()
+	return true
 }
 
-// watchInstall watches the snapshot that comes with a request. The caller ends the watch with the
-// returned function.
-func (t *Transport) watchInstall(rpc *raft.RPC) (end func()) {
+// watchSnapshotTransfer replaces the reader of an InstallSnapshot by one that is watched. It does nothing for any other
+// request. The caller calls end once raft has answered.
+func (t *Transport) watchSnapshotTransfer(rpc *raft.RPC) (end func()) {
 	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
 	if !ok {
 		return func() {}
 	}
-	r := &watchedReader{Reader: rpc.Reader}
-	rpc.Reader = r
+
+	reader := &watchedReader{Reader: rpc.Reader}
+	rpc.Reader = reader
+
 	done := make(chan struct{})
-	t.stopped.Go(func() {
-		r.watch(t.leaderTimeout, done, func() {
-			t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections", "leader", string(req.ID))
-			t.conns.closeIf(func(c *conn) bool { return c.peer == raft.ServerID(req.ID) })
-		})
+	t.goroutines.Go(func() {
+		stalled := reader.waitForStall(t.leaderTimeout, done)
+		if !stalled {
+			return
+		}
+
+		leader := raft.ServerID(req.ID)
+		t.logger.Warn("raftlog: snapshot stalled; closing the leader's connections", "leader", string(leader))
+		t.conns.closeIf(func(c *conn) bool { return c.caller == leader })
 	})
 	return func() { close(done) }
 }

@@ -1,56 +1,72 @@
 package link
 
+// This file decides whether a voter believes a candidate which says that the leader has handed over to it.
+//
+// A vote request with raft's LeadershipTransfer flag deposes a healthy leader. Any client can read the
+// names that a connection needs, so an unauthenticated client could forge one. A voter therefore
+// believes the flag only if its leader has announced the transfer in a heartbeat, or if the leader has gone.
+
 import (
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
 
-// A vote request with the LeadershipTransfer flag deposes a healthy leader. Any client can read the
-// names that a connection needs, so an unauthenticated client could forge one. A voter therefore
-// believes the flag only if its leader has announced the transfer, or if the leader has gone. A
-// healthy leader always has a connection to each voter. A process that has ended also refuses new
-// connections, and that may show before the old ones are closed here.
+const (
+	// transferMark precedes the successor's server id in a heartbeat that announces a transfer. The
+	// announcement uses the Leader field, which raft ignores if the header has the leader's address.
+	transferMark = "transfer to "
 
-// transferMark precedes the successor's server id in a heartbeat that announces a transfer. The
-// announcement uses the Leader field, which raft ignores if the header has the leader's address.
-const transferMark = "transfer to "
+	// votesWithoutAnnouncement is the number of votes that a successor gets anyway: its own and the leader's.
+	votesWithoutAnnouncement = 2
 
-// transfer is the change of leader that the leader of a term has announced. That may be this node.
-type transfer struct{ current atomic.Pointer[announcement] }
+	// probesBeforeVote is how often a voter tries its leader's port while a candidate waits for the vote.
+	probesBeforeVote = 2
+)
 
-// announcement counts the voters that know of a transfer. A voter only uses the first two fields.
+// An announcement says to which voter the leader of a term hands over.
 type announcement struct {
-	to   raft.ServerID
-	term uint64
+	successor raft.ServerID
+	term      uint64
 
-	mu      sync.Mutex
-	unaware map[raft.ServerID]bool // voters that have not answered yet
-	missing int                    // votes
-	enough  chan struct{}          // closed when no vote is missing
-	all     chan struct{}          // closed when no voter is unaware
+	// Only the leader uses the fields below, to count the voters that know of the transfer.
+
+	mu sync.Mutex
+	// unaware has the voters that have not answered a heartbeat with the announcement yet.
+	unaware map[raft.ServerID]bool
+	// missingVotes is how many of those must answer before the successor can be elected.
+	missingVotes int
+	// enough is closed when no vote is missing.
+	enough chan struct{}
+	// all is closed when no voter is unaware.
+	all chan struct{}
 }
 
-// newAnnouncement returns the announcement of the leader self. The successor has its own vote and
-// the leader's. It needs the others of a majority.
-func newAnnouncement(to raft.ServerID, term uint64, self raft.ServerID, servers []raft.Server) *announcement {
+// newAnnouncement returns the announcement of the leader self, of which no other voter knows yet.
+func newAnnouncement(successor raft.ServerID, term uint64, self raft.ServerID, servers []raft.Server) *announcement {
 	a := &announcement{
-		to: to, term: term, unaware: map[raft.ServerID]bool{}, enough: make(chan struct{}), all: make(chan struct{}),
+		successor: successor,
+		term:      term,
+		unaware:   map[raft.ServerID]bool{},
+		enough:    make(chan struct{}),
+		all:       make(chan struct{}),
 	}
+
 	voters := 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
+	for _, server := range servers {
+		if server.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if s.ID != to && s.ID != self {
-			a.unaware[s.ID] = true
+		if server.ID != successor && server.ID != self {
+			a.unaware[server.ID] = true
 		}
 	}
-	a.missing = voters/2 + 1 - 2
-	if a.missing <= 0 {
+
+	majority := voters/2 + 1
+	a.missingVotes = majority - votesWithoutAnnouncement
+	if a.missingVotes <= 0 {
 		close(a.enough)
 	}
 	if len(a.unaware) == 0 {
@@ -66,8 +82,10 @@ func (a *announcement) noteAnswer(id raft.ServerID) {
 	if !a.unaware[id] {
 		return
 	}
+
 	delete(a.unaware, id)
-	if a.missing--; a.missing == 0 {
+	a.missingVotes--
+	if a.missingVotes == 0 {
 		close(a.enough)
 	}
 	if len(a.unaware) == 0 {
@@ -75,53 +93,63 @@ func (a *announcement) noteAnswer(id raft.ServerID) {
 	}
 }
 
-// announce returns the heartbeat with the announcement, if the leader of its term has one.
-// Otherwise it returns the heartbeat and nil.
-func (t *transfer) announce(req *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, *announcement) {
-	a := t.current.Load()
-	if a == nil || a.term != req.Term {
-		return req, nil
-	}
-	marked := *req
-	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
-	marked.Leader = []byte(transferMark + string(a.to))
-	return &marked, a
-}
-
-// note stores the announcement in a request that raft has accepted. Before that, raft may not know
-// the term yet.
-func (t *transfer) note(request any) {
-	req, ok := request.(*raft.AppendEntriesRequest)
-	if !ok {
-		return
-	}
-	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
-	if to, marked := strings.CutPrefix(string(req.Leader), transferMark); marked {
-		t.current.Store(&announcement{to: raft.ServerID(to), term: req.Term})
-	}
-}
-
 // AnnounceTransfer adds a transfer of leadership to this node's heartbeats. enough is closed when
 // the voters that have answered one can elect the successor. all is closed when each voter has
 // answered. The caller calls end after the transfer.
 //
-// raft's VerifyLeader does not prove this. It also counts responses to earlier heartbeats and to
+// raft's VerifyLeader does not prove that the voters know. It also counts responses to earlier heartbeats and to
 // entries, which have no announcement.
 func (t *Transport) AnnounceTransfer(to raft.ServerID) (enough, all <-chan struct{}, end func()) {
 	a := newAnnouncement(to, t.node.Term(), t.node.ID(), t.node.Servers())
-	t.transfer.current.Store(a)
-	return a.enough, a.all, func() { t.transfer.current.Store(nil) }
+	t.transfer.Store(a)
+
+	end = func() { t.transfer.Store(nil) }
+	return a.enough, a.all, end
 }
 
-// leaderYields reports whether the current leader makes room for a candidate.
-func (t *Transport) leaderYields(candidate raft.ServerID) bool {
-	a := t.transfer.current.Load()
-	if a != nil && a.to == candidate && a.term == t.node.Term() {
+// withAnnouncement returns a copy of a heartbeat that announces the transfer of its term, and that announcement.
+// Without such a transfer, it returns the heartbeat itself and nil.
+func (t *Transport) withAnnouncement(heartbeat *raft.AppendEntriesRequest) (*raft.AppendEntriesRequest, *announcement) {
+	a := t.transfer.Load()
+	if a == nil || a.term != heartbeat.Term {
+		return heartbeat, nil
+	}
+
+	marked := *heartbeat
+	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
+	marked.Leader = []byte(transferMark + string(a.successor))
+	return &marked, a
+}
+
+// noteAnnouncement stores the announcement in a request of the leader, if it has one. It is called after raft has
+// accepted the request. Before that, raft may not know the term yet.
+func (t *Transport) noteAnnouncement(req *raft.AppendEntriesRequest) {
+	//lint:ignore SA1019 the field is free because it is deprecated, see transferMark
+	successor, marked := strings.CutPrefix(string(req.Leader), transferMark)
+	if marked {
+		t.transfer.Store(&announcement{successor: raft.ServerID(successor), term: req.Term})
+	}
+}
+
+// leaderMakesRoomFor reports whether the present leader has announced a transfer to a candidate, or has gone.
+// It may dial the leader's port to find out.
+func (t *Transport) leaderMakesRoomFor(candidate raft.ServerID) bool {
+	a := t.transfer.Load()
+	isAnnounced := a != nil && a.successor == candidate && a.term == t.node.Term()
+	if isAnnounced {
 		return true
 	}
+
 	leader, epoch := t.node.LastLeader()
-	if epoch == 0 || leader == t.node.ID() {
+	knowsAnotherLeader := epoch != 0 && leader != t.node.ID()
+	if !knowsAnotherLeader {
 		return false
 	}
-	return len(t.conns.openedBy(leader)) == 0 || t.leaderProcessEnded(leader, epoch, 2)
+
+	// A healthy leader always has a connection to each voter.
+	if len(t.conns.openedBy(leader)) == 0 {
+		return true
+	}
+	// A process that has ended refuses new connections, and that may show before its old ones are closed here.
+	return t.leaderProcessEnded(leader, epoch, probesBeforeVote)
 }

@@ -1,19 +1,23 @@
 package link
 
+// This file has the transport that hashicorp/raft gets, and the requests that raft sends through it.
+// inbound.go has the other direction.
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// rpcTimeout is how long raft's network transport waits for a response. It allows more for a large snapshot.
+const rpcTimeout = 10 * time.Second
 
 // Node is the local node as this package needs it. All methods may be called from any goroutine.
 type Node interface {
@@ -23,12 +27,12 @@ type Node interface {
 	Leading() (term int32, leads bool)
 	// Term returns the newest term that this node has heard of.
 	Term() uint64
-	// CheckTerm returns an error if no honest node can have reached a term.
+	// CheckTerm returns an error if a term is so high that no honest node can have reached it.
 	CheckTerm(term uint64) error
 	// Servers returns the members by the newest configuration, committed or not. The caller must
 	// not change them.
 	Servers() []raft.Server
-	// LastLeader returns the last known leader and its epoch, or epoch 0.
+	// LastLeader returns the last known leader and its term, here called its epoch. Epoch 0 means that none is known.
 	LastLeader() (id raft.ServerID, epoch int32)
 	// LastIndex returns the index of the last entry of the log.
 	LastIndex() uint64
@@ -47,13 +51,15 @@ type Node interface {
 	Committed(index uint64)
 }
 
-// logGuard is a Node that keeps a leader from replacing its committed entries.
+// logGuard has the optional methods of a Node that keeps a leader from replacing its committed entries.
+// See docs/decisions/0034-voters-compare-their-logs.md.
 type logGuard interface {
 	// CheckEntries returns an error if raft must not see a request. One goroutine calls it.
 	CheckEntries(req *raft.AppendEntriesRequest) error
 	// CheckSnapshot returns an error if raft must not see a request. The same goroutine calls it.
 	CheckSnapshot(req *raft.InstallSnapshotRequest) error
-	// WithFingerprint returns what a leader sends in the place of a request, for the follower's CheckEntries.
+	// WithFingerprint returns what a leader sends in the place of a request. It may add a fingerprint of the entry
+	// that the request continues, for the follower's CheckEntries.
 	WithFingerprint(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest
 }
 
@@ -77,27 +83,44 @@ type logGuard interface {
 // nodes would lead T+1. The price is that a slow disk delays a follower's response to a heartbeat.
 // Pre-vote keeps that from causing an election.
 type Transport struct {
-	inner         *raft.NetworkTransport
-	conns         *Connections
-	node          Node
-	address       raft.ServerAddress
-	leaderTimeout time.Duration // with a silent leader
+	// inner is raft's own transport. It encodes the messages, and keeps a pool of connections.
+	inner *raft.NetworkTransport
+	conns *Connections
+	node  Node
+	// address is the host:port that this node advertises.
+	address raft.ServerAddress
+	// leaderTimeout is how long raft lets a follower wait for a silent leader. Several shorter waits derive from it.
+	leaderTimeout time.Duration
 	logger        *slog.Logger
 
-	addresses   addressTable
-	progress    progressTracker
-	reach       reach
-	transfer    transfer
-	installed   installed
-	silence     silence
-	undelivered undelivered
-	candidate   atomic.Pointer[candidacy] // the latest one
+	// addresses knows where each server runs now.
+	addresses addressTable
 
-	rpcs    chan raft.RPC
-	ready   chan struct{} // closed by Start; requests wait until then
-	done    chan struct{}
-	stopped sync.WaitGroup
-	once    sync.Once
+	// progress knows how far each follower is, while this node leads.
+	progress progressTracker
+	// unreachable has the followers that have missed this leader's last heartbeat.
+	unreachable unreachableFollowers
+	// delivery notices when this leader's entries reach no majority.
+	delivery deliveryWatch
+
+	// transfer has the change of leader that this node has announced, or has agreed to. It is nil without one.
+	transfer atomic.Pointer[announcement]
+	// installed is the last entry of the latest snapshot that this node has received.
+	installed installedSnapshot
+	// silence measures how long this node has not heard a leader.
+	silence leaderSilence
+	// latestCandidacy describes the latest request for a vote or a pre-vote that this node has received.
+	latestCandidacy atomic.Pointer[candidacy]
+
+	// toRaft passes the checked requests of other nodes to raft.
+	toRaft chan raft.RPC
+	// started is closed by Start. Until then incoming requests wait, and outgoing ones fail.
+	started chan struct{}
+	// done is closed by Close.
+	done chan struct{}
+	// goroutines has all that Close waits for.
+	goroutines sync.WaitGroup
+	closeOnce  sync.Once
 }
 
 var (
@@ -108,6 +131,7 @@ var (
 	_ raft.StreamLayer           = streamLayer{}
 )
 
+// These errors tell raft why a request was not sent.
 var (
 	errClosed     = errors.New("raftlog: the connections are closed")
 	errNotStarted = errors.New("raftlog: this node is starting")
@@ -116,208 +140,104 @@ var (
 )
 
 // NewTransport returns a transport for a node that advertises a host:port. It passes no requests
-// before Start. patience is how long a follower waits for a silent leader.
-func NewTransport(conns *Connections, address string, node Node, patience time.Duration,
+// before Start. leaderTimeout is how long a follower waits for a silent leader.
+func NewTransport(conns *Connections, address string, node Node, leaderTimeout time.Duration,
 	logger *slog.Logger) *Transport {
 	t := &Transport{
-		conns: conns, node: node, address: raft.ServerAddress(address), leaderTimeout: patience, logger: logger,
-		addresses: addressTable{known: map[raft.ServerID]string{}},
-		progress:  progressTracker{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
-		reach:     reach{silent: map[raft.ServerID]chan struct{}{}},
-		silence:   silence{due: make(chan struct{}, 1)},
-		rpcs:      make(chan raft.RPC), ready: make(chan struct{}), done: make(chan struct{}),
+		conns:         conns,
+		node:          node,
+		address:       raft.ServerAddress(address),
+		leaderTimeout: leaderTimeout,
+		logger:        logger,
+		addresses:     addressTable{known: map[raft.ServerID]string{}},
+		progress:      progressTracker{lastIndex: node.LastIndex, known: map[raft.ServerID]Progress{}},
+		unreachable:   unreachableFollowers{recovered: map[raft.ServerID]chan struct{}{}},
+		silence:       leaderSilence{ownTurn: make(chan struct{}, 1)},
+		toRaft:        make(chan raft.RPC),
+		started:       make(chan struct{}),
+		done:          make(chan struct{}),
 	}
 	t.inner = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streamLayer{conns, t}, ServerAddressProvider: t,
-		MaxPool: maxPool, Timeout: 10 * time.Second, Logger: NewRaftLogger(logger), MsgpackUseNewTimeFormat: true,
+		Stream:                  streamLayer{Connections: conns, transport: t},
+		ServerAddressProvider:   t,
+		MaxPool:                 maxPool,
+		Timeout:                 rpcTimeout,
+		Logger:                  NewRaftLogger(logger),
+		MsgpackUseNewTimeFormat: true,
 	})
-	t.stopped.Go(t.pump)
+
+	t.goroutines.Go(t.receiveLoop)
 	return t
 }
 
 // Start lets requests pass. raft must run by then.
 func (t *Transport) Start() {
-	close(t.ready)
-	t.stopped.Go(t.detect)
+	close(t.started)
+	t.goroutines.Go(t.detectLoop)
 }
 
-// streamLayer is raft's StreamLayer. raft names a server by its id where it usually has an address.
+// isStarted reports whether Start has been called.
+func (t *Transport) isStarted() bool {
+	select {
+	case <-t.started:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close ends all connections. raft calls it too, when it has shut down.
+func (t *Transport) Close() error {
+	t.closeOnce.Do(func() {
+		close(t.done)
+		t.inner.Close()
+		t.inner.CloseStreams()
+		t.goroutines.Wait()
+	})
+	return nil
+}
+
+// sleep waits for a duration. It returns false if Close ends the wait.
+func (t *Transport) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-t.done:
+		return false
+	}
+}
+
+// streamLayer is Connections with the Dial method of a raft.StreamLayer.
 type streamLayer struct {
 	*Connections
-	t *Transport
+	transport *Transport
 }
 
-// Dial implements raft.StreamLayer.
-func (l streamLayer) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	select {
-	case <-l.t.ready:
-	default:
+// Dial implements raft.StreamLayer. raft passes the id of a server in the place of its address, see ServerAddr.
+func (l streamLayer) Dial(idAsAddress raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	if !l.transport.isStarted() {
 		return nil, dialError{errNotStarted}
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := l.connect(ctx, raft.ServerID(id), l.t.Address(raft.ServerID(id)), l.guard)
+
+	id := raft.ServerID(idAsAddress)
+	c, err := l.dialRaft(ctx, id, l.transport.Address(id), l.guard)
 	if err != nil {
 		return nil, dialError{err}
 	}
 	return c, nil
 }
 
-// ServerAddr implements raft.ServerAddressProvider. Dial looks the address up, because a server may
-// move.
-func (t *Transport) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	return raft.ServerAddress(id), nil
-}
-
-// Address returns the host:port at which a member is reached now.
-func (t *Transport) Address(id raft.ServerID) string { return t.addresses.lookup(id, t.configured(id)) }
-
-// configured returns the address that the newest configuration has for a server.
-func (t *Transport) configured(id raft.ServerID) string {
-	for _, s := range t.node.Servers() {
-		if s.ID == id {
-			return string(s.Address)
-		}
-	}
-	return ""
-}
-
-// Learn stores the host:port of a server.
-func (t *Transport) Learn(id raft.ServerID, address string) {
-	if t.addresses.learn(id, t.configured(id), address) {
-		t.conns.hangUpIf(id, func(c *conn) bool { return c.address != "" && c.address != address })
-		t.node.Moved(id, address)
-	}
-}
-
-// HangUpOnOthers closes the raft connections with any other process of a server.
-func (t *Transport) HangUpOnOthers(id raft.ServerID, process string) {
-	t.conns.hangUpIf(id, func(c *conn) bool { return c.process != process })
-}
-
-// pump passes requests to raft, one at a time.
-func (t *Transport) pump() {
-	select {
-	case <-t.ready:
-	case <-t.done:
-		return
-	}
-	for {
-		select {
-		case rpc := <-t.inner.Consumer():
-			if !t.pass(rpc) {
-				return
-			}
-		case <-t.done:
-			return
-		}
-	}
-}
-
-// pass lets raft answer one request. It returns false when the transport is closed.
-func (t *Transport) pass(rpc raft.RPC) bool {
-	t.noteCandidate(rpc.Command)
-	if t.grantPreVote(rpc) {
-		return true
-	}
-	t.silence.busy.Store(true)
-	defer t.silence.busy.Store(false)
-	if err := t.inspect(rpc.Command); err != nil {
-		t.logger.Warn("raftlog: refused a raft request", "err", err)
-		rpc.Respond(nil, err)
-		return true
-	}
-	answer := make(chan raft.RPCResponse, 1)
-	asked := raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answer}
-	defer t.watchInstall(&asked)()
-	select {
-	case t.rpcs <- asked:
-	case <-t.done:
-		return false
-	}
-	select {
-	case a := <-answer:
-		t.noteLeader(rpc.Command, a.Response)
-		t.installed.note(rpc.Command, a.Response)
-		rpc.RespChan <- a // has room for one
-		return true
-	case <-t.done:
-		return false
-	}
-}
-
-// inspect prepares an incoming request for raft. It returns an error if raft must not see the
-// request.
-func (t *Transport) inspect(request any) error {
-	guard, guarded := t.node.(logGuard)
-	switch req := request.(type) {
-	case *raft.AppendEntriesRequest:
-		t.installed.admit(req)
-		if err := t.node.CheckTerm(req.Term); err != nil || !guarded {
-			return err
-		}
-		return guard.CheckEntries(req)
-	case *raft.InstallSnapshotRequest:
-		if err := t.node.CheckTerm(req.Term); err != nil || !guarded {
-			return err
-		}
-		return guard.CheckSnapshot(req)
-	case *raft.RequestVoteRequest:
-		_, _, silent := t.silentLeader()
-		req.LeadershipTransfer = silent || req.LeadershipTransfer && t.leaderYields(raft.ServerID(req.ID))
-		t.admitCandidate(req)
-		return t.node.CheckTerm(req.Term)
-	case *raft.RequestPreVoteRequest: // it changes no term
-		t.admitCandidate(req)
-	}
-	return nil
-}
-
-// noteLeader reports the sender of an AppendEntries or InstallSnapshot if raft accepted its term.
-func (t *Transport) noteLeader(request, response any) {
-	leader, term, ok := leaderOf(request, response)
-	if !ok {
-		return
-	}
-	t.silence.end()
-	t.transfer.note(request)
-	if req, ok := request.(*raft.AppendEntriesRequest); ok {
-		t.node.Committed(req.LeaderCommitIndex)
-	}
-	_, address, _ := strings.Cut(string(leader.Addr), "@")
-	t.node.Heard(raft.ServerID(leader.ID), address, term)
-}
-
-func leaderOf(request, response any) (leader raft.RPCHeader, term uint64, ok bool) {
-	switch req := request.(type) {
-	case *raft.AppendEntriesRequest:
-		resp, ok := response.(*raft.AppendEntriesResponse)
-		return req.RPCHeader, req.Term, ok && resp.Term == req.Term
-	case *raft.InstallSnapshotRequest:
-		resp, ok := response.(*raft.InstallSnapshotResponse)
-		return req.RPCHeader, req.Term, ok && resp.Term == req.Term
-	}
-	return leader, 0, false
-}
-
-// Elect makes raft stand for election at once, without waiting for a silent leader.
-func (t *Transport) Elect() {
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
-	answer := make(chan raft.RPCResponse, 1)
-	select {
-	case t.rpcs <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: answer}:
-	case <-t.done:
-	}
-}
-
 // Consumer implements raft.Transport.
-func (t *Transport) Consumer() <-chan raft.RPC { return t.rpcs }
+func (t *Transport) Consumer() <-chan raft.RPC { return t.toRaft }
 
 // LocalAddr implements raft.Transport.
 func (t *Transport) LocalAddr() raft.ServerAddress { return t.address }
 
-// EncodePeer implements raft.Transport. raft remembers by these bytes which candidate got a vote.
-// An address alone could belong to another node by then.
+// EncodePeer implements raft.Transport. It returns "<server id>@<address>", because raft remembers by these bytes
+// which candidate got a vote. An address alone could belong to another node by then.
 func (t *Transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []byte {
 	return []byte(string(id) + "@" + string(address))
 }
@@ -328,17 +248,30 @@ func (t *Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.Server
 // SetHeartbeatHandler implements raft.Transport. It ignores the shortcut, see Transport.
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// maySend returns an error unless this node may send as the leader of a term.
-func (t *Transport) maySend(term uint64) error {
-	select {
-	case <-t.ready:
-	default:
+// rpcHeader returns the header that raft gives the messages of this node, for those that the transport makes itself.
+func (t *Transport) rpcHeader() raft.RPCHeader {
+	id := t.node.ID()
+	return raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte(id),
+		Addr:            t.EncodePeer(id, t.address),
+	}
+}
+
+// checkMaySend returns an error unless this node may send as the leader of a term.
+func (t *Transport) checkMaySend(term uint64) error {
+	if !t.isStarted() {
 		return errNotStarted
 	}
+
+	// Such a leader commits nothing, but its heartbeats would keep the others from electing another one.
 	if t.node.DiskHangs() {
 		return errDiskHangs
 	}
-	if now, leads := t.node.Leading(); !leads || uint64(now) != term {
+
+	// raft's replication can outlive its term, and would then send the next leader's entries as its own.
+	ownTerm, leads := t.node.Leading()
+	if !leads || uint64(ownTerm) != term {
 		return errDeposed
 	}
 	return nil
@@ -347,31 +280,64 @@ func (t *Transport) maySend(term uint64) error {
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, address raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
-	sent, err := req, error(nil)
-	var announced *announcement
 	if isHeartbeat(req) {
-		sent, announced = t.transfer.announce(req)
-		err = cmp.Or(t.maySend(req.Term), t.undelivered.err())
-	} else {
-		err = t.maySendTo(id, req.Term)
-		if guard, guarded := t.node.(logGuard); guarded {
-			sent = guard.WithFingerprint(req)
-		}
+		return t.sendHeartbeat(id, address, req, resp)
 	}
+
+	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
+		return err
+	}
+
+	onWire := req
+	if guard, ok := t.node.(logGuard); ok {
+		onWire = guard.WithFingerprint(req)
+	}
+	return t.sendAppendEntries(id, address, req, onWire, resp)
+}
+
+// isHeartbeat reports whether raft sends a request only to be heard. Such a request names no entry at all.
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	hasPreviousEntry := req.PrevLogEntry != 0 || req.PrevLogTerm != 0
+	return !hasPreviousEntry && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+}
+
+// sendHeartbeat sends a heartbeat, unless this leader is to fall silent. While the leader transfers its leadership,
+// the heartbeat announces that.
+func (t *Transport) sendHeartbeat(id raft.ServerID, address raft.ServerAddress, req *raft.AppendEntriesRequest,
+	resp *raft.AppendEntriesResponse) error {
+	onWire, announced := t.withAnnouncement(req)
+	if err := t.checkMaySend(req.Term); err != nil {
+		return err
+	}
+	if t.delivery.failing.Load() {
+		return errUndelivered
+	}
+
+	if err := t.sendAppendEntries(id, address, req, onWire, resp); err != nil {
+		return err
+	}
+
+	followerAccepted := resp.Term == req.Term
+	if announced != nil && followerAccepted {
+		announced.noteAnswer(id)
+	}
+	return nil
+}
+
+// sendAppendEntries sends onWire, which is raft's request req or a copy with an addition. It notes what the outcome
+// shows about the follower.
+func (t *Transport) sendAppendEntries(id raft.ServerID, address raft.ServerAddress,
+	req, onWire *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	sentAt := time.Now()
+	err := t.sendWithRetries(id, func() error { return t.inner.AppendEntries(id, address, onWire, resp) })
+	t.unreachable.noteOutcome(id, req, err)
 	if err != nil {
 		return err
 	}
-	start := time.Now()
-	err = t.deliver(id, func() error { return t.inner.AppendEntries(id, address, sent, resp) })
-	t.reach.note(id, req, err)
-	if err == nil {
-		t.progress.noteResponse(id, start, req, resp)
-		t.conns.traffic.responses.Add(1)
-	}
-	if err == nil && announced != nil && resp.Term == req.Term {
-		announced.noteAnswer(id)
-	}
-	return err
+
+	t.progress.noteResponse(id, sentAt, req, resp)
+	t.conns.traffic.responses.Add(1)
+	return nil
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -380,17 +346,22 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, address raft.ServerA
 	if err != nil {
 		return nil, err
 	}
+
 	p := &pipeline{
-		AppendPipeline: inner, maySend: t.maySend, answers: make(chan raft.AppendFuture), done: make(chan struct{}),
+		AppendPipeline: inner,
+		checkMaySend:   t.checkMaySend,
+		responses:      make(chan raft.AppendFuture),
+		done:           make(chan struct{}),
 	}
-	p.stopped.Go(func() { p.relay(id, &t.progress, &t.conns.traffic) })
+	p.relaying.Go(func() { p.relayResponses(id, &t.progress, &t.conns.traffic) })
 	return p, nil
 }
 
-// RequestVote implements raft.Transport.
+// RequestVote implements raft.Transport. A response with an impossible term is an error, so raft does not adopt it.
 func (t *Transport) RequestVote(id raft.ServerID, address raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {
-	if err := t.sendVoteRequest(id, func() error { return t.inner.RequestVote(id, address, req, resp) }); err != nil {
+	send := func() error { return t.inner.RequestVote(id, address, req, resp) }
+	if err := t.sendOnNewConnection(id, send); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -401,10 +372,13 @@ func (t *Transport) RequestVote(id raft.ServerID, address raft.ServerAddress, re
 func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse) error {
 	if t.node.Removed() {
-		resp.Term, resp.Granted = req.Term, false
+		resp.Term = req.Term
+		resp.Granted = false
 		return nil
 	}
-	if err := t.sendVoteRequest(id, func() error { return t.inner.RequestPreVote(id, address, req, resp) }); err != nil {
+
+	send := func() error { return t.inner.RequestPreVote(id, address, req, resp) }
+	if err := t.sendOnNewConnection(id, send); err != nil {
 		return err
 	}
 	return t.node.CheckTerm(resp.Term)
@@ -413,7 +387,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, address raft.ServerAddress,
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.maySendTo(id, req.Term); err != nil {
+	if err := t.waitUntilMaySendTo(id, req.Term); err != nil {
 		return err
 	}
 	return t.inner.InstallSnapshot(id, address, req, resp, data)
@@ -422,16 +396,5 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, address raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse) error {
-	return t.deliver(id, func() error { return t.inner.TimeoutNow(id, address, req, resp) })
-}
-
-// Close ends all connections. raft calls it too, when it has shut down.
-func (t *Transport) Close() error {
-	t.once.Do(func() {
-		close(t.done)
-		t.inner.Close()
-		t.inner.CloseStreams()
-		t.stopped.Wait()
-	})
-	return nil
+	return t.sendWithRetries(id, func() error { return t.inner.TimeoutNow(id, address, req, resp) })
 }

@@ -1,5 +1,12 @@
 package link
 
+// A network link that drops large packets lets heartbeats pass, but no entries. A leader behind such a link would keep
+// its followers for ever, and commit nothing. So it stops its heartbeats while its entries reach no majority, provided
+// that the voters which answer can elect a leader without it.
+//
+// A link that is only slow is no reason, because the next leader would need as long. A probe of a few packets tells
+// the two apart. See docs/decisions/0011-a-dead-leader-is-replaced-at-once.md.
+
 import (
 	"errors"
 	"slices"
@@ -9,81 +16,133 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A link that drops large packets lets heartbeats pass, but no entries. Such a leader would keep its
-// followers for ever and commit nothing. So it stops its heartbeats while its entries reach no
-// majority, provided that the voters which answer can elect a leader without it. A link that is only slow
-// is no reason, because the next leader would need as long. A probe of a few packets tells them apart.
+// probeBytes is the payload of a probe: several packets, but so few that a slow link delivers them in time.
+const probeBytes = 16 << 10
 
+// errUndelivered tells raft why a heartbeat was not sent.
 var errUndelivered = errors.New("raftlog: the entries of this leader reach no majority")
 
-// undelivered is the time for which a majority has lacked the same entry. Like silence, it is counted
-// in ticks, so a pause of this process adds nothing.
-type undelivered struct {
-	tooLong atomic.Bool
+// A deliveryWatch measures a stall: the time for which a majority has lacked the same entry of this leader.
+type deliveryWatch struct {
+	// failing is set while the leader must send no heartbeats.
+	failing atomic.Bool
 
-	// Only the goroutine of WatchLeader uses these.
-	match   uint64 // the last entry that a majority has
-	waited  time.Duration
-	halfway time.Time     // of the limit; the answers since then count
-	passed  *atomic.Int32 // the probes that were sent then, and have been answered; nil: none were sent
+	// Only the goroutine of WatchLeader uses the fields below.
+
+	// majorityIndex is the last entry that a majority has.
+	majorityIndex uint64
+	// stalledFor is the length of the stall. It is a sum of ticks, so a pause of this process adds nothing.
+	stalledFor time.Duration
+	// halfway is when the stall reached half of its limit. Until then it is the time of the latest tick. Only a
+	// follower that has answered since then counts as up.
+	halfway time.Time
+	// probesAnswered counts the responses to the probes that were sent at that time. It is nil until they are sent.
+	probesAnswered *atomic.Int32
 }
 
-func (u *undelivered) err() error {
-	if u.tooLong.Load() {
-		return errUndelivered
+// votingFollowers is what a leader knows about the other voters at one tick.
+type votingFollowers struct {
+	ids []raft.ServerID
+	// matches has the last entry that each of them is known to have, in ascending order.
+	matches []uint64
+	// up counts those that have answered lately.
+	up int
+}
+
+// neededWithLeader returns how many of the followers make a majority together with the leader.
+func (f votingFollowers) neededWithLeader() int { return (len(f.ids) + 1) / 2 }
+
+// canElectAlone reports whether the followers that are up make a majority without the leader.
+func (f votingFollowers) canElectAlone() bool { return f.up > f.neededWithLeader() }
+
+// checkDelivery adds a tick to the stall, or ends it, and decides whether this leader stops its heartbeats.
+func (t *Transport) checkDelivery(tick time.Duration) {
+	watch := &t.delivery
+	followers := t.votingFollowers(watch.halfway)
+	t.measureStall(followers, tick)
+
+	limit := t.leaderTimeout / 2
+	if watch.stalledFor <= limit/2 {
+		watch.halfway = time.Now()
+	} else if watch.probesAnswered == nil {
+		watch.probesAnswered = t.probeLinks(followers.ids)
 	}
-	return nil
+
+	failing := watch.stalledFor > limit && followers.canElectAlone()
+	wasFailing := watch.failing.Swap(failing)
+	if failing && !wasFailing {
+		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected",
+			"after", watch.majorityIndex)
+	}
 }
 
-// watchEntries is called at each tick.
-func (t *Transport) watchEntries(tick time.Duration) {
-	u := &t.undelivered
-	var matches []uint64
-	var followers []raft.ServerID
-	answering := 0
-	if _, leads := t.node.Leading(); leads {
-		for _, s := range t.node.Servers() {
-			if s.Suffrage != raft.Voter || s.ID == t.node.ID() {
-				continue
-			}
-			p, _ := t.Progress(s.ID)
-			matches, followers = append(matches, p.Match), append(followers, s.ID)
-			if p.Answered.After(u.halfway) {
-				answering++
-			}
+// votingFollowers returns the other voters, or none unless this node leads. Those that have answered after a time
+// count as up.
+func (t *Transport) votingFollowers(answeredAfter time.Time) votingFollowers {
+	var followers votingFollowers
+	if _, leads := t.node.Leading(); !leads {
+		return followers
+	}
+
+	for _, server := range t.node.Servers() {
+		if server.Suffrage != raft.Voter || server.ID == t.node.ID() {
+			continue
+		}
+
+		progress, _ := t.Progress(server.ID)
+		followers.ids = append(followers.ids, server.ID)
+		followers.matches = append(followers.matches, progress.Match)
+		if progress.Answered.After(answeredAfter) {
+			followers.up++
 		}
 	}
-	match := t.node.LastIndex()
-	if len(matches) > 0 {
-		slices.Sort(matches)
-		match = matches[len(matches)/2]
-	}
-	onlySlow := u.passed != nil && int(u.passed.Load()) >= (len(matches)+1)/2
-	if u.waited += tick; match != u.match || match >= t.node.LastIndex() || onlySlow {
-		u.match, u.waited, u.passed = match, 0, nil
-	}
-	if u.waited <= t.leaderTimeout/4 {
-		u.halfway = time.Now()
-	} else if u.passed == nil {
-		u.passed = t.probeLinks(followers)
-	}
-	tooLong := u.waited > t.leaderTimeout/2 && answering > (len(matches)+1)/2
-	if was := u.tooLong.Swap(tooLong); tooLong && !was {
-		t.logger.Warn("raftlog: entries do not reach the followers; another node may be elected", "after", u.match)
-	}
+	slices.Sort(followers.matches)
+	return followers
 }
 
-// probeLinks sends each follower a large request, and counts the answers. It has term 0, so raft of any
-// release refuses it and changes nothing.
+// measureStall adds a tick to the stall. It begins anew if a majority has got further, lacks nothing, or has answered
+// the probes.
+func (t *Transport) measureStall(followers votingFollowers, tick time.Duration) {
+	watch := &t.delivery
+
+	majorityIndex := t.node.LastIndex() // A node without followers waits for nobody.
+	if len(followers.matches) > 0 {
+		// The followers from the middle upwards make a majority together with the leader.
+		majorityIndex = followers.matches[len(followers.matches)/2]
+	}
+
+	linksAreOnlySlow := false
+	if watch.probesAnswered != nil {
+		linksAreOnlySlow = int(watch.probesAnswered.Load()) >= followers.neededWithLeader()
+	}
+
+	stillLacksSameEntry := majorityIndex == watch.majorityIndex && majorityIndex < t.node.LastIndex()
+	if stillLacksSameEntry && !linksAreOnlySlow {
+		watch.stalledFor += tick
+		return
+	}
+
+	watch.majorityIndex = majorityIndex
+	watch.stalledFor = 0
+	watch.probesAnswered = nil
+}
+
+// probeLinks sends each follower a large request, and returns a counter that grows with each response. The request has
+// term 0, so raft of any release refuses it and changes nothing.
 func (t *Transport) probeLinks(followers []raft.ServerID) *atomic.Int32 {
-	passed := new(atomic.Int32)
-	req := &raft.AppendEntriesRequest{RPCHeader: t.header(), Entries: []*raft.Log{{Data: make([]byte, 16<<10)}}}
+	req := &raft.AppendEntriesRequest{
+		RPCHeader: t.rpcHeader(),
+		Entries:   []*raft.Log{{Data: make([]byte, probeBytes)}},
+	}
+
+	answered := new(atomic.Int32)
 	for _, id := range followers {
-		t.stopped.Go(func() {
-			if t.deliver(id, func() error { return t.inner.AppendEntries(id, "", req, new(raft.AppendEntriesResponse)) }) == nil {
-				passed.Add(1)
+		send := func() error { return t.inner.AppendEntries(id, "", req, new(raft.AppendEntriesResponse)) }
+		t.goroutines.Go(func() {
+			if err := t.sendWithRetries(id, send); err == nil {
+				answered.Add(1)
 			}
 		})
 	}
-	return passed
+	return answered
 }

@@ -1,0 +1,169 @@
+package link
+
+// The requests of other nodes pass through this file on their way to hashicorp/raft, one at a time and on one
+// goroutine. Before raft sees a request, the transport may answer, refuse or adjust it. Afterwards it learns from
+// raft's response who leads.
+
+import (
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// receiveLoop passes requests to raft, from Start until Close.
+func (t *Transport) receiveLoop() {
+	select {
+	case <-t.started:
+	case <-t.done:
+		return
+	}
+
+	for {
+		select {
+		case rpc := <-t.inner.Consumer():
+			open := t.handleRPC(rpc)
+			if !open {
+				return
+			}
+		case <-t.done:
+			return
+		}
+	}
+}
+
+// handleRPC answers one request, usually by raft. It returns false if the transport was closed meanwhile.
+func (t *Transport) handleRPC(rpc raft.RPC) (open bool) {
+	t.noteCandidacy(rpc.Command)
+	answered := t.grantPreVoteIfLeaderSilent(rpc)
+	if answered {
+		return true
+	}
+
+	// No request of the leader can arrive while this one takes its time, so that time is not the leader's silence.
+	t.silence.raftIsBusy.Store(true)
+	defer t.silence.raftIsBusy.Store(false)
+
+	if err := t.prepareRequest(rpc.Command); err != nil {
+		t.logger.Warn("raftlog: refused a raft request", "err", err)
+		rpc.Respond(nil, err)
+		return true
+	}
+	return t.passToRaft(rpc)
+}
+
+// passToRaft lets raft answer a request, and looks at the response before that leaves. It returns false if the
+// transport was closed meanwhile.
+func (t *Transport) passToRaft(rpc raft.RPC) (open bool) {
+	responses := make(chan raft.RPCResponse, 1)
+	forwarded := raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: responses}
+	endWatch := t.watchSnapshotTransfer(&forwarded)
+	defer endWatch()
+
+	select {
+	case t.toRaft <- forwarded:
+	case <-t.done:
+		return false
+	}
+
+	select {
+	case resp := <-responses:
+		t.noteLeader(rpc.Command, resp.Response)
+		t.installed.noteResponse(rpc.Command, resp.Response)
+		rpc.RespChan <- resp // The channel has room for one response, so this does not block.
+		return true
+	case <-t.done:
+		return false
+	}
+}
+
+// prepareRequest adjusts an incoming request for raft. It returns an error if raft must not see the request: its term
+// is impossible, or the node's logGuard objects, as when the request would replace committed entries.
+func (t *Transport) prepareRequest(request any) error {
+	guard, hasGuard := t.node.(logGuard)
+
+	switch req := request.(type) {
+	case *raft.AppendEntriesRequest:
+		t.installed.admitEntries(req)
+		if err := t.node.CheckTerm(req.Term); err != nil {
+			return err
+		}
+		if hasGuard {
+			return guard.CheckEntries(req)
+		}
+
+	case *raft.InstallSnapshotRequest:
+		if err := t.node.CheckTerm(req.Term); err != nil {
+			return err
+		}
+		if hasGuard {
+			return guard.CheckSnapshot(req)
+		}
+
+	case *raft.RequestVoteRequest:
+		req.LeadershipTransfer = t.mayVoteDespiteLeader(req)
+		t.admitUnknownVoteRequest(req)
+		return t.node.CheckTerm(req.Term)
+
+	case *raft.RequestPreVoteRequest:
+		// A pre-vote changes no term, so its term needs no check.
+		t.admitUnknownPreVoteRequest(req)
+	}
+	return nil
+}
+
+// mayVoteDespiteLeader decides the flag LeadershipTransfer of a request for a vote. Without that flag, raft refuses
+// a candidate for as long as it knows a leader. The candidate's word is not enough for it, see transfer.go.
+func (t *Transport) mayVoteDespiteLeader(req *raft.RequestVoteRequest) bool {
+	_, _, leaderIsSilent := t.silentLeader()
+	if leaderIsSilent {
+		return true
+	}
+	return req.LeadershipTransfer && t.leaderMakesRoomFor(raft.ServerID(req.ID))
+}
+
+// noteLeader tells the node who leads, if raft has accepted the term of an AppendEntries or an InstallSnapshot.
+func (t *Transport) noteLeader(request, response any) {
+	leader, term, ok := leaderOf(request, response)
+	if !ok {
+		return
+	}
+
+	t.silence.reset()
+	if req, ok := request.(*raft.AppendEntriesRequest); ok {
+		t.noteAnnouncement(req)
+		t.node.Committed(req.LeaderCommitIndex)
+	}
+
+	// EncodePeer has put the server id before the address.
+	_, address, _ := strings.Cut(string(leader.Addr), "@")
+	t.node.Heard(raft.ServerID(leader.ID), address, term)
+}
+
+// leaderOf returns the sender and the term of a request that only a leader sends. ok is false for any other request,
+// and if raft has not accepted the term. It then answers with a newer one.
+func leaderOf(request, response any) (leader raft.RPCHeader, term uint64, ok bool) {
+	switch req := request.(type) {
+	case *raft.AppendEntriesRequest:
+		resp, answered := response.(*raft.AppendEntriesResponse)
+		return req.RPCHeader, req.Term, answered && resp.Term == req.Term
+	case *raft.InstallSnapshotRequest:
+		resp, answered := response.(*raft.InstallSnapshotResponse)
+		return req.RPCHeader, req.Term, answered && resp.Term == req.Term
+	}
+	return raft.RPCHeader{}, 0, false
+}
+
+// Elect makes raft stand for election at once, without waiting for a silent leader. It passes raft a TimeoutNow,
+// as a leader does that transfers its leadership.
+func (t *Transport) Elect() {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	rpc := raft.RPC{
+		Command:  &raft.TimeoutNowRequest{RPCHeader: header},
+		RespChan: make(chan raft.RPCResponse, 1), // Nobody reads the response.
+	}
+
+	select {
+	case t.toRaft <- rpc:
+	case <-t.done:
+	}
+}
