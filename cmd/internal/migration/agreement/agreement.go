@@ -91,31 +91,31 @@ type View struct {
 	OthersNamed, ApacheNearby bool
 }
 
-// Next returns the note after one step of a node. It is the same note if there is nothing to do.
-func Next(own State, v View) Note {
+// NextNote returns the note after one step of a node. It is the same note if there is nothing to do.
+func NextNote(own State, v View) Note {
 	n := own.Note
 	all := append([]State{own}, v.Peers...)
 	switch {
 	case n.Phase == Open:
 		// A seal takes a voter from Apache, so it needs a reason.
-		if own.Fit && (v.Rehearsed || hasMajority(own, v)) {
+		if own.Fit && (v.Rehearsed || canAgree(own, v)) {
 			n.Phase = Sealed
 		}
 		return n
 	case n.Phase != Sealed:
 		return n
-	case bound(own, v):
+	case voteBinds(own, v):
 		return n
 	}
-	best, found := newest(own, v, func(s State) bool { return s.Phase == Sealed })
-	mayWin := own.Fit && !veto(own, v).Vetoes(own.LastEpoch, own.End)
+	best, found := bestCandidate(own, v, func(s State) bool { return s.Phase == Sealed })
+	mayWin := own.Fit && !vetoEvidence(own, v).Vetoes(own.LastEpoch, own.End)
 	switch {
-	case own.stands() && mayWin && majority(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
+	case own.isCandidate() && mayWin && majorityOf(own.Log, all, func(s State) bool { return s.Vote == own.Vote }):
 		n.Phase = Won
-	case own.stands() && (!mayWin || found && best.Node != own.Node):
+	case own.isCandidate() && (!mayWin || found && best.Node != own.Node):
 		n.Attempt, n.Vote = n.Attempt+1, Vote{}
-	case own.stands():
-	case own.Fit && found && (best.Node == own.Node || best.stands() && compare(best.Log, own.Log) > 0):
+	case own.isCandidate():
+	case own.Fit && found && (best.Node == own.Node || best.isCandidate() && compareLogs(best.Log, own.Log) > 0):
 		n.Vote = best.candidacy()
 	default:
 		n.Vote = Vote{}
@@ -123,54 +123,54 @@ func Next(own State, v View) Note {
 	return n
 }
 
-// hasMajority reports whether enough nodes take part to agree.
-func hasMajority(own State, v View) bool {
-	_, found := newest(own, v, func(s State) bool { return s.Phase != Done })
+// canAgree reports whether enough nodes take part to agree.
+func canAgree(own State, v View) bool {
+	_, found := bestCandidate(own, v, func(s State) bool { return s.Phase != Done })
 	return found
 }
 
 func (s State) candidacy() Vote { return Vote{s.Node, s.Attempt, s.End} }
 
-func (s State) stands() bool { return s.Vote == s.candidacy() }
+func (s State) isCandidate() bool { return s.Vote == s.candidacy() }
 
-// bound reports whether another node may win, or have won, with this node's vote. That ends when
+// voteBinds reports whether another node may win, or have won, with this node's vote. That ends when
 // the candidate has given up, or when Apache has committed a record that the candidate lacks. Nothing
 // from after a migration ends it: the candidate may have won, and then the seals of its voters are what
 // keeps the old quorum from a majority.
-func bound(s State, v View) bool {
-	e := veto(s, v)
-	if s.Vote == (Vote{}) || s.stands() || e.Offset > s.Vote.End && !migrated(s.Epoch, e.Epoch) {
+func voteBinds(s State, v View) bool {
+	e := vetoEvidence(s, v)
+	if s.Vote == (Vote{}) || s.isCandidate() || e.Offset > s.Vote.End && !migratedBetween(s.Epoch, e.Epoch) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Peers, func(p State) bool {
 		gaveUp := p.Node == s.Vote.Node && p.Attempt > s.Vote.Attempt && (p.Phase == Open || p.Phase == Sealed)
-		return gaveUp && Related(s.Log, p.Log) && !migrated(s.Epoch, p.Epoch)
+		return gaveUp && Related(s.Log, p.Log) && !migratedBetween(s.Epoch, p.Epoch)
 	})
 }
 
-// newest returns the node with the newest log among those for which a majority could vote.
-func newest(own State, v View, takesPart func(State) bool) (best State, found bool) {
-	all, evidence := append([]State{own}, v.Peers...), veto(own, v)
+// bestCandidate returns the node with the newest log among those for which a majority could vote.
+func bestCandidate(own State, v View, takesPart func(State) bool) (best State, found bool) {
+	all, evidence := append([]State{own}, v.Peers...), vetoEvidence(own, v)
 	// A vote for a candidate that is gone may bind for ever, so nobody waits for its owner.
 	available := func(s State) bool {
 		return s.Vote == Vote{} || slices.ContainsFunc(all, func(c State) bool { return c.Node == s.Vote.Node && c.Phase != Done })
 	}
 	for _, c := range all {
 		couldVote := func(s State) bool {
-			return s.Fit && takesPart(s) && available(s) && compare(c.Log, s.Log) >= 0 && Related(c.Log, s.Log)
+			return s.Fit && takesPart(s) && available(s) && compareLogs(c.Log, s.Log) >= 0 && Related(c.Log, s.Log)
 		}
 		if !couldVote(c) || !Related(c.Log, own.Log) || evidence.Vetoes(c.LastEpoch, c.End) {
 			continue
 		}
-		if majority(c.Log, all, couldVote) && (!found || compare(c.Log, best.Log) > 0) {
+		if majorityOf(c.Log, all, couldVote) && (!found || compareLogs(c.Log, best.Log) > 0) {
 			best, found = c, true
 		}
 	}
 	return best, found
 }
 
-// majority reports whether more than half of the voters in a log are among the nodes that count.
-func majority(of Log, all []State, counts func(State) bool) bool {
+// majorityOf reports whether more than half of the voters in a log are among the nodes that count.
+func majorityOf(of Log, all []State, counts func(State) bool) bool {
 	n := 0
 	for _, voter := range of.Voters {
 		if slices.ContainsFunc(all, func(s State) bool { return voter.Is(s.Log) && counts(s) }) {
@@ -185,7 +185,7 @@ func (v Voter) Is(l Log) bool {
 	return v.ID == l.Node && (v.Directory == "" || v.Directory == l.Directory)
 }
 
-// compare orders logs as an election does. Among equals, the lower node id comes last.
-func compare(a, b Log) int {
+// compareLogs orders logs as an election does. Among equals, the lower node id comes last.
+func compareLogs(a, b Log) int {
 	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.End, b.End), cmp.Compare(b.Node, a.Node))
 }

@@ -16,7 +16,7 @@ func TestNobodyWaitsForTheVoterOfALostCandidate(t *testing.T) {
 	bound := sealed(0, 20, 5)
 	bound.Vote = Vote{Node: 1, Attempt: 1, End: 21}
 	own := sealed(2, 20, 5)
-	if own.Note = Next(own, View{Peers: []State{bound, sealed(3, 20, 5), sealed(4, 20, 5)}}); !own.stands() {
+	if own.Note = NextNote(own, View{Peers: []State{bound, sealed(3, 20, 5), sealed(4, 20, 5)}}); !own.isCandidate() {
 		t.Errorf("three free nodes of five have no candidate: %+v", own.Note)
 	}
 }
@@ -27,7 +27,7 @@ func TestWinnerThatReturnsAfterAHandBackFreesNoVote(t *testing.T) {
 	candidate.Attempt++
 	for epoch, keeps := range map[int32]bool{2: false, 20_000_000: true} {
 		candidate.Epoch = epoch
-		if next := Next(own, View{Peers: []State{candidate}}); (next.KeepsSeal(0) == Bound) != keeps {
+		if next := NextNote(own, View{Peers: []State{candidate}}); (next.KeepsSeal(0) == Bound) != keeps {
 			t.Errorf("beside its candidate in epoch %d, the node notes %+v", epoch, next)
 		}
 	}
@@ -38,7 +38,7 @@ func TestNoLossIsAdvisedWhileAWaitingNodeHasTheRecords(t *testing.T) {
 	own.Committed, unfit.Fit = Evidence{Offset: 30, Epoch: 1}, false
 	for end, advises := range map[int64]bool{29: true, 30: false} {
 		unfit.End = end
-		if why, _ := Waits(own, View{Peers: []State{sealed(1, 20, 3), unfit}}); (why == Vetoed) != advises {
+		if why, _ := WaitReason(own, View{Peers: []State{sealed(1, 20, 3), unfit}}); (why == Vetoed) != advises {
 			t.Errorf("beside a log that ends at %d, the node waits because of %q", end, why)
 		}
 	}

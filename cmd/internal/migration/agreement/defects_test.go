@@ -51,7 +51,7 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "release-the-winners-votes", // a record of YAKt's quorum frees a seal that it depends on
 		File: here + "agreement.go",
-		Old:  " && !migrated(s.Epoch, e.Epoch)",
+		Old:  " && !migratedBetween(s.Epoch, e.Epoch)",
 		New:  "",
 	}, noOldMajority},
 	{harness.Defect{

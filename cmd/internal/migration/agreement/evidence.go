@@ -17,8 +17,8 @@ type Evidence struct {
 	Source string `json:"source"` // for people
 }
 
-// With returns all that two pieces of evidence show.
-func (e Evidence) With(other Evidence) Evidence {
+// Merge returns all that two pieces of evidence show.
+func (e Evidence) Merge(other Evidence) Evidence {
 	if other.Offset > e.Offset {
 		e.Offset, e.Source = other.Offset, other.Source
 	}
@@ -31,32 +31,32 @@ func (e Evidence) Vetoes(lastEpoch int32, end int64) bool {
 	return end < e.Offset || lastEpoch < e.Epoch
 }
 
-// Known returns the evidence of a node, with that of the peers which have the same history.
-func Known(own State, v View) Evidence {
+// KnownEvidence returns the evidence of a node, with that of the peers which have the same history.
+func KnownEvidence(own State, v View) Evidence {
 	e := own.Committed
 	for _, p := range v.Peers {
 		// An offset from after a migration counts only with an epoch that shows so.
-		if Related(own.Log, p.Log) && (!migrated(own.Epoch, p.Epoch) || migrated(own.Epoch, p.Committed.Epoch)) {
-			e = e.With(p.Committed)
+		if Related(own.Log, p.Log) && (!migratedBetween(own.Epoch, p.Epoch) || migratedBetween(own.Epoch, p.Committed.Epoch)) {
+			e = e.Merge(p.Committed)
 		}
 	}
 	return e
 }
 
-// veto returns the evidence that a log must reach.
-func veto(own State, v View) Evidence {
+// vetoEvidence returns the evidence that a log must reach.
+func vetoEvidence(own State, v View) Evidence {
 	if v.AcceptLoss {
 		return Evidence{}
 	}
-	return Known(own, v)
+	return KnownEvidence(own, v)
 }
 
-// vetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
+// allLogsVetoed reports whether enough nodes take part, but each of their logs lacks a committed record. They
 // then agree only if they accept that loss. That is no way out while one of them has the record.
-func vetoed(own State, v View) bool {
-	e := Known(own, v)
+func allLogsVetoed(own State, v View) bool {
+	e := KnownEvidence(own, v)
 	v.AcceptLoss = true
-	return hasMajority(own, v) && !slices.ContainsFunc(append([]State{own}, v.Peers...), func(s State) bool {
+	return canAgree(own, v) && !slices.ContainsFunc(append([]State{own}, v.Peers...), func(s State) bool {
 		return s.End > 0 && Related(own.Log, s.Log) && !e.Vetoes(s.LastEpoch, s.End)
 	})
 }
@@ -84,8 +84,8 @@ func mayNotBeAlone(own Log, v View) bool {
 		(v.ApacheNearby || v.OthersNamed && !v.AcceptLoss || slices.ContainsFunc(v.Peers, rival))
 }
 
-// Shown returns the state of a node as it takes part. Without records it can only join.
-func Shown(own State, v View) State {
+// AsParticipant returns the state of a node as it takes part. Without records it can only join.
+func AsParticipant(own State, v View) State {
 	own.Fit = own.Fit && !mayNotBeAlone(own.Log, v)
 	if own.End == 0 {
 		own.Note = Note{Phase: Done}
@@ -93,24 +93,24 @@ func Shown(own State, v View) State {
 	return own
 }
 
-// OfBroker returns the evidence in the Fetch of a broker whose log has this last epoch and end.
-func OfBroker(own Log, lastEpoch int32, end, highWatermark int64) Evidence {
+// BrokerEvidence returns the evidence in the Fetch of a broker whose log has this last epoch and end.
+func BrokerEvidence(own Log, lastEpoch int32, end, highWatermark int64) Evidence {
 	switch {
 	case highWatermark <= 0 || highWatermark > end: // it knows none
 		return Evidence{}
 	case highWatermark == end:
 		return Evidence{Offset: end, Epoch: lastEpoch}
-	case migrated(own.Epoch, lastEpoch): // it may lie before or after that migration
+	case migratedBetween(own.Epoch, lastEpoch): // it may lie before or after that migration
 		return Evidence{}
 	}
 	return Evidence{Offset: highWatermark}
 }
 
-// OfLeader returns the evidence of Apache's leader, and why a node cannot rehearse with it. A leader
+// LeaderEvidence returns the evidence of Apache's leader, and why a node cannot rehearse with it. A leader
 // has a high watermark only after a commit in its own epoch.
-func OfLeader(own Log, epoch int32, highWatermark int64, voters []Voter) (e Evidence, whyNot Reason) {
+func LeaderEvidence(own Log, epoch int32, highWatermark int64, voters []Voter) (e Evidence, whyNot Reason) {
 	switch {
-	case migrated(own.Epoch, epoch): // the leader may be YAKt by now
+	case migratedBetween(own.Epoch, epoch): // the leader may be YAKt by now
 		whyNot = Superseded
 	case !Related(own, Log{Node: -1, Voters: voters}):
 		return e, OtherVoters
@@ -121,5 +121,5 @@ func OfLeader(own Log, epoch int32, highWatermark int64, voters []Voter) (e Evid
 	return e, whyNot
 }
 
-// migrated reports whether the controllers have been replaced between two epochs.
-func migrated(earlier, later int32) bool { return later-earlier >= records.RestoredGap }
+// migratedBetween reports whether the controllers have been replaced between two epochs.
+func migratedBetween(earlier, later int32) bool { return later-earlier >= records.RestoredGap }

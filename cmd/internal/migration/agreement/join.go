@@ -34,31 +34,31 @@ const (
 	Agreeing     Reason = "agreeing"
 )
 
-// Joins returns the addresses through which a node may join a quorum. One refusal counts for all nodes
+// JoinAddresses returns the addresses through which a node may join a quorum. One refusal counts for all nodes
 // in its epoch, because some of them may not show what their log continues.
-func Joins(own State, v View) (through []string) {
+func JoinAddresses(own State, v View) (through []string) {
 	for _, q := range v.Quorums {
-		lacks := func(p Quorum) bool { return p.Epoch == q.Epoch && refuses(own, v, p) == LacksRecords }
-		if q.follows(own.Log) && !q.Replaying && refuses(own, v, q) == "" && !slices.ContainsFunc(v.Quorums, lacks) {
+		lacks := func(p Quorum) bool { return p.Epoch == q.Epoch && whyRefused(own, v, p) == LacksRecords }
+		if q.cameAfter(own.Log) && !q.Replaying && whyRefused(own, v, q) == "" && !slices.ContainsFunc(v.Quorums, lacks) {
 			through = append(through, q.Address)
 		}
 	}
 	return through
 }
 
-// follows reports whether a quorum came after a log. A cluster that was started by mistake may have the
+// cameAfter reports whether a quorum came after a log. A cluster that was started by mistake may have the
 // same id, but not the epoch.
-func (q Quorum) follows(l Log) bool {
-	return q.Epoch > 0 && (l.End == 0 || migrated(l.LastEpoch, q.Epoch))
+func (q Quorum) cameAfter(l Log) bool {
+	return q.Epoch > 0 && (l.End == 0 || migratedBetween(l.LastEpoch, q.Epoch))
 }
 
-// refuses returns why a node must not give up its log for that of a quorum. A winner serves only
+// whyRefused returns why a node must not give up its log for that of a quorum. A winner serves only
 // after a majority has joined, so this also stops one that has won before the evidence arrived.
-func refuses(own State, v View, q Quorum) Reason {
-	e := veto(own, v)
+func whyRefused(own State, v View, q Quorum) Reason {
+	e := vetoEvidence(own, v)
 	i := slices.IndexFunc(q.Places, func(p Place) bool { return p.Epoch > max(e.Epoch, own.LastEpoch) })
 	switch {
-	case own.Phase == Done || v.AcceptLoss || !q.follows(own.Log):
+	case own.Phase == Done || v.AcceptLoss || !q.cameAfter(own.Log):
 	case len(q.Voters) > 0 && !Related(own.Log, Log{Node: -1, Voters: q.Voters}):
 		return OtherVoters
 	case i >= 0 && e.Vetoes(q.Places[i].LastEpoch, q.Places[i].End):
@@ -67,26 +67,26 @@ func refuses(own State, v View, q Quorum) Reason {
 	return ""
 }
 
-// Waits returns what keeps a node from winning or joining, and the address of a quorum that it refuses.
+// WaitReason returns what keeps a node from winning or joining, and the address of a quorum that it refuses.
 // Without a reason, it waits for further controllers to be replaced.
-func Waits(own State, v View) (why Reason, quorum string) {
-	i := slices.IndexFunc(v.Quorums, func(q Quorum) bool { return refuses(own, v, q) != "" })
+func WaitReason(own State, v View) (why Reason, quorum string) {
+	i := slices.IndexFunc(v.Quorums, func(q Quorum) bool { return whyRefused(own, v, q) != "" })
 	switch {
 	case own.End == 0:
 		return NoLog, ""
 	case own.Phase == Done:
 		return Left, ""
 	case i >= 0:
-		return refuses(own, v, v.Quorums[i]), v.Quorums[i].Address
+		return whyRefused(own, v, v.Quorums[i]), v.Quorums[i].Address
 	case mayNotBeAlone(own.Log, v):
 		return NotAlone, ""
-	case migrated(own.Epoch, veto(own, v).Epoch):
+	case migratedBetween(own.Epoch, vetoEvidence(own, v).Epoch):
 		return Superseded, ""
-	case vetoed(own, v):
+	case allLogsVetoed(own, v):
 		return Vetoed, ""
-	case bound(own, v):
+	case voteBinds(own, v):
 		return Bound, ""
-	case hasMajority(own, v):
+	case canAgree(own, v):
 		return Agreeing, ""
 	}
 	return "", ""

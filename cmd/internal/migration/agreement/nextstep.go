@@ -47,7 +47,7 @@ const (
 	MountOrReplace               // the same, unless a waiting node only lacks its volume
 	StartNode                    // with --take-over
 	ShowHandBack                 // run Apache's controller again, so that a node learns of the hand-back
-	Heed                         // do what the waiting node says
+	FollowAdvice                 // do what the waiting node says
 	Recover                      // all nodes run, but have no leader
 	AwaitVote                    // the node's /readyz says why it does not vote
 	Finished                     // all controllers vote in YAKt's quorum
@@ -64,8 +64,8 @@ func NextStep(all []Controller, active Role) (action Action, index int) {
 	onlyJoins := func(c Controller) bool { return c.Reason == NoLog || c.Reason == Left }
 	missedBySome := func(waiting Controller) bool {
 		return waiting.Runs == Waiting && waiting.Reason == "" && slices.ContainsFunc(all, func(c Controller) bool {
-			return c.Runs == Running && c.Epoch > 0 && migrated(c.Epoch, waiting.Epoch) &&
-				!migrated(waiting.LastEpoch, c.Epoch)
+			return c.Runs == Running && c.Epoch > 0 && migratedBetween(c.Epoch, waiting.Epoch) &&
+				!migratedBetween(waiting.LastEpoch, c.Epoch)
 		})
 	}
 	switch {
@@ -93,11 +93,11 @@ func NextStep(all []Controller, active Role) (action Action, index int) {
 	case runs(Silent):
 		action = StartNode
 	case has(Controller.needsOperator):
-		action = Heed
+		action = FollowAdvice
 	case active == "" && has(missedBySome):
 		action = ShowHandBack
 	case runs(Waiting):
-		action = Heed
+		action = FollowAdvice
 	case active != Running:
 		action, index = Recover, 0
 	case has(func(c Controller) bool { return !c.Votes }):

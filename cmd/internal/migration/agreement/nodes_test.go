@@ -89,7 +89,7 @@ func (h *host) facts() (State, View) {
 			v.ApacheNearby = true
 		}
 	}
-	return Shown(State{Log: h.describe(), Note: h.note.Note, Fit: !h.unfit, Committed: h.committed}, v), v
+	return AsParticipant(State{Log: h.describe(), Note: h.note.Note, Fit: !h.unfit, Committed: h.committed}, v), v
 }
 
 // status returns the answer of a host to its peers.
@@ -121,13 +121,13 @@ func (w *world) poll(h *host, reach []*host) {
 			h.seen[id] = peerStatus{runs: Silent}
 		}
 	}
-	h.committed = Known(h.facts())
+	h.committed = KnownEvidence(h.facts())
 }
 
 // show gives evidence to a waiting node. If it names a record exactly, and comes from the quorum that
 // the node's log is of, the node must act on it.
 func (w *world) show(h *host, e Evidence, exact bool, committed *record) {
-	h.committed = h.committed.With(e)
+	h.committed = h.committed.Merge(e)
 	if own := h.apache.log; exact && !own.foreign && !committed.foreign && committed.has(h.shown) &&
 		committed.origin == own.origin && committed.epoch-h.apache.epoch < 1000 {
 		h.shown = committed
@@ -142,7 +142,7 @@ func (w *world) rehearse(h *host, reach []*host) {
 	}
 	l := reach[i]
 	var e Evidence
-	e, h.noRehearsal = OfLeader(h.describe(), l.apache.epoch, l.commit.end, l.voters())
+	e, h.noRehearsal = LeaderEvidence(h.describe(), l.apache.epoch, l.commit.end, l.voters())
 	w.show(h, e, h.noRehearsal == "", l.commit)
 	unreachable := func(v Voter) bool { return w.hosts[v.ID].runs == Silent }
 	h.rehearsed = h.rehearsed || h.noRehearsal == "" && !slices.ContainsFunc(l.voters(), unreachable)
@@ -151,7 +151,7 @@ func (w *world) rehearse(h *host, reach []*host) {
 // decide is one step of a waiting node.
 func (w *world) decide(h *host) {
 	own, v := h.facts()
-	if through := Joins(own, v); len(through) > 0 {
+	if through := JoinAddresses(own, v); len(through) > 0 {
 		w.trace("node %d leaves, to join through %v", h.id, through)
 		for id, s := range h.seen {
 			if s.foreign && len(s.quorum.Voters) > 0 && slices.Contains(through, s.quorum.Address) && own.Phase != Done &&
@@ -166,7 +166,7 @@ func (w *world) decide(h *host) {
 		w.news++
 		return
 	}
-	next := Next(own, v)
+	next := NextNote(own, v)
 	if own.Phase != Done {
 		h.note.evidence = h.evidence
 	}

@@ -226,7 +226,7 @@ func (w *world) status() (_ Action, _, leader *host) {
 		case h.runs == Running && h.entry != nil:
 			c.Runs = HandingBack
 		case h.runs == Waiting:
-			c.Reason, _ = Waits(h.facts())
+			c.Reason, _ = WaitReason(h.facts())
 			c.Epoch, c.LastEpoch = h.describe().Epoch, h.describe().LastEpoch
 			c.Blocks = c.Reason != "" || !h.rehearsed || !h.sealed
 		}
@@ -294,7 +294,7 @@ func (w *world) followStatus() {
 			if !w.heed(h, leader) {
 				end(statusLeadsOn, "node %d says not to go on, and names no way out", h.id)
 			}
-		case Heed:
+		case FollowAdvice:
 			if !w.heed(h, leader) && !slices.ContainsFunc(w.hosts, w.mount) {
 				w.rescueByHand()
 			}
@@ -315,7 +315,7 @@ func (w *world) followStatus() {
 
 // heed does what the line of a waiting node says, and reports whether there was anything to do.
 func (w *world) heed(h, leader *host) bool {
-	why, quorum := Waits(h.facts())
+	why, quorum := WaitReason(h.facts())
 	w.trace("node %d waits: %q %q", h.id, why, h.noRehearsal)
 	switch {
 	case why == NoLog || why == Left:

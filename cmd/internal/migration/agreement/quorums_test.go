@@ -152,7 +152,7 @@ func (w *world) mayChange(l *host, reach []*host) bool {
 func (w *world) fetch(h *host) {
 	b := &w.broker
 	if h.runs == Waiting && h.apache.log != nil && b.committed != nil {
-		w.show(h, OfBroker(h.describe(), b.log.epoch, b.log.end, b.committed.end), b.log == b.committed, b.committed)
+		w.show(h, BrokerEvidence(h.describe(), b.log.epoch, b.log.end, b.committed.end), b.log == b.committed, b.committed)
 	}
 	if !h.serves() || h.commit == nil || h.commit.foreign || b.log != nil && b.log.epoch > h.replica().epoch {
 		return

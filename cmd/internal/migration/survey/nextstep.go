@@ -30,7 +30,7 @@ var steps = map[agreement.Action]string{
 	agreement.ShowHandBack: "A node of YAKt has missed the hand-back, and learns of it only from Apache's controller. " +
 		"On node {node}, stop YAKt, run `yakt migrate seal DIR --undo` if its directory is sealed, and start Apache's " +
 		"controller. " + lastResort,
-	agreement.Heed: "Node {node} waits; see its line above. " + lastResort,
+	agreement.FollowAdvice: "Node {node} waits; see its line above. " + lastResort,
 	agreement.Recover: "Wait until the nodes have a leader; their /readyz says why they have none. If a majority has " +
 		"lost its data, see \"Restore a quorum\" in docs/recovery.md.",
 	agreement.AwaitVote: "Wait until node {node} votes; its /readyz says why it does not. If it still " +

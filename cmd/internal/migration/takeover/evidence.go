@@ -33,9 +33,9 @@ func (t *Takeover) noteLeader(own agreement.Log, q *client.Quorum) agreement.Rea
 		}
 		voters = append(voters, v)
 	}
-	e, whyNot := agreement.OfLeader(own, q.Epoch, q.End, voters)
+	e, whyNot := agreement.LeaderEvidence(own, q.Epoch, q.End, voters)
 	e.Source = fmt.Sprintf("Apache's leader %d", q.Leader)
-	t.update(func(f *facts) { f.committed = f.committed.With(e) })
+	t.update(func(f *facts) { f.committed = f.committed.Merge(e) })
 	return whyNot
 }
 
@@ -60,9 +60,9 @@ func (t *Takeover) noteFetch(from access.Caller, req *kmsg.FetchRequest) {
 		return
 	}
 	at := req.Topics[0].Partitions[0]
-	e := agreement.OfBroker(f.log, at.LastFetchedEpoch, at.FetchOffset, at.HighWatermark)
+	e := agreement.BrokerEvidence(f.log, at.LastFetchedEpoch, at.FetchOffset, at.HighWatermark)
 	e.Source = fmt.Sprintf("broker %d", req.ReplicaState.ID)
-	if f.committed.With(e) != f.committed {
-		t.update(func(f *facts) { f.committed = f.committed.With(e) })
+	if f.committed.Merge(e) != f.committed {
+		t.update(func(f *facts) { f.committed = f.committed.Merge(e) })
 	}
 }

@@ -46,7 +46,7 @@ func TestOnlyAnAuthorizedBrokerOfThisClusterVetoes(t *testing.T) {
 			Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{at}}},
 		})
 		f := node.snapshot()
-		if seals := agreement.Next(f.state(), f.view()).Phase == agreement.Sealed; seals == test.vetoes {
+		if seals := agreement.NextNote(f.state(), f.view()).Phase == agreement.Sealed; seals == test.vetoes {
 			t.Errorf("beside a broker that %s, the node seals: %t", name, seals)
 		}
 	}

@@ -162,7 +162,7 @@ func (t *Takeover) check() (err error) {
 	admits := mayFetch(s.Authorizer, t.image)
 	t.update(func(f *facts) {
 		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		f.misconfigured, f.admits, f.committed = len(report.OfSettings) > 0, admits, f.committed.With(checkpoint)
+		f.misconfigured, f.admits, f.committed = len(report.OfSettings) > 0, admits, f.committed.Merge(checkpoint)
 		if f.note.Phase == agreement.Open {
 			f.note.Attempt = time.Now().UnixMilli()
 		}

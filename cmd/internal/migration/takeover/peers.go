@@ -39,7 +39,7 @@ func (t *Takeover) snapshot() facts {
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
 	s.Fit = f.checked && len(f.problems)+len(f.rehearsalProblems) == 0 && f.unwritten == nil
-	return agreement.Shown(s, f.view())
+	return agreement.AsParticipant(s, f.view())
 }
 
 func (f facts) view() agreement.View {
@@ -64,7 +64,7 @@ func (f facts) view() agreement.View {
 }
 
 // quorum returns the addresses of the nodes whose quorum this one may join.
-func (f facts) quorum() []string { return agreement.Joins(f.state(), f.view()) }
+func (f facts) quorum() []string { return agreement.JoinAddresses(f.state(), f.view()) }
 
 // Addresses returns those of all other controllers that this node has heard of.
 func (t *Takeover) Addresses() []string {
@@ -133,7 +133,7 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 		}
 		t.update(func(f *facts) {
 			f.seen[addr] = s
-			f.committed = agreement.Known(f.state(), f.view())
+			f.committed = agreement.KnownEvidence(f.state(), f.view())
 		})
 		select {
 		case <-time.After(pause):

@@ -31,7 +31,7 @@ func (t *Takeover) Status() Status {
 			s.WhyNot = err.Error()
 		}
 		if f.checked {
-			s.Reason, _ = agreement.Waits(s.State, f.view())
+			s.Reason, _ = agreement.WaitReason(s.State, f.view())
 		}
 	}
 	return s
@@ -39,7 +39,7 @@ func (t *Takeover) Status() Status {
 
 func (t *Takeover) whyNot(f facts) error {
 	s, own := t.settings, f.state()
-	why, quorum := agreement.Waits(own, f.view())
+	why, quorum := agreement.WaitReason(own, f.view())
 	switch {
 	case !f.checked:
 		return fmt.Errorf("this node is reading Apache's log in %s", s.ApacheDir)

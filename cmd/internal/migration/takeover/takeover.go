@@ -154,8 +154,8 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 		return true, t.publish(ctx)
 	}
 	own, next := f.state(), f.note
-	next.Committed = agreement.Known(own, f.view())
-	switch next.Note = agreement.Next(own, f.view()); {
+	next.Committed = agreement.KnownEvidence(own, f.view())
+	switch next.Note = agreement.NextNote(own, f.view()); {
 	case next.Note == own.Note && own.Phase == agreement.Sealed && next.Committed != f.note.Committed:
 		return false, t.store(next) // a restart must not forget the evidence
 	case next.Note == own.Note:
