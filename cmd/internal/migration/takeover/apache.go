@@ -22,10 +22,10 @@ import (
 // rehearsalFolder is in Apache's directory, because a container may have no other place to write.
 const rehearsalFolder = "yakt-rehearsal"
 
-// apache returns a client for the controllers that still run Apache Kafka.
-func (t *Takeover) apache(f facts) *client.Client {
+// apacheClient returns a client for the controllers that still run Apache Kafka.
+func (t *Takeover) apacheClient(f facts) *client.Client {
 	c := &client.Client{Timeout: peers.Timeout, TLS: t.security.TLS, Login: t.security.LoginAtApache()}
-	for addr, s := range f.seen {
+	for addr, s := range f.peers {
 		if s.Role == Apache {
 			c.Servers = append(c.Servers, addr)
 		}
@@ -37,12 +37,12 @@ func (t *Takeover) apache(f facts) *client.Client {
 // watchApache follows the leader of Apache's quorum until ctx ends, and rehearses with it once.
 func (t *Takeover) watchApache(ctx context.Context) {
 	var failed time.Time
-	for peers.Pause(ctx, longestPause) {
+	for peers.Pause(ctx, maxPollInterval) {
 		f := t.snapshot()
 		q, err := t.describeApache(ctx, f)
 		t.update(func(f *facts) {
-			if f.leads = err == nil; f.leads {
-				f.leader = q.Leader
+			if f.apacheHasLeader = err == nil; f.apacheHasLeader {
+				f.apacheLeader = q.Leader
 			} else if !f.rehearsed {
 				f.rehearsalErr = err
 			}
@@ -50,7 +50,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		t.follow(q)
+		t.followLeader(q)
 		if !f.rehearsed && len(f.problems) == 0 && time.Since(failed) > retryInterval {
 			t.rehearse(ctx, q)
 			failed = time.Now()
@@ -61,7 +61,7 @@ func (t *Takeover) watchApache(ctx context.Context) {
 var errNoApache = errors.New("none of Apache's controllers answers")
 
 func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum, error) {
-	c := t.apache(f)
+	c := t.apacheClient(f)
 	if len(c.Servers) == 0 {
 		return nil, errNoApache
 	}
@@ -88,16 +88,16 @@ func (t *Takeover) describeApache(ctx context.Context, f facts) (*client.Quorum,
 	return q, nil
 }
 
-// follow redirects brokers to a leader, and notes the addresses of voters that were added.
-func (t *Takeover) follow(q *client.Quorum) {
+// followLeader redirects brokers to a leader, and notes the addresses of voters that were added.
+func (t *Takeover) followLeader(q *client.Quorum) {
 	if leader, ok := q.LeaderAt(t.settings.ListenerName); ok {
 		t.signpost.Follow(leader)
 	}
 	t.update(func(f *facts) {
 		for _, m := range q.Voters() {
-			_, known := f.seen[m.Address()]
+			_, known := f.peers[m.Address()]
 			if !known && m.ID != f.log.Node && len(m.Endpoints) > 0 && !config.SameAddr(m.Address(), t.settings.Advertise) {
-				f.seen[m.Address()] = peer{}
+				f.peers[m.Address()] = peer{}
 			}
 		}
 	})
@@ -106,7 +106,7 @@ func (t *Takeover) follow(q *client.Quorum) {
 // rehearse does what `yakt migrate check` does, with the credentials of this node.
 func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
 	t.logger.Info("rehearsing the migration with Apache's quorum", "leader", q.Leader)
-	r, err := rehearsal.OnNode(ctx, t.apache(t.snapshot()), t.settings, filepath.Join(t.settings.ApacheDir, rehearsalFolder))
+	r, err := rehearsal.OnNode(ctx, t.apacheClient(t.snapshot()), t.settings, filepath.Join(t.settings.ApacheDir, rehearsalFolder))
 	t.update(func(f *facts) {
 		f.rehearsalErr = err
 		if err != nil {
@@ -126,14 +126,14 @@ func (t *Takeover) rehearse(ctx context.Context, q *client.Quorum) {
 // Apache's epochs, and nobody can win it with an empty log.
 func (t *Takeover) depose(ctx context.Context) {
 	f := t.snapshot()
-	c := t.apache(f)
+	c := t.apacheClient(f)
 	for _, addr := range c.Servers {
 		req := kmsg.NewPtrVoteRequest()
 		req.ClusterID = &f.cluster
 		req.Topics = []kmsg.VoteRequestTopic{{Topic: image.MetadataTopic, Partitions: []kmsg.VoteRequestTopicPartition{
 			{CandidateEpoch: f.note.Epoch + 1, CandidateID: f.log.Node},
 		}}}
-		t.watching.Go(func() {
+		t.background.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 			defer cancel()
 			if _, err := c.Request(ctx, addr, req); err != nil {

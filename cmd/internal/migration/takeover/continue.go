@@ -19,20 +19,20 @@ func (t *Takeover) win(ctx context.Context, won note, f facts) error {
 	for _, p := range f.view().Peers {
 		won.Epoch = max(won.Epoch, p.Epoch)
 	}
-	if err := t.write(&won); err != nil {
-		t.update(func(f *facts) { f.unwritten = datadir.WithRemedy(err) })
-		time.AfterFunc(retryInterval, func() { t.update(func(f *facts) { f.unwritten = nil }) })
+	if err := t.writeDataDir(&won); err != nil {
+		t.update(func(f *facts) { f.writeErr = datadir.WithRemedy(err) })
+		time.AfterFunc(retryInterval, func() { t.update(func(f *facts) { f.writeErr = nil }) })
 		return nil
 	}
-	if err := t.store(won); err != nil {
+	if err := t.storeNote(won); err != nil {
 		return err
 	}
-	return t.publish(ctx)
+	return t.publishDataDir(ctx)
 }
 
-// write writes the data directory under its unfinished name, and notes the new epoch.
-func (t *Takeover) write(won *note) error {
-	s, old := t.settings, t.old
+// writeDataDir writes the data directory under its unfinished name, and notes the new epoch.
+func (t *Takeover) writeDataDir(won *note) error {
+	s, old := t.settings, t.apacheLog
 	// A single voter commits each record at once, so nothing would show that its directory is an old copy.
 	old.Epoch, old.Complete = won.Epoch, len(old.VoterIDs()) > 1
 	first := t.image.AfterMigration(time.Now())
@@ -49,17 +49,17 @@ func (t *Takeover) write(won *note) error {
 	return oldcontrollers.Note(migrate.Unfinished(s.DataDir), t.image, s.NodeID)
 }
 
-// publish gives the data directory its name.
-func (t *Takeover) publish(ctx context.Context) error {
-	if err := t.old.Finish(t.settings.DataDir); err != nil {
+// publishDataDir gives the data directory its name.
+func (t *Takeover) publishDataDir(ctx context.Context) error {
+	if err := t.apacheLog.Finish(t.settings.DataDir); err != nil {
 		return err
 	}
 	t.logger.Info("a majority has sealed its directories; this node continues the log",
-		"dir", t.settings.DataDir, "end", t.old.End)
+		"dir", t.settings.DataDir, "end", t.apacheLog.End)
 	t.depose(context.WithoutCancel(ctx))
 	done := t.snapshot().note
 	done.Phase = agreement.Done
-	return t.store(done)
+	return t.storeNote(done)
 }
 
 // checkWritable finds out before the seal whether the data directory could be written.

@@ -89,8 +89,8 @@ func logOf(old *migrate.Apache) agreement.Log {
 	return l
 }
 
-// describe returns the log of a directory, with the addresses of its voters.
-func describe(old *migrate.Apache, img *image.Image, s config.Settings) agreement.Log {
+// logWithAddresses returns the log of a directory, with the addresses of its voters.
+func logWithAddresses(old *migrate.Apache, img *image.Image, s config.Settings) agreement.Log {
 	l, addresses := logOf(old), oldcontrollers.VoterAddresses(img, old.VoterIDs())
 	for i := range l.Voters {
 		v := &l.Voters[i]

@@ -39,8 +39,8 @@ func (t *Takeover) noteLeader(own agreement.Log, q *client.Quorum) agreement.Rea
 	return whyNot
 }
 
-// mayFetch returns the check of a broker's permission, by the ACLs in Apache's log.
-func mayFetch(a *access.Authorizer, img *image.Image) func(access.Caller) bool {
+// fetchPermission returns the check of a broker's permission, by the ACLs in Apache's log.
+func fetchPermission(a *access.Authorizer, img *image.Image) func(access.Caller) bool {
 	return func(from access.Caller) bool { return a.Allowed(img, from, access.ClusterAction, access.Cluster) }
 }
 
@@ -55,8 +55,8 @@ func (t *Takeover) Begin(ctx context.Context, from access.Caller, req kmsg.Reque
 // noteFetch notes the high watermark of a broker. A Fetch has it since version 18.
 func (t *Takeover) noteFetch(from access.Caller, req *kmsg.FetchRequest) {
 	f := t.snapshot()
-	if f.admits == nil || req.Version < 18 || req.ClusterID == nil || *req.ClusterID != f.cluster ||
-		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || !f.admits(from) {
+	if f.mayFetch == nil || req.Version < 18 || req.ClusterID == nil || *req.ClusterID != f.cluster ||
+		len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || !f.mayFetch(from) {
 		return
 	}
 	at := req.Topics[0].Partitions[0]

@@ -34,7 +34,7 @@ func TestOnlyAnAuthorizedBrokerOfThisClusterVetoes(t *testing.T) {
 	} {
 		node := New(config.Default(), nil, nil)
 		node.update(func(f *facts) {
-			f.cluster, f.checked, f.admits = "c", true, mayFetch(authorizer, new(image.Image))
+			f.cluster, f.checked, f.mayFetch = "c", true, fetchPermission(authorizer, new(image.Image))
 			f.log = agreement.Log{Node: 1, LastEpoch: 2, Epoch: 2, End: 10, Voters: []agreement.Voter{{ID: 1}}}
 			f.note.Phase = agreement.Open
 		})
@@ -59,13 +59,13 @@ func TestNodeThatStillReplaysIsNoWayAroundAVeto(t *testing.T) {
 	joiner := Status{Role: Running, Cluster: "c", Epoch: epoch, Replaying: true}
 	for committed, joins := range map[int64]bool{10: true, 11: false} {
 		f.committed.Offset = committed
-		if f.seen = map[string]peer{"b:1": {Status: joiner}}; len(f.quorum()) > 0 {
+		if f.peers = map[string]peer{"b:1": {Status: joiner}}; len(f.joinAddresses()) > 0 {
 			t.Errorf("committed %d: the node joins a log that it knows nothing about", committed)
 		}
 		replayed := joiner
 		replayed.Replaying, replayed.Places = false, []agreement.Place{{LastEpoch: 2, End: 10, Epoch: epoch}}
-		if f.seen["b:1"] = (peer{Status: replayed}); len(f.quorum()) > 0 != joins {
-			t.Errorf("committed %d: the node joins through %v", committed, f.quorum())
+		if f.peers["b:1"] = (peer{Status: replayed}); len(f.joinAddresses()) > 0 != joins {
+			t.Errorf("committed %d: the node joins through %v", committed, f.joinAddresses())
 		}
 	}
 }

@@ -28,7 +28,7 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 		return true, nil
 	}
 	if hasLog(s.ApacheDir) && !datadir.Exists(s.DataDir, store.MetaFile) {
-		if err := t.lock(ctx); err != nil {
+		if err := t.lockApacheLog(ctx); err != nil {
 			return false, err
 		}
 	}
@@ -47,10 +47,10 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 			f.cluster = id.Cluster
 		}
 	})
-	if err := t.tidy(n.Phase); err != nil {
+	if err := t.cleanUp(n.Phase); err != nil {
 		return false, err
 	}
-	if n.Phase != agreement.Won || t.old == nil {
+	if n.Phase != agreement.Won || t.apacheLog == nil {
 		switch isNew, err := datadir.Inspect(s.DataDir); {
 		case err != nil:
 			return false, err
@@ -62,8 +62,8 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 			return true, t.leave()
 		}
 	}
-	if t.old != nil {
-		return false, t.check()
+	if t.apacheLog != nil {
+		return false, t.checkApacheLog()
 	}
 	if len(t.Addresses()) == 0 {
 		return false, fmt.Errorf("%s has no log of Apache's controller, and the settings name no other controller. "+
@@ -73,14 +73,14 @@ func (t *Takeover) open(ctx context.Context) (hasData bool, err error) {
 	return false, nil
 }
 
-// tidy finishes or removes what a killed process has left. It looks first, because a read-only disk
+// cleanUp finishes or removes what a killed process has left. It looks first, because a read-only disk
 // also refuses to remove what it lacks.
-func (t *Takeover) tidy(phase agreement.Phase) (err error) {
+func (t *Takeover) cleanUp(phase agreement.Phase) (err error) {
 	s := t.settings
 	if datadir.Exists(s.ApacheDir, rehearsalFolder) {
 		err = os.RemoveAll(filepath.Join(s.ApacheDir, rehearsalFolder))
 	}
-	hasNotWon := phase == agreement.Sealed || phase == agreement.Open && t.old != nil
+	hasNotWon := phase == agreement.Sealed || phase == agreement.Open && t.apacheLog != nil
 	if part := migrate.Unfinished(s.DataDir); hasNotWon && datadir.Exists(part) {
 		err = errors.Join(err, os.RemoveAll(part))
 	}
@@ -92,16 +92,16 @@ func (t *Takeover) tidy(phase agreement.Phase) (err error) {
 
 // seal keeps Apache's controller from starting on its directory.
 func (t *Takeover) seal() error {
-	if t.old != nil {
-		return t.old.Seal(t.settings.DataDir)
+	if t.apacheLog != nil {
+		return t.apacheLog.Seal(t.settings.DataDir)
 	}
 	return migrate.Seal(t.settings.ApacheDir)
 }
 
-// lock reads Apache's log. A controller closes its port a moment before it releases the directory.
-func (t *Takeover) lock(ctx context.Context) (err error) {
+// lockApacheLog reads Apache's log. A controller closes its port a moment before it releases the directory.
+func (t *Takeover) lockApacheLog(ctx context.Context) (err error) {
 	for first := true; ; first = false {
-		if t.old, err = migrate.OpenApache(t.settings.ApacheDir); !errors.Is(err, store.ErrInUse) {
+		if t.apacheLog, err = migrate.OpenApache(t.settings.ApacheDir); !errors.Is(err, store.ErrInUse) {
 			return err
 		}
 		if first {
@@ -126,25 +126,25 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 	return nil
 }
 
-// check replays Apache's log, and looks for reasons not to continue it.
-func (t *Takeover) check() (err error) {
+// checkApacheLog replays Apache's log, and looks for reasons not to continue it.
+func (t *Takeover) checkApacheLog() (err error) {
 	s := t.settings
 	var unfit datadir.Unfit
-	checkpoint := checkpointEvidence(t.old)
-	if t.image, err = datadir.CheckLog(t.old, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
+	checkpoint := checkpointEvidence(t.apacheLog)
+	if t.image, err = datadir.CheckLog(t.apacheLog, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
 		return err
 	}
 	t.security.Users.SetStandIn(t.image)
-	log := describe(t.old, t.image, s)
+	log := logWithAddresses(t.apacheLog, t.image, s)
 	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
 		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })
 		return nil // it is too late to refuse the log
 	}
-	report := rehearsal.OfStopped(t.old, t.image, rehearsal.Accepted(s))
+	report := rehearsal.OfStopped(t.apacheLog, t.image, rehearsal.Accepted(s))
 	for _, n := range report.Notes {
 		t.logger.Info("note on the migration", "note", n)
 	}
-	if t.old.Follows() {
+	if t.apacheLog.Follows() {
 		t.logger.Warn("this controller is no voter in Apache's log, but becomes one when it joins YAKt's quorum",
 			"advice", "if it is meant to be an observer, stop it")
 	}
@@ -155,14 +155,14 @@ func (t *Takeover) check() (err error) {
 	for _, v := range s.Voters {
 		listed = append(listed, v.NodeID)
 	}
-	if slices.Sort(listed); t.old.Voters == nil && len(listed) > 0 && !slices.Equal(listed, t.old.VoterIDs()) {
+	if slices.Sort(listed); t.apacheLog.Voters == nil && len(listed) > 0 && !slices.Equal(listed, t.apacheLog.VoterIDs()) {
 		report.Problems = append(report.Problems, fmt.Sprintf("controller.quorum.voters lists the nodes %v, but "+
-			"Apache last ran with %v; use the file of that run", listed, t.old.VoterIDs()))
+			"Apache last ran with %v; use the file of that run", listed, t.apacheLog.VoterIDs()))
 	}
-	admits := mayFetch(s.Authorizer, t.image)
+	admits := fetchPermission(s.Authorizer, t.image)
 	t.update(func(f *facts) {
 		f.log, f.note.Voters, f.problems, f.checked = log, log.Voters, report.Problems, true
-		f.misconfigured, f.admits, f.committed = len(report.OfSettings) > 0, admits, f.committed.Merge(checkpoint)
+		f.misconfigured, f.mayFetch, f.committed = len(report.OfSettings) > 0, admits, f.committed.Merge(checkpoint)
 		if f.note.Phase == agreement.Open {
 			f.note.Attempt = time.Now().UnixMilli()
 		}

@@ -16,15 +16,15 @@ import (
 
 const (
 	// The pause between two questions to a controller is short after any change, and then grows.
-	shortestPause = 10 * time.Millisecond
-	longestPause  = 500 * time.Millisecond
+	minPollInterval = 10 * time.Millisecond
+	maxPollInterval = 500 * time.Millisecond
 )
 
 // peer has the last answer from an address, or why there was none.
 type peer struct {
 	Status
 	failure string
-	itself  bool // the address leads to this node
+	isSelf  bool // the address leads to this node
 }
 
 // snapshot returns a copy of the facts.
@@ -32,20 +32,20 @@ func (t *Takeover) snapshot() facts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := t.facts
-	f.seen = maps.Clone(f.seen)
+	f.peers = maps.Clone(f.peers)
 	return f
 }
 
 func (f facts) state() agreement.State {
 	s := agreement.State{Log: f.log, Note: f.note.Note, Committed: f.committed}
-	s.Fit = f.checked && len(f.problems)+len(f.rehearsalProblems) == 0 && f.unwritten == nil
+	s.Fit = f.checked && len(f.problems)+len(f.rehearsalProblems) == 0 && f.writeErr == nil
 	return agreement.AsParticipant(s, f.view())
 }
 
 func (f facts) view() agreement.View {
 	v := agreement.View{Rehearsed: f.rehearsed, AcceptLoss: f.acceptLoss}
-	for _, addr := range slices.Sorted(maps.Keys(f.seen)) {
-		s := f.seen[addr]
+	for _, addr := range slices.Sorted(maps.Keys(f.peers)) {
+		s := f.peers[addr]
 		if s.Role == Waiting && s.Cluster == f.cluster && s.State.Node != f.log.Node {
 			v.Peers = append(v.Peers, s.State)
 		}
@@ -56,22 +56,22 @@ func (f facts) view() agreement.View {
 		}
 		v.ApacheNearby = v.ApacheNearby || s.Role == Apache || s.Role == "" && s.failure == ""
 	}
-	v.OthersNamed = slices.ContainsFunc(f.named, func(addr string) bool {
+	v.OthersNamed = slices.ContainsFunc(f.configuredAddrs, func(addr string) bool {
 		isOwn := func(v agreement.Voter) bool { return v.ID == f.log.Node && config.SameAddr(v.Address, addr) }
-		return !f.seen[addr].itself && !slices.ContainsFunc(f.log.Voters, isOwn)
+		return !f.peers[addr].isSelf && !slices.ContainsFunc(f.log.Voters, isOwn)
 	})
 	return v
 }
 
-// quorum returns the addresses of the nodes whose quorum this one may join.
-func (f facts) quorum() []string { return agreement.JoinAddresses(f.state(), f.view()) }
+// joinAddresses returns the addresses of the nodes whose quorum this one may join.
+func (f facts) joinAddresses() []string { return agreement.JoinAddresses(f.state(), f.view()) }
 
 // Addresses returns those of all other controllers that this node has heard of.
 func (t *Takeover) Addresses() []string {
 	f := t.snapshot()
-	all := slices.AppendSeq(t.settings.ControllerAddrs(), maps.Keys(f.seen))
+	all := slices.AppendSeq(t.settings.ControllerAddrs(), maps.Keys(f.peers))
 	voters := slices.Clone(f.note.Voters)
-	for _, s := range f.seen {
+	for _, s := range f.peers {
 		if s.Cluster == f.cluster || f.cluster == "" {
 			voters = append(voters, s.Voters...)
 		}
@@ -87,16 +87,16 @@ func (t *Takeover) Addresses() []string {
 	})
 }
 
-// watch starts to ask each new address, until ctx ends.
-func (t *Takeover) watch(ctx context.Context) {
+// startPolling starts to ask each new address, until ctx ends.
+func (t *Takeover) startPolling(ctx context.Context) {
 	addresses := t.Addresses()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, addr := range addresses {
-		if t.polls[addr] == nil {
+		if t.pollWakeups[addr] == nil {
 			now := make(chan struct{}, 1)
-			t.polls[addr], t.facts.seen[addr] = now, peer{}
-			t.watching.Go(func() { t.poll(ctx, addr, now) })
+			t.pollWakeups[addr], t.facts.peers[addr] = now, peer{}
+			t.background.Go(func() { t.poll(ctx, addr, now) })
 		}
 	}
 }
@@ -105,14 +105,14 @@ func (t *Takeover) watch(ctx context.Context) {
 func (t *Takeover) pollNow() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, now := range t.polls {
+	for _, now := range t.pollWakeups {
 		wake(now)
 	}
 }
 
 func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 	var told agreement.Note
-	for pause := shortestPause; ; pause = min(pause+pause/2, longestPause) {
+	for pause := minPollInterval; ; pause = min(pause+pause/2, maxPollInterval) {
 		before := t.snapshot()
 		var s peer
 		asking, cancel := context.WithTimeout(ctx, peers.Timeout)
@@ -122,23 +122,23 @@ func (t *Takeover) poll(ctx context.Context, addr string, now <-chan struct{}) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			s.failure, s.itself = err.Error(), errors.Is(err, link.ErrItself)
+			s.failure, s.isSelf = err.Error(), errors.Is(err, link.ErrItself)
 		default:
 			s.Status, told = status, before.note.Note
 		}
-		last := before.seen[addr].Status
+		last := before.peers[addr].Status
 		last.State.Committed = s.State.Committed // it rises all the time
 		if !reflect.DeepEqual(s.Status, last) {
-			pause = shortestPause
+			pause = minPollInterval
 		}
 		t.update(func(f *facts) {
-			f.seen[addr] = s
+			f.peers[addr] = s
 			f.committed = agreement.KnownEvidence(f.state(), f.view())
 		})
 		select {
 		case <-time.After(pause):
 		case <-now:
-			pause = shortestPause
+			pause = minPollInterval
 		case <-ctx.Done():
 			return
 		}

@@ -39,35 +39,35 @@ const retryInterval = 15 * time.Second
 
 // A Takeover is the work of one node. Any goroutine may call its methods while Run is running.
 type Takeover struct {
-	signpost *controller.Signpost
-	settings config.Settings
-	security *security.Node
-	logger   *slog.Logger
-	old      *migrate.Apache // nil: there is no log
-	image    *image.Image    // at its end
-	news     chan struct{}   // wakes Run
-	watching sync.WaitGroup
+	signpost     *controller.Signpost
+	settings     config.Settings
+	security     *security.Node
+	logger       *slog.Logger
+	apacheLog    *migrate.Apache // nil: there is no log
+	image        *image.Image    // at its end
+	factsChanged chan struct{}   // wakes Run
+	background   sync.WaitGroup
 
-	mu    sync.Mutex
-	facts facts
-	polls map[string]chan struct{} // by address; each wakes the goroutine that asks there
+	mu          sync.Mutex
+	facts       facts
+	pollWakeups map[string]chan struct{} // by address; each wakes the goroutine that asks there
 }
 
 // facts are all that the steps and the readiness depend on.
 type facts struct {
-	cluster string // empty: Apache's directory is not formatted
-	log     agreement.Log
-	note    note
-	over    bool // Run has returned
+	cluster  string // empty: Apache's directory is not formatted
+	log      agreement.Log
+	note     note
+	finished bool // Run has returned
 
-	seen      map[string]peer // by address
-	leads     bool            // Apache's quorum has a leader
-	leader    int32
-	committed agreement.Evidence // the highest high watermark that anybody has shown
+	peers           map[string]peer // by address
+	apacheHasLeader bool            // Apache's quorum has a leader
+	apacheLeader    int32
+	committed       agreement.Evidence // the highest high watermark that anybody has shown
 
-	named      []string // the addresses of other controllers in the settings
-	acceptLoss bool
-	admits     func(access.Caller) bool // as a broker; nil until the log is read
+	configuredAddrs []string // the addresses of other controllers in the settings
+	acceptLoss      bool
+	mayFetch        func(access.Caller) bool // as a broker; nil until the log is read
 
 	checked           bool
 	problems          []string // of this node's log and settings
@@ -75,7 +75,7 @@ type facts struct {
 	rehearsalProblems []string
 	rehearsalErr      error // what kept the last rehearsal from an answer
 	rehearsed         bool
-	unwritten         error // the last failure to write the data directory
+	writeErr          error // the last failure to write the data directory
 }
 
 // A Result tells the node how to open its log.
@@ -89,10 +89,10 @@ func New(s config.Settings, secure *security.Node, logger *slog.Logger) *Takeove
 	return &Takeover{
 		signpost: controller.NewSignpost(func(int32, access.Caller) {}),
 		settings: s, security: secure, logger: logger,
-		news: make(chan struct{}, 1), polls: map[string]chan struct{}{},
+		factsChanged: make(chan struct{}, 1), pollWakeups: map[string]chan struct{}{},
 		facts: facts{
-			log: agreement.Log{Node: s.NodeID}, seen: map[string]peer{},
-			named: s.ControllerAddrs(), acceptLoss: s.AcceptLoss,
+			log: agreement.Log{Node: s.NodeID}, peers: map[string]peer{},
+			configuredAddrs: s.ControllerAddrs(), acceptLoss: s.AcceptLoss,
 		},
 	}
 }
@@ -103,11 +103,11 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		t.update(func(f *facts) { f.over, f.admits = true, nil })
-		if t.old != nil {
-			err = errors.Join(err, t.old.Close())
+		t.update(func(f *facts) { f.finished, f.mayFetch = true, nil })
+		if t.apacheLog != nil {
+			err = errors.Join(err, t.apacheLog.Close())
 		}
-		t.old, t.image = nil, nil
+		t.apacheLog, t.image = nil, nil
 	}()
 	hasData, err := t.open(ctx)
 	if err != nil || hasData {
@@ -116,13 +116,13 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 	sender := func(c net.Conn) raftlog.Sender { return t.security.QuorumSender(c, new(image.Image)) }
 	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(Question): Answer(t.Status, t.pollNow)})
 	defer link.Listen(port, nil, t.security.Newcomer().Hello, answers, sender, t.logger).Close()
-	if t.old != nil && t.snapshot().note.Phase != agreement.Done {
-		t.watching.Go(func() { t.watchApache(ctx) })
+	if t.apacheLog != nil && t.snapshot().note.Phase != agreement.Done {
+		t.background.Go(func() { t.watchApache(ctx) })
 	}
 	for said := ""; ; {
-		t.watch(ctx)
+		t.startPolling(ctx)
 		f := t.snapshot()
-		if quorum := f.quorum(); len(quorum) > 0 && !f.misconfigured {
+		if quorum := f.joinAddresses(); len(quorum) > 0 && !f.misconfigured {
 			t.logger.Info("YAKt has taken over the cluster; joining it", "through", quorum[0])
 			return t.result(quorum), t.leave()
 		}
@@ -133,9 +133,9 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 			t.pollNow()
 			continue
 		}
-		said = t.report(said)
+		said = t.logReadiness(said)
 		select {
-		case <-t.news:
+		case <-t.factsChanged:
 		case <-ctx.Done():
 			return r, ctx.Err()
 		}
@@ -143,21 +143,21 @@ func (t *Takeover) Run(ctx context.Context, port net.Listener) (r Result, err er
 }
 
 // Wait returns when the goroutines of Run have ended. A rehearsal can outlast it.
-func (t *Takeover) Wait() { t.watching.Wait() }
+func (t *Takeover) Wait() { t.background.Wait() }
 
 // step takes the next step of the agreement, if there is one.
 func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) {
 	if f.note.Phase == agreement.Won { // before a crash
-		if err := t.write(&f.note); err != nil {
+		if err := t.writeDataDir(&f.note); err != nil {
 			return false, err
 		}
-		return true, t.publish(ctx)
+		return true, t.publishDataDir(ctx)
 	}
 	own, next := f.state(), f.note
 	next.Committed = agreement.KnownEvidence(own, f.view())
 	switch next.Note = agreement.NextNote(own, f.view()); {
 	case next.Note == own.Note && own.Phase == agreement.Sealed && next.Committed != f.note.Committed:
-		return false, t.store(next) // a restart must not forget the evidence
+		return false, t.storeNote(next) // a restart must not forget the evidence
 	case next.Note == own.Note:
 		return false, nil
 	case f.note.Phase == agreement.Open:
@@ -173,11 +173,11 @@ func (t *Takeover) step(ctx context.Context, f facts) (changed bool, err error) 
 	case next.Phase == agreement.Won:
 		return true, t.win(ctx, next, f)
 	}
-	return true, t.store(next)
+	return true, t.storeNote(next)
 }
 
-// store makes a note durable, and only then lets others see it.
-func (t *Takeover) store(n note) error {
+// storeNote makes a note durable, and only then lets others see it.
+func (t *Takeover) storeNote(n note) error {
 	if err := migrate.WriteNote(notePath(t.settings.ApacheDir), n); err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (t *Takeover) leave() error {
 	}
 	wasOpen := f.note.Phase == agreement.Open
 	f.note.Phase = agreement.Done
-	if err := t.store(f.note); err != nil || !wasOpen {
+	if err := t.storeNote(f.note); err != nil || !wasOpen {
 		return err
 	}
 	return t.seal()
@@ -204,7 +204,7 @@ func (t *Takeover) result(quorum []string) Result {
 	f := t.snapshot()
 	r := Result{Cluster: cmp.Or(f.cluster, t.settings.ClusterID)}
 	for _, addr := range t.Addresses() {
-		if s := f.seen[addr]; !slices.Contains(quorum, addr) && s.Role != Running && s.Role != Apache {
+		if s := f.peers[addr]; !slices.Contains(quorum, addr) && s.Role != Running && s.Role != Apache {
 			quorum = append(quorum, addr)
 		}
 	}
@@ -219,7 +219,7 @@ func (t *Takeover) update(change func(*facts)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(&t.facts)
-	wake(t.news)
+	wake(t.factsChanged)
 }
 
 func wake(c chan struct{}) {
