@@ -21,11 +21,11 @@ import (
 	"yakt/records"
 )
 
-// check rehearses the hand-back on this node.
-func (m *Member) check() Node {
+// checkSelf rehearses the hand-back on this node.
+func (m *Member) checkSelf() Node {
 	m.checking.Lock()
 	defer m.checking.Unlock()
-	log, own := m.log.Load(), m.own()
+	log, own := m.log.Load(), m.diskSteps()
 	n := Node{ID: own.Node, State: Ready, Dir: own.ApacheDir, Problems: checkProperties(m.settings)}
 	size, err := logSize(log)
 	if err == nil {
@@ -120,8 +120,8 @@ func eachBatch(log *raftlog.Log, f func(records.Batch)) error {
 	return nil
 }
 
-// settleTime lets the balancer finish a round, such as the one that cancels moves after an undo.
-const settleTime = 3 * time.Second
+// balancerTimeout lets the balancer finish a round, such as the one that cancels moves after an undo.
+const balancerTimeout = 3 * time.Second
 
 // checkGoals returns a problem while the balancer has throttles, or may set some before the last
 // entry. Apache's controller would leave them for ever.
@@ -129,7 +129,7 @@ const settleTime = 3 * time.Second
 // A move cannot be cancelled while its partition has no leader. So that there is always a way back,
 // throttles are no problem once all goals are undone. The notes then say how to remove them.
 func (m *Member) checkGoals(ctx context.Context) (problems []string) {
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	ctx, cancel := context.WithTimeout(ctx, balancerTimeout)
 	defer cancel()
 	for {
 		p := m.controller.GoalProgress()

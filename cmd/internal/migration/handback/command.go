@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// absence is how long a node may not answer before it counts as down. Each node closes its port
+	// downTimeout is how long a node may not answer before it counts as down. Each node closes its port
 	// for a moment when it hands back.
-	absence = 5 * time.Second
-	// rehearsalTime limits one question to the leader, which waits for its slowest peer.
-	rehearsalTime = 15 * time.Second
+	downTimeout = 5 * time.Second
+	// rehearsalTimeout limits one question to the leader, which waits for its slowest peer.
+	rehearsalTimeout = 15 * time.Second
 )
 
 // Start rehearses a hand-back at the leader, and with commit ends the log if all nodes are ready. The
@@ -57,7 +57,7 @@ func Start(ctx context.Context, cluster *client.Client, commit bool) (Answer, er
 // checkNoLaterQuorum refuses the answer of a node that is left from an earlier hand-back. After the
 // last entry, none of its peers can have a leader.
 func checkNoLaterQuorum(ctx context.Context, cluster *client.Client, a Answer) error {
-	ctx, cancel := context.WithTimeout(ctx, absence)
+	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
 	voters := records.ParseHandBack(a.Entry).Last.KRaftVoters().Voters
 	return cmp.Or(peers.All(voters, func(v records.Voter) error {
@@ -112,7 +112,7 @@ func askLeader(ctx context.Context, cluster *client.Client, q Question) (answer 
 
 // askOne asks a node, and then the leader that it names. passes tells whether a retry may succeed.
 func askOne(ctx context.Context, cluster *client.Client, addr string, q Question) (a Answer, passes bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, rehearsalTime)
+	ctx, cancel := context.WithTimeout(ctx, rehearsalTimeout)
 	defer cancel()
 	if a, err = AskNode(ctx, cluster, addr, q); err == nil && a.Leader != "" {
 		addr, passes = a.Leader, true
@@ -147,7 +147,7 @@ func Await(ctx context.Context, cluster *client.Client, last *records.HandBack, 
 		patience := cluster.Timeout // it has just answered, and may have a large log to write
 		wasDown := func(n Node) bool { return n.ID == v.ID && n.State == Down }
 		if plan == nil {
-			patience = absence
+			patience = downTimeout
 		} else if slices.ContainsFunc(plan.Nodes, wasDown) {
 			patience = 0
 		}
@@ -173,7 +173,7 @@ func Await(ctx context.Context, cluster *client.Client, last *records.HandBack, 
 func awaitNode(ctx context.Context, cluster *client.Client, v records.Voter, patience time.Duration) Node {
 	var n Node
 	for start := time.Now(); ; {
-		attempt, cancel := context.WithTimeout(ctx, absence)
+		attempt, cancel := context.WithTimeout(ctx, downTimeout)
 		a, err := AskNode(attempt, cluster, peers.AddrOf(v), State)
 		cancel()
 		switch {
@@ -203,7 +203,7 @@ func AwaitCombined(ctx context.Context, cluster *client.Client) error {
 			why = "no node of YAKt answers; start them again"
 		}
 		for a := range peers.Staggered(ctx, &cluster.Servers, 0, func(ctx context.Context, addr string) Answer {
-			ctx, cancel := context.WithTimeout(ctx, absence)
+			ctx, cancel := context.WithTimeout(ctx, downTimeout)
 			defer cancel()
 			a, _ := Ask(ctx, cluster.Caller(), addr, State)
 			return a

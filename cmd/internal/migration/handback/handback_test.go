@@ -139,7 +139,7 @@ func (a apache) tells(t *testing.T, m *Member) *records.HandBack {
 	asking := NewMember(m.settings, m.security, m.controller, m.logger)
 	asking.log.Store(m.log.Load())
 	asking.askPeer(t.Context(), a.serve(t))
-	return asking.last.Load()
+	return asking.lastEntry.Load()
 }
 
 func TestOnlyAQuorumThatContinuesThisOneProvesAHandBack(t *testing.T) {
@@ -200,7 +200,7 @@ func TestNodeTakesOverAgainOnlyAfterApacheHasRun(t *testing.T) {
 			}
 		}
 		retire("before the hand-back", s.DataDir, true)
-		must(t, m.own().Begin(commit(t, m)))
+		must(t, m.diskSteps().Begin(commit(t, m)))
 		stop()
 		retire("after its beginning", s.DataDir, false)
 		steps, err := Begun(s)
@@ -243,7 +243,7 @@ func TestOnlyOperatorsHandBackAndOnlyControllersCheck(t *testing.T) {
 	m, _ := newMember(t, unchanged)
 	stranger := raftlog.Sender{Stranger: io.EOF}
 	for q, from := range map[Question]raftlog.Sender{
-		Commit: stranger, Rehearse: stranger, check: {Stranger: io.EOF, Operator: true}, "later": {Operator: true},
+		Commit: stranger, Rehearse: stranger, checkNode: {Stranger: io.EOF, Operator: true}, "later": {Operator: true},
 	} {
 		if a := m.answer(t.Context(), q, from); a.Refusal == "" || a.Plan != nil || a.Self.Dir != "" {
 			t.Errorf("%s: %+v", q, a)

@@ -19,11 +19,11 @@ type Question string
 
 // The questions. A node that knows of the last entry answers each one like State.
 const (
-	State       Question = "state"    // from any authenticated caller
-	check       Question = "check"    // from the leader: could this node hand back?
-	checkBeside Question = "beside"   // the same, for combined nodes
-	Rehearse    Question = "rehearse" // from an operator: could all nodes?
-	Commit      Question = "commit"   // the same, and if so, do it
+	State           Question = "state"    // from any authenticated caller
+	checkNode       Question = "check"    // from the leader: could this node hand back?
+	checkNodeBeside Question = "beside"   // the same, for combined nodes
+	Rehearse        Question = "rehearse" // from an operator: could all nodes?
+	Commit          Question = "commit"   // the same, and if so, do it
 )
 
 // Answer answers a Question.

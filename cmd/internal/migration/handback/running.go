@@ -44,9 +44,9 @@ type Member struct {
 	logger     *slog.Logger
 
 	log       atomic.Pointer[raftlog.Log]      // nil until Run
-	last      atomic.Pointer[records.HandBack] // nil until it is known to be committed
+	lastEntry atomic.Pointer[records.HandBack] // nil until it is known to be committed
 	committed chan struct{}                    // closed then
-	led       atomic.Bool                      // this node has proposed it
+	proposed  atomic.Bool                      // this node has proposed it
 	checking  sync.Mutex                       // two checks would take each other's lock for Apache's
 }
 
@@ -57,7 +57,7 @@ func NewMember(s config.Settings, secure *security.Node, c *controller.Controlle
 
 // Committed takes the last entry of the quorum. It is raftlog.Config.HandedBack.
 func (m *Member) Committed(last *records.HandBack) {
-	if m.last.CompareAndSwap(nil, last) {
+	if m.lastEntry.CompareAndSwap(nil, last) {
 		close(m.committed)
 	}
 }
@@ -71,21 +71,21 @@ func (m *Member) Run(ctx context.Context, log *raftlog.Log) bool {
 	}
 	m.logger.Info("the quorum hands back to Apache's controllers")
 	for {
-		own, last := m.own(), m.last.Load()
-		own.Combined, own.Led = !last.Lists(own.Node), m.led.Load()
+		own, last := m.diskSteps(), m.lastEntry.Load()
+		own.Combined, own.Led = !last.Lists(own.Node), m.proposed.Load()
 		err := own.Begin(last)
 		if err == nil {
 			return true
 		}
 		m.logger.Error("cannot hand back; retrying", "err", err)
-		if !peers.Pause(ctx, retryPause) {
+		if !peers.Pause(ctx, retryInterval) {
 			return false
 		}
 	}
 }
 
-// own returns this node's steps on disk.
-func (m *Member) own() *migrate.HandBack {
+// diskSteps returns this node's steps on disk.
+func (m *Member) diskSteps() *migrate.HandBack {
 	log := m.log.Load()
 	id := store.Identity{Cluster: log.ClusterID(), Node: m.settings.NodeID, Directory: log.DirectoryID()}
 	return migrate.NewHandBack(m.settings.DataDir, apacheDir(m.settings), id)
@@ -96,8 +96,8 @@ func (m *Member) Answerer() raftlog.Answerer { return Kind.Answerer(m.answer) }
 
 func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *Answer {
 	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}
-	ofLeader := q == check || q == checkBeside
-	switch last := m.last.Load(); {
+	ofLeader := q == checkNode || q == checkNodeBeside
+	switch last := m.lastEntry.Load(); {
 	case last != nil:
 		a.Self.State, a.Entry = Unfinished, last.Entry()
 	case q == State:
@@ -107,9 +107,9 @@ func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *A
 		a.Refusal = "this requires the ALTER permission on the cluster"
 	case m.log.Load() == nil:
 		a.Refusal, a.Retry = fmt.Sprintf("node %d is starting; its /readyz says what it waits for", a.Self.ID), true
-	case q == check:
-		a.Self = m.check()
-	case q == checkBeside:
+	case q == checkNode:
+		a.Self = m.checkSelf()
+	case q == checkNodeBeside:
 		a.Self.State = Ready
 	case q == Rehearse || q == Commit:
 		m.lead(ctx, q, a)
@@ -147,13 +147,13 @@ func (m *Member) lead(ctx context.Context, q Question, a *Answer) {
 		return
 	}
 	m.logger.Info("handing back to Apache's controllers; no further change is accepted")
-	m.led.Store(true)
+	m.proposed.Store(true)
 	if err := log.HandBack(successors); err != nil {
 		m.logger.Warn("the last entry is not known to be committed", "err", err)
 		a.Refusal, a.Retry = err.Error(), true
 		return
 	}
-	a.Self.State, a.Entry = Unfinished, m.last.Load().Entry()
+	a.Self.State, a.Entry = Unfinished, m.lastEntry.Load().Entry()
 }
 
 // apacheVoters returns the voters with the ids of Apache's directories, and with the endpoints of
@@ -226,7 +226,7 @@ func (m *Member) checkCombined(ctx context.Context, p *Plan, img *image.Image) [
 	for i, row := range rows {
 		n := Node{State: Ready}
 		if row.Problem != "" {
-			n = notReady(row.Problem)
+			n = notReadyNode(row.Problem)
 		}
 		n.ID, n.Endpoint = row.ID, Endpoint(voters[i])
 		p.Combined = append(p.Combined, n)
@@ -286,9 +286,9 @@ func (m *Member) checkBrokers(p *Plan, img *image.Image) {
 
 // checkVoter lets a voter check itself. Of one that is down, only its registration can tell.
 func (m *Member) checkVoter(ctx context.Context, v records.Voter, img *image.Image) Node {
-	q := check
+	q := checkNode
 	if m.settings.Beside != nil {
-		q = checkBeside
+		q = checkNodeBeside
 	}
 	if v.ID == m.settings.NodeID {
 		return m.answer(ctx, q, raftlog.Sender{}).Self
@@ -296,22 +296,22 @@ func (m *Member) checkVoter(ctx context.Context, v records.Voter, img *image.Ima
 	a, err := m.ask(ctx, peers.AddrOf(v), q)
 	switch {
 	case errors.Is(err, ErrOlder):
-		return notReady(fmt.Sprintf("%v; upgrade it", err))
+		return notReadyNode(fmt.Sprintf("%v; upgrade it", err))
 	case errors.Is(err, os.ErrInvalid):
-		return notReady(fmt.Sprintf("it refuses the leader: %v", err))
+		return notReadyNode(fmt.Sprintf("it refuses the leader: %v", err))
 	case err != nil:
-		return down(v.ID, img)
+		return downNode(v.ID, img)
 	case a.Self.ID != v.ID:
-		return notReady(fmt.Sprintf("node %d answers at its address; start it, or remove it", a.Self.ID))
+		return notReadyNode(fmt.Sprintf("node %d answers at its address; start it, or remove it", a.Self.ID))
 	case a.Refusal != "":
-		return notReady(a.Refusal)
+		return notReadyNode(a.Refusal)
 	}
 	return a.Self
 }
 
-func notReady(problem string) Node { return Node{State: NotReady, Problems: []string{problem}} }
+func notReadyNode(problem string) Node { return Node{State: NotReady, Problems: []string{problem}} }
 
-func down(id int32, img *image.Image) Node {
+func downNode(id int32, img *image.Image) Node {
 	registered, ok := img.Controller(id)
 	if !ok || !slices.ContainsFunc(registered.Features, func(f records.FeatureRange) bool { return f.Name == Feature }) {
 		return Node{State: Down, Problems: []string{fmt.Sprintf("it does not answer, and may have a release that "+

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	retryPause = 2 * time.Second
-	// apachePause is well below the time that Apache's controller needs from its log to its port.
-	apachePause = 100 * time.Millisecond
+	retryInterval = 2 * time.Second
+	// apachePollInterval is well below the time that Apache's controller needs from its log to its port.
+	apachePollInterval = 100 * time.Millisecond
 )
 
 // Stopped is a node without a log whose quorum has handed back.
 type Stopped struct {
-	steps  *migrate.HandBack
-	last   *records.HandBack
-	logger *slog.Logger
-	state  atomic.Pointer[Node]
+	steps     *migrate.HandBack
+	lastEntry *records.HandBack
+	logger    *slog.Logger
+	state     atomic.Pointer[Node]
 }
 
 // NewStopped makes a first attempt to finish a hand-back.
 func NewStopped(steps *migrate.HandBack, logger *slog.Logger) *Stopped {
-	s := &Stopped{steps: steps, last: records.ParseHandBack(steps.Entry), logger: logger}
+	s := &Stopped{steps: steps, lastEntry: records.ParseHandBack(steps.Entry), logger: logger}
 	if steps.Combined && !steps.Done {
 		s.state.Store(&Node{ID: steps.Node, State: Unfinished})
 		return s
@@ -58,7 +58,7 @@ func (s *Stopped) finish() {
 	case err == nil && s.steps.Combined:
 		s.logger.Info("the combined nodes lead again", "step", "stop and disable this node")
 	case err == nil:
-		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.last.Epoch,
+		s.logger.Info("handed back to Apache's controller", "dir", n.Dir, "epoch", s.lastEntry.Epoch,
 			"wholeLog", !s.steps.Empty, "step", "stop and disable this node, and start Apache's controller")
 	case before == nil || !slices.Equal(before.Problems, n.Problems):
 		s.logger.Error("cannot finish the hand-back; retrying", "err", err)
@@ -69,20 +69,20 @@ func (s *Stopped) finish() {
 func (s *Stopped) Reason() error {
 	switch n := s.state.Load(); {
 	case s.steps.Combined && n.State == HandedBack:
-		return reason("this node has handed back, and the combined nodes lead again; stop it")
+		return closedError("this node has handed back, and the combined nodes lead again; stop it")
 	case s.steps.Combined:
-		return reason("this node hands back to the combined nodes; leave it running until they have a leader")
+		return closedError("this node hands back to the combined nodes; leave it running until they have a leader")
 	case n.State == HandedBack:
-		return reason("this node has handed back; stop it, and start Apache's controller on " + n.Dir)
+		return closedError("this node has handed back; stop it, and start Apache's controller on " + n.Dir)
 	}
-	return reason("this node hands back to Apache's controller, but cannot finish; its log says why")
+	return closedError("this node hands back to Apache's controller, but cannot finish; its log says why")
 }
 
-type reason string
+type closedError string
 
-func (r reason) Error() string { return string(r) }
+func (r closedError) Error() string { return string(r) }
 
-func (reason) Unwrap() error { return net.ErrClosed }
+func (closedError) Unwrap() error { return net.ErrClosed }
 
 // ApacheHasRun reports whether the addresses of this node belong to Apache's controller.
 func (s *Stopped) ApacheHasRun() bool { return s.steps.ApacheHasRun() }
@@ -96,8 +96,8 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 	}) {
 		s.finish()
 	}
-	for tried := time.Now(); (courier != nil || !s.ApacheHasRun()) && peers.Pause(ctx, apachePause); {
-		if !s.steps.Done && time.Since(tried) > retryPause {
+	for tried := time.Now(); (courier != nil || !s.ApacheHasRun()) && peers.Pause(ctx, apachePollInterval); {
+		if !s.steps.Done && time.Since(tried) > retryInterval {
 			s.finish()
 			tried = time.Now()
 		}
@@ -105,7 +105,7 @@ func (s *Stopped) Run(ctx context.Context, courier *combined.Courier) {
 }
 
 // Voters returns Apache's controllers.
-func (s *Stopped) Voters() []records.Voter { return s.last.Last.KRaftVoters().Voters }
+func (s *Stopped) Voters() []records.Voter { return s.lastEntry.Last.KRaftVoters().Voters }
 
 // Answerer answers the questions of Kind. Call it before Run.
 func (s *Stopped) Answerer() raftlog.Answerer {

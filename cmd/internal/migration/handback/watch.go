@@ -26,8 +26,8 @@ import (
 // it that way. It cannot commit anything either, because it has no majority without the entry. So it
 // asks its peers from its start on, and whenever it hears no leader.
 
-// watchPause is the time without a leader after which a node asks, and between its questions.
-const watchPause = time.Second
+// watchInterval is the time without a leader after which a node asks, and between its questions.
+const watchInterval = time.Second
 
 // watch returns true once the last entry is known to be committed, or false if ctx ends first.
 func (m *Member) watch(ctx context.Context) bool {
@@ -37,7 +37,7 @@ func (m *Member) watch(ctx context.Context) bool {
 	defer cancel()
 	var busy sync.Map // the addresses that are being asked
 	for {
-		addrs := m.log.Load().MissedPeers(watchPause)
+		addrs := m.log.Load().MissedPeers(watchInterval)
 		if len(addrs) > 0 {
 			addrs = append(addrs, m.settings.ControllerAddrs()...) // those in the log may be old
 			addrs = append(addrs, cmp.Or(m.settings.Beside, new(config.Beside)).Servers...)
@@ -55,7 +55,7 @@ func (m *Member) watch(ctx context.Context) bool {
 			return true
 		case <-ctx.Done():
 			return false
-		case <-time.After(watchPause):
+		case <-time.After(watchInterval):
 		}
 	}
 }
