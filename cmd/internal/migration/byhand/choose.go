@@ -33,9 +33,9 @@ func (logs oldLogs) newest() *migrate.Apache {
 	})
 }
 
-// unread returns the voters whose logs are not among these, if they are a majority. Otherwise each
+// unreadMajority returns the voters whose logs are not among these, if they are a majority. Otherwise each
 // majority includes a log that was read, so the newest one has every acknowledged change.
-func (logs oldLogs) unread(voters []int32) []int32 {
+func (logs oldLogs) unreadMajority(voters []int32) []int32 {
 	unread := slices.DeleteFunc(slices.Clone(voters), func(id int32) bool {
 		return slices.ContainsFunc(logs, func(old *migrate.Apache) bool { return old.Node == id })
 	})
@@ -45,13 +45,13 @@ func (logs oldLogs) unread(voters []int32) []int32 {
 	return unread
 }
 
-// unproven returns nil if the directories alone prove that the newest log has every acknowledged change.
-func (logs oldLogs) unproven() error {
+// whyUnproven returns nil if the directories alone prove that the newest log has every acknowledged change.
+func (logs oldLogs) whyUnproven() error {
 	voters := logs.newest().VoterIDs()
 	if len(voters) == 0 {
 		return errors.New("the log does not name the other controllers, which may have a newer one")
 	}
-	if unread := logs.unread(voters); unread != nil {
+	if unread := logs.unreadMajority(voters); unread != nil {
 		return fmt.Errorf("the controllers %v may have a newer log", unread)
 	}
 	return nil
@@ -64,12 +64,12 @@ func (c *In) openOld() (logs oldLogs, err error) {
 	deadline := time.Now().Add(c.Cluster.Timeout)
 	for _, dir := range c.Dirs {
 		old, err := datadir.OpenApache(dir, steps)
-		for c.follows() && errors.Is(err, raftlog.ErrInUse) && time.Now().Before(deadline) {
+		for c.followsQuorum() && errors.Is(err, raftlog.ErrInUse) && time.Now().Before(deadline) {
 			steps.Show("waiting until the process in %s has ended", dir)
 			<-time.After(watchInterval)
 			old, err = datadir.OpenApache(dir, steps)
 		}
-		if err != nil && c.follows() && !errors.Is(err, raftlog.ErrInUse) {
+		if err != nil && c.followsQuorum() && !errors.Is(err, raftlog.ErrInUse) {
 			fmt.Fprintf(c.Screen, "cannot read %s, so it will not be sealed: %v\n", dir, err)
 			continue
 		}
@@ -105,37 +105,37 @@ func describeApache(old *migrate.Apache, screen io.Writer) {
 
 // checkComplete returns nil if the newest of the logs has every acknowledged change. No operator
 // has compared it with the others, see docs/decisions/0025.
-func (p *preparation) checkComplete(logs oldLogs) error {
+func (p *follower) checkComplete(logs oldLogs) error {
 	if len(logs) == 0 {
 		return errors.New("no directory of an old controller can be read")
 	}
 	newest := logs.newest()
-	if newest.End < p.known.Committed {
+	if newest.End < p.observed.Committed {
 		return fmt.Errorf("the log in %s ends at %d, but the controllers had committed up to %d",
-			newest.Dir(), newest.End, p.known.Committed)
+			newest.Dir(), newest.End, p.observed.Committed)
 	}
-	watched := slices.Sorted(maps.Keys(p.known.Voters))
+	watched := slices.Sorted(maps.Keys(p.observed.Voters))
 	voters := newest.VoterIDs()
 	if len(voters) == 0 {
 		voters = watched
 	}
-	unread := logs.unread(voters)
+	unread := logs.unreadMajority(voters)
 	if unread == nil {
 		return nil
 	}
 	ledLast := slices.ContainsFunc(logs, func(old *migrate.Apache) bool {
-		return old.Node == p.known.Leader && old.LastEpoch == p.known.Epoch
+		return old.Node == p.observed.Leader && old.LastEpoch == p.observed.Epoch
 	})
 	// The controllers may have run again since an earlier command, unless it had begun to seal.
-	current := p.live || newest.Sealed
-	if ledLast && p.known.LeaderLast && current && slices.Equal(voters, watched) {
+	current := p.sawLeader || newest.Sealed
+	if ledLast && p.observed.LeaderLast && current && slices.Equal(voters, watched) {
 		return nil
 	}
 	return fmt.Errorf("the controllers %v may have a newer log", unread)
 }
 
 // choose returns the log to continue, and whether it may lack acknowledged changes.
-func (p *preparation) choose(logs oldLogs) (old *migrate.Apache, lossy bool, err error) {
+func (p *follower) choose(logs oldLogs) (old *migrate.Apache, lossy bool, err error) {
 	if len(logs) > 0 && logs[0].Cluster != p.cluster {
 		return nil, false, fmt.Errorf("%s does not belong to cluster %s; name another one", logs[0].Dir(), p.cluster)
 	}

@@ -25,45 +25,45 @@ import (
 // followedFile is the note in a copy that has a followed.
 const followedFile = "followed.json"
 
-// followed has facts about the old quorum. A command that is repeated after the stop needs them.
-type followed struct {
+// observedQuorum has facts about the old quorum. A command that is repeated after the stop needs them.
+type observedQuorum struct {
 	wire.Quorum
 	Committed  int64 `json:"committed"`  // an offset that the high watermark has reached
 	LeaderLast bool  `json:"leaderLast"` // the leader still ran when the others could elect no more
 }
 
-// preparation follows the old controllers until they stop. It keeps the log twice:
+// follower follows the old controllers until they stop. It keeps the log twice:
 //
 //   - The copy has every batch, and outlives the process. It helps if all directories are lost.
 //   - The draft and its image have the committed batches. The draft becomes the new directory.
 //
 // It implements wire.MetadataLog. A second goroutine runs watch, see watch.go.
-type preparation struct {
+type follower struct {
 	*logcopy.RunningCopy
-	cmd     *In
-	cluster string  // of the old directories; empty: none can be read
-	named   []int32 // the nodes of those directories
+	cmd      *In
+	cluster  string  // of the old directories; empty: none can be read
+	dirNodes []int32 // the nodes of those directories
 
 	draft   *migrate.Draft // nil until the copy has caught up
 	image   *image.Image
 	pending []records.Batch // in the copy, but not committed yet
 
-	mu    sync.Mutex
-	known followed
-	live  bool // this process has followed a leader
-	ready bool // the operator may stop the controllers
+	mu         sync.Mutex
+	observed   observedQuorum
+	sawLeader  bool // this process has followed a leader
+	draftReady bool // the operator may stop the controllers
 }
 
 // follow returns when the old controllers have stopped, or without --yes when the copy has caught
 // up. The caller closes p, also after an error.
-func (p *preparation) follow(ctx context.Context) error {
-	voters := &voterProbes{client: p.cmd.Cluster, conns: map[string]net.Conn{}}
+func (p *follower) follow(ctx context.Context) error {
+	voters := &prober{client: p.cmd.Cluster, conns: map[string]net.Conn{}}
 	defer voters.close()
-	err := migrate.ReadNote(filepath.Join(p.Dir, followedFile), &p.known)
+	err := migrate.ReadNote(filepath.Join(p.Dir, followedFile), &p.observed)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err == nil && voters.probe(ctx, p.known.Quorum).running == 0 {
+	if err == nil && voters.probe(ctx, p.observed.Quorum).running == 0 {
 		id, _, err := migrate.ReadIdentity(p.Dir)
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func (p *preparation) follow(ctx context.Context) error {
 		return p.Begin(id.Cluster)
 	}
 	from := *p.cmd.Cluster
-	from.Servers = slices.AppendSeq(slices.Clone(from.Servers), maps.Values(p.known.Voters))
+	from.Servers = slices.AppendSeq(slices.Clone(from.Servers), maps.Values(p.observed.Voters))
 	ctx, stop := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() { stop(p.watch(ctx, voters)) })
@@ -91,13 +91,13 @@ func (p *preparation) follow(ctx context.Context) error {
 	return err
 }
 
-func (p *preparation) save() error {
+func (p *follower) save() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return migrate.WriteNote(filepath.Join(p.Dir, followedFile), p.known)
+	return migrate.WriteNote(filepath.Join(p.Dir, followedFile), p.observed)
 }
 
-func (p *preparation) close() error {
+func (p *follower) close() error {
 	if p.Copy == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (p *preparation) close() error {
 }
 
 // Begin implements wire.MetadataLog.
-func (p *preparation) Begin(cluster string) error {
+func (p *follower) Begin(cluster string) error {
 	if cmp.Or(p.cluster, cluster) != cluster {
 		return fmt.Errorf("the controllers belong to cluster %s, and the directory to %s; correct --from",
 			cluster, p.cluster)
@@ -115,21 +115,21 @@ func (p *preparation) Begin(cluster string) error {
 }
 
 // Leader implements wire.MetadataLog.
-func (p *preparation) Leader(q wire.Quorum) error {
+func (p *follower) Leader(q wire.Quorum) error {
 	p.mu.Lock()
-	if !p.live || q.Epoch != p.known.Epoch {
-		p.known.LeaderLast = false
+	if !p.sawLeader || q.Epoch != p.observed.Epoch {
+		p.observed.LeaderLast = false
 	}
-	p.known.Quorum, p.live = q, true
+	p.observed.Quorum, p.sawLeader = q, true
 	p.mu.Unlock()
-	if err := p.cmd.completeFrom(q); err != nil {
+	if err := p.cmd.fillFromQuorum(q); err != nil {
 		return err
 	}
 	return p.save()
 }
 
 // Append implements wire.MetadataLog.
-func (p *preparation) Append(batches []byte) error {
+func (p *follower) Append(batches []byte) error {
 	if err := p.Copy.Append(batches); err != nil || p.draft == nil {
 		return err
 	}
@@ -143,20 +143,20 @@ func (p *preparation) Append(batches []byte) error {
 }
 
 // Truncate implements wire.MetadataLog.
-func (p *preparation) Truncate(offset int64, epoch int32) error {
+func (p *follower) Truncate(offset int64, epoch int32) error {
 	return errors.Join(p.dropDraft(), p.Copy.Truncate(offset, epoch))
 }
 
 // Replace implements wire.MetadataLog.
-func (p *preparation) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
+func (p *follower) Replace(offset int64, epoch int32, size int64, file io.Reader) error {
 	return errors.Join(p.dropDraft(), p.RunningCopy.Replace(offset, epoch, size, file))
 }
 
 // Committed implements wire.MetadataLog.
-func (p *preparation) Committed(highWatermark int64) (done bool, err error) {
+func (p *follower) Committed(highWatermark int64) (done bool, err error) {
 	p.mu.Lock()
-	risen := highWatermark > p.known.Committed
-	p.known.Committed = max(p.known.Committed, highWatermark)
+	risen := highWatermark > p.observed.Committed
+	p.observed.Committed = max(p.observed.Committed, highWatermark)
 	p.mu.Unlock()
 	if risen {
 		if err := p.save(); err != nil {
@@ -183,7 +183,7 @@ func (p *preparation) Committed(highWatermark int64) (done bool, err error) {
 }
 
 // beginDraft converts the copy, which ends at the high watermark.
-func (p *preparation) beginDraft() error {
+func (p *follower) beginDraft() error {
 	done := p.Progress.During("reading the copy")
 	copied, err := p.Read()
 	done()
@@ -203,7 +203,7 @@ func (p *preparation) beginDraft() error {
 	return err
 }
 
-func (p *preparation) dropDraft() error {
+func (p *follower) dropDraft() error {
 	if p.draft == nil {
 		return nil
 	}
@@ -214,13 +214,13 @@ func (p *preparation) dropDraft() error {
 }
 
 // setReady passes the screen to watch, or takes it back.
-func (p *preparation) setReady(ready bool) {
+func (p *follower) setReady(ready bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ready = ready
+	p.draftReady = ready
 }
 
-func (p *preparation) replay(batches []records.Batch) (err error) {
+func (p *follower) replay(batches []records.Batch) (err error) {
 	p.image, err = datadir.Replay(p.image, func(yield func(records.Batch, error) bool) {
 		for _, b := range batches {
 			if !yield(b, nil) {
@@ -236,7 +236,7 @@ func (p *preparation) replay(batches []records.Batch) (err error) {
 
 // addRest completes the draft with the log of a stopped controller, and returns the image at its
 // end. The image is nil if there is no draft that this log continues.
-func (p *preparation) addRest(old *migrate.Apache) (*image.Image, error) {
+func (p *follower) addRest(old *migrate.Apache) (*image.Image, error) {
 	if p == nil || p.draft == nil {
 		return nil, nil
 	}

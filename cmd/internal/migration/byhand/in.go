@@ -51,7 +51,7 @@ func (c *In) Run(ctx context.Context) (Outcome, error) {
 	if err := migrate.ClearAbandonedJoin(c.DataDir); err != nil {
 		return Outcome{}, err
 	}
-	if c.follows() {
+	if c.followsQuorum() {
 		return c.followAndMove(ctx)
 	}
 	err := migrate.CheckMove(c.Dirs, c.DataDir)
@@ -61,11 +61,11 @@ func (c *In) Run(ctx context.Context) (Outcome, error) {
 	return c.moveStopped(nil)
 }
 
-func (c *In) follows() bool { return len(c.Cluster.Servers) > 0 }
+func (c *In) followsQuorum() bool { return len(c.Cluster.Servers) > 0 }
 
 // followAndMove reports mistakes while the old controllers still run. Then it waits for their stop.
 func (c *In) followAndMove(ctx context.Context) (done Outcome, err error) {
-	p := &preparation{RunningCopy: logcopy.New(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
+	p := &follower{RunningCopy: logcopy.New(migrate.CopyBeside(c.DataDir), c.Screen), cmd: c}
 	var readable []string
 	for _, dir := range c.Dirs {
 		id, _, err := migrate.ReadIdentity(dir)
@@ -75,7 +75,7 @@ func (c *In) followAndMove(ctx context.Context) (done Outcome, err error) {
 				err)
 		}
 		if err == nil {
-			readable, p.named = append(readable, dir), append(p.named, id.Node)
+			readable, p.dirNodes = append(readable, dir), append(p.dirNodes, id.Node)
 			p.cluster, c.NodeID = id.Cluster, cmp.Or(c.NodeID, &id.Node)
 		}
 	}
@@ -91,17 +91,17 @@ func (c *In) followAndMove(ctx context.Context) (done Outcome, err error) {
 	if err := p.follow(ctx); err != nil {
 		return done, err
 	}
-	if !c.Yes && p.live {
-		return Outcome{Copy: p.Dir, Committed: p.known.Committed}, nil
+	if !c.Yes && p.sawLeader {
+		return Outcome{Copy: p.Dir, Committed: p.observed.Committed}, nil
 	}
-	if err := c.completeFrom(p.known.Quorum); err != nil {
+	if err := c.fillFromQuorum(p.observed.Quorum); err != nil {
 		return done, err
 	}
 	return c.moveStopped(p)
 }
 
 // moveStopped continues the newest log of stopped controllers. Without --from, p is nil.
-func (c *In) moveStopped(p *preparation) (done Outcome, err error) {
+func (c *In) moveStopped(p *follower) (done Outcome, err error) {
 	logs, err := c.openOld()
 	defer func() { err = errors.Join(err, logs.close()) }()
 	if err != nil {
@@ -113,8 +113,8 @@ func (c *In) moveStopped(p *preparation) (done Outcome, err error) {
 	if p != nil {
 		old, lossy, err = p.choose(logs)
 	} else {
-		old, err = logs.newest(), c.complete(logs[0])
-		lossy, unproven = old.Follows() || c.AcceptLoss, logs.unproven()
+		old, err = logs.newest(), c.fillFromLog(logs[0])
+		lossy, unproven = old.Follows() || c.AcceptLoss, logs.whyUnproven()
 	}
 	if err != nil {
 		return done, err
@@ -164,24 +164,24 @@ After the start, brokers that know more keep serving clients, and "yakt quorum s
 "After a migration from the wrong directory" in docs/recovery.md.
 `
 
-// complete takes the id and the address of the old controller, unless the flags have others.
-func (c *In) complete(old *migrate.Apache) error {
+// fillFromLog takes the id and the address of the old controller, unless the flags have others.
+func (c *In) fillFromLog(old *migrate.Apache) error {
 	if c.NodeID == nil && old.Follows() {
 		return fmt.Errorf("node %d is not a controller, so %s is the copy of a broker; "+
 			"choose an id for the new controller with -i", old.Node, old.Dir())
 	}
 	c.NodeID = cmp.Or(c.NodeID, &old.Node)
 	addr, _ := old.Voters.Address(old.Node)
-	return c.completeAddress(addr)
+	return c.fillAddress(addr)
 }
 
-// completeFrom is complete for a running quorum. Without a directory, the node replaces the leader.
-func (c *In) completeFrom(q wire.Quorum) error {
+// fillFromQuorum is complete for a running quorum. Without a directory, the node replaces the leader.
+func (c *In) fillFromQuorum(q wire.Quorum) error {
 	c.NodeID = cmp.Or(c.NodeID, &q.Leader)
-	return c.completeAddress(q.Voters[*c.NodeID])
+	return c.fillAddress(q.Voters[*c.NodeID])
 }
 
-func (c *In) completeAddress(old string) error {
+func (c *In) fillAddress(old string) error {
 	c.Advertise = cmp.Or(c.Advertise, old)
 	if c.Advertise == "" {
 		return errors.New("the log has no address of this controller; add it with -a, as brokers know it")

@@ -23,7 +23,7 @@ import (
 func checkStopped(c *client.Client, voters map[int32]string, force bool, screen io.Writer) error {
 	ids := slices.Sorted(maps.Keys(voters))
 	results := peers.All(ids, func(id int32) error {
-		probe := &voterProbes{client: c, conns: map[string]net.Conn{}}
+		probe := &prober{client: c, conns: map[string]net.Conn{}}
 		defer probe.close()
 		_, _, err := probe.ask(context.Background(), voters[id])
 		return err

@@ -20,20 +20,20 @@ const (
 	watchInterval = 50 * time.Millisecond
 	// probeTimeout limits the wait for a machine that may be down.
 	probeTimeout = time.Second
-	// electionTime is how long Apache's controllers wait for a silent leader, by default.
-	electionTime = 2 * time.Second
+	// electionTimeout is how long Apache's controllers wait for a silent leader, by default.
+	electionTimeout = 2 * time.Second
 )
 
 var errAllStopped = errors.New("no old controller answers any more")
 
 // watch tells the operator which controller to stop next. It returns errAllStopped after the last
 // one, or an error if no leader is found at first.
-func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
+func (p *follower) watch(ctx context.Context, voters *prober) error {
 	var order stopOrder
 	shown := ""
 	for began := time.Now(); peers.Pause(ctx, watchInterval); {
 		p.mu.Lock()
-		q, live := p.known.Quorum, p.live
+		q, live := p.observed.Quorum, p.sawLeader
 		p.mu.Unlock()
 		if !live && time.Since(began) > p.cmd.Cluster.Timeout {
 			return fmt.Errorf("no leader has answered for %v; start a majority of the old controllers, "+
@@ -49,8 +49,8 @@ func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 		order.add(found, time.Now())
 		step := p.nextStep(q, found)
 		p.mu.Lock()
-		p.known.LeaderLast = order.leaderLast && p.known.Epoch == q.Epoch
-		if p.ready && (shown != "" || found.confirmed) && step != shown {
+		p.observed.LeaderLast = order.leaderLast && p.observed.Epoch == q.Epoch
+		if p.draftReady && (shown != "" || found.confirmed) && step != shown {
 			shown = step
 			fmt.Fprintln(p.cmd.Screen, step)
 		}
@@ -59,13 +59,13 @@ func (p *preparation) watch(ctx context.Context, voters *voterProbes) error {
 	return ctx.Err()
 }
 
-func (p *preparation) nextStep(q wire.Quorum, found probedVoters) string {
+func (p *follower) nextStep(q wire.Quorum, found probeResult) string {
 	switch {
 	case found.running == 0:
 		return "The controllers do not answer, but may still run. If they are gone, end this command and repeat it."
 	case found.onlyLeader:
 		return fmt.Sprintf("Only node %d is left. Stop it now.", q.Leader)
-	case !slices.Contains(p.named, q.Leader) && len(q.Voters)-len(p.named) > len(q.Voters)/2:
+	case !slices.Contains(p.dirNodes, q.Leader) && len(q.Voters)-len(p.dirNodes) > len(q.Voters)/2:
 		return fmt.Sprintf("The copy follows the log, but this command lacks the directory of node %d, which leads.\n"+
 			"Run it there. If you stop the controllers now, acknowledged changes may be missing here.", q.Leader)
 	}
@@ -77,19 +77,19 @@ type stopOrder struct {
 	// unbroken means that no election was possible since a majority confirmed the leader.
 	unbroken   bool
 	leaderLast bool
-	probed     time.Time
+	lastProbe  time.Time
 }
 
-func (o *stopOrder) add(found probedVoters, now time.Time) {
-	watched := found.leaderAnswers && now.Sub(o.probed) < electionTime
-	o.probed = now
+func (o *stopOrder) add(found probeResult, now time.Time) {
+	watched := found.leaderAnswers && now.Sub(o.lastProbe) < electionTimeout
+	o.lastProbe = now
 	o.unbroken = !found.laterLeader && (found.confirmed || o.unbroken && watched)
 	// Once the others have stopped, the leader may be silent while it ends.
 	o.leaderLast = found.onlyLeader && (o.unbroken || o.leaderLast)
 }
 
-// probedVoters is the result of one question to each voter.
-type probedVoters struct {
+// probeResult is the result of one question to each voter.
+type probeResult struct {
 	running        int  // voters that accept connections
 	silentMajority bool // it neither accepts nor refuses them, so it may run
 	onlyLeader     bool // the leader runs, and the others cannot elect another one
@@ -98,19 +98,19 @@ type probedVoters struct {
 	laterLeader    bool // a voter names the leader of a later epoch
 }
 
-// voterProbes keeps a connection to each old controller. It serves one goroutine at a time.
-type voterProbes struct {
+// prober keeps a connection to each old controller. It serves one goroutine at a time.
+type prober struct {
 	client *client.Client
 	conns  map[string]net.Conn // by address
 }
 
-func (v *voterProbes) close() {
+func (v *prober) close() {
 	for _, conn := range v.conns {
 		conn.Close()
 	}
 }
 
-func (v *voterProbes) probe(ctx context.Context, q wire.Quorum) (found probedVoters) {
+func (v *prober) probe(ctx context.Context, q wire.Quorum) (found probeResult) {
 	silent, agreeing := 0, 0
 	one := func(addr string) (runs, answers bool) {
 		leader, epoch, err := v.ask(ctx, addr)
@@ -144,7 +144,7 @@ var errNoAnswer = errors.New("the controller has accepted a connection, but does
 
 // ask returns the leader that a controller knows. Other errors than errNoAnswer mean that its port
 // accepts no connection.
-func (v *voterProbes) ask(ctx context.Context, addr string) (leader, epoch int32, err error) {
+func (v *prober) ask(ctx context.Context, addr string) (leader, epoch int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	conn := v.conns[addr]

@@ -7,25 +7,25 @@ import (
 
 func TestLeaderCountsAsLastOnlyWithoutAGap(t *testing.T) {
 	var (
-		all      = probedVoters{leaderAnswers: true, confirmed: true}
-		stopping = probedVoters{leaderAnswers: true}
-		frozen   = probedVoters{}
-		deposed  = probedVoters{leaderAnswers: true, laterLeader: true}
-		alone    = probedVoters{leaderAnswers: true, onlyLeader: true}
-		ending   = probedVoters{onlyLeader: true}
+		all      = probeResult{leaderAnswers: true, confirmed: true}
+		stopping = probeResult{leaderAnswers: true}
+		frozen   = probeResult{}
+		deposed  = probeResult{leaderAnswers: true, laterLeader: true}
+		alone    = probeResult{leaderAnswers: true, onlyLeader: true}
+		ending   = probeResult{onlyLeader: true}
 	)
 	for name, test := range map[string]struct {
-		probes []probedVoters
+		probes []probeResult
 		pace   time.Duration
 		want   bool
 	}{
-		"the usual order":           {[]probedVoters{all, stopping, alone, ending}, watchInterval, true},
-		"a pause before the stop":   {[]probedVoters{all, frozen, all, alone}, watchInterval, true},
-		"a frozen leader":           {[]probedVoters{all, frozen, ending}, watchInterval, false},
-		"a leader that wakes late":  {[]probedVoters{all, frozen, alone}, watchInterval, false},
-		"a leader that is cut off":  {[]probedVoters{all, deposed, alone}, watchInterval, false},
-		"a voter that starts again": {[]probedVoters{all, alone, stopping}, watchInterval, false},
-		"a frozen command":          {[]probedVoters{all, alone}, time.Minute, false},
+		"the usual order":           {[]probeResult{all, stopping, alone, ending}, watchInterval, true},
+		"a pause before the stop":   {[]probeResult{all, frozen, all, alone}, watchInterval, true},
+		"a frozen leader":           {[]probeResult{all, frozen, ending}, watchInterval, false},
+		"a leader that wakes late":  {[]probeResult{all, frozen, alone}, watchInterval, false},
+		"a leader that is cut off":  {[]probeResult{all, deposed, alone}, watchInterval, false},
+		"a voter that starts again": {[]probeResult{all, alone, stopping}, watchInterval, false},
+		"a frozen command":          {[]probeResult{all, alone}, time.Minute, false},
 	} {
 		var order stopOrder
 		for i, found := range test.probes {
