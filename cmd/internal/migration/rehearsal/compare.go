@@ -79,7 +79,7 @@ func eachRecord(old *migrate.Apache, see func(records.Record)) error {
 
 // sumOf returns the same sum for records that mean the same.
 func sumOf(r records.Record) recordSum {
-	r = sorted(r)
+	r = normalized(r)
 	text, err := records.AppendRecord(nil, r, records.VersionOf(r, records.LatestMetadataVersion))
 	if err != nil {
 		text = fmt.Append(nil, r) // a value that no version has
@@ -87,8 +87,8 @@ func sumOf(r records.Record) recordSum {
 	return sha256.Sum256(text)
 }
 
-// sorted returns a record whose lists are in order, if their order has no meaning.
-func sorted(r records.Record) records.Record {
+// normalized returns a record whose lists are in order, if their order has no meaning.
+func normalized(r records.Record) records.Record {
 	byName := func(a, b records.FeatureRange) int { return strings.Compare(a.Name, b.Name) }
 	byType := func(a, b records.QuotaEntity) int { return strings.Compare(a.Type, b.Type) }
 	byListener := func(a, b records.Endpoint) int { return strings.Compare(a.Name, b.Name) }

@@ -73,7 +73,7 @@ func TestCheckAdvisesKeysInsteadOfFlags(t *testing.T) {
 func TestCheckShowsSuperUsersAndDifferences(t *testing.T) {
 	r := checkFile(t, "listeners=CONTROLLER://c1:9093\nmax.connections=9\nsuper.users=User:admin\n"+
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
-	page := strings.Join(append(r.settings.applies(), r.Notes...), "\n")
+	page := strings.Join(append(r.settings.listApplied(), r.Notes...), "\n")
 	for _, want := range []string{"super.users=User:admin", "socket.request.max.bytes=8388608", "any host can join"} {
 		if !strings.Contains(page, want) || strings.Count(page, "max.connections") != 1 {
 			t.Errorf("want %q and one max.connections:\n%s", want, page)

@@ -18,7 +18,7 @@ const firstTested records.MetadataVersion = 22 // 4.0-IV0
 // checkNodes finds ids that are used twice, and untested releases.
 func (r *Report) checkNodes() {
 	if len(r.quorum.Cluster) > config.MaxClusterIDBytes && len(r.quorum.Voters()) > 1 {
-		r.problem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
+		r.addProblem("with a cluster id of more than %d bytes, YAKt runs only a single controller; "+
 			"remove the other voters first", config.MaxClusterIDBytes)
 	}
 	if r.image == nil {
@@ -42,7 +42,7 @@ func (r *Report) checkNodes() {
 		add("broker", b.ID, b.Features)
 	}
 	for release, nodes := range old {
-		r.note("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
+		r.addNote("Kafka %s runs on %s. Before 4.0, one migration is tested: 3.9.1 with static voters, in and out. "+
 			"Security, dynamic voters, failures and older releases are not. Update these nodes first.",
 			release, strings.Join(nodes, ", "))
 	}
@@ -57,26 +57,26 @@ func (r *Report) checkCombined() {
 		}
 	}
 	r.combined = len(combined) > 0
-	switch known := r.settings != nil && r.settings.refused == nil; {
+	switch known := r.settings != nil && r.settings.refusal == nil; {
 	case !r.combined && known && r.settings.applied.Beside != nil:
-		r.problem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
+		r.addProblem("%s belongs to a broker, but the controllers are no brokers; use the file of a controller", r.settings.file)
 	case !r.combined:
 	case len(combined) < len(r.quorum.Voters()):
-		r.problem("only the voters %v are also brokers; replace them by controllers of their own first, "+
+		r.addProblem("only the voters %v are also brokers; replace them by controllers of their own first, "+
 			"with `kafka-metadata-quorum.sh`", combined)
 	case known && r.settings.applied.Beside == nil:
-		r.problem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md", combined)
+		r.addProblem("the voters %v are also brokers; use the file of one of them, as in docs/migration-combined.md", combined)
 	}
 }
 
 // checkVoters connects to each voter as YAKt's nodes will.
 func (r *Report) checkVoters(ctx context.Context) {
-	if r.settings == nil || r.settings.refused != nil {
+	if r.settings == nil || r.settings.refusal != nil {
 		return
 	}
 	node, err := security.Load(r.settings.applied)
 	if err != nil {
-		r.problem("%v", err)
+		r.addProblem("%v", err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.Timeout)
@@ -91,7 +91,7 @@ func (r *Report) checkVoters(ctx context.Context) {
 	for i, m := range voters {
 		switch {
 		case len(m.Endpoints) == 0:
-			r.note("The quorum does not tell the address of node %d, so the connection to it is not checked.", m.ID)
+			r.addNote("The quorum does not tell the address of node %d, so the connection to it is not checked.", m.ID)
 		case failures[i] != nil && len(voters) > 1:
 			r.Unreachable = append(r.Unreachable,
 				fmt.Sprintf("YAKt's nodes could not connect to node %d at %s: %v", m.ID, m.Address(), failures[i]))
@@ -100,7 +100,7 @@ func (r *Report) checkVoters(ctx context.Context) {
 	for _, l := range node.All() {
 		if l.TLS != nil {
 			for _, warning := range l.TLS.Warnings() {
-				r.note("%s", warning)
+				r.addNote("%s", warning)
 			}
 		}
 	}

@@ -36,25 +36,25 @@ type Report struct {
 	Unreachable []string // the voters that this node could not connect to, which prevents it too
 	Notes       []string // untested cases and things to do
 
-	quorum   *client.Quorum
-	migrated bool         // YAKt leads it
-	combined bool         // its voters are brokers too
-	image    *image.Image // nil if YAKt cannot read the log
-	behind   int64        // records after the newest checkpoint
-	bytes    int64        // of the files to copy
-	took     time.Duration
-	compared string // the result of the comparison, or empty
-	settings *Settings
+	quorum                 *client.Quorum
+	migrated               bool         // YAKt leads it
+	combined               bool         // its voters are brokers too
+	image                  *image.Image // nil if YAKt cannot read the log
+	recordsAfterCheckpoint int64        // records after the newest checkpoint
+	logBytes               int64        // of the files to copy
+	migrationTime          time.Duration
+	comparison             string // the result of the comparison, or empty
+	settings               *Settings
 }
 
 // Ready reports whether nothing prevents the migration.
 func (r *Report) Ready() bool { return len(r.Problems)+len(r.Unreachable) == 0 }
 
-func (r *Report) problem(format string, args ...any) {
+func (r *Report) addProblem(format string, args ...any) {
 	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) note(format string, args ...any) {
+func (r *Report) addNote(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
@@ -73,10 +73,10 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	}
 	isApache, err := security.FindsApache(ctx, quorum.LeaderAddr, from.TLS)
 	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
-	if err := r.move(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.Unfit)) {
-		r.problem("%v", err)
+	if err := r.tryMigration(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.Unfit)) {
+		r.addProblem("%v", err)
 	} else if err != nil {
-		r.problem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
+		r.addProblem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+
 			"keep Apache's controllers and report this line", err)
 	}
 	r.checkImage()
@@ -113,19 +113,19 @@ func (r *Report) checkImage() {
 	r.checkDifferences()
 }
 
-// move runs the steps of `yakt migrate in` in a temporary directory.
-func (r *Report) move(copied, to string, screen io.Writer) (err error) {
+// tryMigration runs the steps of `yakt migrate in` in a temporary directory.
+func (r *Report) tryMigration(copied, to string, screen io.Writer) (err error) {
 	steps := progress.New(screen)
 	old, err := datadir.OpenApache(copied, steps)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, old.Close()) }()
-	r.behind = old.End
+	r.recordsAfterCheckpoint = old.End
 	if old.Checkpoint != nil {
-		r.behind -= old.Checkpoint.EndOffset
+		r.recordsAfterCheckpoint -= old.Checkpoint.EndOffset
 	}
-	if r.bytes, err = sizeOf(filepath.Join(copied, store.MetadataDir)); err != nil {
+	if r.logBytes, err = sizeOf(filepath.Join(copied, store.MetadataDir)); err != nil {
 		return err
 	}
 	start, theirs := time.Now(), old.Checkpoint
@@ -135,7 +135,7 @@ func (r *Report) move(copied, to string, screen io.Writer) (err error) {
 	err = old.In(to, r.quorum.Leader, "rehearsal:1", func(offset int64) {
 		steps.Offset("rehearsed", offset, old.End)
 	})
-	r.took = time.Since(start)
+	r.migrationTime = time.Since(start)
 	if err != nil || theirs == nil || *theirs != *old.Checkpoint {
 		return err
 	}
@@ -149,7 +149,7 @@ func (r *Report) move(copied, to string, screen io.Writer) (err error) {
 		return err
 	}
 	defer steps.During("comparing the checkpoint")()
-	r.compared, err = compareCheckpoint(old, base)
+	r.comparison, err = compareCheckpoint(old, base)
 	return err
 }
 

@@ -47,14 +47,14 @@ func (r *Report) Text(w io.Writer) {
 		fmt.Fprintf(w, "\nREADY. YAKt can take over this cluster.\n")
 	}
 	printList(w, r.Notes)
-	if r.compared != "" {
-		fmt.Fprintf(w, "\n%s\n", r.compared)
+	if r.comparison != "" {
+		fmt.Fprintf(w, "\n%s\n", r.comparison)
 	} else if r.Ready() {
 		fmt.Fprintln(w, "\nYAKt has read all records. Apache has written no checkpoint yet to compare with.")
 	}
-	if s := r.settings; s != nil && s.refused == nil {
+	if s := r.settings; s != nil && s.refusal == nil {
 		fmt.Fprintf(w, "\nYAKt takes these settings from %s:\n", s.file)
-		printList(w, s.applies())
+		printList(w, s.listApplied())
 		if len(s.applied.Ignored) > 0 {
 			fmt.Fprintf(w, "These have no effect in YAKt: %s\n", strings.Join(s.applied.Ignored, ", "))
 		}
@@ -81,8 +81,8 @@ func (r *Report) printSteps(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nTopics and configs cannot change for about %v, plus the time to stop one controller.\n"+
 		"That includes %v to copy %.1f MiB with %d records after the checkpoint, measured on this machine.\n",
-		(r.took + restOfPause).Round(time.Second), r.took.Round(100*time.Millisecond), float64(r.bytes)/(1<<20),
-		r.behind)
+		(r.migrationTime + restOfPause).Round(time.Second), r.migrationTime.Round(100*time.Millisecond), float64(r.logBytes)/(1<<20),
+		r.recordsAfterCheckpoint)
 	fmt.Fprint(w, "\nNext: on one controller after the other, stop Apache Kafka for good, and run in its place\n"+
 		"  yakt server --config FILE --take-over\n")
 }

@@ -26,7 +26,7 @@ import (
 type Settings struct {
 	file    string
 	applied config.Settings
-	refused error // the reasons for which YAKt would not start with the file
+	refusal error // the reasons for which YAKt would not start with the file
 }
 
 // Accepted returns the settings with which a node has started.
@@ -43,10 +43,10 @@ func ReadSettings(f config.Flags) (*Settings, error) {
 	}
 	f.BrokersToo = true
 	s := &Settings{file: cmp.Or(f.Config, "the environment")}
-	if s.applied, s.refused = config.Load(f); s.refused == nil {
+	if s.applied, s.refusal = config.Load(f); s.refusal == nil {
 		_, err := security.Load(s.applied)
 		_, unusable := client.NewLogDirs(s.applied)
-		s.refused = errors.Join(err, unusable, checkFirstStart(f))
+		s.refusal = errors.Join(err, unusable, checkFirstStart(f))
 	}
 	return s, nil
 }
@@ -84,37 +84,37 @@ func (r *Report) checkSettings() {
 	s := r.settings
 	if s != nil {
 		for _, warning := range s.applied.Values.Warnings {
-			r.note("%s.", warning)
+			r.addNote("%s.", warning)
 		}
-		if dir := s.applied.ApacheDir; s.refused == nil && s.applied.Beside == nil {
+		if dir := s.applied.ApacheDir; s.refusal == nil && s.applied.Beside == nil {
 			if _, _, err := migrate.ReadIdentity(dir); err != nil {
-				r.note("This machine has no readable directory of a controller in %s, where --take-over would look. "+
+				r.addNote("This machine has no readable directory of a controller in %s, where --take-over would look. "+
 					"On the controller's own machine, correct log.dirs or mount its volume.", dir)
 			}
 		}
 	}
 	switch {
 	case s == nil && (acls || tokens):
-		r.problem("the cluster has ACLs or delegation tokens, which need settings of the old controllers; " +
+		r.addProblem("the cluster has ACLs or delegation tokens, which need settings of the old controllers; " +
 			"repeat the check with --config")
 	case s == nil:
-		r.note("No log has the session timeout, the defaults of topics and the rules of listeners. " +
+		r.addNote("No log has the session timeout, the defaults of topics and the rules of listeners. " +
 			"Check them with --config.")
-	case s.refused != nil:
-		for line := range strings.Lines(s.refused.Error()) {
-			r.problem("%s", keysForFlags.Replace(strings.TrimSpace(line)))
+	case s.refusal != nil:
+		for line := range strings.Lines(s.refusal.Error()) {
+			r.addProblem("%s", keysForFlags.Replace(strings.TrimSpace(line)))
 		}
 	case acls && s.applied.Authorizer == nil:
-		r.problem("the cluster has ACLs, but %s has no authorizer.class.name, so they would have no effect; "+
+		r.addProblem("the cluster has ACLs, but %s has no authorizer.class.name, so they would have no effect; "+
 			"add authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", s.file)
 	case tokens && len(s.applied.TokenKey) == 0:
-		r.problem("the cluster has delegation tokens, but %s has no %s; they would stop working; "+
+		r.addProblem("the cluster has delegation tokens, but %s has no %s; they would stop working; "+
 			"add that key with the brokers' value", s.file, config.TokenKey)
 	}
 }
 
-// applies lists the settings that YAKt takes over, without secrets.
-func (s *Settings) applies() (list []string) {
+// listApplied lists the settings that YAKt takes over, without secrets.
+func (s *Settings) listApplied() (list []string) {
 	for _, v := range s.applied.Values.All {
 		key, value := v.Key, v.Text
 		switch {
@@ -157,9 +157,9 @@ func (r *Report) checkDynamicConfigs() {
 				others = append(others, key)
 			}
 		}
-		report := r.problem
+		report := r.addProblem
 		if otherNode { // one check sees one file
-			report = r.note
+			report = r.addNote
 		}
 		if len(stores) > 0 {
 			report("controller %d has replaced its key store or trust store at run time (%s), but YAKt uses the one "+
@@ -167,7 +167,7 @@ func (r *Report) checkDynamicConfigs() {
 				voter.ID, strings.Join(stores, ", "))
 		}
 		if len(others) > 0 {
-			r.note("These dynamic configs will have no effect on controller %d: %s.",
+			r.addNote("These dynamic configs will have no effect on controller %d: %s.",
 				voter.ID, strings.Join(others, ", "))
 		}
 	}
@@ -197,7 +197,7 @@ func (r *Report) checkOldKeys() {
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(owners)) {
-			r.note("Kafka 4 has no config %q, which %d of the %s have. YAKt keeps it, and cannot set it. To delete "+
+			r.addNote("Kafka 4 has no config %q, which %d of the %s have. YAKt keeps it, and cannot set it. To delete "+
 				"it: kafka-configs.sh --bootstrap-server BROKER --alter --entity-type %[3]s --entity-name %s "+
 				"--delete-config %s",
 				key, len(owners[key]), kind.entities, query.ShellWord(owners[key][0]), query.ShellWord(key))
@@ -207,7 +207,7 @@ func (r *Report) checkOldKeys() {
 
 // checkDifferences reports what a node will do differently with a file that it accepts.
 func (r *Report) checkDifferences() {
-	if r.settings == nil || r.settings.refused != nil {
+	if r.settings == nil || r.settings.refusal != nil {
 		return
 	}
 	s := r.settings.applied
@@ -225,11 +225,11 @@ func (r *Report) checkDifferences() {
 		}
 	}
 	if len(defaults) > 0 {
-		r.note("These defaults differ from Kafka's: %s.", strings.Join(defaults, ", "))
+		r.addNote("These defaults differ from Kafka's: %s.", strings.Join(defaults, ", "))
 	}
 	if node, err := security.Load(s); err == nil { // else checkVoters reports it
 		for _, risk := range node.Risks((*security.Listener).OnLoopback) {
-			r.note("YAKt will warn: %s. To end that, %s.", risk.Warning, risk.Advice)
+			r.addNote("YAKt will warn: %s. To end that, %s.", risk.Warning, risk.Advice)
 		}
 	}
 }
