@@ -14,9 +14,9 @@ import (
 	"yakt/cmd/internal/migration/takeover"
 )
 
-// note adds the nodes of both kinds that a node beside combined nodes knows.
-func (s *survey) note(c *Controller, known *takeover.Combined) {
-	c.attempt = known.Step != "" || known.Retired
+// addCombined adds the nodes of both kinds that a node beside combined nodes knows.
+func (s *survey) addCombined(c *Controller, known *takeover.Combined) {
+	c.takingOver = known.Step != "" || known.Retired
 	for _, v := range slices.Concat(known.Peers, known.Nodes) {
 		s.add(v.ID, v.Address)
 	}
@@ -26,7 +26,7 @@ func (s *survey) note(c *Controller, known *takeover.Combined) {
 		s.combined[v.ID] = true
 	}
 	for _, v := range known.Peers {
-		s.named[v.Address] = true
+		s.yaktAddrs[v.Address] = true
 	}
 	maps.Copy(s.listeners, known.Listeners)
 }
@@ -36,7 +36,7 @@ func (s *survey) askRoles(ctx context.Context, c *Controller) {
 	req := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.NodeID)), ConfigNames: []string{"process.roles"},
 	}}}
-	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
 	defer cancel()
 	resp, err := s.cluster.Request(ctx, c.Address, req)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *survey) markCombined(ctx context.Context) {
 		beside = beside || c.Combined
 	}
 	maps.DeleteFunc(s.found, func(addr string, c *Controller) bool {
-		return beside && c.Runs == agreement.Silent && !c.Combined && !c.Votes && !s.named[addr] &&
+		return beside && c.Runs == agreement.Silent && !c.Combined && !c.Votes && !s.yaktAddrs[addr] &&
 			!slices.Contains(s.cluster.Servers, addr)
 	})
 }
@@ -69,7 +69,7 @@ func (s *survey) markCombined(ctx context.Context) {
 // controller is a plain broker by now, and is left out.
 func (s *survey) describeCombined(r *Report) {
 	for _, c := range r.Controllers {
-		if r.beside = r.beside || c.Combined; c.Combined && c.Votes && c.seen.Follows {
+		if r.hasCombined = r.hasCombined || c.Combined; c.Combined && c.Votes && c.facts.Follows {
 			r.Followed = append(r.Followed, c.NodeID)
 		}
 	}
@@ -112,17 +112,17 @@ func (r *Report) nextBeside() (step string, complete bool) {
 		return find(func(c Controller) bool { return !c.Combined && c.Runs == role })
 	}
 	old, oldIsDown := find(func(c Controller) bool {
-		return c.Combined && (c.Runs != takeover.Apache || r.Active != "" && !c.seen.Follows)
+		return c.Combined && (c.Runs != takeover.Apache || r.Active != "" && !c.facts.Follows)
 	})
 	down, isDown := runs(agreement.Silent)
 	waiting, waits := runs(takeover.Waiting)
 	for _, c := range r.Controllers {
-		if c.Runs == takeover.Waiting && c.seen.Epoch > waiting.seen.Epoch { // the newest log has the best chance
+		if c.Runs == takeover.Waiting && c.facts.Epoch > waiting.facts.Epoch { // the newest log has the best chance
 			waiting = c
 		}
 	}
-	blocked, blocks := find(func(c Controller) bool { return c.seen.Blocks })
-	busy, attempts := find(func(c Controller) bool { return c.attempt })
+	blocked, blocks := find(func(c Controller) bool { return c.facts.Blocks })
+	busy, attempts := find(func(c Controller) bool { return c.takingOver })
 	_, isBack := runs(agreement.HandedBack)
 	_, goesBack := runs(agreement.HandingBack)
 	stale, hasLog := runs(takeover.Running)
@@ -149,7 +149,7 @@ func (r *Report) nextBeside() (step string, complete bool) {
 		return fmt.Sprintf("The combined nodes lead, and node %d has missed the hand-back. Stop it, or let it reach "+
 			"them, and it hands back too.", stale.NodeID), false
 	case hasLog:
-		return steps[agreement.Recover], false
+		return stepTexts[agreement.Recover], false
 	case !waits:
 		return "Nothing, if the cluster stays with Apache's controllers. To migrate, start YAKt's nodes beside the " +
 			"combined nodes, as in docs/migration-combined.md, and ask one of them for the status.", false
@@ -169,7 +169,7 @@ func (r *Report) nextAfterTakeOver() (step string, complete bool) {
 		if c.Combined {
 			left = append(left, c.NodeID)
 		} else if !c.Votes {
-			return strings.ReplaceAll(steps[agreement.AwaitVote], "{node}", strconv.Itoa(int(c.NodeID))), false
+			return strings.ReplaceAll(stepTexts[agreement.AwaitVote], "{node}", strconv.Itoa(int(c.NodeID))), false
 		}
 	}
 	if step, complete = r.nextForBrokers(); !complete || len(left) == 0 {

@@ -10,8 +10,8 @@ import (
 
 const replace = "On node {node}, stop Apache's controller for good, and run `yakt server --config FILE --take-over`."
 
-// steps has the words for each action.
-var steps = map[agreement.Action]string{
+// stepTexts has the words for each action.
+var stepTexts = map[agreement.Action]string{
 	agreement.StartApache:   "On node {node}, stop YAKt for good, and start Apache's controller.",
 	agreement.AwaitHandBack: "Wait until node {node} has handed back; see its line above.",
 	agreement.StartVoter: "Start node {node} with `yakt server --take-over`, or with Apache's controller. If its " +
@@ -41,18 +41,18 @@ const lastResort = `If that does not help, see "When a take-over cannot finish" 
 
 // NextStep returns the next step, and whether the migration to YAKt is complete.
 func (r *Report) NextStep() (step string, complete bool) {
-	if r.beside {
+	if r.hasCombined {
 		return r.nextBeside()
 	}
 	var all []agreement.Controller
 	for _, c := range r.Controllers {
-		c.seen.Node, c.seen.Runs, c.seen.Leads, c.seen.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
-		all = append(all, c.seen)
+		c.facts.Node, c.facts.Runs, c.facts.Leads, c.facts.Listed = c.NodeID, c.Runs, c.Leads, c.Votes
+		all = append(all, c.facts)
 	}
 	if action, i := agreement.NextStep(all, r.Active); action != agreement.Finished {
 		c := r.Controllers[i]
 		names := strings.NewReplacer("{node}", strconv.Itoa(int(c.NodeID)), "{address}", c.Address)
-		return names.Replace(steps[action]), false
+		return names.Replace(stepTexts[action]), false
 	}
 	return r.nextForBrokers()
 }

@@ -10,14 +10,14 @@ import (
 
 func TestNextStep(t *testing.T) {
 	voter := agreement.Controller{Votes: true, Follows: true}
-	leader := Controller{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true, seen: voter}
-	observer := Controller{NodeID: 3, Runs: takeover.Apache, seen: agreement.Controller{Follows: true}}
+	leader := Controller{NodeID: 1, Runs: takeover.Apache, Votes: true, Leads: true, facts: voter}
+	observer := Controller{NodeID: 3, Runs: takeover.Apache, facts: agreement.Controller{Follows: true}}
 	formatted := observer
 	formatted.Votes = true // under its old directory id
 	empty := Controller{NodeID: 3, Runs: takeover.Waiting}
-	empty.seen = agreement.Controller{Blocks: true, Reason: agreement.NoLog}
+	empty.facts = agreement.Controller{Blocks: true, Reason: agreement.NoLog}
 	node := func(id int32, runs takeover.Role) Controller {
-		return Controller{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0, seen: voter}
+		return Controller{NodeID: id, Address: "host:9093", Runs: runs, Votes: id >= 0, facts: voter}
 	}
 	for want, all := range map[string][]Controller{
 		"Wait until Apache's controller at host:9093 has a leader":     {node(-1, takeover.Apache)},
@@ -48,7 +48,7 @@ func TestControllersWithoutIDsAreNotACompleteMigration(t *testing.T) {
 	for _, addr := range []string{"a:9093", "b:9093"} {
 		s.add(-1, addr).Runs = takeover.Apache
 	}
-	r := Report{Controllers: s.byID()}
+	r := Report{Controllers: s.uniqueControllers()}
 	if step, complete := r.NextStep(); complete || !strings.Contains(step, "at a:9093 has a leader") {
 		t.Errorf("got %q", step)
 	}

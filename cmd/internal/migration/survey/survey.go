@@ -23,8 +23,8 @@ import (
 	"yakt/records"
 )
 
-// patience is how long a survey waits for one controller, or for a leader.
-const patience = 5 * time.Second
+// requestTimeout is how long a survey waits for one controller, or for a leader.
+const requestTimeout = 5 * time.Second
 
 // Report is the state of all controllers and brokers.
 type Report struct {
@@ -37,7 +37,7 @@ type Report struct {
 	Complete bool          `json:"complete"`
 	Next     string        `json:"next"`
 
-	beside bool // some controllers are combined nodes
+	hasCombined bool // some controllers are combined nodes
 }
 
 // Controller is the state of one address.
@@ -53,8 +53,8 @@ type Controller struct {
 	PlainBroker []string `json:"plainBroker,omitempty"` // the lines of its file that end that
 
 	// What else the next step depends on.
-	seen    agreement.Controller
-	attempt bool // it has begun to take over from combined nodes
+	facts      agreement.Controller
+	takingOver bool // it has begun to take over from combined nodes
 }
 
 // Take asks the servers of a client, and all controllers that they name. It waits for a server that
@@ -63,7 +63,7 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 	var s *survey
 	began, said := time.Now(), false
 	err := client.Retry(ctx, func() (again bool, _ error) {
-		s = &survey{cluster: cluster, found: map[string]*Controller{}, named: map[string]bool{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
+		s = &survey{cluster: cluster, found: map[string]*Controller{}, yaktAddrs: map[string]bool{}, combined: map[int32]bool{}, listeners: map[int32][]string{}}
 		for _, addr := range cluster.Servers {
 			s.add(-1, addr)
 		}
@@ -72,13 +72,13 @@ func Take(ctx context.Context, cluster *client.Client, screen io.Writer) (*Repor
 			return false, nil
 		}
 		first := s.found[cluster.Servers[0]]
-		limit := min(patience, cluster.Timeout) // a new process opens its port within moments
+		limit := min(requestTimeout, cluster.Timeout) // a new process opens its port within moments
 		err := fmt.Errorf("%s: %s; set --server to a running controller", first.Address, first.Detail)
 		if why := cluster.WhyNotReady(ctx, first.Address); why != "" {
 			limit, err = cluster.Timeout, errors.New(why)
 		}
 		waited := time.Since(began)
-		if !said && waited >= patience && waited < limit {
+		if !said && waited >= requestTimeout && waited < limit {
 			fmt.Fprintf(screen, "waiting for up to %v: %v\n", limit, err)
 			said = true
 		}
@@ -113,11 +113,11 @@ func (s *survey) report(ctx context.Context) *Report {
 		s.askAll(ctx)
 	}
 	s.markCombined(ctx)
-	r.Controllers = s.byID()
+	r.Controllers = s.uniqueControllers()
 	for _, m := range members {
 		i := slices.IndexFunc(r.Controllers, func(c Controller) bool { return c.NodeID == m.ID })
 		if i >= 0 && (m.Leads || m.Lag >= 0) {
-			seen := &r.Controllers[i].seen
+			seen := &r.Controllers[i].facts
 			seen.Follows, seen.Votes = true, seen.Votes || m.Votes
 		}
 	}
@@ -133,7 +133,7 @@ type survey struct {
 	found   map[string]*Controller // by address
 
 	combined  map[int32]bool
-	named     map[string]bool    // the addresses that a node beside them has in -e
+	yaktAddrs map[string]bool    // the addresses that a node beside them has in -e
 	listeners map[int32][]string // see takeover.Combined
 }
 
@@ -162,7 +162,7 @@ func (s *survey) askAll(ctx context.Context) {
 }
 
 func (s *survey) ask(ctx context.Context, addr string) *Controller {
-	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
 	defer cancel()
 	c := s.add(-1, addr)
 	status, err := takeover.Ask(ctx, s.cluster.Caller(), addr, false)
@@ -177,20 +177,20 @@ func (s *survey) ask(ctx context.Context, addr string) *Controller {
 	}
 	switch c.Runs = status.Role; {
 	case c.Runs == takeover.Running:
-		c.seen.Epoch = status.Epoch
+		c.facts.Epoch = status.Epoch
 	case c.Runs == takeover.Apache:
 		registered, _ := s.cluster.Controllers(ctx, addr) // the others name the rest
 		for id, addr := range registered {
 			s.add(id, addr)
 		}
 	case c.Runs == takeover.Waiting:
-		c.seen.Blocks, c.seen.Reason = status.WhyNot != "", status.Reason
-		c.seen.Epoch, c.seen.LastEpoch = status.State.Epoch, status.State.LastEpoch
+		c.facts.Blocks, c.facts.Reason = status.WhyNot != "", status.Reason
+		c.facts.Epoch, c.facts.LastEpoch = status.State.Epoch, status.State.LastEpoch
 		c.Detail = cmp.Or(status.WhyNot, "go on")
 	}
 	if status.Combined != nil {
-		c.seen.Epoch = status.Epoch
-		s.note(c, status.Combined)
+		c.facts.Epoch = status.Epoch
+		s.addCombined(c, status.Combined)
 	}
 	return c
 }
@@ -229,7 +229,7 @@ func (s *survey) describe(ctx context.Context) (*client.Quorum, takeover.Role) {
 }
 
 func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quorum {
-	ctx, cancel := context.WithTimeout(ctx, min(patience, s.cluster.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(requestTimeout, s.cluster.Timeout))
 	defer cancel()
 	c := *s.cluster
 	c.Servers = s.addresses(role)
@@ -240,8 +240,8 @@ func (s *survey) describeAt(ctx context.Context, role takeover.Role) *client.Quo
 	return q
 }
 
-// byID lists each controller once, although it may have answered under two names.
-func (s *survey) byID() (all []Controller) {
+// uniqueControllers lists each controller once, although it may have answered under two names.
+func (s *survey) uniqueControllers() (all []Controller) {
 	named := slices.ContainsFunc(s.addresses(takeover.Apache), func(addr string) bool { return s.found[addr].NodeID >= 0 })
 	for _, addr := range slices.Sorted(maps.Keys(s.found)) {
 		c := *s.found[addr]
