@@ -36,7 +36,7 @@ func (h signpostHandler) Begin(
 // loginRelay forwards the logins of brokers to a new controller, which knows the users. A signpost
 // only tells the address of the leader, so it does not check logins itself.
 type loginRelay struct {
-	to client.Client
+	controllers client.Client
 
 	mu    sync.Mutex
 	conns map[string]net.Conn // to a new controller, by the address of the broker
@@ -44,7 +44,7 @@ type loginRelay struct {
 
 func newLoginRelay(to client.Client) *loginRelay {
 	to.Login = nil // the broker authenticates instead
-	return &loginRelay{to: to, conns: map[string]net.Conn{}}
+	return &loginRelay{controllers: to, conns: map[string]net.Conn{}}
 }
 
 // forward sends a message of a login to the new controller, and returns its response.
@@ -68,8 +68,8 @@ func (r *loginRelay) forward(ctx context.Context, from wire.Caller, req kmsg.Req
 // is that of the broker's own connection.
 func (r *loginRelay) open(ctx context.Context, broker string) error {
 	var latest error
-	for _, addr := range r.to.Servers {
-		conn, err := r.to.Dial(ctx, addr)
+	for _, addr := range r.controllers.Servers {
+		conn, err := r.controllers.Dial(ctx, addr)
 		if err != nil {
 			latest = err
 			continue

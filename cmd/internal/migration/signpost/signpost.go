@@ -29,12 +29,12 @@ const (
 
 // redirector keeps a signpost up to date, and reports which brokers it has redirected.
 type redirector struct {
-	to       *client.Client
-	listener string // the name of the brokers' controller listener
-	logger   *slog.Logger
-	signpost *controller.Signpost
+	controllers *client.Client
+	listener    string // the name of the brokers' controller listener
+	logger      *slog.Logger
+	signpost    *controller.Signpost
 
-	epoch int32 // as logged
+	loggedEpoch int32 // as logged
 
 	mu       sync.Mutex
 	brokers  map[int32]bool // that were redirected; true: it now follows the new controllers
@@ -47,8 +47,8 @@ func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *sl
 	if err != nil {
 		return err
 	}
-	f := &redirector{to: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
-	f.signpost = controller.NewSignpost(f.note)
+	f := &redirector{controllers: to, listener: s.ListenerName, logger: logger, brokers: map[int32]bool{}}
+	f.signpost = controller.NewSignpost(f.noteRedirected)
 	handler := signpostHandler{Handler: node.Handler(f.signpost)}
 	if secure.SASL != nil {
 		handler.login = newLoginRelay(*to)
@@ -64,34 +64,34 @@ func Serve(ctx context.Context, s config.Settings, to *client.Client, logger *sl
 
 // update takes the leader that the first controller with an answer names.
 func (f *redirector) update(ctx context.Context) {
-	each := min(f.to.Timeout, 2*time.Second)
-	within, cancel := context.WithTimeout(ctx, each*time.Duration(len(f.to.Servers)))
+	each := min(f.controllers.Timeout, 2*time.Second)
+	within, cancel := context.WithTimeout(ctx, each*time.Duration(len(f.controllers.Servers)))
 	defer cancel()
-	if q, err := f.to.DescribeOnce(within); err == nil {
-		f.take(q)
+	if q, err := f.controllers.DescribeOnce(within); err == nil {
+		f.followLeader(q)
 	} else if ctx.Err() == nil {
 		f.logger.Warn("the new controllers name no leader", "err", err)
 	}
 }
 
-// take redirects brokers to a leader. Its id and epoch come from one response of that leader.
-func (f *redirector) take(q *client.Quorum) {
+// followLeader redirects brokers to a leader. Its id and epoch come from one response of that leader.
+func (f *redirector) followLeader(q *client.Quorum) {
 	leader, ok := q.LeaderAt(f.listener)
 	if !ok {
 		f.logger.Warn("the leader has no address for brokers", "leader", q.Leader, "listener", f.listener)
 		return
 	}
 	f.signpost.Follow(leader)
-	if q.Epoch > f.epoch {
-		f.epoch = q.Epoch
+	if q.Epoch > f.loggedEpoch {
+		f.loggedEpoch = q.Epoch
 		f.logger.Info("brokers are redirected to this leader", "leader", q.Leader, "epoch", q.Epoch,
 			"address", peers.Addr(leader.Endpoint.Host, leader.Endpoint.Port))
 	}
-	f.report(q)
+	f.reportFollowers(q)
 }
 
-// note remembers a broker that was redirected.
-func (f *redirector) note(broker int32, from access.Caller) {
+// noteRedirected remembers a broker that was redirected.
+func (f *redirector) noteRedirected(broker int32, from access.Caller) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, known := f.brokers[broker]; known || broker < 0 || len(f.brokers) >= maxRedirected {
@@ -101,8 +101,8 @@ func (f *redirector) note(broker int32, from access.Caller) {
 	f.logger.Info("broker redirected", "broker", broker, "host", from.Host)
 }
 
-// report logs once that all redirected brokers have reached the new controllers.
-func (f *redirector) report(q *client.Quorum) {
+// reportFollowers logs once that all redirected brokers have reached the new controllers.
+func (f *redirector) reportFollowers(q *client.Quorum) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reported || len(f.brokers) == 0 {
