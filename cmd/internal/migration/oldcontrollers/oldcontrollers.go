@@ -24,14 +24,14 @@ import (
 )
 
 const (
-	noteFile = "old-controllers.json" // in a data directory
-	lookFor  = 30 * 24 * time.Hour
+	noteFile    = "old-controllers.json" // in a data directory
+	watchPeriod = 30 * 24 * time.Hour
 
-	slowPace = 10 * time.Second
-	// quickPace applies while one runs, so that the warning ends soon after its replacement.
-	quickPace = time.Second
-	// timeout keeps a machine that is down from delaying a hand-back.
-	timeout = 4 * time.Second
+	slowInterval = 10 * time.Second
+	// quickInterval applies while one runs, so that the warning ends soon after its replacement.
+	quickInterval = time.Second
+	// probeTimeout keeps a machine that is down from delaying a hand-back.
+	probeTimeout = 4 * time.Second
 )
 
 // note tells a node where Apache's controllers ran, and until when to look for them.
@@ -47,7 +47,7 @@ func Note(dir string, img *image.Image, node int32) error {
 	if err := datadir.ProtectionOf(img, node).Write(dir); err != nil {
 		return err
 	}
-	old := note{Until: time.Now().Add(lookFor).UTC().Truncate(time.Second)}
+	old := note{Until: time.Now().Add(watchPeriod).UTC().Truncate(time.Second)}
 	for c := range img.Controllers() {
 		_, isBroker := img.Broker(c.ControllerID)
 		if _, votes := img.Voters().Address(c.ControllerID); isBroker && img.Voters() != nil && !votes {
@@ -75,7 +75,7 @@ func VoterAddresses(img *image.Image, ids []int32) map[int32]string {
 
 // Running returns those of some addresses at which one of Apache's controllers answers.
 func Running(ctx context.Context, addrs []string, secure *ssl.TLS) (running []string) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for i, runs := range peers.All(addrs, func(addr string) bool { return security.IsApache(ctx, addr, secure) }) {
 		if runs {
@@ -106,9 +106,9 @@ func (w *Watcher) Run(ctx context.Context, dir string, secure *ssl.TLS, logger *
 		}
 		reported, running := w.Found(), Running(ctx, old.Addrs, secure)
 		w.found.Store(&running)
-		pace = slowPace
+		pace = slowInterval
 		for _, addr := range running {
-			pace = quickPace
+			pace = quickInterval
 			if !slices.Contains(reported, addr) {
 				logger.Warn("an old Apache controller is running", "address", addr,
 					"step", "replace it with `yakt server --take-over`, or stop it and run `yakt migrate seal DIR` there",
