@@ -34,23 +34,23 @@ func Fetch(ctx context.Context, from *client.Client, dir string, screen io.Write
 
 // New returns a copy in a directory, which reports its progress on screen.
 func New(dir string, screen io.Writer) *RunningCopy {
-	return &RunningCopy{Dir: dir, goal: -1, Progress: progress.New(screen)}
+	return &RunningCopy{Dir: dir, firstHighWatermark: -1, Progress: progress.New(screen)}
 }
 
 // A RunningCopy copies the log of a running quorum. It is done once it has all committed records.
 type RunningCopy struct {
-	*migrate.Copy // nil until the cluster's id is known
-	Dir           string
-	goal          int64 // the first high watermark; -1: not known yet
-	continued     int64 // the end of an earlier copy
-	Progress      *progress.Reporter
+	*migrate.Copy      // nil until the cluster's id is known
+	Dir                string
+	firstHighWatermark int64 // the first high watermark; -1: not known yet
+	resumedAt          int64 // the end of an earlier copy
+	Progress           *progress.Reporter
 }
 
 // Begin implements wire.MetadataLog.
 func (c *RunningCopy) Begin(clusterID string) (err error) {
 	c.Copy, err = migrate.OpenCopy(c.Dir, clusterID)
 	if err == nil {
-		c.continued, _ = c.End()
+		c.resumedAt, _ = c.End()
 	}
 	return err
 }
@@ -67,17 +67,17 @@ func (c *RunningCopy) Replace(offset int64, epoch int32, size int64, file io.Rea
 
 // Committed implements wire.MetadataLog.
 func (c *RunningCopy) Committed(highWatermark int64) (done bool, err error) {
-	if c.goal < 0 {
-		c.goal = highWatermark
+	if c.firstHighWatermark < 0 {
+		c.firstHighWatermark = highWatermark
 	}
 	end, _ := c.End()
-	if highWatermark < 0 && end == c.continued && end > 0 {
+	if highWatermark < 0 && end == c.resumedAt && end > 0 {
 		// The cluster may have been restored since that copy. Its leader lets such logs wait.
-		c.continued = 0
+		c.resumedAt = 0
 		return false, c.Truncate(0, 0)
 	}
 	c.Progress.Offset("copied", end, highWatermark)
-	if highWatermark < 0 || highWatermark < c.goal || end < highWatermark {
+	if highWatermark < 0 || highWatermark < c.firstHighWatermark || end < highWatermark {
 		return false, nil
 	}
 	if end > highWatermark {
