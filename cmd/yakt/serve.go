@@ -53,7 +53,7 @@ func serve(ctx context.Context, s config.Settings, out *output) error {
 	}
 	err := control(ctx, s, o, out.stdout)
 	if errors.Is(err, node.ErrHandedBack) {
-		err = node.Report(ctx, s, o)
+		err = node.ReportHandBack(ctx, s, o)
 	}
 	return err
 }

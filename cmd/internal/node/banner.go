@@ -29,20 +29,20 @@ type banner struct {
 
 	needsBroker bool             // the cluster is known to have no broker, and was not migrated or restored
 	controllers []int32          // their ids
-	voters      map[int32]string // the addresses of the other controllers, as far as they are known
+	otherVoters map[int32]string // the addresses of the other controllers, as far as they are known
 	level       records.MetadataVersion
 	minISR      string // the stored default of all brokers, or empty
 }
 
-// replayWait is how long Banner waits to learn whether the cluster has brokers.
-const replayWait = 500 * time.Millisecond
+// replayTimeout is how long Banner waits to learn whether the cluster has brokers.
+const replayTimeout = 500 * time.Millisecond
 
 // needsBroker reports whether the operator has yet to connect the first broker. In doubt it reports
 // false: advice on formatting a broker could harm a cluster that is in use.
 func (n *Node) needsBroker() bool {
 	s := n.settings
 	created := n.newDir && !s.TakeOver && len(s.Peers) == 0 && len(s.Voters) <= 1
-	deadline := time.Now().Add(replayWait)
+	deadline := time.Now().Add(replayTimeout)
 	for {
 		known := created || n.log.Replayed()
 		if img := n.controller.Image(); img.NumBrokers() > 0 || img.ContinuationAfter(0) != nil {
@@ -66,17 +66,17 @@ func (n *Node) Banner() string {
 		newDir:      n.newDir,
 		level:       s.MetadataVersion,
 		needsBroker: n.needsBroker(),
-		voters:      map[int32]string{},
+		otherVoters: map[int32]string{},
 	}
 	for _, p := range slices.Concat(s.Peers, s.Voters) {
-		b.controllers, b.voters[p.NodeID] = append(b.controllers, p.NodeID), p.Addr
+		b.controllers, b.otherVoters[p.NodeID] = append(b.controllers, p.NodeID), p.Addr
 	}
 	for _, v := range n.log.Voters() {
 		b.controllers = append(b.controllers, v.ID)
-		b.voters[v.ID] = peers.AddrOf(v)
+		b.otherVoters[v.ID] = peers.AddrOf(v)
 	}
-	delete(b.voters, s.NodeID)
-	delete(b.voters, raftlog.AnyNode) // such a peer may be this node
+	delete(b.otherVoters, s.NodeID)
+	delete(b.otherVoters, raftlog.AnyNode) // such a peer may be this node
 	img := n.controller.Image()
 	for c := range img.Controllers() {
 		b.controllers = append(b.controllers, c.ControllerID)
@@ -128,7 +128,7 @@ func (b banner) String() string {
 		for _, property := range b.brokerProperties() {
 			line("  %s", property)
 		}
-		if len(b.voters) > 0 {
+		if len(b.otherVoters) > 0 {
 			line("")
 			line("Consumer groups and transactions need three brokers. For a trial with fewer, add:")
 			line("")
@@ -196,7 +196,7 @@ func (b banner) brokerProperties() []string {
 		broker = max(broker+1, 0)
 	}
 	servers := map[int32]string{s.NodeID: s.Advertise}
-	maps.Copy(servers, b.voters)
+	maps.Copy(servers, b.otherVoters)
 	properties := []string{
 		"process.roles=broker",
 		fmt.Sprintf("node.id=%d", broker),
@@ -208,7 +208,7 @@ func (b banner) brokerProperties() []string {
 		"replica.fetch.backoff.ms=50",
 		"replica.fetch.wait.max.ms=100",
 	}
-	if len(b.voters) == 0 {
+	if len(b.otherVoters) == 0 {
 		properties = append(properties, singleReplica...)
 	}
 	if s.Protocol == "" || s.Protocol == "PLAINTEXT" {

@@ -29,7 +29,7 @@ func TestSuggestedBrokerIDIsFree(t *testing.T) {
 func TestQuorumNamesAllControllersAndKeepsTheReplicasOfOffsets(t *testing.T) {
 	t.Parallel()
 	s := config.Settings{NodeID: 2, Listener: config.Listener{Advertise: "b:1"}}
-	got := banner{settings: s, voters: map[int32]string{1: "a:1", 3: "c:1"}}.brokerProperties()
+	got := banner{settings: s, otherVoters: map[int32]string{1: "a:1", 3: "c:1"}}.brokerProperties()
 	if !slices.Contains(got, "controller.quorum.bootstrap.servers=a:1,b:1,c:1") ||
 		strings.Contains(strings.Join(got, "\n"), "replication.factor") {
 		t.Error(got)

@@ -55,9 +55,9 @@ func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) err
 // waitingFile is the note in a data directory with the brokers that know lost records.
 const waitingFile = "waiting-brokers.json"
 
-// rememberWaiting lets a controller recognize those brokers after a restart. By then its log may have
+// persistWaitingBrokers lets a controller recognize those brokers after a restart. By then its log may have
 // other records at their positions.
-func rememberWaiting(cfg *controller.Config, dir string, logger *slog.Logger) {
+func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logger) {
 	file := filepath.Join(dir, waitingFile)
 	if err := migrate.ReadNote(file, &cfg.Waiting); err != nil && !errors.Is(err, os.ErrNotExist) {
 		logger.Warn("cannot read which brokers knew lost records", "err", err)

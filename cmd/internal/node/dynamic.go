@@ -20,8 +20,8 @@ import (
 // A request for any other is refused, but a default that brokers need is not, and a log from
 // Apache's controllers can hold anything. Those are reported.
 
-// dynamicPace is the time between two looks at the configs, which is cheaper than one per commit.
-const dynamicPace = 200 * time.Millisecond
+// dynamicConfigInterval is the time between two looks at the configs, which is cheaper than one per commit.
+const dynamicConfigInterval = 200 * time.Millisecond
 
 // followConfigs applies the dynamic configs of this node until ctx ends, and warns about the rest.
 func (n *Node) followConfigs(ctx context.Context) {
@@ -31,14 +31,14 @@ func (n *Node) followConfigs(ctx context.Context) {
 		listeners = append(listeners, l.ListenerName)
 	}
 	var last config.Dynamic
-	n.kafka.SetLimits(dynamicLimits(ctx, last, s.Properties, logger))
-	for peers.Pause(ctx, dynamicPace) {
+	n.kafkaServer.SetLimits(dynamicLimits(ctx, last, s.Properties, logger))
+	for peers.Pause(ctx, dynamicConfigInterval) {
 		if !n.log.Replayed() {
 			continue
 		}
 		now := config.DynamicOf(n.controller.Image(), s.NodeID, listeners, s.Properties)
 		if !maps.Equal(now.Applied, last.Applied) {
-			n.kafka.SetLimits(dynamicLimits(ctx, now, s.Properties, logger))
+			n.kafkaServer.SetLimits(dynamicLimits(ctx, now, s.Properties, logger))
 			logger.Debug("dynamic configs applied", "configs", now.Applied)
 		}
 		if len(now.Ignored) > 0 && !maps.Equal(now.Ignored, last.Ignored) {

@@ -26,5 +26,5 @@ func (n *Node) MustRegister() (bool, error) {
 }
 
 func Missing(s config.Settings, secure *security.Node, expected datadir.Protection) []string {
-	return (&Node{settings: s, security: secure}).missing(expected)
+	return (&Node{settings: s, security: secure}).missingProtection(expected)
 }

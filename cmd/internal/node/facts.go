@@ -90,8 +90,8 @@ func (n *Node) ownFacts() httpapi.NodeFacts {
 	return f
 }
 
-// surveys lets requests share the work of asking the voters.
-type surveys struct {
+// surveyCache lets requests share the work of asking the voters.
+type surveyCache struct {
 	running sync.Mutex
 	began   time.Time
 	facts   httpapi.Facts
@@ -113,8 +113,8 @@ func (n *Node) facts(ctx context.Context) (httpapi.Facts, error) {
 	return s.facts, ctx.Err()
 }
 
-// reply is what a voter has said.
-type reply struct {
+// voterReply is what a voter has said.
+type voterReply struct {
 	httpapi.MemberFacts
 	quorum *client.Quorum // nil: it does not lead
 	leader int32          // that it knows
@@ -134,8 +134,8 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 	for _, v := range n.voters() {
 		addrs[v.ID] = peers.AddrOf(v)
 	}
-	replies := map[int32]*reply{}
-	n.askAll(ctx, addrs, replies)
+	replies := map[int32]*voterReply{}
+	n.askVoters(ctx, addrs, replies)
 	var q *client.Quorum
 	for _, r := range replies {
 		if r.quorum != nil && (q == nil || r.quorum.Epoch > q.Epoch) {
@@ -167,7 +167,7 @@ func (n *Node) survey(ctx context.Context) httpapi.Facts {
 	return f
 }
 
-func mostAnswer(replies map[int32]*reply) bool {
+func mostAnswer(replies map[int32]*voterReply) bool {
 	answering := 0
 	for _, r := range replies {
 		if r.Reachable {
@@ -193,14 +193,14 @@ func fetchesOf(q *client.Quorum) map[int32]query.Condition {
 }
 
 // membersOf returns the members as the leader knows them. This node may have known others.
-func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int32]*reply) (all []httpapi.MemberFacts) {
+func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int32]*voterReply) (all []httpapi.MemberFacts) {
 	addrs := map[int32]string{}
 	for _, v := range q.Voters() {
 		if r := replies[v.ID]; r == nil || !r.Reachable && r.Address != v.Address() {
 			addrs[v.ID] = v.Address()
 		}
 	}
-	n.askAll(ctx, addrs, replies)
+	n.askVoters(ctx, addrs, replies)
 	var learners []int32
 	if leader := replies[q.Leader]; leader != nil && leader.Node != nil {
 		learners = leader.Node.Learners
@@ -226,19 +226,19 @@ func (n *Node) membersOf(ctx context.Context, q *client.Quorum, replies map[int3
 	return all
 }
 
-// askAll asks some voters at once, and adds their replies.
-func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[int32]*reply) {
+// askVoters asks some voters at once, and adds their replies.
+func (n *Node) askVoters(ctx context.Context, addrs map[int32]string, replies map[int32]*voterReply) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	for _, r := range peers.All(slices.Collect(maps.Keys(addrs)), func(id int32) *reply {
-		r := new(reply)
+	for _, r := range peers.All(slices.Collect(maps.Keys(addrs)), func(id int32) *voterReply {
+		r := new(voterReply)
 		r.ID, r.Address, r.Role, r.Lag = id, addrs[id], "voter", -1
-		err := n.ask(ctx, r)
+		err := n.askVoter(ctx, r)
 		if err == nil {
 			return r
 		}
 		var invalid x509.CertificateInvalidError
-		r.Silence, r.Expired = cause(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
+		r.Silence, r.Expired = silenceReason(err), errors.As(err, &invalid) && invalid.Reason == x509.Expired
 		if peers.TimedOut(err) || wire.HungUp(err) {
 			why := (&client.Client{TLS: n.security.TLS}).WhyNotReady(ctx, r.Address)
 			r.Silence, r.Starting = cmp.Or(strings.TrimPrefix(why, r.Address+": "), r.Silence), why != ""
@@ -249,8 +249,8 @@ func (n *Node) askAll(ctx context.Context, addrs map[int32]string, replies map[i
 	}
 }
 
-// ask fills a reply, and returns the reason if it lacks the facts of the node.
-func (n *Node) ask(ctx context.Context, r *reply) error {
+// askVoter fills a reply, and returns the reason if it lacks the facts of the node.
+func (n *Node) askVoter(ctx context.Context, r *voterReply) error {
 	said, err := n.askFacts(ctx, r.ID, r.Address)
 	if err != nil {
 		return err
@@ -292,8 +292,8 @@ func (n *Node) request(ctx context.Context, id int32, addr string, req kmsg.Requ
 	return peers.Request(ctx, n.security.Dial, addr, peers.ClientID, req)
 }
 
-// cause returns the text of an error without the addresses of the connection.
-func cause(err error) string {
+// silenceReason returns the text of an error without the addresses of the connection.
+func silenceReason(err error) string {
 	for failed := new(net.OpError); errors.As(err, &failed); {
 		err = failed.Err
 	}

@@ -26,7 +26,7 @@ var ErrHandedBack = errors.New("the quorum has handed back to Apache's controlle
 // awaitHandBack ends Wait when the quorum has handed back.
 func (n *Node) awaitHandBack(ctx context.Context) {
 	if n.handBack.Run(ctx, n.log) {
-		n.enter(handedBack{withoutKafka{}, func() error { return ErrHandedBack }})
+		n.enter(handedBack{connectionCloser{}, func() error { return ErrHandedBack }})
 		n.failed <- ErrHandedBack
 	}
 }
@@ -45,24 +45,24 @@ func checkNoHandBack(s config.Settings) error {
 	return err
 }
 
-// Report finishes the hand-back of a node, and then only reports it, until ctx ends. It closes all
+// ReportHandBack finishes the hand-back of a node, and then only reports it, until ctx ends. It closes all
 // connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
 // belong to Apache's controller as soon as that starts on its directory.
-func Report(ctx context.Context, s config.Settings, o Options) error {
+func ReportHandBack(ctx context.Context, s config.Settings, o Options) error {
 	n := newNode(s, o)
 	steps, err := handback.Begun(s)
 	if steps == nil {
 		return errors.Join(cmp.Or(err, fmt.Errorf("%s has no note of a hand-back", s.DataDir)), n.ports.close())
 	}
 	stopped := handback.NewStopped(steps, n.logger)
-	n.enter(handedBack{withoutKafka{}, stopped.Reason})
+	n.enter(handedBack{connectionCloser{}, stopped.Reason})
 	if o.Live != nil {
 		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
 	}
 	if stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.report(ctx, stopped, steps)
+		err = n.serveHandedBack(ctx, stopped, steps)
 	}
 	if err == nil && ctx.Err() == nil {
 		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
@@ -72,8 +72,8 @@ func Report(ctx context.Context, s config.Settings, o Options) error {
 	return err
 }
 
-// report answers HTTP and the questions of peers and commands, until Apache's controller starts.
-func (n *Node) report(ctx context.Context, stopped *handback.Stopped, steps *migrate.HandBack) (err error) {
+// serveHandedBack answers HTTP and the questions of peers and commands, until Apache's controller starts.
+func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, steps *migrate.HandBack) (err error) {
 	s := &n.settings
 	s.Peers = slices.Clone(s.Peers)
 	for _, v := range stopped.Voters() { // their certificates are recognized at these addresses

@@ -18,7 +18,7 @@ type Receiver interface {
 // Handler passes requests from wire to a Receiver. Neither package imports the other.
 func Handler(to Receiver) wire.Handler { return handler{to} }
 
-type handler struct{ controller Receiver }
+type handler struct{ receiver Receiver }
 
 // Versions implements wire.Handler.
 func (handler) Versions() []wire.APIVersions {
@@ -42,7 +42,7 @@ func (h handler) Begin(
 		Listener:           from.Listener,
 		Internal:           from.Controller, // it could write to the log without any ACL
 	}
-	finish, ready = h.controller.Begin(ctx, caller, req)
+	finish, ready = h.receiver.Begin(ctx, caller, req)
 	if beat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok {
 		return keepAfterHeartbeat(from, beat.BrokerID, finish), ready
 	}

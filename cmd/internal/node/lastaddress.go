@@ -7,13 +7,13 @@ import (
 	"yakt/cmd/internal/peers"
 )
 
-// admissionPoll is how often a node checks whether the quorum has accepted its address.
-const admissionPoll = 200 * time.Millisecond
+// admissionPollInterval is how often a node checks whether the quorum has accepted its address.
+const admissionPollInterval = 200 * time.Millisecond
 
 // rememberAddress stores the advertised address once this node serves there.
 func (n *Node) rememberAddress(ctx context.Context) {
 	for n.Ready() != nil || n.log.Standing().Moving {
-		if !peers.Pause(ctx, admissionPoll) {
+		if !peers.Pause(ctx, admissionPollInterval) {
 			return
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (n *Node) Metrics() metrics.Node {
 	m := metrics.Node{
 		Controller:     n.controller,
-		HTTP:           n.web,
+		HTTP:           n.httpServer,
 		Ready:          n.Ready() == nil,
 		ListenerName:   n.settings.ListenerName,
 		ListedVoters:   len(n.settings.Voters) > 0,
@@ -26,7 +26,7 @@ func (n *Node) Metrics() metrics.Node {
 		m.DroppedLines = n.droppedLines()
 	}
 	if n.whyNoLog() == nil {
-		m.Log, m.Kafka = n.log, n.kafka
+		m.Log, m.Kafka = n.log, n.kafkaServer
 	}
 	return m
 }

@@ -62,21 +62,21 @@ type Node struct {
 	ports    ports
 	newDir   bool // the data directory was empty
 
-	phase      atomic.Pointer[phase]
-	mux        *wire.Mux
-	kafka      *wire.Server
-	serveKafka func() // only the first call counts
-	web        *httpapi.Server
-	failed     chan error // receives the result of each Serve
+	phase       atomic.Pointer[phase]
+	mux         *wire.Mux
+	kafkaServer *wire.Server
+	serveKafka  func() // only the first call counts
+	httpServer  *httpapi.Server
+	failed      chan error // receives the result of each Serve
 
-	controller *controller.Controller
-	log        *raftlog.Log     // once it serves
-	history    *history.History // nil: turned off
-	handBack   *handback.Member
-	origin     takeover.Status // at the end of its take-over
+	controller     *controller.Controller
+	log            *raftlog.Log     // once it serves
+	history        *history.History // nil: turned off
+	handBack       *handback.Member
+	takeOverStatus takeover.Status // at the end of its take-over
 
 	oldControllers oldcontrollers.Watcher
-	surveys        surveys     // see facts
+	surveys        surveyCache // see facts
 	isolated       atomic.Bool // see watchOtherClusters
 	loggedErrors   atomic.Uint64
 	panics         *panicRecorder
@@ -128,14 +128,14 @@ func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
 	if o.Live != nil {
 		o.Live(n.Ready)
 	}
-	if n.log, err = openLog(n.withHistory(n.logConfig(ctx, o.Fatal, wait.awaits, olderCluster))); err != nil {
+	if n.log, err = openLog(n.withHistory(n.logConfig(ctx, o.Fatal, wait.setReason, olderCluster))); err != nil {
 		return nil, errors.Join(err, n.closeWithoutLog())
 	}
 
 	n.controller.Start(n.log)
 	n.startHistory()
 	n.security.Users.SetLog(n.log)
-	n.web.SetClusterID(n.log.ClusterID())
+	n.httpServer.SetClusterID(n.log.ClusterID())
 	n.enter(serving{n})
 	endWait()
 	n.serveKafka()
@@ -253,8 +253,8 @@ func (n *Node) close() error {
 // stopServers stops those for Kafka and HTTP at the same time.
 func (n *Node) stopServers(ctx context.Context) error {
 	web := make(chan error)
-	go func() { web <- shutdownError("stop the HTTP server", n.web.Shutdown(ctx)) }()
-	return errors.Join(shutdownError("stop the Kafka server", n.kafka.Shutdown(ctx)), <-web)
+	go func() { web <- shutdownError("stop the HTTP server", n.httpServer.Shutdown(ctx)) }()
+	return errors.Join(shutdownError("stop the Kafka server", n.kafkaServer.Shutdown(ctx)), <-web)
 }
 
 // shutdownError adds the failed step to an error. A connection that was still busy at the deadline

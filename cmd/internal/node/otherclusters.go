@@ -18,8 +18,8 @@ import (
 
 const (
 	// otherClustersTimeout is short, because the settings may name machines that are gone for good.
-	otherClustersTimeout = time.Second
-	otherClustersPause   = 2 * time.Second
+	otherClustersTimeout  = time.Second
+	otherClustersInterval = 2 * time.Second
 )
 
 // watchOtherClusters keeps a node from being ready while it is a cluster of its own by mistake. That
@@ -32,7 +32,7 @@ func (n *Node) watchOtherClusters(ctx context.Context) {
 	for n.controller.Image().NumBrokers() == 0 {
 		others, _ := n.otherClusters(ctx)
 		n.isolated.Store(len(others) > 0)
-		if !peers.Pause(ctx, otherClustersPause) {
+		if !peers.Pause(ctx, otherClustersInterval) {
 			return
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// panicShown is how long `yakt status` warns after a panic. It is also the range of the alert
+// panicWarningPeriod is how long `yakt status` warns after a panic. It is also the range of the alert
 // YaktRequestPanics. The request has changed nothing, so there is no damage that would have to outlast it.
-const panicShown = time.Hour
+const panicWarningPeriod = time.Hour
 
 // A client that repeats its request must not fill the disk with stacks. The metric counts each panic.
 const (
@@ -74,7 +74,7 @@ func (p *panicRecorder) recent() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.count == 0 || time.Since(p.latestAt) >= panicShown {
+	if p.count == 0 || time.Since(p.latestAt) >= panicWarningPeriod {
 		return ""
 	}
 	return fmt.Sprintf("%s panicked at %s (%d in all since the start)",

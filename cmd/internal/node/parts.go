@@ -69,8 +69,8 @@ func (n *Node) openServers() {
 			CleartextPlain: s.CleartextPlain(),
 		})
 	}
-	n.kafka = newKafkaServer(*s, Handler(n), n.logger, n.panics)
-	n.serveKafka = sync.OnceFunc(func() { go func() { n.failed <- n.kafka.Serve(n.mux.Kafka()) }() })
+	n.kafkaServer = newKafkaServer(*s, Handler(n), n.logger, n.panics)
+	n.serveKafka = sync.OnceFunc(func() { go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }() })
 	n.serveHTTP()
 }
 
@@ -91,9 +91,9 @@ func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger, pani
 	return server
 }
 
-// lease is twice the time after which the log gives up a leader without a majority. A confirmation
+// leaseFor is twice the time after which the log gives up a leader without a majority. A confirmation
 // counts from the leader's request, and a slow disk delays both that answer and the next.
-func lease(leaderTimeout time.Duration) time.Duration {
+func leaseFor(leaderTimeout time.Duration) time.Duration {
 	return 2 * cmp.Or(leaderTimeout, 2*time.Second)
 }
 
@@ -104,7 +104,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		NodeID:         s.NodeID,
 		ListenerName:   s.ListenerName,
 		HideController: !s.ListController,
-		Lease:          lease(s.LeaderTimeout),
+		Lease:          leaseFor(s.LeaderTimeout),
 		AskBroker:      askBroker,
 		PingRegistered: n.logDirs.Ping,
 		AskLogDirs:     n.logDirs.Ask,
@@ -118,7 +118,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 	if s.EarlyFencing {
 		c.ProbeBroker = probeBroker
 	}
-	rememberWaiting(&c, s.DataDir, n.logger)
+	persistWaitingBrokers(&c, s.DataDir, n.logger)
 	return c
 }
 
@@ -147,7 +147,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCl
 		Sender:           n.sender,
 		Questions: map[byte]raftlog.Answerer{
 			byte(handback.Kind):     n.handBack.Answerer(),
-			byte(takeover.Question): takeover.Answer(n.status, func() {}),
+			byte(takeover.Question): takeover.Answer(n.migrationStatus, func() {}),
 		},
 		HandedBack: n.handBack.Committed,
 		Mistaken: func(by int32, host string) {
@@ -166,7 +166,7 @@ func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCl
 // serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
 func (n *Node) serveHTTP() {
 	s, logger := n.settings, n.logger
-	n.web = httpapi.New(httpapi.Config{
+	n.httpServer = httpapi.New(httpapi.Config{
 		NodeID:     s.NodeID,
 		Controller: n.controller,
 		History:    n.History(),
@@ -185,14 +185,14 @@ func (n *Node) serveHTTP() {
 		OnPanic:    n.panics.record,
 	})
 	if n.ports.health != nil {
-		go func() { n.failed <- n.web.ServeHealth(n.ports.health) }()
+		go func() { n.failed <- n.httpServer.ServeHealth(n.ports.health) }()
 	}
 	if s.HTTP == config.HTTPOff {
 		n.mux.HTTP().Close() // the mux then closes all HTTP connections
 		return
 	}
 	web := wire.LimitConnections(n.mux.HTTP(), "HTTP", s.MaxConnections, logger)
-	go func() { n.failed <- n.web.Serve(web) }()
+	go func() { n.failed <- n.httpServer.Serve(web) }()
 }
 
 // newHistory prepares the history, unless the settings turn it off.

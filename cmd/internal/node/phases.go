@@ -51,21 +51,21 @@ func (n *Node) Ready() error {
 	return (*n.phase.Load()).ready()
 }
 
-// withoutKafka closes the connection of each request.
-type withoutKafka struct{}
+// connectionCloser closes the connection of each request.
+type connectionCloser struct{}
 
-func (withoutKafka) Begin(context.Context, access.Caller, kmsg.Request) (func() (kmsg.Response, error), bool) {
+func (connectionCloser) Begin(context.Context, access.Caller, kmsg.Request) (func() (kmsg.Response, error), bool) {
 	return func() (kmsg.Response, error) { return nil, net.ErrClosed }, true
 }
 
 // waiting lasts until the log is open, which has no time limit: a large snapshot takes a while, and a
 // new node waits for its quorum. The node does not accept Kafka's connections yet.
 type waiting struct {
-	withoutKafka
+	connectionCloser
 	reason atomic.Value // a string; empty: its own disk
 }
 
-func (w *waiting) awaits(reason string) { w.reason.Store(reason) }
+func (w *waiting) setReason(reason string) { w.reason.Store(reason) }
 
 func (w *waiting) whyNoLog() error {
 	reason, _ := w.reason.Load().(string)
@@ -89,15 +89,15 @@ func (n serving) whyNoLog() error {
 		command := query.Command("quorum readmit", []string{fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)})
 		text += ". If that directory is the member's own and no copy, run `" + command + "`"
 	}
-	return setAside(text)
+	return setAsideError(text)
 }
 
-// setAside is a verdict as an error. Like the end of a hand-back, it does not pass by itself.
-type setAside string
+// setAsideError is a verdict as an error. Like the end of a hand-back, it does not pass by itself.
+type setAsideError string
 
-func (text setAside) Error() string { return string(text) }
+func (text setAsideError) Error() string { return string(text) }
 
-func (setAside) Is(target error) bool { return target == net.ErrClosed }
+func (setAsideError) Is(target error) bool { return target == net.ErrClosed }
 
 func (n serving) ready() error {
 	leader, _ := n.controller.Leader()
@@ -105,23 +105,23 @@ func (n serving) ready() error {
 	switch {
 	case n.whyNoLog() != nil:
 		return n.whyNoLog()
-	case n.stuck() != "":
-		return errors.New("this node is stuck: " + n.stuck())
+	case n.whyStuck() != "":
+		return errors.New("this node is stuck: " + n.whyStuck())
 	case n.log.Full():
 		return errors.New("the disk of the data directory is nearly full; free some space")
 	case !n.log.Member():
 		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
 	case n.isolated.Load():
 		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
-	case leader < 0 && standing.Moving && n.otherVoters() != "":
+	case leader < 0 && standing.Moving && n.otherVotersClause() != "":
 		return errors.New("this node has another address than before, and no leader has admitted that yet; " +
-			"`yakt status` says what is missing" + n.otherVoters())
+			"`yakt status` says what is missing" + n.otherVotersClause())
 	case !standing.Connected && len(standing.Unheard) > 0:
 		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
 			slices.Sorted(maps.Keys(standing.Unheard)), n.settings.Advertise)
 	case leader < 0 || !n.log.HasLeader():
 		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
-			n.otherVoters())
+			n.otherVotersClause())
 	case leader == n.controller.NodeID() && !n.controller.Active():
 		return errors.New("this node has won the election and is taking over")
 	case standing.Differing[leader] != "":
@@ -139,8 +139,8 @@ func (n serving) ready() error {
 	return nil
 }
 
-// otherVoters names the voters besides this node, as the end of a sentence.
-func (n *Node) otherVoters() string {
+// otherVotersClause names the voters besides this node, as the end of a sentence.
+func (n *Node) otherVotersClause() string {
 	var names []string
 	for _, v := range n.voters() {
 		if v.ID != n.controller.NodeID() {

@@ -26,8 +26,8 @@ func (n *Node) protection() datadir.Protection {
 	return p
 }
 
-// missing names the parts of an expected protection that the settings lack.
-func (n *Node) missing(expected datadir.Protection) (parts []string) {
+// missingProtection names the parts of an expected protection that the settings lack.
+func (n *Node) missingProtection(expected datadir.Protection) (parts []string) {
 	has := n.protection()
 	if expected.TLS && !has.TLS {
 		parts = append(parts, "TLS")
@@ -48,7 +48,7 @@ func (n *Node) checkProtection() error {
 			"advice", "remove the flag after this start")
 		return nil
 	}
-	if len(n.missing(datadir.Protection{TLS: true, Authentication: true, Authorizer: true})) == 0 {
+	if len(n.missingProtection(datadir.Protection{TLS: true, Authentication: true, Authorizer: true})) == 0 {
 		return nil
 	}
 	expected, err := datadir.ReadProtection(n.settings.DataDir)
@@ -60,7 +60,7 @@ func (n *Node) checkProtection() error {
 	} else if err != nil {
 		return err
 	}
-	parts := n.missing(expected)
+	parts := n.missingProtection(expected)
 	if len(parts) == 0 {
 		return nil
 	}

@@ -25,12 +25,12 @@ import (
 )
 
 const (
-	// checkInterval is how often a registrar checks that its node is still registered.
-	checkInterval = time.Second
-	// firstRetry is the pause after a failure. It doubles with each further failure, up to
+	// registrationCheckInterval is how often a registrar checks that its node is still registered.
+	registrationCheckInterval = time.Second
+	// initialBackoff is the pause after a failure. It doubles with each further failure, up to
 	// maxRetry.
-	firstRetry = 100 * time.Millisecond
-	maxRetry   = 10 * time.Second
+	initialBackoff = 100 * time.Millisecond
+	maxBackoff     = 10 * time.Second
 	// registrationTimeout limits the connection to the active controller and its response.
 	registrationTimeout = 5 * time.Second
 )
@@ -74,18 +74,18 @@ func registrationOf(s *config.Settings) (*kmsg.ControllerRegistrationRequest, er
 
 // run registers this controller whenever necessary, until ctx ends.
 func (r *registrar) run(ctx context.Context) {
-	retry := firstRetry
+	retry := initialBackoff
 	for {
-		pause := checkInterval
+		pause := registrationCheckInterval
 		leader, _ := r.controller.Leader()
 		if leader >= 0 && r.due() {
 			if err := r.register(ctx, leader); err != nil && ctx.Err() == nil {
 				pause = retry
 				r.logFailure(ctx, leader, err, retry)
 			}
-			retry = min(2*retry, maxRetry)
+			retry = min(2*retry, maxBackoff)
 		} else {
-			retry = firstRetry
+			retry = initialBackoff
 		}
 		if !peers.Pause(ctx, pause) {
 			return
@@ -96,7 +96,7 @@ func (r *registrar) run(ctx context.Context) {
 // logFailure warns only when the pauses are long, because the first attempts may meet an election.
 func (r *registrar) logFailure(ctx context.Context, leader int32, err error, retry time.Duration) {
 	level := slog.LevelDebug
-	if retry == maxRetry {
+	if retry == maxBackoff {
 		level = slog.LevelWarn
 	}
 	r.logger.Log(ctx, level, "controller registration failed; retrying", "leader", leader, "err", err)

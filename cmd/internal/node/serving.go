@@ -16,8 +16,8 @@ import (
 const (
 	// votersTimeout is how long a client waits until this node knows its own quorum. Then it asks another node.
 	votersTimeout = 3 * time.Second
-	// diskStuck is how long a write may block before the node counts as stuck.
-	diskStuck = 5 * time.Second
+	// diskStuckTimeout is how long a write may block before the node counts as stuck.
+	diskStuckTimeout = 5 * time.Second
 )
 
 // Begin implements Receiver. A node whose directory is set aside only tells that to `yakt status`.
@@ -28,7 +28,7 @@ func (n serving) Begin(
 		return n.describeQuorum(ctx, from, describe)
 	}
 	if n.log.Verdict() != "" {
-		return withoutKafka{}.Begin(ctx, from, req)
+		return connectionCloser{}.Begin(ctx, from, req)
 	}
 	if key := kmsg.Key(req.Key()); (key == kmsg.Metadata || key == kmsg.DescribeCluster) && n.log.MayNameOtherVoters() {
 		return func() (kmsg.Response, error) { return n.afterOwnVoters(ctx, from, req) }, false
@@ -48,10 +48,10 @@ func (n serving) afterOwnVoters(ctx context.Context, from access.Caller, req kms
 	return finish()
 }
 
-// stuck names the work that stands still, or nothing.
-func (n *Node) stuck() string {
+// whyStuck names the work that stands still, or nothing.
+func (n *Node) whyStuck() string {
 	switch blocked := n.log.DiskBlocked(); {
-	case blocked > diskStuck:
+	case blocked > diskStuckTimeout:
 		return fmt.Sprintf("a write to its disk has not ended for %v", blocked.Round(time.Second))
 	case n.controller.Stuck():
 		return "its changes have not been committed for several seconds"
@@ -62,7 +62,7 @@ func (n *Node) stuck() string {
 // addStanding adds the evidence that this node works only in part.
 func (n *Node) addStanding(f *httpapi.NodeFacts) {
 	s := n.log.Standing()
-	f.SetAside, f.Stuck, f.CutOff = n.log.Verdict(), n.stuck(), !s.Connected
+	f.SetAside, f.Stuck, f.CutOff = n.log.Verdict(), n.whyStuck(), !s.Connected
 	f.Uncalled, f.Unheard, f.Differing = s.Uncalled, s.Unheard, s.Differing
 	f.Refused, f.Unresolved = n.controller.RefusedBrokers(), map[int32]string{}
 	for _, v := range n.voters() {
@@ -74,7 +74,7 @@ func (n *Node) addStanding(f *httpapi.NodeFacts) {
 		f.Credential = err.Error()
 	}
 	f.Reload = n.security.RefusedFiles()
-	if leader, _ := n.controller.Leader(); leader < 0 && s.Moving && n.otherVoters() != "" && f.SetAside == "" {
+	if leader, _ := n.controller.Leader(); leader < 0 && s.Moving && n.otherVotersClause() != "" && f.SetAside == "" {
 		place, _ := n.settings.List()
 		f.Unadmitted = fmt.Sprintf("it runs at %s, and takes the other controllers from %s", n.settings.Advertise, place)
 	}

@@ -18,9 +18,9 @@ import (
 // takingOver is waiting with --take-over. A signpost answers the brokers meanwhile.
 type takingOver struct {
 	*waiting
-	node     *Node
-	takeover successor
-	over     context.Context // ends when the node serves
+	node      *Node
+	successor successor
+	waitEnded context.Context // ends when the node serves
 }
 
 // A successor gets a log from Apache's controllers: it replaces one of them, or runs beside combined nodes.
@@ -43,7 +43,7 @@ func (n *Node) newSuccessor() successor {
 
 // ready lets an automatic rolling update go on, although this node has no log yet.
 func (t takingOver) ready() error {
-	if waits, err := t.takeover.Ready(); waits {
+	if waits, err := t.successor.Ready(); waits {
 		return err
 	}
 	return t.waiting.ready()
@@ -55,13 +55,13 @@ func (t takingOver) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
 ) (finish func() (kmsg.Response, error), ready bool) {
 	if _, waits := req.(*kmsg.FetchRequest); !waits {
-		return t.takeover.Begin(ctx, from, req)
+		return t.successor.Begin(ctx, from, req)
 	}
 	return func() (kmsg.Response, error) {
 		early, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(t.over, cancel)()
-		finish, _ := t.takeover.Begin(early, from, req)
+		defer context.AfterFunc(t.waitEnded, cancel)()
+		finish, _ := t.successor.Begin(early, from, req)
 		if resp, err := finish(); t.node.whyNoLog() != nil {
 			return resp, err
 		}
@@ -73,28 +73,28 @@ func (t takingOver) Begin(
 // openLog runs the take-over on the open ports, and then opens the log as its result says.
 func (t takingOver) openLog(c raftlog.Config) (*raftlog.Log, error) {
 	n := t.node
-	t.awaits("this node waits to take over from Apache's controllers; `yakt migrate status` has the next step")
+	t.setReason("this node waits to take over from Apache's controllers; `yakt migrate status` has the next step")
 	n.serveKafka()
 	var first net.Listener
-	first, c.Listener = inTurn(c.Listener)
-	result, err := t.takeover.Run(c.Context, first)
-	n.background.Go(t.takeover.Wait)
+	first, c.Listener = splitListener(c.Listener)
+	result, err := t.successor.Run(c.Context, first)
+	n.background.Go(t.successor.Wait)
 	if err == nil {
 		err = n.checkDataDir()
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Listener.Close())
 	}
-	t.awaits("")
-	n.origin = t.takeover.Status()
+	t.setReason("")
+	n.takeOverStatus = t.successor.Status()
 	// With peers and nothing else, an empty directory can only join.
 	c.ClusterID, c.Peers, c.Voters, c.Standalone = result.Cluster, result.Peers, nil, false
 	return raftlog.Open(c)
 }
 
-// status answers takeover.Question.
-func (n *Node) status() takeover.Status {
-	s := n.origin
+// migrationStatus answers takeover.Question.
+func (n *Node) migrationStatus() takeover.Status {
+	s := n.takeOverStatus
 	s.Role, s.NodeID = takeover.Running, n.settings.NodeID
 	if n.whyNoLog() != nil {
 		return s
@@ -116,9 +116,9 @@ func (n *Node) status() takeover.Status {
 	return s
 }
 
-// inTurn returns two listeners for the connections of one. Use the second after the first is closed.
+// splitListener returns two listeners for the connections of one. Use the second after the first is closed.
 // Its goroutine ends when l or the second one is closed.
-func inTurn(l net.Listener) (first, second net.Listener) {
+func splitListener(l net.Listener) (first, second net.Listener) {
 	conns := make(chan net.Conn)
 	all, endAll := context.WithCancel(context.Background())
 	go func() {
@@ -132,10 +132,10 @@ func inTurn(l net.Listener) (first, second net.Listener) {
 		}
 	}()
 	early, endFirst := context.WithCancel(all)
-	return turn{l, conns, early, endFirst}, turn{l, conns, all, func() { endAll(); l.Close() }}
+	return sharedListener{l, conns, early, endFirst}, sharedListener{l, conns, all, func() { endAll(); l.Close() }}
 }
 
-type turn struct {
+type sharedListener struct {
 	net.Listener
 	conns <-chan net.Conn
 	open  context.Context
@@ -143,7 +143,7 @@ type turn struct {
 }
 
 // Accept implements net.Listener.
-func (t turn) Accept() (net.Conn, error) {
+func (t sharedListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-t.conns:
 		return c, nil
@@ -153,7 +153,7 @@ func (t turn) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (t turn) Close() error {
+func (t sharedListener) Close() error {
 	t.end()
 	return nil
 }
