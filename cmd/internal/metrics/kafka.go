@@ -29,12 +29,12 @@ func (s *scrape) addQueue() {
 	const manager, kc = "kafka_controller_controllereventmanager_", "kafka_controller_kafkacontroller_"
 	c := &s.controller
 	s.gauge(manager+"avgidleratio", "Share of the time in which the goroutine that changes metadata was idle.",
-		s.idle((c.Busy - s.recent.controller.Busy).Seconds()))
+		s.idleShare((c.Busy - s.rateBaseline.controller.Busy).Seconds()))
 	s.summary(manager+"eventqueuetimems", "Time that changes waited in the queue of the active controller, in ms.",
-		c.Queued, s.long.controller.Queued, milliseconds)
+		c.Queued, s.quantileBaseline.controller.Queued, millisPerMicro)
 	s.summary(manager+"eventqueueprocessingtimems",
 		"Time from the start of a change until a majority of the controllers has it on disk, in ms.",
-		c.Processed, s.long.controller.Processed, milliseconds)
+		c.Processed, s.quantileBaseline.controller.Processed, millisPerMicro)
 	s.addActive()
 	s.gauge(kc+"eventqueueoperationsstartedcount", "Changes that this node has planned as the active controller.",
 		float64(c.Queued.Count))
@@ -62,7 +62,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 	s.gauge(kc+"offlinepartitionscount", "Partitions without a leader. Clients cannot use them. "+
 		"Every controller reports them, so use the maximum instead of the sum.", float64(img.NumLeaderless()))
 	s.gauge(kc+"preferredreplicaimbalancecount",
-		"Partitions that their preferred broker does not lead, unless it is demoted.", float64(unpreferred(img)))
+		"Partitions that their preferred broker does not lead, unless it is demoted.", float64(countUnpreferred(img)))
 	s.gauge(kc+"metadataerrorcount", "Errors that this node has logged since its start, "+
 		"such as a damaged snapshot or a change that cannot be written.", float64(s.node.LoggedErrors))
 	s.gauge(kc+"lastappliedrecordoffset", "Offset of the last metadata record that this node has applied.",
@@ -73,7 +73,7 @@ func (s *scrape) addMetadata(img *image.Image) {
 		float64(img.Timestamp()))
 	s.gauge(kc+"lastappliedrecordlagms", "Time since this node last had all committed records, in ms. "+
 		"It grows while the node is cut off from the quorum, and is NaN until it joins one.",
-		s.lag(img, s.node.Log.Member()))
+		s.lagMillis(img, s.node.Log.Member()))
 	s.meter(stats+"uncleanleaderelections", "New leaders that may lack records, as Apache counts them. "+
 		"This node counts them since its start.", s.controller.Elections.Unclean)
 	s.meter(stats+"electionfromeligibleleaderreplicas",
@@ -81,17 +81,17 @@ func (s *scrape) addMetadata(img *image.Image) {
 		s.controller.Elections.FromELR)
 }
 
-// lag returns the time since this node last had all committed records, in milliseconds. It is NaN
+// lagMillis returns the time since this node last had all committed records, in milliseconds. It is NaN
 // on a node that waits for its admission to a quorum. A member that has applied no record since its
 // start is cut off at least since then.
-func (s *scrape) lag(img *image.Image, member bool) float64 {
+func (s *scrape) lagMillis(img *image.Image, member bool) float64 {
 	last := s.log.UpToDate
 	switch written := time.UnixMilli(img.Timestamp()); {
 	case !last.IsZero(): // unlike a timestamp, it does not depend on any clock being right
 	case img.Timestamp() != 0 && !written.After(s.at):
 		last = written
 	case member:
-		last = started
+		last = processStart
 	default:
 		return math.NaN()
 	}
@@ -134,7 +134,7 @@ func (s *scrape) addBrokers(img *image.Image) {
 func (s *scrape) addLoader(img *image.Image) {
 	const loader, emitter = "kafka_server_metadataloader_", "kafka_server_snapshotemitter_"
 	s.gauge(loader+"avgidleratio", "Share of the time in which this node was not applying metadata records.",
-		s.idle(float64(s.log.Applies.Sum-s.recent.log.Applies.Sum)/1e6))
+		s.idleShare(float64(s.log.Applies.Sum-s.rateBaseline.log.Applies.Sum)/1e6))
 	s.gauge(loader+"currentcontrollerid", "Id of the active controller. It is -1 while this node knows none.",
 		float64(s.log.Leader))
 	s.gauge(loader+"currentmetadataversion", "Level of metadata.version.", float64(img.MetadataVersion()))
@@ -190,12 +190,12 @@ func (s *scrape) addLog() {
 		float64(s.log.Files), labels...)
 	s.gauge(log+"size", "Size of the metadata log on disk, in bytes.", float64(s.log.DiskBytes), labels...)
 	s.summary("kafka_log_logflushstats_logflushrateandtimems", "Time of each synced write to the disk, in ms.",
-		s.log.SyncTimes, s.long.log.SyncTimes, milliseconds)
+		s.log.SyncTimes, s.quantileBaseline.log.SyncTimes, millisPerMicro)
 }
 
 // addRaft adds KafkaRaftMetrics.
 func (s *scrape) addRaft() {
-	log, recent := &s.log, &s.recent.log
+	log, recent := &s.log, &s.rateBaseline.log
 	const state = "Role of this node in the quorum: leader, follower, candidate, unattached or observer. " +
 		"The value is always 1."
 	s.untyped("kafka_server_raftmetrics_current_state", state, 1, "current_state", log.State)
@@ -231,23 +231,23 @@ func (s *scrape) addRaft() {
 			indicator(log.MembershipOpen))
 	}
 	s.raft("append-records-rate", "Records per second that this node has written as the leader.",
-		perSecond(log.Appended, recent.Appended, s.seconds))
+		perSecond(log.Appended, recent.Appended, s.rateSeconds))
 	s.raft("fetch-records-rate", "Records per second that this node has received from the leader. "+
-		"In YAKt the leader sends them; followers do not fetch.", perSecond(log.Followed, recent.Followed, s.seconds))
+		"In YAKt the leader sends them; followers do not fetch.", perSecond(log.Followed, recent.Followed, s.rateSeconds))
 	s.raft("poll-idle-ratio-avg", "Share of the time in which raft was not writing to the disk.",
-		s.idle(float64(log.SyncTimes.Sum-recent.SyncTimes.Sum)/1e6))
-	s.mean("commit-latency", "time from writing records as the leader until they are committed, in ms.",
+		s.idleShare(float64(log.SyncTimes.Sum-recent.SyncTimes.Sum)/1e6))
+	s.meanAndMax("commit-latency", "time from writing records as the leader until they are committed, in ms.",
 		log.Commits.Since(recent.Commits))
-	s.mean("election-latency", "time without a leader until an election succeeded, in ms.",
+	s.meanAndMax("election-latency", "time without a leader until an election succeeded, in ms.",
 		log.Elections.Since(recent.Elections))
 }
 
 // addChannel adds the connections between controllers.
 func (s *scrape) addChannel() {
 	const prefix, jmx = "kafka_server_raft_channel_metrics_", "kafka_server_raftchannelmetrics_"
-	now, recent := &s.log.Link, &s.recent.log.Link
+	now, recent := &s.log.Link, &s.rateBaseline.log.Link
 	add := func(attribute, help string, now, recent uint64) {
-		s.traffic(prefix, jmx, attribute, help, now, recent, s.seconds)
+		s.traffic(prefix, jmx, attribute, help, now, recent, s.rateSeconds)
 	}
 	both := func(attribute, help string, value float64) {
 		s.gauge(prefix+attribute, help, value)

@@ -49,7 +49,7 @@ type exporter struct {
 	runtime *prometheus.Registry // Go's and the process's own metrics
 
 	mu      sync.Mutex
-	earlier []sample // oldest first
+	samples []sample // oldest first
 }
 
 // sample is the state of the node at one time.
@@ -73,7 +73,7 @@ func newExporter(n func() Node) *exporter {
 	e := &exporter{node: n, runtime: prometheus.NewRegistry()}
 	e.runtime.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	e.earlier = []sample{{at: time.Now()}} // nothing is counted yet
+	e.samples = []sample{{at: time.Now()}} // nothing is counted yet
 	return e
 }
 
@@ -110,62 +110,62 @@ func (e *exporter) Gather() ([]*dto.MetricFamily, error) {
 // addAll adds the metrics of a node that has started.
 func (e *exporter) addAll(s *scrape, cpu float64) {
 	s.sample = s.node.measure(cpu)
-	s.recent, s.long = e.before(s.at, sampleInterval), e.before(s.at, quantileWindow)
-	s.seconds = s.at.Sub(s.recent.at).Seconds()
+	s.rateBaseline, s.quantileBaseline = e.baseline(s.at, sampleInterval), e.baseline(s.at, quantileWindow)
+	s.rateSeconds = s.at.Sub(s.rateBaseline.at).Seconds()
 	s.addKafka()
 	s.addRequests()
 	s.addYakt()
 	e.keep(s.sample)
 }
 
-// before returns the newest sample that has at least an age, or else the oldest sample.
-func (e *exporter) before(now time.Time, age time.Duration) *sample {
-	for i := len(e.earlier) - 1; i > 0; i-- {
-		if now.Sub(e.earlier[i].at) >= age {
-			return &e.earlier[i]
+// baseline returns the newest sample that has at least an age, or else the oldest sample.
+func (e *exporter) baseline(now time.Time, age time.Duration) *sample {
+	for i := len(e.samples) - 1; i > 0; i-- {
+		if now.Sub(e.samples[i].at) >= age {
+			return &e.samples[i]
 		}
 	}
-	return &e.earlier[0]
+	return &e.samples[0]
 }
 
 // keep adds a sample if the last one is old enough, and removes those that no window needs.
 func (e *exporter) keep(s sample) {
-	if s.at.Sub(e.earlier[len(e.earlier)-1].at) < sampleInterval {
+	if s.at.Sub(e.samples[len(e.samples)-1].at) < sampleInterval {
 		return
 	}
-	e.earlier = append(e.earlier, s)
-	for len(e.earlier) > 1 && s.at.Sub(e.earlier[1].at) >= quantileWindow {
-		e.earlier = slices.Delete(e.earlier, 0, 1)
+	e.samples = append(e.samples, s)
+	for len(e.samples) > 1 && s.at.Sub(e.samples[1].at) >= quantileWindow {
+		e.samples = slices.Delete(e.samples, 0, 1)
 	}
 }
 
-// started is about when the process began.
-var started = time.Now()
+// processStart is about when the process began.
+var processStart = time.Now()
 
 // scrape is the work on one page.
 type scrape struct {
 	*page
 	node Node
 	sample
-	recent  *sample // for rates
-	long    *sample // for quantiles
-	seconds float64 // since recent
+	rateBaseline     *sample // for rates
+	quantileBaseline *sample // for quantiles
+	rateSeconds      float64 // since recent
 }
 
-// idle returns the share of the time since recent in which a part did nothing.
-func (s *scrape) idle(busySeconds float64) float64 {
-	if s.seconds <= 0 {
+// idleShare returns the share of the time since recent in which a part did nothing.
+func (s *scrape) idleShare(busySeconds float64) float64 {
+	if s.rateSeconds <= 0 {
 		return 1
 	}
-	return min(max(1-busySeconds/s.seconds, 0), 1)
+	return min(max(1-busySeconds/s.rateSeconds, 0), 1)
 }
 
-// idleTime returns the time that the process has left each processor idle, in nanoseconds.
-func (s *scrape) idleTime() float64 {
-	return max(float64(s.at.Sub(started))-s.cpu*1e9/float64(runtime.GOMAXPROCS(0)), 0)
+// idleNanos returns the time that the process has left each processor idle, in nanoseconds.
+func (s *scrape) idleNanos() float64 {
+	return max(float64(s.at.Sub(processStart))-s.cpu*1e9/float64(runtime.GOMAXPROCS(0)), 0)
 }
 
 // idleProcessors returns the share of the processors that the process has left idle.
 func (s *scrape) idleProcessors() float64 {
-	return s.idle((s.cpu - s.recent.cpu) / float64(runtime.GOMAXPROCS(0)))
+	return s.idleShare((s.cpu - s.rateBaseline.cpu) / float64(runtime.GOMAXPROCS(0)))
 }

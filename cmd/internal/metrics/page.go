@@ -71,8 +71,8 @@ func (p *page) meter(name, help string, value uint64, labels ...string) {
 	p.counter(name+"persec_total", help, float64(value), labels...)
 }
 
-// share adds one of Kafka's percentages, which are ratios between 0 and 1.
-func (p *page) share(name, help string, value float64, labels ...string) {
+// ratio adds one of Kafka's percentages, which are ratios between 0 and 1.
+func (p *page) ratio(name, help string, value float64, labels ...string) {
 	p.gauge(name+"_percent", help, value, labels...)
 	p.gauge(name+"percent", help, value, labels...)
 }
@@ -100,10 +100,10 @@ func (p *page) raft(attribute, help string, value float64) {
 	p.gauge("kafka_server_raft_metrics_"+attribute, help, value)
 }
 
-// mean adds the mean and the maximum of recent times. Strimzi's rules make a counter of a maximum.
-func (p *page) mean(attribute, help string, recent histogram.Values) {
-	longest := recent.Max() * milliseconds
-	p.raft(attribute+"-avg", "The mean "+help, recent.Mean()*milliseconds)
+// meanAndMax adds the mean and the maximum of recent times. Strimzi's rules make a counter of a maximum.
+func (p *page) meanAndMax(attribute, help string, recent histogram.Values) {
+	longest := recent.Max() * millisPerMicro
+	p.raft(attribute+"-avg", "The mean "+help, recent.Mean()*millisPerMicro)
 	p.raft(attribute+"-max", "The longest "+help, longest)
 	name := "kafka_server_raftmetrics_" + strings.ReplaceAll(attribute, "-", "_") + "_max_total"
 	p.counter(name, "The longest "+help+" It can fall, although it is a counter.", longest)
@@ -133,8 +133,8 @@ func (p *page) histogram(name, help string, v histogram.Values, labels ...string
 	p.add(dto.MetricType_HISTOGRAM, name, help, &dto.Metric{Histogram: h}, labels)
 }
 
-// milliseconds converts from the microseconds of our histograms.
-const milliseconds = 1e-3
+// millisPerMicro converts from the microseconds of our histograms.
+const millisPerMicro = 1e-3
 
 // perSecond returns the growth of a counter per second.
 func perSecond(now, earlier uint64, seconds float64) float64 {

@@ -14,7 +14,7 @@ import (
 // addRequests adds the metrics about Kafka requests and their connections.
 func (s *scrape) addRequests() {
 	for key, now := range s.wire.APIs {
-		s.addAPI(key, now, s.long.wire.APIs[key])
+		s.addAPI(key, now, s.quantileBaseline.wire.APIs[key])
 	}
 	s.addSockets()
 	s.addThreads()
@@ -71,34 +71,34 @@ func (s *scrape) addTimes(key int16, name string, now, long wire.APIMetrics) {
 	}
 	add("requestbytes", "Size of the requests, in bytes.", now.Bytes, long.Bytes, 1)
 	add("totaltimems", "Time from the arrival of a request until its response was sent, in ms.",
-		now.Total, long.Total, milliseconds)
+		now.Total, long.Total, millisPerMicro)
 	// Changes and fetches wait for the log after their start. Queries only compute.
 	local, longLocal, remote, longRemote := now.Begun, long.Begun, now.Answered, long.Answered
 	if controller.ReadsImage(key) {
-		local, longLocal, remote, longRemote = remote, longRemote, none(now.Total), none(long.Total)
+		local, longLocal, remote, longRemote = remote, longRemote, zerosLike(now.Total), zerosLike(long.Total)
 	}
-	add("localtimems", "Time that this node worked on a request, in ms.", local, longLocal, milliseconds)
+	add("localtimems", "Time that this node worked on a request, in ms.", local, longLocal, millisPerMicro)
 	add("remotetimems", "Time that a request waited for other controllers or new records, in ms. "+
-		"It includes the wait for earlier responses on the same connection.", remote, longRemote, milliseconds)
-	add("responsesendtimems", "Time to write a response to the network, in ms.", now.Sent, long.Sent, milliseconds)
+		"It includes the wait for earlier responses on the same connection.", remote, longRemote, millisPerMicro)
+	add("responsesendtimems", "Time to write a response to the network, in ms.", now.Sent, long.Sent, millisPerMicro)
 	const never = " It is always 0 ms, because YAKt has no such queue."
-	add("requestqueuetimems", "Time in the queue for a request thread."+never, none(now.Total), none(long.Total), 1)
-	add("responsequeuetimems", "Time in the queue for a network thread."+never, none(now.Total), none(long.Total), 1)
+	add("requestqueuetimems", "Time in the queue for a request thread."+never, zerosLike(now.Total), zerosLike(long.Total), 1)
+	add("responsequeuetimems", "Time in the queue for a network thread."+never, zerosLike(now.Total), zerosLike(long.Total), 1)
 	add("throttletimems", "Time that a quota delayed a response. It is always 0 ms, because clients wait instead.",
-		none(now.Total), none(long.Total), 1)
+		zerosLike(now.Total), zerosLike(long.Total), 1)
 }
 
-// none returns as many zeros as v has values.
-func none(v histogram.Values) histogram.Values { return histogram.Zeros(v.Count) }
+// zerosLike returns as many zeros as v has values.
+func zerosLike(v histogram.Values) histogram.Values { return histogram.Zeros(v.Count) }
 
 // addSockets adds the connections of brokers and clients. YAKt has no network threads, so the label
 // networkProcessor is missing.
 func (s *scrape) addSockets() {
 	const group = "kafka_server_socket_server_metrics_"
-	now, recent := &s.wire, &s.recent.wire
+	now, recent := &s.wire, &s.rateBaseline.wire
 	labels := []string{"listener", s.node.ListenerName}
 	add := func(attribute, help string, now, recent uint64) {
-		s.traffic(group, group, attribute, help, now, recent, s.seconds, labels...)
+		s.traffic(group, group, attribute, help, now, recent, s.rateSeconds, labels...)
 	}
 	s.untyped(group+"connection_count", "Open connections of brokers and clients.", float64(now.Open), labels...)
 	add("connection_creation", "Accepted connections of brokers and clients.", now.Accepted, recent.Accepted)
@@ -118,7 +118,7 @@ func (s *scrape) addSockets() {
 	const pool = "kafka_network_socketserver_memorypool"
 	s.gauge(pool+"used", "Memory of the requests that have no response yet, in bytes.", float64(now.RequestBytes))
 	s.gauge(pool+"available", "Memory that further requests may take, in bytes.", float64(now.FreeRequestBytes))
-	accepted := perSecond(now.Accepted, recent.Accepted, s.seconds)
+	accepted := perSecond(now.Accepted, recent.Accepted, s.rateSeconds)
 	s.gauge(group+"broker_connection_accept_rate", "Connections per second that this node has accepted.", accepted)
 	s.gauge(group+"connection_accept_rate", "Connections per second that a listener has accepted.", accepted, labels...)
 }
@@ -129,12 +129,12 @@ func (s *scrape) addThreads() {
 	const server, pool = "kafka_network_socketserver_", "kafka_server_kafkarequesthandlerpool_"
 	const help = "Share of the processors that this process left idle. YAKt has no such threads."
 	idle := s.idleProcessors()
-	s.share(server+"networkprocessoravgidle", help, idle)
+	s.ratio(server+"networkprocessoravgidle", help, idle)
 	for _, name := range []string{"requesthandleravgidle", "controllerrequesthandleravgidle"} {
 		s.gauge(pool+name+"_percent", help, idle)
 		const total = "Time that this process left its processors idle since its start, in ns for each processor."
-		s.counter(pool+name+"percent_total", total, s.idleTime())
-		s.counter(pool+name+"percent_count_total", total, s.idleTime())
+		s.counter(pool+name+"percent_total", total, s.idleNanos())
+		s.counter(pool+name+"percent_count_total", total, s.idleNanos())
 	}
 	s.gauge("kafka_network_requestchannel_requestqueuesize", "Changes that wait in the queue of the active controller.",
 		float64(s.controller.Waiting))

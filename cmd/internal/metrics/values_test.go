@@ -54,24 +54,24 @@ func TestBrokersCountAsInApache(t *testing.T) {
 func TestLagIsThatOfAMember(t *testing.T) {
 	now := time.UnixMilli(5000)
 	s := scrape{sample: sample{at: now}}
-	if lag := s.lag(new(image.Image), false); !math.IsNaN(lag) {
+	if lag := s.lagMillis(new(image.Image), false); !math.IsNaN(lag) {
 		t.Errorf("the lag of a waiting node is %v ms", lag)
 	}
-	alone := scrape{sample: sample{at: started.Add(time.Minute)}}
-	if lag := alone.lag(new(image.Image), true); lag != 60_000 {
+	alone := scrape{sample: sample{at: processStart.Add(time.Minute)}}
+	if lag := alone.lagMillis(new(image.Image), true); lag != 60_000 {
 		t.Errorf("the lag is %v ms a minute after the start", lag)
 	}
 	edit := new(image.Image).Edit()
 	edit.Advance(1, 1, 2000)
-	if lag := s.lag(edit.Image(), true); lag != 3000 {
+	if lag := s.lagMillis(edit.Image(), true); lag != 3000 {
 		t.Errorf("the lag is %v ms, want 3000", lag)
 	}
 	s.log = raftlog.Metrics{UpToDate: now.Add(-time.Second)}
-	if lag := s.lag(edit.Image(), true); lag != 1000 {
+	if lag := s.lagMillis(edit.Image(), true); lag != 1000 {
 		t.Errorf("the lag is %v ms, want 1000", lag)
 	}
-	edit.Advance(2, 1, started.Add(24*time.Hour).UnixMilli())
-	if cutOff, lag := alone.lag(edit.Image(), true), s.lag(edit.Image(), true); cutOff != 60_000 || lag != 1000 {
+	edit.Advance(2, 1, processStart.Add(24*time.Hour).UnixMilli())
+	if cutOff, lag := alone.lagMillis(edit.Image(), true), s.lagMillis(edit.Image(), true); cutOff != 60_000 || lag != 1000 {
 		t.Errorf("with a record from the future the lags are %v and %v ms, want 60000 and 1000", cutOff, lag)
 	}
 }

@@ -9,14 +9,14 @@ import (
 // an interval.
 func scrapes(interval time.Duration, n int) (rates, quantiles time.Duration, kept int) {
 	now := time.Unix(1, 0)
-	e := &exporter{earlier: []sample{{at: now}}}
+	e := &exporter{samples: []sample{{at: now}}}
 	for range n {
 		now = now.Add(interval)
-		rates = now.Sub(e.before(now, sampleInterval).at)
-		quantiles = now.Sub(e.before(now, quantileWindow).at)
+		rates = now.Sub(e.baseline(now, sampleInterval).at)
+		quantiles = now.Sub(e.baseline(now, quantileWindow).at)
 		e.keep(sample{at: now})
 	}
-	return rates, quantiles, len(e.earlier)
+	return rates, quantiles, len(e.samples)
 }
 
 func TestRatesCoverTheTimeSinceTheLastScrape(t *testing.T) {

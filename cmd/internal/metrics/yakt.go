@@ -103,8 +103,8 @@ func (s *scrape) addWatch() {
 	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.", float64(len(held)))
 }
 
-// unpreferred counts the partitions that their preferred leader should lead, and does not.
-func unpreferred(img *image.Image) int {
+// countUnpreferred counts the partitions that their preferred leader should lead, and does not.
+func countUnpreferred(img *image.Image) int {
 	n := img.NumUnpreferred()
 	if demoted := query.Demoted(img); len(demoted) > 0 {
 		img.EachUnpreferred(image.Place{}, func(_ *image.Topic, _ int32, p *image.Partition) bool {
