@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// heapRoom is how much the heap grows between two garbage collections, at least. Each collection
+// minHeapGrowth is how much the heap grows between two garbage collections, at least. Each collection
 // visits the whole image, and a change leaves 10 to 20 KiB of garbage. A cluster of 30,000 topics
 // has a live heap of 30 MiB. At Go's default pace a collection would follow every 2,000 new topics
 // and take a quarter of the processor time.
-const heapRoom = 64 << 20
+const minHeapGrowth = 64 << 20
 
 // noLimit is the memory limit of a process without one, as in debug.SetMemoryLimit.
 const noLimit = math.MaxInt64
@@ -29,7 +29,7 @@ const noLimit = math.MaxInt64
 // The pace is adjusted after each collection, by the finalizer of an unreachable object.
 func keepHeapFloor() {
 	container := containerLimit(os.DirFS("/"))
-	room := roomWithin(min(container, debug.SetMemoryLimit(-1)))
+	room := heapGrowthWithin(min(container, debug.SetMemoryLimit(-1)))
 	if container != noLimit && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(container / 5 * 4) // the rest is for the program, Pebble and sockets
 	}
@@ -52,8 +52,8 @@ func keepHeapFloor() {
 	adjust(nil)
 }
 
-// roomWithin returns how much garbage a process with a memory limit may keep.
-func roomWithin(limit int64) uint64 { return uint64(min(heapRoom, limit/8)) }
+// heapGrowthWithin returns how much garbage a process with a memory limit may keep.
+func heapGrowthWithin(limit int64) uint64 { return uint64(min(minHeapGrowth, limit/8)) }
 
 // gcPercent returns the value of GOGC that lets a live heap of this size grow by room. Go never
 // collects a heap below 4 MiB multiplied by the percentage, so smaller heaps count as 4 MiB.

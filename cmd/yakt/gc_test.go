@@ -14,7 +14,7 @@ func TestHeapGrowsByItsRoomBetweenCollections(t *testing.T) {
 		16 * mib:   {0: 4, 4: 8},
 	} {
 		for live, goal := range goals {
-			percent := uint64(gcPercent(live*mib, roomWithin(limit)))
+			percent := uint64(gcPercent(live*mib, heapGrowthWithin(limit)))
 			// The rule of Go's collector: the heap may grow by the percentage, and 4 MiB are worth
 			// 100 %.
 			if got := max(live+live*percent/100, 4*percent/100); got != goal {

@@ -14,20 +14,20 @@ import (
 // numberMappers make each number on the command line decimal. kong would read 020 as 16.
 func numberMappers() []kong.Option {
 	options := []kong.Option{
-		kong.NamedMapper("percent", numbers{unit: "%"}),
-		kong.TypeMapper(reflect.TypeFor[[]int32](), numbers{}),
+		kong.NamedMapper("percent", decimalMapper{unit: "%"}),
+		kong.TypeMapper(reflect.TypeFor[[]int32](), decimalMapper{}),
 	}
 	for _, number := range []reflect.Type{reflect.TypeFor[int](), reflect.TypeFor[int32](), reflect.TypeFor[uint32]()} {
-		options = append(options, kong.TypeMapper(number, numbers{}))
+		options = append(options, kong.TypeMapper(number, decimalMapper{}))
 	}
 	return options
 }
 
-// numbers reads a number, or a list of them that is separated by spaces or commas.
-type numbers struct{ unit string } // which may follow
+// decimalMapper reads a number, or a list of them that is separated by spaces or commas.
+type decimalMapper struct{ unit string } // which may follow
 
 // Decode implements kong.Mapper.
-func (n numbers) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+func (n decimalMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	if target.Kind() != reflect.Slice {
 		token, err := ctx.Scan.PopValue("number")
 		if err != nil {
@@ -49,7 +49,7 @@ func (n numbers) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
-func (n numbers) set(target reflect.Value, text string) error {
+func (n decimalMapper) set(target reflect.Value, text string) error {
 	if target.Kind() == reflect.Pointer {
 		target.Set(reflect.New(target.Type().Elem()))
 		target = target.Elem()

@@ -25,42 +25,42 @@ type output struct {
 	stdout  io.Writer
 	dropped atomic.Uint64 // lines, since the start
 
-	mu         sync.Mutex
-	waiting    []text
-	bytes      int           // of the texts that are not written yet
-	unreported int           // dropped lines that the log does not mention yet
-	drained    chan struct{} // closed when the goroutine ends; nil: none runs
+	mu              sync.Mutex
+	queue           []queuedWrite
+	unwrittenBytes  int           // of the texts that are not written yet
+	unreportedDrops int           // dropped lines that the log does not mention yet
+	drained         chan struct{} // closed when the goroutine ends; nil: none runs
 }
 
-// text is one write.
-type text struct {
+// queuedWrite is one write.
+type queuedWrite struct {
 	to    io.Writer
 	bytes []byte
 }
 
 func newOutput(stdout, stderr io.Writer, level, format string) *output {
 	o := new(output)
-	o.logger, o.stdout = newLogger(queued{o, stderr}, level, format), queued{o, stdout}
+	o.logger, o.stdout = newLogger(queuedStream{o, stderr}, level, format), queuedStream{o, stdout}
 	return o
 }
 
-// queued is a stream behind the queue of an output.
-type queued struct {
+// queuedStream is a stream behind the queue of an output.
+type queuedStream struct {
 	*output
 	to io.Writer
 }
 
 // Write implements io.Writer. It never fails.
-func (q queued) Write(b []byte) (int, error) {
+func (q queuedStream) Write(b []byte) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.bytes > maxUnwritten {
-		q.unreported++
+	if q.unwrittenBytes > maxUnwritten {
+		q.unreportedDrops++
 		q.dropped.Add(1)
 		return len(b), nil
 	}
-	q.waiting = append(q.waiting, text{q.to, bytes.Clone(b)})
-	q.bytes += len(b)
+	q.queue = append(q.queue, queuedWrite{q.to, bytes.Clone(b)})
+	q.unwrittenBytes += len(b)
 	if q.drained == nil {
 		q.drained = make(chan struct{})
 		go q.drain()
@@ -72,23 +72,23 @@ func (q queued) Write(b []byte) (int, error) {
 func (o *output) drain() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for len(o.waiting) > 0 {
-		next := o.waiting[0]
-		o.waiting[0] = text{}
-		o.waiting = o.waiting[1:]
+	for len(o.queue) > 0 {
+		next := o.queue[0]
+		o.queue[0] = queuedWrite{}
+		o.queue = o.queue[1:]
 		o.mu.Unlock()
 		_, _ = next.to.Write(next.bytes) // a server outlives the reader of its output
 		o.mu.Lock()
-		o.bytes -= len(next.bytes)
-		if lines := o.unreported; lines > 0 && o.bytes < maxUnwritten/2 {
-			o.unreported = 0
+		o.unwrittenBytes -= len(next.bytes)
+		if lines := o.unreportedDrops; lines > 0 && o.unwrittenBytes < maxUnwritten/2 {
+			o.unreportedDrops = 0
 			o.mu.Unlock()
 			o.logger.Warn("log lines dropped; the reader of the log has stalled", "lines", lines)
 			o.mu.Lock()
 		}
 	}
 	close(o.drained)
-	o.waiting, o.drained = nil, nil
+	o.queue, o.drained = nil, nil
 }
 
 // flush waits for the texts so far. It returns false if their reader takes too long.

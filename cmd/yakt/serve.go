@@ -51,15 +51,15 @@ func serve(ctx context.Context, s config.Settings, out *output) error {
 			out.exit()
 		},
 	}
-	err := control(ctx, s, o, out.stdout)
+	err := runController(ctx, s, o, out.stdout)
 	if errors.Is(err, node.ErrHandedBack) {
 		err = node.ReportHandBack(ctx, s, o)
 	}
 	return err
 }
 
-// control runs a controller until ctx ends, the node fails, or the quorum hands back.
-func control(ctx context.Context, s config.Settings, o node.Options, stdout io.Writer) error {
+// runController runs a controller until ctx ends, the node fails, or the quorum hands back.
+func runController(ctx context.Context, s config.Settings, o node.Options, stdout io.Writer) error {
 	logger := o.Logger
 	n, err := node.Start(ctx, s, o)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // any other error has another cause
@@ -83,9 +83,9 @@ func control(ctx context.Context, s config.Settings, o node.Options, stdout io.W
 	return nil
 }
 
-// repeatedSignal is the period in which further signals count as the first one. Some supervisors
+// repeatedSignalPeriod is the period in which further signals count as the first one. Some supervisors
 // signal the process and then its process group.
-const repeatedSignal = 500 * time.Millisecond
+const repeatedSignalPeriod = 500 * time.Millisecond
 
 // untilSignal returns a context that ends at the first SIGTERM or SIGINT. A later signal ends the
 // process at once. That loses no data, because each acknowledged change is on disk.
@@ -108,7 +108,7 @@ func untilSignal(out *output) (context.Context, context.CancelFunc) {
 		s := <-signals
 		logger.Info("stopping", "signal", s.String())
 		cancel()
-		for first := time.Now(); time.Since(first) < repeatedSignal; {
+		for first := time.Now(); time.Since(first) < repeatedSignalPeriod; {
 			s = <-signals
 		}
 		logger.Warn("second signal; exiting at once", "signal", s.String())
@@ -119,8 +119,8 @@ func untilSignal(out *output) (context.Context, context.CancelFunc) {
 
 // The pauses between two looks at a node's readiness, before and after it was first ready.
 const (
-	whileStarting = 50 * time.Millisecond
-	whileRunning  = 2 * time.Second
+	startingPollInterval = 50 * time.Millisecond
+	runningPollInterval  = 2 * time.Second
 )
 
 // watchForSystemd returns a value for node.Options.Live. It is nil unless systemd expects notices.
@@ -146,16 +146,16 @@ func reportToSystemd(ctx context.Context, socket string, ready func() error) err
 		return err
 	}
 	defer conn.Close()
-	pause, last := whileStarting, ""
+	pause, last := startingPollInterval, ""
 	for {
 		notice := "READY=1\nSTATUS=ready"
 		if err := ready(); errors.Is(err, node.ErrHandedBack) { // it will not get any further
-			notice, pause = "READY=1\nSTATUS=handed back to Apache's controller", whileRunning
+			notice, pause = "READY=1\nSTATUS=handed back to Apache's controller", runningPollInterval
 		} else if err != nil {
 			// A reason can quote other nodes, and each line of a notice is an instruction.
 			notice = "STATUS=not ready: " + strings.Join(strings.Fields(err.Error()), " ")
 		} else {
-			pause = whileRunning
+			pause = runningPollInterval
 		}
 		if notice != last {
 			if _, err := fmt.Fprint(conn, notice); err != nil {
