@@ -1,5 +1,17 @@
 package quorum
 
+// A member may run at another address than before. Then this happens:
+//
+//  1. It tells the controllers in its settings, or without any the members, until it hears a leader.
+//  2. The leader admits the address, unless the node may run on a copy of the member's directory. Without a leader,
+//     each member whose settings name the address does. Config.Move decides.
+//  3. The active controller writes the new address as a KRaftVoters record, which reaches all nodes
+//     and brokers.
+//
+// The log's configuration also has an address for each member, its configured address. Nodes use it for a member that
+// they know nothing newer about. A leader corrects its own. It cannot correct another member's, because
+// raft 1.8.0 reads that one without a lock. See docs/decisions/0015-addresses-in-a-table.md.
+
 import (
 	"context"
 	"errors"
@@ -14,125 +26,154 @@ import (
 	"yakt/records"
 )
 
-// A member may run at another address than before. Then this happens:
-//
-//  1. It tells the controllers in its settings, or without any the members, until it hears a leader.
-//  2. The leader admits the address, unless the node may be a copy. Without a leader, each member
-//     whose settings name the address does. Config.Move decides.
-//  3. The active controller writes the new address as a KRaftVoters record, which reaches all nodes
-//     and brokers.
-//
-// The log's configuration also has an address for each member. Nodes use it for a member that they
-// know nothing newer about. A leader corrects its own. It cannot correct another member's, because
-// raft 1.8.0 reads that one without a lock.
+// announceInterval is how often a member without a leader tells the others its address.
+const announceInterval = time.Second
+
+// A moveRequester says who asks for a member's new address.
+type moveRequester int
 
 const (
-	// announceInterval is how often a member without a leader tells the others its address.
-	announceInterval = time.Second
-	// recentResponse is how long a follower counts as up after a response.
-	recentResponse = time.Second
+	// askedByMember means that a node with the member's ids says that it runs there.
+	askedByMember moveRequester = iota
+	// askedByOperator means that an operator has added the member at that address.
+	askedByOperator
 )
 
-// announcer tells the other members where this node runs, while no leader reaches it.
-func (q *Quorum) announcer() {
-	logged := time.Now()
+// announceLoop tells the other members where this node runs, while no leader reaches it. While this node leads, it
+// corrects its configured address instead. The loop runs until the log ends.
+func (q *Quorum) announceLoop() {
+	// A failure is logged only once it has lasted for a while, and then at intervals.
+	quietSince := time.Now()
 	warn := func(msg string, err error) {
-		if err != nil && time.Since(logged) > waitLogInterval {
-			logged = time.Now()
+		if err != nil && time.Since(quietSince) > waitLogInterval {
+			quietSince = time.Now()
 			q.logger.Warn(msg, "address", q.config.Advertise, "err", err)
 		}
 	}
+
 	for {
-		_, leads := q.log.Leading()
 		switch {
-		case leads:
-			warn("raftlog: cannot correct this leader's address", q.correctAddress())
-		case time.Since(q.log.LastContact()) < recentResponse, q.removed.Load(), !q.belongs():
-			logged = time.Now()
-		default:
-			told, err := q.announce()
-			if told > 0 {
+		case q.isLeader():
+			err := q.correctConfiguredAddress()
+			warn("raftlog: cannot correct this leader's address", err)
+
+		case q.needsToAnnounce():
+			reached, err := q.announce()
+			if reached > 0 {
 				warn("raftlog: no leader reaches this node yet", err)
 			} else {
 				warn("raftlog: no other member can be found. If they have moved, name them with -e or in the list of controllers", err)
 			}
+
+		default:
+			quietSince = time.Now()
 		}
+
 		if !q.sleep(announceInterval) {
 			return
 		}
 	}
 }
 
-// belongs reports whether this node is a member, as far as it knows. Without entries it is one if
-// the quorum has admitted it.
-func (q *Quorum) belongs() bool {
+// needsToAnnounce reports whether this node takes itself for a member, but no leader reaches it.
+func (q *Quorum) needsToAnnounce() bool {
+	hearsLeader := time.Since(q.log.LastContact()) < recentResponse
+	if hearsLeader || q.removed.Load() {
+		return false
+	}
+
+	// The log says who is a member. A node without entries is one if the quorum has admitted it. But that mark proves
+	// nothing for a node that waits for an operator, since such a node sets it at its start.
 	if len(q.log.Latest()) > 0 || q.config.Wait {
-		return q.IsMember(q.key())
+		return q.IsMember(q.ownKey())
 	}
 	admitted, err := q.log.Marked(Admitted)
 	return admitted && err == nil
 }
 
-// announce tells the peers. Only a node without any tells the members, since their addresses in the log
-// of a copied cluster are those of its original. It returns how many it has told. It asks them all at
-// once, because one that hangs must not delay the others.
-//
-// The address alone counts, because members may have traded theirs.
-func (q *Quorum) announce() (told int, err error) {
+// announce tells the other controllers this node's address. It returns how many of them have accepted it or may yet
+// do so, and the errors of all that have not accepted it.
+func (q *Quorum) announce() (reached int, _ error) {
 	ctx, cancel := context.WithTimeout(q.ctx, livenessTimeout)
 	defer cancel()
-	var addresses []string
-	for _, p := range q.config.Peers {
-		addresses = append(addresses, p.Addr)
-	}
-	for _, m := range q.log.Latest() {
-		if len(q.config.Peers) == 0 {
-			addresses = append(addresses, m.Address)
-		}
-	}
-	slices.Sort(addresses)
-	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == q.config.Advertise })
+
+	// All are asked at once, because one that hangs must not delay the others.
+	addresses := q.announceTargets()
 	errs := make([]error, len(addresses))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, address := range addresses {
-		asked.Go(func() { _, errs[i] = q.askThrough(ctx, Peer{AnyNode, address}, Moved, *q.self.Load()) })
+		// Any node may answer there, because members may have traded their addresses.
+		peer := Peer{NodeID: AnyNode, Addr: address}
+		requests.Go(func() {
+			_, errs[i] = q.askForApproval(ctx, peer, Moved, *q.self.Load())
+		})
 	}
-	asked.Wait()
+	requests.Wait()
+
 	for _, err := range errs {
 		if err == nil || errors.As(err, new(retryableError)) {
-			told++
+			reached++
 		}
 	}
-	return told, errors.Join(errs...)
+	return reached, errors.Join(errs...)
 }
 
-// noteMove stores where a member runs now, if it may move there. ordered means that an operator says so.
-//
-// A follower leaves that to its leader, which knows whether the member still answers at its old
-// address, and what it has acknowledged.
-func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, address string, ordered bool) Reply {
+// announceTargets returns the addresses of the peers in the settings, each once, and without this node's own.
+// Only a node without any peers takes those of the members: in the log of a copied cluster, they lead to its original.
+func (q *Quorum) announceTargets() []string {
+	var addresses []string
+	for _, peer := range q.config.Peers {
+		addresses = append(addresses, peer.Addr)
+	}
+	if len(q.config.Peers) == 0 {
+		for _, member := range q.log.Latest() {
+			addresses = append(addresses, member.Address)
+		}
+	}
+
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
+	return slices.DeleteFunc(addresses, func(address string) bool { return address == q.config.Advertise })
+}
+
+// acceptAddress stores where a member runs now, if it may move there. Only the leader replies Done. Any other
+// node replies NotNow even if it has stored the address.
+func (q *Quorum) acceptAddress(
+	ctx context.Context, server records.ReplicaKey, address string, requester moveRequester,
+) Reply {
 	if !q.IsMember(server) {
 		return refuse("node %d with this directory is not a member", server.ID)
 	}
-	_, leads := q.log.Leading()
-	leader, _ := q.log.Leader()
-	silence := time.Since(q.log.LastContact())
-	follows := !leads && leader >= 0 && silence < livenessTimeout
-	if follows && leader != server.ID {
-		return q.nameLeader()
+
+	leads := q.isLeader()
+	leaderID, _ := q.log.Leader()
+	leaderSilence := time.Since(q.log.LastContact())
+	follows := !leads && leaderID >= 0 && leaderSilence < livenessTimeout
+
+	// A follower leaves the decision to its leader, which knows whether the member still answers at its old address,
+	// and what it has acknowledged. It decides itself only if that leader is the member in question.
+	if follows && leaderID != server.ID {
+		return q.redirectToLeader()
 	}
-	for _, m := range q.log.Latest() {
-		if m.ReplicaKey != server || m.Address == address {
+
+	for _, member := range q.log.Latest() {
+		moves := member.ReplicaKey == server && member.Address != address
+		if !moves {
 			continue
 		}
-		if leads && q.answeredWithin(server, recentResponse) || follows && silence < recentResponse {
+
+		// While the member runs at its old address, the node at the new one is a second process with its ids.
+		isActiveFollower := leads && q.answeredWithin(server, recentResponse)
+		isActiveLeader := follows && leaderSilence < recentResponse
+		if isActiveFollower || isActiveLeader {
 			return notNow("node %d still answers at %s: if it runs there, too, stop one of the two",
-				server.ID, m.Address)
+				server.ID, member.Address)
 		}
-		if err := q.move(ctx, server, address, ordered); err != nil {
+		if err := q.checkMove(ctx, server, address, requester); err != nil {
 			return notNow("%v", err)
 		}
 	}
+
 	q.network.Learn(server, address)
 	if !leads {
 		return notNow("no leader is known")
@@ -140,45 +181,52 @@ func (q *Quorum) noteMove(ctx context.Context, server records.ReplicaKey, addres
 	return Reply{Outcome: Done}
 }
 
-func (q *Quorum) move(ctx context.Context, server records.ReplicaKey, address string, ordered bool) error {
+// checkMove returns why a member may not move to an address. Config.Move decides that. Without one, the member only
+// has to answer there.
+func (q *Quorum) checkMove(
+	ctx context.Context, server records.ReplicaKey, address string, requester moveRequester,
+) error {
 	if q.config.Move != nil {
-		return q.config.Move(ctx, server, address, ordered)
+		return q.config.Move(ctx, server, address, requester == askedByOperator)
 	}
+
 	if err := q.network.Reach(ctx, server, address); err != nil {
 		return fmt.Errorf("node %d does not answer at %s: %w", server.ID, address, err)
 	}
 	return nil
 }
 
-// correctAddress brings the log's configuration in line with this leader's address.
-func (q *Quorum) correctAddress() error {
+// correctConfiguredAddress brings the log's configuration in line with this leader's address. During another change of
+// the members it does nothing, and announceLoop calls it again.
+func (q *Quorum) correctConfiguredAddress() error {
 	members, version := q.log.Members()
-	for _, m := range members {
-		if m.ReplicaKey != q.key() || normalAddress(m.Configured) == normalAddress(q.config.Advertise) {
-			continue
-		}
-		select {
-		case q.changing <- struct{}{}:
-			defer func() { <-q.changing }()
-		default:
-			return nil // at the next tick
-		}
-		kind := AddNonVoter
-		if m.Voter {
-			kind = AddVoter
-		}
-		_, err := q.log.Change(Change{Kind: kind, Server: m.ReplicaKey, Address: q.config.Advertise}, version)
-		return err
+	outdated := slices.IndexFunc(members, func(m Member) bool {
+		return m.ReplicaKey == q.ownKey() && withoutPortPadding(m.Configured) != withoutPortPadding(q.config.Advertise)
+	})
+	if outdated < 0 {
+		return nil
 	}
-	return nil
+
+	if !q.tryLockChanges() {
+		return nil
+	}
+	defer q.unlockChanges()
+
+	// Adding a member again changes its address. The kind of the change keeps its vote as it is.
+	self := members[outdated]
+	kind := AddNonVoter
+	if self.Voter {
+		kind = AddVoter
+	}
+	_, err := q.log.Change(Change{Kind: kind, Server: self.ReplicaKey, Address: q.config.Advertise}, version)
+	return err
 }
 
 // UniqueAddress returns an address in a form that no other member's configured address has. raft
 // refuses duplicates, but a configured address may be out of date, so that another member runs
 // there now. A zero before the port makes the difference, and every version can dial it.
 func UniqueAddress(members []Member, server records.ReplicaKey, address string) string {
-	taken := func(m Member) bool { return m.ReplicaKey != server && m.Configured == address }
-	for slices.ContainsFunc(members, taken) {
+	for isConfiguredForAnother(members, server, address) {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil {
 			return address
@@ -188,8 +236,13 @@ func UniqueAddress(members []Member, server records.ReplicaKey, address string) 
 	return address
 }
 
-// normalAddress removes the zeros that UniqueAddress adds.
-func normalAddress(address string) string {
+// isConfiguredForAnother reports whether an address is the configured one of another member than server.
+func isConfiguredForAnother(members []Member, server records.ReplicaKey, address string) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.ReplicaKey != server && m.Configured == address })
+}
+
+// withoutPortPadding removes the zeros that UniqueAddress adds.
+func withoutPortPadding(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return address
@@ -197,7 +250,8 @@ func normalAddress(address string) string {
 	return net.JoinHostPort(host, strings.TrimLeft(port, "0"))
 }
 
-func validAddress(address string) bool {
+// isValidAddress reports whether an address has the form host:port, with a decimal port that fits into 16 bits.
+func isValidAddress(address string) bool {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return false

@@ -1,5 +1,11 @@
 package quorum
 
+// This file answers the requests of other controllers and of tools (request.go). Above all, it lets the leader admit
+// a node that wants to join. Such a node becomes a non-voter first; promote.go gives it a vote.
+//
+// A member is a node id together with a directory id, here called a server. A node whose disk was erased is therefore
+// another server, and replaces the member that has its node id.
+
 import (
 	"context"
 	"errors"
@@ -10,9 +16,10 @@ import (
 
 // Answer answers a request of another controller or a tool. A tool has node id -1.
 func (q *Quorum) Answer(ctx context.Context, from Self, req Request) Reply {
-	if reply, empty := q.answerEmpty(from, req); empty {
+	if reply, answered := q.answerIfEmpty(from, req); answered {
 		return reply
 	}
+
 	select {
 	case <-q.running:
 	case <-ctx.Done():
@@ -21,108 +28,125 @@ func (q *Quorum) Answer(ctx context.Context, from Self, req Request) Reply {
 	if q.ctx.Err() != nil {
 		return notNow("stopping")
 	}
+
 	if req.Kind == Transfer {
 		return q.answerTransfer(ctx, req.Address)
 	}
-	return q.admit(ctx, from.ReplicaKey, req)
+	return q.answerServer(ctx, from.ReplicaKey, req)
 }
 
-// admit decides on a request of a server, and carries it out if this node leads.
-func (q *Quorum) admit(ctx context.Context, server records.ReplicaKey, req Request) Reply {
+// answerServer decides on a server's request about its own membership, and carries it out if this node leads.
+func (q *Quorum) answerServer(ctx context.Context, server records.ReplicaKey, req Request) Reply {
 	switch {
 	case server.ID < 0:
 		return refuse("the caller gave no server id")
-	case !validAddress(req.Address):
+	case !isValidAddress(req.Address):
 		return refuse("the address %q is not HOST:PORT", req.Address)
-	case req.Kind == Bootstrap: // the caller met this node while its directory was still empty
+	case req.Kind == Bootstrap: // At the caller's handshake, this node's directory was still empty.
 		return notNow("it has just entered a quorum")
 	case server.ID == q.config.NodeID:
-		return refuse("node id %d is this node's own, with directory %s", server.ID, q.key().DirectoryID)
-	case req.Kind == Moved:
-		return q.noteMove(ctx, server, req.Address, false)
+		return refuse("node id %d is this node's own, with directory %s", server.ID, q.ownKey().DirectoryID)
+	case req.Kind == Moved: // This needs no leader, since a quorum whose members have moved may have none.
+		return q.acceptAddress(ctx, server, req.Address, askedByMember)
 	}
-	if _, leads := q.log.Leading(); !leads {
-		return q.nameLeader()
+
+	if !q.isLeader() {
+		return q.redirectToLeader()
 	}
-	end, err := q.startChange(ctx)
-	if err != nil {
+	if err := q.lockChangesAsLeader(ctx); err != nil {
 		return notNow("%v", err)
 	}
-	defer end()
-	if req.Kind != AmIMember {
-		return q.addNonVoter(ctx, server, req)
+	defer q.unlockChanges()
+
+	if req.Kind == AmIMember {
+		return q.answerAmIMember(server)
 	}
-	if q.IsMember(server) { // committed or not
-		return Reply{Outcome: Done}
-	}
-	return refuse("%s"+notAMember, server)
+	return q.answerJoin(ctx, server, req)
 }
 
-// startChange waits for the change of members that is under way. The caller calls end after its
-// own.
-func (q *Quorum) startChange(ctx context.Context) (end func(), err error) {
+// lockChangesAsLeader waits for the change of members that is under way, and then lets a majority confirm that this
+// node leads. Unless it fails, the caller must call unlockChanges.
+func (q *Quorum) lockChangesAsLeader(ctx context.Context) error {
 	select {
-	case q.changing <- struct{}{}:
+	case q.changeLock <- struct{}{}:
 	case <-ctx.Done():
-		return nil, errors.New("another membership change is in progress")
+		return errors.New("another membership change is in progress")
 	}
+
 	// A deposed leader may lack the newest members, so it must not refuse a server.
 	if err := q.log.Confirm(); err != nil {
-		<-q.changing
-		return nil, errors.New("no longer the leader")
+		q.unlockChanges()
+		return errors.New("no longer the leader")
 	}
-	return func() { <-q.changing }, nil
+	return nil
 }
 
-// nameLeader returns the reply that sends a caller to the leader.
-func (q *Quorum) nameLeader() Reply {
-	leader, _ := q.log.Leader()
+// tryLockChanges takes the lock for a change of members, unless another change is under way. If it returns true, the
+// caller must call unlockChanges.
+func (q *Quorum) tryLockChanges() bool {
+	select {
+	case q.changeLock <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// unlockChanges lets the next change of members begin.
+func (q *Quorum) unlockChanges() { <-q.changeLock }
+
+// redirectToLeader returns the reply that sends a caller to the leader, if this node knows another one that leads.
+func (q *Quorum) redirectToLeader() Reply {
+	leaderID, _ := q.log.Leader()
 	members, _ := q.log.Members()
-	for _, m := range members {
-		if m.ID == leader && m.ReplicaKey != q.key() {
-			return Reply{Outcome: AskLeader, Leader: m.ReplicaKey, Address: m.Address}
+	for _, member := range members {
+		if member.ID == leaderID && member.ReplicaKey != q.ownKey() {
+			return Reply{Outcome: AskLeader, Leader: member.ReplicaKey, Address: member.Address}
 		}
 	}
 	return notNow("no leader is known")
 }
 
-// addNonVoter admits a server as a member that does not vote yet. The caller has called
-// startChange.
-func (q *Quorum) addNonVoter(ctx context.Context, server records.ReplicaKey, req Request) Reply {
+// answerAmIMember tells a server whether it is a member. An addition counts even before it is committed.
+func (q *Quorum) answerAmIMember(server records.ReplicaKey) Reply {
+	if q.IsMember(server) {
+		return Reply{Outcome: Done}
+	}
+	return refuse("%s"+notAMember, server)
+}
+
+// answerJoin answers MayJoin, Join and Rejoin. After the checks, it admits the server as a member that does not vote
+// yet, unless the request is MayJoin. The caller has called lockChangesAsLeader.
+func (q *Quorum) answerJoin(ctx context.Context, server records.ReplicaKey, req Request) Reply {
 	members, version := q.log.Members()
 	if version == 0 {
 		return notNow("the members are not known yet")
 	}
-	configured := req.Address
-	var old []Member // under the same node id
-	for _, m := range members {
+
+	configuredAddress := req.Address
+	var replaced []Member
+	for _, member := range members {
 		switch {
-		case m.ReplicaKey == server && m.Voter && req.Kind == Rejoin:
-			return q.noteMove(ctx, server, req.Address, false)
-		case m.ReplicaKey == server && m.Voter && req.Kind == Join:
-			// Entries that this directory acknowledged are gone, and it must not vote as if it had
-			// them.
-			return refuse("directory %s has voted here and its log is gone: start node %d with an empty directory",
-				server.DirectoryID, server.ID)
-		case m.ReplicaKey == server:
-			if reply := q.noteMove(ctx, server, req.Address, false); reply.Outcome != Done {
+		case member.ReplicaKey == server:
+			if reply, final := q.answerJoinOfMember(ctx, member, req); final {
 				return reply
 			}
-			configured = m.Configured // raft reads it without a lock, so it must stay
-		case m.ID == server.ID:
-			switch up, known := q.alive(ctx, m.ReplicaKey); {
-			case !known:
-				return notNow("it is not known yet whether directory %s is still up", m.DirectoryID)
-			case up:
-				return refuse("node id %d is in use by directory %s at %s, which is up: give the new node another id",
-					m.ID, m.DirectoryID, m.Address)
+			// raft reads a member's configured address without a lock, so that must stay as it is.
+			configuredAddress = member.Configured
+
+		case member.ID == server.ID:
+			if reply, objects := q.objectionToReplacing(ctx, member); objects {
+				return reply
 			}
-			old = append(old, m)
-		case m.Address == req.Address:
-			return refuse("the address %s belongs to node %d: give the new node its own address", req.Address, m.ID)
+			replaced = append(replaced, member)
+
+		case member.Address == req.Address:
+			return refuse("the address %s belongs to node %d: give the new node its own address", req.Address, member.ID)
 		}
 	}
-	if q.config.InUse != nil && q.config.InUse(server.ID) && !q.IsMember(server) {
+
+	brokerHasID := q.config.InUse != nil && q.config.InUse(server.ID)
+	if brokerHasID && !q.IsMember(server) {
 		return refuse("node id %d is in use by a broker: give the new node another id", server.ID)
 	}
 	if ctx.Err() != nil {
@@ -131,36 +155,47 @@ func (q *Quorum) addNonVoter(ctx context.Context, server records.ReplicaKey, req
 	if req.Kind == MayJoin {
 		return Reply{Outcome: Done}
 	}
+
 	q.network.Learn(server, req.Address)
-	return q.replace(old, server, configured, version)
+	return q.addNonVoter(server, configuredAddress, replaced, version)
 }
 
-// replace removes the old members under a node id and adds a server as a non-voter. The old
-// directory is gone or erased. Its vote goes first, because one node would otherwise count twice. A
-// majority without it has just confirmed this leader.
-func (q *Quorum) replace(old []Member, server records.ReplicaKey, address string, version uint64) Reply {
-	for _, m := range old {
-		q.logger.Warn("raftlog: node returned with another directory; removing the old member",
-			"old", m.String(), "new", server.String())
-		next, err := q.log.Change(Change{Kind: Remove, Server: m.ReplicaKey}, version)
-		if err != nil {
-			return notNow("remove %s: %v", m.ReplicaKey, err)
-		}
-		version = next
+// answerJoinOfMember handles a server that wants to join, but is a member already, as after a lost reply or a crash.
+// It accepts the server's address, if that may change. Unless the reply is final, the join goes on.
+func (q *Quorum) answerJoinOfMember(ctx context.Context, member Member, req Request) (reply Reply, final bool) {
+	// Entries that this directory has acknowledged are gone, and it must not vote as if it had them.
+	if member.Voter && req.Kind == Join {
+		return refuse("directory %s has voted here and its log is gone: start node %d with an empty directory",
+			member.DirectoryID, member.ID), true
 	}
-	q.logger.Info("raftlog: adding a non-voter", "node", server.String(), "address", address)
-	// A non-voter is added again, because the reply has to mean that its membership is committed.
-	if _, err := q.log.Change(Change{Kind: AddNonVoter, Server: server, Address: address}, version); err != nil {
-		return notNow("add %s: %v", server, err)
-	}
-	return Reply{Outcome: Done}
+
+	reply = q.acceptAddress(ctx, member.ReplicaKey, req.Address, askedByMember)
+	isStillVoter := member.Voter && req.Kind == Rejoin
+	return reply, isStillVoter || reply.Outcome != Done
 }
 
-// alive waits for a response of a member. known is false if the wait was cut short.
-func (q *Quorum) alive(ctx context.Context, server records.ReplicaKey) (up, known bool) {
-	asked := time.Now()
-	for time.Since(asked) < livenessTimeout {
-		if p, ok := q.log.Progress(server); ok && p.Answered.After(asked) {
+// objectionToReplacing waits to see whether a member is down, before a server with the same node id and another
+// directory replaces it. If the member is up, or may be, it returns the reply for that server. A new node that was
+// given a wrong id must not push out a working member.
+func (q *Quorum) objectionToReplacing(ctx context.Context, member Member) (reply Reply, objects bool) {
+	up, known := q.awaitResponse(ctx, member.ReplicaKey)
+	if !known {
+		return notNow("it is not known yet whether directory %s is still up", member.DirectoryID), true
+	}
+	if up {
+		return refuse("node id %d is in use by directory %s at %s, which is up: give the new node another id",
+			member.ID, member.DirectoryID, member.Address), true
+	}
+	return Reply{}, false
+}
+
+// awaitResponse waits for a member's next response to this leader, for at most livenessTimeout. known is false if the
+// wait was cut short.
+func (q *Quorum) awaitResponse(ctx context.Context, server records.ReplicaKey) (up, known bool) {
+	began := time.Now()
+	for time.Since(began) < livenessTimeout {
+		progress, ok := q.log.Progress(server)
+		if ok && progress.Answered.After(began) {
 			return true, true
 		}
 		if ctx.Err() != nil || !q.sleep(progressPollInterval) {
@@ -168,4 +203,29 @@ func (q *Quorum) alive(ctx context.Context, server records.ReplicaKey) (up, know
 		}
 	}
 	return false, true
+}
+
+// addNonVoter removes the members that a server replaces, and adds the server as a non-voter. version is that of the
+// members on which this decision rests.
+func (q *Quorum) addNonVoter(server records.ReplicaKey, address string, replaced []Member, version uint64) Reply {
+	// The old directory is gone or erased. Its vote goes first, because one node would otherwise count twice.
+	// The removal can be committed: a majority without that member has just confirmed this leader.
+	for _, old := range replaced {
+		q.logger.Warn("raftlog: node returned with another directory; removing the old member",
+			"old", old.String(), "new", server.String())
+		nextVersion, err := q.log.Change(Change{Kind: Remove, Server: old.ReplicaKey}, version)
+		if err != nil {
+			return notNow("remove %s: %v", old.ReplicaKey, err)
+		}
+		version = nextVersion
+	}
+
+	// A server that is a non-voter already is added again, because the reply has to mean that its membership is
+	// committed.
+	q.logger.Info("raftlog: adding a non-voter", "node", server.String(), "address", address)
+	addition := Change{Kind: AddNonVoter, Server: server, Address: address}
+	if _, err := q.log.Change(addition, version); err != nil {
+		return notNow("add %s: %v", server, err)
+	}
+	return Reply{Outcome: Done}
 }

@@ -1,5 +1,20 @@
 package quorum
 
+// A new quorum starts from one list of voters that all nodes were given, as in Kafka's controller.quorum.voters.
+// Exactly one history may start, even if nodes crash or disks are erased. So the nodes do not start it on their own:
+//
+//  1. A node with an empty directory asks all others on the list. If one of them is in a cluster,
+//     it joins that one (join.go).
+//  2. Meanwhile it answers the others. It consents to a new quorum if its own list is the same.
+//  3. The voter with the lowest id starts the quorum alone, once all others have consented in one
+//     round of requests. From that moment on it names its cluster id.
+//  4. The others find it, join and become voters. The first node does not serve before a majority
+//     of the list votes. Otherwise a single disk could acknowledge changes.
+//
+// A second start is impossible while anything is left of the first one, because a node that has
+// joined says so. The first node stores the list with its identity, and later that a majority has
+// voted. After a crash it keeps waiting. See docs/decisions/0008-bootstrap-from-a-list-and-moving-members.md.
+
 import (
 	"cmp"
 	"context"
@@ -14,195 +29,219 @@ import (
 	"yakt/records"
 )
 
-// A new quorum starts from one list of voters that all nodes were given. Exactly one history may
-// start, even if nodes crash or disks are erased. So the nodes do not start it on their own:
-//
-//  1. A node with an empty directory asks all others on the list. If one of them is in a cluster,
-//     it joins that one.
-//  2. Meanwhile it answers the others: its directory is empty, and its list is the same or not.
-//  3. The voter with the lowest id starts the quorum alone, once all others have agreed in one
-//     round of requests. From that moment on it names its cluster id.
-//  4. The others find it, join and become voters. The first node does not serve before a majority
-//     of the list votes. Otherwise a single disk could acknowledge changes.
-//
-// A second start is impossible while anything is left of the first one, because a node that has
-// joined says so. The first node stores the list with its identity, and later that a majority has
-// voted. After a crash it keeps waiting.
+// maxVoters limits the list of voters, because a request has one byte for their number.
+const maxVoters = 255
 
-// livenessTimeout is how long a node may take to answer before it counts as down. A follower answers
-// several heartbeats a second.
-const livenessTimeout = 3 * time.Second
+// startupState is what a node with an empty directory knows about the others that it was told of.
+type startupState struct {
+	mu sync.Mutex
+	// isEmpty is set while this node's directory is empty, and its cluster is not decided.
+	isEmpty bool
 
-// waiting is the state of a node with an empty directory that was told of others.
-type waiting struct {
-	mu    sync.Mutex
-	empty bool // until its cluster is decided
+	// knownCluster is the cluster id that a peer has named. It is empty while none has.
+	knownCluster string
+	// startsAlone is set once this node has decided to start a quorum as a standalone node.
+	startsAlone bool
 
-	met    string // the cluster that a peer has named, or empty
-	starts bool   // this node has decided to start a quorum alone
-
-	// asked has the servers that asked for consent to start a quorum, and when. Two directories
-	// under one id could otherwise both get the consent of all.
-	asked map[records.ReplicaKey]time.Time
+	// askers has the servers that have lately asked for consent to start a quorum, and when. Two directories
+	// under one node id could otherwise both get the consent of all.
+	askers map[records.ReplicaKey]time.Time
 }
 
-// onlyOne notes a server that asks for consent. It reports whether no other one has asked lately.
-func (w *waiting) onlyOne(server records.ReplicaKey) bool {
-	if w.asked == nil {
-		w.asked = map[records.ReplicaKey]time.Time{}
+// noteAsker notes a server that asks for consent, and forgets those that have stopped asking. The caller holds the lock.
+func (s *startupState) noteAsker(server records.ReplicaKey) {
+	if s.askers == nil {
+		s.askers = map[records.ReplicaKey]time.Time{}
 	}
-	maps.DeleteFunc(w.asked, func(_ records.ReplicaKey, at time.Time) bool { return time.Since(at) > livenessTimeout })
-	w.asked[server] = time.Now()
-	return len(w.asked) == 1
+
+	maps.DeleteFunc(s.askers, func(_ records.ReplicaKey, askedAt time.Time) bool {
+		return time.Since(askedAt) > livenessTimeout
+	})
+	s.askers[server] = time.Now()
 }
 
-// SetVoters checks the list of voters. The others on it become the peers.
+// noteCluster notes that a peer belongs to a cluster.
+func (s *startupState) noteCluster(cluster string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.knownCluster = cluster
+}
+
+// SetVoters checks the list of voters, if there is one, and sorts it by id. The others on it become the peers.
 func (c *Config) SetVoters() error {
 	if len(c.Voters) == 0 {
 		return nil
 	}
-	c.Standalone = false // the voters start together
+	c.Standalone = false // The voters start together.
+
 	if len(c.Peers) > 0 {
 		return errors.New("raftlog: both peers and a list of voters are given; give one of them")
 	}
-	if len(c.Voters) > 255 {
+	if len(c.Voters) > maxVoters {
 		return fmt.Errorf("raftlog: %d voters are given; the limit is 255", len(c.Voters))
 	}
+
 	byID := func(a, b Peer) int { return cmp.Compare(a.NodeID, b.NodeID) }
 	c.Voters = slices.SortedFunc(slices.Values(c.Voters), byID)
-	c.Peers = slices.DeleteFunc(slices.Clone(c.Voters), func(p Peer) bool { return p.NodeID == c.NodeID })
+
+	isSelf := func(voter Peer) bool { return voter.NodeID == c.NodeID }
+	c.Peers = slices.DeleteFunc(slices.Clone(c.Voters), isSelf)
 	return nil
 }
 
 // voterNames returns the listed voters in the form of the properties file.
-func (c *Config) voterNames() (names []string) {
-	for _, v := range c.Voters {
-		names = append(names, fmt.Sprintf("%d@%s", v.NodeID, v.Addr))
+func (c *Config) voterNames() []string {
+	var names []string
+	for _, voter := range c.Voters {
+		names = append(names, fmt.Sprintf("%d@%s", voter.NodeID, voter.Addr))
 	}
 	return names
 }
 
-// Enter asks the peers about a node with an empty directory. It returns the id of the cluster that
-// the node belongs to from now on. bootstrap is true if this node starts the quorum. newCluster
-// makes up an id for that.
-func (q *Quorum) Enter(ctx context.Context, self Self,
-	newCluster func() string) (cluster string, bootstrap bool, err error) {
-	q.logger.Info("raftlog: empty directory; asking to join a quorum", "dir", q.config.Dir,
-		"peers", peerNames(q.config.Peers))
-	cluster, bootstrap, err = q.ask(ctx, MayJoin, self)
-	if err != nil {
-		return "", false, err
-	}
-	if bootstrap {
-		cluster = cmp.Or(cluster, newCluster())
-		if q.config.Standalone {
-			q.logger.Info("raftlog: no peer belongs to a cluster; starting a new one", "cluster", cluster)
-		} else {
-			q.logger.Info("raftlog: all voters agree; starting the quorum", "cluster", cluster)
-		}
-	}
-	return cluster, bootstrap, nil
-}
-
 // SetEmpty says whether this node's directory is empty and its cluster undecided. became runs under
-// the same lock, so that no request sees one without the other.
+// the same lock, so that no request sees one change without the other.
 func (q *Quorum) SetEmpty(empty bool, became func()) {
-	q.waiting.mu.Lock()
-	defer q.waiting.mu.Unlock()
-	q.waiting.empty = empty
+	q.startup.mu.Lock()
+	defer q.startup.mu.Unlock()
+	q.startup.isEmpty = empty
 	became()
 }
 
-// mayBootstrap decides from a round of replies whether this node starts the quorum, and under which
-// given cluster id.
-func (q *Quorum) mayBootstrap(cluster string, replies []error, asked time.Time) (of string, bootstrap bool, err error) {
-	c := q.config
-	if len(c.Voters) == 0 || c.Voters[0].NodeID != c.NodeID || time.Since(asked) > livenessTimeout {
+// mayBootstrap decides from one round of replies whether this node starts the quorum of the listed voters.
+// Its arguments and results are otherwise those of allConsent.
+func (q *Quorum) mayBootstrap(
+	ownCluster string, replies []error, roundBegan time.Time,
+) (cluster string, bootstrap bool, err error) {
+	isFirstVoter := len(q.config.Voters) > 0 && q.config.Voters[0].NodeID == q.config.NodeID
+	if !isFirstVoter {
 		return "", false, nil
 	}
-	return agreedCluster(cluster, replies)
+
+	// A peer remembers its consent only for this long, and may then give it to another directory with this node id.
+	if time.Since(roundBegan) > livenessTimeout {
+		return "", false, nil
+	}
+	return allConsent(ownCluster, replies)
 }
 
-// agreedCluster reports whether all replies agree to a new quorum. It returns the cluster id that
-// this node or one of the others was given.
-func agreedCluster(cluster string, replies []error) (of string, agreed bool, err error) {
-	from := "this node"
-	for _, err := range replies {
-		var w consentError
-		if !errors.As(err, &w) {
+// allConsent reports whether each reply consents to a new quorum. A majority is not enough: the one node that does not
+// answer may have the data of an earlier start. ownCluster is the cluster id that this node was given, if any.
+//
+// The result cluster is the id that this node or one of the others was given, or empty. The error says that two were
+// given different ones.
+func allConsent(ownCluster string, replies []error) (cluster string, consented bool, _ error) {
+	cluster = ownCluster
+	givenTo := "this node"
+	for _, reply := range replies {
+		consent, ok := errors.AsType[consentError](reply)
+		if !ok {
 			return "", false, nil
 		}
-		if cluster != "" && w.cluster != "" && w.cluster != cluster {
+		if consent.cluster == "" {
+			continue
+		}
+
+		if cluster != "" && consent.cluster != cluster {
 			return "", false, fmt.Errorf("node %v was given cluster id %s, and %s %s: "+
-				"give all the same id, or give it to one of them", w.peer, w.cluster, from, cluster)
+				"give all the same id, or give it to one of them", consent.peer, consent.cluster, givenTo, cluster)
 		}
-		if w.cluster != "" {
-			cluster, from = w.cluster, "node "+w.peer.String()
-		}
+		cluster = consent.cluster
+		givenTo = "node " + consent.peer.String()
 	}
 	return cluster, true, nil
 }
 
-// answerEmpty answers a request while this node's directory is empty. ok is false if it is not.
-func (q *Quorum) answerEmpty(from Self, req Request) (reply Reply, ok bool) {
-	w := &q.waiting
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.empty {
-		return reply, false
+// answerIfEmpty answers a request while this node's directory is empty. answered is false if it is not.
+func (q *Quorum) answerIfEmpty(caller Self, req Request) (reply Reply, answered bool) {
+	q.startup.mu.Lock()
+	defer q.startup.mu.Unlock()
+	if !q.startup.isEmpty {
+		return Reply{}, false
 	}
-	own, given := q.config.voterNames(), q.config.ClusterID
-	switch {
-	case from.ID < 0:
+
+	if caller.ID < 0 {
 		return refuse("the caller gave no server id"), true
-	case from.ID == q.config.NodeID:
-		return refuse("node id %d is this node's own", from.ID), true
-	case len(own) == 0 && req.Kind == Bootstrap && len(req.Voters) == 0:
-		return q.answerStandalone(from.ReplicaKey), true
-	case len(own) == 0:
-		peers := strings.Join(peerNames(q.config.Peers), ",")
-		return notNow("its directory is empty, and it waits to join the quorum of %s", peers), true
-	case req.Kind != Bootstrap, len(req.Voters) == 0:
-		return notNow("its directory is empty, and it waits for the voters %s", strings.Join(own, ",")), true
-	case !slices.Equal(req.Voters, own):
-		return notNow("its list of voters is %s, and the list of node %d is %s: make them the same",
-			strings.Join(own, ","), from.ID, strings.Join(req.Voters, ",")), true
-	case given != "" && from.Cluster != "" && given != from.Cluster:
-		return notNow("it was given cluster id %s, and node %d %s: give all the same id, or give it to one of them",
-			given, from.ID, from.Cluster), true
-	case from.ID == q.config.Voters[0].NodeID && !w.onlyOne(from.ReplicaKey):
-		return notNow("node %d asks from two directories: if it was not just restarted, stop one of the two nodes",
-			from.ID), true
 	}
-	return Reply{Outcome: Waiting, Cluster: given}, true
+	if caller.ID == q.config.NodeID {
+		return refuse("node id %d is this node's own", caller.ID), true
+	}
+	if len(q.config.Voters) > 0 {
+		return q.answerAsListedVoter(caller, req), true
+	}
+
+	// This node has no list of voters, so it can only consent to a caller that has none either.
+	callerIsStandalone := req.Kind == Bootstrap && len(req.Voters) == 0
+	if callerIsStandalone {
+		return q.answerStandalone(caller.ReplicaKey), true
+	}
+	peers := strings.Join(peerNames(q.config.Peers), ",")
+	return notNow("its directory is empty, and it waits to join the quorum of %s", peers), true
 }
 
-// AwaitVoters returns when a majority of the listed voters votes, or did so once. listed is empty
-// unless this node started the quorum.
+// answerAsListedVoter answers a request while this node has an empty directory and a list of voters. It consents only
+// to a new quorum of exactly those voters. The caller holds the lock of q.startup.
+func (q *Quorum) answerAsListedVoter(caller Self, req Request) Reply {
+	ownVoters := q.config.voterNames()
+	if req.Kind != Bootstrap || len(req.Voters) == 0 {
+		return notNow("its directory is empty, and it waits for the voters %s", strings.Join(ownVoters, ","))
+	}
+
+	// With different lists, two nodes could each take themselves for the first voter.
+	if !slices.Equal(req.Voters, ownVoters) {
+		return notNow("its list of voters is %s, and the list of node %d is %s: make them the same",
+			strings.Join(ownVoters, ","), caller.ID, strings.Join(req.Voters, ","))
+	}
+
+	ownCluster := q.config.ClusterID
+	bothHaveCluster := ownCluster != "" && caller.Cluster != ""
+	if bothHaveCluster && ownCluster != caller.Cluster {
+		return notNow("it was given cluster id %s, and node %d %s: give all the same id, or give it to one of them",
+			ownCluster, caller.ID, caller.Cluster)
+	}
+
+	// Only the first voter acts on the consent. If two nodes have its id, each would start a quorum.
+	if caller.ID == q.config.Voters[0].NodeID {
+		q.startup.noteAsker(caller.ReplicaKey)
+		if len(q.startup.askers) > 1 {
+			return notNow("node %d asks from two directories: if it was not just restarted, stop one of the two nodes",
+				caller.ID)
+		}
+	}
+	return Reply{Outcome: Waiting, Cluster: ownCluster}
+}
+
+// AwaitVoters returns when a majority of the listed voters votes, or did so once. Until then, the node that has started
+// the quorum must not serve: its disk alone would acknowledge changes. listed is empty unless this is that node.
 func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	if len(listed) == 0 {
 		return nil
 	}
-	done, err := q.log.Marked(Bootstrapped)
-	if err != nil || done {
+	bootstrapped, err := q.log.Marked(Bootstrapped)
+	if err != nil || bootstrapped {
 		return err
 	}
-	check := time.NewTicker(progressPollInterval)
-	defer check.Stop()
-	defer q.awaits("")
-	for logged := time.Now(); ; {
+
+	ticker := time.NewTicker(progressPollInterval)
+	defer ticker.Stop()
+	defer q.reportWait("")
+
+	lastLogged := time.Now()
+	for {
 		missing := q.notVoting(listed)
-		if 2*len(missing) < len(listed) {
+		majorityVotes := 2*len(missing) < len(listed)
+		if majorityVotes {
 			q.logger.Info("raftlog: a majority of the listed voters has joined", "missing", missing)
 			return q.log.SetMark(Bootstrapped)
 		}
-		q.awaits(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))
-		if time.Since(logged) > waitLogInterval {
-			logged = time.Now()
+
+		q.reportWait(fmt.Sprintf("this node has started the quorum and waits for the voters %v to join", missing))
+		if time.Since(lastLogged) > waitLogInterval {
+			lastLogged = time.Now()
 			q.logger.Warn("raftlog: waiting for a majority of the listed voters", "listed", listed, "missing", missing)
 		}
+
 		select {
-		case <-check.C:
+		case <-ticker.C:
 		case <-q.ctx.Done():
 			return context.Cause(q.ctx)
 		case <-ctx.Done():
@@ -211,10 +250,11 @@ func (q *Quorum) AwaitVoters(ctx context.Context, listed []int32) error {
 	}
 }
 
-// notVoting returns the nodes that are not committed voters.
+// notVoting returns those of some nodes that are not committed voters.
 func (q *Quorum) notVoting(nodes []int32) []int32 {
 	members, _ := q.log.Members()
-	return slices.DeleteFunc(slices.Clone(nodes), func(id int32) bool {
+	votes := func(id int32) bool {
 		return slices.ContainsFunc(members, func(m Member) bool { return m.Voter && m.ID == id })
-	})
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), votes)
 }

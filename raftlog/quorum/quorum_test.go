@@ -243,7 +243,7 @@ func TestMovedMemberIsFoundWithoutAnElection(t *testing.T) {
 
 func TestConfiguredAddressesStayUnique(t *testing.T) {
 	members := []Member{{ReplicaKey: key(1, 1), Configured: "h:01"}, {ReplicaKey: key(2, 2), Configured: "h:1"}}
-	if got := UniqueAddress(members, key(3, 3), "h:1"); got != "h:001" || normalAddress(got) != "h:1" {
+	if got := UniqueAddress(members, key(3, 3), "h:1"); got != "h:001" || withoutPortPadding(got) != "h:1" {
 		t.Error(got)
 	}
 	if got := UniqueAddress(members, key(2, 2), "h:1"); got != "h:1" {

@@ -1,5 +1,10 @@
 package quorum
 
+// This file lets a node find out that an operator has removed it from the quorum. The leader sends a removed node the
+// entry that says so, and nothing after it. A node that was down then still finds itself in its own log, but never hears
+// a leader again. So a member that has heard none for long asks the others.
+// See docs/decisions/0006-manual-quorum-changes.md.
+
 import (
 	"context"
 	"strings"
@@ -9,7 +14,7 @@ import (
 const (
 	// removalCheckInterval is how often a node checks that it is still a member.
 	removalCheckInterval = time.Second
-	// leaderlessTimeout is how long a voter hears no leader before it asks whether it is still a
+	// leaderlessTimeout is how long a member hears no leader before it asks whether it is still a
 	// member, and how often it asks.
 	leaderlessTimeout = 10 * time.Second
 )
@@ -19,52 +24,69 @@ const (
 // text, so it must not change.
 const notAMember = " is not a member of the quorum"
 
-// watchRemoval logs once when this node is no longer a member.
+// watchRemoval keeps the result of Removed up to date, and logs once when this node is no longer a member. It runs
+// until the log ends.
 func (q *Quorum) watchRemoval() {
-	member, asked := q.IsMember(q.key()), time.Now()
+	wasMember := q.IsMember(q.ownKey())
+	lastEvidence := time.Now() // This is when the node has last heard a leader, or asked.
+
 	for q.sleep(removalCheckInterval) {
 		if q.hearsLeader() {
+			// A leader sends nothing to a removed node, so this one is a member, or has been added again.
 			q.removed.Store(false)
-			asked = time.Now()
-		} else if member && time.Since(asked) > leaderlessTimeout {
+			lastEvidence = time.Now()
+		} else if wasMember && time.Since(lastEvidence) > leaderlessTimeout {
 			q.removed.Store(q.leaderSaysRemoved())
-			asked = time.Now()
+			lastEvidence = time.Now()
 		}
-		was := member
-		member = q.IsMember(q.key()) && !q.removed.Load()
-		if was && !member {
+
+		isMember := q.IsMember(q.ownKey()) && !q.removed.Load()
+		if wasMember && !isMember {
 			q.logger.Warn("raftlog: removed from the quorum; no longer replicating or voting. "+
-				"Stop this node, or add it again", "node", q.key().String())
+				"Stop this node, or add it again", "node", q.ownKey().String())
 		}
+		wasMember = isMember
 	}
 }
 
-// hearsLeader reports whether this node leads or has heard a leader within the last seconds.
+// hearsLeader reports whether this node leads, or has heard a leader within livenessTimeout.
 func (q *Quorum) hearsLeader() bool {
-	_, leads := q.log.Leading()
-	return leads || time.Since(q.log.LastContact()) < livenessTimeout
+	return q.isLeader() || time.Since(q.log.LastContact()) < livenessTimeout
 }
 
-// leaderSaysRemoved asks the others whether this node is a member. It returns true if a leader says no.
+// leaderSaysRemoved asks the other members, one after another, whether this node is still a member. They refer it to
+// their leader. Only that leader's no counts: without an answer, the result is false.
 func (q *Quorum) leaderSaysRemoved() bool {
-	for _, m := range q.log.Latest() {
-		if m.ReplicaKey == q.key() {
+	for _, member := range q.log.Latest() {
+		if member.ReplicaKey == q.ownKey() {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(q.ctx, livenessTimeout) // one that hangs leaves time for the others
-		by, _, reply, err := q.askLeader(ctx, Peer{m.ID, m.Address}, AmIMember, *q.self.Load())
-		cancel()
-		switch {
-		case err != nil:
-		case reply.Outcome == Done:
+
+		got, err := q.askAmIMember(member)
+		if err != nil {
+			continue
+		}
+
+		reply := got.reply
+		switch reply.Outcome {
+		case Done:
 			return false
-		case reply.Outcome != Refused:
-		case strings.HasSuffix(reply.Why, notAMember):
-			q.logger.Info("raftlog: no longer a member", "says", by.String(), "why", reply.Why)
-			return true
-		default:
-			q.logger.Warn("raftlog: another controller refuses this node", "says", by.String(), "why", reply.Why)
+		case Refused:
+			if strings.HasSuffix(reply.Why, notAMember) {
+				q.logger.Info("raftlog: no longer a member", "says", got.from.String(), "why", reply.Why)
+				return true
+			}
+			q.logger.Warn("raftlog: another controller refuses this node", "says", got.from.String(), "why", reply.Why)
 		}
 	}
 	return false
+}
+
+// askAmIMember sends AmIMember through one member. Its timeout is short, so one that hangs leaves time for the others.
+func (q *Quorum) askAmIMember(through Member) (peerReply, error) {
+	ctx, cancel := context.WithTimeout(q.ctx, livenessTimeout)
+	defer cancel()
+
+	peer := Peer{NodeID: through.ID, Addr: through.Address}
+	return q.askLeader(ctx, peer, AmIMember, *q.self.Load())
 }

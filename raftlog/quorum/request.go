@@ -1,5 +1,8 @@
 package quorum
 
+// This file has the requests that controllers and tools send about the members of a quorum, their replies, and the
+// errors that a caller makes of those replies. docs/formats.md has the bytes.
+
 import (
 	"errors"
 	"fmt"
@@ -8,12 +11,14 @@ import (
 	"yakt/records"
 )
 
-// Request is a request about the quorum from one controller to another. docs/formats.md has
-// the bytes.
+// Request is a request about the quorum from one controller to another.
 type Request struct {
-	Kind    RequestKind
-	Address string   // host:port of the caller; for Transfer the id of the next leader, or empty
-	Voters  []string // the caller's list, as ID@HOST:PORT in the order of ids; for Bootstrap only
+	Kind RequestKind
+	// Address is the host:port of the caller. For Transfer it is the node id of the next leader instead, or empty to
+	// leave the choice to the leader.
+	Address string
+	// Voters is the caller's list of voters, as ID@HOST:PORT in the order of their ids. Only Bootstrap has it.
+	Voters []string
 }
 
 // RequestKind is the kind of a Request.
@@ -21,23 +26,36 @@ type RequestKind byte
 
 // Kinds of requests. The numbers are sent between nodes.
 const (
-	MayJoin   RequestKind = 1 // would you admit me? It changes nothing
-	Join      RequestKind = 2 // make me a non-voter; my log is empty
-	Rejoin    RequestKind = 3 // the same from a node that has some of the log
-	Bootstrap RequestKind = 4 // may I start a new quorum? Only for a node with an empty directory
-	Moved     RequestKind = 5 // I am a member and run at this address now
-	Transfer  RequestKind = 6 // let another voter lead; from a tool
-	AmIMember RequestKind = 7 // from a node that has not heard a leader for long
-	Readmit   RequestKind = 8 // end your verdict that you are a copy; from a tool, and answered by the log
+	// MayJoin asks whether the quorum would admit the caller. It changes nothing.
+	MayJoin RequestKind = 1
+	// Join asks to make the caller a non-voter. The caller's log is empty.
+	Join RequestKind = 2
+	// Rejoin asks to make the caller a non-voter, unless it votes already. The caller has some of the log.
+	Rejoin RequestKind = 3
+	// Bootstrap asks a node with an empty directory whether the caller may start a new quorum.
+	Bootstrap RequestKind = 4
+	// Moved says that the caller is a member, and runs at the request's address now.
+	Moved RequestKind = 5
+	// Transfer asks the leader to let another voter lead. It comes from a tool.
+	Transfer RequestKind = 6
+	// AmIMember asks whether the caller is still a member. It comes from a node that has not heard a leader for long.
+	AmIMember RequestKind = 7
+	// Readmit asks a node that has set itself aside as a copy to take part again. It comes from a tool, and package
+	// raftlog answers it.
+	Readmit RequestKind = 8
 )
 
 // Reply answers a Request.
 type Reply struct {
 	Outcome Outcome
-	Why     string
-	Leader  records.ReplicaKey // for AskLeader, and after a transfer
-	Address string             // of the leader
-	Cluster string             // for Waiting: the cluster id that the node was given, or empty
+	// Why is the reason for the outcomes NotNow and Refused.
+	Why string
+	// Leader is set for the outcome AskLeader, and after a transfer.
+	Leader records.ReplicaKey
+	// Address is the host:port of that leader.
+	Address string
+	// Cluster belongs to the outcome Waiting. It is the cluster id that the node was given, or empty.
+	Cluster string
 }
 
 // Outcome is the result of a Request.
@@ -45,22 +63,29 @@ type Outcome byte
 
 // Outcomes. The numbers are sent between nodes.
 const (
-	Done      Outcome = 0
-	AskLeader Outcome = 1 // the caller must ask the leader
-	NotNow    Outcome = 2 // the caller may ask again
-	Refused   Outcome = 3 // a retry cannot succeed
-	Waiting   Outcome = 4 // the node has an empty directory and waits for the same quorum
+	// Done means that the request has succeeded, or that the answer to it is yes.
+	Done Outcome = 0
+	// AskLeader means that the caller must ask the leader that the reply names.
+	AskLeader Outcome = 1
+	// NotNow means that the caller may ask again.
+	NotNow Outcome = 2
+	// Refused means that a retry cannot succeed.
+	Refused Outcome = 3
+	// Waiting consents to a Bootstrap: the node has an empty directory, and waits for the same quorum.
+	Waiting Outcome = 4
 )
 
+// refuse returns a reply after which the caller gives up.
 func refuse(format string, args ...any) Reply {
 	return Reply{Outcome: Refused, Why: fmt.Sprintf(format, args...)}
 }
 
+// notNow returns a reply after which the caller may ask again.
 func notNow(format string, args ...any) Reply {
 	return Reply{Outcome: NotNow, Why: fmt.Sprintf(format, args...)}
 }
 
-// refusedError is a refusal of this node or another one. It is os.ErrInvalid.
+// refusedError is a refusal, by this node or another one, that a retry cannot fix.
 type refusedError struct{ why string }
 
 func (e refusedError) Error() string { return e.why }
@@ -73,10 +98,12 @@ type retryableError struct{ why string }
 
 func (e retryableError) Error() string { return e.why }
 
-// consentError is the reply of a node that agrees to a new quorum.
+// consentError is the reply of a node that consents to a new quorum. It is an error because that node has no quorum
+// which the caller could join.
 type consentError struct {
-	peer    Peer
-	cluster string // the id that it was given
+	peer Peer
+	// cluster is the cluster id that the peer was given, or empty.
+	cluster string
 }
 
 func (e consentError) Error() string {

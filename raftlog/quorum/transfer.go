@@ -1,5 +1,9 @@
 package quorum
 
+// This file lets the leader hand its leadership to another voter, which spares the quorum the wait for a timeout.
+// A leader does that before it stops, when its disk is nearly full, before it is removed, and on request. Meanwhile
+// the log refuses new entries. An epoch is the term of a leader.
+
 import (
 	"context"
 	"errors"
@@ -9,33 +13,41 @@ import (
 	"yakt/records"
 )
 
-// A leader transfers leadership before it stops, when its disk is nearly full, before it is
-// removed, and on request. Meanwhile the log refuses new entries.
+const (
+	// electionWait is how long a request for a transfer waits for the next leader. A slow disk or a split vote can
+	// take several seconds. The reply must leave within AskTimeout.
+	electionWait = AskTimeout * 2 / 3
+	// successorWait is how long a leader that stops, or is to be removed, waits for the next one.
+	successorWait = recentResponse
+)
 
-// electionWait is how long a request waits for the next leader. A slow disk or a split vote can
-// take several seconds. The reply must leave within AskTimeout.
-const electionWait = AskTimeout * 2 / 3
-
+// errNoSuccessor means that there is no voter to which the leader could hand over.
 var errNoSuccessor = errors.New("raftlog: no other voter answers; start one first")
 
 // TransferToBest transfers leadership to the voter with the most entries that has just answered.
 // raft's own choice may be a voter that is down.
 func (q *Quorum) TransferToBest() error {
-	to, ok := q.successor()
-	if !ok {
+	successor, found := q.bestSuccessor()
+	if !found {
 		return errNoSuccessor
 	}
-	return q.log.Transfer(to)
+	return q.log.Transfer(successor)
 }
 
-func (q *Quorum) successor() (best records.ReplicaKey, found bool) {
-	var match uint64
-	for _, m := range q.log.Latest() {
-		if !m.Voter || m.ReplicaKey == q.key() || !q.answeredWithin(m.ReplicaKey, recentResponse) {
+// bestSuccessor returns the other voter with the most entries, among those that have just answered.
+func (q *Quorum) bestSuccessor() (best records.ReplicaKey, found bool) {
+	var bestMatch uint64
+	for _, member := range q.log.Latest() {
+		isOtherVoter := member.Voter && member.ReplicaKey != q.ownKey()
+		if !isOtherVoter || !q.answeredWithin(member.ReplicaKey, recentResponse) {
 			continue
 		}
-		if p, _ := q.log.Progress(m.ReplicaKey); !found || p.Match > match {
-			best, match, found = m.ReplicaKey, p.Match, true
+
+		progress, _ := q.log.Progress(member.ReplicaKey)
+		if !found || progress.Match > bestMatch {
+			best = member.ReplicaKey
+			bestMatch = progress.Match
+			found = true
 		}
 	}
 	return best, found
@@ -48,22 +60,27 @@ func (q *Quorum) Resign() {
 	if !leads || q.ctx.Err() != nil || q.OnlyVoter() {
 		return
 	}
+
 	if err := q.TransferToBest(); err != nil {
 		q.logger.Warn("raftlog: stopping without a transfer of leadership", "err", err)
 		return
 	}
-	// The next leader may need this node's vote, so it stays until that leader is heard.
-	q.awaitLeaderAfter(epoch, recentResponse)
+
+	// The next leader may need this node's vote, so this node stays until that leader is heard.
+	q.awaitLeaderAfter(epoch, successorWait)
 }
 
-// awaitLeaderAfter waits for the leader of a later epoch.
-func (q *Quorum) awaitLeaderAfter(epoch int32, patience time.Duration) (heard bool) {
-	for start := time.Now(); time.Since(start) < patience; {
-		if id, now := q.log.Leader(); id >= 0 && now > epoch {
+// awaitLeaderAfter waits until this node knows the leader of a later epoch. It reports whether that has happened
+// within a timeout.
+func (q *Quorum) awaitLeaderAfter(epoch int32, timeout time.Duration) (known bool) {
+	began := time.Now()
+	for time.Since(began) < timeout {
+		leaderID, leaderEpoch := q.log.Leader()
+		if leaderID >= 0 && leaderEpoch > epoch {
 			return true
 		}
-		if !q.sleep(5 * time.Millisecond) {
-			break
+		if !q.sleep(shortPollInterval) {
+			return false
 		}
 	}
 	return false
@@ -71,69 +88,88 @@ func (q *Quorum) awaitLeaderAfter(epoch int32, patience time.Duration) (heard bo
 
 // OnlyVoter reports whether this node is the only voter.
 func (q *Quorum) OnlyVoter() bool {
-	voters, self := 0, false
-	for _, m := range q.log.Latest() {
-		if m.Voter {
-			voters++
-			self = self || m.ReplicaKey == q.key()
+	voters := 0
+	isVoter := false
+	for _, member := range q.log.Latest() {
+		if !member.Voter {
+			continue
+		}
+		voters++
+		if member.ReplicaKey == q.ownKey() {
+			isVoter = true
 		}
 	}
-	return voters == 1 && self
+	return isVoter && voters == 1
 }
 
-// answerTransfer transfers leadership to the node with an id, or to the best one if to is empty.
-func (q *Quorum) answerTransfer(ctx context.Context, to string) Reply {
+// answerTransfer answers an operator's request for a transfer. wanted is the node id of the next leader, as text. If it
+// is empty, this node chooses the best voter.
+func (q *Quorum) answerTransfer(ctx context.Context, wanted string) Reply {
 	epoch, leads := q.log.Leading()
 	if !leads {
-		return q.nameLeader()
+		return q.redirectToLeader()
 	}
-	end, err := q.startChange(ctx) // raft refuses a change of members during a transfer
-	if err != nil {
+
+	// raft refuses a change of members during a transfer, so none may begin meanwhile.
+	if err := q.lockChangesAsLeader(ctx); err != nil {
 		return notNow("%v", err)
 	}
-	defer end()
-	next, refusal := q.chooseNext(to)
-	if refusal != nil {
-		return *refusal
+	defer q.unlockChanges()
+
+	successor, failure, ok := q.chooseSuccessor(wanted)
+	if !ok {
+		return failure
 	}
-	q.logger.Info("raftlog: transferring leadership on request", "to", next.String())
-	if err := q.log.Transfer(next); err != nil {
+
+	q.logger.Info("raftlog: transferring leadership on request", "to", successor.String())
+	if err := q.log.Transfer(successor); err != nil {
 		return notNow("%v", err)
 	}
+
 	if !q.awaitLeaderAfter(epoch, electionWait) {
 		return notNow("this node no longer leads, and the next leader is not known yet; see `yakt quorum status`")
 	}
-	if _, leads := q.log.Leading(); leads {
-		return notNow("node %d lost the election, and this node was elected again", next.ID)
+	if q.isLeader() {
+		return notNow("node %d lost the election, and this node was elected again", successor.ID)
 	}
-	// If a third node has won, the caller asks that one for the leader that it wants.
-	reply := q.nameLeader()
-	if reply.Outcome == AskLeader && (to == "" || reply.Leader == next) {
+
+	// The reply names the winner. If that is a third node, the caller asks it for the leader that it wants.
+	reply := q.redirectToLeader()
+	winnerIsKnown := reply.Outcome == AskLeader
+	winnerWillDo := wanted == "" || reply.Leader == successor
+	if winnerIsKnown && winnerWillDo {
 		reply.Outcome = Done
 	}
 	return reply
 }
 
-// chooseNext returns the next leader, or the reason why there is none.
-func (q *Quorum) chooseNext(to string) (records.ReplicaKey, *Reply) {
-	fail := func(r Reply) (records.ReplicaKey, *Reply) { return records.ReplicaKey{}, &r }
-	if to == "" {
-		if next, ok := q.successor(); ok {
-			return next, nil
+// chooseSuccessor returns the voter with the wanted node id, or the best one if wanted is empty. If there is none that
+// can take over, ok is false and failure is the reply that says why.
+func (q *Quorum) chooseSuccessor(wanted string) (successor records.ReplicaKey, failure Reply, ok bool) {
+	var none records.ReplicaKey
+
+	if wanted == "" {
+		best, found := q.bestSuccessor()
+		if !found {
+			return none, notNow("%v", errNoSuccessor), false
 		}
-		return fail(notNow("%v", errNoSuccessor))
+		return best, Reply{}, true
 	}
+
 	members, _ := q.log.Members()
-	for _, m := range members {
-		switch {
-		case strconv.Itoa(int(m.ID)) != to || !m.Voter:
-		case m.ReplicaKey == q.key():
-			return fail(refuse("node %s is already the leader", to))
-		case !q.answeredWithin(m.ReplicaKey, recentResponse):
-			return fail(notNow("node %s does not answer", to))
-		default:
-			return m.ReplicaKey, nil
+	for _, member := range members {
+		isWanted := strconv.Itoa(int(member.ID)) == wanted
+		if !isWanted || !member.Voter {
+			continue
 		}
+
+		if member.ReplicaKey == q.ownKey() {
+			return none, refuse("node %s is already the leader", wanted), false
+		}
+		if !q.answeredWithin(member.ReplicaKey, recentResponse) {
+			return none, notNow("node %s does not answer", wanted), false
+		}
+		return member.ReplicaKey, Reply{}, true
 	}
-	return fail(refuse("node %s is not a voter of the quorum", to))
+	return none, refuse("node %s is not a voter of the quorum", wanted), false
 }
