@@ -113,7 +113,8 @@ func (m *Monitor) admitOlderCaller(ctx context.Context, id raft.ServerID) error 
 			return nil
 		}
 		if answered {
-			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own", nodeID(id), knownAddress)
+			return fmt.Errorf("node %d runs a newer release at %s, so this handshake is not its own",
+				nodeID(id), knownAddress)
 		}
 	}
 

@@ -114,7 +114,8 @@ func (m *Monitor) WatchRivals(ctx context.Context) {
 			// A broker or a member may have arrived during the calls, so the state is read again.
 			own := m.ownState()
 			if m.mayStillGiveWay(own) && m.winsLater(rival, own) {
-				warning := fmt.Sprintf(". It has served alone, so only it has the changes since offset %d", own.Restored.Offset)
+				warning := fmt.Sprintf(". It has served alone, so only it has the changes since offset %d",
+					own.Restored.Offset)
 				m.giveWay(rival, warning)
 			}
 		}
