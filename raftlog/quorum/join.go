@@ -172,16 +172,44 @@ func (q *Quorum) askEachPeer(ctx context.Context, attempt *joinAttempt) (roundRe
 		// The leader refuses a voter that says that its log is empty. If entries have come during the request, such a
 		// refusal no longer counts.
 		switched := q.switchToRejoin(attempt)
-		if !switched && errors.Is(err, os.ErrInvalid) {
+		isFinal := errors.Is(err, os.ErrInvalid) && !isRejectedLogin(err)
+		if isFinal && !switched {
 			return roundResult{}, fmt.Errorf("raftlog: not admitted to the quorum: %w", err)
 		}
 		failures = append(failures, err)
+	}
+
+	if allRejectLogin(failures) {
+		return roundResult{}, fmt.Errorf("raftlog: not admitted to the quorum: %w", errors.Join(failures...))
 	}
 
 	if attempt.kind != MayJoin {
 		return roundResult{failures: failures}, nil
 	}
 	return q.decideNewQuorum(attempt, failures, roundBegan), nil
+}
+
+// A rejectedLogin is the error of a link.Dialer whose credentials a peer does not accept.
+type rejectedLogin interface {
+	error
+	LoginRejected()
+}
+
+func isRejectedLogin(err error) bool {
+	_, rejected := errors.AsType[rejectedLogin](err)
+	return rejected
+}
+
+// allRejectLogin reports whether every peer has rejected this node's credentials. One rejection proves nothing,
+// because that peer may be the one with the wrong password. If it ended this node, one such peer would keep a healthy
+// node out of the quorum.
+func allRejectLogin(failures []error) bool {
+	for _, err := range failures {
+		if !isRejectedLogin(err) {
+			return false
+		}
+	}
+	return len(failures) > 0
 }
 
 // switchToRejoin changes the request from Join to Rejoin once the leader has sent entries. It reports whether it has

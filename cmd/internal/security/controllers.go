@@ -180,6 +180,9 @@ func (r rejected) Unwrap() error { return r.error }
 // Is makes a rejection an os.ErrInvalid.
 func (rejected) Is(target error) bool { return target == os.ErrInvalid }
 
+// LoginRejected tells a joining node that only this peer has refused it, and not the quorum.
+func (rejected) LoginRejected() {}
+
 // QuorumSender recognizes the other end of a connection between controllers. Tools use these
 // connections too. img has the ACLs.
 func (n *Node) QuorumSender(nc net.Conn, img *image.Image) raftlog.Sender {
