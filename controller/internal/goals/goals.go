@@ -3,72 +3,101 @@
 //
 // The state is a set of configs of a broker that does not exist. Every broker and Apache's
 // controller can read such records, and ignore them. docs/formats.md lists the keys.
+//
+//	goals.go     the state, and what follows from it
+//	encoding.go  reads the state from the configs, and writes it as records
+//	move.go      one move of a replica, and its stages
+//	step.go      what the balancer asks the writer to do; throttle.go has Kafka's configs for throttles
+//	scope.go     the topics that a rebalance covers
+//	policy.go    the policies and protections; relief.go has the goal that a policy sets for a full disk
+//	units.go     times, rates and percentages as people write them
 package goals
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
-	"path"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/records"
 )
 
 const (
-	// BrokerID is the broker whose configs hold the state.
+	// BrokerID is the id of the broker whose configs hold the state. No such broker exists.
 	BrokerID = math.MaxInt32
-	// Resource is its name among the configs.
+	// Resource is BrokerID as the name of a config resource.
 	Resource = "2147483647"
 	// Feature is in the registration of each controller that knows goals.
 	Feature = "yakt.balance"
-	// Level is the version of Feature in this release. A release with level 1 would misread Move.Then, and knows no Scope.
-	// One below level 3 knows no policies.
+	// Level is the version of Feature in this release. A release with level 1 would misread Move.FinalReplicas, and
+	// knows no Scope. One below level 3 knows no policies.
 	Level = 3
 	// None stands for no broker.
 	None = -1
-
-	prefix = Feature + "."
-	// repairValue is the value of a drain that a policy has set.
-	repairValue = "repair"
 )
 
-// State is all that the balancer stores. The zero value is none.
+const (
+	// defaultRate is the bytes a second that each broker may receive, unless a goal or a policy has a rate.
+	defaultRate = 50 << 20
+	// defaultDiskLimit is the percentage of a log directory that moves may fill, unless a goal or a policy sets another.
+	defaultDiskLimit = 80
+)
+
+// State is all that the balancer stores. The zero value means that nothing is stored.
 type State struct {
-	Drain, Demote map[int32]bool
-	Rebalance     bool
-	Scope         Scope                // of Even
-	Factors       map[records.UUID]int // by topic
-	Return        map[int32]bool       // brokers whose demotion is undone, until they have their leaders back
+	// Drain has the brokers that are to end up without replicas.
+	Drain map[int32]bool
+	// Demote has the brokers that are to lead only where no other broker can.
+	Demote map[int32]bool
+	// Rebalance says that replicas, leaders and bytes are to be evened out.
+	Rebalance bool
+	// Scope limits the rebalance to some topics.
+	Scope Scope
+	// Factors has the replication factor that each of some topics is to get.
+	Factors map[records.UUID]int
+	// Return has the brokers whose demotion was undone. They stay in it until they have their leaders back.
+	Return map[int32]bool
 
-	Repair   map[int32]bool   // the drains that a policy has set
-	Relieve  map[int32]Relief // goals that only a policy sets
-	Relieved map[int32]Relief // those that have ended, until their disks are clearly below the threshold
+	// Repair has those brokers of Drain whose goal a policy has set, because they are dead.
+	Repair map[int32]bool
+	// Relieve has the running relief of a broker's full disk. Only a policy sets such a goal.
+	Relieve map[int32]Relief
+	// Relieved has the reliefs that have ended. Each stays until its disk is clearly below the threshold.
+	Relieved map[int32]Relief
 
-	Policies        Policies // Records leaves them as they are
-	PolicyConfirmed int32    // as Confirmed, for the policies that move replicas
+	// Policies has the cluster's policies. Records does not write them; Policy.Record does.
+	Policies Policies
+	// PolicyConfirmed is to the policies that move replicas what Confirmed is to the goals.
+	PolicyConfirmed int32
 
-	Rate           int64 // bytes a second; 0: the default
-	MaxFillPercent int   // percent of a log directory that moves may fill; 0: the default
-	AcceptStalls   bool  // partitions may move although they take no writes meanwhile
-	Confirmed      int32 // the leader epoch in which an operator last asked for the goals; 0: paused
-	Planned        Work  // at that time
+	// Rate is the bytes a second that the operator lets each broker receive. With 0, see BytesPerSecond.
+	Rate int64
+	// MaxFillPercent is how full the operator lets moves make a log directory. With 0, see DiskLimit.
+	MaxFillPercent int
+	// AcceptStalls says that partitions may move although they take no writes with acks=all meanwhile.
+	AcceptStalls bool
+	// Confirmed is the leader epoch in which an operator last asked for the goals. With 0 they are paused.
+	Confirmed int32
+	// Planned is the work that the preview showed when the goals were last asked for.
+	Planned Work
 
-	Moves    map[Partition]Move
+	// Moves has the moves that the balancer has announced or started, and not yet cleaned up after.
+	Moves map[Partition]Move
+	// Throttle is the rate that the balancer has set for those moves.
 	Throttle Throttle
 }
 
 // Work is the copying that an operator has agreed to.
 type Work struct {
-	Moves  int
-	Bytes  int64
-	Sized  bool  // the preview had sizes, so nothing moves without them
-	Offset int64 // of the preview; it tells a goal that is set again from the earlier one
+	// Moves is the number of replicas to copy.
+	Moves int
+	// Bytes is their size, or 0 if the preview had no sizes.
+	Bytes int64
+	// Sized says that the preview had the brokers' sizes. Nothing then moves without them.
+	Sized bool
+	// Offset is the end of the metadata log at the preview. It tells a goal that is set again from the earlier one.
+	Offset int64
 }
 
 // Partition names a partition.
@@ -77,93 +106,71 @@ type Partition struct {
 	ID    int32
 }
 
-// Compare orders partitions.
+// Compare orders partitions by the id of their topic, and then by their own.
 func (p Partition) Compare(o Partition) int {
 	return cmp.Or(slices.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.ID, o.ID))
 }
 
-func (p Partition) key() string { return fmt.Sprintf("move.%s.%d", p.Topic, p.ID) }
-
-// Throttle is the rate that the balancer has set for all brokers, and the one before; "" is none.
-type Throttle struct{ Ours, Previous string }
-
-// Read returns the state in an image. The caller may change it.
-func Read(img *image.Image) State {
-	var s State
-	for key, value := range img.Configs(image.ConfigBroker, Resource) {
-		s.Decode(key, value)
+// Lookup returns the topic and the state of the partition in an image. Both are nil if the image lacks the partition.
+func (p Partition) Lookup(img *image.Image) (*image.Topic, *image.Partition) {
+	topic, ok := img.Topic(p.Topic)
+	if !ok {
+		return nil, nil
 	}
-	return s
-}
-
-// Stored reports whether an image has any state.
-func Stored(img *image.Image) bool {
-	for key := range img.Configs(image.ConfigBroker, Resource) {
-		if IsKey(key) {
-			return true
-		}
+	state, ok := topic.Partition(p.ID)
+	if !ok {
+		return nil, nil
 	}
-	return false
-}
-
-// HasWork reports whether an image has a goal, a move or a throttle.
-func HasWork(img *image.Image) bool {
-	for key := range img.Configs(image.ConfigBroker, Resource) {
-		if IsKey(key) && !strings.HasPrefix(key, prefix+policyPrefix) && !strings.HasPrefix(key, prefix+"relieved.") {
-			return true
-		}
-	}
-	return false
-}
-
-// IsKey reports whether a config is one of the balancer.
-func IsKey(key string) bool { return strings.HasPrefix(key, prefix) }
-
-// Draining reports whether a broker is to get nothing new.
-func Draining(img *image.Image, broker int32) bool {
-	_, ok := img.Config(image.ConfigBroker, Resource, prefix+"drain."+strconv.Itoa(int(broker)))
-	return ok
-}
-
-// MoveOf returns the balancer's move of a partition.
-func MoveOf(img *image.Image, at Partition) (Move, bool) {
-	var s State
-	if value, ok := img.Config(image.ConfigBroker, Resource, prefix+at.key()); ok {
-		s.Decode(prefix+at.key(), value)
-	}
-	m, ok := s.Moves[at]
-	return m, ok
-}
-
-// OfBrokers returns a state with only the drains and demotions. It reads no move.
-func OfBrokers(img *image.Image) State {
-	var s State
-	for key, value := range img.Configs(image.ConfigBroker, Resource) {
-		if key >= prefix+"even" { // the keys are in order
-			break
-		}
-		s.Decode(key, value)
-	}
-	return State{Drain: s.Drain, Demote: s.Demote}
+	return topic, &state
 }
 
 // HasGoal reports whether an operator or a policy has asked for anything.
 func (s State) HasGoal() bool {
-	return len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0 || s.Rebalance
+	return s.Rebalance || len(s.Drain)+len(s.Demote)+len(s.Factors)+len(s.Relieve) > 0
 }
 
-// Rebalances reports whether a rebalance covers a topic.
+// SameGoals reports whether two states differ at most in their moves and throttles.
+func (s State) SameGoals(o State) bool {
+	if s.Policies != o.Policies {
+		return false
+	}
+	return maps.Equal(s.withoutMoves().encode(), o.withoutMoves().encode())
+}
+
+// withoutMoves returns a copy of the state that has no moves and no throttle.
+func (s State) withoutMoves() State {
+	s.Moves = nil
+	s.Throttle = Throttle{}
+	return s
+}
+
+// Rebalances reports whether a rebalance is stored, and covers a topic.
 func (s State) Rebalances(topic string) bool { return s.Rebalance && s.Scope.Covers(topic) }
 
-// BytesPerSecond returns what each broker may receive.
+// BytesPerSecond returns what each broker may receive: the rate of the goals, or else that of the policy move.rate,
+// or else the default.
 func (s State) BytesPerSecond() int64 { return cmp.Or(s.Rate, s.Policies[MoveRate], defaultRate) }
 
-// DiskLimit returns the percentage of a log directory that moves may fill. By default, no move causes a relief.
-func (s State) DiskLimit() int { return cmp.Or(s.MaxFillPercent, s.PolicyLimit()) }
+// DiskLimit returns the percentage of a log directory that the moves of an operator's goal may fill. Unless the
+// operator has set it, it is PolicyLimit, so that no move causes a relief.
+func (s State) DiskLimit() int {
+	if s.MaxFillPercent != 0 {
+		return s.MaxFillPercent
+	}
+	return s.PolicyLimit()
+}
 
-// PolicyLimit is DiskLimit for the moves of a policy. An operator's goal can lower it, but not raise it.
+// PolicyLimit returns the percentage of a log directory that the moves of a policy may fill. It stays below the
+// threshold for a relief. An operator's goal can lower it, but not raise it.
 func (s State) PolicyLimit() int {
-	return min(cmp.Or(s.MaxFillPercent, 100), int(cmp.Or(s.Policies[RelieveAbove], 100))-ReliefMargin, defaultDiskLimit)
+	limit := defaultDiskLimit
+	if threshold := s.Policies[RelieveAbove]; threshold != 0 {
+		limit = min(limit, int(threshold)-ReliefMargin)
+	}
+	if s.MaxFillPercent != 0 {
+		limit = min(limit, s.MaxFillPercent)
+	}
+	return limit
 }
 
 // Throttling reports whether moves or throttles remain.
@@ -175,180 +182,33 @@ func (s State) Continued(img *image.Image) bool {
 	return s.Confirmed != 0 && img.ContinuationAfter(s.Confirmed) != nil
 }
 
-// Paused reports whether the goals wait for an operator.
+// Paused reports whether the goals wait until an operator resumes them.
 func (s State) Paused(img *image.Image) bool {
 	return s.HasGoal() && (s.Confirmed == 0 || s.Continued(img))
 }
 
-// Decode adds one config to the state. It skips what it does not understand.
-func (s *State) Decode(key, value string) {
-	if p, ok := PolicyOf(key); ok {
-		s.Policies[p] = p.Decode(value)
-		return
+// PoliciesPaused reports whether the moves of policies wait until an operator resumes them.
+func (s State) PoliciesPaused(img *image.Image) bool {
+	if !s.Policies.Automatic() {
+		return false
 	}
-	_, protects := ProtectionOf(key)
-	key, ours := strings.CutPrefix(key, prefix)
-	if !ours || protects {
-		return
-	}
-	kind, rest, _ := strings.Cut(key, ".")
-	name, partition, _ := strings.Cut(rest, ".")
-	topic, _ := records.ParseUUID(name)
-	var id int32
-	var factor int
-	var m Move
-	var relief Relief
-	switch {
-	case kind == "drain" && scan(name, "%d", &id):
-		if Put(&s.Drain, id, true); value == repairValue {
-			Put(&s.Repair, id, true)
-		}
-	case kind == "relieve" && scan(name, "%d", &id) && relief.decode(value):
-		Put(&s.Relieve, id, relief)
-	case kind == "relieved" && scan(name, "%d", &id) && relief.decode(value):
-		Put(&s.Relieved, id, relief)
-	case key == PolicyConfirmed:
-		scan(value, "%d", &s.PolicyConfirmed)
-	case kind == "demote" && scan(name, "%d", &id):
-		Put(&s.Demote, id, true)
-	case kind == "return" && scan(name, "%d", &id):
-		Put(&s.Return, id, true)
-	case kind == "factor" && scan(value, "%d", &factor) && factor > 0:
-		Put(&s.Factors, topic, factor)
-	case kind == "move" && scan(partition, "%d", &id) && m.decode(value):
-		Put(&s.Moves, Partition{topic, id}, m)
-	case key == "even":
-		s.Rebalance = true
-	case key == "even.in": // level 1 would take a scope under the key "even" for all topics
-		s.Rebalance = true
-		s.Scope.Topics, s.Scope.Except, _ = strings.Cut(value, " ")
-	case key == "stalls":
-		s.AcceptStalls = true
-	case key == "rate":
-		scan(value, "%d", &s.Rate)
-	case key == "fill":
-		scan(value, "%d", &s.MaxFillPercent)
-	case key == "confirmed":
-		scan(value, "%d", &s.Confirmed)
-	case key == "planned":
-		scan(value, "%d %d %t %d", &s.Planned.Moves, &s.Planned.Bytes, &s.Planned.Sized, &s.Planned.Offset)
-	case key == "throttle":
-		s.Throttle.Ours, s.Throttle.Previous, _ = strings.Cut(value, " ")
-	}
+	confirmed := s.PolicyConfirmed != 0 && img.ContinuationAfter(s.PolicyConfirmed) == nil
+	return !confirmed || s.Paused(img)
 }
 
-func scan(text, format string, into ...any) bool {
-	_, err := fmt.Sscanf(text, format, into...)
-	return err == nil
+// IsAutomatic reports whether only a policy, and no goal of an operator, takes replicas off a broker.
+func (s State) IsAutomatic(broker int32) bool {
+	if s.Repair[broker] {
+		return true
+	}
+	_, relieves := s.Relieve[broker]
+	return relieves && !s.Drain[broker]
 }
 
-// Put sets an element of a map that may be nil.
+// Put sets an element of a map, and first makes the map if it is nil.
 func Put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = map[K]V{}
 	}
 	(*m)[key] = value
-}
-
-// encode returns the configs of the state, without their prefix. What belongs to goals ends with
-// the last one.
-func (s State) encode() map[string]string {
-	all := map[string]string{}
-	set := func(wanted bool, key, value string) {
-		if wanted {
-			all[key] = value
-		}
-	}
-	for id := range s.Drain {
-		all[fmt.Sprint("drain.", id)] = "true"
-		set(s.Repair[id], fmt.Sprint("drain.", id), repairValue)
-	}
-	for id, r := range s.Relieve {
-		all[fmt.Sprint("relieve.", id)] = r.encode()
-	}
-	for id, r := range s.Relieved {
-		all[fmt.Sprint("relieved.", id)] = r.encode()
-	}
-	set(s.Policies.Automatic() && s.PolicyConfirmed != 0, PolicyConfirmed, fmt.Sprint(s.PolicyConfirmed))
-	for id := range s.Demote {
-		all[fmt.Sprint("demote.", id)] = "true"
-	}
-	for id := range s.Return {
-		all[fmt.Sprint("return.", id)] = "true"
-	}
-	for topic, factor := range s.Factors {
-		all["factor."+topic.String()] = strconv.Itoa(factor)
-	}
-	for at, m := range s.Moves {
-		all[at.key()] = m.encode()
-	}
-	set(s.Rebalance && s.Scope == Scope{}, "even", "true")
-	set(s.Rebalance && s.Scope != Scope{}, "even.in", s.Scope.Topics+" "+s.Scope.Except)
-	set(s.Throttle.Ours != "", "throttle", s.Throttle.Ours+" "+s.Throttle.Previous)
-	if s.HasGoal() {
-		set(s.AcceptStalls, "stalls", "true")
-		set(s.Rate != 0, "rate", fmt.Sprint(s.Rate))
-		set(s.MaxFillPercent != 0, "fill", fmt.Sprint(s.MaxFillPercent))
-		set(s.Confirmed != 0, "confirmed", fmt.Sprint(s.Confirmed))
-		w := s.Planned
-		set(w != Work{}, "planned", fmt.Sprint(w.Moves, w.Bytes, w.Sized, w.Offset))
-	}
-	return all
-}
-
-// SameGoals reports whether two states differ at most in their moves and throttles.
-func (s State) SameGoals(o State) bool {
-	s.Moves, s.Throttle, o.Moves, o.Throttle = nil, Throttle{}, nil, Throttle{}
-	return s.Policies == o.Policies && maps.Equal(s.encode(), o.encode())
-}
-
-// Records returns the records that replace the state of an image.
-func (s State) Records(img *image.Image) (recs []records.Record) {
-	before, after := Read(img).encode(), s.encode()
-	for _, key := range slices.Sorted(maps.Keys(before)) {
-		if _, stays := after[key]; !stays {
-			recs = append(recs, record(prefix+key, "", false))
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(after)) {
-		if value := after[key]; value != before[key] {
-			recs = append(recs, record(prefix+key, value, true))
-		}
-	}
-	return recs
-}
-
-// Scope limits a rebalance to some topics. Each field has names or patterns with * and ?, separated by
-// commas. The zero value covers all topics.
-type Scope struct{ Topics, Except string }
-
-// Covers reports whether a topic belongs to the scope.
-func (s Scope) Covers(topic string) bool {
-	return (s.Topics == "" || Matches(s.Topics, topic)) && (s.Except == "" || !Matches(s.Except, topic))
-}
-
-// Matches reports whether one of some patterns matches a topic.
-func Matches(patterns, topic string) bool {
-	return slices.ContainsFunc(strings.Split(patterns, ","), func(pattern string) bool {
-		matches, _ := path.Match(pattern, topic) // only valid ones are stored
-		return matches
-	})
-}
-
-var topicPattern = regexp.MustCompile(`^[\w.*?-]{1,249}$`)
-
-// IsPattern reports whether a text is the name of a topic, or a pattern.
-func IsPattern(text string) bool { return topicPattern.MatchString(text) }
-
-// MatchesAny reports whether a pattern is valid, and matches a topic of an image.
-func MatchesAny(img *image.Image, pattern string) bool {
-	if _, exists := img.TopicByName(pattern); exists || !strings.ContainsAny(pattern, "*?") || !IsPattern(pattern) {
-		return exists
-	}
-	for t := range img.Topics() {
-		if Matches(pattern, t.Name) {
-			return true
-		}
-	}
-	return false
 }

@@ -1,5 +1,8 @@
 package goals
 
+// This file describes one move of the balancer. How far a move is, is never stored: it is read from the partition.
+// So a failover, a lost batch and a cancellation by another tool need no case of their own (decision 33).
+
 import (
 	"fmt"
 	"slices"
@@ -9,13 +12,18 @@ import (
 	"yakt/controller/image"
 )
 
-// Move gives a partition one new replica. Its first step is a reassignment that only appends that replica
+// Move gives a partition one new replica. Its first step is a reassignment (KIP-455) that only appends that replica
 // to the list. The second step drops a replica, orders the rest and elects the leader, which is safe only
 // once the new replica has the leader's records.
 type Move struct {
-	Add, Remove int32 // Remove may be None
-	Listed      bool  // the balancer has put the new replica into the topic's list of throttled ones
-	// FinalReplicas is the list after the second step, or nil if the reassignment does everything. Level 1 knows only that.
+	// Add is the broker that gets the new replica.
+	Add int32
+	// Remove is the broker that loses its replica, or None if the replication factor rises.
+	Remove int32
+	// Listed says that the balancer has put the new replica into the topic's list of throttled ones.
+	Listed bool
+	// FinalReplicas is the list after the second step. It is nil if the reassignment does everything, which is the
+	// only kind of move that a release with level 1 knows.
 	FinalReplicas []int32
 }
 
@@ -24,11 +32,17 @@ type Stage int8
 
 // The stages, in their order.
 const (
-	Announced Stage = iota // it is stored and throttled; brokers would otherwise copy before they throttle
-	Copying                // the new replica is not in the ISR
-	Added                  // it is in the ISR, and the second step is due
-	Ended                  // only the throttle is left
-	Replaced               // somebody else has reassigned the partition
+	// Announced means that the move is stored and throttled, but has not started. Without this stage, brokers would
+	// copy before they throttle.
+	Announced Stage = iota
+	// Copying means that the partition has the new replica, but not in its ISR.
+	Copying
+	// Added means that the new replica is in the ISR, and the second step is due.
+	Added
+	// Ended means that only the throttle is left.
+	Ended
+	// Replaced means that somebody else has reassigned the partition.
+	Replaced
 )
 
 // Stage reads from a partition how far its move is.
@@ -46,8 +60,9 @@ func (m Move) Stage(p *image.Partition) Stage {
 		return Replaced
 	case p.InISR(m.Add):
 		return Added
+	default:
+		return Copying // The new replica has joined the ISR, which ended the reassignment, and has left it again.
 	}
-	return Copying
 }
 
 // Begun reports whether a partition has the new replica, and the move is not over.
@@ -56,7 +71,7 @@ func (m Move) Begun(p *image.Partition) bool {
 	return stage == Copying || stage == Added
 }
 
-// isReassigning reports whether the first step is the reassignment of a partition.
+// isReassigning reports whether the running reassignment of a partition is the first step of this move.
 func (m Move) isReassigning(p *image.Partition) bool {
 	switch {
 	case !slices.Equal(p.Adding, []int32{m.Add}):
@@ -65,35 +80,46 @@ func (m Move) isReassigning(p *image.Partition) bool {
 		return len(p.Removing) == 0 && m.onlyRemovalLeft(p)
 	case m.Remove == None:
 		return len(p.Removing) == 0
+	default:
+		return slices.Equal(p.Removing, []int32{m.Remove}) // A release with level 1 moves in one step.
 	}
-	return slices.Equal(p.Removing, []int32{m.Remove})
 }
 
-// onlyRemovalLeft reports whether the second step would only drop Remove from a partition.
+// onlyRemovalLeft reports whether a partition without the replica Remove has the final replicas, in any order.
 func (m Move) onlyRemovalLeft(p *image.Partition) bool {
 	kept := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == m.Remove })
 	slices.Sort(kept)
-	return slices.Equal(kept, slices.Sorted(slices.Values(m.FinalReplicas)))
+	final := slices.Sorted(slices.Values(m.FinalReplicas))
+	return slices.Equal(kept, final)
 }
 
-// Target returns the replicas that a partition has once its reassignment or this move has ended. Without
-// a move, use the zero value.
+// Target returns the replicas that a partition has once its reassignment or this move has ended. For a partition
+// without a move, use the zero value.
 func (m Move) Target(p *image.Partition) []int32 {
 	if m.FinalReplicas != nil && m.Begun(p) {
 		return m.FinalReplicas
 	}
-	// The log of an older release can mark all replicas of a partition as leaving. Then none ever does.
-	leaves := func(id int32) bool { return slices.Contains(p.Removing, id) }
-	if len(p.Removing) == 0 || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return !leaves(id) }) {
+	if len(p.Removing) == 0 {
 		return p.Replicas
 	}
-	return slices.DeleteFunc(slices.Clone(p.Replicas), leaves)
+
+	leaves := func(id int32) bool { return slices.Contains(p.Removing, id) }
+	staying := slices.DeleteFunc(slices.Clone(p.Replicas), leaves)
+	if len(staying) == 0 {
+		// The log of an older release can mark all replicas of a partition as leaving. Then none ever does.
+		return p.Replicas
+	}
+	return staying
 }
 
 // Equal reports whether two moves are stored in the same way.
 func (m Move) Equal(o Move) bool {
-	return m.Add == o.Add && m.Remove == o.Remove && m.Listed == o.Listed && slices.Equal(m.FinalReplicas, o.FinalReplicas)
+	sameBrokers := m.Add == o.Add && m.Remove == o.Remove
+	return sameBrokers && m.Listed == o.Listed && slices.Equal(m.FinalReplicas, o.FinalReplicas)
 }
+
+// fixedFields is the number of fields in a stored move before FinalReplicas: Add, Remove and Listed.
+const fixedFields = 3
 
 func (m Move) encode() string {
 	text := fmt.Sprint(m.Add, m.Remove, m.Listed)
@@ -103,12 +129,17 @@ func (m Move) encode() string {
 	return text
 }
 
+// decode reads what encode has written, and reports whether the text was valid.
 func (m *Move) decode(text string) bool {
 	if !scan(text, "%d %d %t", &m.Add, &m.Remove, &m.Listed) {
 		return false
 	}
+
 	fields := strings.Fields(text)
-	for _, field := range fields[min(3, len(fields)):] {
+	if len(fields) <= fixedFields {
+		return true
+	}
+	for _, field := range fields[fixedFields:] {
 		id, err := strconv.ParseInt(field, 10, 32)
 		if err != nil {
 			return false

@@ -1,7 +1,10 @@
 package goals
 
+// This file names, parses and stores the cluster's policies, and the protections of topics against deletion.
+// docs/policies.md says what they do. Package policies acts on those that move replicas, and package plan enforces the
+// limits and protections.
+
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -13,20 +16,29 @@ import (
 	"yakt/records"
 )
 
-// Policy is a rule that an operator has given the cluster. Each is a positive number, or 0 while it is off.
+// Policy is a rule that an operator has given the cluster. The value of each is a positive number, or 0 while it is off.
 type Policy int
 
-// The policies.
 const (
-	RepairAfter  Policy = iota // milliseconds
-	RelieveAbove               // percent
-	WarnAbove                  // percent
-	MoveRate                   // bytes a second
+	// RepairAfter is the milliseconds for which a broker must be dead until it is drained.
+	RepairAfter Policy = iota
+	// RelieveAbove is the percentage from which on replicas are moved off a disk.
+	RelieveAbove
+	// WarnAbove is the percentage from which on a disk counts as filling up.
+	WarnAbove
+	// MoveRate is the bytes a second that each broker may receive for moves, unless a goal has a rate.
+	MoveRate
+	// MinFactor is the lowest replication factor of a new partition.
 	MinFactor
+	// MaxPerTopic limits the partitions of one topic.
 	MaxPerTopic
+	// MaxPerBroker limits the replicas of one broker.
 	MaxPerBroker
+	// MaxPartitions limits the partitions of the cluster.
 	MaxPartitions
-	HoldUntil // milliseconds since 1970; it has a command of its own
+	// HoldUntil is the time, in milliseconds since 1970, before which no policy starts a move. It has a command of
+	// its own, and must follow the policies that are set by name.
+	HoldUntil
 	numPolicies
 )
 
@@ -34,22 +46,26 @@ const (
 type Policies [numPolicies]int64
 
 const (
-	policyPrefix  = "policy."
+	// policyPrefix begins the key of each policy, after the prefix of all keys.
+	policyPrefix = "policy."
+	// protectPrefix begins the whole key of a protection. The name or pattern follows it.
 	protectPrefix = prefix + policyPrefix + "protect."
 	// PolicyConfirmed is the key of State.PolicyConfirmed, after the prefix of all keys.
 	PolicyConfirmed = policyPrefix + "confirmed"
 
+	// defaultWarnAbove is the percentage from which on a disk counts as filling up, unless a policy sets another.
 	defaultWarnAbove = 85
-	// ReliefMargin is how many percent below its threshold a relief brings a disk.
-	ReliefMargin = 5
+	// LongestWait limits repair.after, and the time for which automatic moves are held off.
+	LongestWait = 30 * 24 * time.Hour
 )
 
+// definitions has the name of each policy, its unit, and its lowest and highest value.
 var definitions = [numPolicies]struct {
 	name        string
 	unit        unit
 	least, most int64
 }{
-	RepairAfter:   {"repair.after", duration, 1000, LongestWait.Milliseconds()},
+	RepairAfter:   {"repair.after", duration, time.Second.Milliseconds(), LongestWait.Milliseconds()},
 	RelieveAbove:  {"relieve.above", percent, 10, 98},
 	WarnAbove:     {"warn.above", percent, 10, 99},
 	MoveRate:      {"move.rate", rate, MinRate, MaxRate},
@@ -60,15 +76,20 @@ var definitions = [numPolicies]struct {
 	HoldUntil:     {"hold.until", moment, 1, math.MaxInt64},
 }
 
-// LongestWait limits repair.after, and the time for which automatic moves are held off.
-const LongestWait = 30 * 24 * time.Hour
+// policyKeys has the whole key of each policy.
+var policyKeys = func() (keys [numPolicies]string) {
+	for p, definition := range definitions {
+		keys[p] = prefix + policyPrefix + definition.name
+	}
+	return keys
+}()
 
 func (p Policy) String() string { return definitions[p].name }
 
-// Text returns a value as people write it.
+// Text returns a value of the policy as people write it.
 func (p Policy) Text(value int64) string { return definitions[p].unit.format(value) }
 
-// Settable returns the policies that an operator sets by name.
+// Settable returns the policies that an operator sets by name, which are all but HoldUntil.
 func Settable() (all []Policy) {
 	for p := range HoldUntil {
 		all = append(all, p)
@@ -78,38 +99,44 @@ func Settable() (all []Policy) {
 
 // ParsePolicy returns the policy with a name, and the value of a text. The text "off" is 0.
 func ParsePolicy(name, text string) (Policy, int64, error) {
-	all := Settable()
-	i := slices.IndexFunc(all, func(p Policy) bool { return p.String() == name })
-	if i < 0 {
-		return 0, 0, fmt.Errorf("there is no policy %.60q; use one of %s", name,
-			strings.ReplaceAll(strings.Trim(fmt.Sprint(all), "[]"), " ", ", "))
+	p, err := settableByName(name)
+	if err != nil {
+		return 0, 0, err
 	}
-	p, d := all[i], definitions[all[i]]
-	if text = strings.TrimSpace(text); strings.EqualFold(text, "off") {
+
+	text = strings.TrimSpace(text)
+	if strings.EqualFold(text, "off") {
 		return p, 0, nil
 	}
-	value, err := d.unit.parse(text)
-	if err != nil || value < d.least || value > d.most {
+
+	definition := definitions[p]
+	value, err := definition.unit.parse(text)
+	if err != nil || value < definition.least || value > definition.most {
 		return 0, 0, fmt.Errorf("%.40q is no value for %s; use one from %s to %s, such as %s, or off",
-			text, p, p.Text(d.least), p.Text(d.most), d.unit.example)
+			text, p, p.Text(definition.least), p.Text(definition.most), definition.unit.example)
 	}
 	return p, value, nil
 }
 
-var policyKeys = func() (keys [numPolicies]string) {
-	for p, d := range definitions {
-		keys[p] = prefix + policyPrefix + d.name
+// settableByName returns the policy with a name, or an error that lists the names.
+func settableByName(name string) (Policy, error) {
+	var names []string
+	for _, p := range Settable() {
+		if p.String() == name {
+			return p, nil
+		}
+		names = append(names, p.String())
 	}
-	return keys
-}()
+	return 0, fmt.Errorf("there is no policy %.60q; use one of %s", name, strings.Join(names, ", "))
+}
 
-// In returns the value that an image stores.
+// In returns the value of the policy in an image.
 func (p Policy) In(img *image.Image) int64 {
 	text, _ := img.Config(image.ConfigBroker, Resource, policyKeys[p])
 	return p.Decode(text)
 }
 
-// Decode returns a stored value.
+// Decode returns the value of a stored text. A text that is no positive number means that the policy is off.
 func (Policy) Decode(text string) int64 {
 	if text == "" {
 		return 0
@@ -118,12 +145,12 @@ func (Policy) Decode(text string) int64 {
 	return max(value, 0)
 }
 
-// Record returns the record that stores a value.
+// Record returns the record that stores a value of the policy. For 0, it deletes the key.
 func (p Policy) Record(value int64) records.Record {
 	return record(policyKeys[p], strconv.FormatInt(value, 10), value != 0)
 }
 
-// PolicyOf returns the policy that has a key.
+// PolicyOf returns the policy that is stored under a key, if there is one.
 func PolicyOf(key string) (Policy, bool) {
 	i := slices.Index(policyKeys[:], key)
 	return Policy(i), i >= 0
@@ -137,17 +164,32 @@ func ReadPolicies(img *image.Image) (all Policies) {
 	return all
 }
 
-// Automatic reports whether a policy may move replicas.
+// HasPolicies reports whether an image has any policy or protection. A hold alone does not count.
+func HasPolicies(img *image.Image) bool {
+	all := ReadPolicies(img)
+	all[HoldUntil] = 0
+	return all != Policies{} || Protections(img) != nil
+}
+
+// Automatic reports whether a policy is on that moves replicas.
 func (p Policies) Automatic() bool { return p[RepairAfter]+p[RelieveAbove] > 0 }
 
 // Threshold returns the percentage from which on a disk counts as filling up.
 func (p Policies) Threshold() int {
-	return int(cmp.Or(p[WarnAbove], min(cmp.Or(p[RelieveAbove], 100), defaultWarnAbove)))
+	switch {
+	case p[WarnAbove] != 0:
+		return int(p[WarnAbove])
+	case p[RelieveAbove] != 0:
+		return int(min(p[RelieveAbove], defaultWarnAbove))
+	default:
+		return defaultWarnAbove
+	}
 }
 
 // HoldLeft returns for how long automatic moves are still held off.
 func (p Policies) HoldLeft(now time.Time) time.Duration {
-	return max(time.UnixMilli(p[HoldUntil]).Sub(now), 0)
+	until := time.UnixMilli(p[HoldUntil])
+	return max(until.Sub(now), 0)
 }
 
 // Protections returns the names and patterns of the topics that cannot be deleted, in order.
@@ -160,56 +202,10 @@ func Protections(img *image.Image) (patterns []string) {
 	return patterns
 }
 
-// ProtectionOf returns the name or pattern that a key protects.
+// ProtectionOf returns the name or pattern that a key protects, if it is the key of a protection.
 func ProtectionOf(key string) (pattern string, ok bool) { return strings.CutPrefix(key, protectPrefix) }
 
 // Protect returns the record that adds or removes a protection.
 func Protect(pattern string, on bool) records.Record {
 	return record(protectPrefix+pattern, "true", on)
-}
-
-// record returns the record that sets a key, or deletes it.
-func record(key, value string, set bool) records.Record {
-	r := &records.Config{ResourceType: image.ConfigBroker, ResourceName: Resource, Name: key}
-	if set {
-		r.Value = &value
-	}
-	return r
-}
-
-// HasPolicies reports whether an image has any policy or protection.
-func HasPolicies(img *image.Image) bool {
-	all := ReadPolicies(img)
-	all[HoldUntil] = 0
-	return all != Policies{} || Protections(img) != nil
-}
-
-// Relief is the goal to take replicas off a log directory.
-type Relief struct {
-	Keep int64 // the bytes of replicas that may stay
-	// Space is what the replicas and the free space must add up to afterwards. If the sum has fallen below it, the
-	// moves have freed nothing: the old replicas are not deleted yet, or the new ones share the file system.
-	Space int64
-	Dir   string
-}
-
-func (r Relief) encode() string { return fmt.Sprintf("%d %d %q", r.Keep, r.Space, r.Dir) }
-
-func (r *Relief) decode(text string) bool { return scan(text, "%d %d %q", &r.Keep, &r.Space, &r.Dir) }
-
-// EndRelief removes that goal of a broker, and remembers what it was to achieve.
-func (s *State) EndRelief(broker int32) {
-	Put(&s.Relieved, broker, s.Relieve[broker])
-	delete(s.Relieve, broker)
-}
-
-// IsAutomatic reports whether only a policy takes replicas off a broker.
-func (s State) IsAutomatic(broker int32) bool {
-	_, relieves := s.Relieve[broker]
-	return s.Repair[broker] || relieves && !s.Drain[broker]
-}
-
-// PoliciesPaused reports whether automatic moves wait for an operator.
-func (s State) PoliciesPaused(img *image.Image) bool {
-	return s.Policies.Automatic() && (s.PolicyConfirmed == 0 || img.ContinuationAfter(s.PolicyConfirmed) != nil || s.Paused(img))
 }

@@ -1,73 +1,61 @@
 package goals
 
+// This file has the decisions that the balancer passes to the writer. The balancer decides beside the writer, on an
+// image that may be out of date by then. So each decision says on what it rests, and the writer drops it if that has
+// changed.
+
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	"yakt/controller/image"
 )
 
-// The configs of Kafka with which the balancer throttles. It throttles only the new replica, on the
-// follower's side: replicas in sync would use up the quota of any other list, and the move would
-// never finish.
-const (
-	RateConfig = "follower.replication.throttled.rate"     // as the default of all brokers
-	ListConfig = "follower.replication.throttled.replicas" // of a topic
-)
-
-// Throttled returns the entries of a topic's ListConfig.
-func Throttled(img *image.Image, topic string) []string { return Listed(img, topic, ListConfig) }
-
-// Listed returns the entries of one of a topic's lists of throttled replicas.
-func Listed(img *image.Image, topic, config string) []string {
-	list, _ := img.Config(image.ConfigTopic, topic, config)
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r <= ' ' })
-}
-
-// Entry returns the entry for a replica.
-func Entry(partition, broker int32) string { return fmt.Sprint(partition, ":", broker) }
-
-const (
-	defaultRate      = 50 << 20
-	defaultDiskLimit = 80
-)
-
-// Step is what the balancer wants the writer to do next. It was decided on an earlier image, so the
-// writer drops it if the state is no longer Before.
+// Step is what the balancer wants the writer to do next.
 type Step struct {
-	Before, After State // the writer sets Throttle and Listed in After
-	Changes       []Change
+	// Before is the state on which the step was decided. The writer drops the step if it finds another one.
+	Before State
+	// After is the state to store. The writer itself sets its Throttle, and Listed in its moves.
+	After State
+	// Changes has the changes of partitions that are written together with After.
+	Changes []Change
 }
 
-// Change is a change of one partition. The writer drops it if the partition has a later epoch.
+// Change is a change of one partition.
 type Change struct {
 	Partition
-	Epoch      int32
-	Kind       ChangeKind
-	Replicas   []int32   // for Start and Set
-	Leader     int32     // for Set
-	ValidUntil time.Time // when the evidence for it expires; zero: never
+	// Epoch is the partition epoch on which the change was decided. The writer drops it if the partition has a later one.
+	Epoch int32
+	Kind  ChangeKind
+	// Replicas is the new list of replicas, for the kinds Start and Set.
+	Replicas []int32
+	// Leader is the new leader, for the kind Set.
+	Leader int32
+	// ValidUntil is when the evidence for the change expires. With the zero value it never does.
+	ValidUntil time.Time
 }
 
-// Holds reports whether the decision is still valid.
+// Holds reports whether the decision is still valid: the partition has not changed, and the evidence has not expired.
 func (c Change) Holds(p *image.Partition, now time.Time) bool {
-	return p.PartitionEpoch == c.Epoch && (c.ValidUntil.IsZero() || !now.After(c.ValidUntil))
+	expired := !c.ValidUntil.IsZero() && now.After(c.ValidUntil)
+	return p.PartitionEpoch == c.Epoch && !expired
 }
 
 // ChangeKind is the kind of a Change.
 type ChangeKind int8
 
-// The kinds of changes.
 const (
-	Start  ChangeKind = iota // the reassignment of a move
-	Cancel                   // that reassignment
-	Set                      // the leader, and the list without any new replica
+	// Start begins the reassignment that gives the partition the new replica of a move.
+	Start ChangeKind = iota
+	// Cancel cancels that reassignment.
+	Cancel
+	// Set gives the partition a leader and a list of replicas at once. The list has no replica that the partition lacks.
+	Set
 )
 
-// Choice is the leader that an operator's election may give a partition. With the leader None, it is up
-// to the usual rules.
+// Choice is the leader that an operator's election may give a partition. If the leader is None, Kafka's usual rules
+// choose it.
 type Choice struct {
 	Change
-	Objection string // why there must be no election now
+	// Objection says why there must be no election now. It is empty if there may be one.
+	Objection string
 }

@@ -1,0 +1,34 @@
+package goals
+
+// This file has the stored form of a relief: the goal with which the policy relieve.above takes replicas off a disk
+// that is too full. Package policies decides when one begins, and what it moves.
+
+import "fmt"
+
+// ReliefMargin is the number of percentage points below its threshold to which a relief brings a disk.
+const ReliefMargin = 5
+
+// Relief is the goal to take replicas off one log directory of a broker.
+type Relief struct {
+	// Keep is the bytes of replicas that may stay in the directory.
+	Keep int64
+	// Space is what the replicas and the free space must add up to afterwards. If the sum has fallen below it, the
+	// moves have freed nothing: the old replicas are not deleted yet, or the new ones share the file system.
+	Space int64
+	// Dir is the path of the directory.
+	Dir string
+}
+
+func (r Relief) encode() string { return fmt.Sprintf("%d %d %q", r.Keep, r.Space, r.Dir) }
+
+func decodeRelief(text string) (r Relief, ok bool) {
+	ok = scan(text, "%d %d %q", &r.Keep, &r.Space, &r.Dir)
+	return r, ok
+}
+
+// EndRelief removes the relief of a broker from the goals, and keeps it in Relieved. A later relief can then check
+// whether this one has freed its space.
+func (s *State) EndRelief(broker int32) {
+	Put(&s.Relieved, broker, s.Relieve[broker])
+	delete(s.Relieve, broker)
+}

@@ -1,0 +1,41 @@
+package goals
+
+// This file names and reads the configs of Kafka's replication throttle (KIP-73). A topic lists the replicas that are
+// throttled, and a broker has the rate that those replicas share.
+
+import (
+	"fmt"
+	"strings"
+
+	"yakt/controller/image"
+)
+
+// The balancer throttles only the new replica, on the follower's side. Replicas in sync would use up the quota of any
+// other list, and the move would never finish.
+const (
+	// RateConfig is the config with the rate. The balancer sets it as the default of all brokers.
+	RateConfig = "follower.replication.throttled.rate"
+	// ListConfig is the config of a topic that lists its throttled replicas.
+	ListConfig = "follower.replication.throttled.replicas"
+)
+
+// Throttle is what the balancer has done to RateConfig. In both fields, "" means no rate.
+type Throttle struct {
+	// Ours is the rate that the balancer has set for all brokers.
+	Ours string
+	// Previous is the rate that the balancer restores after the last move.
+	Previous string
+}
+
+// Throttled returns the entries of a topic's ListConfig.
+func Throttled(img *image.Image, topic string) []string { return Listed(img, topic, ListConfig) }
+
+// Listed returns the entries of one of a topic's lists of throttled replicas. config is the name of that list.
+func Listed(img *image.Image, topic, config string) []string {
+	list, _ := img.Config(image.ConfigTopic, topic, config)
+	isSeparator := func(r rune) bool { return r == ',' || r <= ' ' }
+	return strings.FieldsFunc(list, isSeparator)
+}
+
+// Entry returns the entry for a replica in such a list.
+func Entry(partition, broker int32) string { return fmt.Sprint(partition, ":", broker) }
