@@ -120,10 +120,7 @@ func New(cfg Config) *Controller {
 	c.lease.duration = cfg.Lease
 	c.lease.expire() // This creates the channel on which requests learn of the next expiry.
 
-	c.balancing.sizes.Ask = cfg.AskLogDirs
-	c.balancing.sizes.AskOffsets = cfg.AskOffsets
-	c.balancing.sizes.AskDisks = cfg.AskDisks
-	c.balancing.preview = make(chan struct{}, 1)
+	c.balancing.configure(&cfg)
 
 	// The order matters: the tracker of brokers uses the observers, and the writer uses both.
 	c.observers = c.newObservers(&cfg)
@@ -206,13 +203,7 @@ func (c *Controller) Attach(log Log) {
 	c.timeline.Reader = &c.logReader
 	c.writer.Attach(log)
 	c.observers.Attach(log)
-
-	// Without Start, the balancer's background work runs on the caller's goroutine, so that a simulation can
-	// be repeated.
-	runInline := func(work func()) { work() }
-	c.balancing.beside = runInline
-	c.balancing.sizes.Beside = runInline
-	c.balancing.sizes.Life = context.Background()
+	c.balancing.runInline() // Start replaces this.
 
 	log.Notify(func() { c.writer.Post(c.leadershipChanged) })
 }
@@ -224,12 +215,7 @@ func (c *Controller) Start(log Log) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = cancel
 	c.brokers.UseTimers(ctx)
-
-	// Close waits for a round of the balancer, but not for a collection of the brokers' sizes. A request may
-	// start one of those while Close is already waiting.
-	c.balancing.beside = c.running.Go
-	c.balancing.sizes.Beside = func(collect func()) { go collect() }
-	c.balancing.sizes.Life = ctx
+	c.balancing.runInBackground(ctx, &c.running)
 
 	c.running.Go(func() { c.run(ctx) })
 }

@@ -161,14 +161,25 @@ var mayImport = map[string][]string{
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/fair", "controller/internal/observers", "controller/internal/shared", "wire/shares",
-		"controller/internal/balance", "controller/internal/goals",
+		"controller/internal/balance", "controller/internal/brokerinfo", "controller/internal/goals",
 		"controller/internal/changes", "controller/internal/referrals", "controller/internal/writer",
 		"controller/internal/liveness", "controller/internal/errortext",
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
 		"controller/internal/planner", "controller/configs",
+		"controller/internal/brokerinfo", "controller/internal/policies", "controller/internal/workplan",
 	},
+	"controller/internal/policies": {
+		"controller/image", "controller/query", "controller/internal/brokerinfo", "controller/internal/goals",
+		"controller/internal/planner", "controller/internal/workplan",
+	},
+	"controller/internal/workplan": {
+		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",
+		"controller/internal/goals", "controller/internal/planner",
+	},
+	"controller/internal/brokerinfo": {"records", "controller/image", "controller/query", "controller/internal/goals"},
+
 	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
@@ -371,7 +382,8 @@ func TestLibrariesStayInTheirPackage(t *testing.T) {
 func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
-		"controller/internal/planner", "httpapi/internal/health", "cmd/internal/migration/election",
+		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
+		"cmd/internal/migration/election",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

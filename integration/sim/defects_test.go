@@ -159,20 +159,21 @@ var defects = []struct {
 	{harness.Defect{
 		Name: "trust-the-isr", // the balancer elects a replica as soon as it is in the ISR
 		File: "controller/internal/balance/handover.go",
-		Old:  "lowest.offset < end.offset:",
+		Old:  "ends.slowestEnd < target.offset:",
 		New:  "false:",
 	}, "goals-lose-no-records"},
 	{harness.Defect{
 		Name: "drop-in-one-step", // the record that adds the new replica to the ISR also drops the leader
-		File: "controller/internal/balance/tasks.go",
-		Old:  "r.change(at, p, goals.Start, append(slices.Clone(p.Replicas), m.Add))",
-		New:  "m.FinalReplicas = nil; r.step.After.Moves[at] = m; r.change(at, p, goals.Start, append(without(p.Replicas, m.Remove), m.Add))",
+		File: "controller/internal/balance/actions.go",
+		Old:  "r.addChange(p, goals.Start, append(slices.Clone(p.Replicas), m.Add))",
+		New: "m.FinalReplicas = nil; r.step.After.Moves[p.at] = m; " +
+			"r.addChange(p, goals.Start, append(workplan.Without(p.Replicas, m.Remove), m.Add))",
 	}, "goals-lose-no-records"},
 	{harness.Defect{
 		Name: "progress-by-sizes", // retention at the leader makes a move look slow
 		File: "controller/internal/balance/pace.go",
-		Old:  "written / seconds, gained > written,",
-		New:  "written / seconds, max(now.leaderSize-now.size, 0) < max(w.first.leaderSize-w.first.size, 0),",
+		Old:  "gained > written,",
+		New:  "max(last.LeaderSize-last.Size, 0) < max(m.window.first.LeaderSize-m.window.first.Size, 0),",
 	}, "sufficient-rates-are-not-blamed"},
 	{harness.Defect{
 		Name: "trust-new-directories", // a replica keeps its claim on an empty disk

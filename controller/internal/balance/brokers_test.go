@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 )
@@ -28,6 +29,45 @@ const (
 	// wireSpeed is what a follower in the ISR fetches a second. No throttle applies to it.
 	wireSpeed = 20 * mib
 )
+
+// client is a brokerinfo.Client whose answers a test can replace.
+type client struct {
+	Ask, AskDisks func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+	AskOffsets    func(context.Context, *image.Broker, *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+}
+
+func (c *client) CanDescribeReplicas() bool { return c.Ask != nil }
+func (c *client) CanDescribeDisks() bool    { return c.AskDisks != nil }
+
+func (c *client) DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return c.Ask(ctx, b)
+}
+
+func (c *client) DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	return c.AskDisks(ctx, b)
+}
+
+func (c *client) ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	if c.AskOffsets == nil {
+		return nil, brokerinfo.ErrNotAsked
+	}
+	return c.AskOffsets(ctx, b, req)
+}
+
+// runner is a brokerinfo.Runner.
+type runner struct {
+	ctx context.Context
+	run func(func())
+}
+
+func (r runner) Context() context.Context { return r.ctx }
+func (r runner) Go(f func())              { r.run(f) }
+
+// replica names the replica of a partition on a broker.
+type replica struct {
+	goals.Partition
+	broker int32
+}
 
 // follower is a replica that lacks records.
 type follower struct {
@@ -67,7 +107,9 @@ func (w *world) end(at goals.Partition, p *image.Partition, broker int32) int64 
 }
 
 // mayLose returns what producers write in the last moments before an election.
-func (w *world) mayLose(t *image.Topic) int64 { return w.inflow[t.Name] * int64(fresh/time.Second) }
+func (w *world) mayLose(t *image.Topic) int64 {
+	return w.inflow[t.Name] * int64(maxLogEndAge/time.Second)
+}
 
 // garbage is a replica that has moved away. Its broker no longer lists it, and deletes it a minute later.
 type garbage struct {
@@ -159,7 +201,7 @@ func (w *world) offsets(_ context.Context, b *image.Broker, req *kmsg.ListOffset
 				one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			case !p.HasReplica(b.ID) || offline(&p, b.ID):
 				one.ErrorCode = kerr.NotLeaderForPartition.Code
-			case asked.Timestamp == logStart:
+			case asked.Timestamp == brokerinfo.LogStart:
 				one.Offset = w.deleted[t.Name] / recordBytes
 			default:
 				one.Offset = w.end(goals.Partition{Topic: t.ID, ID: asked.Partition}, &p, b.ID) / recordBytes
@@ -192,7 +234,7 @@ func (w *world) copy() {
 	shares := map[int32]int64{}
 	w.img.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
 		at := goals.Partition{Topic: t.ID, ID: id}
-		if old, stands := marks[at]; len(p.ISR) < min(c.minISR(t, p.Leader), len(p.Replicas)) {
+		if old, stands := marks[at]; len(p.ISR) < min(c.TopicMinISR(t, p.Leader), len(p.Replicas)) {
 			if w.marks[at] = old; !stands || old.leaderEpoch != p.LeaderEpoch {
 				w.marks[at] = mark{w.size[t.Name], p.LeaderEpoch}
 			}

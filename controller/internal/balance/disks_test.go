@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/records"
 )
 
@@ -81,7 +82,7 @@ func TestBrokerThatRefusesIsAskedRarely(t *testing.T) {
 		t.Fatalf("%d questions; the watch is %+v", w.questions, w.watched())
 	}
 	w.mute = nil
-	if w.pass(longestPause + time.Second); len(w.watched().Disks) != 1 || len(w.watched().Unchecked) > 0 {
+	if w.pass(brokerinfo.MaxDiskBackoff + time.Second); len(w.watched().Disks) != 1 || len(w.watched().Unchecked) > 0 {
 		t.Fatalf("the watch is %+v", w.watched())
 	}
 	w.kill(1)
@@ -103,8 +104,9 @@ func BenchmarkWatch(b *testing.B) {
 		w.write(recs...)
 	}
 	w.set("repair.after=30m", "relieve.above=85%")
-	collector := &Collector{Life: b.Context(), Beside: func(ask func()) { ask() }}
-	collector.AskDisks = func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	onlyDisks := new(client)
+	collector := &brokerinfo.Collector{Client: onlyDisks, Runner: runner{b.Context(), func(ask func()) { ask() }}}
+	onlyDisks.AskDisks = func(context.Context, *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{Dir: "/a", TotalBytes: 100, UsableBytes: 50}}}, nil
 	}
 	for b.Loop() {
@@ -115,5 +117,5 @@ func BenchmarkWatch(b *testing.B) {
 		b.Fatalf("%d disks", len(watch.Disks))
 	}
 	b.ReportMetric(100*b.Elapsed().Seconds()/float64(b.N)/WatchInterval.Seconds(), "%core")
-	b.ReportMetric(1000/diskInterval(w.img).Seconds(), "questions/s")
+	b.ReportMetric(1000/brokerinfo.DiskPollInterval(w.img).Seconds(), "questions/s")
 }

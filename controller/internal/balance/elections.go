@@ -1,5 +1,9 @@
 package balance
 
+// This file gathers the evidence for `yakt elect`. Kafka's ElectLeaders (KIP-460) goes by the metadata alone. Here a
+// preferred leader must first show that it has the records of the present one, as in the balancer's own handovers.
+// unclean.go has the other type of election. The writer then holds the elections.
+
 import (
 	"context"
 	"slices"
@@ -8,62 +12,89 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
 )
 
+// preferredElection is the ElectionType of a request that returns partitions to their preferred leaders.
+const preferredElection = 0
+
 // Choices has the evidence for an operator's elections.
 type Choices struct {
-	Leaders  map[goals.Partition]goals.Choice
+	// Leaders has for each partition the leader that the writer may elect, or the reason not to.
+	Leaders map[goals.Partition]goals.Choice
+	// Findings has what the operator is told about some of them.
 	Findings map[image.Place]query.Finding
 }
 
-// Choose asks the brokers about the partitions of a request. broker is the operator's choice for
-// unclean elections, or nil.
+// Choose asks the brokers about the partitions of a request. look returns the present cluster. broker is the operator's
+// choice for unclean elections, or nil.
 func (b *Balancer) Choose(
-	ctx context.Context, look func() Cluster, collector *Collector, req *kmsg.ElectLeadersRequest, broker *int32,
+	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest, broker *int32,
 ) Choices {
-	result := Choices{map[goals.Partition]goals.Choice{}, map[image.Place]query.Finding{}}
-	if req.ElectionType != 0 {
+	result := Choices{Leaders: map[goals.Partition]goals.Choice{}, Findings: map[image.Place]query.Finding{}}
+	if req.ElectionType == preferredElection {
+		b.choosePreferred(ctx, look, collector, req, result)
+	} else {
 		chooseUnclean(ctx, look, collector, req, broker, result)
-		return result
 	}
-	k := checker{collector: collector, changes: &b.changes}
-	for again := true; ; again = false {
-		c := look()
-		var all []*handover
-		c.eachNamed(req, func(_ image.Place, at goals.Partition, p *image.Partition) {
-			if p.HasLeader() {
-				all = append(all, c.handOver(at, p, p.Preferred(), p.Replicas))
-			}
-		})
-		k.check(&c, all)
-		if again && slices.ContainsFunc(all, func(h *handover) bool { return h.objection != "" && h.settles == 0 }) {
-			select {
-			case <-time.After(askAgain):
-				continue
-			case <-ctx.Done():
-			}
+	return result
+}
+
+// choosePreferred adds a choice for each partition of a request that has a leader.
+func (b *Balancer) choosePreferred(
+	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest, result Choices,
+) {
+	// The balancer's own checker belongs to its rounds, which may run at the same time.
+	checker := &handoverChecker{history: b.isrHistory}
+	handovers := checkPreferred(look(), checker, collector, req)
+
+	// The follower of a busy partition needs a second check, in which it can reach the log end from the first.
+	mayPassSoon := func(h *handover) bool { return h.verdict.blockedReason != "" && h.verdict.timeToSettle == 0 }
+	if slices.ContainsFunc(handovers, mayPassSoon) {
+		select {
+		case <-time.After(recheckInterval):
+			handovers = checkPreferred(look(), checker, collector, req)
+		case <-ctx.Done():
 		}
-		for _, h := range all {
-			t, _ := c.partition(h.change.Partition)
-			result.Leaders[h.change.Partition] = goals.Choice{Change: h.change, Objection: h.objection}
-			if h.objection != "" {
-				result.Findings[image.Place{Topic: t.Name, Partition: h.change.ID}] = query.Finding{Wait: max(h.settles, askAgain)}
-			}
+	}
+
+	for _, h := range handovers {
+		result.Leaders[h.partition.at] = goals.Choice{Change: h.change, Objection: h.verdict.blockedReason}
+		if h.verdict.blockedReason != "" {
+			result.Findings[h.partition.place()] = query.Finding{Wait: max(h.verdict.timeToSettle, recheckInterval)}
 		}
-		return result
 	}
 }
 
-func (c *Cluster) eachNamed(req *kmsg.ElectLeadersRequest, yield func(image.Place, goals.Partition, *image.Partition)) {
+// checkPreferred checks the handover to the preferred leader for each partition of a request that has a leader.
+func checkPreferred(c Cluster, checker *handoverChecker, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest) []*handover {
+	var handovers []*handover
+	for _, p := range namedPartitions(c.Image, req) {
+		if p.HasLeader() {
+			handovers = append(handovers, newHandover(&c, p, p.Preferred(), p.Replicas))
+		}
+	}
+	checker.check(&c, collector, handovers)
+	return handovers
+}
+
+// namedPartitions returns the partitions that a request names, as far as they exist.
+func namedPartitions(img *image.Image, req *kmsg.ElectLeadersRequest) (all []partition) {
 	for _, topic := range req.Topics {
-		t, known := c.Image.TopicByName(topic.Topic)
-		for i := 0; known && i < len(topic.Partitions); i++ {
-			id := topic.Partitions[i]
+		t, known := img.TopicByName(topic.Topic)
+		if !known {
+			continue
+		}
+		for _, id := range topic.Partitions {
 			if p, ok := t.Partition(id); ok {
-				yield(image.Place{Topic: t.Name, Partition: id}, goals.Partition{Topic: t.ID, ID: id}, &p)
+				all = append(all, partition{Partition: &p, at: goals.Partition{Topic: t.ID, ID: id}, topic: t})
 			}
 		}
 	}
+	return all
 }
+
+// place names the partition as operators do, by the name of its topic.
+func (p partition) place() image.Place { return image.Place{Topic: p.topic.Name, Partition: p.at.ID} }

@@ -1,132 +1,234 @@
 package balance
 
+// This file decides whether a change of a partition's leader, or of its list of replicas, would lose records.
+//
+// The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
+// on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
+// old mark. So nothing is taken from a working leader before the brokers have told where their logs end.
+
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 )
 
-// The ISR does not show that a replica has the leader's records. Below min.insync.replicas a leader goes
-// on acknowledging acks=1, while its high watermark stands still, and a follower joins the ISR at that
-// old mark. So nothing is taken from a working leader before the brokers have told where their logs end.
-
 const (
-	// fresh is how old the leader's log end may be when the change is written.
-	fresh = 2 * time.Second
-	// askAgain is the time between two questions about a replica that is behind.
-	askAgain = fresh / 4
-	// checksInATurn lets a follower reach a log end from the first of them.
-	checksInATurn = 4
+	// maxLogEndAge is how old the leader's log end may be when the change is written. Records with acks=1 from that
+	// last moment can still be lost, as in any election.
+	maxLogEndAge = brokerinfo.MaxLogEndAge
+	// recheckInterval is the time between two questions about a replica that is behind.
+	recheckInterval = maxLogEndAge / 4
+	// handoverTimeout is how long a successor may lack records until its partition is shown as blocked. The checker
+	// also forgets a handover that has not been checked for so long.
+	handoverTimeout = time.Minute
 )
 
 // handover is a change of the leader or of the list that waits for evidence.
 type handover struct {
-	change goals.Change
-	before *image.Partition
-	heirs  []int32 // the replicas that need the leader's records
-
-	// The outcome of a check.
-	objection string        // why it has to wait; "": it may be written
-	since     time.Time     // when an heir was first seen behind
-	checks    int           // in a row, with this one
-	settles   time.Duration // how long it still waits because the brokers cannot be asked
+	// partition is the partition before the change.
+	partition partition
+	change    goals.Change
+	// successors has the replicas that need the leader's records. Without any, the change needs no evidence.
+	successors []int32
+	// verdict is the result of a check. It stays zero for a handover without successors.
+	verdict handoverVerdict
 }
 
-// handOver returns the change to a leader and a list. Each replica in the ISR that comes closer to leading
-// is an heir, because the automatic return of leaders and a controlled shutdown go by the list.
-func (c *Cluster) handOver(at goals.Partition, p *image.Partition, leader int32, replicas []int32) *handover {
+// handoverVerdict is the result of checking one handover.
+type handoverVerdict struct {
+	// blockedReason says why the change has to wait. If it is empty, the change may be written.
+	blockedReason string
+	// waitingSince is when the handover was first checked, in the partition's present epoch.
+	waitingSince time.Time
+	// checks counts its checks in a row, with this one.
+	checks int
+	// timeToSettle is how long it still has to wait because the brokers cannot be asked. Otherwise it is 0.
+	timeToSettle time.Duration
+}
+
+// newHandover returns the change of a partition to a leader and a list of replicas.
+func newHandover(c *Cluster, p partition, leader int32, replicas []int32) *handover {
 	h := &handover{
-		change: goals.Change{Partition: at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
-		before: p,
+		partition: p,
+		change:    goals.Change{Partition: p.at, Epoch: p.PartitionEpoch, Kind: goals.Set, Replicas: replicas, Leader: leader},
 	}
+
+	// Not only the new leader needs the records. The automatic return of leaders and a controlled shutdown go by the
+	// list and by the ISR alone, so each replica in the ISR that moves up may lead soon, without another check.
 	for i, id := range replicas {
-		was := slices.Index(p.Replicas, id)
-		overtaken := func(other int32) bool { return slices.Index(p.Replicas, other) < was }
-		gains := id == leader || i == 0 && was > 0 || slices.ContainsFunc(replicas[i:], overtaken)
-		if b, ok := c.Image.Broker(id); gains && id != p.Leader && p.InISR(id) && ok && !b.Manual() {
-			h.heirs = append(h.heirs, id)
+		isFollowerInSync := id != p.Leader && p.InISR(id) && c.HasProcess(id)
+		if isFollowerInSync && (id == leader || movesUp(p.Partition, replicas, i)) {
+			h.successors = append(h.successors, id)
 		}
 	}
 	return h
 }
 
-// leaderEnd is a reading of a leader's log end.
-type leaderEnd struct {
-	epoch   int32 // of the partition
-	offset  int64
-	at      time.Time
-	since   time.Time // see handover
-	checks  int       // the same
-	checked time.Time
+// movesUp reports whether the replica at index i of a partition's new list comes closer to leading: it becomes the
+// first one, or it passes a replica that was before it.
+func movesUp(p *image.Partition, replicas []int32, i int) bool {
+	oldIndex := slices.Index(p.Replicas, replicas[i])
+	if i == 0 && oldIndex > 0 {
+		return true
+	}
+	wasBefore := func(other int32) bool { return slices.Index(p.Replicas, other) < oldIndex }
+	return slices.ContainsFunc(replicas[i:], wasBefore)
 }
 
-// checker checks handovers. It remembers the leaders' log ends, since the follower of a busy partition
-// never has the very latest record.
-type checker struct {
-	collector *Collector
-	changes   *changes
-	ends      map[goals.Partition]leaderEnd
+// handoverChecker checks handovers. It remembers the leaders' log ends between two checks, since the follower of a busy
+// partition never has the very latest record. It only has to reach a log end that the leader had a moment ago.
+type handoverChecker struct {
+	history *isrHistory
+	// targets has an entry for each partition whose handover had to wait in its latest check.
+	targets map[goals.Partition]catchUpTarget
 }
 
-// check asks the leaders and then the heirs, and sets the outcome of each handover.
-func (k *checker) check(c *Cluster, all []*handover) {
-	var leaders, heirs []replica
-	for _, h := range all {
-		for i, id := range h.heirs {
-			if heirs = append(heirs, replica{h.change.Partition, id}); i == 0 {
-				leaders = append(leaders, replica{h.change.Partition, h.before.Leader})
-			}
+// catchUpTarget is the log end of a leader that its successors have to reach.
+type catchUpTarget struct {
+	// epoch is the partition epoch to which the target applies.
+	epoch int32
+	// offset is the leader's log end, and readAt is when it was read. Both are zero until the leader has answered.
+	offset int64
+	readAt time.Time
+
+	// firstCheck and lastCheck are when the handover was first and last checked in this epoch.
+	firstCheck, lastCheck time.Time
+	// checks counts the checks that have followed each other without a pause.
+	checks int
+}
+
+// logEnds is what the brokers have answered about one handover.
+type logEnds struct {
+	// leader is the answer of the present leader.
+	leader brokerinfo.Position
+	// slowest is the successor with the shortest log among those that have answered, or None. Any successor may become
+	// the leader later, so the handover has to wait for this one.
+	slowest int32
+	// slowestEnd is where the log of that successor ends.
+	slowestEnd int64
+	// err is the first error in the answers of the leader and the successors.
+	err error
+	// unreachable says that at least one of them cannot be asked at all.
+	unreachable bool
+}
+
+// check asks the brokers where their logs end, and sets the verdict of each handover.
+func (k *handoverChecker) check(c *Cluster, collector *brokerinfo.Collector, handovers []*handover) {
+	var leaders, successors []brokerinfo.Replica
+	for _, h := range handovers {
+		if len(h.successors) > 0 {
+			leaders = append(leaders, brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader))
+		}
+		for _, id := range h.successors {
+			successors = append(successors, brokerinfo.ReplicaOf(h.partition.at, id))
 		}
 	}
-	ofLeaders := k.collector.positions(c.Image, c.Now, logEnd, leaders)
-	ofHeirs := k.collector.positions(c.Image, c.Now, logEnd, heirs)
-	maps.DeleteFunc(k.ends, func(_ goals.Partition, end leaderEnd) bool { return c.Now.Sub(end.checked).Abs() > patience })
-	for _, h := range all {
-		if len(h.heirs) == 0 {
+
+	// The leaders are asked first. A successor that keeps up can then have reached their answers when it gives its own.
+	ofLeaders := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, leaders)
+	ofSuccessors := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, successors)
+
+	maps.DeleteFunc(k.targets, func(_ goals.Partition, target catchUpTarget) bool {
+		return c.Now.Sub(target.lastCheck).Abs() > handoverTimeout
+	})
+	for _, h := range handovers {
+		if len(h.successors) > 0 {
+			k.judge(h, logEndsOf(h, ofLeaders, ofSuccessors), c.Now)
+		}
+	}
+}
+
+// logEndsOf gathers the answers that concern one handover.
+func logEndsOf(h *handover, ofLeaders, ofSuccessors map[brokerinfo.Replica]brokerinfo.Position) logEnds {
+	leader := ofLeaders[brokerinfo.ReplicaOf(h.partition.at, h.partition.Leader)]
+	ends := logEnds{leader: leader, slowest: goals.None, err: leader.Err, unreachable: leader.Unreachable}
+
+	for _, id := range h.successors {
+		answer := ofSuccessors[brokerinfo.ReplicaOf(h.partition.at, id)]
+		if ends.err == nil {
+			ends.err = answer.Err
+		}
+		if answer.Unreachable {
+			ends.unreachable = true
+		}
+		if answer.Err != nil {
 			continue
 		}
-		at := h.change.Partition
-		leader, lowest, heir := ofLeaders[replica{at, h.before.Leader}], position{}, int32(goals.None)
-		err, mute := leader.err, leader.mute
-		for _, id := range h.heirs {
-			p := ofHeirs[replica{at, id}]
-			if err, mute = cmp.Or(err, p.err), mute || p.mute; p.err == nil && (heir == goals.None || p.offset < lowest.offset) {
-				lowest, heir = p, id
-			}
-		}
-		end, known := k.ends[at]
-		if !known || end.epoch != h.change.Epoch {
-			end = leaderEnd{epoch: h.change.Epoch, since: c.Now}
-		}
-		if age := c.Now.Sub(end.at); leader.err == nil && (age < 0 || age > fresh-askAgain || lowest.offset >= leader.offset) {
-			end.offset, end.at = leader.offset, c.Now
-		}
-		if c.Now.Sub(end.checked) > fresh {
-			end.checks = 0
-		}
-		end.checks, end.checked = end.checks+1, c.Now
-		h.objection, h.settles, h.since, h.checks = "", 0, end.since, end.checks
-		switch {
-		case leader.err == nil && heir != goals.None && lowest.offset < end.offset:
-			h.objection = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
-				heir, leader.offset-lowest.offset)
-			k.changes.doubt(at, c.Now) // in case the next question fails
-		case err == nil:
-			h.change.ValidUntil = end.at.Add(fresh)
-		case !mute:
-			h.objection = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", h.heirs[0], err)
-		default:
-			if h.settles = k.changes.settles(at, c.Now); h.settles > 0 {
-				h.objection = fmt.Sprintf("It waits until its ISR has been steady for %v, because %v.", k.changes.wait, err)
-			}
-		}
-		if delete(k.ends, at); h.objection != "" {
-			goals.Put(&k.ends, at, end)
+		if ends.slowest == goals.None || answer.Offset < ends.slowestEnd {
+			ends.slowest = id
+			ends.slowestEnd = answer.Offset
 		}
 	}
+	return ends
+}
+
+// judge sets the verdict of one handover, and remembers its target if it has to wait.
+func (k *handoverChecker) judge(h *handover, ends logEnds, now time.Time) {
+	at := h.partition.at
+	target := k.nextTarget(h, ends, now)
+	verdict := handoverVerdict{waitingSince: target.firstCheck, checks: target.checks}
+
+	canCompare := ends.leader.Err == nil && ends.slowest != goals.None
+	switch {
+	case canCompare && ends.slowestEnd < target.offset:
+		verdict.blockedReason = fmt.Sprintf("Broker %d is in the ISR, but lacks %d records that the leader has.",
+			ends.slowest, ends.leader.Offset-ends.slowestEnd)
+		// If the next question fails, a steady ISR must not count as evidence against what was seen here.
+		k.history.markUnsettled(at, now)
+
+	case ends.err == nil:
+		// All successors have the records. The leader goes on taking new ones, so the writer drops the change if it
+		// comes too late.
+		h.change.ValidUntil = target.readAt.Add(maxLogEndAge)
+
+	case !ends.unreachable:
+		// The error is expected to pass, so the handover waits for a real answer.
+		verdict.blockedReason = fmt.Sprintf("It is unknown whether broker %d has all records, because %v.", h.successors[0], ends.err)
+
+	default:
+		// A broker cannot be asked, as on a secured cluster without a user for that. Then an ISR counts once it has been
+		// steady for so long that its leader would have removed a follower that lags.
+		verdict.timeToSettle = k.history.timeToSettle(at, now)
+		if verdict.timeToSettle > 0 {
+			verdict.blockedReason = fmt.Sprintf("It waits until its ISR has been steady for %v, because %v.",
+				k.history.settleTime, ends.err)
+		}
+	}
+
+	h.verdict = verdict
+	if verdict.blockedReason == "" {
+		delete(k.targets, at)
+	} else {
+		goals.Put(&k.targets, at, target)
+	}
+}
+
+// nextTarget returns the log end that the successors of a handover have to reach in this check.
+func (k *handoverChecker) nextTarget(h *handover, ends logEnds, now time.Time) catchUpTarget {
+	target, known := k.targets[h.partition.at]
+	if !known || target.epoch != h.change.Epoch {
+		target = catchUpTarget{epoch: h.change.Epoch, firstCheck: now}
+	}
+
+	// The earlier log end stays the target while there is time left to write a change that rests on it. If the successors
+	// have reached even the present one, that is the better evidence.
+	age := now.Sub(target.readAt)
+	tooOld := age < 0 || age > maxLogEndAge-recheckInterval
+	reachedPresentEnd := ends.slowestEnd >= ends.leader.Offset
+	if ends.leader.Err == nil && (tooOld || reachedPresentEnd) {
+		target.offset = ends.leader.Offset
+		target.readAt = now
+	}
+
+	if now.Sub(target.lastCheck) > maxLogEndAge {
+		target.checks = 0
+	}
+	target.checks++
+	target.lastCheck = now
+	return target
 }

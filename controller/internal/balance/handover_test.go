@@ -136,7 +136,7 @@ func TestEvidenceExpires(t *testing.T) {
 	w.topic("orders", mib, []int32{1, 2})
 	w.store(add(demote(1)))
 	step := w.balancer.Round(w.cluster, w.collector)
-	w.now = w.now.Add(fresh + time.Millisecond)
+	w.now = w.now.Add(maxLogEndAge + time.Millisecond)
 	if w.do(func(v *plan.View) plan.Result { return plan.Balance(v, *step) }); len(step.Changes) != 1 {
 		t.Errorf("the step is %+v", step)
 	}

@@ -1,178 +1,198 @@
 package balance
 
+// This file decides the next step of each move that is stored.
+//
+// A move adds one replica, and then removes at most one. So neither its end nor its cancellation leaves
+// fewer replicas in sync than before. goals.Stage names its stages, and each takes at least one round. The first step is
+// one of Kafka's reassignments (KIP-455). The second is a handover, which waits until the brokers' log ends show that it
+// loses no records.
+
 import (
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
-	"yakt/controller/query"
+	"yakt/controller/internal/workplan"
 )
 
-// A move adds one replica, and then removes at most one. So neither its end nor its cancellation leaves
-// fewer replicas in sync than before. goals.Stage names its stages, and each takes at least one round.
+// targetDownTimeout is how long the target of a move may not serve until the move is cancelled. It lets a broker restart.
+const targetDownTimeout = time.Minute
 
-// patience is how long the target of a move may not serve, or lack records. It lets a broker restart.
-const patience = time.Minute
+const leaderlessReason = "Its leader does not serve; the move goes on once it has one."
 
-// superviseMoves makes the next step of each stored move, or cleans up after it.
+// hardDiskLimit returns the percentage of a disk at which a running move is cancelled. It is halfway from the disk limit
+// to a full disk.
+func hardDiskLimit(s goals.State) int { return (s.DiskLimit() + 100) / 2 }
+
+// superviseMoves makes the next step of each stored move. A move that is over is not stored again, so the writer removes
+// its throttle.
 func (r *round) superviseMoves() {
-	watches, crowded := map[replica]*watch{}, map[int32]bool{}
-	for at, m := range r.state.Moves {
-		if _, p := r.partition(at); p != nil && m.Stage(p) == goals.Copying {
-			watches[replica{at, m.Add}] = r.observe(r.balancer.watches[replica{at, m.Add}], at, p, m)
-		}
-	}
-	r.balancer.watches = watches
+	r.measureMoves()
+
+	// reserved has the brokers that need their whole rate for one move.
+	reserved := map[int32]bool{}
 	for _, at := range slices.SortedFunc(maps.Keys(r.state.Moves), goals.Partition.Compare) {
 		m := r.state.Moves[at]
-		t, p := r.partition(at)
-		if t == nil {
+		p, exists := r.lookUp(at)
+		if !exists {
 			continue
 		}
-		var o outcome
-		switch m.Stage(p) {
+
+		o := outcome{status: done}
+		switch m.Stage(p.Partition) {
 		case goals.Announced:
-			r.announced[at] = m
+			r.announced[at] = m // Its task decides whether it starts.
 		case goals.Copying:
-			w := watches[replica{at, m.Add}]
-			if o = r.copy(t, at, p, m, w, crowded[m.Add]); w.alone && r.live(p.Leader) {
-				crowded[m.Add], r.receiving[m.Add] = true, slots
-			}
+			o = r.superviseCopying(p, m, reserved)
 		case goals.Added:
-			o = r.finish(t, at, p, m)
+			o = r.superviseAdded(p, m)
 		case goals.Ended:
-			if m.FinalReplicas == nil && !r.paused && wanted(r.state, t, m) {
-				o = r.elect(at, p)
-			}
+			o = r.apply(p, r.decideEnded(p, m))
+		case goals.Replaced:
+			// The reassignment of somebody else is left alone.
 		}
+
 		if o.status != done {
 			r.step.After.Moves[at] = m
-			r.note(&r.moves, at, o)
+			r.count(&r.moveCounts, p, o)
 		}
 	}
 }
 
-// hardLimit is the fill at which a move is cancelled: halfway from the limit to a full disk.
-func hardLimit(s goals.State) int { return (s.DiskLimit() + 100) / 2 }
+// superviseCopying shows how a move copies, and lets it go on or cancels it. If the move needs the whole rate of its
+// target, it adds that broker to reserved.
+func (r *round) superviseCopying(p partition, m goals.Move, reserved map[int32]bool) outcome {
+	r.storeAndTakeSlots(p, m)
 
-// wanted reports whether a goal may still need a move.
-func wanted(s goals.State, t *image.Topic, m goals.Move) bool {
-	return !s.Drain[m.Add] && (s.Drain[m.Remove] || s.IsAutomatic(m.Remove) ||
-		s.Rebalances(t.Name) && m.Remove != goals.None || s.Factors[t.ID] != 0)
-}
-
-// list adds a move to the running ones.
-func (r *round) list(at goals.Partition, m goals.Move, problem string) {
-	t, _ := r.partition(at)
-	r.progress.Running = append(r.progress.Running, query.RunningMove{
-		Topic: t.Name, Partition: at.ID, From: m.Remove, To: m.Add,
-		Bytes: r.sizes.of(at), Copied: r.sizes.copied(at, m.Add), Problem: problem,
-	})
-}
-
-const leaderless = "Its leader does not serve; the move goes on once it has one."
-
-// copy lets a move go on copying, or cancels it. crowded means that its target needs its whole rate for another.
-func (r *round) copy(t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, w *watch, crowded bool) outcome {
-	r.occupy(at, p, m)
-	problem := r.diagnose(t, at, p, m, w)
-	r.list(at, m, problem)
-	room, _ := r.sizes.room(m.Add, hardLimit(r.state))
-	fills := room < r.sizes.of(at)-r.sizes.copied(at, m.Add)
-	unwanted := !wanted(r.state, t, m) || r.Now.Sub(w.served) > patience || fills || w.alone && crowded
-	switch {
-	case !r.live(p.Leader): // a cancellation could then elect any replica
-		return blockedBy(leaderless)
-	case unwanted && r.serves(p.Leader) && !p.Reassigning():
-		return r.set(at, p, p.Leader, without(p.Replicas, m.Add))
-	case unwanted && r.serves(p.Leader) && !p.InISR(m.Add):
-		r.change(at, p, goals.Cancel, nil)
-	case problem != "" && !w.last.closing:
-		return blockedBy(problem)
+	progress := r.balancer.copying[brokerinfo.ReplicaOf(p.at, m.Add)]
+	found := r.diagnose(p, m, progress)
+	if found.needsFullRate {
+		progress.needsFullRate = true
 	}
-	return outcome{status: proceeds}
-}
+	r.progress.RateNeeded = max(r.progress.RateNeeded, found.rateNeeded)
+	r.showRunning(p, m, found.problem)
 
-// finish makes the second step of a move, or takes the first one back if no goal wants it any more.
-func (r *round) finish(t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move) outcome {
-	unwanted, old := !wanted(r.state, t, m), without(p.Replicas, m.Add)
-	missing := r.missing(p, m.Remove, m.Add)
-	var reason string
-	switch {
-	case !p.HasReplica(m.Remove) && (unwanted || !p.InISR(m.FinalReplicas[0])): // only the order is left
-		return outcome{status: done}
-	case r.unheardOf(p.ISR...):
-		return outcome{status: unheard}
-	case !r.serves(p.Leader):
-		reason = leaderless
-	case unwanted && p.Leader != m.Add && r.missing(p, m.Add, m.Remove) == goals.None:
-		return r.set(at, p, p.Leader, old)
-	case missing == goals.None:
-		return r.set(at, p, r.successor(r.state, m.FinalReplicas, p), m.FinalReplicas)
-	case missing != m.Add && r.state.Drain[missing] && !r.paused: // the new replica replaces that one instead
-		return r.set(at, p, p.Leader, without(p.Replicas, missing))
-	default:
-		reason = waitsToDrop(missing)
+	o := r.apply(p, r.decideCopying(p, m, progress, found.problem, reserved[m.Add]))
+
+	if progress.needsFullRate && r.cluster.Live(p.Leader) {
+		reserved[m.Add] = true
+		r.receivingSlots[m.Add] = slotsPerBroker
 	}
-	r.list(at, m, reason)
-	return blockedBy(reason)
+	return o
 }
 
-// missing returns the replica that has to be in sync before one may go for another, or None. A copy in sync
-// stays while any is missing.
-func (r *round) missing(p *image.Partition, goes, stays int32) int32 {
-	valuable := p.InISR(goes) && r.live(goes)
+// decideCopying returns the action for a move whose new replica is not in the ISR. problem says why the move is slow, if
+// it is. targetIsReserved says that its target needs its whole rate for another move.
+func (r *round) decideCopying(p partition, m goals.Move, progress *moveProgress, problem string, targetIsReserved bool) action {
+	// Without a leader, a cancellation could elect any replica.
+	if !r.cluster.Live(p.Leader) {
+		return block(leaderlessReason)
+	}
+
+	if r.shouldCancel(p, m, progress, targetIsReserved) && r.cluster.Serves(p.Leader) {
+		// The reassignment is over if the new replica was in the ISR for a while. It then has to be dropped as any other.
+		if !p.Reassigning() {
+			return handOver(p.Leader, workplan.Without(p.Replicas, m.Add))
+		}
+		if !p.InISR(m.Add) {
+			return action{kind: actionCancel}
+		}
+	}
+
+	// A slow move that still comes closer to its leader will end by itself.
+	if problem != "" && !progress.lastPace.catchesUp {
+		return block(problem)
+	}
+	return action{kind: actionWait}
+}
+
+// shouldCancel reports whether a move that copies is to be taken back. If a goal still needs it, a later plan has it again.
+func (r *round) shouldCancel(p partition, m goals.Move, progress *moveProgress, targetIsReserved bool) bool {
+	unwanted := !workplan.IsWanted(r.state, p.topic, m)
+	targetIsDown := r.cluster.Now.Sub(progress.targetServedAt) > targetDownTimeout
+
+	room, _ := r.sizes.Room(m.Add, hardDiskLimit(r.state))
+	wouldFillDisk := room < r.sizes.LeftToCopy(p.at, m.Add)
+
+	// Two moves that each need the whole rate of one broker would starve each other.
+	competes := progress.needsFullRate && targetIsReserved
+
+	return unwanted || targetIsDown || wouldFillDisk || competes
+}
+
+// superviseAdded makes the second step of a move, or shows why that waits.
+func (r *round) superviseAdded(p partition, m goals.Move) outcome {
+	a := r.decideAdded(p, m)
+	if a.kind == actionBlock {
+		r.showRunning(p, m, a.reason)
+	}
+	return r.apply(p, a)
+}
+
+// decideAdded returns the action for a move whose new replica is in the ISR. That is its second step, or the undoing of the
+// first if no goal wants the move any more.
+func (r *round) decideAdded(p partition, m goals.Move) action {
+	unwanted := !workplan.IsWanted(r.state, p.topic, m)
+
+	// A move that drops no replica only has the order left to change. It ends without that if nobody wants it, or if
+	// the first replica of that order is not in sync.
+	onlyOrderIsLeft := !p.HasReplica(m.Remove)
+	if onlyOrderIsLeft && (unwanted || !p.InISR(m.FinalReplicas[0])) {
+		return action{kind: actionDone}
+	}
+
+	if r.cluster.AnyUnheard(p.ISR...) {
+		return action{kind: actionAwaitBroker}
+	}
+	if !r.cluster.Serves(p.Leader) {
+		return block(leaderlessReason)
+	}
+
+	// The new replica is taken back only if it does not lead, and the old ones are in sync. Otherwise the move goes on.
+	if unwanted && p.Leader != m.Add && r.missingForDrop(p, m.Add, m.Remove) == goals.None {
+		return handOver(p.Leader, workplan.Without(p.Replicas, m.Add))
+	}
+
+	missing := r.missingForDrop(p, m.Remove, m.Add)
+	if missing == goals.None {
+		return handOver(r.cluster.BestLeader(r.state, m.FinalReplicas, p.Partition), m.FinalReplicas)
+	}
+
+	// If the missing replica is to be drained too, the new one replaces that one instead, and the good copy stays.
+	if missing != m.Add && r.state.Drain[missing] && !r.paused {
+		return handOver(p.Leader, workplan.Without(p.Replicas, missing))
+	}
+	return block(waitsToDrop(missing))
+}
+
+// missingForDrop returns a replica that has to be in sync and serving before the replica on dropped may give way to the one
+// on replacement, or None. The replacement always has to be. If the dropped one is a live copy in sync, all others have to
+// be as well, so that a partition never gives up a good copy while it lacks another.
+func (r *round) missingForDrop(p partition, dropped, replacement int32) int32 {
+	dropsGoodCopy := r.cluster.IsLiveCopy(p.Partition, dropped)
 	for _, id := range p.Replicas {
-		if needed := id == stays || valuable && id != goes; needed && !(p.InISR(id) && r.serves(id)) {
+		needed := id == replacement || (dropsGoodCopy && id != dropped)
+		if needed && !r.cluster.IsServingCopy(p.Partition, id) {
 			return id
 		}
 	}
 	return goals.None
 }
 
+// waitsToDrop says that a partition keeps its replicas until the one on a broker is in sync.
 func waitsToDrop(missing int32) string {
 	return fmt.Sprintf("It drops a replica only once the one on broker %d is in sync; "+
 		"wait for that, or run `yakt drain %[1]d`.", missing)
 }
 
-// elect gives a partition the leader that it should have.
-func (r *round) elect(at goals.Partition, p *image.Partition) outcome {
-	if leader := r.successor(r.state, p.Replicas, p); leader != p.Leader && p.HasLeader() && p.InISR(leader) {
-		return r.set(at, p, leader, p.Replicas)
+// decideEnded returns the action for a move whose partition has its final replicas. The second step of a move elects the
+// leader, so only a move without one may still need an election.
+func (r *round) decideEnded(p partition, m goals.Move) action {
+	if m.FinalReplicas == nil && !r.paused && workplan.IsWanted(r.state, p.topic, m) {
+		return r.decideLeader(p)
 	}
-	return outcome{status: done}
-}
-
-// moveLeaders takes leaders off demoted brokers, and returns others to their preferred ones. Partitions
-// take turns, since some may wait for long. A turn lasts for several checks.
-func (r *round) moveLeaders() {
-	v := r.balancer.survey
-	evens := len(r.balancer.plan.tasks)+len(r.state.Moves) == 0 && r.balancer.plan.waits == ""
-	var onTurn []goals.Partition
-	defer func() { v.misled = slices.Insert(v.misled, 0, onTurn...) }()
-	for range len(v.misled) {
-		if r.full() {
-			r.others[proceeds]++
-			return
-		}
-		at := v.misled[0]
-		v.misled = v.misled[1:]
-		t, p := r.partition(at)
-		if _, moving := r.step.After.Moves[at]; p == nil || r.changed[at] || moving && !r.state.Demote[p.Leader] ||
-			!r.misled(r.state, p, evens && r.state.Rebalances(t.Name)) {
-			continue
-		}
-		r.balancer.worked = true
-		if o := r.elect(at, p); o.status != done {
-			r.note(&r.others, at, o)
-			if h := r.balancer.objections[at]; o.status == proceeds && (h == nil || h.settles == 0 && h.checks < checksInATurn) {
-				onTurn = append(onTurn, at)
-			} else {
-				v.misled = append(v.misled, at)
-			}
-		}
-	}
+	return action{kind: actionDone}
 }

@@ -1,5 +1,9 @@
 package balance
 
+// This file measures how fast each move copies, and says why one is slow. A move ends only if its new replica gains
+// faster than producers write to the leader. If it does not, the cause may be the network, a throttle of somebody else
+// (KIP-73), another move to the same broker, or the operator's rate. Only the last one is a reason to raise the rate.
+
 import (
 	"fmt"
 	"slices"
@@ -8,195 +12,268 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
 )
 
-// window is the time over which the pace of a move is measured. A throttled follower fetches about
+// paceWindow is the time over which the pace of a move is measured. A throttled follower fetches about
 // every eleven seconds, however low its rate is.
-const window = 30 * time.Second
+const paceWindow = 30 * time.Second
 
-// watch is what the balancer has seen of a move that copies.
-type watch struct {
-	served time.Time // when its target last did, with the replica's directory online
-	alone  bool      // it has fallen behind at the rate, so its target gets no other move
-
-	began     time.Time // the present window
-	first     sample    // of that window
-	rate      int64     // in that window
-	throttles string    // of others, in that window
-	wasAlone  bool      // since before that window
-
-	last *pace // of the window before; nil: none
-}
-
-// pace is how a move has done in one window.
-type pace struct {
-	gained, written int64 // bytes a second, by the new replica and by its leader
-	closing         bool  // it has come closer to its leader
-	alone           bool  // all the time
-}
-
-// observe notes whether the target of a move serves, and what it gains. w is nil at first.
-func (r *round) observe(w *watch, at goals.Partition, p *image.Partition, m goals.Move) *watch {
-	if w == nil {
-		w = &watch{served: r.Now}
-	}
-	dir, _ := p.Directory(m.Add)
-	serves := r.serves(m.Add) && r.online(m.Add, dir)
-	if serves {
-		w.served = r.Now
-	}
-	now, measured := r.sizes.sample(at, m.Add)
-	rate, passed := r.state.BytesPerSecond(), r.sizes.at.Sub(w.began)
-	t, _ := r.Image.Topic(at.Topic)
-	throttles := r.throttles(t, at.ID, p.Leader, m.Add)
-	switch {
-	case !measured || !serves || !r.live(p.Leader):
-		w.began, w.last = time.Time{}, nil
-		return w
-	case w.began.IsZero() || rate != w.rate || throttles != w.throttles || passed < 0 || !now.follows(w.first):
-		w.last = nil
-	case passed < window:
-		return w
-	default:
-		gained, written := now.since(w.first)
-		seconds := int64(passed / time.Second)
-		w.last = &pace{(gained + seconds - 1) / seconds, written / seconds, gained > written, w.wasAlone}
-		w.alone = w.alone && 2*written >= gained // otherwise it can share the rate again
-	}
-	w.began, w.first, w.wasAlone = r.sizes.at, now, w.alone
-	w.rate, w.throttles = rate, throttles
-	return w
-}
-
-// intake returns the bytes a second that a broker has gained in all its moves. known is false while one
-// of them has no pace yet.
-func (r *round) intake(broker int32) (bytes int64, known bool) {
-	for log, w := range r.balancer.watches {
-		if log.broker == broker && w.last == nil {
-			return 0, false
-		} else if log.broker == broker {
-			bytes += w.last.gained
-		}
-	}
-	return bytes, true
-}
-
-// diagnose says why a move is slow, or "" if it is not. Only one that falls behind at the rate gets
-// the advice to raise it.
-func (r *round) diagnose(t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, w *watch) string {
-	if w.last == nil {
-		return ""
-	}
-	rate, throttles := r.state.BytesPerSecond(), w.throttles
-	_, ownRate := r.Image.Config(image.ConfigBroker, strconv.Itoa(int(m.Add)), goals.RateConfig)
-	intake, known := r.intake(m.Add)
-	// A leader shares its throttle among all that copy from it, so only a move that runs alone shows what is left.
-	leaderLimits := w.last.alone && intake < rate*3/4 && r.leaderThrottle(t, at.ID, p.Leader) != ""
-	switch {
-	case w.last.gained == 0:
-		return fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that the first can "+
-			"connect to the second, and read its log.%s", m.Add, p.Leader, throttles)
-	case !known:
-	case intake < rate/4 || (ownRate || leaderLimits) && !w.last.closing:
-		return fmt.Sprintf("Its new replica on broker %d gains only %s/s from broker %d; check their disks and "+
-			"their network.%s", m.Add, query.BytesText(w.last.gained), p.Leader, throttles)
-	case !w.last.closing && !w.last.alone:
-		w.alone = true
-	case !w.last.closing:
-		needs := max(w.last.written, rate) * 3 / 2 // a move reaches only four fifths of its rate
-		r.progress.RateNeeded = max(r.progress.RateNeeded, needs)
-		return fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.%s",
-			m.Add, needs>>20+1, throttles)
-	}
-	return ""
-}
-
-// The throttle on the leader's side, which the balancer never sets.
+// The configs of the throttle on the leader's side, which the balancer never sets.
 const (
 	leaderRate = "leader.replication.throttled.rate"
 	leaderList = "leader.replication.throttled.replicas"
 )
 
-// throttles names the throttles of others that apply to a move, after a space.
-func (r *round) throttles(t *image.Topic, partition, leader, target int32) string {
+// moveProgress is what the balancer has seen of a move that copies.
+type moveProgress struct {
+	// targetServedAt is when the target last served with the new replica's directory online, or else when the move was
+	// first seen.
+	targetServedAt time.Time
+	// needsFullRate says that the move has fallen behind while it shared the rate. Its target then gets no other move.
+	needsFullRate bool
+
+	// window is the measurement that is running. Its start is zero if none is.
+	window measurement
+	// lastPace is the result of the window before. It is nil if there was none, or if the conditions have changed since.
+	lastPace *pace
+}
+
+// measurement is the beginning of a window, with the conditions that must stay the same until its end.
+type measurement struct {
+	start time.Time
+	// first is the sample at the start.
+	first brokerinfo.Sample
+	// rate is the balancer's rate.
+	rate int64
+	// otherThrottles describes the throttles of others that apply to the move.
+	otherThrottles string
+	// hadFullRate says that the move had its target to itself from the start.
+	hadFullRate bool
+}
+
+// pace is how a move has done in one window.
+type pace struct {
+	// gained is the bytes a second that the new replica has copied.
+	gained int64
+	// written is the bytes a second that producers have added to its leader.
+	written int64
+	// catchesUp says that the new replica has come closer to its leader.
+	catchesUp bool
+	// hadFullRate says that the move had its target to itself all the time.
+	hadFullRate bool
+}
+
+// measureMoves renews the progress of each move that copies, and forgets that of all others.
+func (r *round) measureMoves() {
+	copying := map[brokerinfo.Replica]*moveProgress{}
+	for at, m := range r.state.Moves {
+		p, exists := r.lookUp(at)
+		if !exists || m.Stage(p.Partition) != goals.Copying {
+			continue
+		}
+
+		newReplica := brokerinfo.ReplicaOf(at, m.Add)
+		progress := r.balancer.copying[newReplica]
+		if progress == nil {
+			progress = &moveProgress{targetServedAt: r.cluster.Now}
+		}
+		r.measure(p, m, progress)
+		copying[newReplica] = progress
+	}
+	r.balancer.copying = copying
+}
+
+// measure notes whether the target of a move serves, and what it gains.
+func (r *round) measure(p partition, m goals.Move, progress *moveProgress) {
+	dir, _ := p.Directory(m.Add)
+	targetServes := r.cluster.Serves(m.Add) && r.cluster.DirectoryOnline(m.Add, dir)
+	if targetServes {
+		progress.targetServedAt = r.cluster.Now
+	}
+
+	// A time in which nothing could be copied says nothing about the pace.
+	sample, sampled := r.sizes.Sample(p.at, m.Add)
+	if !sampled || !targetServes || !r.cluster.Live(p.Leader) {
+		progress.window.start = time.Time{}
+		progress.lastPace = nil
+		return
+	}
+
+	next := measurement{
+		start:          r.sizes.CollectedAt(),
+		first:          sample,
+		rate:           r.state.BytesPerSecond(),
+		otherThrottles: r.describeOtherThrottles(p, m.Add),
+	}
+	elapsed := next.start.Sub(progress.window.start)
+	switch {
+	case !progress.window.isComparable(next):
+		progress.lastPace = nil
+	case elapsed < paceWindow:
+		return
+	default:
+		progress.endWindow(sample, elapsed)
+	}
+
+	next.hadFullRate = progress.needsFullRate
+	progress.window = next
+}
+
+// isComparable reports whether a window is running, and can be ended by the first sample of the next one.
+func (w measurement) isComparable(next measurement) bool {
+	if w.start.IsZero() || next.start.Before(w.start) {
+		return false
+	}
+	sameThrottles := next.rate == w.rate && next.otherThrottles == w.otherThrottles
+	return sameThrottles && next.first.Follows(w.first)
+}
+
+// endWindow computes the pace from the first sample of the window and its last one.
+func (m *moveProgress) endWindow(last brokerinfo.Sample, elapsed time.Duration) {
+	gained, written := last.Since(m.window.first)
+	seconds := int64(elapsed / time.Second)
+	m.lastPace = &pace{
+		gained:      (gained + seconds - 1) / seconds, // rounded up, so that 0 means nothing at all
+		written:     written / seconds,
+		catchesUp:   gained > written,
+		hadFullRate: m.window.hadFullRate,
+	}
+
+	// A move that gains more than twice of what is written can share the rate again.
+	if gained > 2*written {
+		m.needsFullRate = false
+	}
+}
+
+// intake returns the bytes a second that a broker has gained in all its moves. known is false while one
+// of them has no pace yet.
+func (r *round) intake(broker int32) (bytes int64, known bool) {
+	for newReplica, progress := range r.balancer.copying {
+		if newReplica.Broker != broker {
+			continue
+		}
+		if progress.lastPace == nil {
+			return 0, false
+		}
+		bytes += progress.lastPace.gained
+	}
+	return bytes, true
+}
+
+// diagnosis says what is wrong with the pace of a move. In the zero value nothing is, or nothing is known yet.
+type diagnosis struct {
+	// problem is the text for operators.
+	problem string
+	// needsFullRate says that the move should have its target to itself, before the rate is blamed.
+	needsFullRate bool
+	// rateNeeded is the bytes a second with which the move would catch up. It is 0 unless the rate is the cause.
+	rateNeeded int64
+}
+
+// diagnose says why a move is slow. Only one that falls behind while it has the whole rate gets the advice to raise that.
+func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diagnosis {
+	last := progress.lastPace
+	if last == nil {
+		return diagnosis{}
+	}
+	throttles := progress.window.otherThrottles
+	if last.gained == 0 {
+		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains nothing from broker %d; check that the first can "+
+			"connect to the second, and read its log.%s", m.Add, p.Leader, throttles)}
+	}
+
+	intake, known := r.intake(m.Add)
+	if !known {
+		return diagnosis{}
+	}
+	if r.isSlowedByOthers(p, m, last, intake) {
+		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains only %s/s from broker %d; check their disks and "+
+			"their network.%s", m.Add, query.BytesText(last.gained), p.Leader, throttles)}
+	}
+
+	if last.catchesUp {
+		return diagnosis{}
+	}
+	if !last.hadFullRate {
+		return diagnosis{needsFullRate: true}
+	}
+
+	// The advice is half as much again as is written, because a move reaches only four fifths of its rate.
+	rateNeeded := max(last.written, r.state.BytesPerSecond()) * 3 / 2
+	mebibytes := (rateNeeded >> 20) + 1
+	problem := fmt.Sprintf("Its replica on broker %d does not catch up at this rate; run `yakt goals --rate %dMiB`.%s",
+		m.Add, mebibytes, throttles)
+	return diagnosis{problem: problem, rateNeeded: rateNeeded}
+}
+
+// isSlowedByOthers reports whether something else than the balancer's rate limits a move, so that a higher rate would not
+// help. intake is what its target gains in all moves.
+func (r *round) isSlowedByOthers(p partition, m goals.Move, last *pace, intake int64) bool {
+	rate := r.state.BytesPerSecond()
+	farBelowRate := intake < rate/4
+	if farBelowRate {
+		return true
+	}
+	if last.catchesUp {
+		return false
+	}
+
+	// The rate of a single broker wins over the one that the balancer sets for all.
+	if _, ok := brokerConfig(r.cluster.Image, m.Add, goals.RateConfig); ok {
+		return true
+	}
+
+	// A leader shares its throttle among all that copy from it, so only a move that runs alone shows what is left.
+	belowRate := intake < rate*3/4
+	return last.hadFullRate && belowRate && leaderThrottle(r.cluster.Image, p) != ""
+}
+
+// describeOtherThrottles names the throttles of others that apply to a move to a target, or returns "". The text begins
+// with a space, so that it can follow another sentence.
+func (r *round) describeOtherThrottles(p partition, target int32) string {
+	img := r.cluster.Image
 	var all []string
-	if rate := r.leaderThrottle(t, partition, leader); rate != "" {
-		all = append(all, fmt.Sprintf("the topic's %s, with the %s of %s on broker %d", leaderList, leaderRate, rate, leader))
+	if rate := leaderThrottle(img, p); rate != "" {
+		all = append(all, fmt.Sprintf("the topic's %s, with the %s of %s on broker %d", leaderList, leaderRate, rate, p.Leader))
 	}
-	own, hasOwn := r.Image.Config(image.ConfigBroker, strconv.Itoa(int(target)), goals.RateConfig)
-	shared, _ := r.Image.Config(image.ConfigBroker, "", goals.RateConfig)
-	if hasOwn {
-		all = append(all, fmt.Sprintf("its own %s of %s on broker %d", goals.RateConfig, own, target))
-	} else if shared != r.state.Throttle.Ours {
-		all = append(all, fmt.Sprintf("the %s of %s that somebody has set for all brokers", goals.RateConfig, shared))
+
+	ownRate, hasOwnRate := brokerConfig(img, target, goals.RateConfig)
+	defaultRate, _ := img.Config(image.ConfigBroker, "", goals.RateConfig)
+	if hasOwnRate {
+		all = append(all, fmt.Sprintf("its own %s of %s on broker %d", goals.RateConfig, ownRate, target))
+	} else if defaultRate != r.state.Throttle.Ours {
+		all = append(all, fmt.Sprintf("the %s of %s that somebody has set for all brokers", goals.RateConfig, defaultRate))
 	}
-	if r.balancer.survey.foreignLists > 0 {
+
+	if r.survey.ForeignThrottles > 0 {
 		all = append(all, "entries of others in "+goals.ListConfig+", whose replicas share the rate")
 	}
-	if all == nil {
+
+	if len(all) == 0 {
 		return ""
 	}
 	return " These throttles apply; delete those that are left over: " + strings.Join(all, "; ") + "."
 }
 
-// leaderThrottle returns the rate at which a leader sends a partition to new replicas, or "" without a limit.
-func (c *Cluster) leaderThrottle(t *image.Topic, partition, leader int32) string {
-	list := goals.Listed(c.Image, t.Name, leaderList)
-	if !slices.Contains(list, "*") && !slices.Contains(list, goals.Entry(partition, leader)) {
+// leaderThrottle returns the rate at which the leader of a partition sends it to new replicas, or "" without a limit.
+func leaderThrottle(img *image.Image, p partition) string {
+	list := goals.Listed(img, p.topic.Name, leaderList)
+	isListed := slices.Contains(list, "*") || slices.Contains(list, goals.Entry(p.at.ID, p.Leader))
+	if !isListed {
 		return ""
 	}
-	rate, own := c.Image.Config(image.ConfigBroker, strconv.Itoa(int(leader)), leaderRate)
-	if !own {
-		rate, _ = c.Image.Config(image.ConfigBroker, "", leaderRate)
+
+	if ownRate, ok := brokerConfig(img, p.Leader, leaderRate); ok {
+		return ownRate
 	}
-	return rate
+	defaultRate, _ := img.Config(image.ConfigBroker, "", leaderRate)
+	return defaultRate
 }
 
-// sample is the state of a new replica and its leader at one time.
-type sample struct {
-	leaderSize, size int64
-	span             *span // nil without offsets
-}
-
-// span has the offsets of a move.
-type span struct{ start, end, reached int64 } // of the leader's log, and the end of the new replica
-
-// bytes estimates the size of some offsets of the leader's log.
-func (s sample) bytes(offsets int64) int64 {
-	return int64(min(float64(max(offsets, 0))*float64(s.leaderSize)/float64(max(s.span.end-s.span.start, 1)), maxBytes))
-}
-
-// left returns the bytes that remain to be copied. Retention shortens the two logs at different times, so
-// their sizes alone can be far off.
-func (s sample) left() int64 {
-	if s.span == nil {
-		return max(s.leaderSize-s.size, 0)
-	}
-	return s.bytes(s.span.end - max(s.span.reached, s.span.start))
-}
-
-// follows reports whether two samples can be compared. Without offsets, retention at the new replica
-// hides what it has gained.
-func (s sample) follows(first sample) bool {
-	if s.span == nil || first.span == nil {
-		return s.span == first.span && s.size >= first.size
-	}
-	return s.span.reached >= first.span.reached
-}
-
-// since returns the bytes that the new replica and its leader have gained. The offsets of a compacted log
-// are sparse, so the growth of the replica counts if it is larger.
-func (s sample) since(first sample) (gained, written int64) {
-	gained = s.size - first.size
-	if s.span == nil {
-		return gained, max(s.leaderSize-first.leaderSize, 0)
-	}
-	offsets, added := s.span.reached-first.span.reached, max(s.span.end-first.span.end, 0)
-	if offsets == 0 {
-		return 0, s.bytes(added)
-	}
-	gained = max(gained, s.bytes(offsets), 1)
-	return gained, int64(min(float64(gained)*float64(added)/float64(offsets), maxBytes))
+// brokerConfig returns a config that is set for one broker, and not as the default of all.
+func brokerConfig(img *image.Image, broker int32, key string) (value string, ok bool) {
+	return img.Config(image.ConfigBroker, strconv.Itoa(int(broker)), key)
 }

@@ -85,7 +85,7 @@ func TestFailedQuestionErasesNoObjection(t *testing.T) {
 	w.pass(2 * time.Second)
 	w.wantPartition("orders", 1, 1, 2)
 	var once sync.Once
-	w.collector.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (_ *kmsg.ListOffsetsResponse, err error) {
+	w.client.AskOffsets = func(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (_ *kmsg.ListOffsetsResponse, err error) {
 		if once.Do(func() { err = errors.New("connection reset by peer") }); err != nil {
 			return nil, err
 		}

@@ -177,7 +177,7 @@ func TestUnregisteringCostsARepairNoRack(t *testing.T) {
 	w.pass(10 * time.Minute)
 	c := w.cluster()
 	for id := range int32(12) {
-		if p := w.partition("orders", id); !p.HasReplica(1) && c.racks(p.Replicas) < 3 {
+		if p := w.partition("orders", id); !p.HasReplica(1) && c.NumRacks(p.Replicas) < 3 {
 			t.Errorf("orders-%d is on %v", id, p.Replicas)
 		}
 	}
@@ -250,7 +250,7 @@ func TestReliefDoesNotFillASharedPool(t *testing.T) {
 			{Dir: "/d", TotalBytes: own + left, UsableBytes: left, Topics: listed},
 		}}, nil
 	}
-	w.collector.Ask, w.collector.AskDisks = ask, ask
+	w.client.Ask, w.client.AskDisks = ask, ask
 	w.set("relieve.above=85%")
 	least := free()
 	for range 600 {

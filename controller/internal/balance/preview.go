@@ -1,149 +1,254 @@
 package balance
 
+// This file describes a plan to the operator who has asked for a goal: how much moves, how long that takes, what each
+// broker holds afterwards, and what might come as a surprise.
+
 import (
 	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
-	"yakt/controller/internal/planner"
+	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
 
-// preview describes a plan. It also returns the topics that get a new replica, now or once they can.
-func (c *Cluster) preview(s goals.State, v *survey, w workPlan, listMoves bool) (_ query.Preview, topics []string) {
-	p := query.Preview{
-		Sized: v.sizes.complete(), Rate: s.BytesPerSecond(), Blocked: c.blockedPartitions(v, w), Notes: []string{},
-		Stalling: query.NamedPartitions{First: []query.NamedPartition{}}, Offset: c.Image.EndOffset(),
-	}
-	p.Brokers, p.LeaderChanges = c.loads(s, v.sizes, w.tasks)
-	copied, slowed := map[string]bool{}, map[string]bool{}
-	for _, task := range w.tasks {
-		t, partition := c.partition(task.Partition)
-		p.Drops += max(len(task.from)-len(task.to), 0)
-		if len(without(task.to, task.from...)) > 0 {
-			if copied[t.Name] = true; c.stalls(t, partition) {
-				name(&p.Stalling, t, task.ID, stallReason)
-			}
-			if c.leaderThrottle(t, task.ID, partition.Leader) != "" {
-				slowed[t.Name] = true
-			}
-		}
-		if listMoves {
-			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.to}
-			p.Assignments = append(p.Assignments, row)
-		}
-	}
-	for _, b := range w.blocked {
-		t, _ := c.partition(b.Partition)
-		copied[t.Name] = true
-	}
-	// The busiest broker decides the time. A move reaches four fifths of the rate, and its start and
-	// end take about a second. The rate limits each receiver, so a sender has it for each of its moves.
-	sends, receives := map[int32]float64{}, map[int32]float64{}
-	c.eachCopy(s, v.sizes, w.tasks, func(from, to int32, bytes int64) {
-		if p.Moves++; p.Sized {
-			copying, waiting := float64(bytes)/(0.8*float64(p.Rate)), float64(weight(s, v.sizes, bytes))/slots
-			sends[from] += copying*largeMove/slots + waiting
-			receives[to] += copying + waiting
-			p.Bytes, p.Seconds = p.Bytes+bytes, max(p.Seconds, int64(max(sends[from], receives[to]))+1)
-		}
-	})
-	note := func(applies bool, format string, a ...any) {
-		if applies {
-			p.Notes = append(p.Notes, fmt.Sprintf(format, a...))
-		}
-	}
-	note(!p.Sized && v.needsPlan(s), "The plan goes by counts, and disks are unchecked, because %s.", v.sizes.problem())
-	note(v.noOffsets != nil && p.Moves+p.Drops+p.LeaderChanges > 0, "Not all brokers tell where their logs end (%v). "+
-		"So a partition whose ISR has changed keeps its leader for a while, and records with acks=1 may still be lost.",
-		v.noOffsets)
-	if len(c.Outdated) > 0 && p.Moves > 0 {
-		p.Notes = append(p.Notes, outdatedNote(c.Outdated[0]))
-	}
-	note(s.Paused(c.Image), "The goals are paused, so nothing starts and new ones are refused before `yakt goals --resume`.")
-	note(w.waits != "", "%s", w.waits)
-	note(v.lacking > 0 && p.Moves > 0 && !s.Drain[v.absent], "%s", repairsNote(v))
-	p.Notes = append(p.Notes, w.warnings...)
-	if s.Rebalance && w.sized && w.waits == "" {
-		p.Uneven = c.uneven(s, w, p.Brokers)
-		note(p.Uneven != "", "%s", p.Uneven)
-	}
-	for _, b := range p.Brokers {
-		note(s.Demote[b.Broker] && b.Goal.Leaders > 0,
-			"Broker %d still leads where only demoted brokers are in sync (%d in all).", b.Broker, b.Goal.Leaders)
-	}
-	note(v.foreign > 0, "Reassignments of others count as done, and are left alone (%d now).", v.foreign)
-	if p.Moves > 0 {
-		lists, rates := c.otherThrottles(s)
-		note(len(lists) > 0, "The rate also applies to the replicas that %s names in these topics: %s. "+
-			"Their traffic can starve the moves, so delete lists that are left over.", goals.ListConfig, some(lists))
-		note(len(slowed) > 0, "The leaders of these topics send only at their %s, so the moves can take much longer: %s. "+
-			"Delete their %s if it is left over.", leaderRate, some(slices.Sorted(maps.Keys(slowed))), leaderList)
-		note(len(rates) > 0, "These brokers have their own %s, which wins over the rate: %s.",
-			goals.RateConfig, some(rates))
-	}
-	return p, slices.Sorted(maps.Keys(copied))
+const (
+	// rateReached is the share of the rate that a move is expected to reach.
+	rateReached = 0.8
+
+	// The bytes of a cluster count as uneven if the fullest and the emptiest broker differ by at least minUnevenBytes,
+	// and by at least minUnevenTenths tenths of what the fullest holds.
+	minUnevenBytes  = 16 << 20
+	minUnevenTenths = 3
+)
+
+// previewer describes one plan. The survey and the plan must have been made from the cluster's image, so that all their
+// partitions exist.
+type previewer struct {
+	cluster *Cluster
+	// state has the goals as they are after the operator's change.
+	state  goals.State
+	survey *workplan.Survey
+	plan   workplan.Plan
+	// offsetsErr says why a broker does not tell its log ends. It is nil if all do, or if none was asked.
+	offsetsErr error
 }
 
-// uneven says why a rebalance leaves the bytes of the brokers far apart, or "" if it does not.
-func (c *Cluster) uneven(s goals.State, w workPlan, loads []query.BrokerLoad) string {
-	const negligible = 16 << 20
-	loads = slices.DeleteFunc(slices.Clone(loads), func(l query.BrokerLoad) bool { return s.Drain[l.Broker] })
+// preview describes the plan. With listMoves it also has the final replicas of each partition that changes.
+func (v *previewer) preview(listMoves bool) query.Preview {
+	preview := query.Preview{
+		Sized:    v.survey.Sizes.Complete(),
+		Rate:     v.state.BytesPerSecond(),
+		Blocked:  v.cluster.BlockedPartitions(v.survey, v.plan),
+		Stalling: query.NamedPartitions{First: []query.NamedPartition{}},
+		Offset:   v.cluster.Image.EndOffset(),
+	}
+	preview.Brokers, preview.LeaderChanges = v.cluster.Loads(v.state, v.survey.Sizes, v.plan.Tasks)
+	v.addCopies(&preview)
+	slowedTopics := v.addTasks(&preview, listMoves)
+
+	if v.state.Rebalance && v.plan.Sized && v.plan.WaitReason == "" {
+		preview.Uneven = v.whyBytesStayUneven(preview.Brokers)
+	}
+
+	preview.Notes = []string{} // never nil, for JSON
+	preview.Notes = append(preview.Notes, v.notesOnEvidence(&preview)...)
+	preview.Notes = append(preview.Notes, v.notesOnWaits(&preview)...)
+	preview.Notes = append(preview.Notes, v.notesOnResult(&preview)...)
+	if preview.Moves > 0 {
+		preview.Notes = append(preview.Notes, v.notesOnThrottles(slowedTopics)...)
+	}
+	return preview
+}
+
+// addCopies counts the replicas to copy. With sizes, it also adds up their bytes and estimates the time, which is that
+// of the busiest broker.
+func (v *previewer) addCopies(preview *query.Preview) {
+	sizes := v.survey.Sizes
+	secondsSending := map[int32]float64{}
+	secondsReceiving := map[int32]float64{}
+	v.cluster.EachCopy(v.state, sizes, v.plan.Tasks, func(from, to int32, bytes int64) {
+		preview.Moves++
+		if !preview.Sized {
+			return
+		}
+		preview.Bytes += bytes
+
+		// The start and the end of a move take about a second, during which it holds its share of a broker's slots.
+		copying := float64(bytes) / (rateReached * float64(preview.Rate))
+		overhead := float64(slotsFor(v.state, sizes, bytes)) / slotsPerBroker
+
+		// The rate limits each receiver, so a sender has it for each of the moves that it runs at a time.
+		secondsSending[from] += copying*largeMoveSlots/slotsPerBroker + overhead
+		secondsReceiving[to] += copying + overhead
+
+		busiest := max(secondsSending[from], secondsReceiving[to])
+		preview.Seconds = max(preview.Seconds, int64(busiest)+1)
+	})
+}
+
+// addTasks counts the replicas that are dropped without a replacement, and names the partitions that would stall. With
+// listMoves it lists all tasks. It returns the topics whose leaders are throttled while they send a new replica.
+func (v *previewer) addTasks(preview *query.Preview, listMoves bool) (slowedTopics []string) {
+	slowed := map[string]bool{}
+	for _, task := range v.plan.Tasks {
+		t, p := v.cluster.Partition(task.Partition)
+		preview.Drops += max(len(task.From)-len(task.To), 0)
+		if listMoves {
+			row := query.PartitionOrder{Topic: t.Name, Partition: task.ID, Replicas: task.To}
+			preview.Assignments = append(preview.Assignments, row)
+		}
+		if len(task.Added()) == 0 {
+			continue
+		}
+
+		if v.cluster.WouldStall(t, p) {
+			workplan.AddNamed(&preview.Stalling, t, task.ID, stallReason)
+		}
+		if leaderThrottle(v.cluster.Image, partition{Partition: p, at: task.Partition, topic: t}) != "" {
+			slowed[t.Name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(slowed))
+}
+
+// topicsToThrottle returns the sorted names of the topics that get a new replica, now or once they are no longer blocked.
+func (v *previewer) topicsToThrottle() []string {
+	names := map[string]bool{}
+	for _, task := range v.plan.Tasks {
+		if len(task.Added()) > 0 {
+			t, _ := v.cluster.Image.Topic(task.Topic)
+			names[t.Name] = true
+		}
+	}
+	for _, b := range v.plan.Blocked {
+		t, _ := v.cluster.Image.Topic(b.Topic)
+		names[t.Name] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// notesOnEvidence warns of sizes and log ends that the brokers do not tell.
+func (v *previewer) notesOnEvidence(preview *query.Preview) (notes []string) {
+	if !preview.Sized && v.survey.NeedsPlan(v.state) {
+		notes = append(notes,
+			fmt.Sprintf("The plan goes by counts, and disks are unchecked, because %s.", v.survey.Sizes.WhyIncomplete()))
+	}
+
+	changesPartitions := preview.Moves+preview.Drops+preview.LeaderChanges > 0
+	if v.offsetsErr != nil && changesPartitions {
+		notes = append(notes, fmt.Sprintf("Not all brokers tell where their logs end (%v). "+
+			"So a partition whose ISR has changed keeps its leader for a while, and records with acks=1 may still be lost.",
+			v.offsetsErr))
+	}
+	return notes
+}
+
+// notesOnWaits says why the work will not start at once.
+func (v *previewer) notesOnWaits(preview *query.Preview) (notes []string) {
+	if len(v.cluster.Outdated) > 0 && preview.Moves > 0 {
+		notes = append(notes, v.cluster.OutdatedVoterNote())
+	}
+	if v.state.Paused(v.cluster.Image) {
+		notes = append(notes, "The goals are paused, so nothing starts and new ones are refused before `yakt goals --resume`.")
+	}
+	if v.plan.WaitReason != "" {
+		notes = append(notes, v.plan.WaitReason)
+	}
+
+	// The note advises to drain the missing broker, so it is left out if that is a goal already.
+	drainsMissingBroker := v.state.Drain[v.survey.MissingBroker]
+	if v.survey.UnderReplicated > 0 && preview.Moves > 0 && !drainsMissingBroker {
+		notes = append(notes, v.survey.UnderReplicatedNote())
+	}
+	return notes
+}
+
+// notesOnResult says in which ways the cluster will not end up as the operator may expect.
+func (v *previewer) notesOnResult(preview *query.Preview) (notes []string) {
+	notes = append(notes, v.plan.RackWarnings...)
+	if preview.Uneven != "" {
+		notes = append(notes, preview.Uneven)
+	}
+	for _, load := range preview.Brokers {
+		if v.state.Demote[load.Broker] && load.Goal.Leaders > 0 {
+			notes = append(notes,
+				fmt.Sprintf("Broker %d still leads where only demoted brokers are in sync (%d in all).", load.Broker, load.Goal.Leaders))
+		}
+	}
+	if v.survey.ForeignReassignments > 0 {
+		notes = append(notes,
+			fmt.Sprintf("Reassignments of others count as done, and are left alone (%d now).", v.survey.ForeignReassignments))
+	}
+	return notes
+}
+
+// notesOnThrottles warns of the throttles of others that can slow the moves down. slowedTopics is the result of addTasks.
+func (v *previewer) notesOnThrottles(slowedTopics []string) (notes []string) {
+	if topics := v.cluster.TopicsThrottledByOthers(v.state); len(topics) > 0 {
+		notes = append(notes, fmt.Sprintf("The rate also applies to the replicas that %s names in these topics: %s. "+
+			"Their traffic can starve the moves, so delete lists that are left over.", goals.ListConfig, workplan.JoinFirst(topics)))
+	}
+	if len(slowedTopics) > 0 {
+		notes = append(notes, fmt.Sprintf("The leaders of these topics send only at their %s, so the moves can take much longer: %s. "+
+			"Delete their %s if it is left over.", leaderRate, workplan.JoinFirst(slowedTopics), leaderList))
+	}
+	if brokers := brokersWithOwnRate(v.cluster.Image); len(brokers) > 0 {
+		notes = append(notes, fmt.Sprintf("These brokers have their own %s, which wins over the rate: %s.",
+			goals.RateConfig, workplan.JoinFirst(brokers)))
+	}
+	return notes
+}
+
+// brokersWithOwnRate returns the ids of the brokers that have a follower's rate of their own.
+func brokersWithOwnRate(img *image.Image) (ids []string) {
+	for id := range img.ConfigResources(image.ConfigBroker) {
+		isDefault := id == ""
+		if _, ok := img.Config(image.ConfigBroker, id, goals.RateConfig); ok && !isDefault {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// whyBytesStayUneven says why a rebalance leaves the bytes of the brokers far apart, or returns "" if it does not.
+func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
+	isDrained := func(load query.BrokerLoad) bool { return v.state.Drain[load.Broker] }
+	loads = slices.DeleteFunc(slices.Clone(loads), isDrained)
 	if len(loads) == 0 {
 		return ""
 	}
+
 	byBytes := func(a, b query.BrokerLoad) int { return cmp.Compare(a.Goal.Bytes, b.Goal.Bytes) }
-	least, most := slices.MinFunc(loads, byBytes), slices.MaxFunc(loads, byBytes)
-	if gap := most.Goal.Bytes - least.Goal.Bytes; gap < negligible || gap < most.Goal.Bytes/10*3 {
+	emptiest := slices.MinFunc(loads, byBytes)
+	fullest := slices.MaxFunc(loads, byBytes)
+	gap := fullest.Goal.Bytes - emptiest.Goal.Bytes
+	if gap < minUnevenBytes || gap < fullest.Goal.Bytes/10*minUnevenTenths {
 		return ""
 	}
-	reason := "no swap of two replicas that keeps the counts even comes much closer"
-	emptiest, _ := c.Image.Broker(least.Broker)
-	switch {
-	case slices.ContainsFunc(w.blocked, func(b impossible) bool { return b.reason == planner.NoRoom }):
-		reason = "disks lack the room"
-	case emptiest.Cordoned():
-		reason = "the log directories of the second are cordoned"
-	case s.Scope != goals.Scope{}:
-		reason = "only some topics may move"
-	case least.Rack != most.Rack:
-		reason += " while each partition stays spread over the racks"
-	}
+
 	return fmt.Sprintf("The bytes stay uneven, with %s on broker %d and %s on broker %d, because %s.",
-		query.BytesText(most.Goal.Bytes), most.Broker, query.BytesText(least.Goal.Bytes), least.Broker, reason)
+		query.BytesText(fullest.Goal.Bytes), fullest.Broker, query.BytesText(emptiest.Goal.Bytes), emptiest.Broker,
+		v.causeOfGap(fullest, emptiest))
 }
 
-// otherThrottles returns the topics that throttle replicas of others, and the brokers that have their
-// own rate.
-func (c *Cluster) otherThrottles(s goals.State) (topics, brokers []string) {
-	ours := map[string]int{}
-	for at, m := range s.Moves {
-		if t, _ := c.partition(at); t != nil && m.Listed {
-			ours[t.Name]++
-		}
+// causeOfGap returns the most likely reason why a rebalance brings two brokers no closer, as a part of a sentence.
+func (v *previewer) causeOfGap(fullest, emptiest query.BrokerLoad) string {
+	const noSwap = "no swap of two replicas that keeps the counts even comes much closer"
+	emptiestBroker, _ := v.cluster.Image.Broker(emptiest.Broker)
+	switch {
+	case v.plan.LacksRoom():
+		return "disks lack the room"
+	case emptiestBroker.Cordoned():
+		return "the log directories of the second are cordoned"
+	case v.state.Scope != goals.Scope{}:
+		return "only some topics may move"
+	case emptiest.Rack != fullest.Rack:
+		return noSwap + " while each partition stays spread over the racks"
+	default:
+		return noSwap
 	}
-	for topic := range c.Image.ConfigResources(image.ConfigTopic) {
-		list, _ := c.Image.Config(image.ConfigTopic, topic, goals.ListConfig)
-		if strings.TrimSpace(list) != "" && strings.Count(list, ",") >= ours[topic] {
-			topics = append(topics, topic)
-		}
-	}
-	for broker := range c.Image.ConfigResources(image.ConfigBroker) {
-		if _, ok := c.Image.Config(image.ConfigBroker, broker, goals.RateConfig); ok && broker != "" {
-			brokers = append(brokers, broker)
-		}
-	}
-	return topics, brokers
-}
-
-// some lists the first ten names.
-func some(names []string) string {
-	if len(names) > 10 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:10], ", "), len(names)-10)
-	}
-	return strings.Join(names, ", ")
 }

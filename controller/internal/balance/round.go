@@ -1,163 +1,217 @@
 package balance
 
+// This file has the state of one round of the balancer. A round looks at each stored move, each task of the plan and
+// each partition with a wrong leader, and collects what they do next in one step for the writer. It also counts how
+// they fare, from which the progress follows.
+
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
 
 const (
-	// A broker sends two moves and receives two at a time. A partition that takes less than a second
-	// counts as a fifth, because starting it takes longer than copying it.
-	slots, largeMove, smallMove = 10, 5, 1
+	// slotsPerBroker limits the moves that a broker sends at a time, and separately those that it receives.
+	slotsPerBroker = 10
+	// largeMoveSlots is what an ordinary move takes, so a broker sends two and receives two at a time.
+	largeMoveSlots = 5
+	// smallMoveSlots is what a move takes that copies for less than a second. Starting it takes longer than that.
+	smallMoveSlots = 1
+
 	// maxChanges limits the changes of one round, because each new leader interrupts producers.
 	maxChanges = 200
 	// maxMoves limits the moves of the whole cluster, because the writer reads them all in each step.
 	maxMoves = 200
 )
 
-// status is what a move, a task or an election does in a round. The state of the goals follows from these.
+// partition is a partition as an image has it, with its id and its topic.
+type partition struct {
+	*image.Partition
+	at    goals.Partition
+	topic *image.Topic
+}
+
+// status is how a move, a task or an election fares in a round. The state of the goals follows from these.
 type status int8
 
 const (
-	done     status = iota // nothing is left of it
-	proceeds               // it copies, makes a step, or waits for something that comes by itself
-	unheard                // it waits until a broker has shown that it serves
-	blocked                // it waits for an operator, or for a broker's return
+	// done means that nothing is left of it.
+	done status = iota
+	// proceeding means that it copies, makes a step, or waits for something that comes by itself.
+	proceeding
+	// awaitingBroker means that it waits until a broker has shown that it serves, as after a failover.
+	awaitingBroker
+	// blocked means that it waits for an operator, or for a broker's return.
+	blocked
+	numStatuses
 )
 
-// outcome is a status with its reason, if people should see one.
+// statusCounts says how many moves, tasks or elections have each status.
+type statusCounts [numStatuses]int
+
+// outcome is a status with its reason, if people should see one for the partition.
 type outcome struct {
-	status
+	status status
 	reason string
 }
 
-func blockedBy(reason string) outcome { return outcome{blocked, reason} }
-
 // round is the work on one step.
 type round struct {
-	*Cluster
 	balancer *Balancer
-	state    goals.State
-	paused   bool
-	sizes    *sizes
+	cluster  *Cluster
+	// state is the stored state on which the round decides.
+	state goals.State
+	// paused says that the goals wait for an operator. Running moves finish, but no new one starts.
+	paused bool
+	// survey is the balancer's latest survey, and sizes has its sizes. Both may be some rounds old.
+	survey *workplan.Survey
+	sizes  *brokerinfo.Sizes
 
-	step               goals.Step
-	progress           query.Progress
-	changed            map[goals.Partition]bool
-	handovers          []*handover
-	announced          map[goals.Partition]goals.Move // and not started
-	sending, receiving map[int32]int                  // slots in use
-	restraints         map[int32]string               // see automaticWait
-	moves, others      [blocked + 1]int               // by status: stored moves, and tasks and elections
+	// step is the result. Its After begins without moves, and each move that goes on is added again. The writer
+	// removes the throttles of the others.
+	step goals.Step
+	// progress collects the running moves and the reasons that operators see.
+	progress query.Progress
+	// changed has the partitions that have a change or a handover in this round. Each may have only one.
+	changed map[goals.Partition]bool
+	// handovers has the changes that join the step only if there is evidence that they lose no records.
+	handovers []*handover
+
+	// announced has the stored moves that have not started. One is dropped unless a task starts it in this round.
+	announced map[goals.Partition]goals.Move
+	// sendingSlots and receivingSlots count the slots that each broker has in use.
+	sendingSlots, receivingSlots map[int32]int
+	// policyWaits remembers the answers of policies.WhyMoveWaits, by the broker that would lose a replica.
+	policyWaits map[int32]string
+
+	// moveCounts counts the stored moves.
+	moveCounts statusCounts
+	// taskCounts counts the tasks without a running move, and the elections.
+	taskCounts statusCounts
 }
 
 func newRound(b *Balancer, c *Cluster, s goals.State) *round {
+	// The round removes goals from After, which must not change Before.
 	after := s
-	after.Drain, after.Demote, after.Factors = maps.Clone(s.Drain), maps.Clone(s.Demote), maps.Clone(s.Factors)
-	after.Relieve, after.Relieved = maps.Clone(s.Relieve), maps.Clone(s.Relieved)
-	after.Return, after.Moves = maps.Clone(s.Return), map[goals.Partition]goals.Move{}
-	named := query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
+	after.Drain = maps.Clone(s.Drain)
+	after.Demote = maps.Clone(s.Demote)
+	after.Return = maps.Clone(s.Return)
+	after.Factors = maps.Clone(s.Factors)
+	after.Relieve = maps.Clone(s.Relieve)
+	after.Relieved = maps.Clone(s.Relieved)
+	after.Moves = map[goals.Partition]goals.Move{}
+
+	blockedByPlan := query.NamedPartitions{Count: b.blocked.Count, First: slices.Clone(b.blocked.First)}
 	return &round{
-		Cluster: c, balancer: b, state: s, paused: s.Paused(c.Image), sizes: b.survey.sizes,
-		step: goals.Step{Before: s, After: after}, progress: query.Progress{Blocked: named},
-		changed: map[goals.Partition]bool{}, announced: map[goals.Partition]goals.Move{},
-		sending: map[int32]int{}, receiving: map[int32]int{},
+		balancer:       b,
+		cluster:        c,
+		state:          s,
+		paused:         s.Paused(c.Image),
+		survey:         b.survey,
+		sizes:          b.survey.Sizes,
+		step:           goals.Step{Before: s, After: after},
+		progress:       query.Progress{Blocked: blockedByPlan},
+		changed:        map[goals.Partition]bool{},
+		announced:      map[goals.Partition]goals.Move{},
+		sendingSlots:   map[int32]int{},
+		receivingSlots: map[int32]int{},
 	}
 }
 
-// note counts an outcome, and names a blocked partition.
-func (r *round) note(counts *[blocked + 1]int, at goals.Partition, o outcome) {
+// lookUp returns a partition as the image of the round has it, unless it is gone.
+func (r *round) lookUp(at goals.Partition) (_ partition, exists bool) {
+	t, p := r.cluster.Partition(at)
+	return partition{Partition: p, at: at, topic: t}, p != nil
+}
+
+// isFull reports whether the round can take no further change.
+func (r *round) isFull() bool { return len(r.step.Changes)+len(r.handovers) >= maxChanges }
+
+// slotsFor returns the slots that the move of some bytes takes. Without sizes, each move counts as large.
+func slotsFor(s goals.State, sizes *brokerinfo.Sizes, bytes int64) int {
+	if sizes.Complete() && bytes < s.BytesPerSecond() {
+		return smallMoveSlots
+	}
+	return largeMoveSlots
+}
+
+// slotsOf returns the slots that a move of a partition takes.
+func (r *round) slotsOf(p partition) int { return slotsFor(r.state, r.sizes, r.sizes.CopySize(p.at)) }
+
+// count counts the outcome for a partition. If that is blocked for a reason, the progress also names it.
+func (r *round) count(counts *statusCounts, p partition, o outcome) {
 	counts[o.status]++
-	if t, _ := r.partition(at); o.status == blocked && o.reason != "" {
-		name(&r.progress.Blocked, t, at.ID, o.reason)
+	if o.status == blocked && o.reason != "" {
+		workplan.AddNamed(&r.progress.Blocked, p.topic, p.at.ID, o.reason)
 	}
 }
 
-func (r *round) change(at goals.Partition, p *image.Partition, kind goals.ChangeKind, replicas []int32) {
-	r.changed[at] = true
-	change := goals.Change{Partition: at, Epoch: p.PartitionEpoch, Kind: kind, Replicas: replicas}
-	r.step.Changes = append(r.step.Changes, change)
+// showRunning adds a move to those that the progress lists. problem says why it is slow or waits, and may be empty.
+func (r *round) showRunning(p partition, m goals.Move, problem string) {
+	r.progress.Running = append(r.progress.Running, query.RunningMove{
+		Topic:     p.topic.Name,
+		Partition: p.at.ID,
+		From:      m.Remove,
+		To:        m.Add,
+		Bytes:     r.sizes.CopySize(p.at),
+		Copied:    r.sizes.Copied(p.at, m.Add),
+		Problem:   problem,
+	})
 }
 
-// full reports whether the round can take no further change.
-func (r *round) full() bool { return len(r.step.Changes)+len(r.handovers) >= maxChanges }
-
-// weight returns the slots that the move of some bytes takes.
-func weight(s goals.State, sz *sizes, bytes int64) int {
-	if sz.complete() && bytes < s.BytesPerSecond() {
-		return smallMove
-	}
-	return largeMove
-}
-
-// occupy stores a move that copies, and counts its slots. Without a leader it takes none.
-func (r *round) occupy(at goals.Partition, p *image.Partition, m goals.Move) {
-	r.step.After.Moves[at] = m
-	if r.live(p.Leader) {
-		taken := weight(r.state, r.sizes, r.sizes.of(at))
-		r.sending[p.Leader] += taken
-		r.receiving[m.Add] += taken
-	}
-}
-
-// set gives a partition a list without new replicas, and the leader that belongs to it, once there is
-// evidence for that.
-func (r *round) set(at goals.Partition, p *image.Partition, leader int32, replicas []int32) outcome {
-	if first := replicas[0]; first != p.Replicas[0] && !p.InISR(first) { // it would lead as soon as it joins
-		if len(replicas) == len(p.Replicas) {
-			return blockedBy(fmt.Sprintf("Broker %d becomes its preferred leader only once it is in sync.", first))
-		}
-		replicas = append([]int32{leader}, without(replicas, leader)...)
-	}
-	h := r.handOver(at, p, leader, replicas)
-	if r.unheardOf(h.heirs...) {
-		return outcome{status: unheard}
-	}
-	r.changed[at], r.handovers = true, append(r.handovers, h)
-	return outcome{status: proceeds}
-}
-
-// writeHandovers adds those to the step for which there is evidence.
-func (r *round) writeHandovers() {
+// checkHandovers adds those handovers to the step for which there is evidence, and shows why the others wait.
+func (r *round) checkHandovers(collector *brokerinfo.Collector) {
 	b := r.balancer
-	due := r.Now.Sub(b.objected).Abs() >= askAgain
-	if due {
-		b.checker.check(r.Cluster, r.handovers)
-		b.objections = nil
+
+	// While a handover waits, the brokers are not asked in each round. In the rounds between, only a handover that needs
+	// no evidence passes.
+	checksNow := r.cluster.Now.Sub(b.lastWaitingCheck).Abs() >= recheckInterval
+	if checksNow {
+		b.checker.check(r.cluster, collector, r.handovers)
+		b.waitingHandovers = nil
 	}
+
 	for _, h := range r.handovers {
-		at := h.change.Partition
-		if len(h.heirs) == 0 || due && h.objection == "" {
+		hasEvidence := checksNow && h.verdict.blockedReason == ""
+		if len(h.successors) == 0 || hasEvidence {
 			r.step.Changes = append(r.step.Changes, h.change)
 			continue
 		}
-		if due {
-			b.objected = r.Now
-			goals.Put(&b.objections, at, h)
+
+		if checksNow {
+			b.lastWaitingCheck = r.cluster.Now
+			goals.Put(&b.waitingHandovers, h.partition.at, h.verdict)
 		}
-		if latest := b.objections[at]; latest != nil {
-			r.explain(at, latest)
+		if verdict, ok := b.waitingHandovers[h.partition.at]; ok {
+			r.showWaitingHandover(h.partition, verdict)
 		}
 	}
 }
 
-// explain shows why a handover waits. One that has waited for a replica for a minute counts as blocked.
-func (r *round) explain(at goals.Partition, h *handover) {
-	counts := &r.others
-	if m, stored := r.step.After.Moves[at]; stored {
-		counts = &r.moves
-		r.list(at, m, h.objection)
+// showWaitingHandover shows why the handover of a partition waits. Once it has waited for a replica for longer than
+// handoverTimeout, it counts as blocked and no longer as proceeding.
+func (r *round) showWaitingHandover(p partition, verdict handoverVerdict) {
+	counts := &r.taskCounts
+	if m, stored := r.step.After.Moves[p.at]; stored {
+		counts = &r.moveCounts
+		r.showRunning(p, m, verdict.blockedReason)
 	}
-	switch {
-	case h.settles > 0 && r.progress.Reason == "":
-		r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + h.objection
-	case h.settles == 0 && r.Now.Sub(h.since) > patience:
-		counts[proceeds]--
-		r.note(counts, at, blockedBy(h.objection))
+
+	// The wait for a steady ISR ends by itself, so it never counts as blocked.
+	if verdict.timeToSettle > 0 {
+		if r.progress.Reason == "" {
+			r.progress.Reason = "Some partitions keep their leaders and old replicas for now. " + verdict.blockedReason
+		}
+		return
+	}
+
+	if r.cluster.Now.Sub(verdict.waitingSince) > handoverTimeout {
+		counts[proceeding]--
+		r.count(counts, p, outcome{status: blocked, reason: verdict.blockedReason})
 	}
 }

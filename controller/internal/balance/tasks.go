@@ -1,187 +1,344 @@
 package balance
 
+// This file decides which moves may start. A task of the plan leads one partition to its new replicas, one move at a
+// time. A move is announced in one round, which throttles it, and started in the next. Both times all its conditions
+// are checked on the present image, because the plan may be old.
+
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"yakt/controller/configs"
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
+	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
 
-// longestEntry is the length that a throttled replica may add to a topic's list.
-const longestEntry = len(",2147483647:2147483647")
+// longestThrottleEntry is the length that a throttled replica may add to a topic's list.
+const longestThrottleEntry = len(",2147483647:2147483647")
 
-// startTasks makes the next step of each task that can make one, and drops those that are over.
-func (r *round) startTasks() {
-	b := r.balancer
-	for _, t := range b.plan.tasks { // announced moves have their slots already
-		if m, ok := r.announced[t.Partition]; ok && r.advance(t, &m).status == proceeds {
-			r.others[proceeds]++
+const stallReason = "It has fewer replicas than its min.insync.replicas, " +
+	"so it takes no writes with acks=all while it moves."
+
+// advanceTasks makes the next step of each task that can make one, and removes those that are over from the plan.
+func (r *round) advanceTasks() {
+	work := &r.balancer.plan
+
+	// The announced moves come first, because they were given their slots in the round before.
+	for _, task := range work.Tasks {
+		if m, ok := r.announced[task.Partition]; ok {
+			r.startAnnounced(task, m)
 		}
 	}
-	b.plan.tasks = slices.DeleteFunc(b.plan.tasks, func(t task) bool {
-		free := func(id int32) bool { return r.receiving[id] < slots && !slices.Contains(t.from, id) }
-		copies := slices.ContainsFunc(t.to, func(id int32) bool { return !slices.Contains(t.from, id) })
-		switch _, moving := r.step.After.Moves[t.Partition]; {
-		case moving:
-			return false
-		case r.changed[t.Partition] || r.full(),
-			copies && (len(r.step.After.Moves)-r.moves[blocked] >= maxMoves || !slices.ContainsFunc(t.to, free)):
-			r.others[proceeds]++
-			return false
+
+	work.Tasks = slices.DeleteFunc(work.Tasks, r.advanceTask)
+}
+
+// startAnnounced starts the announced move of a task, if that is still its next step and is still safe. Otherwise the
+// move is not stored again, and the task is treated as any other.
+func (r *round) startAnnounced(task workplan.Task, m goals.Move) {
+	p, exists := r.lookUp(task.Partition)
+	if !exists {
+		return
+	}
+	o := r.apply(p, r.decideTask(task, p, &m))
+	if o.status == proceeding {
+		r.taskCounts[proceeding]++
+	}
+}
+
+// advanceTask makes the next step of a task if it is its turn, and reports whether the task is over.
+func (r *round) advanceTask(task workplan.Task) (over bool) {
+	if _, moving := r.step.After.Moves[task.Partition]; moving {
+		return false
+	}
+	if r.waitsForTurn(task) {
+		r.taskCounts[proceeding]++
+		return false
+	}
+
+	o := outcome{status: done}
+	p, exists := r.lookUp(task.Partition)
+	if exists {
+		o = r.apply(p, r.decideTask(task, p, nil))
+	}
+	r.count(&r.taskCounts, p, o)
+
+	if o.status != done {
+		return false
+	}
+	r.balancer.workedSincePlan = true
+	return true
+}
+
+// waitsForTurn reports whether the limits of the round leave no place for a task. It is quick, since a plan can have very
+// many tasks, and most of them wait.
+func (r *round) waitsForTurn(task workplan.Task) bool {
+	if r.changed[task.Partition] || r.isFull() {
+		return true
+	}
+
+	var copies, hasFreeTarget bool
+	for _, id := range task.To {
+		if slices.Contains(task.From, id) {
+			continue
 		}
-		o := r.advance(t, nil)
-		r.note(&r.others, t.Partition, o)
-		b.worked = b.worked || o.status == done
-		return o.status == done
-	})
-}
-
-// advance makes the next step of a task if it is safe. It starts a move only if that was announced.
-func (r *round) advance(task task, announced *goals.Move) outcome {
-	at := task.Partition
-	t, p := r.partition(at)
-	if t == nil || p.Reassigning() || !task.onTheWay(p.Replicas) || slices.Equal(p.Replicas, task.to) {
-		return outcome{status: done}
-	}
-	m, replicas := r.next(p, task.to)
-	if r.unheardOf(m.Add) || r.unheardOf(p.ISR...) {
-		return outcome{status: unheard}
-	}
-	if reason := r.holdsAll(p, m); reason != "" {
-		r.progress.Reason = cmp.Or(r.progress.Reason, reason)
-		return outcome{status: blocked}
-	}
-	if reason := r.danger(t, at, p, m, replicas, announced); reason != "" {
-		return blockedBy(reason)
-	}
-	switch takes := weight(r.state, r.sizes, r.sizes.of(at)); {
-	case m.Add == goals.None:
-		return r.set(at, p, r.successor(r.state, replicas, p), replicas)
-	case announced != nil && announced.Add == m.Add && announced.Remove == m.Remove:
-		m.Listed = announced.Listed
-		r.occupy(at, p, m)
-		r.change(at, p, goals.Start, append(slices.Clone(p.Replicas), m.Add))
-	case announced == nil && r.sending[p.Leader]+takes <= slots && r.receiving[m.Add]+takes <= slots:
-		r.occupy(at, p, m)
-		r.balancer.survey.incoming[m.Add] += r.sizes.space(at)
-	}
-	return outcome{status: proceeds}
-}
-
-// next returns the next move towards some replicas, and the list after it. Without anything to add,
-// all that remains happens at once. It prefers a move that replaces a replica that is out of sync,
-// because any other would wait for that repair, and then one that loses no rack.
-func (r *round) next(p *image.Partition, to []int32) (best goals.Move, replicas []int32) {
-	best, replicas = goals.Move{Add: goals.None, Remove: goals.None}, to
-	removals := without(p.Replicas, to...)
-	if len(p.Replicas) < len(to) {
-		removals = []int32{goals.None}
-	}
-	most := -1
-	for _, add := range without(to, p.Replicas...) {
-		for _, remove := range removals {
-			list := append(slices.Clone(p.Replicas), add)
-			if i := slices.Index(list, remove); i >= 0 {
-				list[i], list = add, list[:len(list)-1]
-			}
-			merit := min(r.racks(list), r.racks(p.Replicas))
-			if !p.InISR(remove) || !r.live(remove) {
-				merit += len(list)
-			}
-			if merit > most {
-				best, replicas, most = goals.Move{Add: add, Remove: remove}, list, merit
-			}
+		copies = true
+		if r.receivingSlots[id] < slotsPerBroker {
+			hasFreeTarget = true
 		}
 	}
-	if len(replicas) == len(to) && len(without(to, replicas...)) == 0 {
-		replicas = to
+	if !copies {
+		return false
 	}
-	if best.Add != goals.None && !slices.Equal(replicas, append(slices.Clone(p.Replicas), best.Add)) {
-		best.FinalReplicas = replicas
-	}
-	return best, replicas
+
+	// Blocked moves do not count, so that they hold up no others.
+	activeMoves := len(r.step.After.Moves) - r.moveCounts[blocked]
+	return activeMoves >= maxMoves || !hasFreeTarget
 }
 
-// holdsAll returns a reason for a move to wait that applies to all of its kind, or "".
-func (r *round) holdsAll(p *image.Partition, m goals.Move) string {
-	v := r.balancer.survey
-	_, lacks := r.lacks(p, goals.None)
-	repairs := lacks && (!p.InISR(m.Remove) || !r.live(m.Remove))
-	switch {
-	case m.FinalReplicas != nil && len(r.Outdated) > 0:
-		return outdatedNote(r.Outdated[0])
-	case r.automaticWait(m) != "":
-		return r.automaticWait(m)
-	case v.lacking > 0 && !repairs && m.Add != goals.None && p.HasLeader():
-		return repairsNote(v)
+// decideTask returns the next action of a task. announced is the partition's move that was announced in an earlier
+// round, or nil. Only such a move is started.
+func (r *round) decideTask(task workplan.Task, p partition, announced *goals.Move) action {
+	changedByOthers := p.Reassigning() || !task.IsOnTheWay(p.Replicas)
+	if changedByOthers || slices.Equal(p.Replicas, task.To) {
+		return action{kind: actionDone}
+	}
+
+	m, replicas := r.nextMove(p, task.To)
+	if r.cluster.AnyUnheard(m.Add) || r.cluster.AnyUnheard(p.ISR...) {
+		return action{kind: actionAwaitBroker}
+	}
+	if reason := r.whyAllWait(p, m); reason != "" {
+		return action{kind: actionBlockAll, reason: reason}
+	}
+
+	// This does not ask whether the leader has recovered from an unclean election. It serves at once, but reports its
+	// recovery only when its ISR next changes.
+	if !r.cluster.Serves(p.Leader) {
+		command := query.Command("why", []string{p.topic.Name})
+		return block("It has no leader that serves; start the brokers that `" + command + "` names.")
+	}
+
+	if m.Add == goals.None {
+		return r.decideWithoutCopy(p, replicas)
+	}
+	return r.decideNewReplica(p, m, announced)
+}
+
+// decideWithoutCopy returns the action for a partition that only has to drop replicas or to reorder them.
+func (r *round) decideWithoutCopy(p partition, replicas []int32) action {
+	drops := len(replicas) != len(p.Replicas)
+	if drops {
+		if reason := r.whyDropIsUnsafe(p, replicas); reason != "" {
+			return block(reason)
+		}
+	}
+	return handOver(r.cluster.BestLeader(r.state, replicas, p.Partition), replicas)
+}
+
+// whyDropIsUnsafe says why a partition must not be reduced to some of its replicas now, or returns "".
+func (r *round) whyDropIsUnsafe(p partition, remaining []int32) string {
+	// Otherwise a good copy could be dropped for one that is behind, or whose broker has died and is not yet fenced.
+	for _, id := range remaining {
+		if !r.cluster.IsServingCopy(p.Partition, id) {
+			return waitsToDrop(id)
+		}
+	}
+	if len(remaining) < r.cluster.TopicMinISR(p.topic, remaining...) {
+		return "It would have fewer replicas than its min.insync.replicas; lower that first."
 	}
 	return ""
 }
 
-func outdatedNote(voter int32) string {
-	return fmt.Sprintf("Replicas move once controller %d has registered with this release, since an older one would "+
-		"misread the moves; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", voter)
+// decideNewReplica returns the action for a move that gives a partition a new replica.
+func (r *round) decideNewReplica(p partition, m goals.Move, announced *goals.Move) action {
+	if reason := r.whyCopyIsUnsafe(p, m, announced); reason != "" {
+		return block(reason)
+	}
+
+	if announced != nil {
+		if announced.Add != m.Add || announced.Remove != m.Remove {
+			return action{kind: actionWait} // Another replica is throttled than the one that would copy.
+		}
+		m.Listed = announced.Listed
+		return action{kind: actionStart, move: m}
+	}
+
+	slots := r.slotsOf(p)
+	leaderIsFree := r.sendingSlots[p.Leader]+slots <= slotsPerBroker
+	targetIsFree := r.receivingSlots[m.Add]+slots <= slotsPerBroker
+	if !leaderIsFree || !targetIsFree {
+		return action{kind: actionWait}
+	}
+	return action{kind: actionAnnounce, move: m}
 }
 
-func repairsNote(v *survey) string {
-	return fmt.Sprintf("Only repairs run while a partition lacks a replica in sync. That applies to %d now, "+
-		"for example on broker %d; wait for that broker, or drain it.", v.lacking, v.absent)
-}
-
-// danger says why the next step of a partition is not safe, or "" if it is.
-func (r *round) danger(
-	t *image.Topic, at goals.Partition, p *image.Partition, m goals.Move, replicas []int32, announced *goals.Move,
-) string {
-	// After an unclean election a leader serves at once, but reports its recovery only when its ISR next changes.
-	if !r.serves(p.Leader) {
-		return "It has no leader that serves; start the brokers that `" + query.Command("why", []string{t.Name}) + "` names."
-	}
-	if m.Add == goals.None {
-		if len(replicas) == len(p.Replicas) {
-			return ""
-		}
-		for _, id := range replicas {
-			if !p.InISR(id) || !r.serves(id) {
-				return waitsToDrop(id)
-			}
-		}
-		if len(replicas) < r.minISR(t, replicas...) {
-			return "It would have fewer replicas than its min.insync.replicas; lower that first."
-		}
-		return ""
-	}
-	need := r.balancer.survey.incoming[m.Add]
-	if announced == nil {
-		need += r.sizes.space(at)
-	}
-	list, _ := r.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
-	limit := r.state.DiskLimit()
-	if r.state.IsAutomatic(m.Remove) {
-		limit = r.state.PolicyLimit()
-	} else if r.balancer.plan.relieved[m.Add] {
-		limit = hardLimit(r.state)
-	}
-	switch room, known := r.sizes.room(m.Add, limit); {
-	case !r.serves(m.Add):
+// whyCopyIsUnsafe says why a partition must not get the new replica of a move now, or returns "".
+func (r *round) whyCopyIsUnsafe(p partition, m goals.Move, announced *goals.Move) string {
+	if !r.cluster.Serves(m.Add) {
 		return fmt.Sprintf("Broker %d, which is to get it, does not serve.", m.Add)
-	case r.stalls(t, p) && r.state.IsAutomatic(m.Remove):
-		return fmt.Sprintf("%s No policy accepts that; to do so, run `yakt drain %d --accept-stalls`.", stallReason, m.Remove)
-	case r.stalls(t, p) && !r.state.AcceptStalls:
-		return stallReason + " To accept that, run `yakt goals --accept-stalls`."
-	case r.state.Planned.Sized && !(known && r.sizes.complete()):
-		return noSizes(r.sizes)
-	case len(list)+longestEntry >= configs.MaxValue && (announced == nil || !announced.Listed):
+	}
+
+	// Only an operator may stop a partition's writes, and the consent for another goal does not extend to a policy.
+	if r.cluster.WouldStall(p.topic, p.Partition) {
+		if r.state.IsAutomatic(m.Remove) {
+			return fmt.Sprintf("%s No policy accepts that; to do so, run `yakt drain %d --accept-stalls`.", stallReason, m.Remove)
+		}
+		if !r.state.AcceptStalls {
+			return stallReason + " To accept that, run `yakt goals --accept-stalls`."
+		}
+	}
+
+	// Whoever has agreed to a preview with sizes relies on it that no disk is filled.
+	limit := r.diskLimitFor(m)
+	room, roomIsKnown := r.sizes.Room(m.Add, limit)
+	hasSizes := roomIsKnown && r.sizes.Complete()
+	if r.state.Planned.Sized && !hasSizes {
+		return noSizesReason(r.sizes)
+	}
+
+	// The writer starts no move whose replica is not in the topic's list.
+	isListed := announced != nil && announced.Listed
+	if !isListed && r.throttleListIsFull(p.topic) {
 		return "The topic's " + goals.ListConfig + " is full; delete the entries that are left over."
-	case room < need:
+	}
+
+	// The bytes of an announced move are already among the incoming ones.
+	needed := r.survey.Incoming[m.Add]
+	if announced == nil {
+		needed += r.sizes.SpaceNeeded(p.at)
+	}
+	if room < needed {
 		return fmt.Sprintf("It could fill a disk of broker %d beyond %d %%; free some space, or raise --disk-limit.",
 			m.Add, limit)
 	}
 	return ""
 }
 
-const stallReason = "It has fewer replicas than its min.insync.replicas, " +
-	"so it takes no writes with acks=all while it moves."
+// diskLimitFor returns the percentage up to which a move may fill the disks of its target.
+func (r *round) diskLimitFor(m goals.Move) int {
+	switch {
+	case r.state.IsAutomatic(m.Remove):
+		return r.state.PolicyLimit()
+	case r.balancer.plan.Shrinking[m.Add]:
+		return hardDiskLimit(r.state) // The target is beyond the limit already, and loses more than it gets.
+	default:
+		return r.state.DiskLimit()
+	}
+}
+
+// throttleListIsFull reports whether another entry might make a topic's list of throttled replicas too long for a config.
+func (r *round) throttleListIsFull(t *image.Topic) bool {
+	list, _ := r.cluster.Image.Config(image.ConfigTopic, t.Name, goals.ListConfig)
+	return len(list)+longestThrottleEntry >= configs.MaxValue
+}
+
+// noSizesReason says that goals wait because the sizes that their preview had are missing.
+func noSizesReason(sizes *brokerinfo.Sizes) string {
+	return fmt.Sprintf("The goals were set with sizes, but %s. To go on by counts, run `yakt goals --resume`.",
+		sizes.WhyIncomplete())
+}
+
+// whyAllWait returns a reason for a move to wait that applies to all moves of its kind, or "".
+func (r *round) whyAllWait(p partition, m goals.Move) string {
+	// A voter with an older release would misread a move in two steps if it became the active controller.
+	if m.FinalReplicas != nil && len(r.cluster.Outdated) > 0 {
+		return r.cluster.OutdatedVoterNote()
+	}
+	if reason := r.whyPolicyWaits(m.Remove); reason != "" {
+		return reason
+	}
+
+	// While any partition lacks a replica in sync, only those moves copy that repair such partitions.
+	copies := m.Add != goals.None && p.HasLeader()
+	if r.survey.UnderReplicated > 0 && copies && !r.restoresCopy(p, m) {
+		return r.survey.UnderReplicatedNote()
+	}
+	return ""
+}
+
+// restoresCopy reports whether a partition lacks a live replica in sync, and a move takes no such replica from it.
+func (r *round) restoresCopy(p partition, m goals.Move) bool {
+	_, lacksCopy := r.cluster.MissingCopy(p.Partition, goals.None)
+	return lacksCopy && !r.cluster.IsLiveCopy(p.Partition, m.Remove)
+}
+
+// whyPolicyWaits says why no replica may leave a broker now, if only a policy wants that. Otherwise it returns "". It asks
+// the policies only once in a round for each broker.
+func (r *round) whyPolicyWaits(source int32) string {
+	if !r.state.IsAutomatic(source) {
+		return ""
+	}
+	reason, known := r.policyWaits[source]
+	if !known {
+		reason = policies.WhyMoveWaits(r.cluster, r.state, r.survey, r.balancer.plan, source)
+		goals.Put(&r.policyWaits, source, reason)
+	}
+	return reason
+}
+
+// nextMove returns the next move of a partition towards the list to, and its replicas after that move. If there is
+// nothing to add, the move's Add and Remove are None, and all that remains happens at once.
+func (r *round) nextMove(p partition, to []int32) (best goals.Move, replicas []int32) {
+	additions := workplan.Without(to, p.Replicas...)
+	removals := workplan.Without(p.Replicas, to...)
+	if len(p.Replicas) < len(to) {
+		removals = []int32{goals.None} // The partition first grows to its new replication factor.
+	}
+
+	best = goals.Move{Add: goals.None, Remove: goals.None}
+	replicas = to
+	bestScore := -1
+	for _, add := range additions {
+		for _, remove := range removals {
+			after := replaceReplica(p.Replicas, remove, add)
+			score := r.scoreMove(p, remove, after)
+			if score > bestScore {
+				best = goals.Move{Add: add, Remove: remove}
+				replicas = after
+				bestScore = score
+			}
+		}
+	}
+
+	// The last move also gives the list its final order.
+	isLast := len(replicas) == len(to) && len(workplan.Without(to, replicas...)) == 0
+	if isLast {
+		replicas = to
+	}
+
+	// The reassignment only appends the new replica. Anything else needs a second step.
+	if best.Add != goals.None {
+		afterReassignment := append(slices.Clone(p.Replicas), best.Add)
+		if !slices.Equal(replicas, afterReassignment) {
+			best.FinalReplicas = replicas
+		}
+	}
+	return best, replicas
+}
+
+// replaceReplica returns a copy of a list with add in the place of remove. If remove is None, add comes last.
+func replaceReplica(replicas []int32, remove, add int32) []int32 {
+	list := slices.Clone(replicas)
+	i := slices.Index(list, remove)
+	if i < 0 {
+		return append(list, add)
+	}
+	list[i] = add
+	return list
+}
+
+// scoreMove ranks a move that takes the replica on remove from a partition, and leaves it with the list after. Best is a
+// move that replaces a replica that is out of sync, because any other would wait for that repair. Next best is one that
+// loses no rack.
+func (r *round) scoreMove(p partition, remove int32, after []int32) int {
+	racksKept := min(r.cluster.NumRacks(after), r.cluster.NumRacks(p.Replicas))
+	if r.cluster.IsLiveCopy(p.Partition, remove) {
+		return racksKept
+	}
+	return racksKept + len(after) // No list has more racks than replicas.
+}

@@ -1,7 +1,10 @@
 package balance
 
-// This file chooses the leader of an operator's unclean election. The other replicas then cut their logs to the
-// winner's, which cannot be undone. So a log that is unknown never counts as empty or short: it may have everything.
+// This file chooses the leader of an operator's unclean election, for a partition that is offline. It asks the replicas
+// that run about their logs, and prefers the one that keeps most records.
+//
+// The other replicas then cut their logs to the winner's, which cannot be undone. So a log that is unknown never counts
+// as empty or short: it may have everything.
 
 import (
 	"cmp"
@@ -14,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/query"
 )
@@ -36,7 +40,7 @@ const (
 type candidate struct {
 	broker int32
 	// end is where its log ends, and newest is its record with the highest timestamp.
-	end, newest position
+	end, newest brokerinfo.Position
 	// isNew is set if its broker no longer has the directory in which the replica was. That makes an empty log
 	// likely, but proves nothing: the operator may have copied the files.
 	isNew bool
@@ -45,18 +49,20 @@ type candidate struct {
 }
 
 // known reports whether the broker has told where the log ends.
-func (c candidate) known() bool { return c.end.err == nil }
+func (c candidate) known() bool { return c.end.Err == nil }
 
 // empty reports whether the broker has told that the log has no records.
-func (c candidate) empty() bool { return c.known() && c.end.offset == 0 }
+func (c candidate) empty() bool { return c.known() && c.end.Offset == 0 }
+
+// hasEpoch reports whether the broker has told the leader epoch of the newest record.
+func (c candidate) hasEpoch() bool { return c.newest.Err == nil && c.newest.Epoch >= 0 }
 
 func (c candidate) canLead() bool { return c.obstacle == noObstacle }
 
 // offlinePartition is a partition without a leader, with what its running replicas have told.
 type offlinePartition struct {
-	place      image.Place
-	at         goals.Partition
-	state      *image.Partition
+	partition
+	// candidates has the replicas that run, in the order of the partition's list.
 	candidates []candidate
 	// outOfReach lists the brokers of the other replicas. They do not run, or their disks have failed.
 	outOfReach []int32
@@ -64,7 +70,8 @@ type offlinePartition struct {
 
 // chooseUnclean adds a choice for each partition of a request. named is the operator's choice, or nil.
 func chooseUnclean(
-	ctx context.Context, look func() Cluster, collector *Collector, req *kmsg.ElectLeadersRequest, named *int32, result Choices,
+	ctx context.Context, look func() Cluster, collector *brokerinfo.Collector,
+	req *kmsg.ElectLeadersRequest, named *int32, result Choices,
 ) {
 	partitions := askReplicas(look(), collector, req)
 	for range uncleanAttempts - 1 {
@@ -72,7 +79,7 @@ func chooseUnclean(
 			break
 		}
 		select {
-		case <-time.After(askAgain):
+		case <-time.After(recheckInterval):
 			partitions = askReplicas(look(), collector, req)
 		case <-ctx.Done():
 		}
@@ -81,35 +88,39 @@ func chooseUnclean(
 	for _, p := range partitions {
 		choice, why := p.choose(named)
 		result.Leaders[p.at] = choice
-		result.Findings[p.place] = query.Finding{Text: strings.TrimSpace(p.describe() + " " + why)}
+		result.Findings[p.place()] = query.Finding{Text: strings.TrimSpace(p.describe() + " " + why)}
 	}
 }
 
 // askReplicas asks for the logs of those partitions of a request that have no leader. It also asks fenced brokers,
 // because one that is only cut off from the controllers still has its records.
-func askReplicas(c Cluster, collector *Collector, req *kmsg.ElectLeadersRequest) []offlinePartition {
+func askReplicas(c Cluster, collector *brokerinfo.Collector, req *kmsg.ElectLeadersRequest) []offlinePartition {
 	var partitions []offlinePartition
-	var logs []replica
-	c.eachNamed(req, func(place image.Place, at goals.Partition, p *image.Partition) {
+	var logs []brokerinfo.Replica
+	for _, p := range namedPartitions(c.Image, req) {
 		if p.HasLeader() {
-			return
+			continue
 		}
-		partitions = append(partitions, offlinePartition{place: place, at: at, state: p})
+		partitions = append(partitions, offlinePartition{partition: p})
 		for _, id := range p.Replicas {
-			logs = append(logs, replica{at, id})
+			logs = append(logs, brokerinfo.ReplicaOf(p.at, id))
 		}
-	})
+	}
 
-	collector.endBackoff(logs)
-	ends := collector.positions(c.Image, c.Now, logEnd, logs)
-	withRecords := slices.DeleteFunc(logs, func(log replica) bool { return ends[log].err != nil || ends[log].offset == 0 })
-	newest := collector.positions(c.Image, c.Now, newestRecord, withRecords)
+	// A broker that has just failed to answer may have opened its listeners since.
+	collector.EndBackoff(logs)
+	ends := collector.Positions(c.Image, c.Now, brokerinfo.LogEnd, logs)
+
+	// The newest record shows in which leader epoch a log was written.
+	unknownOrEmpty := func(log brokerinfo.Replica) bool { return ends[log].Err != nil || ends[log].Offset == 0 }
+	withRecords := slices.DeleteFunc(logs, unknownOrEmpty)
+	newest := collector.Positions(c.Image, c.Now, brokerinfo.NewestRecord, withRecords)
 
 	for i := range partitions {
 		p := &partitions[i]
-		for _, id := range p.state.Replicas {
-			log := replica{p.at, id}
-			one, runs := c.candidate(p.state, id, ends[log], newest[log])
+		for _, id := range p.Replicas {
+			log := brokerinfo.ReplicaOf(p.at, id)
+			one, runs := newCandidate(&c, p.Partition, id, ends[log], newest[log])
 			if runs {
 				p.candidates = append(p.candidates, one)
 			} else {
@@ -120,16 +131,16 @@ func askReplicas(c Cluster, collector *Collector, req *kmsg.ElectLeadersRequest)
 	return partitions
 }
 
-// candidate describes a replica. runs is false if it is out of reach: nothing shows that its broker runs, or its disk
+// newCandidate describes a replica. runs is false if it is out of reach: nothing shows that its broker runs, or its disk
 // has failed. The operator has accepted the loss of those.
-func (c *Cluster) candidate(p *image.Partition, broker int32, end, newest position) (_ candidate, runs bool) {
+func newCandidate(c *Cluster, p *image.Partition, broker int32, end, newest brokerinfo.Position) (_ candidate, runs bool) {
 	b, registered := c.Image.Broker(broker)
 	if !registered {
 		return candidate{}, false
 	}
 	dir, _ := p.Directory(broker)
 	one := candidate{broker: broker, end: end, newest: newest, isNew: !b.HasOnlineDir(dir)}
-	if one.isNew && end.noLog {
+	if one.isNew && end.NoLog {
 		return candidate{}, false
 	}
 
@@ -138,7 +149,7 @@ func (c *Cluster) candidate(p *image.Partition, broker int32, end, newest positi
 	switch {
 	case b.Fenced && sendsHeartbeats:
 		one.obstacle = brokerStarting
-	case b.Fenced && end.responded:
+	case b.Fenced && end.Responded:
 		one.obstacle = brokerFenced
 	case b.Fenced:
 		return candidate{}, false
@@ -155,18 +166,18 @@ func (p offlinePartition) contested() bool {
 
 // lacksAnswers reports whether further answers could change the choice.
 func (p offlinePartition) lacksAnswers() bool {
-	incomplete := func(c candidate) bool { return !c.known() || c.newest.err != nil }
+	incomplete := func(c candidate) bool { return !c.known() || c.newest.Err != nil }
 	return p.contested() && slices.ContainsFunc(p.candidates, incomplete)
 }
 
 // choose returns the leader to elect, or an objection. why says on what that rests, unless the logs show it.
 func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string) {
-	choice.Change = goals.Change{Partition: p.at, Epoch: p.state.PartitionEpoch, Leader: goals.None}
+	choice.Change = goals.Change{Partition: p.at, Epoch: p.PartitionEpoch, Leader: goals.None}
 	if p.contested() {
 		choice.Objection = p.whyIncomparable()
-	}
-	if p.contested() && choice.Objection == "" {
-		choice.Leader, why = bestLog(p.state, p.candidates)
+		if choice.Objection == "" {
+			choice.Leader, why = bestLog(p.Partition, p.candidates)
+		}
 	}
 
 	if named != nil {
@@ -179,6 +190,7 @@ func (p offlinePartition) choose(named *int32) (choice goals.Choice, why string)
 			"bring back broker %d, or add --broker %d to give them up.", p.outOfReach[0], p.candidates[0].broker)
 	}
 
+	// The second best log does not win just because the best one cannot lead yet.
 	best, found := p.candidateOn(choice.Leader)
 	if found && !best.canLead() {
 		choice.Objection = fmt.Sprintf("Broker %d has the best log, but it %s; try again once it serves, "+
@@ -232,7 +244,7 @@ func (p offlinePartition) whyIncomparable() string {
 		case !c.canLead():
 			return fmt.Sprintf("Broker %d %s, and its log is unknown; try again once it serves, "+
 				"or choose another one with --broker.", c.broker, c.obstacle)
-		case someAnswer || !c.end.mute:
+		case someAnswer || !c.end.Unreachable:
 			return fmt.Sprintf("The log of broker %d is unknown, and may have more records than the others; "+
 				"try again, or choose a leader with --broker.", c.broker)
 		}
@@ -271,7 +283,7 @@ func bestLog(p *image.Partition, all []candidate) (broker int32, why string) {
 	if last, found := lastKnownLeader(p, all); found {
 		return last, cause + ", so the last known leader is preferred; --broker chooses another."
 	}
-	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.offset, b.end.offset) })
+	longest := slices.MaxFunc(all, func(a, b candidate) int { return cmp.Compare(a.end.Offset, b.end.Offset) })
 	return longest.broker, cause + ", so the longest is preferred; --broker chooses another."
 }
 
@@ -297,34 +309,52 @@ func bestGuess(p *image.Partition, all []candidate) (broker int32, why string) {
 // lastKnownLeader returns the broker that has led last, if it is among some candidates.
 func lastKnownLeader(p *image.Partition, all []candidate) (broker int32, found bool) {
 	for _, c := range all {
-		if slices.Equal(p.LastKnownELR, []int32{c.broker}) {
+		if hasLedLast(p, c) {
 			return c.broker, true
 		}
 	}
 	return goals.None, false
 }
 
+// hasLedLast reports whether a candidate is the last known leader, which the partition keeps as its last known ELR
+// (KIP-966).
+func hasLedLast(p *image.Partition, c candidate) bool {
+	return slices.Equal(p.LastKnownELR, []int32{c.broker})
+}
+
+// byLog orders logs by the epoch of their newest record, and then by their length. The best one comes last.
 func byLog(a, b candidate) int {
-	return cmp.Or(cmp.Compare(a.newest.epoch, b.newest.epoch), cmp.Compare(a.end.offset, b.end.offset))
+	return cmp.Or(cmp.Compare(a.newest.Epoch, b.newest.Epoch), cmp.Compare(a.end.Offset, b.end.Offset))
 }
 
 // epochsTell reports whether the epochs of the newest records rank the logs. A broker tells only the epoch of
-// the record with the highest timestamp, and producers choose those. If that record of a longer log comes
-// no later than that of a shorter one, the rest of the longer log may have any later epoch. That
-// is likely for the rest of the last known leader's log too, unless the best one has its epoch beyond its end.
+// the record with the highest timestamp, and producers choose those. So the rest of a log, after that record, may be
+// from a later epoch. Ranked by the wrong epoch, the log with the latest records could lose.
 func epochsTell(p *image.Partition, all []candidate) bool {
 	best := slices.MaxFunc(all, byLog)
-	for _, long := range all {
-		if long.newest.err != nil || long.newest.epoch < 0 {
+	for _, c := range all {
+		if !c.hasEpoch() {
 			return false
 		}
-		exact := long.newest.offset == long.end.offset-1 || long.newest.epoch >= p.LeaderEpoch-1
-		overtaken := best.newest.epoch == long.newest.epoch && best.newest.offset >= long.end.offset
-		if !exact && long.broker != best.broker && !overtaken && slices.Equal(p.LastKnownELR, []int32{long.broker}) {
+
+		// The rest of the log has no later epoch if there is no rest, or if no later epoch has had a leader.
+		newestIsLast := c.newest.Offset == c.end.Offset-1
+		inLatestEpoch := c.newest.Epoch >= p.LeaderEpoch-1
+		if newestIsLast || inLatestEpoch {
+			continue
+		}
+
+		// The last known leader is likely to have a later epoch in its rest, unless the best log has the same epoch
+		// beyond its end.
+		overtaken := best.newest.Epoch == c.newest.Epoch && best.newest.Offset >= c.end.Offset
+		if hasLedLast(p, c) && c.broker != best.broker && !overtaken {
 			return false
 		}
-		for _, short := range all {
-			if !exact && short.end.offset < long.end.offset && long.newest.offset <= short.newest.offset {
+
+		// If the newest record comes no later than that of a shorter log, the rest may have any later epoch.
+		for _, other := range all {
+			isShorter := other.end.Offset < c.end.Offset
+			if isShorter && c.newest.Offset <= other.newest.Offset {
 				return false
 			}
 		}
@@ -338,15 +368,15 @@ func (p offlinePartition) describe() string {
 	for _, c := range p.candidates {
 		switch {
 		case !c.known() && c.isNew:
-			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.err))
+			parts = append(parts, fmt.Sprintf("broker %d no longer has its old log directory, and %v", c.broker, c.end.Err))
 		case !c.known():
-			parts = append(parts, c.end.err.Error())
+			parts = append(parts, c.end.Err.Error())
 		case c.empty():
 			parts = append(parts, fmt.Sprintf("that of broker %d is empty", c.broker))
-		case c.newest.err != nil || c.newest.epoch < 0:
-			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d", c.broker, c.end.offset))
+		case !c.hasEpoch():
+			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d", c.broker, c.end.Offset))
 		default:
-			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d in epoch %d", c.broker, c.end.offset, c.newest.epoch))
+			parts = append(parts, fmt.Sprintf("that of broker %d ends at offset %d in epoch %d", c.broker, c.end.Offset, c.newest.Epoch))
 		}
 	}
 	if parts == nil {

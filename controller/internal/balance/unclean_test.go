@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/plan"
 	"yakt/controller/query"
@@ -97,7 +98,7 @@ func (c uncleanCase) answer(began time.Time, broker int32, req *kmsg.ListOffsets
 	log := c.logs[broker-1]
 
 	p := kmsg.ListOffsetsResponseTopicPartition{Offset: log.end, LeaderEpoch: 9}
-	if req.Topics[0].Partitions[0].Timestamp == newestRecord {
+	if req.Topics[0].Partitions[0].Timestamp == brokerinfo.NewestRecord {
 		p.Offset = log.newest
 		p.LeaderEpoch = log.epoch
 	}
@@ -120,7 +121,7 @@ func (c uncleanCase) run(t *testing.T) {
 		c.prepare(w)
 	}
 	began := time.Now()
-	w.collector.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	w.client.AskOffsets = func(_ context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 		return c.answer(began, b.ID, req)
 	}
 

@@ -13,8 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/planner"
+	"yakt/controller/internal/workplan"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 	"yakt/records"
@@ -31,7 +33,8 @@ type world struct {
 	img       *image.Image
 	now       time.Time
 	balancer  *Balancer
-	collector *Collector
+	collector *brokerinfo.Collector
+	client    *client // of the collector
 	settings  plan.Settings
 
 	conditions map[int32]query.Condition // of the brokers that do not serve
@@ -89,6 +92,8 @@ func newWorld(t testing.TB, racks ...string) *world {
 	return w
 }
 
+func without(list []int32, ids ...int32) []int32 { return workplan.Without(list, ids...) }
+
 func brokers(n int) []string { return make([]string, n) }
 
 // failOver replaces the active controller.
@@ -97,9 +102,9 @@ func (w *world) failOver(continues *records.Continuation) {
 	edit.ReplayControl(&records.LeaderChange{Continues: continues}, w.img.EndOffset())
 	edit.Advance(w.img.EndOffset()+1, w.img.Epoch()+1, 0)
 	w.img = edit.Image()
-	w.balancer, w.collector = New(w.img, w.now, lagTime), &Collector{
-		Ask: w.logDirs, AskDisks: w.disksOnly, AskOffsets: w.offsets, Life: w.Context(), Beside: w.beside.Go,
-	}
+	w.balancer = New(w.img, w.now, lagTime)
+	w.client = &client{Ask: w.logDirs, AskDisks: w.disksOnly, AskOffsets: w.offsets}
+	w.collector = &brokerinfo.Collector{Client: w.client, Runner: runner{w.Context(), w.beside.Go}}
 }
 
 func (w *world) write(recs ...records.Record) { w.writeFor(false, recs) }
@@ -297,8 +302,8 @@ func (w *world) checkSafety(before *image.Image) {
 	c, state := w.cluster(), goals.Read(before)
 	var leaving []int32 // with their whole rack
 	for id := range state.Drain {
-		stays := func(b planner.Broker) bool { return b.Rack == c.rack(id) && !state.Drain[b.ID] }
-		if !slices.ContainsFunc(c.brokers(goals.State{}), stays) {
+		stays := func(b planner.Broker) bool { return b.Rack == c.Rack(id) && !state.Drain[b.ID] }
+		if !slices.ContainsFunc(c.Brokers(goals.State{}), stays) {
 			leaving = append(leaving, id)
 		}
 	}
@@ -308,12 +313,12 @@ func (w *world) checkSafety(before *image.Image) {
 		if lost := w.size[t.Name] - w.end(at, &p, p.Leader); was.HasLeader() && p.Leader != was.Leader && lost > w.mayLose(t) {
 			w.Fatalf("%s-%d has lost %d bytes on its way from %+v to %+v", t.Name, id, lost, *was, p)
 		}
-		move, _ := begun(goals.Read(w.img), at, &p)
-		earlier, moving := begun(state, at, was)
+		move, _ := workplan.BegunMove(goals.Read(w.img), at, &p)
+		earlier, moving := workplan.BegunMove(state, at, was)
 		kept := move.Target(&p)
-		racks := min(c.racks(without(was.Replicas, leaving...)), cmp.Or(state.Factors[t.ID], len(kept)), len(kept))
+		racks := min(c.NumRacks(without(was.Replicas, leaving...)), cmp.Or(state.Factors[t.ID], len(kept)), len(kept))
 		if was.HasLeader() && !p.HasLeader() || len(p.ISR) < min(len(without(was.ISR, earlier.Add)), len(kept)) ||
-			!was.Reassigning() && !moving && c.racks(kept) < racks {
+			!was.Reassigning() && !moving && c.NumRacks(kept) < racks {
 			w.Fatalf("%s-%d went from %+v to %+v", t.Name, id, *was, p)
 		}
 		return true

@@ -1,0 +1,66 @@
+package controller
+
+// This file holds the elections that an operator asks for with `yakt elect`. Unlike Kafka's ElectLeaders (KIP-460), they
+// rest on what the brokers say about their logs. The balancer gathers that evidence beside the writer, and the writer
+// elects only where the partition has not changed since.
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// Elections is the result of HoldElections.
+type Elections struct {
+	Response *kmsg.ElectLeadersResponse
+	// Records has one record for each election that has succeeded, or would succeed in a dry run.
+	Records []records.Record
+	// Findings has what the brokers have told about the logs of a partition, or how long its election has to wait.
+	Findings map[image.Place]query.Finding
+}
+
+// HoldElections answers a request that names its partitions, but first asks the brokers about their logs. A
+// preferred leader must have the records of the present one. An unclean election takes the log that keeps
+// most, or that of a broker if one is given. It checks no permission.
+func (c *Controller) HoldElections(
+	ctx context.Context, from access.Caller, req *kmsg.ElectLeadersRequest, broker *int32, dryRun bool,
+) (Elections, error) {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return Elections{Response: plan.ElectLeadersRefusal(req, errNotController)}, nil
+	}
+	choices := balancer.Choose(ctx, c.cluster, &c.balancing.collector, req, broker)
+	return c.elect(ctx, from, "ElectLeaders", req, choices, dryRun)
+}
+
+// elect runs the elections of a request that names its partitions, as the operation with a name. Without choices they
+// follow Kafka's rules. A dry run plans them, but writes nothing.
+func (c *Controller) elect(
+	ctx context.Context, from access.Caller, name string, req *kmsg.ElectLeadersRequest,
+	choices balance.Choices, dryRun bool,
+) (Elections, error) {
+	var planned plan.Result
+	outcome, err := c.runManual(ctx, from, name, func(v *plan.View) (plan.ManualResponse, plan.Result) {
+		planned = plan.ElectChosen(v, req, choices.Leaders)
+		if dryRun {
+			return plan.ManualResponse{}, plan.Result{}
+		}
+		return plan.ManualResponse{}, plan.Result{Records: planned.Records}
+	})
+	if err != nil {
+		return Elections{}, err
+	}
+	if outcome.Refusal != nil {
+		return Elections{Response: plan.ElectLeadersRefusal(req, outcome.Refusal)}, nil
+	}
+
+	resp, _ := planned.Response.(*kmsg.ElectLeadersResponse)
+	return Elections{Response: resp, Records: planned.Records, Findings: choices.Findings}, nil
+}

@@ -1,0 +1,221 @@
+package controller
+
+// This file has what operators do with the balancer over HTTP: they preview and change its goals, such as "broker 104 is
+// empty", change the policies, and read the progress. Only the goals are stored here. balancer.go carries them out.
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/access"
+	"yakt/controller/image"
+	"yakt/controller/internal/balance"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/writer"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+// firstGoalsLevel is the level of goals.Feature with which a release knows goals at all.
+const firstGoalsLevel = 1
+
+// ChangeGoals returns the preview of a change of the balancer's goals, and stores the change if it
+// says so. It checks the caller's permissions. An error means that ctx ended first.
+func (c *Controller) ChangeGoals(
+	ctx context.Context, from access.Caller, change query.GoalChange,
+) (query.Preview, *plan.Refusal, error) {
+	var preview query.Preview
+	done := make(chan *plan.Refusal, 1)
+	c.SubmitGoals(ctx, from, change, func(p query.Preview, refusal *plan.Refusal) {
+		preview = p
+		done <- refusal
+	})
+
+	select {
+	case refusal := <-done:
+		return preview, refusal, nil
+	case <-ctx.Done():
+		return query.Preview{}, nil, fmt.Errorf("controller: ChangeGoals: %w", ctx.Err())
+	}
+}
+
+// SubmitGoals is ChangeGoals without the wait for the commit. It calls respond exactly once, on this
+// goroutine or on the one that runs Step.
+func (c *Controller) SubmitGoals(
+	ctx context.Context, from access.Caller, change query.GoalChange, respond func(query.Preview, *plan.Refusal),
+) {
+	proposal, refusal := c.proposeGoals(ctx, from, change)
+	if refusal != nil || !change.Store {
+		respond(proposal.Preview, refusal)
+		return
+	}
+
+	decide := func(v *plan.View) plan.Result { return plan.StoreGoals(v, proposal.Before, proposal.After) }
+	c.storeOperatorChange(ctx, from, "ChangeGoals", decide, func(refusal *plan.Refusal, end int64) {
+		proposal.Preview.Stored = refusal == nil
+		proposal.Preview.Offset = end
+		respond(proposal.Preview, refusal)
+	})
+}
+
+// proposeGoals checks a change of the goals and the caller's permissions, and plans the work that the change means.
+func (c *Controller) proposeGoals(
+	ctx context.Context, from access.Caller, change query.GoalChange,
+) (balance.Proposal, *plan.Refusal) {
+	if refusal := c.checkMayChangeGoals(from, change); refusal != nil {
+		return balance.Proposal{}, refusal
+	}
+
+	select {
+	case c.balancing.previewSlot <- struct{}{}:
+		defer func() { <-c.balancing.previewSlot }()
+	case <-ctx.Done():
+		return balance.Proposal{}, &plan.Refusal{Err: kerr.ConcurrentTransactions, Message: "Another preview is under way; try again."}
+	}
+
+	// The wait for the slot may have been long, so the preview takes a new look at the cluster.
+	cluster := c.cluster()
+	if cluster.Accounts == nil {
+		return balance.Proposal{}, errNotController
+	}
+	proposal, refusal := balance.Propose(cluster, &c.balancing.collector, change)
+	if refusal != nil {
+		return balance.Proposal{}, refusal
+	}
+
+	// The balancer will set the throttles of these topics on the caller's behalf.
+	for _, topic := range proposal.Throttled {
+		if refusal := c.authorizeGoals(cluster.Image, from, access.AlterConfigs, access.Topic(topic)); refusal != nil {
+			return balance.Proposal{}, refusal
+		}
+	}
+	return proposal, nil
+}
+
+// checkMayChangeGoals makes the checks of a change that need no plan.
+func (c *Controller) checkMayChangeGoals(from access.Caller, change query.GoalChange) *plan.Refusal {
+	cluster := c.cluster()
+	if cluster.Accounts == nil {
+		return errNotController
+	}
+
+	// Goals reassign partitions and set the brokers' throttle.
+	for _, op := range []access.Operation{access.Alter, access.AlterConfigs} {
+		if refusal := c.authorizeGoals(cluster.Image, from, op, access.Cluster); refusal != nil {
+			return refusal
+		}
+	}
+
+	// A pause and an undo work whatever release the voters run.
+	resumes := change.Pause != nil && !*change.Pause
+	startsWork := len(change.Add) > 0 || resumes
+	if change.Store && startsWork {
+		return c.checkVotersKnow(cluster.Image, "goals", firstGoalsLevel)
+	}
+	return nil
+}
+
+// authorizeGoals refuses a change of the goals, and logs that, if the caller lacks one permission for it.
+func (c *Controller) authorizeGoals(img *image.Image, from access.Caller, op access.Operation, on access.Resource) *plan.Refusal {
+	if c.settings.Authorizer.Allowed(img, from, op, on) {
+		return nil
+	}
+	denial := access.Denial{Operation: op, Resource: on}
+	writer.LogDenial(c.logger, from, "ChangeGoals", denial)
+	return plan.Denied(denial)
+}
+
+// checkVotersKnow refuses goals or policies while a voter might become the active controller and ignore
+// them. It would leave throttles for ever, or delete a protected topic. It also refuses them while a real node has the id
+// under which they are stored. what is their name in the message, and level is the level of goals.Feature that they need.
+func (c *Controller) checkVotersKnow(img *image.Image, what string, level int16) *plan.Refusal {
+	refuse := func(format string, id int32) *plan.Refusal {
+		return &plan.Refusal{Err: kerr.PolicyViolation, Message: fmt.Sprintf(format, id, what)}
+	}
+
+	_, brokerHasID := img.Broker(goals.BrokerID)
+	if brokerHasID || c.isController(goals.BrokerID) {
+		return refuse("A node has the id %d, under which %s are stored; give it another node.id.", goals.BrokerID)
+	}
+
+	older := c.votersBelow(img, level)
+	if len(older) == 0 {
+		return nil
+	}
+	if !img.MetadataVersion().HasControllerRegistration() {
+		return refuse("Below metadata.version 3.7, controller %d cannot show that its release knows %s; "+
+			"raise it with kafka-features.sh.", older[0])
+	}
+	return refuse("Controller %d has not registered with a release that knows %s; "+
+		"start it with this release and try again, or run `yakt quorum remove %[1]d` if it is gone.", older[0])
+}
+
+// ChangePolicies changes the cluster's policies, and checks the caller's permissions. It calls respond exactly
+// once: with nil when the change is committed.
+func (c *Controller) ChangePolicies(
+	ctx context.Context, from access.Caller, change plan.PolicyChange, respond func(*plan.Refusal),
+) {
+	// The plan returns this refusal only if the change sets a policy, so that one can always be turned off.
+	votersRefusal := c.checkVotersKnow(c.Image(), "policies", goals.Level)
+	decide := func(v *plan.View) plan.Result { return plan.ChangePolicies(v, change, votersRefusal) }
+	c.storeOperatorChange(ctx, from, "ChangePolicies", decide, func(refusal *plan.Refusal, _ int64) { respond(refusal) })
+}
+
+// storeOperatorChange runs an operator's change of the goals or the policies on the writer. respond gets the refusal, or
+// the end offset of a success.
+func (c *Controller) storeOperatorChange(
+	ctx context.Context, from access.Caller, name string, decide func(*plan.View) plan.Result,
+	respond func(_ *plan.Refusal, end int64),
+) {
+	var planRefusal *plan.Refusal
+	op := writer.Operation{Ctx: ctx, Caller: from, Name: name, Arrived: c.clock()}
+	op.Plan = func(v *plan.View) plan.Result {
+		result := decide(v)
+		planRefusal = result.Refusal
+		return result
+	}
+	op.Done = func(o writer.Outcome) {
+		// A refusal of the writer, as after the loss of the leadership, counts before that of the plan.
+		refusal := o.Refusal()
+		if refusal == nil {
+			refusal = planRefusal
+		}
+		respond(refusal, o.End)
+	}
+	c.submit(op, writer.ShareClients)
+}
+
+// Watched returns what this node sees of the brokers' disks, and what the policies are about to do. It is
+// quick, and returns nil unless this node is the active controller.
+func (c *Controller) Watched() *query.Watch {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return nil
+	}
+	img := c.Image()
+	return balancer.Watched(img, c.votersBelow(img, goals.Level))
+}
+
+// GoalProgress says how far the goals are. It is quick, and returns nil unless this node is the
+// active controller.
+func (c *Controller) GoalProgress() *query.Progress {
+	balancer := c.balancing.balancer.Load()
+	if balancer == nil {
+		return nil
+	}
+	return balancer.Progress(c.Image())
+}
+
+// BrokerLoads returns what each broker holds now and once the goals are reached, or nil unless this
+// node is the active controller. It reads all partitions. It does not wait for the brokers' sizes,
+// so bytes may appear only in a later call.
+func (c *Controller) BrokerLoads() []query.BrokerLoad {
+	balancer := c.balancing.balancer.Load()
+	cluster := c.cluster()
+	if balancer == nil || cluster.Accounts == nil {
+		return nil
+	}
+	return balancer.Loads(cluster, &c.balancing.collector)
+}

@@ -1,0 +1,140 @@
+package balance
+
+// This file has what a round can do with one partition. The functions in tasks.go, moves.go and leaders.go decide on an
+// action, and apply is what adds it to the step.
+
+import (
+	"fmt"
+	"slices"
+
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
+)
+
+// action is the decision about one partition in one round.
+type action struct {
+	kind actionKind
+	// reason is the text for operators, for actionBlock and actionBlockAll.
+	reason string
+	// move is the move to announce or to start.
+	move goals.Move
+	// leader and replicas are what the partition gets with actionHandOver.
+	leader   int32
+	replicas []int32
+}
+
+type actionKind int8
+
+const (
+	// actionDone writes nothing, because nothing is left to do.
+	actionDone actionKind = iota
+	// actionWait writes nothing, while a move copies or waits for a free slot.
+	actionWait
+	// actionAwaitBroker writes nothing until a broker has shown that it serves.
+	actionAwaitBroker
+	// actionBlock writes nothing, and names the partition with a reason.
+	actionBlock
+	// actionBlockAll writes nothing, for a reason that applies to many partitions and is shown only once.
+	actionBlockAll
+
+	// actionAnnounce stores a move, so that the writer throttles its new replica.
+	actionAnnounce
+	// actionStart starts the reassignment of a move that was announced in an earlier round.
+	actionStart
+	// actionCancel cancels that reassignment.
+	actionCancel
+	// actionHandOver gives the partition a leader and a list without new replicas, once there is evidence that this
+	// loses no records.
+	actionHandOver
+)
+
+func block(reason string) action { return action{kind: actionBlock, reason: reason} }
+
+func handOver(leader int32, replicas []int32) action {
+	return action{kind: actionHandOver, leader: leader, replicas: replicas}
+}
+
+// apply adds an action to the round, and returns how the partition fares.
+func (r *round) apply(p partition, a action) outcome {
+	switch a.kind {
+	case actionDone:
+		return outcome{status: done}
+	case actionWait:
+		// There is nothing to add.
+	case actionAwaitBroker:
+		return outcome{status: awaitingBroker}
+	case actionBlock:
+		return outcome{status: blocked, reason: a.reason}
+	case actionBlockAll:
+		if r.progress.Reason == "" {
+			r.progress.Reason = a.reason
+		}
+		return outcome{status: blocked}
+	case actionAnnounce:
+		r.announce(p, a.move)
+	case actionStart:
+		r.start(p, a.move)
+	case actionCancel:
+		r.addChange(p, goals.Cancel, nil)
+	case actionHandOver:
+		return r.requestHandover(p, a.leader, a.replicas)
+	}
+	return outcome{status: proceeding}
+}
+
+// announce stores a move without starting it. Brokers would copy at full speed if the throttle came no earlier than
+// the reassignment. It also reserves the room, so that no other move counts on it.
+func (r *round) announce(p partition, m goals.Move) {
+	r.storeAndTakeSlots(p, m)
+	r.survey.Incoming[m.Add] += r.sizes.SpaceNeeded(p.at)
+}
+
+// start begins the reassignment of a move. It only appends the new replica. A reassignment that also removed the old
+// one would drop it as soon as the new one joins the ISR, which does not show that the new one has all records.
+func (r *round) start(p partition, m goals.Move) {
+	r.storeAndTakeSlots(p, m)
+	r.addChange(p, goals.Start, append(slices.Clone(p.Replicas), m.Add))
+}
+
+// storeAndTakeSlots keeps a move in the stored state, and counts its slots. Without a live leader it copies nothing, so
+// it takes none, and does not hold up other moves.
+func (r *round) storeAndTakeSlots(p partition, m goals.Move) {
+	r.step.After.Moves[p.at] = m
+	if r.cluster.Live(p.Leader) {
+		slots := r.slotsOf(p)
+		r.sendingSlots[p.Leader] += slots
+		r.receivingSlots[m.Add] += slots
+	}
+}
+
+// addChange adds a change to the step that needs no evidence about logs.
+func (r *round) addChange(p partition, kind goals.ChangeKind, replicas []int32) {
+	r.changed[p.at] = true
+	change := goals.Change{Partition: p.at, Epoch: p.PartitionEpoch, Kind: kind, Replicas: replicas}
+	r.step.Changes = append(r.step.Changes, change)
+}
+
+// requestHandover queues the change to a leader and a list without new replicas. At the end of the round,
+// checkHandovers adds it to the step if there is evidence for it.
+func (r *round) requestHandover(p partition, leader int32, replicas []int32) outcome {
+	// A replica outside the ISR must not become the preferred leader. The automatic return of leaders would elect it as
+	// soon as it joins, when it may still lack records.
+	preferred := replicas[0]
+	if preferred != p.Replicas[0] && !p.InISR(preferred) {
+		onlyReorders := len(replicas) == len(p.Replicas)
+		if onlyReorders {
+			reason := fmt.Sprintf("Broker %d becomes its preferred leader only once it is in sync.", preferred)
+			return outcome{status: blocked, reason: reason}
+		}
+		// The removal of a replica need not wait for that. The leader takes the first place instead.
+		replicas = slices.Concat([]int32{leader}, workplan.Without(replicas, leader))
+	}
+
+	h := newHandover(r.cluster, p, leader, replicas)
+	if r.cluster.AnyUnheard(h.successors...) {
+		return outcome{status: awaitingBroker}
+	}
+	r.changed[p.at] = true
+	r.handovers = append(r.handovers, h)
+	return outcome{status: proceeding}
+}

@@ -1,0 +1,311 @@
+package balance
+
+// This file applies an operator's change to a copy of the stored goals, and refuses a change that is invalid in itself.
+// Whether the brokers can reach the goals is left to propose.go. After a refusal, the copy is of no use.
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/plan"
+	"yakt/controller/query"
+)
+
+const (
+	// maxDiskLimit is the highest percentage of a disk that an operator may let moves fill.
+	maxDiskLimit = 98
+	// maxScopePatterns limits the patterns of a scope, because each survey matches each topic against them.
+	maxScopePatterns = 100
+)
+
+// applyChange changes a state as an operator asks: first the undos, then the new goals, and then the settings.
+func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refusal {
+	for _, g := range change.Undo {
+		if refusal := undoGoal(c.Image, s, g); refusal != nil {
+			return refusal
+		}
+	}
+
+	// All goals are paused together. So a new one would either not run, or resume goals that nobody has looked at.
+	adds := len(change.Add) > 0
+	pausesOrResumes := change.Pause != nil
+	if adds && change.Store && !pausesOrResumes && s.Paused(c.Image) {
+		return refuse(kerr.PolicyViolation,
+			"The stored goals are paused; look at `yakt goals`, and run `yakt goals --resume` or undo them first.")
+	}
+	if adds && !s.HasGoal() {
+		s.Confirmed = c.Image.Epoch()
+	}
+	for _, g := range change.Add {
+		if refusal := addGoal(c, s, g); refusal != nil {
+			return refusal
+		}
+	}
+
+	// A pause and a resumption also apply to the policies.
+	if pausesOrResumes {
+		s.Confirmed = c.Image.Epoch()
+		if *change.Pause {
+			s.Confirmed = 0
+		}
+		s.PolicyConfirmed = s.Confirmed
+	}
+	return applySettings(s, change)
+}
+
+// applySettings sets the rate, the disk limit and the consent to stalls, which apply to all goals.
+func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
+	if change.Rate != 0 && (change.Rate < goals.MinRate || change.Rate > goals.MaxRate) {
+		return refuse(kerr.InvalidRequest, "A rate of %d bytes a second is out of range; use 1 KiB to 1 TiB.", change.Rate)
+	}
+	if change.DiskLimit < 0 || change.DiskLimit > maxDiskLimit {
+		return refuse(kerr.InvalidRequest, "A disk limit of %d %% is out of range; use 1 to 98.", change.DiskLimit)
+	}
+	if refusal := checkHasEffect(s, change); refusal != nil {
+		return refusal
+	}
+
+	if change.Rate != 0 {
+		s.Rate = change.Rate
+	}
+	if change.DiskLimit != 0 {
+		s.MaxFillPercent = change.DiskLimit
+	}
+
+	// A new goal needs its own consent.
+	if len(change.Add) > 0 {
+		s.AcceptStalls = false
+	}
+	if change.AcceptStalls {
+		s.AcceptStalls = true
+	}
+	return nil
+}
+
+// checkHasEffect refuses to store settings without a goal, since they are only stored with one. But a policy that moves
+// replicas can be paused and resumed while it has no goal.
+func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
+	if s.HasGoal() || len(change.Undo) > 0 || !change.Store {
+		return nil
+	}
+
+	automatic := s.Policies.Automatic()
+	if automatic && change.Rate != 0 {
+		return refuse(kerr.InvalidRequest, "There is no goal to change; for automatic moves, run `yakt policy set %s=%s`.",
+			goals.MoveRate, query.RateText(change.Rate))
+	}
+	if automatic && change.Pause != nil {
+		return nil
+	}
+	return refuse(kerr.InvalidRequest, "There is no goal to change; set one with `yakt drain` or `yakt rebalance`.")
+}
+
+// checkFields refuses a goal of an unknown kind, and one that lacks a field of its kind or has one of another.
+func checkFields(g query.Goal) *plan.Refusal {
+	hasBroker := g.Broker != nil
+	hasTopicFields := g.Topic != "" || g.Replicas != 0
+	hasScope := scopeOf(g) != goals.Scope{}
+
+	var valid bool
+	switch g.Kind {
+	case query.GoalDrain, query.GoalDemote:
+		valid = hasBroker && !hasTopicFields && !hasScope
+	case query.GoalReplicas:
+		valid = g.Topic != "" && !hasBroker && !hasScope
+	case query.GoalRebalance:
+		valid = !hasBroker && !hasTopicFields
+	default:
+		return refuse(kerr.InvalidRequest, "There is no goal %.40q; use drain, demote, rebalance or replicas.", g.Kind)
+	}
+
+	// Policy only describes a goal that a policy has set.
+	if !valid || g.Policy != "" {
+		return refuse(kerr.InvalidRequest, "The goal %s has the wrong fields; drain and demote take a broker, "+
+			"replicas takes a topic and a number, and rebalance may take topics and except.", g.Kind)
+	}
+	return nil
+}
+
+func scopeOf(g query.Goal) goals.Scope { return goals.Scope{Topics: g.Topics, Except: g.Except} }
+
+// addGoal adds one goal to a state.
+func addGoal(c *Cluster, s *goals.State, g query.Goal) *plan.Refusal {
+	if refusal := checkFields(g); refusal != nil {
+		return refusal
+	}
+
+	switch g.Kind {
+	case query.GoalDrain:
+		return addDrain(c.Image, s, *g.Broker)
+	case query.GoalDemote:
+		return addDemotion(c.Image, s, *g.Broker)
+	case query.GoalRebalance:
+		s.Rebalance = true
+		s.Scope = scopeOf(g)
+		return checkScope(c, s.Scope)
+	default:
+		return addFactor(c, s, g.Topic, g.Replicas)
+	}
+}
+
+// addDrain adds the drain of a broker. That may also be one that is no longer registered, but still has replicas.
+func addDrain(img *image.Image, s *goals.State, broker int32) *plan.Refusal {
+	_, registered := img.Broker(broker)
+	if !registered && !hasReplicas(img, broker) {
+		return refuseUnknownBroker(broker)
+	}
+
+	// If a policy has set this goal, it is the operator's from now on, and stays when the broker returns.
+	delete(s.Repair, broker)
+	goals.Put(&s.Drain, broker, true)
+	return nil
+}
+
+// hasReplicas reports whether any partition has a replica on a broker.
+func hasReplicas(img *image.Image, broker int32) (found bool) {
+	img.EachPartition(func(_ *image.Topic, _ int32, p *image.Partition) bool {
+		found = p.HasReplica(broker)
+		return !found
+	})
+	return found
+}
+
+func addDemotion(img *image.Image, s *goals.State, broker int32) *plan.Refusal {
+	if _, registered := img.Broker(broker); !registered {
+		return refuseUnknownBroker(broker)
+	}
+	goals.Put(&s.Demote, broker, true)
+	return nil
+}
+
+// addFactor adds the goal that each partition of a topic has a number of replicas.
+func addFactor(c *Cluster, s *goals.State, topic string, factor int) *plan.Refusal {
+	t, exists := c.Image.TopicByName(topic)
+	if !exists {
+		return refuseUnknownTopic(topic)
+	}
+
+	lowest := max(c.TopicMinISR(t), 1)
+	if factor < lowest {
+		return refuse(kerr.InvalidReplicationFactor, "Topic %s needs a replication factor of at least %d, "+
+			"its min.insync.replicas; ask for more, or lower that config first.", t.Name, lowest)
+	}
+	if factor > c.Image.NumBrokers() {
+		return refuse(kerr.InvalidReplicationFactor, "The cluster has too few brokers for %d replicas; "+
+			"add some, or ask for at most %d.", factor, c.Image.NumBrokers())
+	}
+
+	goals.Put(&s.Factors, t.ID, factor)
+	return nil
+}
+
+// checkScope refuses the scope of a rebalance if it is too long, if a voter would not know it, or if one of its patterns
+// matches no topic.
+func checkScope(c *Cluster, scope goals.Scope) *plan.Refusal {
+	var patterns []string
+	for _, list := range []string{scope.Topics, scope.Except} {
+		if list != "" {
+			patterns = append(patterns, strings.SplitN(list, ",", maxScopePatterns+1)...)
+		}
+	}
+
+	fitsInConfig := len(scope.Topics)+len(scope.Except) < configs.MaxValue
+	if len(patterns) > maxScopePatterns || !fitsInConfig {
+		return refuse(kerr.InvalidRequest, "A rebalance takes at most %d names or patterns; use * for several topics.", maxScopePatterns)
+	}
+	if len(patterns) > 0 && len(c.Outdated) > 0 {
+		return refuse(kerr.PolicyViolation, "Controller %d has not registered with a release that can limit a rebalance "+
+			"to some topics; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", c.Outdated[0])
+	}
+
+	// A misspelt exception would move what is to stay.
+	for _, pattern := range patterns {
+		if !goals.MatchesAny(c.Image, pattern) {
+			return refuse(kerr.UnknownTopicOrPartition,
+				"No topic matches %.300q; check the name. In a pattern, * stands for any text and ? for one character.", pattern)
+		}
+	}
+	return nil
+}
+
+// undoGoal removes one goal from a state.
+func undoGoal(img *image.Image, s *goals.State, g query.Goal) *plan.Refusal {
+	if refusal := checkFields(g); refusal != nil {
+		return refusal
+	}
+
+	switch g.Kind {
+	case query.GoalDrain:
+		return undoDrain(s, *g.Broker)
+	case query.GoalDemote:
+		return undoDemotion(s, *g.Broker)
+	case query.GoalRebalance:
+		return undoRebalance(s, scopeOf(g))
+	default:
+		return undoFactor(img, s, g.Topic)
+	}
+}
+
+func undoDrain(s *goals.State, broker int32) *plan.Refusal {
+	if s.Repair[broker] {
+		return refuse(kerr.PolicyViolation, "The policy %s has set this goal, and would set it again. "+
+			"Start the broker, stop further moves with `yakt policy hold 2h`, or run `yakt policy set %[1]s=off`.", goals.RepairAfter)
+	}
+	if !s.Drain[broker] {
+		return refuseNotStored()
+	}
+	delete(s.Drain, broker)
+	return nil
+}
+
+// undoDemotion removes the demotion of a broker, and notes that the broker is to get its leaders back.
+func undoDemotion(s *goals.State, broker int32) *plan.Refusal {
+	if !s.Demote[broker] {
+		return refuseNotStored()
+	}
+	delete(s.Demote, broker)
+	goals.Put(&s.Return, broker, true)
+	return nil
+}
+
+// undoRebalance removes the rebalance. If the operator names a scope, it has to be the stored one.
+func undoRebalance(s *goals.State, scope goals.Scope) *plan.Refusal {
+	if !s.Rebalance {
+		return refuseNotStored()
+	}
+	if scope != (goals.Scope{}) && scope != s.Scope {
+		return refuse(kerr.InvalidRequest, "The stored rebalance has other limits; to undo it, leave out --topics and --except.")
+	}
+	s.Rebalance = false
+	s.Scope = goals.Scope{}
+	return nil
+}
+
+func undoFactor(img *image.Image, s *goals.State, topic string) *plan.Refusal {
+	t, exists := img.TopicByName(topic)
+	if !exists {
+		return refuseUnknownTopic(topic)
+	}
+	if s.Factors[t.ID] == 0 {
+		return refuseNotStored()
+	}
+	delete(s.Factors, t.ID)
+	return nil
+}
+
+func refuseUnknownBroker(broker int32) *plan.Refusal {
+	return refuse(kerr.BrokerIDNotRegistered, "Broker %d is not registered; check the id.", broker)
+}
+
+func refuseUnknownTopic(topic string) *plan.Refusal {
+	return refuse(kerr.UnknownTopicOrPartition, "Topic %.300q does not exist; check the name.", topic)
+}
+
+func refuseNotStored() *plan.Refusal {
+	return refuse(kerr.InvalidRequest, "No such goal is stored; `yakt goals` lists them. "+
+		"A rebalance and a new replication factor end once they are reached.")
+}

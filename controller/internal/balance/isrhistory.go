@@ -1,0 +1,144 @@
+package balance
+
+// This file remembers which ISRs have changed lately. If the brokers cannot be asked where their logs end, that is the
+// only evidence that a follower has its leader's records.
+//
+// After a change of its ISR, a partition is unsettled: a member may be far behind. Its leader removes a follower that
+// has not caught up for replica.lag.time.max.ms, and checks that twice in this time. So an ISR that has stayed
+// unchanged for one and a half times as long has no such member.
+
+import (
+	"sync"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
+	"yakt/records"
+)
+
+// maxLagTime limits the replica.lag.time.max.ms from which the settle time is computed.
+const maxLagTime = 24 * time.Hour
+
+// isrHistory has what this active controller has seen happen to partitions. Any goroutine may use it.
+type isrHistory struct {
+	// settleTime is how long a partition has to stay unchanged until its ISR can be trusted.
+	settleTime time.Duration
+	// termStart is when this node became the active controller.
+	termStart time.Time
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// inherited is the image at termStart, whose partitions have an unknown past. It is nil after the first rotation.
+	inherited *image.Image
+	// newer and older say when each unsettled partition last changed. After each settleTime, older is dropped and newer
+	// takes its place. That forgets the settled partitions without a pass over them.
+	newer, older map[goals.Partition]time.Time
+	// rotatedAt is when that last happened.
+	rotatedAt time.Time
+}
+
+func newISRHistory(img *image.Image, now time.Time, lagTime time.Duration) *isrHistory {
+	return &isrHistory{
+		settleTime: min(lagTime, maxLagTime) * 3 / 2,
+		termStart:  now,
+		inherited:  img,
+		rotatedAt:  now,
+	}
+}
+
+// Note tells the balancer the records that follow the image of a cluster. fromLeader says that they result from an
+// AlterPartition request, with which a partition's leader changes its ISR. The writer calls it.
+func (b *Balancer) Note(before Cluster, recs []records.Record, fromLeader bool) {
+	h := b.isrHistory
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rotateIfDue(before.Now)
+
+	for _, record := range recs {
+		change, ok := record.(*records.PartitionChange)
+		if !ok {
+			continue
+		}
+
+		// Only a leader's change unsettles a partition. Any change of one that is unsettled begins its wait again.
+		at := goals.Partition{Topic: change.TopicID, ID: change.PartitionID}
+		unsettles := fromLeader && !endsHealthyReassignment(&before, at, change)
+		if unsettles || h.timeToSettleLocked(at, before.Now) > 0 {
+			goals.Put(&h.newer, at, before.Now)
+		}
+	}
+}
+
+// rotateIfDue forgets the changes that are too old to matter. The caller holds mu.
+func (h *isrHistory) rotateIfDue(now time.Time) {
+	if now.Sub(h.rotatedAt) < h.settleTime {
+		return
+	}
+	h.older = h.newer
+	h.newer = nil
+	h.inherited = nil
+	h.rotatedAt = now
+}
+
+// endsHealthyReassignment reports whether a change ends a reassignment during which the high watermark could move:
+// all old replicas were in sync, and they were enough for min.insync.replicas. The new replica has then joined at a
+// current high watermark, so a healthy drain need not wait.
+func endsHealthyReassignment(before *Cluster, at goals.Partition, change *records.PartitionChange) bool {
+	if change.AddingReplicas == nil {
+		return false
+	}
+	t, p := before.Partition(at)
+	if p == nil {
+		return false
+	}
+
+	oldReplicas := workplan.Without(p.Replicas, p.Adding...)
+	allInSync := len(workplan.Without(oldReplicas, p.ISR...)) == 0
+	return allInSync && len(oldReplicas) >= before.TopicMinISR(t, oldReplicas...)
+}
+
+// markUnsettled notes that a member of a partition's ISR was seen to be behind.
+func (h *isrHistory) markUnsettled(at goals.Partition, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	goals.Put(&h.newer, at, now)
+}
+
+// timeToSettle returns how much longer a partition has to stay unchanged until its ISR can be trusted.
+func (h *isrHistory) timeToSettle(at goals.Partition, now time.Time) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.timeToSettleLocked(at, now)
+}
+
+// timeToSettleLocked is timeToSettle for a caller that holds mu.
+func (h *isrHistory) timeToSettleLocked(at goals.Partition, now time.Time) time.Duration {
+	changed, found := h.lastChange(at)
+	if !found {
+		return 0
+	}
+	settled := changed.Add(h.settleTime)
+	return max(settled.Sub(now), 0)
+}
+
+// lastChange returns when a partition was last unsettled, if that is still remembered. The caller holds mu.
+func (h *isrHistory) lastChange(at goals.Partition) (_ time.Time, found bool) {
+	if changed, ok := h.newer[at]; ok {
+		return changed, true
+	}
+	if changed, ok := h.older[at]; ok {
+		return changed, true
+	}
+	if h.inherited == nil {
+		return time.Time{}, false
+	}
+
+	// A partition that has ever changed may have done so just before the failover.
+	t, existed := h.inherited.Topic(at.Topic)
+	if !existed {
+		return time.Time{}, false
+	}
+	p, _ := t.Partition(at.ID)
+	return h.termStart, p.PartitionEpoch > 0
+}

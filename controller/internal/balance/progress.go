@@ -1,0 +1,152 @@
+package balance
+
+// This file tells operators how far the goals are, for `yakt goals` and its --wait. Each round leaves a report. Since the
+// goals may have changed after that round, a reader uses only as much of the report as still applies. So goals that no
+// round has seen never count as reached.
+
+import (
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/workplan"
+	"yakt/controller/query"
+)
+
+// loadsAgeFactor says how many times as old as for a survey the sizes may be that Loads shows.
+const loadsAgeFactor = 10
+
+// roundReport is the result of a round. It is immutable.
+type roundReport struct {
+	// state is the stored state on which the round has decided.
+	state    goals.State
+	progress query.Progress
+	// plannedLoads is what each broker will hold once the plan has run. It is nil if there is no work.
+	plannedLoads []query.BrokerLoad
+}
+
+// finalProgress returns the progress at the end of a round.
+func (r *round) finalProgress() query.Progress {
+	b := r.balancer
+	progress := r.progress
+	progress.MovesLeft = b.workLeft.Moves
+	progress.BytesLeft = b.workLeft.Bytes
+	progress.Sized = r.sizes.Complete()
+
+	if progress.Reason == "" {
+		progress.Reason = b.plan.WaitReason
+	}
+	// A plan after a failure may differ from the preview, so the operator may not have seen its warnings.
+	if progress.Reason == "" && len(b.plan.Tasks) > 0 {
+		progress.Reason = strings.Join(b.plan.RackWarnings, " ")
+	}
+
+	hasObstacle := progress.Blocked.Count > 0 || progress.Reason != ""
+	progress.State = r.goalState(hasObstacle)
+	return progress
+}
+
+// goalState sums up a round in one state. hasObstacle says that the progress names a blocked partition or has a reason.
+// The first case that applies decides.
+func (r *round) goalState(hasObstacle bool) query.GoalState {
+	moves := r.moveCounts
+	tasks := r.taskCounts
+	storedMoves := max(len(r.state.Moves), len(r.step.After.Moves))
+	allMovesAreBlocked := moves[blocked] > 0 && moves[blocked] == storedMoves
+	cleansUp := r.state.Throttling() && moves[blocked] == 0
+	awaitsBrokers := tasks[awaitingBroker]+moves[awaitingBroker] > 0
+
+	switch {
+	case len(r.step.Changes) > 0 || moves[proceeding] > 0:
+		return query.GoalsMoving
+	case allMovesAreBlocked && len(r.handovers) == 0:
+		// Tasks that wait for a slot count as proceeding, but they wait for these moves.
+		return query.GoalsBlocked
+	case tasks[proceeding] > 0 || cleansUp:
+		return query.GoalsMoving
+	case len(r.handovers) > 0:
+		// None of them counts as proceeding any more, so all have waited for too long.
+		return query.GoalsBlocked
+	case r.balancer.workedSincePlan || awaitsBrokers || !r.step.After.SameGoals(r.state):
+		// Only a later round can tell what is left.
+		return query.GoalsPlanning
+	case hasObstacle:
+		return query.GoalsBlocked
+	case r.survey.NeedsPlan(r.state) || len(r.survey.WrongLeader)+len(r.state.Moves) > 0:
+		return query.GoalsPlanning
+	default:
+		return query.GoalsReached
+	}
+}
+
+// Progress says how far the goals of an image are.
+func (b *Balancer) Progress(img *image.Image) *query.Progress {
+	s := goals.Read(img)
+	progress := progressOf(s, b.report.Load())
+
+	if s.Paused(img) {
+		progress.State = query.GoalsPaused
+		progress.Reason = "An operator has paused the goals; continue with `yakt goals --resume`."
+		if s.Continued(img) {
+			progress.Reason = "The goals are from before a restore, a recovery or a migration. " +
+				"If they still hold, run `yakt goals --resume`; otherwise undo them."
+		}
+	}
+
+	progress.Goals = query.Goals(img)
+	progress.Rate = s.BytesPerSecond()
+
+	// More may be left than the preview had, but the totals are never below what is left.
+	progress.Moves = max(s.Planned.Moves, progress.MovesLeft)
+	progress.Bytes = max(s.Planned.Bytes, progress.BytesLeft)
+
+	// The caller gets lists of its own, which are never nil.
+	progress.Running = append([]query.RunningMove{}, progress.Running...)
+	progress.Blocked.First = append([]query.NamedPartition{}, progress.Blocked.First...)
+	return &progress
+}
+
+// progressOf returns as much of the latest report as applies to a state. The report may be nil.
+func progressOf(s goals.State, report *roundReport) query.Progress {
+	progress := query.Progress{State: query.GoalsPlanning, MovesLeft: s.Planned.Moves, BytesLeft: s.Planned.Bytes}
+	nothingIsStored := !s.HasGoal() && !s.Throttling() && len(s.Return) == 0
+
+	switch {
+	case nothingIsStored:
+		progress.State = query.GoalsReached
+	case report == nil:
+		// No round has ended in this term.
+	case report.state.SameGoals(s):
+		progress = report.progress
+	case report.state.Planned == s.Planned:
+		// A pause or another rate leaves the work as it is.
+		progress.MovesLeft = report.progress.MovesLeft
+		progress.BytesLeft = report.progress.BytesLeft
+		progress.Sized = report.progress.Sized
+		progress.Running = report.progress.Running
+	}
+	return progress
+}
+
+// Loads returns what each broker holds now, and once the goals are reached. It does not wait for the brokers' sizes.
+func (b *Balancer) Loads(c Cluster, collector *brokerinfo.Collector) []query.BrokerLoad {
+	s := goals.Read(c.Image)
+	maxAge := loadsAgeFactor * workplan.SizesInterval(c.Image)
+	sizes := collector.Sizes(c.SizesQuery(maxAge, false))
+	loads, _ := c.Loads(s, sizes, nil)
+
+	// Only the balancer's plan knows the loads at the end. It applies if it is for the same preview.
+	report := b.report.Load()
+	if report == nil || !s.HasGoal() || report.state.Planned != s.Planned {
+		return loads
+	}
+	for _, planned := range report.plannedLoads {
+		i := slices.IndexFunc(loads, func(load query.BrokerLoad) bool { return load.Broker == planned.Broker })
+		if i >= 0 {
+			loads[i].Goal = planned.Goal
+		}
+	}
+	return loads
+}

@@ -1,0 +1,59 @@
+package balance
+
+// This file has what the balancer does also while there is no goal: it polls the brokers' disks, and lets package
+// policies decide whether to set a goal or to remove one.
+
+import (
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/policies"
+	"yakt/controller/query"
+)
+
+// WatchInterval is the time between two calls of Watch.
+const WatchInterval = policies.Interval
+
+// Watch asks the brokers about their disks, and returns the step with which a policy sets or removes a goal, or
+// nil. It must not overlap with Round.
+func (b *Balancer) Watch(c Cluster, collector *brokerinfo.Collector) *goals.Step {
+	if c.Accounts == nil {
+		return nil
+	}
+	before := goals.Read(c.Image)
+	threshold := before.Policies.Threshold()
+	b.disks.Poll(collector, brokerinfo.DiskPoll{Image: c.Image, Now: c.Now, Serves: c.Serves, Threshold: threshold})
+
+	if !policies.Active(before) {
+		b.policies.Reset()
+		b.intents.Store(nil)
+		return nil
+	}
+
+	disks, _ := b.disks.Report(threshold)
+	decision := b.policies.Decide(&c, disks, collector)
+	b.intents.Store(&decision.Intents)
+
+	if decision.Goals.SameGoals(before) {
+		return nil
+	}
+	return &goals.Step{Before: before, After: decision.Goals}
+}
+
+// Watched returns what Watch has seen of the disks, and what the policies are about to do. outdated is Cluster.Outdated.
+func (b *Balancer) Watched(img *image.Image, outdated []int32) *query.Watch {
+	watch := &query.Watch{Threshold: goals.ReadPolicies(img).Threshold()}
+	watch.Disks, watch.Unchecked = b.disks.Report(watch.Threshold)
+
+	if intents := b.intents.Load(); intents != nil {
+		watch.Intents = *intents
+	}
+	if len(outdated) > 0 && goals.HasPolicies(img) {
+		watch.Outdated = outdated
+	}
+	return watch
+}
+
+// Filling returns the brokers that new partitions should avoid, because a disk of theirs is filling up. The caller must
+// not change the result.
+func (b *Balancer) Filling() map[int32]bool { return b.disks.Filling() }

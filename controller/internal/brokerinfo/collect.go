@@ -1,0 +1,271 @@
+package brokerinfo
+
+// This file builds a Sizes from the answers of all live brokers. Each broker lists all its replicas for that, so only
+// one collection runs at a time, and all callers share its result for as long as it is recent enough for them.
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// maxCollections is the number of collections that one caller waits for. It takes two, because one that has begun
+// before the call may lack a broker.
+const maxCollections = 2
+
+// SizesQuery says which sizes a caller needs.
+type SizesQuery struct {
+	Image *image.Image
+	Now   time.Time
+	// Live reports whether a broker is worth asking.
+	Live func(broker int32) bool
+	// MaxAge is the age from which on the brokers are asked again.
+	MaxAge time.Duration
+	// Wait says that the caller waits for their answers. Otherwise it gets the old sizes, and a later call the new ones.
+	Wait bool
+}
+
+// Sizes returns the latest sizes, which are never nil. If they are too old or from other brokers than are live now,
+// it asks the brokers again.
+func (c *Collector) Sizes(q SizesQuery) *Sizes {
+	brokers := c.brokersToAsk(q)
+	if len(brokers) == 0 {
+		return new(Sizes)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for range maxCollections {
+		if c.latestSatisfies(q, brokers) {
+			break
+		}
+		if c.collecting == nil {
+			c.startCollection(q.Image, q.Now, brokers)
+		}
+		if !q.Wait {
+			break
+		}
+		c.awaitCollection()
+	}
+
+	if c.latest == nil {
+		return new(Sizes)
+	}
+	return c.latest
+}
+
+// brokersToAsk returns the live brokers. One that a person has registered over HTTP has no process to ask.
+func (c *Collector) brokersToAsk(q SizesQuery) (brokers []int32) {
+	if !c.Client.CanDescribeReplicas() {
+		return nil
+	}
+	for b := range q.Image.Brokers() {
+		if !b.Manual() && q.Live(b.ID) {
+			brokers = append(brokers, b.ID)
+		}
+	}
+	return brokers
+}
+
+// latestSatisfies reports whether the latest sizes are recent enough, and from these brokers. The caller holds mu.
+func (c *Collector) latestSatisfies(q SizesQuery, brokers []int32) bool {
+	if c.latest == nil {
+		return false
+	}
+	age := q.Now.Sub(c.latest.collectedAt).Abs()
+	return age < q.MaxAge && slices.Equal(c.latest.asked, brokers)
+}
+
+// startCollection begins to ask some brokers. The caller holds mu. It is released meanwhile, because the Runner may
+// run the whole collection on this goroutine.
+func (c *Collector) startCollection(img *image.Image, now time.Time, brokers []int32) {
+	c.collecting = make(chan struct{})
+	earlier := c.latest
+
+	c.mu.Unlock()
+	c.Runner.Go(func() { c.collect(img, now, brokers, earlier) })
+	c.mu.Lock()
+}
+
+// awaitCollection waits for the end of the running collection, if there is one. The caller holds mu, which is released
+// meanwhile.
+func (c *Collector) awaitCollection() {
+	collecting := c.collecting
+	if collecting == nil {
+		return
+	}
+
+	c.mu.Unlock()
+	<-collecting
+	c.mu.Lock()
+}
+
+// collect asks some brokers, all at once, and makes their answers the latest sizes. earlier may be nil.
+func (c *Collector) collect(img *image.Image, now time.Time, brokers []int32, earlier *Sizes) {
+	ctx, cancel := context.WithTimeout(c.Runner.Context(), describeTimeout)
+	defer cancel()
+	sizes := &Sizes{
+		collectedAt: now,
+		image:       img,
+		asked:       brokers,
+		topics:      map[records.UUID]*topicSizes{},
+		allDirs:     map[int32][]Directory{},
+		usableDirs:  map[int32][]Directory{},
+		failures:    map[int32]error{},
+	}
+
+	var asking sync.WaitGroup
+	var adding sync.Mutex
+	for _, id := range brokers {
+		b, _ := img.Broker(id)
+		asking.Go(func() {
+			resp, err := c.Client.DescribeReplicas(ctx, b)
+
+			adding.Lock()
+			defer adding.Unlock()
+			if err == nil {
+				err = sizes.addAnswer(id, resp)
+			}
+			if err != nil {
+				sizes.failures[id] = err
+			}
+		})
+	}
+	sizes.moveOffsets = c.askMoveOffsets(img, now)
+	asking.Wait()
+
+	someAreMissing := len(sizes.failures) > 0 || len(brokers) < img.NumBrokers()
+	if earlier != nil && someAreMissing {
+		sizes.keepEarlierSizes(earlier)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.collecting)
+	c.collecting = nil
+	c.latest = sizes
+}
+
+// askMoveOffsets returns the offsets of the balancer's moves that are copying. It leaves out a move if one of its two
+// brokers does not answer.
+func (c *Collector) askMoveOffsets(img *image.Image, now time.Time) map[goals.Partition]*moveOffsets {
+	var leaders, targets []Replica
+	for at, m := range goals.Read(img).Moves {
+		_, p := at.Lookup(img)
+		if p != nil && p.HasLeader() && m.Stage(p) == goals.Copying {
+			leaders = append(leaders, Replica{at, p.Leader})
+			targets = append(targets, Replica{at, m.Add})
+		}
+	}
+
+	starts := c.Positions(img, now, LogStart, leaders)
+	ends := c.Positions(img, now, LogEnd, slices.Concat(leaders, targets))
+
+	all := map[goals.Partition]*moveOffsets{}
+	for i, leader := range leaders {
+		leaderStart := starts[leader]
+		leaderEnd := ends[leader]
+		targetEnd := ends[targets[i]]
+		if leaderStart.Err == nil && leaderEnd.Err == nil && targetEnd.Err == nil {
+			all[leader.Partition] = &moveOffsets{
+				leaderStart: leaderStart.Offset,
+				leaderEnd:   leaderEnd.Offset,
+				targetEnd:   targetEnd.Offset,
+			}
+		}
+	}
+	return all
+}
+
+// addAnswer notes the answer of a broker. It fails if that does not show how much room the broker has.
+func (s *Sizes) addAnswer(broker int32, resp *kmsg.DescribeLogDirsResponse) error {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+
+	for _, dir := range resp.Dirs {
+		if dir.ErrorCode == 0 && len(s.allDirs[broker]) < maxDirs {
+			s.addDirectory(broker, &dir)
+		}
+	}
+
+	// A broker whose directories are all cordoned gets no replicas, so its room does not matter.
+	b, _ := s.image.Broker(broker)
+	if len(s.usableDirs[broker]) == 0 && !b.Cordoned() {
+		return errNoWorkingDir
+	}
+	return nil
+}
+
+// addDirectory notes one working log directory of a broker, with its replicas.
+func (s *Sizes) addDirectory(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
+	index := uint8(len(s.allDirs[broker]))
+	for _, topic := range dir.Topics {
+		t, known := s.image.TopicByName(topic.Topic)
+		if !known {
+			continue
+		}
+		for _, log := range topic.Partitions {
+			// A future log is the unfinished copy of a replica that moves between two directories of the broker.
+			if !log.IsFuture {
+				report := replicaReport{size: clampReplicaSize(log.Size), broker: broker, dirIndex: index, reported: true}
+				s.addReplica(t, log.Partition, report)
+			}
+		}
+	}
+
+	d := readDirectory(dir)
+	s.allDirs[broker] = append(s.allDirs[broker], d)
+	if d.hasSize() && !dir.IsCordoned {
+		s.usableDirs[broker] = append(s.usableDirs[broker], d)
+	}
+}
+
+// addReplica notes the size of a replica. It believes a broker only about the replicas that the metadata gives it.
+func (s *Sizes) addReplica(t *image.Topic, partition int32, report replicaReport) {
+	p, exists := t.Partition(partition)
+	if !exists || !p.HasReplica(report.broker) {
+		return
+	}
+
+	topic := s.topics[t.ID]
+	if topic == nil {
+		topic = newTopicSizes(t)
+		s.topics[t.ID] = topic
+	}
+	topic.reportsOf(partition)[slices.Index(p.Replicas, report.broker)] = report
+
+	// A new replica copies from the leader, so its size counts. The largest replica stands in until it has answered.
+	at := goals.Partition{Topic: t.ID, ID: partition}
+	if ofLeader, ok := s.report(at, p.Leader); ok {
+		topic.copySizes[partition] = ofLeader.size
+	} else {
+		topic.copySizes[partition] = max(topic.copySizes[partition], report.size)
+	}
+}
+
+// keepEarlierSizes keeps the earlier size of each partition of which no replica in sync has answered, if that was
+// larger. A replica that is behind shows too little, and still needs room for the rest.
+func (s *Sizes) keepEarlierSizes(earlier *Sizes) {
+	answered := func(broker int32) bool { return len(s.usableDirs[broker]) > 0 }
+	s.image.EachPartition(func(t *image.Topic, id int32, p *image.Partition) bool {
+		at := goals.Partition{Topic: t.ID, ID: id}
+		if slices.ContainsFunc(p.ISR, answered) || earlier.CopySize(at) <= s.CopySize(at) {
+			return true
+		}
+
+		if s.topics[t.ID] == nil {
+			s.topics[t.ID] = &topicSizes{copySizes: make([]int64, t.NumPartitions())}
+		}
+		s.topics[t.ID].copySizes[id] = earlier.CopySize(at)
+		return true
+	})
+}

@@ -1,0 +1,78 @@
+// Package brokerinfo asks the brokers for what the metadata does not show: how large their replicas are, how full
+// their disks are, and where their logs end. The balancer and the policies decide on these answers.
+//
+// It sends Kafka's DescribeLogDirs (KIP-113, KIP-827) and ListOffsets through a Client. It does not trust an answer:
+// numbers are capped, and a broker is believed only about its own replicas.
+//
+//	collector.go  the Client, and the Collector that all questions go through
+//	collect.go    asks all brokers for their sizes, and keeps the latest answers
+//	sizes.go      what those answers say about replicas and log directories
+//	sample.go     how far a new replica is behind its leader
+//	offsets.go    asks where logs start and end
+//	disks.go      polls how full the disks are; forecast.go says when one will be full
+//	logdirs.go    the limits on what a broker may claim about its log directories
+package brokerinfo
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+)
+
+// Client sends requests to brokers. Several goroutines call it at once.
+type Client interface {
+	// CanDescribeReplicas reports whether DescribeReplicas may be called. If not, there are never any sizes.
+	CanDescribeReplicas() bool
+	// DescribeReplicas sends DescribeLogDirs for all partitions.
+	DescribeReplicas(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+
+	// CanDescribeDisks reports whether DescribeDisks may be called. If not, the disks are not watched.
+	CanDescribeDisks() bool
+	// DescribeDisks sends DescribeLogDirs for no partition, so the answer has only the sizes of the file systems.
+	DescribeDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error)
+
+	// ListOffsets sends that request. A client that cannot do so returns ErrNotAsked.
+	ListOffsets(ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error)
+}
+
+// ErrNotAsked is the error of a question for offsets that was not sent.
+var ErrNotAsked = errors.New("this controller asks no brokers")
+
+// Runner runs the questions that their caller need not wait for.
+type Runner interface {
+	// Context ends all questions. It is not the context of a request, since questions outlast the request that has
+	// caused them.
+	Context() context.Context
+	// Go runs a function, usually on another goroutine. In the simulator it runs the function before it returns.
+	Go(func())
+}
+
+// Collector asks the brokers for their sizes and offsets, but only while somebody needs them. Any goroutine may
+// use it, once Client and Runner are set.
+type Collector struct {
+	Client Client
+	Runner Runner
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// latest is the result of the last collection of sizes that has ended. It is nil before the first.
+	latest *Sizes
+	// collecting is closed when the running collection of sizes has ended. It is nil while none runs.
+	collecting chan struct{}
+	// offsetFailures has the brokers whose latest ListOffsets has failed.
+	offsetFailures map[int32]offsetFailure
+}
+
+// Replica names the replica of a partition on a broker.
+type Replica struct {
+	goals.Partition
+	Broker int32
+}
+
+// ReplicaOf returns the replica of a partition on a broker.
+func ReplicaOf(at goals.Partition, broker int32) Replica { return Replica{at, broker} }

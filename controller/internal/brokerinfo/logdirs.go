@@ -1,0 +1,116 @@
+package brokerinfo
+
+// This file reads the log directories in an answer to DescribeLogDirs. A broker can claim anything, so each
+// number and text has a limit.
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// describeTimeout limits the wait for the answers to DescribeLogDirs.
+	describeTimeout = 10 * time.Second
+
+	// maxDirs limits the log directories of one broker. Further ones are ignored.
+	maxDirs = 128
+	// maxPathLength limits the bytes of a directory's path. A longer one is cut.
+	maxPathLength = 1024
+	// maxBytes limits the size of a file system, and any estimate of bytes, so that sums do not overflow.
+	maxBytes = 1 << 58
+	// maxReplicaBytes limits the size of one replica, so that sums do not overflow.
+	maxReplicaBytes = 1 << 44
+)
+
+var errNoWorkingDir = errors.New("it names no working log directory with its free space")
+
+// Directory is a log directory of a broker.
+type Directory struct {
+	Path string
+	// Total is the size of the file system that the directory is on.
+	Total int64
+	// Free is the bytes of that file system that the broker can still use.
+	Free int64
+	// Held is the bytes of the replicas in the directory.
+	Held int64
+}
+
+// readDirectory returns a directory of an answer, within the limits.
+func readDirectory(dir *kmsg.DescribeLogDirsResponseDir) Directory {
+	return Directory{
+		Path:  pathOf(dir),
+		Total: min(dir.TotalBytes, maxBytes),
+		Free:  min(dir.UsableBytes, maxBytes),
+		Held:  replicaBytesIn(dir),
+	}
+}
+
+// hasSize reports whether the broker has told the size and the free space of the file system.
+func (d Directory) hasSize() bool { return d.Total > 0 && d.Free >= 0 }
+
+// Percent returns how full the file system is.
+func (d Directory) Percent() int { return percentUsed(d.Total, d.Free) }
+
+// RoomBelow returns the bytes that the directory can take until its file system is full to a percentage. The result
+// is negative if it is fuller already.
+func (d Directory) RoomBelow(percent int) int64 {
+	mustStayFree := d.Total / 100 * int64(100-percent)
+	return d.Free - mustStayFree
+}
+
+// percentUsed returns how full a file system is. What it reserves for other users counts as used.
+func percentUsed(total, free int64) int { return int(float64(total-free) * 100 / float64(total)) }
+
+// pathOf returns the path of a directory as valid text of a limited length.
+func pathOf(dir *kmsg.DescribeLogDirsResponseDir) string {
+	length := min(len(dir.Dir), maxPathLength)
+	return strings.ToValidUTF8(dir.Dir[:length], "")
+}
+
+// clampReplicaSize returns the size that a broker claims for a replica, within the limits.
+func clampReplicaSize(size int64) int64 { return min(max(size, 0), maxReplicaBytes) }
+
+// replicaBytesIn returns the bytes of all replicas that a directory lists.
+func replicaBytesIn(dir *kmsg.DescribeLogDirsResponseDir) (bytes int64) {
+	for _, topic := range dir.Topics {
+		for _, log := range topic.Partitions {
+			bytes += clampReplicaSize(log.Size)
+		}
+	}
+	return bytes
+}
+
+// workingDirs takes the result of a request, and returns those directories that have a size, sorted by path and each
+// once. It fails if the request has failed, or if there is no such directory.
+func workingDirs(resp *kmsg.DescribeLogDirsResponse, err error) ([]kmsg.DescribeLogDirsResponseDir, error) {
+	if err != nil {
+		return nil, err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+
+	byPath := map[string]kmsg.DescribeLogDirsResponseDir{}
+	for _, dir := range resp.Dirs {
+		works := dir.ErrorCode == 0 && dir.TotalBytes > 0 && dir.UsableBytes >= 0
+		if works && len(byPath) < maxDirs {
+			dir.Dir = pathOf(&dir)
+			byPath[dir.Dir] = dir
+		}
+	}
+	if len(byPath) == 0 {
+		return nil, errNoWorkingDir
+	}
+
+	var dirs []kmsg.DescribeLogDirsResponseDir
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		dirs = append(dirs, byPath[path])
+	}
+	return dirs, nil
+}

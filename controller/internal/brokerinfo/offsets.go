@@ -1,0 +1,208 @@
+package brokerinfo
+
+// This file asks brokers where their logs start and end, with Kafka's ListOffsets. Elections rest on these answers, so
+// a log that a broker has not described always has an error, and never looks empty. The error also says whether the
+// broker cannot be asked at all, since only then may a caller fall back on weaker evidence.
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+)
+
+// What ListOffsets can ask for, in place of a timestamp.
+const (
+	// LogEnd asks for the offset after the last record.
+	LogEnd = -1
+	// LogStart asks for the offset of the first record.
+	LogStart = -2
+	// NewestRecord asks for the record with the highest timestamp (KIP-734).
+	NewestRecord = -3
+)
+
+const (
+	// MaxLogEndAge is how old a leader's log end may be when a change that rests on it is written.
+	MaxLogEndAge = 2 * time.Second
+	// offsetsTimeout limits one ListOffsets. It lets two questions in a row end before the first answer is too old.
+	offsetsTimeout = MaxLogEndAge / 2
+	// offsetsBackoff is how long a broker that is unreachable is not asked again.
+	offsetsBackoff = 5 * time.Second
+	// anyReplica is the replica id with which followers answer too, and leaders beyond their high watermark.
+	anyReplica = -2
+)
+
+// Position is a broker's answer about one log.
+type Position struct {
+	// Offset is the offset that was asked for. It means nothing if Err is set.
+	Offset int64
+	// Epoch is the leader epoch of the record, if the question was NewestRecord.
+	Epoch int32
+	// Err says why the offset is unknown, as a part of a sentence.
+	Err error
+	// Unreachable is set if the broker cannot be asked, or refuses the question. Any other error is expected to pass.
+	Unreachable bool
+	// Responded is set if the broker has sent a response, even one with an error. That shows that it runs.
+	Responded bool
+	// NoLog is set if the broker has answered that it has no such log, or that its disk has failed.
+	NoLog bool
+}
+
+// offsetFailure is the failure of the latest question to a broker.
+type offsetFailure struct {
+	err error
+	// retryAt is when the broker is asked again. With the zero value, the next question reaches it.
+	retryAt time.Time
+}
+
+// Positions asks brokers about some of their logs, all at once, and waits for them. what is LogEnd, LogStart or
+// NewestRecord. The result has a position for each log. The image must have their partitions.
+func (c *Collector) Positions(img *image.Image, now time.Time, what int64, logs []Replica) map[Replica]Position {
+	byBroker := map[int32][]Replica{}
+	for _, log := range logs {
+		byBroker[log.Broker] = append(byBroker[log.Broker], log)
+	}
+
+	all := make(map[Replica]Position, len(logs))
+	var asking sync.WaitGroup
+	var adding sync.Mutex
+	for broker, logs := range byBroker {
+		asking.Go(func() {
+			req := offsetsRequest(img, what, logs)
+			resp, ifMissing := c.listOffsets(img, now, broker, req)
+
+			adding.Lock()
+			defer adding.Unlock()
+			for _, log := range logs {
+				all[log] = ifMissing
+			}
+			readResponse(img, broker, what, &resp, all)
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// offsetsRequest returns the request for some logs of one broker.
+func offsetsRequest(img *image.Image, what int64, logs []Replica) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = anyReplica
+
+	indexOfTopic := map[string]int{}
+	for _, log := range logs {
+		t, _ := img.Topic(log.Topic)
+		p, _ := t.Partition(log.ID)
+		if _, listed := indexOfTopic[t.Name]; !listed {
+			indexOfTopic[t.Name] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name})
+		}
+
+		topic := &req.Topics[indexOfTopic[t.Name]]
+		topic.Partitions = append(topic.Partitions,
+			kmsg.ListOffsetsRequestTopicPartition{Partition: log.ID, CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: what})
+	}
+	return req
+}
+
+// readResponse replaces the positions of those logs that a broker's response has. It ignores a log that is not in
+// positions, since nobody has asked for it.
+func readResponse(img *image.Image, broker int32, what int64, resp *kmsg.ListOffsetsResponse, positions map[Replica]Position) {
+	for _, topic := range resp.Topics {
+		t, known := img.TopicByName(topic.Topic)
+		if !known {
+			continue
+		}
+		for _, p := range topic.Partitions {
+			log := Replica{goals.Partition{Topic: t.ID, ID: p.Partition}, broker}
+			if _, asked := positions[log]; asked {
+				positions[log] = positionOf(broker, what, p)
+			}
+		}
+	}
+}
+
+// positionOf reads what a broker has answered about one log.
+func positionOf(broker int32, what int64, p kmsg.ListOffsetsResponseTopicPartition) Position {
+	answer := Position{Responded: true}
+	switch {
+	case p.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		answer.Unreachable = true
+		answer.Err = fmt.Errorf("broker %d refuses ListOffsets; allow Describe on all topics for the user that asks for sizes", broker)
+	case p.ErrorCode != 0:
+		answer.NoLog = p.ErrorCode == kerr.KafkaStorageError.Code || p.ErrorCode == kerr.NotLeaderForPartition.Code
+		answer.Err = fmt.Errorf("broker %d answers %s", broker, kerr.TypedErrorForCode(p.ErrorCode).Message)
+	case p.Offset < 0 && what != NewestRecord:
+		// Even an empty log has a start and an end. Taken for an offset, this would be shorter than any other log.
+		answer.Err = fmt.Errorf("broker %d knows no offset of it", broker)
+	default:
+		answer.Offset = p.Offset
+		answer.Epoch = p.LeaderEpoch
+	}
+	return answer
+}
+
+// EndBackoff lets the next question reach the brokers of some logs, even if they have just failed to answer.
+func (c *Collector) EndBackoff(logs []Replica) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, log := range logs {
+		if last, failed := c.offsetFailures[log.Broker]; failed {
+			c.offsetFailures[log.Broker] = offsetFailure{err: last.err}
+		}
+	}
+}
+
+// listOffsets asks one broker, unless it is in its back-off. It returns the response, which is empty after a failure,
+// and the position that counts for each log that the response lacks.
+func (c *Collector) listOffsets(
+	img *image.Image, now time.Time, broker int32, req *kmsg.ListOffsetsRequest,
+) (_ kmsg.ListOffsetsResponse, ifMissing Position) {
+	c.mu.Lock()
+	last, failedBefore := c.offsetFailures[broker]
+	c.mu.Unlock()
+
+	// A wait that is longer than the back-off comes from a clock that was set back.
+	wait := last.retryAt.Sub(now)
+	if wait > 0 && wait <= offsetsBackoff {
+		return kmsg.ListOffsetsResponse{}, Position{Err: last.err, Unreachable: true}
+	}
+
+	ctx, cancel := context.WithTimeout(c.Runner.Context(), offsetsTimeout)
+	defer cancel()
+	resp, err := c.sendListOffsets(ctx, img, broker, req)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		delete(c.offsetFailures, broker)
+		return *resp, Position{Responded: true, Err: fmt.Errorf("broker %d leaves it out of its answer", broker)}
+	}
+
+	// One timeout does not show that the broker is unreachable, since a stall of either side causes it.
+	timedOut := ctx.Err() != nil
+	unreachable := failedBefore || !timedOut
+
+	failure := offsetFailure{err: fmt.Errorf("broker %d does not tell its offsets: %w", broker, err)}
+	if unreachable {
+		failure.retryAt = now.Add(offsetsBackoff)
+	}
+	goals.Put(&c.offsetFailures, broker, failure)
+	return kmsg.ListOffsetsResponse{}, Position{Err: failure.err, Unreachable: unreachable}
+}
+
+// sendListOffsets sends a request to a broker, if that is registered.
+func (c *Collector) sendListOffsets(
+	ctx context.Context, img *image.Image, broker int32, req *kmsg.ListOffsetsRequest,
+) (*kmsg.ListOffsetsResponse, error) {
+	b, registered := img.Broker(broker)
+	if !registered {
+		return nil, ErrNotAsked
+	}
+	return c.Client.ListOffsets(ctx, b, req)
+}

@@ -1,0 +1,252 @@
+package brokerinfo
+
+// This file answers questions about the sizes that the brokers have reported. The balancer needs them to estimate a
+// move, and to keep moves from filling a disk. All sizes are in bytes.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/records"
+)
+
+// Sizes is what the brokers have answered at one time. It is immutable. The zero value knows nothing.
+type Sizes struct {
+	// collectedAt is when the brokers were asked.
+	collectedAt time.Time
+	// image is the metadata of that time. It is nil in the zero value.
+	image *image.Image
+	// asked has the brokers that were asked, in the order of the image.
+	asked []int32
+	// failures has the error of each broker that was asked in vain.
+	failures map[int32]error
+
+	// topics has the sizes of the replicas, by the id of their topic.
+	topics map[records.UUID]*topicSizes
+	// moveOffsets has the offsets of the moves that were copying.
+	moveOffsets map[goals.Partition]*moveOffsets
+	// allDirs has the working log directories of each broker that has answered.
+	allDirs map[int32][]Directory
+	// usableDirs has those of allDirs that can get replicas: their free space is known, and they are not cordoned.
+	usableDirs map[int32][]Directory
+}
+
+// topicSizes has the sizes of one topic.
+type topicSizes struct {
+	// copySizes has for each partition what a new replica has to copy: what its leader holds, or else its largest replica.
+	copySizes []int64
+	// reports has width places for each partition, in the order of its replicas.
+	reports []replicaReport
+	// width is the highest number of replicas that a partition of the topic has.
+	width int
+}
+
+// replicaReport is what a broker has said about one of its replicas.
+type replicaReport struct {
+	size   int64
+	broker int32
+	// dirIndex is the place of the replica's directory among those of its broker in Sizes.allDirs.
+	dirIndex uint8
+	// reported is false in a place that no answer has filled.
+	reported bool
+}
+
+// newTopicSizes returns empty places for all replicas of a topic.
+func newTopicSizes(t *image.Topic) *topicSizes {
+	topic := &topicSizes{copySizes: make([]int64, t.NumPartitions())}
+	for _, p := range t.Partitions() {
+		topic.width = max(topic.width, len(p.Replicas))
+	}
+	topic.reports = make([]replicaReport, len(topic.copySizes)*topic.width)
+	return topic
+}
+
+// reportsOf returns the places of one partition.
+func (t *topicSizes) reportsOf(partition int32) []replicaReport {
+	first := int(partition) * t.width
+	return t.reports[first : first+t.width]
+}
+
+// Collected reports whether brokers were asked at all, which is false for the zero value.
+func (s *Sizes) Collected() bool { return s.image != nil }
+
+// CollectedAt returns when the brokers were asked.
+func (s *Sizes) CollectedAt() time.Time { return s.collectedAt }
+
+// Complete reports whether all brokers that were asked have answered, and at least one can get replicas.
+func (s *Sizes) Complete() bool { return len(s.usableDirs) > 0 && len(s.failures) == 0 }
+
+// WhyIncomplete says why the sizes are not complete, as a part of a sentence.
+func (s *Sizes) WhyIncomplete() string {
+	if len(s.failures) == 0 {
+		return "no broker has been asked for its sizes"
+	}
+	first := slices.Min(slices.Collect(maps.Keys(s.failures)))
+	return fmt.Sprintf("broker %d does not tell its sizes (%v)", first, s.failures[first])
+}
+
+// topicOf returns the sizes of a partition's topic. It returns nil if nothing is known of the topic, or if the
+// partition was added later.
+func (s *Sizes) topicOf(at goals.Partition) *topicSizes {
+	topic := s.topics[at.Topic]
+	if topic == nil || int(at.ID) >= len(topic.copySizes) {
+		return nil
+	}
+	return topic
+}
+
+// report returns what a broker has reported for its replica of a partition, if anything.
+func (s *Sizes) report(at goals.Partition, broker int32) (_ replicaReport, ok bool) {
+	topic := s.topicOf(at)
+	if topic == nil {
+		return replicaReport{}, false
+	}
+	for _, report := range topic.reportsOf(at.ID) {
+		if report.reported && report.broker == broker {
+			return report, true
+		}
+	}
+	return replicaReport{}, false
+}
+
+// ISR returns the ISR that a partition had when the brokers were asked.
+func (s *Sizes) ISR(at goals.Partition) []int32 {
+	if s.image == nil {
+		return nil
+	}
+	t, exists := s.image.Topic(at.Topic)
+	if !exists {
+		return nil
+	}
+	p, _ := t.Partition(at.ID)
+	return p.ISR
+}
+
+// wasInSync reports whether a replica was in the ISR when the brokers were asked.
+func (s *Sizes) wasInSync(at goals.Partition, broker int32) bool {
+	return slices.Contains(s.ISR(at), broker)
+}
+
+// CopySize returns what a new replica of a partition has to copy, or 0 if that is unknown.
+func (s *Sizes) CopySize(at goals.Partition) int64 {
+	topic := s.topicOf(at)
+	if topic == nil {
+		return 0
+	}
+	return topic.copySizes[at.ID]
+}
+
+// SpaceNeeded returns the room that a new replica of a partition needs. If any disk is known, that is at least one
+// byte, so that not even an empty partition fits a full disk.
+func (s *Sizes) SpaceNeeded(at goals.Partition) int64 {
+	if len(s.usableDirs) == 0 {
+		return s.CopySize(at)
+	}
+	return max(s.CopySize(at), 1)
+}
+
+// ReplicaSize returns the size of a replica. One whose broker has not answered counts as a whole copy.
+func (s *Sizes) ReplicaSize(at goals.Partition, broker int32) int64 {
+	if report, ok := s.report(at, broker); ok {
+		return report.size
+	}
+	return s.CopySize(at)
+}
+
+// SizeOnceInSync returns the size that a replica has if it is in sync, or that it will have then.
+func (s *Sizes) SizeOnceInSync(at goals.Partition, broker int32) int64 {
+	size := s.ReplicaSize(at, broker)
+	copySize := s.CopySize(at)
+	if size == copySize || s.wasInSync(at, broker) {
+		return size
+	}
+	return copySize
+}
+
+// SizeInDirectory returns the size of a replica, if its broker has reported it in the log directory with a path.
+func (s *Sizes) SizeInDirectory(at goals.Partition, broker int32, path string) (size int64, ok bool) {
+	report, reported := s.report(at, broker)
+	if !reported || s.allDirs[broker][report.dirIndex].Path != path {
+		return 0, false
+	}
+	return report.size, true
+}
+
+// Copied returns how much of a partition's CopySize a broker had.
+func (s *Sizes) Copied(at goals.Partition, broker int32) int64 {
+	if s.wasInSync(at, broker) {
+		return s.CopySize(at)
+	}
+	report, reported := s.report(at, broker)
+	if !reported {
+		return 0
+	}
+	return s.CopySize(at) - s.sampleOf(at, report).bytesLeft()
+}
+
+// LeftToCopy returns how much of a partition's CopySize a broker lacked.
+func (s *Sizes) LeftToCopy(at goals.Partition, broker int32) int64 {
+	return s.CopySize(at) - s.Copied(at, broker)
+}
+
+// Sample returns how far a new replica was. ok is false unless the sizes are complete, and have that replica outside
+// the ISR.
+func (s *Sizes) Sample(at goals.Partition, broker int32) (_ Sample, ok bool) {
+	report, reported := s.report(at, broker)
+	if !reported || !s.Complete() || s.wasInSync(at, broker) {
+		return Sample{}, false
+	}
+	return s.sampleOf(at, report), true
+}
+
+func (s *Sizes) sampleOf(at goals.Partition, report replicaReport) Sample {
+	return Sample{LeaderSize: s.CopySize(at), Size: report.size, offsets: s.moveOffsets[at]}
+}
+
+// Directory returns the log directory of a broker with a path, if the broker has told its size.
+func (s *Sizes) Directory(broker int32, path string) (_ Directory, ok bool) {
+	for _, d := range s.allDirs[broker] {
+		if d.Path == path && d.hasSize() {
+			return d, true
+		}
+	}
+	return Directory{}, false
+}
+
+// UsableDirs returns the log directories in which a broker may put a new replica. The caller must not change them.
+func (s *Sizes) UsableDirs(broker int32) []Directory { return s.usableDirs[broker] }
+
+// Room returns the bytes that a broker can take without filling a disk beyond a percentage. It goes by the directory
+// with the least room, because the broker chooses the directory itself. If the room is not known, it is unlimited.
+func (s *Sizes) Room(broker int32, limitPercent int) (bytes int64, known bool) {
+	bytes = math.MaxInt64
+	for _, d := range s.usableDirs[broker] {
+		// A disk that is shared, such as that of a laptop, may be beyond the limit for other reasons than Kafka. So
+		// the replicas may always take a hundredth of what other files leave free.
+		leftByOthers := d.Free + d.Held
+		roomOnSharedDisk := leftByOthers/100 - d.Held
+
+		room := max(d.RoomBelow(limitPercent), roomOnSharedDisk)
+		bytes = min(bytes, room)
+	}
+	return bytes, len(s.usableDirs[broker]) > 0
+}
+
+// DescribeFullest describes the fullest directory of a broker whose room is known. The text begins with a space, so
+// that it can follow another sentence.
+func (s *Sizes) DescribeFullest(broker int32) string {
+	dirs := s.usableDirs[broker]
+	fullest := slices.MaxFunc(dirs, func(a, b Directory) int { return cmp.Compare(a.Percent(), b.Percent()) })
+
+	text := fmt.Sprintf(" The log directory %.200q of broker %d is %d %% full.", fullest.Path, broker, fullest.Percent())
+	if len(dirs) > 1 {
+		text += " A broker may choose any of its directories, so put that one into its cordoned.log.dirs."
+	}
+	return text
+}

@@ -1,0 +1,234 @@
+// Package workplan works out what a set of goals means for a cluster: which replicas have to move where, which
+// partitions cannot move, and what each broker holds afterwards.
+//
+// Package balance carries such a plan out, and package policies looks at one before it sets a goal. Nothing here asks
+// a broker, reads a clock or keeps state.
+//
+//	cluster.go  what the active controller knows, and the facts about brokers and partitions that follow from it
+//	survey.go   one pass over all partitions; leaders.go says which of them should get another leader
+//	plan.go     passes the cluster to package planner, and turns its result into tasks
+//	racks.go    warns of tasks that spread a partition worse over the racks
+//	loads.go    what the brokers hold before and after the tasks, and what remains to be copied
+//	lists.go    small helpers for lists of brokers, names and partitions
+package workplan
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"yakt/controller/configs"
+	"yakt/controller/image"
+	"yakt/controller/internal/brokerinfo"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/planner"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// Cluster is what the active controller knows at one time.
+type Cluster struct {
+	Image *image.Image
+	Now   time.Time
+	// Accounts has the condition of each registered broker. It is nil if this node is no longer the active controller.
+	Accounts map[int32]query.Account
+	// MinISR is the min.insync.replicas of the controller's properties.
+	MinISR int
+	// Outdated has the voters that have not registered with goals.Level.
+	Outdated []int32
+	// AbsentVoters counts the voters that have not lately had the whole log.
+	AbsentVoters int
+}
+
+// Serves reports whether there is evidence that a broker serves. Each move needs that.
+func (c *Cluster) Serves(broker int32) bool { return c.Accounts[broker].Condition.Serves() }
+
+// Live reports whether nothing speaks against a broker: it serves, or has yet to report to this active controller.
+// That is enough for a plan, which would otherwise change with each failover.
+func (c *Cluster) Live(broker int32) bool {
+	return c.Serves(broker) || c.Accounts[broker].Condition == query.Unheard
+}
+
+// AnyUnheard reports whether one of some brokers is live, but has yet to show that it serves.
+func (c *Cluster) AnyUnheard(brokers ...int32) bool {
+	return slices.ContainsFunc(brokers, func(id int32) bool { return c.Live(id) && !c.Serves(id) })
+}
+
+// HasProcess reports whether a broker is registered, and has done that itself. One that a person has registered over
+// HTTP has no process, so it has no records and cannot be asked.
+func (c *Cluster) HasProcess(broker int32) bool {
+	b, registered := c.Image.Broker(broker)
+	return registered && !b.Manual()
+}
+
+// DirectoryOnline reports whether a log directory of a broker works.
+func (c *Cluster) DirectoryOnline(broker int32, dir records.UUID) bool {
+	b, registered := c.Image.Broker(broker)
+	return registered && b.HasOnlineDir(dir)
+}
+
+// SizesQuery returns the query for the sizes of the live brokers.
+func (c *Cluster) SizesQuery(maxAge time.Duration, wait bool) brokerinfo.SizesQuery {
+	return brokerinfo.SizesQuery{Image: c.Image, Now: c.Now, Live: c.Live, MaxAge: maxAge, Wait: wait}
+}
+
+// OutdatedVoterNote says that moves wait for the upgrade of a voter. Outdated must not be empty.
+func (c *Cluster) OutdatedVoterNote() string {
+	return fmt.Sprintf("Replicas move once controller %d has registered with this release, since an older one would "+
+		"misread the moves; upgrade it, or run `yakt quorum remove %[1]d` if it is gone.", c.Outdated[0])
+}
+
+// Partition returns a partition and its topic. Both are nil if the partition is gone.
+func (c *Cluster) Partition(at goals.Partition) (*image.Topic, *image.Partition) {
+	return at.Lookup(c.Image)
+}
+
+// IsLiveCopy reports whether a broker has a replica of a partition that is in sync, and is live.
+func (c *Cluster) IsLiveCopy(p *image.Partition, broker int32) bool {
+	return p.InISR(broker) && c.Live(broker)
+}
+
+// IsServingCopy reports whether a broker has a replica of a partition that is in sync, and is known to serve. The ISR
+// alone does not show that, since a dead broker stays in it until it is fenced.
+func (c *Cluster) IsServingCopy(p *image.Partition, broker int32) bool {
+	return p.InISR(broker) && c.Serves(broker)
+}
+
+// liveCopies returns the number of a partition's replicas that are in sync and live.
+func (c *Cluster) liveCopies(p *image.Partition) (n int) {
+	for _, id := range p.ISR {
+		if c.Live(id) {
+			n++
+		}
+	}
+	return n
+}
+
+// MissingCopy returns a replica of a partition that should be in sync and live, but is not. New replicas do not
+// count: neither those of a reassignment, nor added, which is that of the balancer's move, or None.
+func (c *Cluster) MissingCopy(p *image.Partition, added int32) (broker int32, found bool) {
+	for _, id := range p.Replicas {
+		isNew := id == added || slices.Contains(p.Adding, id)
+		if !isNew && !c.IsLiveCopy(p, id) {
+			return id, true
+		}
+	}
+	return goals.None, false
+}
+
+// TopicMinISR returns the min.insync.replicas of a topic. If the topic has none of its own, its leader's applies, so the
+// result is the highest that any of some brokers would use.
+func (c *Cluster) TopicMinISR(t *image.Topic, brokers ...int32) int {
+	if ofTopic := c.configuredMinISR(image.ConfigTopic, t.Name); ofTopic != 0 {
+		return ofTopic
+	}
+
+	highest := c.configuredMinISR(image.ConfigBroker, "") // the default of all brokers
+	if highest == 0 {
+		highest = c.MinISR
+	}
+	for _, id := range brokers {
+		ofBroker := c.configuredMinISR(image.ConfigBroker, strconv.Itoa(int(id)))
+		highest = max(highest, ofBroker)
+	}
+	return highest
+}
+
+// configuredMinISR returns the min.insync.replicas of a config resource, or 0 if it has none.
+func (c *Cluster) configuredMinISR(kind int8, name string) int {
+	value, _ := c.Image.Config(kind, name, configs.MinISR)
+	if value == "" {
+		return 0
+	}
+	n, _ := strconv.Atoi(strings.TrimSpace(value))
+	return n
+}
+
+// WouldStall reports whether a partition takes no writes with acks=all while it gets a new replica. Brokers lower
+// min.insync.replicas to the number of replicas, and a move raises that number at once.
+func (c *Cluster) WouldStall(t *image.Topic, p *image.Partition) bool {
+	return len(p.Replicas) < c.TopicMinISR(t, p.Replicas...)
+}
+
+// Brokers returns the registered brokers and the drained ones as the planner needs them, sorted by id. It leaves their
+// Room unset.
+func (c *Cluster) Brokers(s goals.State) (all []planner.Broker) {
+	someHaveProcess := false
+	for b := range c.Image.Brokers() {
+		if !b.Manual() {
+			someHaveProcess = true
+		}
+	}
+	someLackRack := query.WithoutRack(c.Image, s.Drain) != nil
+
+	for b := range c.Image.Brokers() {
+		// A broker that was registered over HTTP copies nothing, so it gets replicas only if all brokers are like that.
+		takesReplicas := !b.Manual() || !someHaveProcess
+		all = append(all, planner.Broker{
+			ID:     b.ID,
+			Rack:   c.Rack(b.ID),
+			Live:   c.Live(b.ID),
+			Drain:  s.Drain[b.ID],
+			Demote: s.Demote[b.ID],
+			Open:   c.Live(b.ID) && !b.Cordoned() && takesReplicas,
+			Spare:  someLackRack && c.Rack(b.ID) == "",
+		})
+	}
+	for id := range s.Drain {
+		if _, registered := c.Image.Broker(id); !registered {
+			all = append(all, planner.Broker{ID: id, Drain: true})
+		}
+	}
+
+	slices.SortFunc(all, func(a, b planner.Broker) int { return int(a.ID) - int(b.ID) })
+	return all
+}
+
+// BegunMove returns the balancer's move of a partition, if the partition has its new replica and the move is not over.
+// Otherwise it returns a move that adds and removes nothing.
+func BegunMove(s goals.State, at goals.Partition, p *image.Partition) (_ goals.Move, ok bool) {
+	if m, stored := s.Moves[at]; stored && m.Begun(p) {
+		return m, true
+	}
+	return goals.Move{Add: goals.None, Remove: goals.None}, false
+}
+
+// IsWanted reports whether a goal may still need a move of a partition of a topic.
+func IsWanted(s goals.State, t *image.Topic, m goals.Move) bool {
+	switch {
+	case s.Drain[m.Add]:
+		return false
+	case s.Drain[m.Remove] || s.IsAutomatic(m.Remove):
+		return true
+	case s.Rebalances(t.Name) && m.Remove != goals.None:
+		return true
+	default:
+		return s.Factors[t.ID] != 0
+	}
+}
+
+// TopicsThrottledByOthers returns the topics whose list of throttled followers has more entries than the balancer has
+// put there. Those replicas share the rate with the moves.
+func (c *Cluster) TopicsThrottledByOthers(s goals.State) (topics []string) {
+	ourEntries := map[string]int{}
+	for at, m := range s.Moves {
+		t, _ := c.Partition(at)
+		if t != nil && m.Listed {
+			ourEntries[t.Name]++
+		}
+	}
+
+	for topic := range c.Image.ConfigResources(image.ConfigTopic) {
+		list, _ := c.Image.Config(image.ConfigTopic, topic, goals.ListConfig)
+		if strings.TrimSpace(list) == "" {
+			continue
+		}
+		entries := strings.Count(list, ",") + 1
+		if entries > ourEntries[topic] {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}

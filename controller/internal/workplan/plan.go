@@ -1,0 +1,278 @@
+package workplan
+
+// This file describes the cluster to package planner, and turns its result into tasks. A plan is never stored: it is
+// made again after a failover, and whenever the goals or the brokers change (decision 33). It counts running moves and
+// reassignments as done.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/planner"
+	"yakt/controller/query"
+	"yakt/records"
+)
+
+// maxFullDirNotes limits the full directories that a message names.
+const maxFullDirNotes = 3
+
+// Task leads one partition to its new replicas. It takes one move for each replica that the partition gains.
+type Task struct {
+	goals.Partition
+	// From is the list of replicas from which the plan has started.
+	From []int32
+	// To is the list that the partition is to end up with.
+	To []int32
+}
+
+// Added returns the brokers that the task gives a replica.
+func (t Task) Added() []int32 { return Without(t.To, t.From...) }
+
+// Removed returns the brokers that the task takes a replica from.
+func (t Task) Removed() []int32 { return Without(t.From, t.To...) }
+
+// IsOnTheWay reports whether a partition that has these replicas has only changed as the task would change it. If
+// not, somebody else has reassigned it, and the task must not undo that.
+func (t Task) IsOnTheWay(replicas []int32) bool {
+	for _, id := range Without(replicas, t.From...) {
+		if !slices.Contains(t.To, id) {
+			return false // It has gained a replica that the task does not add.
+		}
+	}
+	for _, id := range Without(t.From, replicas...) {
+		if slices.Contains(t.To, id) {
+			return false // It has lost a replica that the task keeps.
+		}
+	}
+
+	// A task lowers the number of replicas only in its last step.
+	return len(replicas) >= len(t.From) && len(replicas) <= max(len(t.From), len(t.To))
+}
+
+// Plan is the work that reaches some goals, as far as they can be reached.
+type Plan struct {
+	// Tasks has at most one task for each partition, in the order in which they should start.
+	Tasks []Task
+	// Blocked has the partitions that miss a goal even after all tasks.
+	Blocked []Blocked
+	// WaitReason says why a rebalance or a relief has been left out of the plan for now. It is empty if none has.
+	WaitReason string
+	// RackWarnings describes how the tasks spread partitions worse over the racks. It is nil if they do not.
+	RackWarnings []string
+	// Shrinking has the brokers that are beyond the disk limit, and hold fewer bytes after the tasks. Such a broker may
+	// get a small replica in exchange for a large one.
+	Shrinking map[int32]bool
+	// Sized says that the plan goes by the sizes of partitions, and not only by their number.
+	Sized bool
+
+	// fullDirNotes describes the log directories of a few brokers that lack the room for the largest partition.
+	fullDirNotes []string
+}
+
+// Blocked is a partition that cannot reach a goal.
+type Blocked struct {
+	goals.Partition
+	Reason planner.Reason
+}
+
+// reasonTexts says for each reason what is in the way, and what the operator can do.
+var reasonTexts = map[planner.Reason]string{
+	planner.NoBroker: "Too few brokers can take a replica; add or start one, undo a drain, or lower the replication factor.",
+	planner.NoRack:   "It would be in fewer racks; add or start a broker in the rack that it leaves.",
+	planner.NoRoom:   "No broker that could take it has room; add one, free some space, or raise --disk-limit.",
+	planner.NoSource: "All its in-sync replicas are on brokers that do not serve, so nothing can be copied; `yakt status` says why.",
+}
+
+// Explain returns the text for a partition that is blocked for a reason.
+func (p Plan) Explain(reason planner.Reason) string {
+	if reason == planner.NoRoom {
+		return reasonTexts[reason] + strings.Join(p.fullDirNotes, "")
+	}
+	return reasonTexts[reason]
+}
+
+// LacksRoom reports whether a partition is blocked because the disks are too full.
+func (p Plan) LacksRoom() bool {
+	return slices.ContainsFunc(p.Blocked, func(b Blocked) bool { return b.Reason == planner.NoRoom })
+}
+
+// Plan plans the drains, the replication factors and the rebalance of a state. The survey must be of the same state.
+// It leaves out reliefs, whose tasks package policies adds.
+func (c *Cluster) Plan(s goals.State, v *Survey) Plan {
+	plan := Plan{Sized: v.GoesBySizes(s)}
+	if !v.NeedsPlan(s) {
+		return plan
+	}
+
+	brokers := c.Brokers(s)
+	plan.WaitReason = c.whyRebalanceWaits(s, brokers)
+	closeEmptyBrokers(brokers, v)
+	plan.fullDirNotes = setRooms(brokers, v, diskLimitOfPlan(s, v))
+	topics, topicIDs := c.plannerTopics(s, v)
+
+	result := planner.Plan(planner.Cluster{
+		Brokers: brokers,
+		Topics:  topics,
+		Even:    s.Rebalance && plan.WaitReason == "",
+		Sized:   plan.Sized,
+	})
+
+	plan.Tasks = make([]Task, len(result.Changes))
+	for i, change := range result.Changes {
+		plan.Tasks[i] = Task{
+			Partition: goals.Partition{Topic: topicIDs[change.Topic], ID: change.Partition},
+			From:      topics[change.Topic].Partitions[change.Partition].Replicas,
+			To:        change.Replicas,
+		}
+	}
+	for _, blocked := range result.Blocked {
+		at := goals.Partition{Topic: topicIDs[blocked.Topic], ID: blocked.Partition}
+		plan.Blocked = append(plan.Blocked, Blocked{Partition: at, Reason: blocked.Reason})
+	}
+
+	plan.Shrinking = shrinkingFullBrokers(s, v, plan.Tasks)
+	plan.RackWarnings = c.RackWarnings(s, plan.Tasks)
+	return plan
+}
+
+// whyRebalanceWaits says why a stored rebalance cannot be planned now, or returns "".
+func (c *Cluster) whyRebalanceWaits(s goals.State, brokers []planner.Broker) string {
+	if !s.Rebalance {
+		return ""
+	}
+	if ids := query.WithoutRack(c.Image, s.Drain); ids != nil {
+		return RacklessNote(ids)
+	}
+
+	// If a broker were left out that is only restarting, its share would have to move a second time.
+	for _, b := range slices.Backward(brokers) {
+		if !b.Live && !b.Drain {
+			return fmt.Sprintf("Evening out waits for broker %d, which does not serve; start it, or run `yakt drain %[1]d`.",
+				b.ID)
+		}
+	}
+	return ""
+}
+
+// closeEmptyBrokers turns each drain that is reached into a broker that merely gets nothing. The planner evens out
+// the leaders whenever it sees a drain, and one that is reached is no reason to do that again.
+func closeEmptyBrokers(brokers []planner.Broker, v *Survey) {
+	for i := range brokers {
+		b := &brokers[i]
+		if b.Drain && !v.Undrained[b.ID] {
+			b.Drain = false
+			b.Open = false
+		}
+	}
+}
+
+// diskLimitOfPlan returns the percentage of a disk that a plan may fill. While the broker of a repair has replicas,
+// nothing but repairs can run, so the limit for policies applies to the whole plan.
+func diskLimitOfPlan(s goals.State, v *Survey) int {
+	for id := range s.Repair {
+		if v.Undrained[id] {
+			return s.PolicyLimit()
+		}
+	}
+	return s.DiskLimit()
+}
+
+// setRooms sets the bytes that each broker may receive below a disk limit. It returns descriptions of the first few
+// brokers that could get replicas, but lack the room for the largest partition.
+func setRooms(brokers []planner.Broker, v *Survey, limit int) (fullDirNotes []string) {
+	for i := range brokers {
+		b := &brokers[i]
+		room, known := v.Sizes.Room(b.ID, limit)
+		if !known {
+			b.Room = planner.Unknown
+			continue
+		}
+
+		// Each move has to fit the fullest directory. If each does, they will spread over all directories.
+		if room >= v.largest {
+			room *= int64(len(v.Sizes.UsableDirs(b.ID)))
+		}
+		b.Room = max(room-v.Incoming[b.ID], 0)
+
+		getsReplicas := b.Open && !b.Drain
+		if getsReplicas && room < v.largest && len(fullDirNotes) < maxFullDirNotes {
+			fullDirNotes = append(fullDirNotes, v.Sizes.DescribeFullest(b.ID))
+		}
+	}
+	return fullDirNotes
+}
+
+// plannerTopics returns all topics as the planner needs them, and their ids in the same order.
+func (c *Cluster) plannerTopics(s goals.State, v *Survey) ([]planner.Topic, []records.UUID) {
+	topics := make([]planner.Topic, 0, c.Image.NumTopics())
+	ids := make([]records.UUID, 0, c.Image.NumTopics())
+	for t := range c.Image.Topics() {
+		topics = append(topics, c.plannerTopic(s, v, t))
+		ids = append(ids, t.ID)
+	}
+	return topics, ids
+}
+
+// plannerTopic describes the partitions of a topic as they will be after their running moves and reassignments.
+func (c *Cluster) plannerTopic(s goals.State, v *Survey, t *image.Topic) planner.Topic {
+	topic := planner.Topic{
+		Factor:     s.Factors[t.ID],
+		Exempt:     !s.Rebalances(t.Name),
+		Partitions: make([]planner.Partition, t.NumPartitions()),
+	}
+	for id, p := range t.Partitions() {
+		at := goals.Partition{Topic: t.ID, ID: id}
+		move, moving := BegunMove(s, at, &p)
+		partition := planner.Partition{
+			Replicas: move.Target(&p),
+			Pinned:   moving || p.Reassigning(),
+			Bytes:    v.Sizes.SpaceNeeded(at),
+		}
+		// A new replica copies from the leader, so without one there is no source.
+		if p.HasLeader() {
+			partition.InSync = int32(c.liveCopies(&p))
+		}
+		topic.Partitions[id] = partition
+	}
+	return topic
+}
+
+// shrinkingFullBrokers returns the brokers that have no room below the disk limit, and lose more bytes than they get.
+func shrinkingFullBrokers(s goals.State, v *Survey, tasks []Task) (shrinking map[int32]bool) {
+	gains := map[int32]int64{}
+	for _, task := range tasks {
+		for _, id := range task.Added() {
+			gains[id] += v.Sizes.CopySize(task.Partition)
+		}
+		for _, id := range task.Removed() {
+			gains[id] -= v.Sizes.ReplicaSize(task.Partition, id)
+		}
+	}
+
+	for id, gain := range gains {
+		room, known := v.Sizes.Room(id, s.DiskLimit())
+		if known && room <= 0 && gain < 0 {
+			goals.Put(&shrinking, id, true)
+		}
+	}
+	return shrinking
+}
+
+// BlockedPartitions names the partitions that wait for the reassignment of somebody else, and those that a plan
+// cannot help. The plan may be older than the image.
+func (c *Cluster) BlockedPartitions(v *Survey, plan Plan) query.NamedPartitions {
+	list := query.NamedPartitions{
+		Count: v.awaitsForeign.Count,
+		First: append([]query.NamedPartition{}, v.awaitsForeign.First...), // never nil, for JSON
+	}
+	for _, blocked := range plan.Blocked {
+		t, _ := c.Partition(blocked.Partition)
+		if t != nil {
+			AddNamed(&list, t, blocked.ID, plan.Explain(blocked.Reason))
+		}
+	}
+	return list
+}
