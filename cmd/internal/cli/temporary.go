@@ -14,10 +14,10 @@ import (
 // the process with SIGPIPE.
 func SurviveClosedOutput() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
-// Temporary makes sure that a command's temporary copy of the log goes, because it has password
+// RemoveOnExit makes sure that a command's temporary copy of the log goes, because it has password
 // hashes. Until the caller calls done, SIGTERM, SIGINT and SIGHUP call remove and end the process.
 // They do not wait for the command, whose steps can take minutes. done calls remove too.
-func Temporary(remove func() error) (done func() error) {
+func RemoveOnExit(remove func() error) (done func() error) {
 	SurviveClosedOutput()
 	signals := make(chan os.Signal, 1)
 	for _, s := range []os.Signal{syscall.SIGTERM, os.Interrupt, syscall.SIGHUP} {
@@ -52,7 +52,7 @@ func Temporary(remove func() error) (done func() error) {
 // The name is chosen first, so that no signal comes between the directory and its removal.
 func TemporaryDir(parent, prefix string) (dir string, done func() error, err error) {
 	dir = filepath.Join(parent, prefix+rand.Text())
-	done = Temporary(func() error {
+	done = RemoveOnExit(func() error {
 		gone := dir + ".removed" // the command must not give a half-removed directory its final name
 		_ = os.Rename(dir, gone)
 		return errors.Join(os.RemoveAll(gone), os.RemoveAll(dir))

@@ -52,7 +52,7 @@ func (c *Backup) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	var result cli.Result
 	err := migrate.Reserve(file, func() error {
 		dir := migrate.CopyBeside(file) // the next backup continues it if this process is killed
-		remove := cli.Temporary(func() error {
+		remove := cli.RemoveOnExit(func() error {
 			return errors.Join(migrate.RemoveCopy(dir), os.RemoveAll(migrate.Unfinished(file)))
 		})
 		s, err := c.save(ctx, dir, file, screen)

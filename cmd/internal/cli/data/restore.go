@@ -47,7 +47,7 @@ func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
 	}
 	steps := progress.New(screen)
 	dir := migrate.UnpackDir(c.DataDir)
-	remove := cli.Temporary(func() error { return os.RemoveAll(dir) })
+	remove := cli.RemoveOnExit(func() error { return os.RemoveAll(dir) })
 	defer func() { err = errors.Join(err, remove()) }()
 	b, err := c.unpack(dir, func(bytes int64) { steps.Show("read %d MiB of the backup", bytes>>20) })
 	if err != nil {
