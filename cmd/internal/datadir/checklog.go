@@ -13,10 +13,10 @@ import (
 	"yakt/records"
 )
 
-// Unfit is the error for a log that YAKt can read, but must not continue.
-type Unfit string
+// UnfitError is the error for a log that YAKt can read, but must not continue.
+type UnfitError string
 
-func (u Unfit) Error() string { return string(u) }
+func (u UnfitError) Error() string { return string(u) }
 
 // CheckLog is the check that a log in Apache's layout passes before YAKt continues it. It returns the
 // image at the end of the log, also with an Unfit.
@@ -54,7 +54,7 @@ func CheckLog(a *migrate.Apache, steps *progress.Reporter) (*image.Image, error)
 // CheckEnd is the part of CheckLog that a log needs again after it has grown.
 func CheckEnd(img *image.Image) error {
 	var problems []string
-	for _, f := range Unsupported(img) {
+	for _, f := range UnsupportedFeatures(img) {
 		problems = append(problems, fmt.Sprintf("YAKt does not support %s=%d; run: kafka-features.sh "+
 			"--bootstrap-server BROKER downgrade --feature %[1]s=%[3]d", f.Name, f.Level, f.Highest))
 	}
@@ -72,7 +72,7 @@ func CheckEnd(img *image.Image) error {
 	if len(problems) == 0 {
 		return nil
 	}
-	return Unfit(strings.Join(problems, "; "))
+	return UnfitError(strings.Join(problems, "; "))
 }
 
 // Feature is the level of a feature in a log, and the highest one that YAKt supports.
@@ -81,8 +81,8 @@ type Feature struct {
 	Level, Highest int16
 }
 
-// Unsupported is the part of CheckLog that also applies to a log of YAKt's own.
-func Unsupported(img *image.Image) (all []Feature) {
+// UnsupportedFeatures is the part of CheckLog that also applies to a log of YAKt's own.
+func UnsupportedFeatures(img *image.Image) (all []Feature) {
 	highest := map[string]int16{}
 	for _, f := range records.SupportedFeatures() {
 		highest[f.Name] = f.Max

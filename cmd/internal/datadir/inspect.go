@@ -27,7 +27,7 @@ func Inspect(dir string) (isNew bool, err error) {
 	}
 	hasIdentity := d.has(store.MetaFile) || d.has(store.SealedFile)
 	switch {
-	case d.ofApache():
+	case d.belongsToApache():
 		return false, apacheDirError(dir)
 	case d.has(store.MetaFile) && !d.has(store.DatabaseDir): // a node creates that folder first
 		return false, fmt.Errorf("the log of %s is gone: it has %s, but no folder %s. Put that folder back. "+
@@ -39,14 +39,14 @@ func Inspect(dir string) (isNew bool, err error) {
 	return !hasIdentity, checkAccess(dir)
 }
 
-// dataDir is what a start can learn of a directory without a lock.
-type dataDir struct {
+// dirListing is what a start can learn of a directory without a lock.
+type dirListing struct {
 	names    []string
 	metadata []string // the names in MetadataDir
 	identity string   // meta.properties; the original one if the directory is sealed
 }
 
-func listDataDir(dir string) (d dataDir, err error) {
+func listDataDir(dir string) (d dirListing, err error) {
 	if d.names, err = listNames(dir); err != nil {
 		return d, err
 	}
@@ -63,14 +63,14 @@ func listDataDir(dir string) (d dataDir, err error) {
 	return d, nil
 }
 
-func (d dataDir) has(name string) bool { return slices.Contains(d.names, name) }
+func (d dirListing) has(name string) bool { return slices.Contains(d.names, name) }
 
-// ofApache reports whether Apache Kafka or its format tool has written the directory. Under its
+// belongsToApache reports whether Apache Kafka or its format tool has written the directory. Under its
 // cluster id, YAKt would offer brokers a different history than the one they know.
 //
 // Which files there are depends on the release and the role. After a format, meta.properties can be
 // the only one.
-func (d dataDir) ofApache() bool {
+func (d dirListing) belongsToApache() bool {
 	onlyKafkas := func(name string) bool { return name == "quorum-state" || strings.HasSuffix(name, ".log") }
 	if d.has("bootstrap.checkpoint") || d.has("recovery-point-offset-checkpoint") ||
 		slices.ContainsFunc(d.metadata, onlyKafkas) {

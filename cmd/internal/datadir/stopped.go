@@ -20,11 +20,11 @@ const MetadataDir = image.MetadataTopic + "-0"
 // OpenStopped opens the data directory of a stopped node.
 func OpenStopped(dir string) (*offline.Directory, error) {
 	s, err := offline.Open(dir)
-	return s, StopFirst(err)
+	return s, WithStopAdvice(err)
 }
 
-// StopFirst adds the remedy to the error of a directory that is in use.
-func StopFirst(err error) error {
+// WithStopAdvice adds the remedy to the error of a directory that is in use.
+func WithStopAdvice(err error) error {
 	if errors.Is(err, raftlog.ErrInUse) {
 		return fmt.Errorf("stop the node first: %w", err)
 	}
@@ -72,7 +72,7 @@ func readSnapshot(s *offline.Directory, id records.SnapshotID) (*image.Image, er
 func OpenApache(dir string, steps *progress.Reporter) (*migrate.Apache, error) {
 	defer steps.During("reading " + dir)()
 	a, err := migrate.OpenApache(dir)
-	return a, StopFirst(err)
+	return a, WithStopAdvice(err)
 }
 
 // CheckNoBroker refuses the id of a broker for a new controller.

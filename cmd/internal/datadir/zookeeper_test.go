@@ -39,7 +39,7 @@ func TestMigrationFromZooKeeperMustBeFinished(t *testing.T) {
 	if err := os.Truncate(filepath.Join(dir, MetadataDir, "00000000000000000000.log"), dualWriteBytes); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := check(); !errors.As(err, new(Unfit)) || !strings.Contains(err.Error(), "101 still runs in ZooKeeper mode") {
+	if _, err := check(); !errors.As(err, new(UnfitError)) || !strings.Contains(err.Error(), "101 still runs in ZooKeeper mode") {
 		t.Errorf("the unfinished migration: %v", err)
 	}
 }

@@ -57,7 +57,7 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 	if err != nil {
 		return nil, err
 	}
-	if all := datadir.Unsupported(img); len(all) > 0 {
+	if all := datadir.UnsupportedFeatures(img); len(all) > 0 {
 		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the release of YAKt that has "+
 			"run on it", all[0].Name, all[0].Level, c.Dir)
 	}

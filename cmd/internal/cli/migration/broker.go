@@ -31,7 +31,7 @@ func (c *Broker) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 		return nil, err
 	}
 	if err := migrate.Seal(c.Dir); err != nil {
-		return nil, datadir.StopFirst(err)
+		return nil, datadir.WithStopAdvice(err)
 	}
 	if err = logcopy.Fetch(ctx, cluster, migrate.BrokerCopy(c.Dir), screen); err == nil {
 		err = migrate.ToBroker(c.Dir)

@@ -70,7 +70,7 @@ func (c *In) dirs() []string {
 func (c *In) move(ctx context.Context, in *byhand.In) (cli.Result, error) {
 	if c.Undo { // unless the new side has ever led
 		if err := migrate.Undo(in.Dirs, c.DataDir); err != nil {
-			return nil, datadir.StopFirst(err)
+			return nil, datadir.WithStopAdvice(err)
 		}
 		return startable{in.Dirs, "The old controller can start on %s again."}, nil
 	}

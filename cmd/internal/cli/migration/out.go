@@ -47,7 +47,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	}
 	if c.Undo {
 		if err := migrate.Reserve(c.To, func() error { return migrate.UndoOut(c.Dir, c.To) }); err != nil {
-			return nil, datadir.StopFirst(err)
+			return nil, datadir.WithStopAdvice(err)
 		}
 		return startable{[]string{c.Dir}, "The node can start on %s again."}, nil
 	}
@@ -66,7 +66,7 @@ func (c *Out) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	copied := func(folder string, offset int64) { steps.Show("folder %s: copied up to offset %d", folder, offset) }
 	err = migrate.Reserve(c.To, func() error { return migrate.Out(c.Dir, c.To, c.ListenerName, controllers, copied) })
 	if err != nil {
-		return nil, datadir.StopFirst(err)
+		return nil, datadir.WithStopAdvice(err)
 	}
 	done := handedBack{Sealed: c.Dir, Warning: warning}
 	for _, to := range controllers {

@@ -28,7 +28,7 @@ func (c *Seal) Run(context.Context, io.Writer) (cli.Result, error) {
 	}
 	for _, dir := range c.Dirs {
 		if err := change(dir); err != nil {
-			return done, datadir.StopFirst(err)
+			return done, datadir.WithStopAdvice(err)
 		}
 		_, err := os.Stat(filepath.Join(dir, datadir.MetadataDir))
 		done = append(done, seal{Dir: dir, Sealed: !c.Undo, HasLog: !os.IsNotExist(err)})

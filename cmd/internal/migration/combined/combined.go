@@ -178,7 +178,7 @@ func (n *Node) openEarlierMirror() error {
 	// A mirror that opens but cannot be read does not stop the node. The first fetch tries again, and reports it.
 	err = n.mirror.Begin(id.Cluster)
 	if n.mirror.Copy == nil {
-		return datadir.StopFirst(err)
+		return datadir.WithStopAdvice(err)
 	}
 	n.publish()
 	return nil

@@ -73,7 +73,7 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	}
 	isApache, err := security.FindsApache(ctx, quorum.LeaderAddr, from.TLS)
 	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
-	if err := r.tryMigration(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.Unfit)) {
+	if err := r.tryMigration(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.UnfitError)) {
 		r.addProblem("%v", err)
 	} else if err != nil {
 		r.addProblem("YAKt cannot continue the log: %v; repeat the check, and if this stays, "+

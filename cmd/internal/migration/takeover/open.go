@@ -129,7 +129,7 @@ func (t *Takeover) checkIdentity(id store.Identity) error {
 // checkApacheLog replays Apache's log, and looks for reasons not to continue it.
 func (t *Takeover) checkApacheLog() (err error) {
 	s := t.settings
-	var unfit datadir.Unfit
+	var unfit datadir.UnfitError
 	checkpoint := checkpointEvidence(t.apacheLog)
 	if t.image, err = datadir.CheckLog(t.apacheLog, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
 		return err
