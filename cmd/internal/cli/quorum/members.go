@@ -26,7 +26,7 @@ type Add struct {
 
 // Run implements cli.Command.
 func (c *Add) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return within(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.Flags, c.run)
 }
 
 func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
@@ -54,7 +54,7 @@ func (c *Add) run(ctx context.Context, cluster *client.Client) (cli.Result, erro
 		m, found := q.Find(node.ID, node.DirectoryID)
 		return found && m.Votes && config.SameAddr(m.Address(), p.Addr)
 	}
-	err = change(ctx, cluster, votes, func(q *client.Quorum) kmsg.Request {
+	err = requestChange(ctx, cluster, votes, func(q *client.Quorum) kmsg.Request {
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.Version = 1
 		req.ClusterID = &node.ClusterID
@@ -79,7 +79,7 @@ type Remove struct {
 
 // Run implements cli.Command.
 func (c *Remove) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return within(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.Flags, c.run)
 }
 
 func (c *Remove) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
@@ -99,7 +99,7 @@ func (c *Remove) run(ctx context.Context, cluster *client.Client) (cli.Result, e
 		_, found := q.Find(m.ID, m.DirectoryID)
 		return !found
 	}
-	err = change(ctx, cluster, gone, func(*client.Quorum) kmsg.Request {
+	err = requestChange(ctx, cluster, gone, func(*client.Quorum) kmsg.Request {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
 		req.ClusterID = &q.Cluster
 		req.VoterID = m.ID

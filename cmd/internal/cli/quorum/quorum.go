@@ -27,8 +27,8 @@ type Commands struct {
 	Recover  data.Recover `cmd:"" help:"Make a stopped controller the only voter after the majority is lost."`
 }
 
-// within runs a command that must end within --timeout.
-func within(
+// runWithTimeout runs a command that must end within --timeout.
+func runWithTimeout(
 	ctx context.Context, flags client.Flags, run func(context.Context, *client.Client) (cli.Result, error),
 ) (cli.Result, error) {
 	cluster, err := flags.OrLocal().Client()
@@ -60,10 +60,10 @@ func (m membership) Text(w io.Writer) {
 	fmt.Fprintf(w, "node %d (directory %s) is %s\n", m.ID, m.Directory, state)
 }
 
-// change asks the leader for a change of the quorum and returns when done is true. If leadership
+// requestChange asks the leader for a change of the quorum and returns when done is true. If leadership
 // moves meanwhile, it asks the next leader. After a lost response it checks the quorum again,
 // because the change may have happened.
-func change(
+func requestChange(
 	ctx context.Context, cluster *client.Client, done func(*client.Quorum) bool,
 	newRequest func(*client.Quorum) kmsg.Request,
 ) error {

@@ -75,7 +75,7 @@ func TestVoterThatHasJustStoppedCountsForNoMajority(t *testing.T) {
 func TestStatusPrintsATable(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	state{Quorum: testQuorum(0, 10, -1)}.Text(&out)
+	quorumState{Quorum: testQuorum(0, 10, -1)}.Text(&out)
 	for _, want := range []string{
 		"cluster " + cmdtest.SomeClusterID + ", leader 1, epoch 3, high watermark 100\n",
 		"1     leader    100      0    0s ago     no            d          CONTROLLER://k:1  ok\n",

@@ -21,7 +21,7 @@ type Readmit struct {
 
 // Run implements cli.Command.
 func (c *Readmit) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return within(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.Flags, c.run)
 }
 
 func (c *Readmit) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {

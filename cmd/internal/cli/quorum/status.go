@@ -25,7 +25,7 @@ type Status struct {
 
 // Run implements cli.Command.
 func (c *Status) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return within(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.Flags, c.run)
 }
 
 func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
@@ -34,16 +34,16 @@ func (c *Status) run(ctx context.Context, cluster *client.Client) (cli.Result, e
 		return nil, err
 	}
 	findPlaintext(ctx, q)
-	return state{q, cluster.TLS != nil}, nil
+	return quorumState{q, cluster.TLS != nil}, nil
 }
 
-// state is the result of Status.
-type state struct {
+// quorumState is the result of Status.
+type quorumState struct {
 	*client.Quorum
-	secure bool // this command uses TLS
+	usesTLS bool // this command uses TLS
 }
 
-func (q state) Text(w io.Writer) {
+func (q quorumState) Text(w io.Writer) {
 	fmt.Fprintf(w, "cluster %s, leader %d, epoch %d, high watermark %d\n\n", q.Cluster, q.Leader, q.Epoch, q.End)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tROLE\tLOG END\tLAG\tCAUGHT UP\tSAFE TO STOP\tDIRECTORY\tENDPOINTS\tSTATE")
@@ -60,14 +60,14 @@ func (q state) Text(w io.Writer) {
 				"stop it only as the log of node %d advises; it is waiting and gets no metadata", m.ID, q.Leader))
 		}
 		fmt.Fprintln(table, strings.Join([]string{
-			strconv.Itoa(int(m.ID)), role(m), count(m.End), count(m.Lag), age(m.CaughtAgo), string(m.Stop),
+			strconv.Itoa(int(m.ID)), role(m), formatCount(m.End), formatCount(m.Lag), formatAge(m.CaughtAgo), string(m.Stop),
 			m.Directory, cmp.Or(strings.Join(m.Endpoints, " "), "-"), m.State,
 		}, "\t"))
 	}
 	if q.Brokers == nil {
 		reasons = append(reasons, "if a voter is also a broker, SAFE TO STOP does not cover its partitions")
 	}
-	if open := q.plaintext(); len(open) > 0 {
+	if open := q.plaintextNodes(); len(open) > 0 {
 		reasons = append(reasons, "plain text is still accepted by node "+strings.Join(open, ", "))
 	}
 	_ = table.Flush() // w keeps the error
@@ -86,16 +86,16 @@ func role(m client.Member) string {
 	return "observer"
 }
 
-// count formats a number of records. A negative number means unknown.
-func count(n int64) string {
+// formatCount formats a number of records. A negative number means unknown.
+func formatCount(n int64) string {
 	if n < 0 {
 		return "-"
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-// age formats a time in milliseconds. A negative time means never.
-func age(ms int64) string {
+// formatAge formats a time in milliseconds. A negative time means never.
+func formatAge(ms int64) string {
 	if ms < 0 {
 		return "never"
 	}
@@ -135,10 +135,10 @@ func acceptsPlaintext(ctx context.Context, endpoints []string) (accepts *bool) {
 	return accepts
 }
 
-// plaintext returns the ids of the controllers that accept plain text. It returns none if the
+// plaintextNodes returns the ids of the controllers that accept plain text. It returns none if the
 // cluster has no TLS at all: neither this command uses it, nor does a controller demand it.
-func (q state) plaintext() (ids []string) {
-	secure := q.secure
+func (q quorumState) plaintextNodes() (ids []string) {
+	secure := q.usesTLS
 	for _, m := range q.Members {
 		switch {
 		case m.Plaintext == nil:

@@ -103,7 +103,7 @@ func statusOf(t *testing.T, brokers string, observers ...[3]int64) (*client.Quor
 		t.Fatal(err)
 	}
 	q.JudgeStops(map[int32]bool{1: true})
-	state{Quorum: q}.Text(&out)
+	quorumState{Quorum: q}.Text(&out)
 	return q, out.String()
 }
 

@@ -22,7 +22,7 @@ type Transfer struct {
 
 // Run implements cli.Command.
 func (c *Transfer) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
-	return within(ctx, c.Flags, c.run)
+	return runWithTimeout(ctx, c.Flags, c.run)
 }
 
 func (c *Transfer) run(ctx context.Context, cluster *client.Client) (cli.Result, error) {
