@@ -27,7 +27,7 @@ type Drain struct {
 
 // Run implements cli.Command.
 func (c *Drain) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	return c.forBrokers(ctx, screen, query.GoalDrain, c.Brokers)
+	return c.runForBrokers(ctx, screen, query.GoalDrain, c.Brokers)
 }
 
 // Demote takes the leaders off brokers.
@@ -38,7 +38,7 @@ type Demote struct {
 
 // Run implements cli.Command.
 func (c *Demote) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	return c.forBrokers(ctx, screen, query.GoalDemote, c.Brokers)
+	return c.runForBrokers(ctx, screen, query.GoalDemote, c.Brokers)
 }
 
 // Rebalance evens out the brokers.
@@ -50,16 +50,16 @@ type Rebalance struct {
 
 // Run implements cli.Command.
 func (c *Rebalance) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
-	topics, err := scope("--topics", c.Topics)
-	except, other := scope("--except", c.Except)
+	topics, err := joinTopicPatterns("--topics", c.Topics)
+	except, other := joinTopicPatterns("--except", c.Except)
 	if err := cmp.Or(err, other); err != nil {
 		return nil, err
 	}
 	return c.run(ctx, screen, query.Goal{Kind: query.GoalRebalance, Topics: topics, Except: except})
 }
 
-// scope joins names. An empty variable of a script must not stand for all topics, or for none.
-func scope(flag string, names []string) (string, error) {
+// joinTopicPatterns joins names. An empty variable of a script must not stand for all topics, or for none.
+func joinTopicPatterns(flag string, names []string) (string, error) {
 	list := strings.Join(cli.Entries(names...), ",")
 	if names != nil && list == "" {
 		return "", fmt.Errorf("%s names no topic", flag)
@@ -105,8 +105,8 @@ func (*Options) Help() string {
 
 const waitHelp = "The exit code of --wait is 1 if the goals are paused or undone, or stay blocked for --timeout."
 
-// change is the body of POST /v1/goals.
-type change struct {
+// goalsChange is the body of POST /v1/goals.
+type goalsChange struct {
 	Limits
 	Add       []query.Goal `json:"add,omitempty"`
 	Undo      []query.Goal `json:"undo,omitempty"`
@@ -115,9 +115,9 @@ type change struct {
 	Store     bool         `json:"store"`
 }
 
-const route = "/v1/goals"
+const goalsPath = "/v1/goals"
 
-func (o *Options) forBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
+func (o *Options) runForBrokers(ctx context.Context, screen io.Writer, kind query.GoalKind, ids []int32) (cli.Result, error) {
 	var goals []query.Goal
 	for _, id := range ids {
 		goals = append(goals, query.Goal{Kind: kind, Broker: &id})
@@ -127,7 +127,7 @@ func (o *Options) forBrokers(ctx context.Context, screen io.Writer, kind query.G
 
 // run previews, stores or removes goals.
 func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal) (cli.Result, error) {
-	body := change{Add: goals, Limits: o.Limits, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
+	body := goalsChange{Add: goals, Limits: o.Limits, ListMoves: o.Plan != "", Store: o.Yes || o.Undo}
 	switch {
 	case o.Plan != "" && (body.Store || o.Wait):
 		return nil, errors.New("--plan changes nothing, so it excludes --yes, --wait and --undo")
@@ -141,7 +141,7 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 		return nil, err
 	}
 	p := &preview{options: o, goals: goals}
-	if err := cluster.Change(ctx, "POST", route, body, &p.Preview); err != nil {
+	if err := cluster.Change(ctx, "POST", goalsPath, body, &p.Preview); err != nil {
 		return nil, err
 	}
 	if moves := (planFile{1, append([]query.PartitionOrder{}, p.Assignments...)}); o.Plan == "-" {
@@ -158,17 +158,17 @@ func (o *Options) run(ctx context.Context, screen io.Writer, goals ...query.Goal
 		return p, nil
 	}
 	p.Text(screen)
-	end, err := wait(ctx, cluster, screen, body.Add)
-	return &outcome{p.Preview, end}, err
+	end, err := waitForGoals(ctx, cluster, screen, body.Add)
+	return &waitResult{p.Preview, end}, err
 }
 
-// outcome is the result of a command that has shown its preview and waited.
-type outcome struct {
+// waitResult is the result of a command that has shown its preview and waited.
+type waitResult struct {
 	query.Preview
 	Progress *progress `json:"progress,omitempty"`
 }
 
-func (o *outcome) Text(w io.Writer) {
+func (o *waitResult) Text(w io.Writer) {
 	if o.Progress != nil {
 		o.Progress.Text(w)
 	}
@@ -201,12 +201,12 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := change{Limits: c.Limits, Store: true}
+	body := goalsChange{Limits: c.Limits, Store: true}
 	if c.Pause || c.Resume {
 		body.Pause = &c.Pause
 	}
 	if body.Pause != nil || c.Limits != (Limits{}) {
-		if err := cluster.Change(ctx, "POST", route, body, new(query.Preview)); err != nil {
+		if err := cluster.Change(ctx, "POST", goalsPath, body, new(query.Preview)); err != nil {
 			return nil, err
 		}
 	}
@@ -215,9 +215,9 @@ func (c *Goals) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	}
 	var p *progress
 	if c.Wait {
-		p, err = wait(ctx, cluster, screen, nil)
+		p, err = waitForGoals(ctx, cluster, screen, nil)
 	} else {
-		p, err = ask(ctx, cluster, route)
+		p, err = fetchProgress(ctx, cluster, goalsPath)
 	}
 	if p == nil {
 		return nil, err

@@ -294,7 +294,7 @@ func TestWaitTellsAReachedGoalFromAnUndoneOne(t *testing.T) {
 	c.history("goal", goal+"set.", goal+"undone.", goal+"set.", goal+"reached.")
 
 	var out strings.Builder
-	var result outcome
+	var result waitResult
 	command := &Rebalance{Options: c.options(func(o *Options) { o.Yes, o.Wait, o.JSON = true, true, true })}
 	if err := cli.Execute(t.Context(), command, &out, io.Discard); err != nil ||
 		json.Unmarshal([]byte(out.String()), &result) != nil || !result.Stored || result.Progress.State != query.GoalsReached {
@@ -365,7 +365,7 @@ func TestRatesNeedAUnitOrAPlausibleSize(t *testing.T) {
 
 func TestBarStaysInOneLineAndKeepsTextHarmless(t *testing.T) {
 	var out strings.Builder
-	b := &bar{to: &out, terminal: true}
+	b := &progressBar{to: &out, terminal: true}
 	p := &progress{Progress: query.Progress{State: query.GoalsMoving, Moves: 4, MovesLeft: 4}}
 	b.show(p)
 	p.MovesLeft = 1

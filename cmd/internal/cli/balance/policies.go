@@ -108,7 +108,7 @@ func (f *PolicyFlags) send(ctx context.Context, change *policyChange) (cli.Resul
 	if err != nil {
 		return nil, err
 	}
-	p := &policies{protects: change != nil && len(change.Protect)+len(change.Unprotect) > 0}
+	p := &policies{onlyTopics: change != nil && len(change.Protect)+len(change.Unprotect) > 0}
 	if change == nil {
 		err = cluster.Change(ctx, "GET", "/v1/policies", nil, p)
 	} else {
@@ -126,7 +126,7 @@ type policies struct {
 	Notes  []string `json:"notes"`
 	Offset int64    `json:"offset"`
 
-	protects bool // the command concerns only topics
+	onlyTopics bool // the command concerns only topics
 }
 
 var policyMeanings = map[string]string{
@@ -141,7 +141,7 @@ var policyMeanings = map[string]string{
 }
 
 func (p *policies) Text(w io.Writer) {
-	if !p.protects {
+	if !p.onlyTopics {
 		table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 		for _, name := range slices.Sorted(maps.Keys(p.Values)) {
 			cli.Line(table, "%s\t%s\t%s", name, p.Values[name], policyMeanings[name])

@@ -65,7 +65,7 @@ func (p *preview) Text(w io.Writer) {
 	case o.Wait:
 	case p.Stored:
 		cli.Line(w, "\nThe goal is stored. To follow it:\n\n    %s",
-			query.Command("goals", nil, append([]string{"--wait"}, o.connection()...)...))
+			query.Command("goals", nil, append([]string{"--wait"}, o.connectionFlags()...)...))
 	case o.Plan == "-":
 	case o.Plan != "" && len(p.Assignments) == 0:
 		cli.Line(w, "\n%s has no partition, so do not pass it to kafka-reassign-partitions.", o.Plan)
@@ -73,7 +73,7 @@ func (p *preview) Text(w io.Writer) {
 		cli.Line(w, "\nNothing has changed. %s has the new replicas of %s.", o.Plan, cli.Amount(len(p.Assignments), "partition"))
 	case !hasWork(p.Preview) && p.goals[0].Broker == nil: // only those of brokers count once they are reached
 	default:
-		flags := o.connection()
+		flags := o.connectionFlags()
 		if o.Rate != 0 {
 			flags = append(flags, o.Rate.flag())
 		}
@@ -91,8 +91,8 @@ func (p *preview) Text(w io.Writer) {
 	}
 }
 
-// connection returns the flags with which a further command reaches the same cluster.
-func (o *Options) connection() (flags []string) {
+// connectionFlags returns the flags with which a further command reaches the same cluster.
+func (o *Options) connectionFlags() (flags []string) {
 	if o.Server != "" {
 		flags = append(flags, "--server="+o.Server)
 	}
@@ -188,15 +188,15 @@ func printBrokers(w io.Writer, brokers []query.BrokerLoad, sized bool) {
 	table.Flush()
 }
 
-// maxShown limits the partitions of a list on a terminal.
-const maxShown = 10
+// maxShownPartitions limits the partitions of a list on a terminal.
+const maxShownPartitions = 10
 
 func printPartitions(w io.Writer, title string, all query.NamedPartitions) {
 	if all.Count == 0 {
 		return
 	}
 	cli.Line(w, "\n%s: %s", title, cli.Amount(all.Count, "partition"))
-	shown := all.First[:min(len(all.First), maxShown)]
+	shown := all.First[:min(len(all.First), maxShownPartitions)]
 	for _, p := range shown {
 		cli.Line(w, "    %s-%d: %s", p.Topic, p.Partition, p.Reason)
 	}

@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	pace     = 500 * time.Millisecond // between two questions
-	linePace = 5 * time.Second        // between two lines that differ only in their numbers
+	pollInterval    = 500 * time.Millisecond // between two questions
+	minLineInterval = 5 * time.Second        // between two lines that differ only in their numbers
 )
 
-// ask returns the progress. It tries for the timeout while there is no active controller, and adds
+// fetchProgress returns the progress. It tries for the timeout while there is no active controller, and adds
 // all controllers to the client's servers, so that later calls survive the loss of one.
-func ask(ctx context.Context, cluster *client.Client, path string) (p *progress, _ error) {
+func fetchProgress(ctx context.Context, cluster *client.Client, path string) (p *progress, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout)
 	defer cancel()
 	askOne := func(ctx context.Context, addr string) error {
@@ -54,18 +54,18 @@ func ask(ctx context.Context, cluster *client.Client, path string) (p *progress,
 // isRefusal reports whether the request is at fault. Unlike a change, it is repeated after any failure of a node.
 func isRefusal(err error) bool { return client.Status(err) != 0 && client.Status(err) < 500 }
 
-// wait shows the progress until the goals are reached, or will not be without the operator. It
+// waitForGoals shows the progress until the goals are reached, or will not be without the operator. It
 // follows the given goals, or else those that are stored at first.
-func wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals []query.Goal) (*progress, error) {
+func waitForGoals(ctx context.Context, cluster *client.Client, screen io.Writer, goals []query.Goal) (*progress, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	bar := newBar(screen)
-	defer bar.end()
-	p, err := ask(ctx, cluster, route+"?brokers=false")
+	bar := newProgressBar(screen)
+	defer bar.erase()
+	p, err := fetchProgress(ctx, cluster, goalsPath+"?brokers=false")
 	if err == nil && goals == nil {
 		goals = p.Goals
 	}
-	for moved := time.Now(); ; p, err = ask(ctx, cluster, route+"?brokers=false") {
+	for moved := time.Now(); ; p, err = fetchProgress(ctx, cluster, goalsPath+"?brokers=false") {
 		switch {
 		case ctx.Err() != nil:
 			return nil, errors.New("stopped waiting; the controllers keep the goals, and `yakt goals` shows them")
@@ -84,7 +84,7 @@ func wait(ctx context.Context, cluster *client.Client, screen io.Writer, goals [
 				cluster.Timeout)
 		}
 		bar.show(p)
-		peers.Pause(ctx, pace)
+		peers.Pause(ctx, pollInterval)
 	}
 }
 
@@ -95,7 +95,7 @@ func (p *progress) checkVanished(ctx context.Context, cluster *client.Client, go
 			continue
 		}
 		var rest query.Preview
-		err := cluster.Change(ctx, "POST", route, change{Add: []query.Goal{g}}, &rest)
+		err := cluster.Change(ctx, "POST", goalsPath, goalsChange{Add: []query.Goal{g}}, &rest)
 		switch problem, _ := errors.AsType[*client.Problem](err); {
 		case problem != nil && problem.Name == kerr.BrokerIDNotRegistered.Message: // nothing is left of the broker
 		case err != nil:
@@ -109,8 +109,8 @@ func (p *progress) checkVanished(ctx context.Context, cluster *client.Client, go
 	return nil
 }
 
-// bar shows the progress: in one line on a terminal, and else in a line for each change.
-type bar struct {
+// progressBar shows the progress: in one line on a terminal, and else in a line for each change.
+type progressBar struct {
 	to       io.Writer
 	terminal bool
 	state    string // what the last line said, without its numbers
@@ -118,21 +118,21 @@ type bar struct {
 	shown    time.Time
 }
 
-func newBar(to io.Writer) *bar {
+func newProgressBar(to io.Writer) *progressBar {
 	fmt.Fprintln(to)
-	return &bar{to: to, terminal: cli.IsDevice(to) && os.Getenv("TERM") != "dumb"}
+	return &progressBar{to: to, terminal: cli.IsDevice(to) && os.Getenv("TERM") != "dumb"}
 }
 
-func (b *bar) show(p *progress) {
+func (b *progressBar) show(p *progress) {
 	const width = 20
 	part, done := p.Done()
 	state, text := fmt.Sprint(p.State, p.Reason, p.RateNeeded > 0), escape.Text(p.summary())
 	if b.terminal {
-		b.end()
+		b.erase()
 	}
 	explains := p.Reason != "" || p.RateNeeded > 0 || p.State == query.GoalsBlocked
 	if b.terminal && state != b.state && explains ||
-		!b.terminal && (state != b.state || text != b.text && time.Since(b.shown) >= linePace) {
+		!b.terminal && (state != b.state || text != b.text && time.Since(b.shown) >= minLineInterval) {
 		fmt.Fprintln(b.to, text)
 		b.text, b.shown = text, time.Now()
 	}
@@ -144,8 +144,8 @@ func (b *bar) show(p *progress) {
 	}
 }
 
-// end erases the bar.
-func (b *bar) end() {
+// erase erases the bar.
+func (b *progressBar) erase() {
 	if b.terminal {
 		fmt.Fprint(b.to, "\r\x1b[K")
 	}
