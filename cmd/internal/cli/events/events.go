@@ -43,9 +43,9 @@ type Command struct {
 
 const (
 	defaultLimit = 100
-	pageLimit    = 1000
-	// silence ends a stream. A node sends something every ten seconds.
-	silence = 30 * time.Second
+	maxPageSize  = 1000
+	// idleTimeout ends a stream. A node sends something every ten seconds.
+	idleTimeout = 30 * time.Second
 )
 
 // Run implements cli.Command. It prints the events as they arrive, and has no result.
@@ -110,9 +110,9 @@ type reader struct {
 }
 
 func (r *reader) run(ctx context.Context) error {
-	read := r.newest
+	read := r.printNewest
 	if r.hasStart() {
-		read = r.fromStart
+		read = r.printFromStart
 	}
 	page, err := read(ctx)
 	if err = cmp.Or(err, r.out.Flush()); err != nil {
@@ -154,10 +154,10 @@ func (r *reader) path(more ...string) string {
 	return "/v1/events?" + query.Encode()
 }
 
-func (r *reader) page(ctx context.Context, limit int, direction, id string) (page events.Page, err error) {
+func (r *reader) fetchPage(ctx context.Context, limit int, direction, id string) (page events.Page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	path := r.path("limit", strconv.Itoa(min(limit, pageLimit)), direction, id)
+	path := r.path("limit", strconv.Itoa(min(limit, maxPageSize)), direction, id)
 	err = r.client.Ask(ctx, func(ctx context.Context, addr string) error {
 		page = events.Page{}
 		return r.client.GetJSON(ctx, addr, path, &page)
@@ -165,12 +165,12 @@ func (r *reader) page(ctx context.Context, limit int, direction, id string) (pag
 	return page, err
 }
 
-// newest prints the newest events, and returns the oldest page.
-func (r *reader) newest(ctx context.Context) (page events.Page, err error) {
+// printNewest prints the newest events, and returns the oldest page.
+func (r *reader) printNewest(ctx context.Context) (page events.Page, err error) {
 	limit := *cmp.Or(r.Limit, new(defaultLimit))
 	var all []events.Event
 	for r.after == "" || len(all) < limit && page.Previous != "" {
-		if page, err = r.page(ctx, max(1, limit-len(all)), "before", page.Previous); err != nil {
+		if page, err = r.fetchPage(ctx, max(1, limit-len(all)), "before", page.Previous); err != nil {
 			return page, err
 		}
 		all, r.after = append(page.Events, all...), cmp.Or(r.after, page.Next, "0-0")
@@ -178,13 +178,13 @@ func (r *reader) newest(ctx context.Context) (page events.Page, err error) {
 	return page, r.print(all[max(0, len(all)-limit):]...)
 }
 
-// fromStart prints the events from --since or --after on, and returns the last page.
-func (r *reader) fromStart(ctx context.Context) (page events.Page, err error) {
-	for limit := pageLimit; ; {
+// printFromStart prints the events from --since or --after on, and returns the last page.
+func (r *reader) printFromStart(ctx context.Context) (page events.Page, err error) {
+	for limit := maxPageSize; ; {
 		if r.Limit != nil {
 			limit = *r.Limit - r.printed
 		}
-		if page, err = r.page(ctx, limit, "after", r.after); err != nil {
+		if page, err = r.fetchPage(ctx, limit, "after", r.after); err != nil {
 			return page, err
 		}
 		r.after = page.Next
@@ -231,7 +231,7 @@ func (r *reader) stream(ctx context.Context, addr string) (began bool, err error
 		if lines.Buffered() == 0 && r.out.Flush() != nil {
 			return true, nil // the writer keeps its error
 		}
-		watchdog.Reset(silence)
+		watchdog.Reset(idleTimeout)
 		line, err := lines.ReadString('\n')
 		if watchdog.Stop(); err != nil {
 			return true, fmt.Errorf("%s: the stream has ended: %w", addr, err)
@@ -244,7 +244,7 @@ func (r *reader) stream(ctx context.Context, addr string) (began bool, err error
 		case field == "data":
 			data = value
 		case line == "\n":
-			if err := r.message(id, name, data); err != nil {
+			if err := r.handleMessage(id, name, data); err != nil {
 				return true, fmt.Errorf("%s: %w", addr, err)
 			}
 			id, name, data = "", "", ""
@@ -252,9 +252,9 @@ func (r *reader) stream(ctx context.Context, addr string) (began bool, err error
 	}
 }
 
-// message prints a message of a stream. After one named end, the node closes the stream, and the
+// handleMessage prints a message of a stream. After one named end, the node closes the stream, and the
 // next request learns the reason again.
-func (r *reader) message(id, name, data string) error {
+func (r *reader) handleMessage(id, name, data string) error {
 	if name == "" && data != "" {
 		var e events.Event
 		if err := json.Unmarshal([]byte(data), &e); err != nil {
@@ -277,19 +277,19 @@ func (r *reader) print(all ...events.Event) (err error) {
 			err = cli.WriteJSON(r.out, e, "")
 		case r.Recreate && e.Type == events.TopicDeleted:
 			const unknown = "# Its definition is unknown: an earlier release has written this event, or you may not describe its configs."
-			_, err = fmt.Fprintf(r.out, "# %s\n%s\n", line(e), escape.Text(cmp.Or(e.Recreation(), unknown)))
+			_, err = fmt.Fprintf(r.out, "# %s\n%s\n", formatEvent(e), escape.Text(cmp.Or(e.Recreation(), unknown)))
 		case r.Recreate:
-			_, err = fmt.Fprintln(r.out, "#", line(e))
+			_, err = fmt.Fprintln(r.out, "#", formatEvent(e))
 		default:
-			_, err = fmt.Fprintln(r.out, line(e))
+			_, err = fmt.Fprintln(r.out, formatEvent(e))
 		}
 	}
 	return err
 }
 
-// line returns an event for a terminal. The client id comes last and in quotes, because anyone can
+// formatEvent returns an event for a terminal. The client id comes last and in quotes, because anyone can
 // choose it.
-func line(e events.Event) string {
+func formatEvent(e events.Event) string {
 	var author []string
 	if e.Principal != "" {
 		author = append(author, "by "+e.Principal)
