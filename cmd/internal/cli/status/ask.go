@@ -23,8 +23,8 @@ const (
 	exitNoAnswer = 3
 )
 
-// exit returns the error that gives a verdict its exit code.
-func exit[Verdict ~string](v Verdict) error {
+// exitFor returns the error that gives a verdict its exit code.
+func exitFor[Verdict ~string](v Verdict) error {
 	switch v {
 	case "ok", "yes":
 		return nil
@@ -39,9 +39,9 @@ func noAnswer(err error) error { return cli.Exit{Code: exitNoAnswer, Err: err} }
 const (
 	// headStart is how long a node is asked alone. One that is frozen must not use up the time.
 	headStart = 500 * time.Millisecond
-	// afterStale is how long the others may take once there is a stale answer. A node needs four seconds
+	// staleAnswerTimeout is how long the others may take once there is a stale answer. A node needs four seconds
 	// if another one is frozen.
-	afterStale = 6 * time.Second
+	staleAnswerTimeout = 6 * time.Second
 )
 
 // attempt is the outcome of asking one node.
@@ -76,7 +76,7 @@ func ask[Answer any](
 			return got.answer, nil
 		case offset > newest:
 			if best == nil {
-				defer time.AfterFunc(afterStale, cancel).Stop()
+				defer time.AfterFunc(staleAnswerTimeout, cancel).Stop()
 			}
 			best, newest = got.answer, offset
 		}

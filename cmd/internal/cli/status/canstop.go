@@ -43,7 +43,7 @@ func (c *CanStop) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	if err != nil {
 		return nil, noAnswer(err)
 	}
-	return prediction{stop}, exit(stop.Answer)
+	return prediction{stop}, exitFor(stop.Answer)
 }
 
 // prediction is the result of CanStop.

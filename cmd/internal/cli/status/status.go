@@ -20,8 +20,8 @@ import (
 
 const healthPath = "/v1/health"
 
-// pace is the time between two questions of --watch and --wait.
-const pace = time.Second
+// pollInterval is the time between two questions of --watch and --wait.
+const pollInterval = time.Second
 
 // Status prints the health of a cluster.
 type Status struct {
@@ -52,7 +52,7 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if r.err != nil {
 		return r.failed(c.JSON), noAnswer(r.err)
 	}
-	return r, exit(r.Verdict)
+	return r, exitFor(r.Verdict)
 }
 
 // report is the result of Status.
@@ -66,14 +66,14 @@ func askHealth(ctx context.Context, cluster *client.Client) report {
 	return report{health, err}
 }
 
-// silence is the JSON of a status without an answer.
-type silence struct {
+// noAnswerReport is the JSON of a status without an answer.
+type noAnswerReport struct {
 	Verdict string    `json:"verdict"`
 	Summary string    `json:"summary"`
 	Time    time.Time `json:"time"`
 }
 
-func (s silence) Text(w io.Writer) {
+func (s noAnswerReport) Text(w io.Writer) {
 	fmt.Fprintln(w, "NO ANSWER:", escape.Text(strings.ReplaceAll(s.Summary, "\n", "; ")))
 }
 
@@ -82,11 +82,11 @@ func (r report) failed(wanted bool) cli.Result {
 	if !wanted {
 		return nil
 	}
-	return silence{"no-answer", r.err.Error(), time.Now().UTC().Truncate(time.Millisecond)}
+	return noAnswerReport{"no-answer", r.err.Error(), time.Now().UTC().Truncate(time.Millisecond)}
 }
 
-// gist changes when the status has changed in more than details.
-func (r report) gist() string {
+// fingerprint changes when the status has changed in more than details.
+func (r report) fingerprint() string {
 	if r.err != nil {
 		return "no answer"
 	}
@@ -102,7 +102,7 @@ func (r report) gist() string {
 func (c *Status) wait(ctx context.Context, cluster *client.Client, r report, screen io.Writer) report {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	for said := ""; r.err == nil && r.Verdict != "ok" || r.err != nil && !hopeless(r.err); {
+	for said := ""; r.err == nil && r.Verdict != "ok" || r.err != nil && !isUnauthorized(r.err); {
 		reason := "no controller answers"
 		if r.err == nil {
 			reason = r.Summary
@@ -113,7 +113,7 @@ func (c *Status) wait(ctx context.Context, cluster *client.Client, r report, scr
 			fmt.Fprintf(screen, "waiting for up to %v: %s\n", c.Timeout, escape.Text(reason))
 			said = reason
 		}
-		if !peers.Pause(ctx, pace) {
+		if !peers.Pause(ctx, pollInterval) {
 			break
 		}
 		if next := askHealth(ctx, cluster); next.err == nil || !client.Ended(ctx) {
@@ -123,8 +123,8 @@ func (c *Status) wait(ctx context.Context, cluster *client.Client, r report, scr
 	return r
 }
 
-// hopeless reports whether an error is that of wrong credentials.
-func hopeless(err error) bool { return client.Status(err) == http.StatusUnauthorized }
+// isUnauthorized reports whether an error is that of wrong credentials.
+func isUnauthorized(err error) bool { return client.Status(err) == http.StatusUnauthorized }
 
 // watch prints each new status, until ctx ends.
 func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer) (err error) {
@@ -134,13 +134,13 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case hopeless(r.err):
+		case isUnauthorized(r.err):
 			return noAnswer(r.err)
 		case r.err != nil:
 			result = r.failed(true)
 		}
 		switch {
-		case r.gist() == last:
+		case r.fingerprint() == last:
 		case c.JSON:
 			err = cli.WriteJSON(w, result, "")
 		default:
@@ -148,8 +148,8 @@ func (c *Status) watch(ctx context.Context, cluster *client.Client, w io.Writer)
 			result.Text(&text)
 			_, err = fmt.Fprintf(w, "--- %s\n%s\n", time.Now().Format(time.DateTime), &text)
 		}
-		last = r.gist()
-		peers.Pause(ctx, pace)
+		last = r.fingerprint()
+		peers.Pause(ctx, pollInterval)
 	}
 	return noAnswer(err)
 }

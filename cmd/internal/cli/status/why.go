@@ -46,7 +46,7 @@ func (c *Why) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 		}
 		return nil, noAnswer(err)
 	}
-	return explanation{why}, exit(why.Verdict)
+	return explanation{why}, exitFor(why.Verdict)
 }
 
 // explanation is the result of Why.
@@ -70,9 +70,9 @@ func (e explanation) Text(w io.Writer) {
 			p.Topic, p.Partition, p.State, leader, p.Replicas, p.ISR, p.ELR)
 		field("Reason", p.Reason)
 		if change := p.LastChange; change != nil {
-			field("Since", fmt.Sprintf("%s, offset %d. %s", ago(change.Time, e.Time), change.Offset, change.Cause))
+			field("Since", fmt.Sprintf("%s, offset %d. %s", formatWithAge(change.Time, e.Time), change.Offset, change.Cause))
 		} else if !e.HistoryBegins.IsZero() {
-			field("Since", "longer than the history, which begins at "+ago(e.HistoryBegins, e.Time)+".")
+			field("Since", "longer than the history, which begins at "+formatWithAge(e.HistoryBegins, e.Time)+".")
 		}
 		field("Remedy", p.Remedy)
 		field("Unclean election", p.UncleanElection)
@@ -83,7 +83,7 @@ func (e explanation) Text(w io.Writer) {
 	}
 }
 
-// ago returns a time with its age.
-func ago(t, now time.Time) string {
+// formatWithAge returns a time with its age.
+func formatWithAge(t, now time.Time) string {
 	return fmt.Sprintf("%s (%v ago)", t.Local().Format(time.DateTime+" MST"), max(now.Sub(t), 0).Round(time.Second))
 }
