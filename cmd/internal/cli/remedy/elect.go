@@ -19,8 +19,8 @@ import (
 	"yakt/controller/image"
 )
 
-// maxTries limits the requests for preferred leaders that lack records.
-const maxTries = 5
+// maxAttempts limits the requests for preferred leaders that lack records.
+const maxAttempts = 5
 
 // Elect elects the leaders of partitions.
 type Elect struct {
@@ -57,11 +57,11 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	for tries := 1; ; tries++ {
 		earlier := result
 		result = &elections{unclean: c.Unclean}
-		if err := change(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
-			return nil, c.hint(err)
+		if err := sendChange(ctx, c.Flags, "POST", "/v1/elections", body, result); err != nil {
+			return nil, c.withHint(err)
 		}
-		result.add(earlier)
-		if result.Waiting == 0 || tries == maxTries {
+		result.addEarlier(earlier)
+		if result.Waiting == 0 || tries == maxAttempts {
 			break
 		}
 		wait := time.Duration(result.WaitMillis) * time.Millisecond
@@ -80,7 +80,7 @@ func (c *Elect) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	return result, nil
 }
 
-func (c *Elect) hint(err error) error {
+func (c *Elect) withHint(err error) error {
 	switch {
 	case c.Topic == nil || c.Partition != nil:
 		return err
@@ -90,7 +90,7 @@ func (c *Elect) hint(err error) error {
 	return client.HintAtPartition(err, "elect", *c.Topic)
 }
 
-func change(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
+func sendChange(ctx context.Context, flags client.Flags, method, path string, body, result any) error {
 	cluster, err := flags.HTTPClient()
 	if err != nil {
 		return err
@@ -117,8 +117,8 @@ type elections struct {
 	unclean bool
 }
 
-// add adds the elections that an earlier request has held.
-func (e *elections) add(earlier *elections) {
+// addEarlier adds the elections that an earlier request has held.
+func (e *elections) addEarlier(earlier *elections) {
 	if earlier.DryRun {
 		return
 	}

@@ -24,7 +24,7 @@ func (*Unregister) Help() string {
 // Run implements cli.Command.
 func (c *Unregister) Run(ctx context.Context, _ io.Writer) (cli.Result, error) {
 	var result unregistered
-	if err := change(ctx, c.Flags, "DELETE", fmt.Sprint("/v1/brokers/", c.Broker), nil, &result); err != nil {
+	if err := sendChange(ctx, c.Flags, "DELETE", fmt.Sprint("/v1/brokers/", c.Broker), nil, &result); err != nil {
 		return nil, err
 	}
 	return result, nil
