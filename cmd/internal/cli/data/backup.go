@@ -95,33 +95,33 @@ func (c *Backup) stream(ctx context.Context, stdout io.Writer) (err error) {
 	if c.JSON {
 		return cli.WriteJSON(os.Stderr, s, "  ")
 	}
-	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", s.content)
+	fmt.Fprintf(os.Stderr, "%v\nThe backup contains password hashes, so protect it.\n", s.backupSummary)
 	return nil
 }
 
 // save copies the log to dir, and writes the file from there.
-func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (saved, error) {
+func (c *Backup) save(ctx context.Context, dir, file string, screen io.Writer) (savedBackup, error) {
 	cluster, err := c.OrLocal().Client()
 	if err != nil {
-		return saved{}, err
+		return savedBackup{}, err
 	}
 	if err := logcopy.Fetch(ctx, cluster, dir, screen); err != nil {
-		return saved{}, err
+		return savedBackup{}, err
 	}
 	packed, err := pack(dir, file, screen)
-	return saved{File: file, content: packed}, err
+	return savedBackup{File: file, backupSummary: packed}, err
 }
 
-type saved struct {
+type savedBackup struct {
 	File string `json:"file"`
-	content
+	backupSummary
 	Deleted []string `json:"deleted,omitempty"`
 	Spared  []string `json:"spared,omitempty"` // beyond --keep
 }
 
-func (s saved) Text(w io.Writer) {
+func (s savedBackup) Text(w io.Writer) {
 	fmt.Fprintf(w, "%s: %v\nIt contains password hashes, so only you can read it. Keep it on another machine.\n",
-		s.File, s.content)
+		s.File, s.backupSummary)
 	for _, file := range s.Deleted {
 		fmt.Fprintln(w, "Deleted", file)
 	}
@@ -131,26 +131,26 @@ func (s saved) Text(w io.Writer) {
 }
 
 // pack writes the file, after a replay of the whole log.
-func pack(dir, file string, screen io.Writer) (_ content, err error) {
+func pack(dir, file string, screen io.Writer) (_ backupSummary, err error) {
 	steps := progress.New(screen)
 	a, err := datadir.OpenApache(dir, steps)
 	if err != nil {
-		return content{}, err
+		return backupSummary{}, err
 	}
 	defer func() { err = errors.Join(err, a.Close()) }()
 	img, err := datadir.ReplayApache(a, steps)
 	if err != nil {
-		return content{}, err
+		return backupSummary{}, err
 	}
 	if img.InTransaction() { // a large change of Apache's controllers
-		return content{}, errors.New("the cluster is in the middle of a large change; run the command again")
+		return backupSummary{}, errors.New("the cluster is in the middle of a large change; run the command again")
 	}
 	b, err := a.Pack(file, time.Now(), func(bytes int64) { steps.Show("wrote or checked %d MiB", bytes>>20) })
-	return contentOf(b, img), err
+	return summaryOf(b, img), err
 }
 
-// content describes a backup.
-type content struct {
+// backupSummary describes a backup.
+type backupSummary struct {
 	Cluster    string    `json:"clusterId"`
 	End        int64     `json:"endOffset"`
 	Epoch      int32     `json:"epoch"`
@@ -160,11 +160,11 @@ type content struct {
 	Brokers    int       `json:"brokers"`
 }
 
-func contentOf(b migrate.Backup, img *image.Image) content {
-	return content{b.Cluster, b.End, b.Epoch, b.Time, img.NumTopics(), img.NumPartitions(), img.NumBrokers()}
+func summaryOf(b migrate.Backup, img *image.Image) backupSummary {
+	return backupSummary{b.Cluster, b.End, b.Epoch, b.Time, img.NumTopics(), img.NumPartitions(), img.NumBrokers()}
 }
 
-func (c content) String() string {
+func (c backupSummary) String() string {
 	return fmt.Sprintf("cluster %s, offset %d, epoch %d, %s\n%s, %s, %s",
 		c.Cluster, c.End, c.Epoch, c.Time.Format(time.RFC3339),
 		cli.Amount(c.Topics, "topic"), cli.Amount(c.Partitions, "partition"), cli.Amount(c.Brokers, "broker"))
@@ -181,7 +181,7 @@ const (
 //
 // Controllers that lose all their volumes start an empty cluster, whose backups succeed. So a backup
 // only goes if the new one is of the same cluster, and its log is at least as far.
-func (s *saved) joinSeries(keep int) error {
+func (s *savedBackup) joinSeries(keep int) error {
 	dir, name := filepath.Dir(s.File), s.Time.Format(seriesLayout)
 	if err := os.Rename(s.File, filepath.Join(dir, name)); err != nil {
 		return err
@@ -197,7 +197,7 @@ func (s *saved) joinSeries(keep int) error {
 	})
 	for _, e := range others[:max(0, len(others)+1-keep)] {
 		file := filepath.Join(dir, e.Name())
-		if old, err := describe(file); err != nil || old.Cluster != s.Cluster || old.Epoch > s.Epoch || old.End > s.End {
+		if old, err := readManifest(file); err != nil || old.Cluster != s.Cluster || old.Epoch > s.Epoch || old.End > s.End {
 			s.Spared = append(s.Spared, file)
 			continue
 		}
@@ -209,8 +209,8 @@ func (s *saved) joinSeries(keep int) error {
 	return nil
 }
 
-// describe reads the first file in a backup.
-func describe(path string) (b migrate.Backup, _ error) {
+// readManifest reads the first file in a backup.
+func readManifest(path string) (b migrate.Backup, _ error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return b, err

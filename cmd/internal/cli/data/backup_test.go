@@ -201,7 +201,7 @@ func checkRestored(t *testing.T, dir, lost string) {
 }
 
 func TestBackupCountsOneThingInTheSingular(t *testing.T) {
-	text := content{Topics: 0, Partitions: 2, Brokers: 1}.String()
+	text := backupSummary{Topics: 0, Partitions: 2, Brokers: 1}.String()
 	if !strings.HasSuffix(text, "\n0 topics, 2 partitions, 1 broker") {
 		t.Error(text)
 	}

@@ -61,7 +61,7 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 		return nil, fmt.Errorf("this release does not support %s=%d; recover %s with the release of YAKt that has "+
 			"run on it", all[0].Name, all[0].Level, c.Dir)
 	}
-	err = r.describe(s)
+	err = r.addDetails(s)
 	if err == nil && c.Yes {
 		err, r.Done = s.Recover(img.AfterLoss(time.Now())), true
 	}
@@ -71,8 +71,8 @@ func (c *Recover) Run(_ context.Context, screen io.Writer) (_ cli.Result, err er
 	return r, nil
 }
 
-// describe adds the members, and the batches that the recovery commits.
-func (r *recovery) describe(s *offline.Directory) error {
+// addDetails adds the members, and the batches that the recovery commits.
+func (r *recovery) addDetails(s *offline.Directory) error {
 	for _, m := range s.Members() {
 		role := "voter"
 		if !m.Voter {

@@ -62,10 +62,10 @@ func (c *Restore) restore(r *restored, screen io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := c.complete(a, img); err != nil {
+	if err := c.fillInIdentity(a, img); err != nil {
 		return err
 	}
-	*r = restored{content: contentOf(b, img), DataDir: c.DataDir, NodeID: *c.NodeID, Addr: c.Advertise, Written: c.Yes}
+	*r = restored{backupSummary: summaryOf(b, img), DataDir: c.DataDir, NodeID: *c.NodeID, Addr: c.Advertise, Written: c.Yes}
 	for broker := range img.Brokers() {
 		if !broker.Manual() {
 			r.brokers = append(r.brokers, strconv.Itoa(int(broker.ID)))
@@ -88,8 +88,8 @@ func (c *Restore) unpack(dir string, progress func(int64)) (migrate.Backup, erro
 	return migrate.UnpackStream(os.Stdin, "the backup on standard input", dir, progress)
 }
 
-// complete takes the id and the address of an old controller, unless the flags have others.
-func (c *Restore) complete(a *migrate.Apache, img *image.Image) error {
+// fillInIdentity takes the id and the address of an old controller, unless the flags have others.
+func (c *Restore) fillInIdentity(a *migrate.Apache, img *image.Image) error {
 	if c.NodeID == nil {
 		if a.Voters == nil || len(a.Voters.Voters) == 0 {
 			return errors.New("the backup does not name the controllers; choose an id for the new one with -i")
@@ -121,7 +121,7 @@ func (c *Restore) write(a *migrate.Apache, img *image.Image, steps *progress.Rep
 }
 
 type restored struct {
-	content
+	backupSummary
 	DataDir string `json:"dataDir"`
 	NodeID  int32  `json:"nodeId"`
 	Addr    string `json:"address"`
@@ -131,7 +131,7 @@ type restored struct {
 }
 
 func (r restored) Text(w io.Writer) {
-	fmt.Fprintln(w, r.content)
+	fmt.Fprintln(w, r.backupSummary)
 	if !r.Written {
 		r.explain(w)
 		return

@@ -23,7 +23,7 @@ func TestSeriesKeepsTheNewestGoodBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return result.(saved).File
+		return result.(savedBackup).File
 	}
 	check := func(want ...string) {
 		t.Helper()
