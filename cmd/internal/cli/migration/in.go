@@ -49,10 +49,10 @@ func (c *In) Run(ctx context.Context, screen io.Writer) (result cli.Result, err 
 		Yes: c.Yes, AcceptLoss: c.AcceptLoss, Cluster: cluster, Screen: screen,
 	}
 	if !c.Yes && !c.Undo && c.Server == "" { // it only reads
-		return c.move(ctx, in)
+		return c.migrateOrUndo(ctx, in)
 	}
 	err = migrate.Reserve(c.DataDir, func() (err error) {
-		if result, err = c.move(ctx, in); err != nil || !c.Yes && !c.Undo {
+		if result, err = c.migrateOrUndo(ctx, in); err != nil || !c.Yes && !c.Undo {
 			return err
 		}
 		return migrate.RemoveCopy(migrate.CopyBeside(c.DataDir))
@@ -67,7 +67,7 @@ func (c *In) dirs() []string {
 	return append([]string{c.Dir}, c.Others...)
 }
 
-func (c *In) move(ctx context.Context, in *byhand.In) (cli.Result, error) {
+func (c *In) migrateOrUndo(ctx context.Context, in *byhand.In) (cli.Result, error) {
 	if c.Undo { // unless the new side has ever led
 		if err := migrate.Undo(in.Dirs, c.DataDir); err != nil {
 			return nil, datadir.WithStopAdvice(err)
@@ -118,8 +118,8 @@ type continued struct {
 	logs []*migrate.Apache
 }
 
-// retired reports whether a log ends with a take-over from combined nodes that has not finished.
-func retired(old *migrate.Apache) bool {
+// endsWithRetirement reports whether a log ends with a take-over from combined nodes that has not finished.
+func endsWithRetirement(old *migrate.Apache) bool {
 	var e election.Electorate
 	for b, err := range old.Batches() {
 		if err == nil {
@@ -134,7 +134,7 @@ func (c continued) Text(w io.Writer) {
 	for _, old := range c.logs {
 		fmt.Fprintf(w, ", and %s is sealed", old.Dir())
 	}
-	if slices.ContainsFunc(c.logs, retired) {
+	if slices.ContainsFunc(c.logs, endsWithRetirement) {
 		fmt.Fprintln(w, ".\nThis log has retired combined nodes. Start YAKt's nodes as before, with --take-over, and seal nothing else.")
 		return
 	}

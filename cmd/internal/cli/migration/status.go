@@ -29,13 +29,13 @@ func (c *Status) Run(ctx context.Context, screen io.Writer) (cli.Result, error) 
 	if err != nil {
 		return nil, err
 	}
-	return surveyed{r}, nil
+	return surveyResult{r}, nil
 }
 
-// surveyed is the result of Status.
-type surveyed struct{ *survey.Report }
+// surveyResult is the result of Status.
+type surveyResult struct{ *survey.Report }
 
-func (r surveyed) Text(w io.Writer) {
+func (r surveyResult) Text(w io.Writer) {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NODE\tADDRESS\tRUNS")
 	for _, c := range r.Controllers {
