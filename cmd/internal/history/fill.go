@@ -194,7 +194,7 @@ func (f *filler) askAllPeers(ctx context.Context) (filled, failed bool) {
 		gained, err := f.fillFrom(ctx, addr)
 		filled = filled || gained
 		switch {
-		case errors.Is(err, peers.ErrUnknownQuestion):
+		case errors.Is(err, peers.ErrUnknownRPC):
 			f.refusedAt[addr] = time.Now()
 		case err != nil:
 			f.history.config.Logger.Debug("cannot fetch events from a controller", "address", addr, "err", err)

@@ -1,5 +1,5 @@
-// Package peers asks other controllers: one or all of them, with a request of Kafka's protocol or a
-// Question of YAKt's own. Nodes and commands ask in the same way, and differ only in how they dial.
+// Package peers asks other controllers: one or all of them, with a request of Kafka's protocol or an
+// RPC of YAKt's own. Nodes and commands ask in the same way, and differ only in how they dial.
 package peers
 
 import (

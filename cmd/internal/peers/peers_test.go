@@ -42,31 +42,31 @@ func TestQuestionsHaveTheBytesThatReleasesExpect(t *testing.T) {
 		}
 	}
 	addr := serve(t, map[byte]raftlog.Answerer{200: expect("\x01"), 160: expect("\"state\"\n")})
-	if same, err := Question[bool, bool](200).Ask(t.Context(), plain, addr, true); !same {
+	if same, err := RPC[bool, bool](200).Call(t.Context(), plain, addr, true); !same {
 		t.Errorf("a flag is not one byte: %v", err)
 	}
-	if same, err := Question[string, bool](160).Ask(t.Context(), plain, addr, "state"); !same {
+	if same, err := RPC[string, bool](160).Call(t.Context(), plain, addr, "state"); !same {
 		t.Errorf("a word is not JSON: %v", err)
 	}
 }
 
 func TestCallerTellsAnUnknownQuestionFromItsOwnTimeout(t *testing.T) {
-	const known, slow, unknown = Question[int32, int32](130), Question[int32, int32](131), Question[int32, int32](132)
+	const known, slow, unknown = RPC[int32, int32](130), RPC[int32, int32](131), RPC[int32, int32](132)
 	ctx, cancel := context.WithCancel(t.Context())
 	addr := serve(t, map[byte]raftlog.Answerer{
-		byte(known): known.Answerer(func(_ context.Context, q int32, _ raftlog.Sender) *int32 { return new(2 * q) }),
-		byte(slow): slow.Answerer(func(context.Context, int32, raftlog.Sender) *int32 {
+		byte(known): known.Handler(func(_ context.Context, q int32, _ raftlog.Sender) *int32 { return new(2 * q) }),
+		byte(slow): slow.Handler(func(context.Context, int32, raftlog.Sender) *int32 {
 			cancel()
 			return nil
 		}),
 	})
-	if a, err := known.Ask(ctx, plain, addr, 21); a != 42 {
+	if a, err := known.Call(ctx, plain, addr, 21); a != 42 {
 		t.Errorf("the answer is %d: %v", a, err)
 	}
-	if _, err := unknown.Ask(ctx, plain, addr, 0); err != ErrUnknownQuestion {
+	if _, err := unknown.Call(ctx, plain, addr, 0); err != ErrUnknownRPC {
 		t.Errorf("an unknown question: %v", err)
 	}
-	if _, err := slow.Ask(ctx, plain, addr, 0); err != context.Canceled {
+	if _, err := slow.Call(ctx, plain, addr, 0); err != context.Canceled {
 		t.Errorf("a question that the caller has given up: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // Kind identifies the questions to a waiting node, on a connection between controllers.
-const Kind peers.Question[Question, Plan] = 162
+const Kind peers.RPC[Question, Plan] = 162
 
 // A Question is what the caller wants.
 type Question string
@@ -186,9 +186,9 @@ func (n *Node) checkNodes(ctx context.Context, rescue bool, checkSelf func() err
 // checkPeer lets another node of YAKt rehearse, and compares its settings with this node's. In a rescue its rehearsal
 // may fail, since that needs a leader of Apache.
 func (n *Node) checkPeer(ctx context.Context, peer agreement.Voter, all []agreement.Voter, rescue bool) error {
-	answer, err := Kind.Ask(ctx, n.security.Newcomer(), peer.Address, rehearse)
+	answer, err := Kind.Call(ctx, n.security.Newcomer(), peer.Address, rehearse)
 	switch {
-	case errors.Is(err, peers.ErrUnknownQuestion):
+	case errors.Is(err, peers.ErrUnknownRPC):
 		return errors.New("it does not wait beside combined nodes; start it with --take-over and such a node's file")
 	case errors.Is(err, link.ErrItself):
 		return fmt.Errorf("a node with the id %d answers at its address; correct -i or -e", n.settings.NodeID)

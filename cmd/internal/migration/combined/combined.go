@@ -107,7 +107,7 @@ func (n *Node) Run(ctx context.Context, port net.Listener) (takeover.Result, err
 	identify := func(c net.Conn) raftlog.Sender { return n.security.QuorumSender(c, n.mirror.image.Load()) }
 	answers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
 		byte(takeover.Question): takeover.Answer(n.Status, func() {}),
-		byte(Kind):              Kind.Answerer(n.answer),
+		byte(Kind):              Kind.Handler(n.answer),
 	})
 	server := link.Listen(port, nil, n.security.Newcomer().Hello, answers, identify, n.logger)
 	defer server.Close()

@@ -22,7 +22,7 @@ func Ask(ctx context.Context, cluster *client.Client, q Question) (addr string, 
 		return addr, nil, err
 	}
 
-	plan, err := Kind.Ask(ctx, cluster.Caller(), addr, q)
+	plan, err := Kind.Call(ctx, cluster.Caller(), addr, q)
 	if err != nil {
 		return addr, nil, fmt.Errorf("%s: %w; `yakt migrate status` tells whether anything has begun. "+
 			"A long log needs a longer --timeout", addr, err)

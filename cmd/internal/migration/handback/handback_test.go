@@ -278,7 +278,7 @@ func TestCommandDoesNotBlameANodeWhoseLeaderIsGone(t *testing.T) {
 	ctx, giveUp := context.WithCancel(t.Context())
 	var asked atomic.Int32
 	follower := raftlog.ServeQuestions(map[byte]raftlog.Answerer{
-		byte(Kind): Kind.Answerer(func(context.Context, Question, raftlog.Sender) *Answer {
+		byte(Kind): Kind.Handler(func(context.Context, Question, raftlog.Sender) *Answer {
 			if asked.Add(1) == 2 {
 				giveUp()
 			}

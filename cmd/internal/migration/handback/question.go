@@ -12,7 +12,7 @@ import (
 )
 
 // Kind is the kind of all questions about a hand-back.
-const Kind peers.Question[Question, Answer] = 160
+const Kind peers.RPC[Question, Answer] = 160
 
 // A Question is what the caller wants.
 type Question string
@@ -90,9 +90,9 @@ var ErrOlder = errors.New("its release cannot hand back, or it is stopping or st
 
 // Ask asks the node at an address.
 func Ask(ctx context.Context, from peers.Caller, addr string, q Question) (Answer, error) {
-	a, err := Kind.Ask(ctx, from, addr, q)
+	a, err := Kind.Call(ctx, from, addr, q)
 	switch {
-	case errors.Is(err, peers.ErrUnknownQuestion):
+	case errors.Is(err, peers.ErrUnknownRPC):
 		return a, ErrOlder
 	case err == nil && a.Entry != nil && records.ParseHandBack(a.Entry) == nil:
 		return a, errors.New("the answer has a damaged entry")

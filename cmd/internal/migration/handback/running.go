@@ -92,7 +92,7 @@ func (m *Member) diskSteps() *migrate.HandBack {
 }
 
 // Answerer answers the questions of Kind.
-func (m *Member) Answerer() raftlog.Answerer { return Kind.Answerer(m.answer) }
+func (m *Member) Answerer() raftlog.Answerer { return Kind.Handler(m.answer) }
 
 func (m *Member) answer(ctx context.Context, q Question, from raftlog.Sender) *Answer {
 	a := &Answer{Self: Node{ID: m.settings.NodeID, State: Running}}

@@ -110,7 +110,7 @@ func (s *Stopped) Voters() []records.Voter { return s.lastEntry.Last.KRaftVoters
 // Answerer answers the questions of Kind. Call it before Run.
 func (s *Stopped) Answerer() raftlog.Answerer {
 	entry := s.steps.Entry
-	return Kind.Answerer(func(context.Context, Question, raftlog.Sender) *Answer {
+	return Kind.Handler(func(context.Context, Question, raftlog.Sender) *Answer {
 		return &Answer{Self: *s.state.Load(), Entry: entry}
 	})
 }

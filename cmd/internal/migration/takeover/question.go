@@ -11,7 +11,7 @@ import (
 )
 
 // Question asks a node for its Status. It is true if that of the caller has changed.
-const Question peers.Question[bool, Status] = 200
+const Question peers.RPC[bool, Status] = 200
 
 // A Role says what runs at the address of a controller.
 type Role = agreement.Role
@@ -59,7 +59,7 @@ type Combined struct {
 
 // Answer returns the answerer of Question. It calls changed if the caller has news.
 func Answer(status func() Status, changed func()) raftlog.Answerer {
-	return Question.Answerer(func(_ context.Context, news bool, from raftlog.Sender) *Status {
+	return Question.Handler(func(_ context.Context, news bool, from raftlog.Sender) *Status {
 		if from.Unknown {
 			return nil
 		}
@@ -75,8 +75,8 @@ func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Status
 	if isApache, err := security.FindsApache(ctx, addr, from.TLS); isApache || err != nil {
 		return Status{Role: Apache, NodeID: -1}, err
 	}
-	s, err := Question.Ask(ctx, from, addr, news)
-	if errors.Is(err, peers.ErrUnknownQuestion) {
+	s, err := Question.Call(ctx, from, addr, news)
+	if errors.Is(err, peers.ErrUnknownRPC) {
 		err = errors.New("it runs a release of YAKt without --take-over, has handed back, or is stopping")
 	}
 	return s, err

@@ -21,12 +21,12 @@ const (
 	// Timeout limits one question to a peer.
 	Timeout = 10 * time.Second
 
-	maxQuestion = 100
-	maxAnswer   = 1 << 20
+	maxRequestBytes  = 100
+	maxResponseBytes = 1 << 20
 )
 
-// ErrUnknownQuestion means that a node has closed the connection instead of answering.
-var ErrUnknownQuestion = errors.New("it does not know the question")
+// ErrUnknownRPC means that a node has closed the connection instead of answering.
+var ErrUnknownRPC = errors.New("it does not know the question")
 
 // A Caller is a node or a command that asks questions on connections between controllers.
 type Caller struct {
@@ -58,19 +58,19 @@ func Hello(cluster string, node int32, directory string) link.Hello {
 // setText sets a string whose type belongs to a library of raftlog.
 func setText[T ~string](to *T, text string) { *to = T(text) }
 
-// A Question is the kind of a question, see raftlog.BeginQuestion. A Q of a fixed size is sent in
+// An RPC is the kind of a question, see raftlog.BeginQuestion. A Q of a fixed size is sent in
 // binary, and any other as JSON. The answer is JSON.
-type Question[Q, A any] byte
+type RPC[Q, A any] byte
 
-// Ask asks the node at an address.
-func (kind Question[Q, A]) Ask(ctx context.Context, from Caller, addr string, q Q) (a A, err error) {
+// Call asks the node at an address.
+func (kind RPC[Q, A]) Call(ctx context.Context, from Caller, addr string, q Q) (a A, err error) {
 	err = Exchange(ctx, from, addr, byte(kind), q, func(answer io.Reader) error {
-		return json.NewDecoder(io.LimitReader(answer, maxAnswer)).Decode(&a)
+		return json.NewDecoder(io.LimitReader(answer, maxResponseBytes)).Decode(&a)
 	})
 	return a, err
 }
 
-// Exchange is Ask for an answer that is not JSON.
+// Exchange is Call for an answer that is not JSON.
 func Exchange[Q any](ctx context.Context, from Caller, addr string, kind byte, q Q, read func(io.Reader) error) error {
 	return from.Connect(ctx, addr, func(c net.Conn) error {
 		defer context.AfterFunc(ctx, func() { c.Close() })()
@@ -90,21 +90,21 @@ func Exchange[Q any](ctx context.Context, from Caller, addr string, kind byte, q
 		case err != nil && ctx.Err() != nil:
 			return ctx.Err()
 		case wire.HungUp(err):
-			return ErrUnknownQuestion
+			return ErrUnknownRPC
 		}
 		return err
 	})
 }
 
-// Answerer reads a question, and writes the result of answer unless that is nil.
-func (Question[Q, A]) Answerer(answer func(context.Context, Q, raftlog.Sender) *A) raftlog.Answerer {
+// Handler reads a question, and writes the result of answer unless that is nil.
+func (RPC[Q, A]) Handler(answer func(context.Context, Q, raftlog.Sender) *A) raftlog.Answerer {
 	return func(ctx context.Context, c net.Conn, from raftlog.Sender) {
 		var q Q
 		if binary.Size(q) > 0 {
 			if binary.Read(c, binary.BigEndian, &q) != nil {
 				return
 			}
-		} else if json.NewDecoder(io.LimitReader(c, maxQuestion)).Decode(&q) != nil {
+		} else if json.NewDecoder(io.LimitReader(c, maxRequestBytes)).Decode(&q) != nil {
 			return
 		}
 		if a := answer(ctx, q, from); a != nil && c.SetWriteDeadline(time.Now().Add(Timeout)) == nil {
