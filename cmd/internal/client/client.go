@@ -2,7 +2,7 @@
 // such commands have the same Flags. A Client sends single requests and describes the quorum.
 // ask.go has how it tries each server, and how it waits for a leader.
 //
-// LogDirs is the client with which a controller asks brokers.
+// BrokerClient is the client with which a controller asks brokers.
 package client
 
 import (

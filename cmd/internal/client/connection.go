@@ -71,13 +71,13 @@ func (c *connection) request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 }
 
 // mayAsk reports whether the settings allow questions, and with them the credentials, at a listener.
-func (l *LogDirs) mayAsk(e records.Endpoint) bool {
+func (l *BrokerClient) mayAsk(e records.Endpoint) bool {
 	named := l.listener == "" || e.Name == l.listener
 	return named && int(e.SecurityProtocol) == slices.Index(plan.SecurityProtocols[:], l.protocol)
 }
 
 // connect returns a connection to the first listener at which the broker itself answers.
-func (l *LogDirs) connect(ctx context.Context, b *image.Broker) (*connection, error) {
+func (l *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
 	if b.Manual() {
 		return nil, errors.New("it was registered over HTTP, so it is not asked")
 	}
@@ -125,7 +125,7 @@ func (l *LogDirs) connect(ctx context.Context, b *image.Broker) (*connection, er
 }
 
 // open connects to one listener, and checks who answers there.
-func (l *LogDirs) open(ctx context.Context, broker int32, at address) (*connection, error) {
+func (l *BrokerClient) open(ctx context.Context, broker int32, at address) (*connection, error) {
 	c, err := greet(ctx, l.client.Dial, at)
 	if err != nil {
 		return nil, listenerError(at.Name, err)
@@ -143,7 +143,7 @@ func (l *LogDirs) open(ctx context.Context, broker int32, at address) (*connecti
 	return c, nil
 }
 
-func (l *LogDirs) noListenerError() error {
+func (l *BrokerClient) noListenerError() error {
 	if l.listener == "" {
 		return fmt.Errorf("it has no %s listener; set %s and %s", l.protocol, config.SizesListenerKey, config.SizesConfigKey)
 	}

@@ -46,7 +46,7 @@ const (
 
 // identify asks the other end of a connection who it is. Under SASL that works only after the login. It sends only
 // requests that the other end offers, and needs no permission. An error means that the connection has failed.
-func (l *LogDirs) identify(ctx context.Context, c *connection, broker int32) (identity, error) {
+func (l *BrokerClient) identify(ctx context.Context, c *connection, broker int32) (identity, error) {
 	if c.offers(kmsg.ApiVersions, apiVersionsWithIDs) {
 		return identifyByAPIVersions(ctx, c, l.Cluster.ClusterID(), broker)
 	}

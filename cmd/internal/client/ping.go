@@ -36,7 +36,7 @@ type pong struct {
 }
 
 // Ping is controller.Config.PingRegistered.
-func (l *LogDirs) Ping(ctx context.Context, b *image.Broker, answered func()) {
+func (l *BrokerClient) Ping(ctx context.Context, b *image.Broker, answered func()) {
 	go func() {
 		if l.Runs(ctx, b) {
 			answered()
@@ -45,7 +45,7 @@ func (l *LogDirs) Ping(ctx context.Context, b *image.Broker, answered func()) {
 }
 
 // Runs reports whether a broker answers at one of its listeners.
-func (l *LogDirs) Runs(ctx context.Context, b *image.Broker) bool {
+func (l *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	addresses := addressesOf(l.Cluster.Image(), b, func(records.Endpoint) bool { return true })
@@ -90,7 +90,7 @@ func hasUndisputedAnswer(pongs []pong) bool {
 }
 
 // pingAt pings one listener. It uses the credentials for sizes only where questions about sizes do.
-func (l *LogDirs) pingAt(ctx context.Context, broker int32, at address) pong {
+func (l *BrokerClient) pingAt(ctx context.Context, broker int32, at address) pong {
 	if l.protocol != config.Plaintext && l.mayAsk(at.Endpoint) {
 		c, err := greet(ctx, l.client.Dial, at)
 		if err == nil {
@@ -103,7 +103,7 @@ func (l *LogDirs) pingAt(ctx context.Context, broker int32, at address) pong {
 }
 
 // pingAnonymously pings one listener without any credentials.
-func (l *LogDirs) pingAnonymously(ctx context.Context, broker int32, at address) pong {
+func (l *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at address) pong {
 	protocol := protocolOf(at.Endpoint)
 	asksForCertificate := false
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
@@ -135,7 +135,7 @@ func (l *LogDirs) pingAnonymously(ctx context.Context, broker int32, at address)
 
 // pongOf asks the other end of a connection who it is. One that offers the request and then does not answer it is
 // no running broker, but perhaps a gateway that has answered ApiVersions in the place of a dead one.
-func (l *LogDirs) pongOf(ctx context.Context, c *connection, broker int32, at address) pong {
+func (l *BrokerClient) pongOf(ctx context.Context, c *connection, broker int32, at address) pong {
 	who, err := l.identify(ctx, c, broker)
 	return pong{at: at, answered: err == nil, who: who}
 }

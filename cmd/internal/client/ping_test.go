@@ -14,7 +14,7 @@ import (
 )
 
 // wantRuns pings a broker. A missing answer is tried again, because the machine may stall.
-func wantRuns(t *testing.T, l *client.LogDirs, b *image.Broker, want bool) {
+func wantRuns(t *testing.T, l *client.BrokerClient, b *image.Broker, want bool) {
 	t.Helper()
 	got := l.Runs(t.Context(), b)
 	if want && !got {

@@ -57,7 +57,7 @@ type Options struct {
 type Node struct {
 	settings config.Settings
 	security *security.Node
-	logDirs  *client.LogDirs
+	logDirs  *client.BrokerClient
 	logger   *slog.Logger
 	ports    ports
 	newDir   bool // the data directory was empty
@@ -162,7 +162,7 @@ func (n *Node) prepare() (err error) {
 	if n.security, err = security.Load(*s); err != nil {
 		return err
 	}
-	if n.logDirs, err = client.NewLogDirs(*s); err != nil {
+	if n.logDirs, err = client.NewBrokerClient(*s); err != nil {
 		return err
 	}
 	if !s.TakeOver { // which decides first what the data directory is

@@ -107,7 +107,7 @@ func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderC
 		Lease:          leaseFor(s.LeaderTimeout),
 		AskBroker:      askBroker,
 		PingRegistered: n.logDirs.Ping,
-		AskLogDirs:     n.logDirs.Ask,
+		AskLogDirs:     n.logDirs.AskLogDirs,
 		AskDisks:       n.logDirs.AskDisks,
 		AskOffsets:     n.logDirs.AskOffsets,
 		OlderCluster:   olderCluster,

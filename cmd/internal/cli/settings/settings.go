@@ -57,7 +57,7 @@ func (c *Command) Run(context.Context, io.Writer) (cli.Result, error) {
 			r.Warnings = append(r.Warnings, strings.Split(err.Error(), "\n")...)
 		}
 	}
-	logDirs, unusable := client.NewLogDirs(s)
+	logDirs, unusable := client.NewBrokerClient(s)
 	if unusable == nil {
 		r.Warnings = append(r.Warnings, logDirs.Warnings...)
 	}

@@ -45,7 +45,7 @@ func ReadSettings(f config.Flags) (*Settings, error) {
 	s := &Settings{file: cmp.Or(f.Config, "the environment")}
 	if s.applied, s.refusal = config.Load(f); s.refusal == nil {
 		_, err := security.Load(s.applied)
-		_, unusable := client.NewLogDirs(s.applied)
+		_, unusable := client.NewBrokerClient(s.applied)
 		s.refusal = errors.Join(err, unusable, checkFirstStart(f))
 	}
 	return s, nil

@@ -16,16 +16,16 @@ import (
 	"yakt/controller/image"
 )
 
-// Cluster is what LogDirs must know to tell a broker from another one. A *controller.Controller is one.
+// Cluster is what BrokerClient must know to tell a broker from another one. A *controller.Controller is one.
 type Cluster interface {
 	ClusterID() string
 	Image() *image.Image
 }
 
-// LogDirs asks brokers for the sizes and offsets of their replicas, and whether they run. Whoever registers a broker
+// BrokerClient asks brokers for the sizes and offsets of their replicas, and whether they run. Whoever registers a broker
 // chooses its addresses. So a registration decides neither which listener gets credentials, nor how they travel.
 // Nor does it show who answers there; see identity.go.
-type LogDirs struct {
+type BrokerClient struct {
 	Warnings []string // about the settings
 	// Cluster must be set before the first question.
 	Cluster Cluster
@@ -36,10 +36,10 @@ type LogDirs struct {
 	denials  denials
 }
 
-// NewLogDirs reads the file that the settings name. It refuses one whose credentials could reach
+// NewBrokerClient reads the file that the settings name. It refuses one whose credentials could reach
 // another host than a broker of the cluster.
-func NewLogDirs(s config.Settings) (*LogDirs, error) {
-	l := &LogDirs{listener: s.SizesListener, protocol: config.Plaintext}
+func NewBrokerClient(s config.Settings) (*BrokerClient, error) {
+	l := &BrokerClient{listener: s.SizesListener, protocol: config.Plaintext}
 	switch {
 	case s.SizesConfig == "":
 		return l, nil
@@ -53,7 +53,7 @@ func NewLogDirs(s config.Settings) (*LogDirs, error) {
 	return l, nil
 }
 
-func (l *LogDirs) load(s config.Settings) error {
+func (l *BrokerClient) load(s config.Settings) error {
 	list, err := source.Read(source.Input{File: s.SizesConfig, Environ: os.Environ(), Client: true})
 	if err != nil {
 		return err
@@ -90,17 +90,17 @@ func (l *LogDirs) load(s config.Settings) error {
 	return nil
 }
 
-// Ask is controller.Config.AskLogDirs.
-func (l *LogDirs) Ask(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+// AskLogDirs is controller.Config.AskLogDirs.
+func (l *BrokerClient) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return l.describe(ctx, b, nil) // all of them
 }
 
 // AskDisks is controller.Config.AskDisks.
-func (l *LogDirs) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+func (l *BrokerClient) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
 	return l.describe(ctx, b, []kmsg.DescribeLogDirsRequestTopic{})
 }
 
-func (l *LogDirs) describe(
+func (l *BrokerClient) describe(
 	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
 ) (*kmsg.DescribeLogDirsResponse, error) {
 	resp, listener, err := l.ask(ctx, b, &kmsg.DescribeLogDirsRequest{Topics: topics}, 0)
@@ -116,7 +116,7 @@ func (l *LogDirs) describe(
 }
 
 // AskOffsets is controller.Config.AskOffsets.
-func (l *LogDirs) AskOffsets(
+func (l *BrokerClient) AskOffsets(
 	ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest,
 ) (*kmsg.ListOffsetsResponse, error) {
 	const knowsMaxTimestamp = 7
@@ -127,7 +127,7 @@ func (l *LogDirs) AskOffsets(
 }
 
 // ask sends a request in the highest version that both sides know, and returns the listener that has answered.
-func (l *LogDirs) ask(ctx context.Context, b *image.Broker, req kmsg.Request, oldest int16) (kmsg.Response, string, error) {
+func (l *BrokerClient) ask(ctx context.Context, b *image.Broker, req kmsg.Request, oldest int16) (kmsg.Response, string, error) {
 	c, err := l.connect(ctx, b)
 	if err != nil {
 		return nil, "", err

@@ -153,7 +153,7 @@ func (m *mockListener) answer(req kmsg.Request) kmsg.Response {
 }
 
 // logDirs applies settings, and with them a client's file unless that is empty.
-func logDirs(t *testing.T, settings, file string) (*client.LogDirs, error) {
+func logDirs(t *testing.T, settings, file string) (*client.BrokerClient, error) {
 	t.Helper()
 	if file != "" {
 		name := filepath.Join(t.TempDir(), "client.properties")
@@ -162,7 +162,7 @@ func logDirs(t *testing.T, settings, file string) (*client.LogDirs, error) {
 		}
 		settings += config.SizesConfigKey + "=" + filepath.ToSlash(name) + "\n"
 	}
-	l, err := client.NewLogDirs(cmdtest.Settings(t, settings))
+	l, err := client.NewBrokerClient(cmdtest.Settings(t, settings))
 	if err == nil {
 		l.Cluster = clusterOf()
 	}
@@ -175,7 +175,7 @@ func askDirs(t *testing.T, settings, file string, b *image.Broker) (*kmsg.Descri
 	if err != nil {
 		t.Fatal(err)
 	}
-	return l.Ask(t.Context(), b)
+	return l.AskLogDirs(t.Context(), b)
 }
 
 func brokerAt(listeners ...records.Endpoint) *image.Broker {
@@ -276,7 +276,7 @@ func TestFileThatExposesCredentialsNeedsTheWaiver(t *testing.T) {
 		}
 		if tc.protocol >= 0 { // a test has no public certificate
 			m := mockListener{tls: tc.tls}
-			if _, err := l.Ask(t.Context(), brokerAt(m.start(t, "INTERNAL", tc.protocol))); err != nil ||
+			if _, err := l.AskLogDirs(t.Context(), brokerAt(m.start(t, "INTERNAL", tc.protocol))); err != nil ||
 				!strings.Contains(m.received(), "sizer") {
 				t.Errorf("%s: %v", tc.risk, err)
 			}
@@ -337,7 +337,7 @@ func TestQuestionAboutDisksAsksForNoPartition(t *testing.T) {
 // BenchmarkAskDisks includes the time of the broker's side.
 func BenchmarkAskDisks(b *testing.B) {
 	var open mockListener
-	l, _ := client.NewLogDirs(cmdtest.Settings(b, ""))
+	l, _ := client.NewBrokerClient(cmdtest.Settings(b, ""))
 	l.Cluster = clusterOf()
 	broker := brokerAt(open.start(b, "A", plaintext))
 	for b.Loop() {
