@@ -166,7 +166,7 @@ func (c *Client) refusal(addr string, status int, body io.Reader) error {
 
 // withoutHTTP asks a server that has not answered HTTP for its Kafka APIs, and says what it is.
 func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
-	switch isApache, err := security.FindsApache(ctx, addr, c.TLS); {
+	switch isApache, err := security.ProbeApache(ctx, addr, c.TLS); {
 	case isApache:
 		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):

@@ -97,7 +97,7 @@ func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, s
 		if err != nil {
 			n.logger.Warn("cannot read the users of the cluster", "err", err)
 		}
-		n.security.Users.SetStandIn(img)
+		n.security.Users.SetFallbackImage(img)
 	}
 	n.security.Users.SetController(n.controller)
 	n.openServers()

@@ -46,15 +46,15 @@ func DialError(conn net.Conn, err error) error {
 // IsApache reports whether one of Apache's controllers answers at an address. Only they serve Vote.
 // The question needs no authentication, so no password reaches the next owner of an address.
 func IsApache(ctx context.Context, addr string, secure *ssl.TLS) bool {
-	isApache, _ := FindsApache(ctx, addr, secure)
+	isApache, _ := ProbeApache(ctx, addr, secure)
 	return isApache
 }
 
 // ErrBroker is the error for the address of a broker instead of a controller.
 var ErrBroker = errors.New("this is a broker")
 
-// FindsApache is IsApache with the reason why no controller has answered.
-func FindsApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error) {
+// ProbeApache is IsApache with the reason why no controller has answered.
+func ProbeApache(ctx context.Context, addr string, secure *ssl.TLS) (bool, error) {
 	conn, err := Connect(ctx, addr, secure)
 	if err != nil {
 		return false, err

@@ -124,9 +124,9 @@ func (l *Listener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (l *Listener) dial(ctx context.Context, addr string, login *sasl.Login) (net.Conn, error) {
-	conn, err := connect(ctx, addr, l.TLS, l.names.dial)
+	conn, err := connect(ctx, addr, l.TLS, l.resolver.dial)
 	if l.plaintext && wire.HungUp(err) {
-		return connect(ctx, addr, nil, l.names.dial)
+		return connect(ctx, addr, nil, l.resolver.dial)
 	}
 	if err == nil && l.Authenticates() {
 		err = l.authenticate(ctx, conn, addr, login)

@@ -40,7 +40,7 @@ type Listener struct {
 	// Only the first listener has these.
 	login           *Login // at other controllers; nil: the certificate is enough
 	acceptsOwnLogin bool
-	names           names
+	resolver        resolver
 	controllers     []string // principals of other controllers
 	voters          *voters  // recognizes controllers with credentials of their own
 	plaintext       bool     // accepted beside TLS, and used if another controller has no TLS yet
@@ -54,7 +54,7 @@ func Load(s config.Settings) (_ *Node, err error) {
 		Users:    &Users{tokenKey: s.TokenKey, otherKey: s.OtherTokenKey},
 		settings: s,
 	}
-	n.names.lookUp = net.DefaultResolver.LookupNetIP
+	n.resolver.lookupIP = net.DefaultResolver.LookupNetIP
 	n.voters = &voters{authorizer: s.Authorizer, addresses: n.controllerAddresses, answered: map[string]credential{}}
 	for _, l := range s.Others {
 		n.Others = append(n.Others, &Listener{Listener: l})

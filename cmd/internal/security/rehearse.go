@@ -121,5 +121,5 @@ func (n *Node) LoginAtApache() *Login {
 // AddAddresses names further controllers than the settings do. Call it before a port is served.
 func (n *Node) AddAddresses(more func() []string) { n.moreAddresses = more }
 
-// SetStandIn sets the image with the users for the time before the controller has one.
-func (u *Users) SetStandIn(img *image.Image) { u.standIn.Store(img) }
+// SetFallbackImage sets the image with the users for the time before the controller has one.
+func (u *Users) SetFallbackImage(img *image.Image) { u.fallback.Store(img) }

@@ -24,8 +24,8 @@ type Users struct {
 	otherKey   image.Secret // another reading of tokenKey; empty: none
 	// log is nil until the controller has started. Logins arrive earlier, because other controllers
 	// need the port while the log opens.
-	log     atomic.Pointer[raftlog.Log]
-	standIn atomic.Pointer[image.Image] // see SetStandIn
+	log      atomic.Pointer[raftlog.Log]
+	fallback atomic.Pointer[image.Image] // see SetFallbackImage
 }
 
 // errUsersUnknown lets a client try again after a failed login, for example at another controller.
@@ -82,7 +82,7 @@ func (u *Users) image() (*image.Image, error) {
 		return u.controller.Image(), nil
 	}
 	img := u.controller.Image()
-	if old := u.standIn.Load(); old != nil {
+	if old := u.fallback.Load(); old != nil {
 		img = old
 	}
 	return img, errUsersUnknown
@@ -115,5 +115,5 @@ func (u *Users) SetController(c *controller.Controller) { u.controller = c }
 // SetLog reports that the controller has started on its log.
 func (u *Users) SetLog(log *raftlog.Log) {
 	u.log.Store(log)
-	u.standIn.Store(nil)
+	u.fallback.Store(nil)
 }

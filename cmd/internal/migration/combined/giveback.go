@@ -145,7 +145,7 @@ func NewCourier(s config.Settings, secure *security.Node, h *migrate.HandBack, l
 	if err != nil {
 		return nil, err
 	}
-	secure.Users.SetStandIn(img) // The combined nodes log in with the credentials in the log.
+	secure.Users.SetFallbackImage(img) // The combined nodes log in with the credentials in the log.
 
 	directory, _ := records.ParseUUID(h.Directory) // The note was checked when it was read.
 	c := &Courier{

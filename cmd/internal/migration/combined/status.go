@@ -65,7 +65,7 @@ func (n *Node) setStep(text string) {
 // credentials in that copy.
 func (n *Node) publish() {
 	m := n.mirror
-	n.security.Users.SetStandIn(m.image.Load())
+	n.security.Users.SetFallbackImage(m.image.Load())
 	n.update(func(s *sharedState) {
 		s.cluster = m.cluster
 		s.voters = m.electorate.Voters

@@ -77,7 +77,7 @@ func (c Caller) addrOf(v records.Voter) string {
 // dial connects to one of Apache's controllers. It first checks that one answers at the address, so that no password
 // reaches another owner of it.
 func (c Caller) dial(ctx context.Context, addr string) (net.Conn, error) {
-	isApache, err := security.FindsApache(ctx, addr, c.Security.TLS)
+	isApache, err := security.ProbeApache(ctx, addr, c.Security.TLS)
 	if !isApache {
 		return nil, cmp.Or(err, fmt.Errorf("%s is not one of Apache's controllers", addr))
 	}

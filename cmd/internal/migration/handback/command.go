@@ -75,7 +75,7 @@ func AskNode(ctx context.Context, cluster *client.Client, addr string, q Questio
 	if err == nil || errors.Is(err, ErrOlder) {
 		return a, err
 	}
-	switch isApache, other := security.FindsApache(ctx, addr, cluster.TLS); {
+	switch isApache, other := security.ProbeApache(ctx, addr, cluster.TLS); {
 	case isApache:
 		return a, errApache
 	case errors.Is(other, security.ErrBroker):

@@ -71,7 +71,7 @@ func Run(ctx context.Context, from *client.Client, settings *Settings, dir strin
 	if err != nil {
 		return nil, err
 	}
-	isApache, err := security.FindsApache(ctx, quorum.LeaderAddr, from.TLS)
+	isApache, err := security.ProbeApache(ctx, quorum.LeaderAddr, from.TLS)
 	r := &Report{quorum: quorum, migrated: err == nil && !isApache, settings: settings}
 	if err := r.tryMigration(copied, filepath.Join(dir, "new"), screen); errors.As(err, new(datadir.UnfitError)) {
 		r.addProblem("%v", err)

@@ -134,7 +134,7 @@ func (t *Takeover) checkApacheLog() (err error) {
 	if t.image, err = datadir.CheckLog(t.apacheLog, progress.New(io.Discard)); err != nil && !errors.As(err, &unfit) {
 		return err
 	}
-	t.security.Users.SetStandIn(t.image)
+	t.security.Users.SetFallbackImage(t.image)
 	log := logWithAddresses(t.apacheLog, t.image, s)
 	if phase := t.snapshot().note.Phase; phase == agreement.Won || phase == agreement.Done {
 		t.update(func(f *facts) { f.log, f.note.Voters, f.checked = log, log.Voters, true })

@@ -72,7 +72,7 @@ func Answer(status func() Status, changed func()) raftlog.Answerer {
 
 // Ask returns the status of the controller at an address, which may be one of Apache's.
 func Ask(ctx context.Context, from peers.Caller, addr string, news bool) (Status, error) {
-	if isApache, err := security.FindsApache(ctx, addr, from.TLS); isApache || err != nil {
+	if isApache, err := security.ProbeApache(ctx, addr, from.TLS); isApache || err != nil {
 		return Status{Role: Apache, NodeID: -1}, err
 	}
 	s, err := Question.Call(ctx, from, addr, news)

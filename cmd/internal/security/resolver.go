@@ -17,10 +17,10 @@ const (
 	maxNames       = 1024
 )
 
-// names dials other controllers by name, and keeps the last IP address that has worked while DNS fails.
+// resolver dials other controllers by name, and keeps the last IP address that has worked while DNS fails.
 // It stores nothing, so a copy of a data directory never knows the IP addresses of its original.
-type names struct {
-	lookUp func(ctx context.Context, network, host string) ([]netip.Addr, error)
+type resolver struct {
+	lookupIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 	mu sync.Mutex
 	of map[string]*name // by host
@@ -39,7 +39,7 @@ type lookup struct {
 	done  chan struct{}
 }
 
-func (n *names) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (n *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	dialer := new(net.Dialer)
 	host, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "" {
@@ -68,7 +68,7 @@ func (n *names) dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // resolve looks a host up, and returns what is known then. Concurrent calls share a lookup.
-func (n *names) resolve(ctx context.Context, host string) name {
+func (n *resolver) resolve(ctx context.Context, host string) name {
 	known := n.change(host, func(h *name) {
 		if h.pending == nil {
 			h.pending = &lookup{time.Now(), make(chan struct{})}
@@ -87,10 +87,10 @@ func (n *names) resolve(ctx context.Context, host string) name {
 	return n.change(host, func(*name) {})
 }
 
-func (n *names) ask(host string, l *lookup) {
+func (n *resolver) ask(host string, l *lookup) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
-	all, err := n.lookUp(ctx, "ip", host)
+	all, err := n.lookupIP(ctx, "ip", host)
 	for i := range all {
 		all[i] = all[i].Unmap()
 	}
@@ -98,7 +98,7 @@ func (n *names) ask(host string, l *lookup) {
 	close(l.done)
 }
 
-func (n *names) change(host string, f func(*name)) name {
+func (n *resolver) change(host string, f func(*name)) name {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.of[host] == nil {
@@ -114,5 +114,5 @@ func (n *names) change(host string, f func(*name)) name {
 // Unresolved returns why the last lookup of the host in an address has failed, or nil.
 func (l *Listener) Unresolved(addr string) error {
 	host, _, _ := net.SplitHostPort(addr)
-	return l.names.change(host, func(*name) {}).err
+	return l.resolver.change(host, func(*name) {}).err
 }

@@ -23,7 +23,7 @@ func TestLastAddressOutlastsAnOutageOfDNS(t *testing.T) {
 
 	var dns atomic.Value
 	resumed := make(chan struct{})
-	l := &Listener{names: names{lookUp: func(context.Context, string, string) ([]netip.Addr, error) {
+	l := &Listener{resolver: resolver{lookupIP: func(context.Context, string, string) ([]netip.Addr, error) {
 		answer := dns.Load().(string)
 		if answer == "hangs" {
 			<-resumed
