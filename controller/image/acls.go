@@ -26,7 +26,7 @@ func (i *Image) ACLs() iter.Seq[*records.AccessControlEntry] { return i.acls.byP
 // ACLsOf iterates over the access control entries with exactly this pattern.
 func (i *Image) ACLsOf(resourceType, patternType int8, resourceName string) iter.Seq[*records.AccessControlEntry] {
 	return func(yield func(*records.AccessControlEntry) bool) {
-		i.acls.each(aclKey(resourceType, patternType, resourceName), yield)
+		i.acls.eachWithPattern(patternPrefix(resourceType, patternType, resourceName), yield)
 	}
 }
 
@@ -35,20 +35,20 @@ func (i *Image) ACLsOf(resourceType, patternType int8, resourceName string) iter
 // name.
 func (i *Image) MatchingACLs(resourceType int8, resourceName string) iter.Seq[*records.AccessControlEntry] {
 	return func(yield func(*records.AccessControlEntry) bool) {
-		if !i.acls.each(aclKey(resourceType, ACLLiteral, resourceName), yield) {
+		if !i.acls.eachWithPattern(patternPrefix(resourceType, ACLLiteral, resourceName), yield) {
 			return
 		}
-		if resourceName != "*" && !i.acls.each(aclKey(resourceType, ACLLiteral, "*"), yield) {
+		if resourceName != "*" && !i.acls.eachWithPattern(patternPrefix(resourceType, ACLLiteral, "*"), yield) {
 			return
 		}
-		i.acls.prefixes(resourceType, resourceName, yield)
+		i.acls.eachPrefixed(resourceType, resourceName, yield)
 	}
 }
 
-// each calls yield for all ACLs with one pattern, which is a prefix of their keys.
-func (a *acls) each(pattern string, yield func(*records.AccessControlEntry) bool) bool {
+// eachWithPattern calls yield for all ACLs with one pattern, which is a prefix of their keys.
+func (a *acls) eachWithPattern(pattern string, yield func(*records.AccessControlEntry) bool) bool {
 	more := true
-	a.byPattern.from(pattern, func(key string, acl *records.AccessControlEntry) bool {
+	a.byPattern.scanFrom(pattern, func(key string, acl *records.AccessControlEntry) bool {
 		if !strings.HasPrefix(key, pattern) {
 			return false
 		}
@@ -58,14 +58,14 @@ func (a *acls) each(pattern string, yield func(*records.AccessControlEntry) bool
 	return more
 }
 
-// prefixes calls yield for all prefixed ACLs that match. It skips from one match to the next
+// eachPrefixed calls yield for all prefixed ACLs that match. It skips from one match to the next
 // possible one. So its cost depends on the matches and the length of the name, not on the number of
 // ACLs.
-func (a *acls) prefixes(resourceType int8, name string, yield func(*records.AccessControlEntry) bool) {
+func (a *acls) eachPrefixed(resourceType int8, name string, yield func(*records.AccessControlEntry) bool) {
 	for n := 0; n <= len(name); {
 		var next *records.AccessControlEntry
-		pattern := aclKey(resourceType, ACLPrefixed, name[:n])
-		a.byPattern.from(pattern, func(_ string, acl *records.AccessControlEntry) bool {
+		pattern := patternPrefix(resourceType, ACLPrefixed, name[:n])
+		a.byPattern.scanFrom(pattern, func(_ string, acl *records.AccessControlEntry) bool {
 			next = acl
 			return false
 		})
@@ -73,17 +73,17 @@ func (a *acls) prefixes(resourceType int8, name string, yield func(*records.Acce
 			next.ResourceName > name { // no later one is a prefix
 			return
 		}
-		if next.ResourceName == name[:n] && !a.each(pattern, yield) {
+		if next.ResourceName == name[:n] && !a.eachWithPattern(pattern, yield) {
 			return
 		}
 		// No ACL lies between name[:n] and next. So the next match is longer than n, and at least
 		// as long as the common prefix of name and next.
-		n = max(n+1, commonPrefix(next.ResourceName, name))
+		n = max(n+1, commonPrefixLength(next.ResourceName, name))
 	}
 }
 
-// commonPrefix returns the length of the common prefix of a and b.
-func commonPrefix(a, b string) int {
+// commonPrefixLength returns the length of the common prefix of a and b.
+func commonPrefixLength(a, b string) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
@@ -91,15 +91,15 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
-// aclKey returns the prefix of the keys of all ACLs with one pattern.
-func aclKey(resourceType, patternType int8, name string) string {
+// patternPrefix returns the prefix of the keys of all ACLs with one pattern.
+func patternPrefix(resourceType, patternType int8, name string) string {
 	var buf [64]byte
-	return string(appendText(append(buf[:0], byte(resourceType), byte(patternType)), name))
+	return string(appendKeyPart(append(buf[:0], byte(resourceType), byte(patternType)), name))
 }
 
 // patternKey returns the key of an ACL in acls.byPattern.
 func patternKey(a *records.AccessControlEntry) string {
-	return aclKey(a.ResourceType, a.PatternType, a.ResourceName) + string(a.ID[:])
+	return patternPrefix(a.ResourceType, a.PatternType, a.ResourceName) + string(a.ID[:])
 }
 
 func (e *Edit) replayAccessControlEntry(o *owner, r *records.AccessControlEntry, offset int64) {

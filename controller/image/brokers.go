@@ -70,7 +70,7 @@ func (i *Image) NumBrokers() int { return i.brokers.len() }
 type BrokerState struct{ brokers *btree.Map[int32, *Broker] }
 
 // BrokerState returns the state of the image's brokers.
-func (i *Image) BrokerState() BrokerState { return BrokerState{i.brokers.m} }
+func (i *Image) BrokerState() BrokerState { return BrokerState{i.brokers.entries} }
 
 func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset int64) {
 	if r.BrokerID < 0 {
@@ -80,8 +80,8 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 		ID:                   r.BrokerID,
 		Epoch:                r.BrokerEpoch,
 		IncarnationID:        r.IncarnationID,
-		EndPoints:            endPoints(r.EndPoints),
-		Features:             featureRanges(r.Features),
+		EndPoints:            sortedEndpoints(r.EndPoints),
+		Features:             sortedFeatures(r.Features),
 		Rack:                 r.Rack,
 		Fenced:               r.Fenced,
 		InControlledShutdown: r.InControlledShutdown,
@@ -93,20 +93,20 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 }
 
 func (e *Edit) replayUnregisterBroker(o *owner, r *records.UnregisterBroker, offset int64) {
-	e.registration(r, offset, r.BrokerID, r.BrokerEpoch)
+	e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch)
 	e.head.brokers.delete(o, r.BrokerID)
 	e.head.producerIDs.blocks.delete(o, r.BrokerID)
 }
 
 // replayFencing replays FenceBroker and UnfenceBroker.
 func (e *Edit) replayFencing(o *owner, r records.Record, offset int64, id int32, epoch int64, fenced bool) {
-	b := *e.registration(r, offset, id, epoch)
+	b := *e.mustGetBroker(r, offset, id, epoch)
 	b.Fenced = fenced
 	e.head.brokers.set(o, b.ID, &b)
 }
 
 func (e *Edit) replayBrokerRegistrationChange(o *owner, r *records.BrokerRegistrationChange, offset int64) {
-	b := *e.registration(r, offset, r.BrokerID, r.BrokerEpoch)
+	b := *e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch)
 	switch r.Fenced {
 	case 1:
 		b.Fenced = true
@@ -132,9 +132,9 @@ func (e *Edit) replayBrokerRegistrationChange(o *owner, r *records.BrokerRegistr
 	e.head.brokers.set(o, b.ID, &b)
 }
 
-// registration returns the broker that a record refers to. It fails unless the record has the
+// mustGetBroker returns the broker that a record refers to. It fails unless the record has the
 // current broker epoch.
-func (e *Edit) registration(r records.Record, offset int64, id int32, epoch int64) *Broker {
+func (e *Edit) mustGetBroker(r records.Record, offset int64, id int32, epoch int64) *Broker {
 	b, ok := e.head.brokers.get(id)
 	if !ok {
 		fail(r, offset, "broker %d is not registered", id)
@@ -169,9 +169,9 @@ func (b *Broker) record(level records.MetadataVersion) *records.RegisterBroker {
 	return r
 }
 
-// endPoints returns a copy of the list, sorted by name and without unknown tags. It never returns
+// sortedEndpoints returns a copy of the list, sorted by name and without unknown tags. It never returns
 // nil. The order in a record has no meaning, because Apache Kafka treats the list as a map.
-func endPoints(list []records.Endpoint) []records.Endpoint {
+func sortedEndpoints(list []records.Endpoint) []records.Endpoint {
 	list = append([]records.Endpoint{}, list...)
 	for i := range list {
 		list[i].Unknown = nil
@@ -180,8 +180,8 @@ func endPoints(list []records.Endpoint) []records.Endpoint {
 	return list
 }
 
-// featureRanges is endPoints for features.
-func featureRanges(list []records.FeatureRange) []records.FeatureRange {
+// sortedFeatures is endPoints for features.
+func sortedFeatures(list []records.FeatureRange) []records.FeatureRange {
 	list = append([]records.FeatureRange{}, list...)
 	for i := range list {
 		list[i].Unknown = nil

@@ -17,8 +17,8 @@ const (
 	ConfigGroup         int8 = 32
 )
 
-// resource holds the configs of one resource. It has at least one.
-type resource struct {
+// resourceConfigs holds the configs of one resource. It has at least one.
+type resourceConfigs struct {
 	owner   *owner
 	name    string
 	entries []configEntry // by name
@@ -26,7 +26,7 @@ type resource struct {
 
 type configEntry struct{ name, value string }
 
-func (r *resource) find(name string) (int, bool) {
+func (r *resourceConfigs) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(r.entries, name, func(e configEntry, name string) int {
 		return strings.Compare(e.name, name)
 	})
@@ -78,7 +78,7 @@ func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
 // ConfigResources iterates over the names of the resources of one type that have configs, by name.
 func (i *Image) ConfigResources(resourceType int8) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		i.configs.from(configKey(resourceType, ""), func(key string, r *resource) bool {
+		i.configs.scanFrom(configKey(resourceType, ""), func(key string, r *resourceConfigs) bool {
 			return key[0] == byte(resourceType) && yield(r.name)
 		})
 	}
@@ -90,7 +90,7 @@ func (e *Edit) replayConfig(o *owner, c *records.Config) {
 	if !ok {
 		if c.Value != nil {
 			entries := []configEntry{{c.Name, *c.Value}}
-			e.head.configs.set(o, key, &resource{owner: o, name: c.ResourceName, entries: entries})
+			e.head.configs.set(o, key, &resourceConfigs{owner: o, name: c.ResourceName, entries: entries})
 		}
 		return
 	}
@@ -103,7 +103,7 @@ func (e *Edit) replayConfig(o *owner, c *records.Config) {
 		return
 	}
 	if r.owner != o {
-		r = &resource{owner: o, name: r.name, entries: slices.Clone(r.entries)}
+		r = &resourceConfigs{owner: o, name: r.name, entries: slices.Clone(r.entries)}
 		e.head.configs.set(o, key, r)
 	}
 	switch {

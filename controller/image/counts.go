@@ -8,25 +8,25 @@ type counts struct {
 	leaderless  int // without a leader
 	unpreferred int // whose leader is not the preferred one; includes those without a leader
 	elections   Elections
-	brokers     tree[int32, *loads] // by broker id / loadsSize
-	latest      *loads              // that an edit has changed; saves most of its searches
+	blocks      tree[int32, *loadBlock] // by broker id / loadsSize
+	lastBlock   *loadBlock              // that an edit has changed; saves most of its searches
 }
 
-// loads counts the partitions of loadsSize brokers with consecutive ids. Only the edit that has
+// loadBlock counts the partitions of loadsSize brokers with consecutive ids. Only the edit that has
 // created it may change it.
-type loads struct {
-	owner *owner
-	key   int32
-	of    [loadsSize]load
+type loadBlock struct {
+	owner   *owner
+	key     int32
+	brokers [loadBlockSize]brokerLoad
 }
 
 const (
-	loadsSize = 64 // most clusters need one
-	loadsBits = 6
+	loadBlockSize = 64 // most clusters need one
+	loadBlockBits = 6
 )
 
-// load counts the partitions of a broker.
-type load struct {
+// brokerLoad counts the partitions of a broker.
+type brokerLoad struct {
 	leads     int32
 	replicas  int32
 	preferred int32 // it is the first replica
@@ -53,12 +53,12 @@ func (i *Image) NumLeaderless() int { return i.topics.counts.leaderless }
 func (i *Image) NumUnpreferred() int { return i.topics.counts.unpreferred }
 
 // NumLed returns the number of partitions that the broker leads.
-func (i *Image) NumLed(broker int32) int { return int(i.topics.counts.load(broker).leads) }
+func (i *Image) NumLed(broker int32) int { return int(i.topics.counts.loadOf(broker).leads) }
 
 // NumReplicas returns the number of partitions with a replica on the broker, and of how many of them it
 // is the preferred leader.
 func (i *Image) NumReplicas(broker int32) (replicas, preferred int) {
-	l := i.topics.counts.load(broker)
+	l := i.topics.counts.loadOf(broker)
 	return int(l.replicas), int(l.preferred)
 }
 
@@ -68,13 +68,13 @@ func (i *Image) Elections() Elections { return i.topics.counts.elections }
 // add counts a partition. By is -1 to remove it.
 func (c *counts) add(o *owner, p *partition, by int) {
 	c.partitions += by
-	c.addState(p, by)
+	c.addLeadership(p, by)
 	c.addLoad(o, p, int32(by))
 	c.addReplicas(o, p.replicas, int32(by))
 }
 
-// addState counts the partition if its leader is not the preferred one.
-func (c *counts) addState(p *partition, by int) {
+// addLeadership counts the partition if its leader is not the preferred one.
+func (c *counts) addLeadership(p *partition, by int) {
 	if p.leader == records.NoLeader {
 		c.leaderless += by
 	}
@@ -91,8 +91,8 @@ func (p *partition) unpreferred() bool {
 
 // change counts the change of a partition.
 func (c *counts) change(o *owner, before, after *partition) {
-	c.addState(before, -1)
-	c.addState(after, 1)
+	c.addLeadership(before, -1)
+	c.addLeadership(after, 1)
 	if before.leader != after.leader || before.isr != after.isr || before.extras != after.extras {
 		c.addLoad(o, before, -1)
 		c.addLoad(o, after, 1)
@@ -103,8 +103,8 @@ func (c *counts) change(o *owner, before, after *partition) {
 	}
 }
 
-// elect counts a record that changes an existing partition, by the rule of Apache's metrics.
-func (c *counts) elect(before *partition, leader int32, recoveryState int8) {
+// addElection counts a record that changes an existing partition, by the rule of Apache's metrics.
+func (c *counts) addElection(before *partition, leader int32, recoveryState int8) {
 	if recoveryState == Recovering {
 		c.elections.Unclean++
 	}
@@ -145,33 +145,33 @@ func (c *counts) addDependent(o *owner, brokers *idList, by int32) {
 	}
 }
 
-func (c *counts) load(broker int32) load {
-	l, ok := c.brokers.get(broker >> loadsBits)
+func (c *counts) loadOf(broker int32) brokerLoad {
+	l, ok := c.blocks.get(broker >> loadBlockBits)
 	if !ok {
-		return load{}
+		return brokerLoad{}
 	}
-	return l.of[broker&(loadsSize-1)]
+	return l.brokers[broker&(loadBlockSize-1)]
 }
 
 // writableLoad returns the load of the broker for changes in place.
-func (c *counts) writableLoad(o *owner, broker int32) *load {
-	key := broker >> loadsBits
-	if c.latest == nil || c.latest.owner != o || c.latest.key != key {
-		c.latest = c.writableLoads(o, key)
+func (c *counts) writableLoad(o *owner, broker int32) *brokerLoad {
+	key := broker >> loadBlockBits
+	if c.lastBlock == nil || c.lastBlock.owner != o || c.lastBlock.key != key {
+		c.lastBlock = c.writableBlock(o, key)
 	}
-	return &c.latest.of[broker&(loadsSize-1)]
+	return &c.lastBlock.brokers[broker&(loadBlockSize-1)]
 }
 
-func (c *counts) writableLoads(o *owner, key int32) *loads {
-	old, ok := c.brokers.get(key)
+func (c *counts) writableBlock(o *owner, key int32) *loadBlock {
+	old, ok := c.blocks.get(key)
 	if ok && old.owner == o {
 		return old
 	}
-	l := &loads{owner: o, key: key}
+	l := &loadBlock{owner: o, key: key}
 	if ok {
-		l.of = old.of
+		l.brokers = old.brokers
 	}
-	c.brokers.set(o, key, l)
+	c.blocks.set(o, key, l)
 	return l
 }
 
@@ -180,5 +180,5 @@ func (c *counts) dependent(broker int32) int {
 	if broker == records.NoLeader {
 		return c.leaderless
 	}
-	return int(c.load(broker).dependent)
+	return int(c.loadOf(broker).dependent)
 }

@@ -31,7 +31,7 @@ type Image struct {
 	brokers     tree[int32, *Broker]
 	controllers tree[int32, *records.RegisterController]
 	topics      topics
-	configs     tree[string, *resource]
+	configs     tree[string, *resourceConfigs]
 	quotas      tree[string, *Quota]
 	producerIDs producerIDs
 	acls        acls
@@ -58,10 +58,10 @@ func (i *Image) Edit() *Edit { return &Edit{head: *i, frozen: i} }
 
 // Edit replays records on a copy of an image. It belongs to one goroutine.
 type Edit struct {
-	head   Image
-	owner  *owner // of the nodes created since the last Image; nil if there are none
-	frozen *Image // the head as an image; nil after a change of the head
-	topic  *Topic // the last topic written, because the records of a topic are often adjacent
+	head      Image
+	owner     *owner // of the nodes created since the last Image; nil if there are none
+	frozen    *Image // the head as an image; nil after a change of the head
+	lastTopic *Topic // the last topic written, because the records of a topic are often adjacent
 }
 
 // Image returns the current state. Later replays do not change it.
@@ -70,7 +70,7 @@ func (e *Edit) Image() *Image {
 		head := e.head
 		e.frozen = &head
 		e.owner = nil
-		e.topic = nil
+		e.lastTopic = nil
 	}
 	return e.frozen
 }
@@ -84,8 +84,8 @@ func (e *Edit) View() *Image {
 	return &e.head
 }
 
-// write prepares a change of the head. It returns the owner of the nodes that the edit creates.
-func (e *Edit) write() *owner {
+// beginWrite prepares a change of the head. It returns the owner of the nodes that the edit creates.
+func (e *Edit) beginWrite() *owner {
 	e.frozen = nil
 	if e.owner == nil {
 		e.owner = new(owner)
@@ -96,7 +96,7 @@ func (e *Edit) write() *owner {
 // Advance sets the position of the edit. It takes the offset after the last record, and the epoch
 // and timestamp (in milliseconds) of the record's batch. Replay advances only the offset.
 func (e *Edit) Advance(endOffset int64, epoch int32, timestamp int64) {
-	e.write()
+	e.beginWrite()
 	e.head.endOffset = endOffset
 	e.head.epoch = epoch
 	e.head.timestamp = timestamp
@@ -121,7 +121,7 @@ func fail(r records.Record, offset int64, format string, args ...any) {
 // Replay panics on a record that contradicts the image. The edit is then unusable. The image can
 // share memory with the record, so the caller must not modify the record later.
 func (e *Edit) Replay(r records.Record, offset int64) {
-	o := e.write()
+	o := e.beginWrite()
 	switch r := r.(type) {
 	case *records.RegisterBroker:
 		e.replayRegisterBroker(o, r, offset)
@@ -193,7 +193,7 @@ func (e *Edit) ReplayBatch(b records.Batch) {
 		panic(fmt.Sprintf("image: the batch at offset %d, epoch %d, does not continue the image, which ends at %d",
 			offset, b.LeaderEpoch(), e.head.endOffset))
 	}
-	e.write()
+	e.beginWrite()
 	if b.Control() {
 		all, err := b.DecodeControl()
 		if err != nil {

@@ -17,10 +17,10 @@ type (
 		// million partitions. The bits save most of the reads of ids, which are elsewhere in
 		// memory.
 		bits uint64
-		// usual is the first list of directories that occurred with these replicas. Most partitions
+		// usualDirs is the first list of directories that occurred with these replicas. Most partitions
 		// with the same replicas have the same directories, and this check is faster than the
 		// table.
-		usual *dirList
+		usualDirs *dirList
 	}
 	dirList struct{ ids []records.UUID }
 )
@@ -71,25 +71,25 @@ func (l *listTables) intern(o *owner, ids []int32, hints ...*idList) *idList {
 			return h
 		}
 	}
-	list, _ := l.find(o, ids)
+	list, _ := l.internIDs(o, ids)
 	return list
 }
 
 // internReplicas returns the shared lists with these replicas and directories.
 func (l *listTables) internReplicas(o *owner, ids []int32, dirs []records.UUID) (*idList, *dirList) {
-	list, created := l.find(o, ids)
+	list, created := l.internIDs(o, ids)
 	switch {
 	case created:
-		list.usual = l.findDirs(o, dirs) // no other goroutine has the list yet
-		return list, list.usual
-	case list != nil && slices.Equal(dirs, list.usual.all()):
-		return list, list.usual
+		list.usualDirs = l.internDirs(o, dirs) // no other goroutine has the list yet
+		return list, list.usualDirs
+	case list != nil && slices.Equal(dirs, list.usualDirs.all()):
+		return list, list.usualDirs
 	}
-	return list, l.findDirs(o, dirs)
+	return list, l.internDirs(o, dirs)
 }
 
-// find returns the list with these ids and reports whether it is new.
-func (l *listTables) find(o *owner, ids []int32) (list *idList, created bool) {
+// internIDs returns the list with these ids and reports whether it is new.
+func (l *listTables) internIDs(o *owner, ids []int32) (list *idList, created bool) {
 	if len(ids) == 0 {
 		return nil, false
 	}
@@ -112,8 +112,8 @@ func (l *listTables) find(o *owner, ids []int32) (list *idList, created bool) {
 	return list, true
 }
 
-// findDirs returns the list with these directories.
-func (l *listTables) findDirs(o *owner, ids []records.UUID) *dirList {
+// internDirs returns the list with these directories.
+func (l *listTables) internDirs(o *owner, ids []records.UUID) *dirList {
 	if len(ids) == 0 {
 		return nil
 	}

@@ -57,8 +57,8 @@ func (p *Partition) Directory(broker int32) (records.UUID, bool) {
 // Reassigning reports whether a reassignment is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
-// fill sets r to the record that creates a partition in this state.
-func (p *Partition) fill(r *records.Partition, topic records.UUID, id int32) {
+// fillRecord sets r to the record that creates a partition in this state.
+func (p *Partition) fillRecord(r *records.Partition, topic records.UUID, id int32) {
 	*r = records.Partition{
 		PartitionID:         id,
 		TopicID:             topic,
@@ -96,9 +96,9 @@ type partition struct {
 // extras holds the lists that are empty in most partitions. It is immutable.
 type extras struct{ removing, adding, elr, lastKnownELR *idList }
 
-// view fills v in place, because v is large and a scan reads a million partitions. It reads the
+// expandInto fills v in place, because v is large and a scan reads a million partitions. It reads the
 // lists before it writes them, so that consecutive writes share one check of the garbage collector.
-func (p *partition) view(v *Partition) {
+func (p *partition) expandInto(v *Partition) {
 	replicas := p.replicas.all()
 	isr := p.isr.all()
 	dirs := p.dirs.all()
@@ -110,7 +110,7 @@ func (p *partition) view(v *Partition) {
 	v.PartitionEpoch = p.partitionEpoch
 	v.RecoveryState = p.recoveryState
 	if p.extras != nil {
-		p.extras.view(v)
+		p.extras.expandInto(v)
 		return
 	}
 	none := noIDs
@@ -120,7 +120,7 @@ func (p *partition) view(v *Partition) {
 	v.LastKnownELR = none
 }
 
-func (x *extras) view(v *Partition) {
+func (x *extras) expandInto(v *Partition) {
 	v.Removing = x.removing.all()
 	v.Adding = x.adding.all()
 	v.ELR = x.elr.all()

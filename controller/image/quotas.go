@@ -61,11 +61,11 @@ func findQuota(values []QuotaValue, key string) (int, bool) {
 func QuotaKey(entity []records.QuotaEntity) string {
 	var key []byte
 	for _, part := range entity {
-		key = appendText(key, part.Type)
+		key = appendKeyPart(key, part.Type)
 		if part.Name == nil {
 			key = append(key, 0)
 		} else {
-			key = appendText(append(key, 1), *part.Name)
+			key = appendKeyPart(append(key, 1), *part.Name)
 		}
 	}
 	return string(key)

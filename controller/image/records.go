@@ -58,11 +58,11 @@ func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(r
 		}
 		var v Partition
 		return t.each(func(id int32, p *partition) bool {
-			p.view(&v)
+			p.expandInto(&v)
 			if !reuse {
 				r = new(records.Partition)
 			}
-			v.fill(r, t.ID, id)
+			v.fillRecord(r, t.ID, id)
 			if !level.HasDirectories() {
 				r.Directories = noDirs
 			}
@@ -76,7 +76,7 @@ func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(r
 }
 
 func (i *Image) walkConfigs(put func(records.Record) bool) {
-	i.configs.scan(func(key string, res *resource) bool {
+	i.configs.scan(func(key string, res *resourceConfigs) bool {
 		for _, e := range res.entries {
 			r := &records.Config{ResourceType: int8(key[0]), ResourceName: res.name, Name: e.name, Value: &e.value}
 			if !put(r) {

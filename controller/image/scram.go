@@ -47,7 +47,7 @@ func (i *Image) ScramCredential(user string, mechanism int8) (*ScramCredential, 
 
 func scramKey(user string, mechanism int8) string {
 	var buf [64]byte
-	return string(append(appendText(buf[:0], user), byte(mechanism)))
+	return string(append(appendKeyPart(buf[:0], user), byte(mechanism)))
 }
 
 func (e *Edit) replayUserScramCredential(o *owner, r *records.UserScramCredential) {

@@ -28,11 +28,11 @@ func TokenHMAC(key Secret, id string) Secret {
 // TokenIndex finds delegation tokens by their secret, because clients name a token that way. It is
 // immutable and takes 24 bytes for each token. Images do not have it, because replay has no key.
 type TokenIndex struct {
-	key    Secret
-	state  *owner      // of the tokens in the latest image; equal owners have equal tokens
-	ids    []string    // in order
-	starts []uint64    // the first bytes of each secret
-	other  *TokenIndex // for another key; nil: none
+	key            Secret
+	tokensOwner    *owner      // of the tokens in the latest image; equal owners have equal tokens
+	ids            []string    // in order
+	secretPrefixes []uint64    // the first bytes of each secret
+	other          *TokenIndex // for another key; nil: none
 }
 
 // NewTokenIndex returns an index without tokens.
@@ -48,11 +48,11 @@ func (x *TokenIndex) WithOtherKey(key Secret) *TokenIndex {
 
 // Update returns the index of an image's tokens. It only computes the secrets that x lacks.
 func (x *TokenIndex) Update(i *Image) *TokenIndex {
-	if i.tokens.owner == x.state {
+	if i.tokens.owner == x.tokensOwner {
 		return x
 	}
 	n := i.tokens.len()
-	next := &TokenIndex{key: x.key, state: i.tokens.owner, ids: make([]string, 0, n), starts: make([]uint64, 0, n)}
+	next := &TokenIndex{key: x.key, tokensOwner: i.tokens.owner, ids: make([]string, 0, n), secretPrefixes: make([]uint64, 0, n)}
 	if x.other != nil {
 		next.other = x.other.Update(i)
 	}
@@ -65,14 +65,14 @@ func (x *TokenIndex) Update(i *Image) *TokenIndex {
 		}
 		next.ids = append(next.ids, id)
 		if known < len(x.ids) && x.ids[known] == id {
-			next.starts = append(next.starts, x.starts[known])
+			next.secretPrefixes = append(next.secretPrefixes, x.secretPrefixes[known])
 			return true
 		}
 		h.Reset()
 		text = append(text[:0], id...)
 		h.Write(text)
 		sum = h.Sum(sum[:0])
-		next.starts = append(next.starts, binary.BigEndian.Uint64(sum))
+		next.secretPrefixes = append(next.secretPrefixes, binary.BigEndian.Uint64(sum))
 		return true
 	})
 	return next
@@ -84,7 +84,7 @@ func (x *TokenIndex) ID(secret Secret) (string, bool) {
 		return "", false
 	}
 	start := binary.BigEndian.Uint64(secret)
-	for k, s := range x.starts {
+	for k, s := range x.secretPrefixes {
 		if s == start && hmac.Equal(TokenHMAC(x.key, x.ids[k]), secret) {
 			return x.ids[k], true
 		}

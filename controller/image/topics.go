@@ -14,9 +14,9 @@ type Topic struct {
 	ID   records.UUID
 	Name string
 
-	owner  *owner
-	count  int
-	chunks []*chunk // by partition id / chunkSize; nil for a chunk without partitions
+	owner         *owner
+	numPartitions int
+	chunks        []*chunk // by partition id / chunkSize; nil for a chunk without partitions
 }
 
 const (
@@ -30,22 +30,22 @@ const (
 
 // chunk holds up to chunkSize partitions with consecutive ids.
 type chunk struct {
-	owner   *owner
-	present uint32 // one bit for each id, because Apache's checkpoints can have partitions in any order
-	parts   []partition
+	owner      *owner
+	present    uint32 // one bit for each id, because Apache's checkpoints can have partitions in any order
+	partitions []partition
 }
 
 // NumPartitions returns the number of partitions.
-func (t *Topic) NumPartitions() int { return t.count }
+func (t *Topic) NumPartitions() int { return t.numPartitions }
 
 // Partition returns the partition with this id.
 func (t *Topic) Partition(id int32) (Partition, bool) {
-	p := t.at(id)
+	p := t.find(id)
 	if p == nil {
 		return Partition{}, false
 	}
 	var v Partition
-	p.view(&v)
+	p.expandInto(&v)
 	return v, true
 }
 
@@ -56,32 +56,32 @@ func (t *Topic) Partitions() iter.Seq2[int32, Partition] { return t.PartitionsFr
 func (t *Topic) PartitionsFrom(first int32) iter.Seq2[int32, Partition] {
 	return func(yield func(int32, Partition) bool) {
 		var v Partition
-		t.between(first, MaxPartitions, func(id int32, p *partition) bool {
-			p.view(&v)
+		t.eachBetween(first, MaxPartitions, func(id int32, p *partition) bool {
+			p.expandInto(&v)
 			return yield(id, v)
 		})
 	}
 }
 
-// at returns the partition with this id, or nil. Callers must not modify it.
-func (t *Topic) at(id int32) *partition {
+// find returns the partition with this id, or nil. Callers must not modify it.
+func (t *Topic) find(id int32) *partition {
 	n := int(id) >> chunkBits
 	if id < 0 || n >= len(t.chunks) {
 		return nil
 	}
 	c := t.chunks[n]
 	if i := id % chunkSize; c != nil && c.present&(1<<i) != 0 {
-		return &c.parts[i]
+		return &c.partitions[i]
 	}
 	return nil
 }
 
 func (t *Topic) each(yield func(int32, *partition) bool) bool {
-	return t.between(0, MaxPartitions, yield)
+	return t.eachBetween(0, MaxPartitions, yield)
 }
 
-// between is each for the partitions whose id is at least from and less than below.
-func (t *Topic) between(from, below int32, yield func(int32, *partition) bool) bool {
+// eachBetween is each for the partitions whose id is at least from and less than below.
+func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) bool) bool {
 	for n := int(from) >> chunkBits; n < len(t.chunks); n++ {
 		c, base := t.chunks[n], int32(n)<<chunkBits
 		if base >= below {
@@ -90,8 +90,8 @@ func (t *Topic) between(from, below int32, yield func(int32, *partition) bool) b
 		if c == nil {
 			continue
 		}
-		for i := max(from-base, 0); i < min(below-base, int32(len(c.parts))); i++ {
-			if c.present&(1<<i) != 0 && !yield(base+i, &c.parts[i]) {
+		for i := max(from-base, 0); i < min(below-base, int32(len(c.partitions))); i++ {
+			if c.present&(1<<i) != 0 && !yield(base+i, &c.partitions[i]) {
 				return false
 			}
 		}
@@ -128,7 +128,7 @@ func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.byName.values() }
 // TopicsFrom iterates by name over the topics whose names are not less than name.
 func (i *Image) TopicsFrom(name string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topics.byName.from(name, func(_ string, t *Topic) bool { return yield(t) })
+		i.topics.byName.scanFrom(name, func(_ string, t *Topic) bool { return yield(t) })
 	}
 }
 
@@ -140,7 +140,7 @@ func (i *Image) NumTopics() int { return i.topics.byName.len() }
 func (i *Image) CollidingTopics(name string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		prefix := metricKey(name, "")
-		i.topics.byMetric.from(prefix, func(key, other string) bool {
+		i.topics.byMetric.scanFrom(prefix, func(key, other string) bool {
 			if !strings.HasPrefix(key, prefix) {
 				return false
 			}
@@ -153,7 +153,7 @@ func (i *Image) CollidingTopics(name string) iter.Seq[string] {
 // of the keys of all topics that collide with the one called like.
 func metricKey(like, name string) string {
 	var buf [64]byte
-	key := appendText(buf[:0], strings.ReplaceAll(like, ".", "_"))
+	key := appendKeyPart(buf[:0], strings.ReplaceAll(like, ".", "_"))
 	return string(append(key, name...))
 }
 
@@ -163,7 +163,7 @@ func (i *Image) EachPartition(yield func(t *Topic, id int32, p *Partition) bool)
 	var v Partition
 	i.topics.byName.scan(func(_ string, t *Topic) bool {
 		return t.each(func(id int32, p *partition) bool {
-			p.view(&v)
+			p.expandInto(&v)
 			return yield(t, id, &v)
 		})
 	})
@@ -197,14 +197,14 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 			return true
 		}
 		left--
-		p.view(&v)
+		p.expandInto(&v)
 		return yield(topic, id, &v) && left > 0
 	}
 	more := true
-	i.topics.byName.from(from.Topic, func(name string, t *Topic) bool {
+	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
 		topic = t
 		if name == from.Topic {
-			more = t.between(from.Partition, MaxPartitions, visit)
+			more = t.eachBetween(from.Partition, MaxPartitions, visit)
 		} else {
 			more = t.each(visit)
 		}
@@ -217,7 +217,7 @@ func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t
 		topic = t
 		if name >= from.Topic {
 			if name == from.Topic {
-				t.between(0, from.Partition, visit)
+				t.eachBetween(0, from.Partition, visit)
 			}
 			return false
 		}
@@ -240,17 +240,17 @@ func (i *Image) EachLeaderless(yield func(t *Topic, id int32, p *Partition) bool
 func (i *Image) EachUnpreferred(from Place, yield func(t *Topic, id int32, p *Partition) bool) {
 	var v Partition
 	left := i.topics.counts.unpreferred
-	i.topics.byName.from(from.Topic, func(name string, t *Topic) bool {
+	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
 		first := int32(0)
 		if name == from.Topic {
 			first = from.Partition
 		}
-		return left > 0 && t.between(first, MaxPartitions, func(id int32, p *partition) bool {
+		return left > 0 && t.eachBetween(first, MaxPartitions, func(id int32, p *partition) bool {
 			if !p.unpreferred() {
 				return true
 			}
 			left--
-			p.view(&v)
+			p.expandInto(&v)
 			return yield(t, id, &v) && left > 0
 		})
 	})
@@ -268,7 +268,7 @@ func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
 	if strings.ContainsAny(t.Name, "._") {
 		ts.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
 	}
-	e.topic = t
+	e.lastTopic = t
 }
 
 func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64) {
@@ -285,7 +285,7 @@ func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64)
 	ts.byID.delete(o, string(r.TopicID[:]))
 	ts.byMetric.delete(o, metricKey(t.Name, t.Name))
 	e.head.configs.delete(o, configKey(ConfigTopic, t.Name))
-	e.topic = nil
+	e.lastTopic = nil
 }
 
 func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
@@ -295,39 +295,39 @@ func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
 	t := e.writableTopic(o, r, r.TopicID, offset)
 	c, i := t.writableChunk(o, r.PartitionID), int(r.PartitionID%chunkSize)
 	p := newPartition(&e.head.topics.lists, o, r, offset)
-	if i >= len(c.parts) {
+	if i >= len(c.partitions) {
 		c.grow(i + 1)
 	}
 	if c.present&(1<<i) == 0 {
 		c.present |= 1 << i
-		t.count++
+		t.numPartitions++
 	} else {
-		e.head.topics.counts.add(o, &c.parts[i], -1)
-		e.head.topics.counts.elect(&c.parts[i], r.Leader, r.LeaderRecoveryState)
+		e.head.topics.counts.add(o, &c.partitions[i], -1)
+		e.head.topics.counts.addElection(&c.partitions[i], r.Leader, r.LeaderRecoveryState)
 	}
-	c.parts[i] = p
+	c.partitions[i] = p
 	e.head.topics.counts.add(o, &p, 1)
 }
 
 // grow extends the chunk to n partitions. It allocates few spare ones, because most topics stay
 // small. Doubling would waste the memory that chunks of values save.
 func (c *chunk) grow(n int) {
-	if n > cap(c.parts) {
-		c.parts = append(make([]partition, 0, min(chunkSize, n+n/4)), c.parts...)
+	if n > cap(c.partitions) {
+		c.partitions = append(make([]partition, 0, min(chunkSize, n+n/4)), c.partitions...)
 	}
-	c.parts = c.parts[:n]
+	c.partitions = c.partitions[:n]
 }
 
 func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offset int64) {
 	t := e.writableTopic(o, r, r.TopicID, offset)
-	if t.at(r.PartitionID) == nil {
+	if t.find(r.PartitionID) == nil {
 		fail(r, offset, "topic %q has no partition %d", t.Name, r.PartitionID)
 	}
-	p := &t.writableChunk(o, r.PartitionID).parts[r.PartitionID%chunkSize]
+	p := &t.writableChunk(o, r.PartitionID).partitions[r.PartitionID%chunkSize]
 	before := *p
 	p.change(&e.head.topics.lists, o, r, offset)
 	e.head.topics.counts.change(o, &before, p)
-	e.head.topics.counts.elect(&before, r.Leader, r.LeaderRecoveryState)
+	e.head.topics.counts.addElection(&before, r.Leader, r.LeaderRecoveryState)
 }
 
 func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
@@ -349,7 +349,7 @@ func (e *Edit) clearELR(o *owner, t *Topic) {
 	t.each(func(id int32, p *partition) bool {
 		if x := p.getExtras(); x.elr != nil || x.lastKnownELR != nil {
 			before := *p
-			p = &e.writable(o, t).writableChunk(o, id).parts[id%chunkSize]
+			p = &e.makeTopicWritable(o, t).writableChunk(o, id).partitions[id%chunkSize]
 			p.clearELR()
 			e.head.topics.counts.change(o, &before, p)
 		}
@@ -359,30 +359,30 @@ func (e *Edit) clearELR(o *owner, t *Topic) {
 
 // writableTopic returns the topic with this id for changes in place.
 func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset int64) *Topic {
-	if e.topic != nil && e.topic.ID == id {
-		return e.topic
+	if e.lastTopic != nil && e.lastTopic.ID == id {
+		return e.lastTopic
 	}
 	t, ok := e.head.Topic(id)
 	if !ok {
 		fail(r, offset, "no topic has id %v", id)
 	}
-	e.topic = e.writable(o, t)
-	return e.topic
+	e.lastTopic = e.makeTopicWritable(o, t)
+	return e.lastTopic
 }
 
-// writable returns the head's version of the topic for changes in place.
-func (e *Edit) writable(o *owner, t *Topic) *Topic {
+// makeTopicWritable returns the head's version of the topic for changes in place.
+func (e *Edit) makeTopicWritable(o *owner, t *Topic) *Topic {
 	if t.owner == o {
 		return t
 	}
-	if e.topic != nil && e.topic.ID == t.ID {
-		return e.topic
+	if e.lastTopic != nil && e.lastTopic.ID == t.ID {
+		return e.lastTopic
 	}
 	c := *t
 	c.owner = o
 	c.chunks = slices.Clone(t.chunks)
 	e.head.topics.byName.set(o, c.Name, &c)
-	e.topic = &c
+	e.lastTopic = &c
 	return &c
 }
 
@@ -397,7 +397,7 @@ func (t *Topic) writableChunk(o *owner, id int32) *chunk {
 	case c == nil:
 		t.chunks[n] = &chunk{owner: o}
 	case c.owner != o:
-		t.chunks[n] = &chunk{owner: o, present: c.present, parts: slices.Clone(c.parts)}
+		t.chunks[n] = &chunk{owner: o, present: c.present, partitions: slices.Clone(c.partitions)}
 	}
 	return t.chunks[n]
 }
@@ -429,12 +429,12 @@ func CheckTopicName(name string) error {
 		return fmt.Errorf("%q would name a directory", name)
 	case len(name) > maxTopicName:
 		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(name), maxTopicName)
-	case strings.ContainsFunc(name, func(r rune) bool { return !topicRune(r) }):
+	case strings.ContainsFunc(name, func(r rune) bool { return !allowedInTopicName(r) }):
 		return fmt.Errorf("%q has characters other than ASCII letters, digits, '.', '_' and '-'", name)
 	}
 	return nil
 }
 
-func topicRune(r rune) bool {
+func allowedInTopicName(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 }

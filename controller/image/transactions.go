@@ -20,7 +20,7 @@ func (e *Edit) replayBeginTransaction(r *records.BeginTransaction, offset int64)
 		fail(r, offset, "a transaction is open since offset %d", e.head.stable.endOffset)
 	}
 	e.head.stable = e.Image()
-	e.write()
+	e.beginWrite()
 }
 
 func (e *Edit) replayEndTransaction(r *records.EndTransaction, offset int64) {
@@ -40,5 +40,5 @@ func (e *Edit) replayAbortTransaction(r *records.AbortTransaction, offset int64)
 	e.head.epoch = aborted.epoch
 	e.head.timestamp = aborted.timestamp
 	e.head.quorum = aborted.quorum // control records are not part of the transaction
-	e.topic = nil
+	e.lastTopic = nil
 }

@@ -51,7 +51,7 @@ func (i *Image) controlRecords() (*records.KRaftVersion, *records.KRaftVoters) {
 // ReplayControl applies the control record at the offset. A checkpoint's header sets the timestamp.
 // The image keeps the record, so the caller must not modify it later.
 func (e *Edit) ReplayControl(c records.ControlRecord, offset int64) {
-	e.write()
+	e.beginWrite()
 	switch c := c.(type) {
 	case *records.LeaderChange:
 		e.head.quorum.leader = c
@@ -82,8 +82,8 @@ func (i *Image) Controllers() iter.Seq[*records.RegisterController] { return i.c
 
 func (e *Edit) replayRegisterController(o *owner, r *records.RegisterController) {
 	c := *r
-	c.EndPoints = endPoints(r.EndPoints)
-	c.Features = featureRanges(r.Features)
+	c.EndPoints = sortedEndpoints(r.EndPoints)
+	c.Features = sortedFeatures(r.Features)
 	c.Unknown = nil
 	e.head.controllers.set(o, c.ControllerID, &c)
 }
