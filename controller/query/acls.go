@@ -30,7 +30,7 @@ func DescribeACLs(q *Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	if problem := filter.Problem(); problem != "" {
 		return refuse(kerr.InvalidRequest, problem)
 	}
-	size := q.newSize()
+	size := q.startSizeCount()
 	var last *kmsg.DescribeACLsResponseResource
 	for acl := range filter.Candidates(q.Image) {
 		if !filter.Matches(acl) {
@@ -46,7 +46,7 @@ func DescribeACLs(q *Context, req *kmsg.DescribeACLsRequest) kmsg.Response {
 			last = &resp.Resources[len(resp.Resources)-1]
 		}
 		if !size.fits(2 + stringBytes(acl.Principal) + stringBytes(acl.Host)) {
-			return refuse(errTooLarge, size.advise("ask for one resource or principal at a time"))
+			return refuse(errTooLarge, size.tooLargeMessage("ask for one resource or principal at a time"))
 		}
 		entry := kmsg.NewDescribeACLsResponseResourceACL()
 		entry.Principal, entry.Host = acl.Principal, acl.Host

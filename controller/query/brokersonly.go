@@ -17,7 +17,7 @@ import (
 // Without this API it would use the classic protocol.
 func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-	if denied := q.needs(access.Read, access.Group(req.Group)); denied != nil {
+	if denied := q.authorize(access.Read, access.Group(req.Group)); denied != nil {
 		resp.ErrorCode = denied.Code
 		return resp
 	}

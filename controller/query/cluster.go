@@ -30,7 +30,7 @@ func DescribeCluster(q *Context, req *kmsg.DescribeClusterRequest) kmsg.Response
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
 	kind := endpointType(req)
 	if kind == endpointController {
-		if denied := q.needs(access.Alter, access.Cluster); denied != nil {
+		if denied := q.authorize(access.Alter, access.Cluster); denied != nil {
 			resp.ErrorCode, resp.ControllerID = denied.Code, unknownNode
 			return resp
 		}
@@ -56,11 +56,11 @@ func DescribeCluster(q *Context, req *kmsg.DescribeClusterRequest) kmsg.Response
 		return resp
 	}
 	resp.EndpointType, resp.ClusterID = kind, q.ClusterID
-	resp.ClusterAuthorizedOperations = q.operations(req.IncludeClusterAuthorizedOperations, access.Cluster)
-	size := q.newSize()
+	resp.ClusterAuthorizedOperations = q.authorizedOperations(req.IncludeClusterAuthorizedOperations, access.Cluster)
+	size := q.startSizeCount()
 	for _, n := range nodes {
 		if !size.fits(n.bytes()) {
-			message := size.advise("the cluster has too many nodes for one response")
+			message := size.tooLargeMessage("the cluster has too many nodes for one response")
 			resp.ErrorCode, resp.ErrorMessage, resp.Brokers = errTooLarge.Code, &message, nil
 			return resp
 		}

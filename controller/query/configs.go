@@ -28,19 +28,19 @@ import (
 func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	describer := configDescriber{
-		Context: q, layers: q.nodeLayers(), synonyms: req.IncludeSynonyms, unset: map[int8][]described{},
+		Context: q, layers: q.nodeLayers(), synonyms: req.IncludeSynonyms, unset: map[int8][]describedConfig{},
 	}
-	size := q.newSize()
-	tooLarge := size.advise("name fewer resources or configs in each request")
+	size := q.startSizeCount()
+	tooLarge := size.tooLargeMessage("name fewer resources or configs in each request")
 	for _, r := range mergeResources(req.Resources) {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
-		if !size.full() {
+		if !size.exceeded() {
 			all, code, message := describer.describe(int8(r.ResourceType), r.ResourceName)
-			out.ErrorCode, out.ErrorMessage, out.Configs = code, &message, selected(all, r.ConfigNames)
+			out.ErrorCode, out.ErrorMessage, out.Configs = code, &message, selectConfigs(all, r.ConfigNames)
 			size.fits(stringBytes(r.ResourceName) + stringBytes(message) + describedBytes(out.Configs))
 		}
-		if size.full() {
+		if size.exceeded() {
 			out.ErrorCode, out.ErrorMessage, out.Configs = errTooLarge.Code, &tooLarge, nil
 		}
 		resp.Resources = append(resp.Resources, out)
@@ -78,12 +78,12 @@ func mergeResources(asked []kmsg.DescribeConfigsRequestResource) []kmsg.Describe
 	return merged
 }
 
-// selected returns the configs with the given names, or all of them if there are no names.
-func selected(all []described, names []string) []described {
+// selectConfigs returns the configs with the given names, or all of them if there are no names.
+func selectConfigs(all []describedConfig, names []string) []describedConfig {
 	if len(names) == 0 {
 		return all
 	}
-	var out []described
+	var out []describedConfig
 	for _, c := range all {
 		if slices.Contains(names, c.Name) {
 			out = append(out, c)
@@ -93,7 +93,7 @@ func selected(all []described, names []string) []described {
 }
 
 // describedBytes returns the encoded size of some configs.
-func describedBytes(all []described) int {
+func describedBytes(all []describedConfig) int {
 	const flags = 8
 	n := 0
 	for i := range all {
@@ -106,8 +106,8 @@ func describedBytes(all []described) int {
 	return n
 }
 
-// described is one config in a response.
-type described = kmsg.DescribeConfigsResponseResourceConfig
+// describedConfig is one config in a response.
+type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
 // synonym is one place from which a config could get its value.
 type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
@@ -119,15 +119,15 @@ type configDescriber struct {
 	synonyms bool           // list the synonyms too
 	// unset has, by type, the configs of a resource for which nothing is set. The response shares
 	// these lists: most resources have no configs of their own, and a request may name many.
-	unset map[int8][]described
+	unset map[int8][]describedConfig
 }
 
 // inheriting describes a resource with build, from the configs that are set for it. The other
 // configs come from this node and are the same for all resources of the type.
 func (q *configDescriber) inheriting(
-	kind int8, name string, build func(set map[string]string) []described,
-) []described {
-	set := q.configs(kind, name)
+	kind int8, name string, build func(set map[string]string) []describedConfig,
+) []describedConfig {
+	set := q.configsOf(kind, name)
 	if all, known := q.unset[kind]; known && len(set) == 0 {
 		return all
 	}
@@ -147,9 +147,9 @@ var ownSources = map[int8]kmsg.ConfigSource{
 
 // withUnknown adds the configs of a set that Kafka does not have any more, so that users can find
 // and delete them. Their values stay hidden, like those of all unknown configs.
-func withUnknown(all []described, set map[string]string, kind int8) []described {
+func withUnknown(all []describedConfig, set map[string]string, kind int8) []describedConfig {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		if !slices.ContainsFunc(all, func(c described) bool { return c.Name == name }) {
+		if !slices.ContainsFunc(all, func(c describedConfig) bool { return c.Name == name }) {
 			c := newDescribed(name, nil, ownSources[kind], 0)
 			c.IsSensitive, c.ConfigSynonyms = true, []synonym{newSynonym(name, nil, c.Source)}
 			all = append(all, c)
@@ -159,7 +159,7 @@ func withUnknown(all []described, set map[string]string, kind int8) []described 
 }
 
 // withoutSynonyms removes the synonyms from all, unless the request wants them.
-func (q *configDescriber) withoutSynonyms(all []described) []described {
+func (q *configDescriber) withoutSynonyms(all []describedConfig) []describedConfig {
 	if !q.synonyms {
 		for i := range all {
 			all[i].ConfigSynonyms = nil
@@ -169,11 +169,11 @@ func (q *configDescriber) withoutSynonyms(all []described) []described {
 }
 
 // describe returns all configs of a resource, or an error for it.
-func (q *configDescriber) describe(kind int8, name string) (all []described, code int16, message string) {
-	refuse := func(e *kerr.Error, format string, a ...any) ([]described, int16, string) {
+func (q *configDescriber) describe(kind int8, name string) (all []describedConfig, code int16, message string) {
+	refuse := func(e *kerr.Error, format string, a ...any) ([]describedConfig, int16, string) {
 		return nil, e.Code, fmt.Sprintf(format, a...)
 	}
-	if denied := q.needs(access.DescribeConfigs, access.ConfigsOf(kind, name)); denied != nil {
+	if denied := q.authorize(access.DescribeConfigs, access.ConfigsOf(kind, name)); denied != nil {
 		return refuse(denied, "You need permission to describe these configs.")
 	}
 	switch kind {
@@ -207,7 +207,7 @@ func (q *configDescriber) describe(kind int8, name string) (all []described, cod
 		if name == "" {
 			return refuse(kerr.InvalidRequest, "The name of a metrics subscription must not be empty.")
 		}
-		return q.inheriting(kind, name, clientMetrics), 0, ""
+		return q.inheriting(kind, name, clientMetricsConfigs), 0, ""
 	case image.ConfigLogger:
 		if name != strconv.Itoa(int(q.NodeID)) {
 			return refuse(kerr.InvalidRequest, "This is node %d; ask each node for its own loggers.", q.NodeID)
@@ -217,16 +217,16 @@ func (q *configDescriber) describe(kind int8, name string) (all []described, cod
 	return refuse(kerr.InvalidRequest, "There are no configs for resource type %d.", kind)
 }
 
-// configs returns the configs that are set for a resource.
-func (q *Context) configs(kind int8, name string) map[string]string {
+// configsOf returns the configs that are set for a resource.
+func (q *Context) configsOf(kind int8, name string) map[string]string {
 	return maps.Collect(q.Image.Configs(kind, name))
 }
 
 // nodeLayers returns the sources of this node's own configs.
 func (q *Context) nodeLayers() configs.Layers {
 	return configs.Layers{
-		Node:    q.configs(image.ConfigBroker, strconv.Itoa(int(q.NodeID))),
-		Cluster: q.configs(image.ConfigBroker, ""),
+		Node:    q.configsOf(image.ConfigBroker, strconv.Itoa(int(q.NodeID))),
+		Cluster: q.configsOf(image.ConfigBroker, ""),
 		Static:  q.Properties,
 		Secret:  q.SecretProperties,
 		Kafka44: q.Image.MetadataVersion().HasKafka44(),
@@ -234,10 +234,10 @@ func (q *Context) nodeLayers() configs.Layers {
 }
 
 // topicConfigs returns all configs of a topic.
-func (q *configDescriber) topicConfigs(set map[string]string) []described {
+func (q *configDescriber) topicConfigs(set map[string]string) []describedConfig {
 	layers := q.layers
 	layers.Topic = set
-	var out []described
+	var out []describedConfig
 	for _, e := range configs.EffectiveTopic(layers) {
 		c := newDescribed(e.Def.Name, e.Value, e.Source, e.Def.Type)
 		c.IsSensitive = e.Secret()
@@ -245,15 +245,15 @@ func (q *configDescriber) topicConfigs(set map[string]string) []described {
 			own := newSynonym(e.Def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig)
 			c.ConfigSynonyms = append(c.ConfigSynonyms, own)
 		}
-		c.ConfigSynonyms = append(c.ConfigSynonyms, inherited(e.Def, layers)...)
+		c.ConfigSynonyms = append(c.ConfigSynonyms, inheritedSynonyms(e.Def, layers)...)
 		out = append(out, c)
 	}
 	return out
 }
 
 // groupConfigs returns all configs of a group. Those that are set for it replace inherited values.
-func (q *configDescriber) groupConfigs(set map[string]string) []described {
-	var out []described
+func (q *configDescriber) groupConfigs(set map[string]string) []describedConfig {
+	var out []describedConfig
 	for d := range configs.GroupsWith(q.Properties) {
 		e := d.Effective(q.layers)
 		value, own := set[d.Name]
@@ -262,7 +262,7 @@ func (q *configDescriber) groupConfigs(set map[string]string) []described {
 		}
 		c := newDescribed(d.Name, e.Value, e.Source, d.Type)
 		c.IsSensitive = e.Secret() && !own
-		c.ConfigSynonyms = inherited(d, q.layers)
+		c.ConfigSynonyms = inheritedSynonyms(d, q.layers)
 		if len(d.Synonyms) == 0 && !d.Internal() {
 			c.ConfigSynonyms = []synonym{newSynonym(d.Name, e.Value, kmsg.ConfigSourceDefaultConfig)}
 		}
@@ -275,9 +275,9 @@ func (q *configDescriber) groupConfigs(set map[string]string) []described {
 	return out
 }
 
-// clientMetrics returns all configs of a metrics subscription.
-func clientMetrics(set map[string]string) []described {
-	var out []described
+// clientMetricsConfigs returns all configs of a metrics subscription.
+func clientMetricsConfigs(set map[string]string) []describedConfig {
+	var out []describedConfig
 	for d := range configs.AllClientMetrics() {
 		c := newDescribed(d.Name, &d.Default, kmsg.ConfigSourceDefaultConfig, d.Type)
 		if value, ok := set[d.Name]; ok {
@@ -289,24 +289,24 @@ func clientMetrics(set map[string]string) []described {
 	return out
 }
 
-// place is a set of broker configs, and its name in responses.
-type place struct {
+// brokerLayer is a set of broker configs, and its name in responses.
+type brokerLayer struct {
 	set    map[string]string
 	source kmsg.ConfigSource
 	secret map[string]bool // keys of set
 }
 
 // synonym returns a config of this place, without its value if that is secret.
-func (p place) synonym(name, value string) synonym {
+func (p brokerLayer) synonym(name, value string) synonym {
 	if p.secret[name] {
 		return newSynonym(name, nil, p.source)
 	}
 	return newSynonym(name, &value, p.source)
 }
 
-// brokerPlaces returns the places of broker configs, the strongest first.
-func brokerPlaces(l configs.Layers) [3]place {
-	return [3]place{
+// brokerLayers returns the places of broker configs, the strongest first.
+func brokerLayers(l configs.Layers) [3]brokerLayer {
+	return [3]brokerLayer{
 		{l.Node, kmsg.ConfigSourceDynamicBrokerConfig, nil},
 		{l.Cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig, nil},
 		{l.Static, kmsg.ConfigSourceStaticBrokerConfig, l.Secret},
@@ -314,15 +314,15 @@ func brokerPlaces(l configs.Layers) [3]place {
 }
 
 // brokerConfigs returns the broker configs that are set in any layer.
-func brokerConfigs(l configs.Layers) []described {
-	places := brokerPlaces(l)
+func brokerConfigs(l configs.Layers) []describedConfig {
+	places := brokerLayers(l)
 	names := map[string]bool{}
 	for _, p := range places {
 		for name := range p.set {
 			names[name] = true
 		}
 	}
-	var out []described
+	var out []describedConfig
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		c := newDescribed(name, nil, 0, configs.BrokerType(name))
 		c.ReadOnly, c.IsSensitive = configs.BrokerReadOnly(name), configs.BrokerSensitive(name)
@@ -344,12 +344,12 @@ func brokerConfigs(l configs.Layers) []described {
 	return out
 }
 
-// inherited returns the synonyms of a config, without the resource itself. As in Apache Kafka, the
+// inheritedSynonyms returns the synonyms of a config, without the resource itself. As in Apache Kafka, the
 // list begins with the config's first synonym. The default is missing if a synonym has another
 // unit.
-func inherited(d *configs.Def, l configs.Layers) []synonym {
+func inheritedSynonyms(d *configs.Def, l configs.Layers) []synonym {
 	var out []synonym
-	for _, p := range brokerPlaces(l) {
+	for _, p := range brokerLayers(l) {
 		for _, s := range d.Synonyms {
 			if value, ok := p.set[s.Name]; ok && (len(out) > 0 || s.Name == d.Synonyms[0].Name) {
 				out = append(out, p.synonym(s.Name, value))
@@ -362,7 +362,7 @@ func inherited(d *configs.Def, l configs.Layers) []synonym {
 	return out
 }
 
-func newDescribed(name string, value *string, source kmsg.ConfigSource, kind kmsg.ConfigType) described {
+func newDescribed(name string, value *string, source kmsg.ConfigSource, kind kmsg.ConfigType) describedConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.Value, c.Source, c.ConfigType = name, value, source, kind
 	return c
@@ -401,7 +401,7 @@ func ListConfigResources(q *Context, req *kmsg.ListConfigResourcesRequest) kmsg.
 			return resp
 		}
 	}
-	size := q.newSize()
+	size := q.startSizeCount()
 	add := func(kind int8, name string) {
 		if !size.fits(1 + stringBytes(name)) {
 			return
@@ -429,7 +429,7 @@ func ListConfigResources(q *Context, req *kmsg.ListConfigResourcesRequest) kmsg.
 			}
 		}
 	}
-	if size.full() { // the response has no field for a message
+	if size.exceeded() { // the response has no field for a message
 		resp.ErrorCode, resp.ConfigResources = errTooLarge.Code, nil
 	}
 	return resp

@@ -33,8 +33,8 @@ func FindCoordinator(q *Context, req *kmsg.FindCoordinatorRequest) kmsg.Response
 		kind = 0
 	}
 	if req.Version >= 4 {
-		size := q.newSize()
-		tooLarge := size.advise("name fewer keys in each request")
+		size := q.startSizeCount()
+		tooLarge := size.tooLargeMessage("name fewer keys in each request")
 		seen := make(map[string]bool, len(req.CoordinatorKeys))
 		for _, key := range req.CoordinatorKeys {
 			if seen[key] {
@@ -43,7 +43,7 @@ func FindCoordinator(q *Context, req *kmsg.FindCoordinatorRequest) kmsg.Response
 			seen[key] = true
 			c := kmsg.NewFindCoordinatorResponseCoordinator()
 			c.Key = key
-			if size.full() {
+			if size.exceeded() {
 				c.NodeID, c.Port, c.ErrorCode, c.ErrorMessage = unknownNode, -1, errTooLarge.Code, &tooLarge
 				resp.Coordinators = append(resp.Coordinators, c)
 				continue
@@ -77,7 +77,7 @@ func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr
 	case kind == 2 && strings.Count(key, ":") < 2:
 		return none, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
 	}
-	if denied := q.needs(coordinatorPermission(kind, key)); denied != nil {
+	if denied := q.authorize(coordinatorPermission(kind, key)); denied != nil {
 		return none, denied, "You need permission to use this group, transactional id or share partition."
 	}
 	t, ok := q.Image.TopicByName(name)

@@ -17,16 +17,16 @@ type Encoded interface {
 	Put(t *image.Topic, layout int16, encoded []byte)
 }
 
-// encoded returns the topic as an earlier response had it, or nil.
-func (q *Context) encoded(t *image.Topic, layout int16) []byte {
+// cachedTopic returns the topic as an earlier response had it, or nil.
+func (q *Context) cachedTopic(t *image.Topic, layout int16) []byte {
 	if q.Encoded == nil {
 		return nil
 	}
 	return q.Encoded.Get(t, layout)
 }
 
-// keep offers an encoded topic to later responses.
-func (q *Context) keep(t *image.Topic, layout int16, encoded []byte) {
+// cacheTopic offers an encoded topic to later responses.
+func (q *Context) cacheTopic(t *image.Topic, layout int16, encoded []byte) {
 	if q.Encoded != nil {
 		q.Encoded.Put(t, layout, encoded)
 	}

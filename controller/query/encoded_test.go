@@ -83,7 +83,7 @@ func TestJoinedMetadataEqualsTheEncodingOfKmsg(t *testing.T) {
 					continue
 				}
 				in, _ := q.Image.TopicByName(*topic.Topic)
-				want, _ := (&metadataTopics{query: q, version: version, size: q.newSize()}).topic(in)
+				want, _ := (&metadataTopics{query: q, version: version, size: q.startSizeCount()}).topic(in)
 				want.AuthorizedOperations = noOperations
 				if req.IncludeTopicAuthorizedOperations {
 					want.AuthorizedOperations = topicOperations

@@ -153,7 +153,7 @@ const GoalsLevel = goals.Level
 func Goals(img *image.Image) []Goal {
 	all := []Goal{}
 	for key, value := range img.Configs(image.ConfigBroker, goals.Resource) {
-		if g, ok := goalOf(img, key, value); ok {
+		if g, ok := decodeGoal(img, key, value); ok {
 			all = append(all, g)
 		}
 	}
@@ -170,13 +170,13 @@ func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {
 	if r.Value != nil {
 		value = *r.Value
 	}
-	if g, ok := goalOf(before, r.Name, value); ok {
+	if g, ok := decodeGoal(before, r.Name, value); ok {
 		return &g, true
 	}
 	return nil, true
 }
 
-func goalOf(img *image.Image, key, value string) (Goal, bool) {
+func decodeGoal(img *image.Image, key, value string) (Goal, bool) {
 	var s goals.State
 	s.Decode(key, value)
 	for id, factor := range s.Factors {

@@ -85,15 +85,15 @@ func (p Progress) Visible(topic func(string) bool) Progress {
 		if g.Topic != "" && !topic(g.Topic) {
 			p.Goals[i].Topic = ""
 		}
-		p.Goals[i].Topics, p.Goals[i].Except = visible(g.Topics, topic), visible(g.Except, topic)
+		p.Goals[i].Topics, p.Goals[i].Except = visiblePatterns(g.Topics, topic), visiblePatterns(g.Except, topic)
 	}
 	p.Running = slices.DeleteFunc(append([]RunningMove{}, p.Running...), func(m RunningMove) bool { return !topic(m.Topic) })
 	p.Blocked = p.Blocked.Visible(topic)
 	return p
 }
 
-// visible replaces the patterns that could give a topic away with an ellipsis.
-func visible(patterns string, topic func(string) bool) string {
+// visiblePatterns replaces the patterns that could give a topic away with an ellipsis.
+func visiblePatterns(patterns string, topic func(string) bool) string {
 	all := strings.Split(patterns, ",")
 	for i, pattern := range all {
 		if pattern != "" && !topic(pattern) {
@@ -166,7 +166,7 @@ func GoalsLeft(img *image.Image) (lines []string) {
 		others := slices.DeleteFunc(goals.Throttled(img, topic),
 			func(entry string) bool { return slices.Contains(ours[topic], entry) })
 		commands = append(commands,
-			configCommand("topics --entity-name="+shellWord(topic), goals.ListConfig, strings.Join(others, ",")))
+			configCommand("topics --entity-name="+singleQuoted(topic), goals.ListConfig, strings.Join(others, ",")))
 	}
 	if rate, set := img.Config(image.ConfigBroker, "", goals.RateConfig); set && rate == s.Throttle.Ours {
 		commands = append(commands, configCommand("brokers --entity-default", goals.RateConfig, s.Throttle.Previous))
@@ -182,9 +182,9 @@ func GoalsLeft(img *image.Image) (lines []string) {
 func configCommand(entity, key, value string) string {
 	change := "--delete-config " + key
 	if value != "" {
-		change = "--add-config " + shellWord(key+"=["+value+"]")
+		change = "--add-config " + singleQuoted(key+"=["+value+"]")
 	}
 	return "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type " + entity + " " + change
 }
 
-func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+func singleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

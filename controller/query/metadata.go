@@ -27,12 +27,12 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 		resp.ControllerID = unknownNode
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		for _, t := range req.Topics {
-			resp.Topics = append(resp.Topics, noTopic(t.Topic, t.TopicID, kerr.InvalidRequest))
+			resp.Topics = append(resp.Topics, metadataErrorTopic(t.Topic, t.TopicID, kerr.InvalidRequest))
 		}
 		return resp
 	}
 	nodes, controller := q.clientNodes(false)
-	size := q.newSize()
+	size := q.startSizeCount()
 	resp.Brokers = make([]kmsg.MetadataResponseBroker, len(nodes))
 	for i, n := range nodes {
 		size.fits(n.bytes())
@@ -41,7 +41,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	}
 	resp.ClusterID, resp.ControllerID = &q.ClusterID, controller
 	withOperations := req.Version >= 8
-	resp.AuthorizedOperations = q.operations(withOperations && req.IncludeClusterAuthorizedOperations, access.Cluster)
+	resp.AuthorizedOperations = q.authorizedOperations(withOperations && req.IncludeClusterAuthorizedOperations, access.Cluster)
 	topics := metadataTopics{
 		query: q, version: req.Version, size: size,
 		withOperations: withOperations && req.IncludeTopicAuthorizedOperations,
@@ -49,7 +49,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 	switch {
 	case req.Topics == nil, len(req.Topics) == 0 && req.Version == 0:
 		if q.OnlyComplete {
-			expected := q.Image.NumPartitions() * usualPartition
+			expected := q.Image.NumPartitions() * usualPartitionBytes
 			if !size.fits(expected) {
 				return resp
 			}
@@ -70,7 +70,7 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 				t, ok := q.Image.Topic(id)
 				if !ok {
 					topics.addError(nil, id, kerr.UnknownTopicID)
-				} else if denied := q.needs(access.Describe, access.Topic(t.Name)); denied != nil {
+				} else if denied := q.authorize(access.Describe, access.Topic(t.Name)); denied != nil {
 					topics.addError(nil, id, denied)
 				} else {
 					topics.add(t)
@@ -84,14 +84,14 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 				continue
 			}
 			seen[*asked.Topic] = true
-			if denied := q.needs(access.Describe, access.Topic(*asked.Topic)); denied != nil {
+			if denied := q.authorize(access.Describe, access.Topic(*asked.Topic)); denied != nil {
 				topics.addError(asked.Topic, records.ZeroUUID, denied)
 				continue
 			}
 			if t, ok := q.Image.TopicByName(*asked.Topic); ok {
 				topics.add(t)
 			} else {
-				topics.addError(asked.Topic, records.ZeroUUID, unknownTopic(*asked.Topic))
+				topics.addError(asked.Topic, records.ZeroUUID, unknownTopicError(*asked.Topic))
 			}
 		}
 	}
@@ -140,16 +140,16 @@ func validMetadataTopics(req *kmsg.MetadataRequest) bool {
 	})
 }
 
-// unknownTopic returns the error for a name without a topic.
-func unknownTopic(name string) *kerr.Error {
+// unknownTopicError returns the error for a name without a topic.
+func unknownTopicError(name string) *kerr.Error {
 	if image.CheckTopicName(name) != nil {
 		return kerr.InvalidTopicException
 	}
 	return kerr.UnknownTopicOrPartition
 }
 
-// noTopic returns the entry of a topic with an error.
-func noTopic(name *string, id records.UUID, err *kerr.Error) kmsg.MetadataResponseTopic {
+// metadataErrorTopic returns the entry of a topic with an error.
+func metadataErrorTopic(name *string, id records.UUID, err *kerr.Error) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.ErrorCode, out.Topic, out.TopicID = err.Code, name, id
 	out.IsInternal = name != nil && image.InternalTopic(*name)
@@ -172,27 +172,27 @@ type metadataTopics struct {
 // add adds a topic, or an error if it does not fit.
 func (m *metadataTopics) add(t *image.Topic) {
 	layout := min(m.version, 10) // later versions have the same topics
-	encoded := m.query.encoded(t, layout)
+	encoded := m.query.cachedTopic(t, layout)
 	if encoded == nil {
 		if topic, ok := m.topic(t); ok {
 			encoded = m.encode(topic)
-			m.query.keep(t, layout, encoded)
+			m.query.cacheTopic(t, layout, encoded)
 		}
 	}
 	if encoded == nil || !m.size.fits(len(encoded)) {
 		m.addError(&t.Name, t.ID, errTooLarge)
 		return
 	}
-	m.list = append(m.list, encodedTopic{encoded, m.query.operations(m.withOperations, access.Topic(t.Name))})
+	m.list = append(m.list, encodedTopic{encoded, m.query.authorizedOperations(m.withOperations, access.Topic(t.Name))})
 }
 
 // addError adds the entry of a topic with an error.
 func (m *metadataTopics) addError(name *string, id records.UUID, err *kerr.Error) {
 	operations := noOperations
 	if name != nil && err != kerr.TopicAuthorizationFailed {
-		operations = m.query.operations(m.withOperations, access.Topic(*name))
+		operations = m.query.authorizedOperations(m.withOperations, access.Topic(*name))
 	}
-	m.list = append(m.list, encodedTopic{m.encode(noTopic(name, id, err)), operations})
+	m.list = append(m.list, encodedTopic{m.encode(metadataErrorTopic(name, id, err)), operations})
 }
 
 // encode returns an encoded topic, or nil if its name is too long. kmsg encodes only whole responses,
@@ -218,8 +218,8 @@ func (m *metadataTopics) topic(t *image.Topic) (kmsg.MetadataResponseTopic, bool
 	m.partitions = slices.Grow(m.partitions[:0], min(t.NumPartitions(), maxDescribedPartitions))
 	before := m.size.bytes
 	for id, p := range t.Partitions() {
-		one := m.query.partition(id, &p, m.version)
-		if !m.size.fits(leastPartition + replicasBytes(one.Replicas, one.ISR)) {
+		one := m.query.metadataPartition(id, &p, m.version)
+		if !m.size.fits(minPartitionBytes + replicasBytes(one.Replicas, one.ISR)) {
 			return out, false
 		}
 		m.partitions = append(m.partitions, one)
@@ -229,7 +229,7 @@ func (m *metadataTopics) topic(t *image.Topic) (kmsg.MetadataResponseTopic, bool
 	return out, true
 }
 
-func (q *Context) partition(id int32, p *image.Partition, version int16) kmsg.MetadataResponseTopicPartition {
+func (q *Context) metadataPartition(id int32, p *image.Partition, version int16) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition, out.LeaderEpoch = id, p.LeaderEpoch
 	out.Replicas, out.ISR, out.OfflineReplicas = p.Replicas, p.ISR, q.offlineReplicas(p)

@@ -212,9 +212,9 @@ func (q *Context) allowed(op access.Operation, on access.Resource) bool {
 	return q.Authorizer.Allowed(q.Image, q.Caller, op, on)
 }
 
-// needs returns Kafka's error if the caller lacks a permission, and nil otherwise. The controller
+// authorize returns Kafka's error if the caller lacks a permission, and nil otherwise. The controller
 // logs the first denial of each response.
-func (q *Context) needs(op access.Operation, on access.Resource) *kerr.Error {
+func (q *Context) authorize(op access.Operation, on access.Resource) *kerr.Error {
 	if q.allowed(op, on) {
 		return nil
 	}
@@ -225,10 +225,10 @@ func (q *Context) needs(op access.Operation, on access.Resource) *kerr.Error {
 	return denial.Err()
 }
 
-// operations returns the operations that the caller may do (KIP-430), one bit for each number. If
+// authorizedOperations returns the operations that the caller may do (KIP-430), one bit for each number. If
 // the client did not ask for them, it returns noOperations. If the caller may not even describe the
 // resource, it returns 0.
-func (q *Context) operations(asked bool, on access.Resource) int32 {
+func (q *Context) authorizedOperations(asked bool, on access.Resource) int32 {
 	if !asked {
 		return noOperations
 	}

@@ -24,7 +24,7 @@ func DescribeClientQuotas(q *Context, req *kmsg.DescribeClientQuotasRequest) kms
 		return fail(e, message)
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
-	size := q.newSize()
+	size := q.startSizeCount()
 	for quota := range q.Image.Quotas() {
 		if !quotaMatches(quota.Entity, req) {
 			continue
@@ -41,7 +41,7 @@ func DescribeClientQuotas(q *Context, req *kmsg.DescribeClientQuotasRequest) kms
 			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: v.Key, Value: v.Value})
 		}
 		if !size.fits(bytes) {
-			return fail(errTooLarge, size.advise("ask for fewer entities"))
+			return fail(errTooLarge, size.tooLargeMessage("ask for fewer entities"))
 		}
 		resp.Entries = append(resp.Entries, out)
 	}

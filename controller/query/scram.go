@@ -32,7 +32,7 @@ func DescribeUserScramCredentials(q *Context, req *kmsg.DescribeUserSCRAMCredent
 
 // allScramUsers adds all users. The image has the credentials of a user next to each other.
 func (q *Context) allScramUsers(resp *kmsg.DescribeUserSCRAMCredentialsResponse) kmsg.Response {
-	size := q.newSize()
+	size := q.startSizeCount()
 	for c := range q.Image.ScramCredentials() {
 		last := len(resp.Results) - 1
 		if last < 0 || resp.Results[last].User != c.User {
@@ -42,7 +42,7 @@ func (q *Context) allScramUsers(resp *kmsg.DescribeUserSCRAMCredentialsResponse)
 			last++
 		}
 		if !size.fits(stringBytes(c.User) + 16) {
-			message := size.advise("ask for fewer users")
+			message := size.tooLargeMessage("ask for fewer users")
 			resp.ErrorCode, resp.ErrorMessage, resp.Results = errTooLarge.Code, &message, nil
 			return resp
 		}

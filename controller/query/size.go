@@ -18,7 +18,7 @@ type responseSize struct {
 	limit, bytes int
 }
 
-func (q *Context) newSize() *responseSize {
+func (q *Context) startSizeCount() *responseSize {
 	q.size = &responseSize{limit: maxResponseBytes}
 	if q.MaxResponseBytes > 0 {
 		q.size.limit = q.MaxResponseBytes
@@ -27,7 +27,7 @@ func (q *Context) newSize() *responseSize {
 }
 
 // Exceeded reports whether the latest response was cut off at MaxResponseBytes.
-func (q *Context) Exceeded() bool { return q.size != nil && q.size.full() }
+func (q *Context) Exceeded() bool { return q.size != nil && q.size.exceeded() }
 
 // fits counts n more bytes and reports whether the response may still grow. After the first item
 // that does not fit, no other does.
@@ -36,14 +36,14 @@ func (s *responseSize) fits(n int) bool {
 	return s.bytes <= s.limit
 }
 
-// full reports whether an item did not fit.
-func (s *responseSize) full() bool { return s.bytes > s.limit }
+// exceeded reports whether an item did not fit.
+func (s *responseSize) exceeded() bool { return s.bytes > s.limit }
 
 // errTooLarge is the error for items that do not fit.
 var errTooLarge = kerr.PolicyViolation
 
-// advise returns the message that belongs to errTooLarge. The advice tells how to ask for less.
-func (s *responseSize) advise(advice string) string {
+// tooLargeMessage returns the message that belongs to errTooLarge. The advice tells how to ask for less.
+func (s *responseSize) tooLargeMessage(advice string) string {
 	return fmt.Sprintf("The response would exceed %d MiB; %s.", s.limit>>20, advice)
 }
 
@@ -61,11 +61,11 @@ func nullableBytes(s *string) int {
 
 func int32sBytes(list []int32) int { return lengthBytes + 4*len(list) }
 
-// leastPartition is the smallest encoded size of a partition, without its replicas.
-const leastPartition = 2 + 4 + 4 + 3
+// minPartitionBytes is the smallest encoded size of a partition, without its replicas.
+const minPartitionBytes = 2 + 4 + 4 + 3
 
-// usualPartition is the encoded size of a partition with three replicas.
-const usualPartition = leastPartition + 2*3*4
+// usualPartitionBytes is the encoded size of a partition with three replicas.
+const usualPartitionBytes = minPartitionBytes + 2*3*4
 
 // replicasBytes returns the encoded size of lists of replicas, without their lengths.
 func replicasBytes(lists ...[]int32) int {

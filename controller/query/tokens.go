@@ -31,7 +31,7 @@ func DescribeDelegationToken(q *Context, req *kmsg.DescribeDelegationTokenReques
 	for _, o := range req.Owners {
 		asked[o.PrincipalType+":"+o.PrincipalName] = true
 	}
-	size := q.newSize()
+	size := q.startSizeCount()
 	for t := range q.Image.DelegationTokens() {
 		if req.Owners != nil && !involves(t, func(principal string) bool { return asked[principal] }) {
 			continue

@@ -34,27 +34,27 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 	start, asked := slices.BinarySearch(names, from)
 	if first < 0 || req.Cursor != nil && len(names) > 0 && !asked {
 		for _, t := range req.Topics {
-			out := undescribed(t.Topic, kerr.InvalidRequest)
-			out.AuthorizedOperations = q.operations(true, access.Topic(t.Topic))
+			out := describedErrorTopic(t.Topic, kerr.InvalidRequest)
+			out.AuthorizedOperations = q.authorizedOperations(true, access.Topic(t.Topic))
 			resp.Topics = append(resp.Topics, out)
 		}
 		return resp
 	}
 
-	page := describedPage{query: q, size: q.newSize()}
-	page.left = int(max(1, min(req.ResponsePartitionLimit, maxDescribedPartitions)))
+	page := describedPage{query: q, size: q.startSizeCount()}
+	page.partitionsLeft = int(max(1, min(req.ResponsePartitionLimit, maxDescribedPartitions)))
 	// add adds a topic and reports whether there may be room for another one.
 	add := func(name string, t *image.Topic) bool {
-		if page.left == 0 || page.size.full() {
+		if page.partitionsLeft == 0 || page.size.exceeded() {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			return false
 		}
-		if denied := q.needs(access.Describe, access.Topic(name)); denied != nil {
-			page.append(page.encode(undescribed(name, denied)), noOperations)
+		if denied := q.authorize(access.Describe, access.Topic(name)); denied != nil {
+			page.append(page.encode(describedErrorTopic(name, denied)), noOperations)
 			return true
 		}
 		if t == nil {
-			page.append(page.encode(undescribed(name, unknownTopic(name))), q.operations(true, access.Topic(name)))
+			page.append(page.encode(describedErrorTopic(name, unknownTopicError(name))), q.authorizedOperations(true, access.Topic(name)))
 			return true
 		}
 		var begin int32
@@ -83,8 +83,8 @@ func DescribeTopicPartitions(q *Context, req *kmsg.DescribeTopicPartitionsReques
 	return &describedResponse{resp, page.topics}
 }
 
-// undescribed returns the entry of a topic with an error.
-func undescribed(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
+// describedErrorTopic returns the entry of a topic with an error.
+func describedErrorTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.ErrorCode, out.Topic, out.IsInternal = err.Code, &name, image.InternalTopic(name)
 	return out
@@ -113,10 +113,10 @@ func (r *describedResponse) AppendTo(dst []byte) []byte {
 
 // describedPage collects the encoded topics of a response.
 type describedPage struct {
-	query  *Context
-	size   *responseSize
-	left   int // how many more partitions the page may have
-	topics encodedTopics
+	query          *Context
+	size           *responseSize
+	partitionsLeft int // how many more partitions the page may have
+	topics         encodedTopics
 
 	// The next topic uses these again.
 	partitions []kmsg.DescribeTopicPartitionsResponseTopicPartition
@@ -129,23 +129,23 @@ const describedLayout int16 = -1
 // add adds the partitions of a topic from the given one on. It returns the partition to continue
 // with on the next page, or -1 after the last one.
 func (d *describedPage) add(t *image.Topic, from int32) (next int32) {
-	operations := d.query.operations(true, access.Topic(t.Name))
-	whole := from == 0 && t.NumPartitions() <= d.left
+	operations := d.query.authorizedOperations(true, access.Topic(t.Name))
+	whole := from == 0 && t.NumPartitions() <= d.partitionsLeft
 	if whole {
-		encoded := d.query.encoded(t, describedLayout)
+		encoded := d.query.cachedTopic(t, describedLayout)
 		if encoded != nil && d.size.bytes+len(encoded) <= d.size.limit {
 			d.append(encoded, operations)
-			d.left -= t.NumPartitions()
+			d.partitionsLeft -= t.NumPartitions()
 			return unknownNode
 		}
 	}
 	topic, next := d.topic(t, from)
 	encoded := d.encode(topic)
 	if whole && next < 0 {
-		d.query.keep(t, describedLayout, encoded)
+		d.query.cacheTopic(t, describedLayout, encoded)
 	}
 	d.append(encoded, operations)
-	d.left -= len(topic.Partitions)
+	d.partitionsLeft -= len(topic.Partitions)
 	return next
 }
 
@@ -172,11 +172,11 @@ func (d *describedPage) topic(
 ) (out kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	out = kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, image.InternalTopic(t.Name)
-	d.partitions = slices.Grow(d.partitions[:0], min(t.NumPartitions(), d.left))
+	d.partitions = slices.Grow(d.partitions[:0], min(t.NumPartitions(), d.partitionsLeft))
 	next = unknownNode
 	before := d.size.bytes
 	for id, p := range t.PartitionsFrom(from) {
-		if len(d.partitions) == d.left || d.size.full() {
+		if len(d.partitions) == d.partitionsLeft || d.size.exceeded() {
 			next = id
 			break
 		}
@@ -186,7 +186,7 @@ func (d *describedPage) topic(
 		one.Replicas, one.ISR, one.OfflineReplicas = p.Replicas, p.ISR, d.query.offlineReplicas(&p)
 		one.EligibleLeaderReplicas, one.LastKnownELR = p.ELR, p.LastKnownELR
 		d.partitions = append(d.partitions, one)
-		d.size.fits(leastPartition + replicasBytes(p.Replicas, p.ISR, p.ELR, p.LastKnownELR))
+		d.size.fits(minPartitionBytes + replicasBytes(p.Replicas, p.ISR, p.ELR, p.LastKnownELR))
 	}
 	d.size.bytes = before // append counts the exact size
 	out.Partitions = d.partitions
@@ -197,7 +197,7 @@ func (d *describedPage) topic(
 // partitions or of those that the request names.
 func ListPartitionReassignments(q *Context, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	size := q.newSize()
+	size := q.startSizeCount()
 	// list adds a partition and reports whether the response may still grow.
 	list := func(name string, id int32, p *image.Partition) bool {
 		bytes := 5 + int32sBytes(p.Replicas) + int32sBytes(p.Adding) + int32sBytes(p.Removing)
@@ -222,13 +222,13 @@ func ListPartitionReassignments(q *Context, req *kmsg.ListPartitionReassignments
 			continue
 		}
 		for _, id := range rt.Partitions {
-			if p, ok := t.Partition(id); ok && p.Reassigning() && !size.full() {
+			if p, ok := t.Partition(id); ok && p.Reassigning() && !size.exceeded() {
 				list(t.Name, id, &p)
 			}
 		}
 	}
-	if size.full() {
-		message := size.advise("name fewer partitions in each request")
+	if size.exceeded() {
+		message := size.tooLargeMessage("name fewer partitions in each request")
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = errTooLarge.Code, &message, nil
 	}
 	return resp
