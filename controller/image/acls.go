@@ -1,5 +1,8 @@
 package image
 
+// This file stores the ACLs, and finds those that apply to a resource. An ACL names its resources by a pattern (KIP-290):
+// a resource type, a pattern type and a name. Package access decides what the ACLs allow.
+
 import (
 	"iter"
 	"strings"
@@ -7,16 +10,20 @@ import (
 	"yakt/records"
 )
 
-// Pattern types of ACLs.
+// The pattern types of ACLs, with their numbers in Kafka's protocol.
 const (
-	ACLLiteral  int8 = 3
+	// ACLLiteral matches the resource with exactly the pattern's name. The name "*" matches all resources of the type.
+	ACLLiteral int8 = 3
+	// ACLPrefixed matches the resources whose names begin with the pattern's name.
 	ACLPrefixed int8 = 4
 )
 
-// acls holds the ACLs of an image.
+// acls holds the ACLs of an image. Each is in both trees.
 type acls struct {
-	byID      tree[string, *records.AccessControlEntry] // the key is the id's 16 bytes
-	byPattern tree[string, *records.AccessControlEntry] // by resource type, pattern type, resource name and id
+	// byID has the ACLs by the 16 bytes of their ids, which is how a record removes one.
+	byID tree[string, *records.AccessControlEntry]
+	// byPattern has the ACLs by patternKey, so in the order of resource type, pattern type, resource name and id.
+	byPattern tree[string, *records.AccessControlEntry]
 }
 
 // ACLs iterates over all access control entries. Those with the same pattern follow each other.
@@ -38,14 +45,20 @@ func (i *Image) MatchingACLs(resourceType int8, resourceName string) iter.Seq[*r
 		if !i.acls.eachWithPattern(patternPrefix(resourceType, ACLLiteral, resourceName), yield) {
 			return
 		}
-		if resourceName != "*" && !i.acls.eachWithPattern(patternPrefix(resourceType, ACLLiteral, "*"), yield) {
-			return
+
+		// For a resource that is called "*", the entries above were those of the wildcard already.
+		if resourceName != "*" {
+			if !i.acls.eachWithPattern(patternPrefix(resourceType, ACLLiteral, "*"), yield) {
+				return
+			}
 		}
+
 		i.acls.eachPrefixed(resourceType, resourceName, yield)
 	}
 }
 
-// eachWithPattern calls yield for all ACLs with one pattern, which is a prefix of their keys.
+// eachWithPattern calls yield for all ACLs with one pattern, which is a result of patternPrefix. It returns false if
+// yield has ended the iteration.
 func (a *acls) eachWithPattern(pattern string, yield func(*records.AccessControlEntry) bool) bool {
 	more := true
 	a.byPattern.scanFrom(pattern, func(key string, acl *records.AccessControlEntry) bool {
@@ -58,28 +71,44 @@ func (a *acls) eachWithPattern(pattern string, yield func(*records.AccessControl
 	return more
 }
 
-// eachPrefixed calls yield for all prefixed ACLs that match. It skips from one match to the next
-// possible one. So its cost depends on the matches and the length of the name, not on the number of
-// ACLs.
+// eachPrefixed calls yield for all prefixed ACLs that match the name of a resource.
+//
+// Any client can send a long name, so that must not cost a search for each of its prefixes. Each search therefore
+// skips to the next prefix that can have an ACL. The cost depends on the matches and the length of the name, not on
+// the number of ACLs.
 func (a *acls) eachPrefixed(resourceType int8, name string, yield func(*records.AccessControlEntry) bool) {
-	for n := 0; n <= len(name); {
-		var next *records.AccessControlEntry
-		pattern := patternPrefix(resourceType, ACLPrefixed, name[:n])
-		a.byPattern.scanFrom(pattern, func(_ string, acl *records.AccessControlEntry) bool {
-			next = acl
-			return false
-		})
-		if next == nil || next.ResourceType != resourceType || next.PatternType != ACLPrefixed ||
-			next.ResourceName > name { // no later one is a prefix
-			return
+	for length := 0; length <= len(name); {
+		prefix := name[:length]
+		pattern := patternPrefix(resourceType, ACLPrefixed, prefix)
+		next := a.firstFrom(pattern)
+
+		if next == nil || next.ResourceType != resourceType || next.PatternType != ACLPrefixed {
+			return // The prefixed ACLs of this resource type have ended.
 		}
-		if next.ResourceName == name[:n] && !a.eachWithPattern(pattern, yield) {
-			return
+		if next.ResourceName > name {
+			return // A prefix never sorts after the whole name, so no later ACL matches.
 		}
-		// No ACL lies between name[:n] and next. So the next match is longer than n, and at least
-		// as long as the common prefix of name and next.
-		n = max(n+1, commonPrefixLength(next.ResourceName, name))
+
+		if next.ResourceName == prefix {
+			if !a.eachWithPattern(pattern, yield) {
+				return
+			}
+		}
+
+		// No ACL lies between prefix and next. So the next match is longer than prefix, and at least as long as what
+		// name and next have in common.
+		length = max(length+1, commonPrefixLength(next.ResourceName, name))
 	}
+}
+
+// firstFrom returns the first ACL of byPattern whose key is not less than key, or nil.
+func (a *acls) firstFrom(key string) *records.AccessControlEntry {
+	var first *records.AccessControlEntry
+	a.byPattern.scanFrom(key, func(_ string, acl *records.AccessControlEntry) bool {
+		first = acl
+		return false
+	})
+	return first
 }
 
 // commonPrefixLength returns the length of the common prefix of a and b.
@@ -93,30 +122,34 @@ func commonPrefixLength(a, b string) int {
 
 // patternPrefix returns the prefix of the keys of all ACLs with one pattern.
 func patternPrefix(resourceType, patternType int8, name string) string {
-	var buf [64]byte
-	return string(appendKeyPart(append(buf[:0], byte(resourceType), byte(patternType)), name))
+	var buf [keyBufferSize]byte
+	key := append(buf[:0], byte(resourceType), byte(patternType))
+	key = appendKeyPart(key, name)
+	return string(key)
 }
 
 // patternKey returns the key of an ACL in acls.byPattern.
-func patternKey(a *records.AccessControlEntry) string {
-	return patternPrefix(a.ResourceType, a.PatternType, a.ResourceName) + string(a.ID[:])
+func patternKey(acl *records.AccessControlEntry) string {
+	return patternPrefix(acl.ResourceType, acl.PatternType, acl.ResourceName) + string(acl.ID[:])
 }
 
 func (e *Edit) replayAccessControlEntry(o *owner, r *records.AccessControlEntry, offset int64) {
 	if _, ok := e.head.acls.byID.get(string(r.ID[:])); ok {
 		fail(r, offset, "ACL %v exists already", r.ID)
 	}
-	a := *r
-	a.Unknown = nil
-	e.head.acls.byID.set(o, string(a.ID[:]), &a)
-	e.head.acls.byPattern.set(o, patternKey(&a), &a)
+
+	acl := *r
+	acl.Unknown = nil // An image drops unknown tagged fields.
+	e.head.acls.byID.set(o, string(acl.ID[:]), &acl)
+	e.head.acls.byPattern.set(o, patternKey(&acl), &acl)
 }
 
 func (e *Edit) replayRemoveAccessControlEntry(o *owner, r *records.RemoveAccessControlEntry, offset int64) {
-	a, ok := e.head.acls.byID.get(string(r.ID[:]))
+	acl, ok := e.head.acls.byID.get(string(r.ID[:]))
 	if !ok {
 		fail(r, offset, "there is no ACL %v", r.ID)
 	}
+
 	e.head.acls.byID.delete(o, string(r.ID[:]))
-	e.head.acls.byPattern.delete(o, patternKey(a))
+	e.head.acls.byPattern.delete(o, patternKey(acl))
 }

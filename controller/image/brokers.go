@@ -1,5 +1,8 @@
 package image
 
+// This file has the registrations of brokers (KIP-631), and replays the records that change them. A Broker never changes:
+// a replay stores a changed copy. The parameter o of a replay marks the nodes that the edit may change, see cow.go.
+
 import (
 	"iter"
 	"slices"
@@ -12,17 +15,24 @@ import (
 
 // Broker is a registered broker. It is immutable.
 type Broker struct {
-	ID                   int32
-	Epoch                int64 // offset of the first record of the operation that registered the broker
-	IncarnationID        records.UUID
-	EndPoints            []records.Endpoint     // by name
-	Features             []records.FeatureRange // by name
+	ID int32
+	// Epoch is the broker epoch: the offset of the first record of the operation that registered the broker.
+	Epoch int64
+	// IncarnationID is the random id of the process that has registered.
+	IncarnationID records.UUID
+	// EndPoints are the broker's listeners, sorted by name.
+	EndPoints []records.Endpoint
+	// Features are the levels of features that the broker supports, sorted by name.
+	Features             []records.FeatureRange
 	Rack                 *string
 	Fenced               bool
 	InControlledShutdown bool
-	LogDirs              []records.UUID // empty: unknown (metadata.version below 17)
-	CordonedLogDirs      []records.UUID // nil: unknown; empty: none
-	IsMigratingZkBroker  bool
+	// LogDirs are the log directories that work. It is empty if they are unknown, as below metadata.version 17.
+	LogDirs []records.UUID
+	// CordonedLogDirs are the log directories that are to get no new replicas (KIP-1066). It is nil if they are
+	// unknown, and empty if there are none.
+	CordonedLogDirs     []records.UUID
+	IsMigratingZkBroker bool
 
 	// RegistrationOffset is the offset of the RegisterBroker record. After a restart it can be the
 	// last offset of the checkpoint instead. A broker that has read up to it knows its
@@ -40,8 +50,11 @@ func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 
 // Cordoned reports whether the broker has log directories, and all of them are cordoned (KIP-1066).
 func (b *Broker) Cordoned() bool {
-	open := func(dir records.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
-	return len(b.CordonedLogDirs) > 0 && len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
+	if len(b.CordonedLogDirs) == 0 || len(b.LogDirs) == 0 {
+		return false
+	}
+	uncordoned := func(dir records.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
+	return !slices.ContainsFunc(b.LogDirs, uncordoned)
 }
 
 // HasOnlineDir reports whether a replica in dir is in a working directory of the broker (KIP-858).
@@ -66,7 +79,8 @@ func (i *Image) Brokers() iter.Seq[*Broker] { return i.brokers.values() }
 // NumBrokers returns the number of registered brokers.
 func (i *Image) NumBrokers() int { return i.brokers.len() }
 
-// BrokerState identifies the state of all brokers. Two images with equal values have equal brokers.
+// BrokerState identifies the state of all brokers. Two images with equal values have equal brokers, because an edit
+// copies the tree before it changes a broker.
 type BrokerState struct{ brokers *btree.Map[int32, *Broker] }
 
 // BrokerState returns the state of the image's brokers.
@@ -76,6 +90,7 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 	if r.BrokerID < 0 {
 		fail(r, offset, "broker id %d", r.BrokerID)
 	}
+
 	e.head.brokers.set(o, r.BrokerID, &Broker{
 		ID:                   r.BrokerID,
 		Epoch:                r.BrokerEpoch,
@@ -93,7 +108,7 @@ func (e *Edit) replayRegisterBroker(o *owner, r *records.RegisterBroker, offset 
 }
 
 func (e *Edit) replayUnregisterBroker(o *owner, r *records.UnregisterBroker, offset int64) {
-	e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch)
+	e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch) // This only checks the record.
 	e.head.brokers.delete(o, r.BrokerID)
 	e.head.producerIDs.blocks.delete(o, r.BrokerID)
 }
@@ -105,30 +120,43 @@ func (e *Edit) replayFencing(o *owner, r records.Record, offset int64, id int32,
 	e.head.brokers.set(o, b.ID, &b)
 }
 
+// The values of the fields Fenced and InControlledShutdown in a BrokerRegistrationChange.
+const (
+	flagUnchanged = 0
+	flagSet       = 1
+	// flagCleared is valid only for Fenced. Only a new registration ends a controlled shutdown.
+	flagCleared = -1
+)
+
 func (e *Edit) replayBrokerRegistrationChange(o *owner, r *records.BrokerRegistrationChange, offset int64) {
 	b := *e.mustGetBroker(r, offset, r.BrokerID, r.BrokerEpoch)
+
 	switch r.Fenced {
-	case 1:
+	case flagSet:
 		b.Fenced = true
-	case -1:
+	case flagCleared:
 		b.Fenced = false
-	case 0:
+	case flagUnchanged:
 	default:
 		fail(r, offset, "broker %d: fencing change %d", r.BrokerID, r.Fenced)
 	}
+
 	switch r.InControlledShutdown {
-	case 1:
+	case flagSet:
 		b.InControlledShutdown = true
-	case 0:
+	case flagUnchanged:
 	default:
 		fail(r, offset, "broker %d: controlled shutdown change %d", r.BrokerID, r.InControlledShutdown)
 	}
+
+	// An empty list of log directories means no change. An empty list of cordoned ones says that none is cordoned.
 	if len(r.LogDirs) > 0 {
 		b.LogDirs = r.LogDirs
 	}
 	if r.CordonedLogDirs != nil {
 		b.CordonedLogDirs = r.CordonedLogDirs
 	}
+
 	e.head.brokers.set(o, b.ID, &b)
 }
 
@@ -145,7 +173,7 @@ func (e *Edit) mustGetBroker(r records.Record, offset int64, id int32, epoch int
 	return b
 }
 
-// record returns the broker as a RegisterBroker record with the fields of the level.
+// record returns the broker as a RegisterBroker record, with only the fields that a metadata.version has.
 func (b *Broker) record(level records.MetadataVersion) *records.RegisterBroker {
 	r := &records.RegisterBroker{
 		BrokerID:             b.ID,
@@ -157,6 +185,7 @@ func (b *Broker) record(level records.MetadataVersion) *records.RegisterBroker {
 		Fenced:               b.Fenced,
 		InControlledShutdown: b.InControlledShutdown,
 	}
+
 	if level.HasZKMigration() {
 		r.IsMigratingZkBroker = b.IsMigratingZkBroker
 	}
@@ -180,7 +209,7 @@ func sortedEndpoints(list []records.Endpoint) []records.Endpoint {
 	return list
 }
 
-// sortedFeatures is endPoints for features.
+// sortedFeatures returns a copy of the list, sorted by name and without unknown tags. It never returns nil.
 func sortedFeatures(list []records.FeatureRange) []records.FeatureRange {
 	list = append([]records.FeatureRange{}, list...)
 	for i := range list {

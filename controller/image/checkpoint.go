@@ -1,5 +1,8 @@
 package image
 
+// This file converts between an image and a checkpoint: the file with all metadata at one offset, which replaces the
+// log before it (KIP-630). Package records has the format of the file.
+
 import (
 	"errors"
 	"fmt"
@@ -23,21 +26,27 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 		return fmt.Errorf("image: no checkpoint at offset %d: a metadata transaction is open since %d",
 			i.endOffset, i.stable.endOffset)
 	}
+
 	id := records.SnapshotID{EndOffset: i.endOffset, Epoch: i.epoch}
 	kraft, voters := i.controlRecords()
 	header := records.SnapshotHeader{LastContainedLogTimestamp: i.timestamp, Continues: i.quorum.continues}
-	out := header.NewWriter(w, id, nowMs, kraft, voters)
-	var one [1]records.Record
-	n := 0
-	i.walk(true, func(r records.Record) bool {
-		n++
-		if n%checkpointStep == 0 {
+	writer := header.NewWriter(w, id, nowMs, kraft, voters)
+
+	var single [1]records.Record // Append takes a list. All records use this one, which saves an allocation for each.
+	count := 0
+	i.walk(reusePartitionRecord, func(r records.Record) bool {
+		count++
+		if count%checkpointStep == 0 {
 			runtime.Gosched()
 		}
-		one[0] = r
-		return out.Append(one[:], i.MetadataVersion()) == nil
+
+		single[0] = r
+		err := writer.Append(single[:], i.MetadataVersion())
+		return err == nil
 	})
-	if err := out.Close(); err != nil { // Close also returns the error of Append
+
+	// Close also returns the error of Append.
+	if err := writer.Close(); err != nil {
 		return fmt.Errorf("image: checkpoint at offset %d: %w", i.endOffset, err)
 	}
 	return nil
@@ -48,6 +57,8 @@ func (i *Image) WriteCheckpoint(w io.Writer, nowMs int64) error {
 // the checkpoint's last offset.
 func ReadCheckpoint(id records.SnapshotID, r io.Reader) (img *Image, err error) {
 	defer func() {
+		// Replay panics on a record that contradicts the earlier ones. Here that means a bad file, so it becomes an
+		// error. Any other panic goes on.
 		switch failed := recover().(type) {
 		case nil:
 		case *ReplayError:
@@ -56,37 +67,47 @@ func ReadCheckpoint(id records.SnapshotID, r io.Reader) (img *Image, err error) 
 		default:
 			panic(failed)
 		}
+
 		if err != nil {
 			err = fmt.Errorf("image: checkpoint %s: %w", id.FileName(), err)
 		}
 	}()
-	in, err := records.ReadCheckpoint(r)
+	return replayCheckpoint(id, r)
+}
+
+// replayCheckpoint replays a checkpoint file on an empty image. It panics as Replay does.
+func replayCheckpoint(id records.SnapshotID, r io.Reader) (*Image, error) {
+	reader, err := records.ReadCheckpoint(r)
 	if err != nil {
 		return nil, err
 	}
-	if in.Epoch != id.Epoch {
-		return nil, fmt.Errorf("its batches are of epoch %d", in.Epoch)
+	if reader.Epoch != id.Epoch {
+		return nil, fmt.Errorf("its batches are of epoch %d", reader.Epoch)
 	}
-	e := new(Image).Edit()
-	last := id.EndOffset - 1
-	e.ReplayControl(&in.Header, last)
-	if in.KRaft != nil {
-		e.ReplayControl(in.KRaft, last)
+
+	edit := new(Image).Edit()
+	lastOffset := id.EndOffset - 1
+	edit.ReplayControl(&reader.Header, lastOffset)
+	if reader.KRaft != nil {
+		edit.ReplayControl(reader.KRaft, lastOffset)
 	}
-	if in.Voters != nil {
-		e.ReplayControl(in.Voters, last)
+	if reader.Voters != nil {
+		edit.ReplayControl(reader.Voters, lastOffset)
 	}
+
 	for {
-		step, err := in.Next()
+		batch, err := reader.Next()
 		if errors.Is(err, io.EOF) {
-			e.Advance(id.EndOffset, id.Epoch, in.Header.LastContainedLogTimestamp)
-			return e.Image(), nil
+			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, r := range step {
-			e.Replay(r, last)
+		for _, record := range batch {
+			edit.Replay(record, lastOffset)
 		}
 	}
+
+	edit.Advance(id.EndOffset, id.Epoch, reader.Header.LastContainedLogTimestamp)
+	return edit.Image(), nil
 }

@@ -1,5 +1,8 @@
 package image
 
+// This file stores the dynamic configs (KIP-226) as the texts that the records have. A resource is whatever can have
+// configs, such as a topic. Package configs knows their types and defaults.
+
 import (
 	"iter"
 	"slices"
@@ -8,33 +11,42 @@ import (
 	"yakt/records"
 )
 
-// The types of resources that have configs.
+// The types of resources that have configs, with their numbers in Kafka's protocol.
 const (
-	ConfigTopic         int8 = 2
-	ConfigBroker        int8 = 4 // the name is the broker's id, or "" for all brokers
-	ConfigLogger        int8 = 8 // the loggers of one process (KIP-412); the image never has them
+	ConfigTopic int8 = 2
+	// ConfigBroker is a broker. The name of the resource is the broker's id, or "" for all brokers.
+	ConfigBroker int8 = 4
+	// ConfigLogger stands for the loggers of one process (KIP-412). The image never has their configs.
+	ConfigLogger        int8 = 8
 	ConfigClientMetrics int8 = 16
 	ConfigGroup         int8 = 32
 )
 
-// resourceConfigs holds the configs of one resource. It has at least one.
+// resourceConfigs holds the configs of one resource.
 type resourceConfigs struct {
-	owner   *owner
-	name    string
-	entries []configEntry // by name
+	// owner marks the edit that may change the entries in place, see cow.go.
+	owner *owner
+	// name is the name of the resource.
+	name string
+	// entries are sorted by name. There is at least one.
+	entries []configEntry
 }
 
 type configEntry struct{ name, value string }
 
-func (r *resourceConfigs) find(name string) (int, bool) {
+// find returns the position of a config among the entries. If it is not set, that is the position where it belongs.
+func (r *resourceConfigs) find(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(r.entries, name, func(e configEntry, name string) int {
 		return strings.Compare(e.name, name)
 	})
 }
 
+// configKey returns the key of a resource in Image.configs: one byte for the type, and then the name.
 func configKey(resourceType int8, name string) string {
-	var buf [64]byte
-	return string(append(append(buf[:0], byte(resourceType)), name...))
+	var buf [keyBufferSize]byte
+	key := append(buf[:0], byte(resourceType))
+	key = append(key, name...)
+	return string(key)
 }
 
 // Config returns the value of one key of a resource, or false if it is not set. It does not look
@@ -79,39 +91,64 @@ func (i *Image) NumConfigs(resourceType int8, resourceName string) int {
 func (i *Image) ConfigResources(resourceType int8) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		i.configs.scanFrom(configKey(resourceType, ""), func(key string, r *resourceConfigs) bool {
-			return key[0] == byte(resourceType) && yield(r.name)
+			if key[0] != byte(resourceType) {
+				return false // The resources of the next type begin.
+			}
+			return yield(r.name)
 		})
 	}
 }
 
-func (e *Edit) replayConfig(o *owner, c *records.Config) {
-	key := configKey(c.ResourceType, c.ResourceName)
-	r, ok := e.head.configs.get(key)
+// replayConfig sets a config, or removes it if the record has no value. It accepts the removal of one that is not set.
+func (e *Edit) replayConfig(o *owner, r *records.Config) {
+	key := configKey(r.ResourceType, r.ResourceName)
+	if r.Value == nil {
+		e.removeConfig(o, key, r.Name)
+		return
+	}
+
+	entry := configEntry{name: r.Name, value: *r.Value}
+	resource, ok := e.head.configs.get(key)
 	if !ok {
-		if c.Value != nil {
-			entries := []configEntry{{c.Name, *c.Value}}
-			e.head.configs.set(o, key, &resourceConfigs{owner: o, name: c.ResourceName, entries: entries})
-		}
+		e.head.configs.set(o, key, &resourceConfigs{owner: o, name: r.ResourceName, entries: []configEntry{entry}})
 		return
 	}
-	at, found := r.find(c.Name)
-	if c.Value == nil && !found {
+
+	resource = e.makeConfigsWritable(o, key, resource)
+	at, found := resource.find(entry.name)
+	if found {
+		resource.entries[at].value = entry.value
+	} else {
+		resource.entries = slices.Insert(resource.entries, at, entry)
+	}
+}
+
+// removeConfig removes a config from the resource with a configKey. With its last config, the resource leaves the image.
+func (e *Edit) removeConfig(o *owner, key, name string) {
+	resource, ok := e.head.configs.get(key)
+	if !ok {
 		return
 	}
-	if c.Value == nil && len(r.entries) == 1 {
+	at, found := resource.find(name)
+	if !found {
+		return
+	}
+
+	if len(resource.entries) == 1 {
 		e.head.configs.delete(o, key)
 		return
 	}
-	if r.owner != o {
-		r = &resourceConfigs{owner: o, name: r.name, entries: slices.Clone(r.entries)}
-		e.head.configs.set(o, key, r)
+	resource = e.makeConfigsWritable(o, key, resource)
+	resource.entries = slices.Delete(resource.entries, at, at+1)
+}
+
+// makeConfigsWritable returns the configs of a resource for changes in place. If an image shares them, it puts a copy
+// into the head.
+func (e *Edit) makeConfigsWritable(o *owner, key string, resource *resourceConfigs) *resourceConfigs {
+	if resource.owner == o {
+		return resource
 	}
-	switch {
-	case c.Value == nil:
-		r.entries = slices.Delete(r.entries, at, at+1)
-	case found:
-		r.entries[at].value = *c.Value
-	default:
-		r.entries = slices.Insert(r.entries, at, configEntry{c.Name, *c.Value})
-	}
+	own := &resourceConfigs{owner: o, name: resource.name, entries: slices.Clone(resource.entries)}
+	e.head.configs.set(o, key, own)
+	return own
 }

@@ -1,35 +1,51 @@
 package image
 
+// This file counts partitions, in total and for each broker. Replay updates the counts with each record, so readers need
+// no scan of all partitions. The scans in scans.go also use them to end early, so a count that is too low would make
+// them miss partitions.
+
 import "yakt/records"
 
-// counts summarizes all partitions, so that readers need no scan. Replay keeps it up to date.
+// counts summarizes all partitions of an image.
 type counts struct {
-	partitions  int
-	leaderless  int // without a leader
-	unpreferred int // whose leader is not the preferred one; includes those without a leader
+	// partitions is the number of partitions of all topics.
+	partitions int
+	// leaderless is the number of partitions without a leader.
+	leaderless int
+	// unpreferred is the number of partitions whose leader is not the preferred one, including those without a leader.
+	unpreferred int
 	elections   Elections
-	blocks      tree[int32, *loadBlock] // by broker id / loadsSize
-	lastBlock   *loadBlock              // that an edit has changed; saves most of its searches
+	// blocks has the counts of the brokers. The key is the broker id divided by loadBlockSize.
+	blocks tree[int32, *loadBlock]
+	// lastBlock is the block that an edit has changed last. It saves most searches in blocks.
+	lastBlock *loadBlock
 }
 
-// loadBlock counts the partitions of loadsSize brokers with consecutive ids. Only the edit that has
-// created it may change it.
+// loadBlock counts the partitions of loadBlockSize brokers with consecutive ids.
 type loadBlock struct {
-	owner   *owner
-	key     int32
+	// owner marks the edit that has created the block. Only that one may change it, see cow.go.
+	owner *owner
+	// key is the key of the block in counts.blocks.
+	key int32
+	// brokers has the counts of each broker, by the lowest loadBlockBits bits of its id.
 	brokers [loadBlockSize]brokerLoad
 }
 
 const (
-	loadBlockSize = 64 // most clusters need one
+	// loadBlockBits is the number of low bits of a broker id that choose its place in a block.
 	loadBlockBits = 6
+	// loadBlockSize is the number of brokers in a block. With 64, most clusters need only one block.
+	loadBlockSize = 1 << loadBlockBits
 )
 
 // brokerLoad counts the partitions of a broker.
 type brokerLoad struct {
-	leads     int32
-	replicas  int32
-	preferred int32 // it is the first replica
+	// leads is the number of partitions that the broker leads.
+	leads int32
+	// replicas is the number of partitions with a replica on the broker.
+	replicas int32
+	// preferred is the number of partitions whose first replica is on the broker.
+	preferred int32
 	// dependent is at least the number of partitions that EachPartitionOfBroker visits. It is
 	// larger only if a broker occurs more than once in the lists of a partition.
 	dependent int32
@@ -38,8 +54,10 @@ type brokerLoad struct {
 // Elections counts elections with a risk since the image was created from an empty one or from a
 // checkpoint. A checkpoint does not keep these counts, so they differ between nodes.
 type Elections struct {
-	Unclean uint64 // the new leader has to recover (KIP-704), so records may be lost
-	FromELR uint64 // the new leader was in the ELR (KIP-966)
+	// Unclean counts the elections whose winner has to recover (KIP-704), so records may be lost.
+	Unclean uint64
+	// FromELR counts the elections whose winner was an eligible leader replica (KIP-966).
+	FromELR uint64
 }
 
 // NumPartitions returns the number of partitions of all topics.
@@ -58,42 +76,30 @@ func (i *Image) NumLed(broker int32) int { return int(i.topics.counts.loadOf(bro
 // NumReplicas returns the number of partitions with a replica on the broker, and of how many of them it
 // is the preferred leader.
 func (i *Image) NumReplicas(broker int32) (replicas, preferred int) {
-	l := i.topics.counts.loadOf(broker)
-	return int(l.replicas), int(l.preferred)
+	load := i.topics.counts.loadOf(broker)
+	return int(load.replicas), int(load.preferred)
 }
 
 // Elections returns the elections with a risk.
 func (i *Image) Elections() Elections { return i.topics.counts.elections }
 
-// add counts a partition. By is -1 to remove it.
-func (c *counts) add(o *owner, p *partition, by int) {
-	c.partitions += by
-	c.addLeadership(p, by)
-	c.addLoad(o, p, int32(by))
-	c.addReplicas(o, p.replicas, int32(by))
+// add puts a partition into all counts if delta is 1, and takes it out if delta is -1. The other functions with a delta
+// use it in the same way.
+func (c *counts) add(o *owner, p *partition, delta int) {
+	c.partitions += delta
+	c.addLeadership(p, delta)
+	c.addLoad(o, p, int32(delta))
+	c.addReplicas(o, p.replicas, int32(delta))
 }
 
-// addLeadership counts the partition if its leader is not the preferred one.
-func (c *counts) addLeadership(p *partition, by int) {
-	if p.leader == records.NoLeader {
-		c.leaderless += by
-	}
-	if p.unpreferred() {
-		c.unpreferred += by
-	}
-}
-
-// unpreferred reports whether the preferred leader does not lead the partition.
-func (p *partition) unpreferred() bool {
-	replicas := p.replicas.all()
-	return len(replicas) == 0 || p.leader != replicas[0]
-}
-
-// change counts the change of a partition.
+// change replaces the old state of a partition with the new one in the counts.
 func (c *counts) change(o *owner, before, after *partition) {
 	c.addLeadership(before, -1)
 	c.addLeadership(after, 1)
-	if before.leader != after.leader || before.isr != after.isr || before.extras != after.extras {
+
+	// Lists are immutable, so a list that has kept its address has not changed, and needs no new count.
+	loadChanged := before.leader != after.leader || before.isr != after.isr || before.extras != after.extras
+	if loadChanged {
 		c.addLoad(o, before, -1)
 		c.addLoad(o, after, 1)
 	}
@@ -103,7 +109,24 @@ func (c *counts) change(o *owner, before, after *partition) {
 	}
 }
 
-// addElection counts a record that changes an existing partition, by the rule of Apache's metrics.
+// addLeadership counts the partition if it has no leader, or not the preferred one.
+func (c *counts) addLeadership(p *partition, delta int) {
+	if p.leader == records.NoLeader {
+		c.leaderless += delta
+	}
+	if p.unpreferred() {
+		c.unpreferred += delta
+	}
+}
+
+// unpreferred reports whether the preferred leader does not lead the partition.
+func (p *partition) unpreferred() bool {
+	replicas := p.replicas.all()
+	return len(replicas) == 0 || p.leader != replicas[0]
+}
+
+// addElection counts a record that changes an existing partition if it is an election with a risk, by the rule of
+// Apache's metrics. leader and recoveryState are the fields of the record.
 func (c *counts) addElection(before *partition, leader int32, recoveryState int8) {
 	if recoveryState == Recovering {
 		c.elections.Unclean++
@@ -113,66 +136,75 @@ func (c *counts) addElection(before *partition, leader int32, recoveryState int8
 	}
 }
 
-// addLoad counts a partition for each broker on which it depends.
-func (c *counts) addLoad(o *owner, p *partition, by int32) {
+// addLoad counts a partition for its leader, and for each broker on which it depends. These must be the brokers for which
+// partition.dependsOn is true.
+func (c *counts) addLoad(o *owner, p *partition, delta int32) {
 	if p.leader != records.NoLeader {
-		l := c.writableLoad(o, p.leader)
-		l.leads += by
+		load := c.writableLoad(o, p.leader)
+		load.leads += delta
+		// A leader that is in the ISR is counted with the ISR below.
 		if !p.isr.has(p.leader) {
-			l.dependent += by
+			load.dependent += delta
 		}
 	}
-	c.addDependent(o, p.isr, by)
+
+	c.addDependent(o, p.isr, delta)
 	if p.extras != nil {
-		c.addDependent(o, p.extras.elr, by)
-		c.addDependent(o, p.extras.lastKnownELR, by)
+		c.addDependent(o, p.extras.elr, delta)
+		c.addDependent(o, p.extras.lastKnownELR, delta)
 	}
 }
 
-func (c *counts) addReplicas(o *owner, replicas *idList, by int32) {
+// addReplicas counts a partition for the broker of each replica. The first one is its preferred leader.
+func (c *counts) addReplicas(o *owner, replicas *idList, delta int32) {
 	for i, id := range replicas.all() {
-		l := c.writableLoad(o, id)
-		l.replicas += by
+		load := c.writableLoad(o, id)
+		load.replicas += delta
 		if i == 0 {
-			l.preferred += by
+			load.preferred += delta
 		}
 	}
 }
 
-func (c *counts) addDependent(o *owner, brokers *idList, by int32) {
+// addDependent counts a partition as one that depends on each of these brokers.
+func (c *counts) addDependent(o *owner, brokers *idList, delta int32) {
 	for _, id := range brokers.all() {
-		c.writableLoad(o, id).dependent += by
+		c.writableLoad(o, id).dependent += delta
 	}
 }
 
+// loadOf returns the counts of a broker. They are zero for one that no partition names.
 func (c *counts) loadOf(broker int32) brokerLoad {
-	l, ok := c.blocks.get(broker >> loadBlockBits)
+	block, ok := c.blocks.get(broker >> loadBlockBits)
 	if !ok {
 		return brokerLoad{}
 	}
-	return l.brokers[broker&(loadBlockSize-1)]
+	return block.brokers[broker&(loadBlockSize-1)]
 }
 
-// writableLoad returns the load of the broker for changes in place.
+// writableLoad returns the counts of a broker for changes in place.
 func (c *counts) writableLoad(o *owner, broker int32) *brokerLoad {
 	key := broker >> loadBlockBits
+	// lastBlock outlives the edit that has set it. With another owner it belongs to an image, and must not change.
 	if c.lastBlock == nil || c.lastBlock.owner != o || c.lastBlock.key != key {
 		c.lastBlock = c.writableBlock(o, key)
 	}
 	return &c.lastBlock.brokers[broker&(loadBlockSize-1)]
 }
 
+// writableBlock returns a block for changes in place. It creates one that is missing, and copies one that an image shares.
 func (c *counts) writableBlock(o *owner, key int32) *loadBlock {
-	old, ok := c.blocks.get(key)
-	if ok && old.owner == o {
+	old, exists := c.blocks.get(key)
+	if exists && old.owner == o {
 		return old
 	}
-	l := &loadBlock{owner: o, key: key}
-	if ok {
-		l.brokers = old.brokers
+
+	block := &loadBlock{owner: o, key: key}
+	if exists {
+		block.brokers = old.brokers
 	}
-	c.blocks.set(o, key, l)
-	return l
+	c.blocks.set(o, key, block)
+	return block
 }
 
 // dependent returns the number of partitions after which EachPartitionOfBroker can end.

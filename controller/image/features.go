@@ -1,5 +1,8 @@
 package image
 
+// This file has the finalized features (KIP-584): the level of each feature that the whole cluster has agreed on. The
+// feature metadata.version (KIP-778) decides which records and fields the log may have.
+
 import (
 	"iter"
 
@@ -25,10 +28,12 @@ func (i *Image) Features() iter.Seq2[string, int16] { return i.features.scan }
 // ELREnabled reports whether partitions have eligible leader replicas (KIP-966).
 func (i *Image) ELREnabled() bool { return i.FeatureLevel(records.FeatureELRVersion) >= 1 }
 
+// replayFeatureLevel stores a level, or removes the feature at level 0. It fails on a metadata.version that this
+// release does not know.
 func (e *Edit) replayFeatureLevel(o *owner, r *records.FeatureLevel, offset int64) {
 	switch {
 	case r.Name == records.FeatureKRaftVersion:
-		// Control records hold this level.
+		// Control records hold this level, so the record is ignored.
 	case r.Level < 0:
 		fail(r, offset, "%s level %d", r.Name, r.Level)
 	case r.Name == records.FeatureMetadataVersion && !records.MetadataVersion(r.Level).Known():

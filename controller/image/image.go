@@ -12,6 +12,9 @@
 // Replay panics with a [*ReplayError] on a record that contradicts the image. A node that cannot
 // follow the log must stop, or it would diverge from the other nodes. Like Apache Kafka, an image
 // drops the unknown tagged fields of records.
+//
+// This file has the two types, and passes each record to its replay function. These are in the file
+// of their subject, such as brokers.go. Their parameter o is the edit's current owner.
 package image
 
 import (
@@ -20,24 +23,31 @@ import (
 	"yakt/records"
 )
 
-// Image is the cluster's metadata at one offset. It is immutable. The zero value is the empty
-// cluster at offset 0.
+// Image is the cluster's metadata at one offset, like Kafka's MetadataImage. It is immutable. The zero value is the
+// empty cluster at offset 0.
 type Image struct {
+	// endOffset, epoch and timestamp are the position of the image in the log. See the methods of these names.
 	endOffset int64
 	epoch     int32
 	timestamp int64
 
-	features    tree[string, int16]
+	// features has the level of each finalized feature that is on, by name.
+	features tree[string, int16]
+	// brokers and controllers have the registrations, by node id.
 	brokers     tree[int32, *Broker]
 	controllers tree[int32, *records.RegisterController]
 	topics      topics
-	configs     tree[string, *resourceConfigs]
+	// configs has the configs of each resource that has any, by configKey.
+	configs tree[string, *resourceConfigs]
+	// quotas has the client quotas of each entity that has any, by QuotaKey.
 	quotas      tree[string, *Quota]
 	producerIDs producerIDs
 	acls        acls
-	scram       tree[string, *ScramCredential]
-	tokens      tree[string, *records.DelegationToken]
-	quorum      quorum
+	// scram has the SCRAM credentials, by scramKey.
+	scram tree[string, *ScramCredential]
+	// tokens has the delegation tokens, by token id.
+	tokens tree[string, *records.DelegationToken]
+	quorum quorum
 
 	// stable is the image before the open metadata transaction, or nil if none is open.
 	stable *Image
@@ -58,10 +68,16 @@ func (i *Image) Edit() *Edit { return &Edit{head: *i, frozen: i} }
 
 // Edit replays records on a copy of an image. It belongs to one goroutine.
 type Edit struct {
-	head      Image
-	owner     *owner // of the nodes created since the last Image; nil if there are none
-	frozen    *Image // the head as an image; nil after a change of the head
-	lastTopic *Topic // the last topic written, because the records of a topic are often adjacent
+	// head is the state after the records that the edit has replayed so far.
+	head Image
+	// owner marks the nodes that the edit has created since its last call of Image. No image has them yet, so the edit
+	// may change them in place. It is nil if there are none.
+	owner *owner
+	// frozen is an immutable copy of the head. It is nil if the head has changed since the copy was made.
+	frozen *Image
+	// lastTopic is the topic that the edit has written last, or nil. It belongs to the current owner. It saves a search,
+	// because the records of a topic are often adjacent.
+	lastTopic *Topic
 }
 
 // Image returns the current state. Later replays do not change it.
@@ -69,6 +85,9 @@ func (e *Edit) Image() *Image {
 	if e.frozen == nil {
 		head := e.head
 		e.frozen = &head
+
+		// The new image shares all nodes with the head. The edit gives up its right to change them in place, or the
+		// next replay would change an image that other goroutines are reading.
 		e.owner = nil
 		e.lastTopic = nil
 	}
@@ -109,7 +128,7 @@ type ReplayError struct{ message string }
 // Error implements error.
 func (e *ReplayError) Error() string { return e.message }
 
-// fail ends the replay of a record that contradicts the image.
+// fail ends the replay of a record that contradicts the image. It panics with a *ReplayError, and never returns.
 func fail(r records.Record, offset int64, format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	panic(&ReplayError{fmt.Sprintf("image: cannot replay %T at offset %d: %s", r, offset, reason)})
@@ -179,6 +198,7 @@ func (e *Edit) Replay(r records.Record, offset int64) {
 	default:
 		fail(r, offset, "unknown record type")
 	}
+
 	e.head.endOffset = max(e.head.endOffset, offset+1)
 }
 
@@ -193,25 +213,39 @@ func (e *Edit) ReplayBatch(b records.Batch) {
 		panic(fmt.Sprintf("image: the batch at offset %d, epoch %d, does not continue the image, which ends at %d",
 			offset, b.LeaderEpoch(), e.head.endOffset))
 	}
+
 	e.beginWrite()
 	if b.Control() {
-		all, err := b.DecodeControl()
-		if err != nil {
-			panic(&ReplayError{"image: " + err.Error()})
-		}
-		for i, c := range all {
-			e.ReplayControl(c, offset+int64(i))
-		}
-		e.Advance(b.EndOffset(), b.LeaderEpoch(), b.Timestamp())
-		return
+		e.replayControlBatch(b, offset)
+	} else {
+		e.replayDataBatch(b, offset)
 	}
+}
+
+// replayControlBatch applies a batch of control records that starts at baseOffset.
+func (e *Edit) replayControlBatch(b records.Batch, baseOffset int64) {
+	all, err := b.DecodeControl()
+	if err != nil {
+		panic(&ReplayError{"image: " + err.Error()})
+	}
+
+	for i, c := range all {
+		e.ReplayControl(c, baseOffset+int64(i))
+	}
+	e.Advance(b.EndOffset(), b.LeaderEpoch(), b.Timestamp())
+}
+
+// replayDataBatch applies a batch of metadata records that starts at baseOffset.
+func (e *Edit) replayDataBatch(b records.Batch, baseOffset int64) {
 	all, err := b.Decode()
 	if err != nil {
 		panic(&ReplayError{"image: " + err.Error()})
 	}
+
 	for i, r := range all {
-		e.Replay(r, offset+int64(i))
+		offset := baseOffset + int64(i)
+		e.Replay(r, offset)
 		// Advance after each record, because a transaction inside the batch saves the position.
-		e.Advance(offset+int64(i)+1, b.LeaderEpoch(), b.Timestamp())
+		e.Advance(offset+1, b.LeaderEpoch(), b.Timestamp())
 	}
 }

@@ -1,5 +1,9 @@
 package image
 
+// This file has the two forms of a partition, and applies the records Partition and PartitionChange to one, as Kafka's
+// PartitionRegistration does. Callers get a Partition, which has plain slices. The image stores a partition, which is
+// much smaller, because it only points to lists that many partitions share (lists.go).
+
 import (
 	"slices"
 
@@ -9,23 +13,37 @@ import (
 // Partition is the state of one partition. Its slices are never nil. Callers must not modify them,
 // because they belong to the image.
 type Partition struct {
-	Replicas       []int32 // the first is the preferred leader
-	ISR            []int32
-	Removing       []int32 // replicas that the current reassignment removes
-	Adding         []int32 // replicas that the current reassignment adds
-	Leader         int32   // a broker or records.NoLeader
-	LeaderEpoch    int32
+	// Replicas are the brokers that hold the partition. The first is the preferred leader.
+	Replicas []int32
+	// ISR has the replicas that are in sync with the leader.
+	ISR []int32
+	// Removing has the replicas that the current reassignment removes.
+	Removing []int32
+	// Adding has the replicas that the current reassignment adds.
+	Adding []int32
+	// Leader is a broker, or records.NoLeader.
+	Leader int32
+	// LeaderEpoch grows with each change that sets the leader.
+	LeaderEpoch int32
+	// PartitionEpoch grows with each change of any kind.
 	PartitionEpoch int32
-	RecoveryState  int8           // Recovered or Recovering
-	Directories    []records.UUID // of each replica, in the order of Replicas
-	ELR            []int32        // eligible leader replicas (KIP-966)
-	LastKnownELR   []int32
+	// RecoveryState is Recovered or Recovering.
+	RecoveryState int8
+	// Directories has the log directory of each replica (KIP-858), in the order of Replicas.
+	Directories []records.UUID
+	// ELR has the eligible leader replicas (KIP-966). They have left the ISR, but still have all records that were
+	// acknowledged with acks=all.
+	ELR []int32
+	// LastKnownELR is where Kafka keeps the last known leader: the broker that led before the partition went offline.
+	LastKnownELR []int32
 }
 
 // The recovery states of a partition's leader (KIP-704).
 const (
-	Recovered  int8 = 0
-	Recovering int8 = 1 // after an unclean election, until the leader has recovered its log
+	// Recovered is the normal state.
+	Recovered int8 = 0
+	// Recovering is the state after an unclean election, until the leader has recovered its log.
+	Recovering int8 = 1
 )
 
 // HasReplica reports whether the broker is a replica of the partition.
@@ -72,6 +90,8 @@ func (p *Partition) fillRecord(r *records.Partition, topic records.UUID, id int3
 		PartitionEpoch:      p.PartitionEpoch,
 		Directories:         p.Directories,
 	}
+
+	// These two are optional fields of the record. They stay nil if they are empty.
 	if len(p.ELR) > 0 {
 		r.EligibleLeaderReplicas = p.ELR
 	}
@@ -83,10 +103,11 @@ func (p *Partition) fillRecord(r *records.Partition, topic records.UUID, id int3
 // partition is the form of a Partition in memory. It takes 48 bytes, besides the lists that
 // partitions share.
 type partition struct {
-	replicas       *idList
-	isr            *idList
-	dirs           *dirList
-	extras         *extras // nil if all of them are empty
+	replicas *idList
+	isr      *idList
+	dirs     *dirList
+	// extras is nil if all of its lists are empty.
+	extras         *extras
 	leader         int32
 	leaderEpoch    int32
 	partitionEpoch int32
@@ -96,37 +117,42 @@ type partition struct {
 // extras holds the lists that are empty in most partitions. It is immutable.
 type extras struct{ removing, adding, elr, lastKnownELR *idList }
 
-// expandInto fills v in place, because v is large and a scan reads a million partitions. It reads the
-// lists before it writes them, so that consecutive writes share one check of the garbage collector.
-func (p *partition) expandInto(v *Partition) {
+// expandInto sets all fields of view to the state of the partition. It fills view in place, because a Partition is large
+// and a scan reads a million of them.
+func (p *partition) expandInto(view *Partition) {
+	// All reads of lists come before the writes, so that consecutive writes share one check of the garbage collector.
 	replicas := p.replicas.all()
 	isr := p.isr.all()
 	dirs := p.dirs.all()
-	v.Replicas = replicas
-	v.ISR = isr
-	v.Directories = dirs
-	v.Leader = p.leader
-	v.LeaderEpoch = p.leaderEpoch
-	v.PartitionEpoch = p.partitionEpoch
-	v.RecoveryState = p.recoveryState
+
+	view.Replicas = replicas
+	view.ISR = isr
+	view.Directories = dirs
+	view.Leader = p.leader
+	view.LeaderEpoch = p.leaderEpoch
+	view.PartitionEpoch = p.partitionEpoch
+	view.RecoveryState = p.recoveryState
+
 	if p.extras != nil {
-		p.extras.expandInto(v)
+		p.extras.expandInto(view)
 		return
 	}
 	none := noIDs
-	v.Removing = none
-	v.Adding = none
-	v.ELR = none
-	v.LastKnownELR = none
+	view.Removing = none
+	view.Adding = none
+	view.ELR = none
+	view.LastKnownELR = none
 }
 
-func (x *extras) expandInto(v *Partition) {
-	v.Removing = x.removing.all()
-	v.Adding = x.adding.all()
-	v.ELR = x.elr.all()
-	v.LastKnownELR = x.lastKnownELR.all()
+// expandInto sets the four fields of view that the extras hold.
+func (x *extras) expandInto(view *Partition) {
+	view.Removing = x.removing.all()
+	view.Adding = x.adding.all()
+	view.ELR = x.elr.all()
+	view.LastKnownELR = x.lastKnownELR.all()
 }
 
+// getExtras returns a copy of the extras, which the caller may change and pass to setExtras.
 func (p *partition) getExtras() extras {
 	if p.extras == nil {
 		return extras{}
@@ -134,6 +160,7 @@ func (p *partition) getExtras() extras {
 	return *p.extras
 }
 
+// setExtras replaces the extras if they differ. It never writes to the old ones, because earlier images share them.
 func (p *partition) setExtras(x extras) {
 	switch {
 	case x == extras{}:
@@ -144,60 +171,57 @@ func (p *partition) setExtras(x extras) {
 }
 
 // newPartition returns the partition that the record creates.
-func newPartition(l *listTables, o *owner, r *records.Partition, offset int64) partition {
+func newPartition(lists *listTables, o *owner, r *records.Partition, offset int64) partition {
 	if len(r.Directories) != 0 && len(r.Directories) != len(r.Replicas) {
 		fail(r, offset, "%d replicas and %d directories", len(r.Replicas), len(r.Directories))
 	}
 	if r.LeaderRecoveryState != Recovered && r.LeaderRecoveryState != Recovering {
 		fail(r, offset, "leader recovery state %d", r.LeaderRecoveryState)
 	}
+
+	dirs := r.Directories
+	if len(dirs) == 0 {
+		// The record is older than directories. Each replica gets the zero id, which means MIGRATING.
+		dirs = make([]records.UUID, len(r.Replicas))
+	}
+
 	p := partition{
 		leader:         r.Leader,
 		leaderEpoch:    r.LeaderEpoch,
 		partitionEpoch: r.PartitionEpoch,
 		recoveryState:  r.LeaderRecoveryState,
 	}
-	dirs := r.Directories
-	if len(dirs) == 0 {
-		dirs = make([]records.UUID, len(r.Replicas)) // all MIGRATING, because the record is older than directories
-	}
-	p.replicas, p.dirs = l.internReplicas(o, r.Replicas, dirs)
-	p.isr = l.intern(o, r.ISR, p.replicas)
+	p.replicas, p.dirs = lists.internReplicas(o, r.Replicas, dirs)
+	p.isr = lists.intern(o, r.ISR, p.replicas)
 	p.setExtras(extras{
-		removing:     l.intern(o, r.RemovingReplicas),
-		adding:       l.intern(o, r.AddingReplicas),
-		elr:          l.intern(o, r.EligibleLeaderReplicas),
-		lastKnownELR: l.intern(o, r.LastKnownELR),
+		removing:     lists.intern(o, r.RemovingReplicas),
+		adding:       lists.intern(o, r.AddingReplicas),
+		elr:          lists.intern(o, r.EligibleLeaderReplicas),
+		lastKnownELR: lists.intern(o, r.LastKnownELR),
 	})
 	return p
 }
 
-func (p *partition) change(l *listTables, o *owner, r *records.PartitionChange, offset int64) {
-	replicas, dirs := p.replicas.all(), p.dirs.all()
-	if r.Replicas != nil {
-		dirs = moveDirectories(replicas, dirs, r.Replicas)
-		replicas = r.Replicas
-	}
-	if len(r.Directories) > 0 {
-		dirs = r.Directories
-	}
-	if len(replicas) != len(dirs) {
-		fail(r, offset, "%d replicas and %d directories", len(replicas), len(dirs))
-	}
+// change applies a PartitionChange in place, and raises the partition epoch. A list that is nil in the record stays as
+// it is.
+func (p *partition) change(lists *listTables, o *owner, r *records.PartitionChange, offset int64) {
 	if r.Replicas != nil || len(r.Directories) > 0 {
-		p.replicas, p.dirs = l.internReplicas(o, replicas, dirs)
+		p.changeReplicas(lists, o, r, offset)
 	}
 	if r.ISR != nil {
-		p.isr = l.intern(o, r.ISR, p.replicas, p.isr)
+		p.isr = lists.intern(o, r.ISR, p.replicas, p.isr)
 	}
+
 	switch {
 	case r.Leader == records.LeaderUnchanged:
 	case r.Leader < records.NoLeader:
 		fail(r, offset, "leader %d", r.Leader)
 	default:
 		p.leader = r.Leader
-		p.leaderEpoch++ // for the same leader too, so that the replicas synchronize again
+		// The epoch also grows if the record names the same leader, so that the replicas synchronize again.
+		p.leaderEpoch++
 	}
+
 	switch r.LeaderRecoveryState {
 	case records.RecoveryStateUnchanged:
 	case Recovered, Recovering:
@@ -205,24 +229,50 @@ func (p *partition) change(l *listTables, o *owner, r *records.PartitionChange, 
 	default:
 		fail(r, offset, "leader recovery state %d", r.LeaderRecoveryState)
 	}
-	if r.RemovingReplicas != nil || r.AddingReplicas != nil ||
-		r.EligibleLeaderReplicas != nil || r.LastKnownELR != nil {
-		x := p.getExtras()
-		if r.RemovingReplicas != nil {
-			x.removing = l.intern(o, r.RemovingReplicas, x.removing)
-		}
-		if r.AddingReplicas != nil {
-			x.adding = l.intern(o, r.AddingReplicas, x.adding)
-		}
-		if r.EligibleLeaderReplicas != nil {
-			x.elr = l.intern(o, r.EligibleLeaderReplicas, x.elr)
-		}
-		if r.LastKnownELR != nil {
-			x.lastKnownELR = l.intern(o, r.LastKnownELR, x.lastKnownELR)
-		}
-		p.setExtras(x)
+
+	changesReassignment := r.RemovingReplicas != nil || r.AddingReplicas != nil
+	changesELR := r.EligibleLeaderReplicas != nil || r.LastKnownELR != nil
+	if changesReassignment || changesELR {
+		p.changeExtras(lists, o, r)
 	}
 	p.partitionEpoch++
+}
+
+// changeReplicas applies the replicas and the directories of a PartitionChange. It fails unless each replica has exactly
+// one directory afterwards, because readers look up a replica's directory by its position.
+func (p *partition) changeReplicas(lists *listTables, o *owner, r *records.PartitionChange, offset int64) {
+	replicas := p.replicas.all()
+	dirs := p.dirs.all()
+	if r.Replicas != nil {
+		dirs = moveDirectories(replicas, dirs, r.Replicas)
+		replicas = r.Replicas
+	}
+	if len(r.Directories) > 0 {
+		dirs = r.Directories
+	}
+
+	if len(replicas) != len(dirs) {
+		fail(r, offset, "%d replicas and %d directories", len(replicas), len(dirs))
+	}
+	p.replicas, p.dirs = lists.internReplicas(o, replicas, dirs)
+}
+
+// changeExtras applies the lists of a PartitionChange that belong to a reassignment or to the eligible leader replicas.
+func (p *partition) changeExtras(lists *listTables, o *owner, r *records.PartitionChange) {
+	x := p.getExtras()
+	if r.RemovingReplicas != nil {
+		x.removing = lists.intern(o, r.RemovingReplicas, x.removing)
+	}
+	if r.AddingReplicas != nil {
+		x.adding = lists.intern(o, r.AddingReplicas, x.adding)
+	}
+	if r.EligibleLeaderReplicas != nil {
+		x.elr = lists.intern(o, r.EligibleLeaderReplicas, x.elr)
+	}
+	if r.LastKnownELR != nil {
+		x.lastKnownELR = lists.intern(o, r.LastKnownELR, x.lastKnownELR)
+	}
+	p.setExtras(x)
 }
 
 // moveDirectories returns the directories after a change of replicas that does not name directories
@@ -230,15 +280,17 @@ func (p *partition) change(l *listTables, o *owner, r *records.PartitionChange, 
 //
 // Brokers cannot replay such a change if it alters the number of replicas and the partition has
 // directories. The writer refuses it, but the log of an older release can have it, and must open.
-func moveDirectories(replicas []int32, dirs []records.UUID, to []int32) []records.UUID {
-	moved := make([]records.UUID, len(to))
-	for i, id := range to {
-		moved[i] = records.DirectoryUnassigned
-		if at := slices.Index(replicas, id); at >= 0 && at < len(dirs) {
-			moved[i] = dirs[at]
+func moveDirectories(oldReplicas []int32, oldDirs []records.UUID, newReplicas []int32) []records.UUID {
+	newDirs := make([]records.UUID, len(newReplicas))
+	for i, id := range newReplicas {
+		at := slices.Index(oldReplicas, id)
+		if at >= 0 && at < len(oldDirs) {
+			newDirs[i] = oldDirs[at]
+		} else {
+			newDirs[i] = records.DirectoryUnassigned
 		}
 	}
-	return moved
+	return newDirs
 }
 
 // clearELR removes the eligible leader replicas. Like each change, it raises the partition epoch.

@@ -1,5 +1,8 @@
 package image
 
+// This file has the producer ids that the controller has given to brokers in blocks (KIP-730). A ProducerIDs record
+// names only the end of its block, which begins where the previous one has ended.
+
 import (
 	"iter"
 
@@ -14,7 +17,9 @@ type ProducerIDBlock struct {
 
 // producerIDs holds the assigned producer ids of an image.
 type producerIDs struct {
-	next   int64 // the first id that is not assigned
+	// next is the first id that is not assigned.
+	next int64
+	// blocks has the latest block of each broker, by broker id.
 	blocks tree[int32, ProducerIDBlock]
 }
 
@@ -28,12 +33,17 @@ func (i *Image) ProducerIDBlocks() iter.Seq2[int32, ProducerIDBlock] {
 }
 
 func (e *Edit) replayProducerIDs(o *owner, r *records.ProducerIDs, offset int64) {
-	p := &e.head.producerIDs
-	if r.NextProducerID <= p.next {
-		fail(r, offset, "next producer id %d after %d", r.NextProducerID, p.next)
+	ids := &e.head.producerIDs
+
+	// The next id must grow with each block. If it went back, two producers could get the same id.
+	if r.NextProducerID <= ids.next {
+		fail(r, offset, "next producer id %d after %d", r.NextProducerID, ids.next)
 	}
-	if r.BrokerID >= 0 { // checkpoints have -1
-		p.blocks.set(o, r.BrokerID, ProducerIDBlock{First: p.next, Count: r.NextProducerID - p.next})
+
+	// The record of a checkpoint has the broker id -1, and is no block of any broker.
+	if r.BrokerID >= 0 {
+		block := ProducerIDBlock{First: ids.next, Count: r.NextProducerID - ids.next}
+		ids.blocks.set(o, r.BrokerID, block)
 	}
-	p.next = r.NextProducerID
+	ids.next = r.NextProducerID
 }

@@ -1,5 +1,8 @@
 package image
 
+// This file stores the client quotas (KIP-546). A quota applies to an entity, which has one or two parts, such as a user
+// and a client id. A part without a name stands for the default of its type.
+
 import (
 	"iter"
 	"slices"
@@ -17,8 +20,10 @@ const (
 
 // Quota holds the quotas of one entity (KIP-546). It is immutable.
 type Quota struct {
-	Entity []records.QuotaEntity // the parts of the entity, by type
-	Values []QuotaValue          // by key; never empty
+	// Entity has the parts of the entity, sorted by type.
+	Entity []records.QuotaEntity
+	// Values are sorted by key. There is at least one.
+	Values []QuotaValue
 }
 
 // QuotaValue is one quota of an entity.
@@ -62,39 +67,54 @@ func QuotaKey(entity []records.QuotaEntity) string {
 	var key []byte
 	for _, part := range entity {
 		key = appendKeyPart(key, part.Type)
+
+		// One byte says whether a name follows, so that the default differs from the empty name.
 		if part.Name == nil {
 			key = append(key, 0)
 		} else {
-			key = appendKeyPart(append(key, 1), *part.Name)
+			key = append(key, 1)
+			key = appendKeyPart(key, *part.Name)
 		}
 	}
 	return string(key)
 }
 
+// replayClientQuota sets or removes one quota of an entity. With its last quota, the entity leaves the image.
 func (e *Edit) replayClientQuota(o *owner, r *records.ClientQuota) {
-	entity := append([]records.QuotaEntity{}, r.Entity...)
-	for i := range entity {
-		entity[i].Unknown = nil
-	}
-	slices.SortStableFunc(entity, func(a, b records.QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
+	entity := sortedEntity(r.Entity)
 	key := QuotaKey(entity)
+
 	var values []QuotaValue
 	if old, ok := e.head.quotas.get(key); ok {
-		values = slices.Clone(old.Values)
+		values = slices.Clone(old.Values) // Earlier images keep the old list.
 	}
+
 	at, found := findQuota(values, r.Key)
 	switch {
 	case r.Remove && found:
 		values = slices.Delete(values, at, at+1)
 	case r.Remove:
+		// The removal of a quota that is not set is no contradiction.
 	case found:
 		values[at].Value = r.Value
 	default:
-		values = slices.Insert(values, at, QuotaValue{r.Key, r.Value})
+		values = slices.Insert(values, at, QuotaValue{Key: r.Key, Value: r.Value})
 	}
+
 	if len(values) == 0 {
 		e.head.quotas.delete(o, key)
 		return
 	}
 	e.head.quotas.set(o, key, &Quota{Entity: entity, Values: values})
+}
+
+// sortedEntity returns a copy of the parts of an entity, sorted by type and without unknown tags. Records that list the
+// same parts in another order mean the same entity.
+func sortedEntity(parts []records.QuotaEntity) []records.QuotaEntity {
+	entity := append([]records.QuotaEntity{}, parts...)
+	for i := range entity {
+		entity[i].Unknown = nil
+	}
+	slices.SortStableFunc(entity, func(a, b records.QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
+	return entity
 }

@@ -1,5 +1,8 @@
 package image
 
+// This file turns an image back into records: all of it, as for a checkpoint, and the few records with which other
+// controllers continue its log after a migration or a loss.
+
 import (
 	"iter"
 	"time"
@@ -12,36 +15,46 @@ import (
 // an equal image. The records have only the fields of the image's metadata.version. Callers must
 // not modify them, because they share memory with the image.
 func (i *Image) Records() iter.Seq[records.Record] {
-	return func(yield func(records.Record) bool) { i.walk(false, yield) }
+	return func(yield func(records.Record) bool) { i.walk(freshPartitionRecords, yield) }
 }
 
-// walk calls yield for each record of the image until yield returns false. With reuse, all
-// partitions share one record, because there can be millions of them. It is valid only until yield
-// returns.
+// The values of the parameter reuse of walk.
+const (
+	// freshPartitionRecords gives each partition a record of its own, which the caller may keep.
+	freshPartitionRecords = false
+	// reusePartitionRecord lets all partitions share one record, because there can be millions of them. It is valid
+	// only until yield returns.
+	reusePartitionRecord = true
+)
+
+// walk calls yield for each record of the image until yield returns false. It leaves out the types of records that the
+// image's metadata.version does not have.
 func (i *Image) walk(reuse bool, yield func(records.Record) bool) {
+	// Once yield has returned false, put calls it no more. The steps below then end at their first record.
 	more := true
 	put := func(r records.Record) bool {
-		more = more && yield(r)
+		if more {
+			more = yield(r)
+		}
 		return more
 	}
 	level := i.recordLevel()
-	if finalized := i.MetadataVersion(); finalized != 0 {
-		put(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(finalized)})
-	}
-	i.features.scan(func(name string, level int16) bool {
-		return name == records.FeatureMetadataVersion || put(&records.FeatureLevel{Name: name, Level: level})
-	})
+
+	i.walkFeatures(put)
 	i.brokers.scan(func(_ int32, b *Broker) bool { return put(b.record(level)) })
 	if level.HasControllerRegistration() {
 		i.controllers.scan(func(_ int32, c *records.RegisterController) bool { return put(c) })
 	}
+
 	i.walkTopics(level, reuse, put)
 	i.walkConfigs(put)
 	i.walkQuotas(put)
-	if next := i.producerIDs.next; next > 0 {
-		put(&records.ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next})
+	if i.producerIDs.next > 0 {
+		// One record of no broker stands for all blocks.
+		put(&records.ProducerIDs{BrokerID: -1, BrokerEpoch: -1, NextProducerID: i.producerIDs.next})
 	}
-	i.acls.byID.scan(func(_ string, a *records.AccessControlEntry) bool { return put(a) })
+
+	i.acls.byID.scan(func(_ string, acl *records.AccessControlEntry) bool { return put(acl) })
 	if level.HasScram() {
 		i.scram.scan(func(_ string, c *ScramCredential) bool { return put(c.record()) })
 	}
@@ -50,35 +63,55 @@ func (i *Image) walk(reuse bool, yield func(records.Record) bool) {
 	}
 }
 
+// walkFeatures puts the record of metadata.version first, and then those of the other features.
+func (i *Image) walkFeatures(put func(records.Record) bool) {
+	finalized := i.MetadataVersion()
+	if finalized != 0 {
+		put(&records.FeatureLevel{Name: records.FeatureMetadataVersion, Level: int16(finalized)})
+	}
+
+	i.features.scan(func(name string, level int16) bool {
+		if name == records.FeatureMetadataVersion {
+			return true
+		}
+		return put(&records.FeatureLevel{Name: name, Level: level})
+	})
+}
+
+// walkTopics puts the record of each topic, followed by those of its partitions with the fields that the level has.
 func (i *Image) walkTopics(level records.MetadataVersion, reuse bool, put func(records.Record) bool) {
-	r := new(records.Partition)
+	record := new(records.Partition)
 	i.topics.byName.scan(func(name string, t *Topic) bool {
 		if !put(&records.Topic{Name: name, TopicID: t.ID}) {
 			return false
 		}
-		var v Partition
+
+		var view Partition
 		return t.each(func(id int32, p *partition) bool {
-			p.expandInto(&v)
+			p.expandInto(&view)
 			if !reuse {
-				r = new(records.Partition)
+				record = new(records.Partition)
 			}
-			v.fillRecord(r, t.ID, id)
+			view.fillRecord(record, t.ID, id)
+
 			if !level.HasDirectories() {
-				r.Directories = noDirs
+				record.Directories = noDirs
 			}
 			if !level.HasELR() {
-				r.EligibleLeaderReplicas = nil
-				r.LastKnownELR = nil
+				record.EligibleLeaderReplicas = nil
+				record.LastKnownELR = nil
 			}
-			return put(r)
+			return put(record)
 		})
 	})
 }
 
+// walkConfigs puts a record for each config, resource by resource.
 func (i *Image) walkConfigs(put func(records.Record) bool) {
-	i.configs.scan(func(key string, res *resourceConfigs) bool {
-		for _, e := range res.entries {
-			r := &records.Config{ResourceType: int8(key[0]), ResourceName: res.name, Name: e.name, Value: &e.value}
+	i.configs.scan(func(key string, resource *resourceConfigs) bool {
+		resourceType := int8(key[0]) // See configKey.
+		for _, e := range resource.entries {
+			r := &records.Config{ResourceType: resourceType, ResourceName: resource.name, Name: e.name, Value: &e.value}
 			if !put(r) {
 				return false
 			}
@@ -87,6 +120,7 @@ func (i *Image) walkConfigs(put func(records.Record) bool) {
 	})
 }
 
+// walkQuotas puts a record for each quota, entity by entity.
 func (i *Image) walkQuotas(put func(records.Record) bool) {
 	i.quotas.scan(func(_ string, q *Quota) bool {
 		for _, v := range q.Values {
@@ -104,7 +138,8 @@ const skippedEpochs = 1_000_000
 // AfterMigration returns the records with which other controllers continue the image.
 func (i *Image) AfterMigration(now time.Time) records.Restoration {
 	r := records.Restoration{Time: now, Level: i.MetadataVersion()}
-	if r.Level != 0 { // otherwise the cluster has never started
+	clusterHasStarted := r.Level != 0
+	if clusterHasStarted {
 		next := i.NextProducerID()
 		r.NextProducerID = &next
 	}
@@ -121,8 +156,10 @@ func (i *Image) AfterLoss(now time.Time) records.Restoration {
 	return r
 }
 
+// skipEpochs calls yield with a record for each partition that raises both of its epochs by skippedEpochs, and changes
+// nothing else. A record is valid only until yield returns.
 func (i *Image) skipEpochs(yield func(records.Record) bool) {
-	i.walk(true, func(r records.Record) bool {
+	i.walk(reusePartitionRecord, func(r records.Record) bool {
 		p, ok := r.(*records.Partition)
 		if !ok {
 			return true

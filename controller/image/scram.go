@@ -1,5 +1,7 @@
 package image
 
+// This file stores the SCRAM credentials of users (KIP-554), and has the type that keeps secrets out of all output.
+
 import (
 	"fmt"
 	"iter"
@@ -10,6 +12,7 @@ import (
 // Secret holds bytes that must not reach a log. All ways to print or marshal it return "redacted".
 type Secret []byte
 
+// redacted is the text that is printed instead of a Secret.
 const redacted = "redacted"
 
 // String implements fmt.Stringer.
@@ -21,7 +24,7 @@ func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(redacted)) }
 // MarshalText implements encoding.TextMarshaler, which log/slog and encoding/json use.
 func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// The mechanisms of SCRAM credentials.
+// The mechanisms of SCRAM credentials, with their numbers in Kafka's protocol.
 const (
 	ScramSHA256 int8 = 1
 	ScramSHA512 int8 = 2
@@ -45,9 +48,12 @@ func (i *Image) ScramCredential(user string, mechanism int8) (*ScramCredential, 
 	return i.scram.get(scramKey(user, mechanism))
 }
 
+// scramKey returns the key of a credential in Image.scram. The credentials of one user are adjacent.
 func scramKey(user string, mechanism int8) string {
-	var buf [64]byte
-	return string(append(appendKeyPart(buf[:0], user), byte(mechanism)))
+	var buf [keyBufferSize]byte
+	key := appendKeyPart(buf[:0], user)
+	key = append(key, byte(mechanism))
+	return string(key)
 }
 
 func (e *Edit) replayUserScramCredential(o *owner, r *records.UserScramCredential) {
@@ -62,11 +68,13 @@ func (e *Edit) replayUserScramCredential(o *owner, r *records.UserScramCredentia
 }
 
 func (e *Edit) replayRemoveUserScramCredential(o *owner, r *records.RemoveUserScramCredential, offset int64) {
-	if !e.head.scram.delete(o, scramKey(r.Name, r.Mechanism)) {
+	existed := e.head.scram.delete(o, scramKey(r.Name, r.Mechanism))
+	if !existed {
 		fail(r, offset, "user %q has no credential for mechanism %d", r.Name, r.Mechanism)
 	}
 }
 
+// record returns the record that creates the credential.
 func (c *ScramCredential) record() *records.UserScramCredential {
 	return &records.UserScramCredential{
 		Name:       c.User,

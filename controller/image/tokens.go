@@ -1,5 +1,8 @@
 package image
 
+// This file stores the delegation tokens (KIP-48), and finds them by their secrets. The log has no secret: each node
+// computes it from the token's id and a key in its own settings.
+
 import (
 	"crypto/hmac"
 	"crypto/sha512"
@@ -28,11 +31,17 @@ func TokenHMAC(key Secret, id string) Secret {
 // TokenIndex finds delegation tokens by their secret, because clients name a token that way. It is
 // immutable and takes 24 bytes for each token. Images do not have it, because replay has no key.
 type TokenIndex struct {
-	key            Secret
-	tokensOwner    *owner      // of the tokens in the latest image; equal owners have equal tokens
-	ids            []string    // in order
-	secretPrefixes []uint64    // the first bytes of each secret
-	other          *TokenIndex // for another key; nil: none
+	// key is the key from which the secrets are computed.
+	key Secret
+	// tokensOwner marks the edit that last changed the tokens of the indexed image. Images in which it is the same have
+	// the same tokens.
+	tokensOwner *owner
+	// ids are the ids of the tokens, in ascending order.
+	ids []string
+	// secretPrefixes has the first eight bytes of each token's secret, in the order of ids.
+	secretPrefixes []uint64
+	// other is the index of the same tokens under another key, or nil.
+	other *TokenIndex
 }
 
 // NewTokenIndex returns an index without tokens.
@@ -51,28 +60,41 @@ func (x *TokenIndex) Update(i *Image) *TokenIndex {
 	if i.tokens.owner == x.tokensOwner {
 		return x
 	}
-	n := i.tokens.len()
-	next := &TokenIndex{key: x.key, tokensOwner: i.tokens.owner, ids: make([]string, 0, n), secretPrefixes: make([]uint64, 0, n)}
+
+	count := i.tokens.len()
+	next := &TokenIndex{
+		key:            x.key,
+		tokensOwner:    i.tokens.owner,
+		ids:            make([]string, 0, count),
+		secretPrefixes: make([]uint64, 0, count),
+	}
 	if x.other != nil {
 		next.other = x.other.Update(i)
 	}
-	h := hmac.New(sha512.New, x.key)
-	var text, sum []byte
-	known := 0 // both lists of ids have the same order
+
+	// This computes what TokenHMAC does, but all tokens share the hash and the buffers.
+	mac := hmac.New(sha512.New, x.key)
+	var idBytes, secret []byte
+
+	// The old index and the image have their ids in the same order, so one pass over both finds the known tokens.
+	old := 0
 	i.tokens.scan(func(id string, _ *records.DelegationToken) bool {
-		for known < len(x.ids) && x.ids[known] < id {
-			known++
-		}
 		next.ids = append(next.ids, id)
-		if known < len(x.ids) && x.ids[known] == id {
-			next.secretPrefixes = append(next.secretPrefixes, x.secretPrefixes[known])
+
+		for old < len(x.ids) && x.ids[old] < id {
+			old++
+		}
+		known := old < len(x.ids) && x.ids[old] == id
+		if known {
+			next.secretPrefixes = append(next.secretPrefixes, x.secretPrefixes[old])
 			return true
 		}
-		h.Reset()
-		text = append(text[:0], id...)
-		h.Write(text)
-		sum = h.Sum(sum[:0])
-		next.secretPrefixes = append(next.secretPrefixes, binary.BigEndian.Uint64(sum))
+
+		mac.Reset()
+		idBytes = append(idBytes[:0], id...)
+		mac.Write(idBytes)
+		secret = mac.Sum(secret[:0])
+		next.secretPrefixes = append(next.secretPrefixes, binary.BigEndian.Uint64(secret))
 		return true
 	})
 	return next
@@ -83,12 +105,15 @@ func (x *TokenIndex) ID(secret Secret) (string, bool) {
 	if len(secret) != sha512.Size {
 		return "", false
 	}
-	start := binary.BigEndian.Uint64(secret)
-	for k, s := range x.secretPrefixes {
-		if s == start && hmac.Equal(TokenHMAC(x.key, x.ids[k]), secret) {
-			return x.ids[k], true
+
+	// The prefix only finds candidates. The whole secret must be equal, or eight bytes would be enough to name a token.
+	wanted := binary.BigEndian.Uint64(secret)
+	for at, prefix := range x.secretPrefixes {
+		if prefix == wanted && hmac.Equal(TokenHMAC(x.key, x.ids[at]), secret) {
+			return x.ids[at], true
 		}
 	}
+
 	if x.other != nil {
 		return x.other.ID(secret)
 	}
@@ -101,14 +126,15 @@ func TokenExpired(t *records.DelegationToken, now time.Time) bool {
 }
 
 // TokenExpiry returns the last moment at which a delegation token works, in Unix milliseconds.
+// That is the end of its current period or of its whole lifetime, whichever comes first.
 func TokenExpiry(t *records.DelegationToken) int64 {
 	return min(t.MaxTimestamp, t.ExpirationTimestamp)
 }
 
 func (e *Edit) replayDelegationToken(o *owner, r *records.DelegationToken) {
 	t := *r
-	t.Renewers = append([]string{}, r.Renewers...) // never nil
-	t.Unknown = nil
+	t.Renewers = append([]string{}, r.Renewers...) // The list is never nil.
+	t.Unknown = nil                                // An image drops unknown tagged fields.
 	e.head.tokens.set(o, t.TokenID, &t)
 }
 

@@ -1,7 +1,12 @@
 package image
 
+// This file stores the topics with their partitions, and replays the records that change them.
+//
+// A topic keeps its partitions in chunks, so a change of one partition copies only its topic's list of chunks and one
+// chunk. Topics and chunks are copy-on-write like the trees: an edit changes in place only those that have its owner,
+// see cow.go.
+
 import (
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -14,14 +19,18 @@ type Topic struct {
 	ID   records.UUID
 	Name string
 
+	// owner marks the edit that has created this version of the topic. Only that one may change it.
 	owner         *owner
 	numPartitions int
-	chunks        []*chunk // by partition id / chunkSize; nil for a chunk without partitions
+	// chunks has the partitions. The index is the partition id divided by chunkSize. A chunk without partitions is nil.
+	chunks []*chunk
 }
 
 const (
-	chunkSize = 32 // number of partitions that an edit copies to change one of them
+	// chunkBits is the number of low bits of a partition id that choose its place in a chunk.
 	chunkBits = 5
+	// chunkSize is the number of partitions that an edit copies to change one of them. chunk.present has a bit for each.
+	chunkSize = 1 << chunkBits
 
 	// MaxPartitions is the largest number of partitions of a topic. It limits the memory that a
 	// record with a wrong partition id can take.
@@ -30,8 +39,12 @@ const (
 
 // chunk holds up to chunkSize partitions with consecutive ids.
 type chunk struct {
-	owner      *owner
-	present    uint32 // one bit for each id, because Apache's checkpoints can have partitions in any order
+	// owner marks the edit that has created this version of the chunk. Only that one may change it.
+	owner *owner
+	// present has a bit for each element of partitions that exists. There can be gaps, because Apache's checkpoints
+	// can have partitions in any order.
+	present uint32
+	// partitions is indexed by the partition id modulo chunkSize.
 	partitions []partition
 }
 
@@ -44,9 +57,10 @@ func (t *Topic) Partition(id int32) (Partition, bool) {
 	if p == nil {
 		return Partition{}, false
 	}
-	var v Partition
-	p.expandInto(&v)
-	return v, true
+
+	var view Partition
+	p.expandInto(&view)
+	return view, true
 }
 
 // Partitions iterates over the partitions by id.
@@ -55,43 +69,55 @@ func (t *Topic) Partitions() iter.Seq2[int32, Partition] { return t.PartitionsFr
 // PartitionsFrom iterates by id over the partitions whose ids are not less than first.
 func (t *Topic) PartitionsFrom(first int32) iter.Seq2[int32, Partition] {
 	return func(yield func(int32, Partition) bool) {
-		var v Partition
+		var view Partition
 		t.eachBetween(first, MaxPartitions, func(id int32, p *partition) bool {
-			p.expandInto(&v)
-			return yield(id, v)
+			p.expandInto(&view)
+			return yield(id, view)
 		})
 	}
 }
 
 // find returns the partition with this id, or nil. Callers must not modify it.
 func (t *Topic) find(id int32) *partition {
-	n := int(id) >> chunkBits
-	if id < 0 || n >= len(t.chunks) {
+	index := int(id) >> chunkBits
+	if id < 0 || index >= len(t.chunks) {
 		return nil
 	}
-	c := t.chunks[n]
-	if i := id % chunkSize; c != nil && c.present&(1<<i) != 0 {
-		return &c.partitions[i]
+
+	c := t.chunks[index]
+	slot := id % chunkSize
+	if c == nil || c.present&(1<<slot) == 0 {
+		return nil
 	}
-	return nil
+	return &c.partitions[slot]
 }
 
+// each calls yield for all partitions by id. It returns false if yield has ended the iteration.
 func (t *Topic) each(yield func(int32, *partition) bool) bool {
 	return t.eachBetween(0, MaxPartitions, yield)
 }
 
-// eachBetween is each for the partitions whose id is at least from and less than below.
+// eachBetween calls yield for the partitions whose id is at least from and less than below. It returns false if yield has
+// ended the iteration.
 func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) bool) bool {
-	for n := int(from) >> chunkBits; n < len(t.chunks); n++ {
-		c, base := t.chunks[n], int32(n)<<chunkBits
-		if base >= below {
+	for index := int(from) >> chunkBits; index < len(t.chunks); index++ {
+		c := t.chunks[index]
+		firstID := int32(index) << chunkBits
+		if firstID >= below {
 			break
 		}
 		if c == nil {
 			continue
 		}
-		for i := max(from-base, 0); i < min(below-base, int32(len(c.partitions))); i++ {
-			if c.present&(1<<i) != 0 && !yield(base+i, &c.partitions[i]) {
+
+		// The range can begin and end inside a chunk.
+		firstSlot := max(from-firstID, 0)
+		endSlot := min(below-firstID, int32(len(c.partitions)))
+		for slot := firstSlot; slot < endSlot; slot++ {
+			if c.present&(1<<slot) == 0 {
+				continue
+			}
+			if !yield(firstID+slot, &c.partitions[slot]) {
 				return false
 			}
 		}
@@ -102,12 +128,15 @@ func (t *Topic) eachBetween(from, below int32, yield func(int32, *partition) boo
 // topics holds the topics of an image.
 type topics struct {
 	byName tree[string, *Topic]
-	byID   tree[string, string] // names; the key is the id's 16 bytes
-	// byMetric has the names with a '.' or '_', by their name in metrics. Metrics replace each '.'
-	// with a '_', so different topics can have the same name there.
+	// byID has the name of each topic, by the 16 bytes of its id.
+	byID tree[string, string]
+	// byMetric has the names with a '.' or '_', by metricKey. Metrics replace each '.' with a '_', so different topics
+	// can have the same name there.
 	byMetric tree[string, string]
-	lists    listTables
-	counts   counts
+	// lists has the lists of brokers and directories that the partitions share.
+	lists listTables
+	// counts summarizes the partitions. Each change of a partition must update it.
+	counts counts
 }
 
 // Topic returns the topic with this id.
@@ -144,192 +173,122 @@ func (i *Image) CollidingTopics(name string) iter.Seq[string] {
 			if !strings.HasPrefix(key, prefix) {
 				return false
 			}
-			return other == name || yield(other)
-		})
-	}
-}
-
-// metricKey returns the key of a topic in topics.byMetric. Without the name, it returns the prefix
-// of the keys of all topics that collide with the one called like.
-func metricKey(like, name string) string {
-	var buf [64]byte
-	key := appendKeyPart(buf[:0], strings.ReplaceAll(like, ".", "_"))
-	return string(append(key, name...))
-}
-
-// EachPartition calls yield for each partition, by topic name and id, until yield returns false. It
-// allocates nothing, so use it for large scans. p is valid only until yield returns.
-func (i *Image) EachPartition(yield func(t *Topic, id int32, p *Partition) bool) {
-	var v Partition
-	i.topics.byName.scan(func(_ string, t *Topic) bool {
-		return t.each(func(id int32, p *partition) bool {
-			p.expandInto(&v)
-			return yield(t, id, &v)
-		})
-	})
-}
-
-// EachPartitionOfBroker is EachPartition for the partitions that can change with the broker's
-// state. The broker is their leader, an in-sync replica, or an eligible or last known leader
-// replica. The scan ends after the last of them, and costs nothing if there are none.
-func (i *Image) EachPartitionOfBroker(broker int32, yield func(t *Topic, id int32, p *Partition) bool) {
-	i.EachPartitionOfBrokerFrom(Place{}, broker, yield)
-}
-
-// Place is a position in the order of EachPartition. It needs no partition at this position. The
-// zero value is the start.
-type Place struct {
-	Topic     string
-	Partition int32
-}
-
-// EachPartitionOfBrokerFrom is EachPartitionOfBroker with another start. After the last partition
-// it continues with the first one and ends at its start, so it visits all partitions.
-func (i *Image) EachPartitionOfBrokerFrom(from Place, broker int32, yield func(t *Topic, id int32, p *Partition) bool) {
-	left := i.topics.counts.dependent(broker)
-	if left == 0 {
-		return
-	}
-	var v Partition
-	var topic *Topic
-	visit := func(id int32, p *partition) bool {
-		if !p.dependsOn(broker) {
-			return true
-		}
-		left--
-		p.expandInto(&v)
-		return yield(topic, id, &v) && left > 0
-	}
-	more := true
-	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
-		topic = t
-		if name == from.Topic {
-			more = t.eachBetween(from.Partition, MaxPartitions, visit)
-		} else {
-			more = t.each(visit)
-		}
-		return more
-	})
-	if !more || from == (Place{}) {
-		return
-	}
-	i.topics.byName.scan(func(name string, t *Topic) bool {
-		topic = t
-		if name >= from.Topic {
-			if name == from.Topic {
-				t.eachBetween(0, from.Partition, visit)
+			if other == name {
+				return true // A topic does not collide with itself.
 			}
-			return false
-		}
-		return t.each(visit)
-	})
-}
-
-func (p *partition) dependsOn(broker int32) bool {
-	return p.leader == broker || p.isr.has(broker) ||
-		p.extras != nil && (p.extras.elr.has(broker) || p.extras.lastKnownELR.has(broker))
-}
-
-// EachLeaderless is EachPartition for the partitions without a leader.
-func (i *Image) EachLeaderless(yield func(t *Topic, id int32, p *Partition) bool) {
-	i.EachPartitionOfBroker(records.NoLeader, yield)
-}
-
-// EachUnpreferred is EachPartition for the partitions that their preferred leader does not lead. It
-// starts at a place. While there are no such partitions, it costs nothing.
-func (i *Image) EachUnpreferred(from Place, yield func(t *Topic, id int32, p *Partition) bool) {
-	var v Partition
-	left := i.topics.counts.unpreferred
-	i.topics.byName.scanFrom(from.Topic, func(name string, t *Topic) bool {
-		first := int32(0)
-		if name == from.Topic {
-			first = from.Partition
-		}
-		return left > 0 && t.eachBetween(first, MaxPartitions, func(id int32, p *partition) bool {
-			if !p.unpreferred() {
-				return true
-			}
-			left--
-			p.expandInto(&v)
-			return yield(t, id, &v) && left > 0
+			return yield(other)
 		})
-	})
+	}
 }
 
+// metricKey returns the name that a topic has in metrics, followed by a suffix. With the topic's own name as the suffix,
+// that is its key in topics.byMetric. With an empty suffix, it is the prefix of the keys of all topics that collide with it.
+func metricKey(topic, suffix string) string {
+	var buf [keyBufferSize]byte
+	key := appendKeyPart(buf[:0], strings.ReplaceAll(topic, ".", "_"))
+	key = append(key, suffix...)
+	return string(key)
+}
+
+// replayTopic adds a topic without partitions.
 func (e *Edit) replayTopic(o *owner, r *records.Topic, offset int64) {
-	ts := &e.head.topics
+	all := &e.head.topics
 	t := &Topic{ID: r.TopicID, Name: r.Name, owner: o}
-	if other, ok := ts.byName.set(o, t.Name, t); ok {
+
+	// Each write is also the check for a duplicate. It need not be undone, because an edit is unusable after a failure.
+	other, nameTaken := all.byName.set(o, t.Name, t)
+	if nameTaken {
 		fail(r, offset, "topic %q exists already, with id %v", r.Name, other.ID)
 	}
-	if name, ok := ts.byID.set(o, string(t.ID[:]), t.Name); ok {
-		fail(r, offset, "topic id %v is already that of %q", r.TopicID, name)
+	otherName, idTaken := all.byID.set(o, string(t.ID[:]), t.Name)
+	if idTaken {
+		fail(r, offset, "topic id %v is already that of %q", r.TopicID, otherName)
 	}
+
 	if strings.ContainsAny(t.Name, "._") {
-		ts.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
+		all.byMetric.set(o, metricKey(t.Name, t.Name), t.Name)
 	}
 	e.lastTopic = t
 }
 
+// replayRemoveTopic removes a topic with its partitions and its configs.
 func (e *Edit) replayRemoveTopic(o *owner, r *records.RemoveTopic, offset int64) {
-	ts := &e.head.topics
+	all := &e.head.topics
 	t, ok := e.head.Topic(r.TopicID)
 	if !ok {
 		fail(r, offset, "no topic has id %v", r.TopicID)
 	}
+
 	t.each(func(_ int32, p *partition) bool {
-		ts.counts.add(o, p, -1)
+		all.counts.add(o, p, -1)
 		return true
 	})
-	ts.byName.delete(o, t.Name)
-	ts.byID.delete(o, string(r.TopicID[:]))
-	ts.byMetric.delete(o, metricKey(t.Name, t.Name))
+
+	all.byName.delete(o, t.Name)
+	all.byID.delete(o, string(r.TopicID[:]))
+	all.byMetric.delete(o, metricKey(t.Name, t.Name))
 	e.head.configs.delete(o, configKey(ConfigTopic, t.Name))
+
+	// Otherwise a later record for the removed topic could still find it there.
 	e.lastTopic = nil
 }
 
+// replayPartition adds a partition, or replaces the whole state of one that exists.
 func (e *Edit) replayPartition(o *owner, r *records.Partition, offset int64) {
 	if r.PartitionID < 0 || r.PartitionID >= MaxPartitions {
 		fail(r, offset, "partition id %d", r.PartitionID)
 	}
+
 	t := e.writableTopic(o, r, r.TopicID, offset)
-	c, i := t.writableChunk(o, r.PartitionID), int(r.PartitionID%chunkSize)
+	c := t.writableChunk(o, r.PartitionID)
+	slot := int(r.PartitionID % chunkSize)
 	p := newPartition(&e.head.topics.lists, o, r, offset)
-	if i >= len(c.partitions) {
-		c.grow(i + 1)
+	if slot >= len(c.partitions) {
+		c.grow(slot + 1)
 	}
-	if c.present&(1<<i) == 0 {
-		c.present |= 1 << i
+
+	totals := &e.head.topics.counts
+	isNew := c.present&(1<<slot) == 0
+	if isNew {
+		c.present |= 1 << slot
 		t.numPartitions++
 	} else {
-		e.head.topics.counts.add(o, &c.partitions[i], -1)
-		e.head.topics.counts.addElection(&c.partitions[i], r.Leader, r.LeaderRecoveryState)
+		replaced := &c.partitions[slot]
+		totals.add(o, replaced, -1)
+		totals.addElection(replaced, r.Leader, r.LeaderRecoveryState)
 	}
-	c.partitions[i] = p
-	e.head.topics.counts.add(o, &p, 1)
+
+	c.partitions[slot] = p
+	totals.add(o, &p, 1)
 }
 
-// grow extends the chunk to n partitions. It allocates few spare ones, because most topics stay
-// small. Doubling would waste the memory that chunks of values save.
+// grow extends the chunk to n partitions. It allocates only a quarter more, because most topics stay small. Doubling would
+// waste the memory that a chunk saves by holding values instead of pointers.
 func (c *chunk) grow(n int) {
 	if n > cap(c.partitions) {
-		c.partitions = append(make([]partition, 0, min(chunkSize, n+n/4)), c.partitions...)
+		capacity := min(chunkSize, n+n/4)
+		c.partitions = append(make([]partition, 0, capacity), c.partitions...)
 	}
 	c.partitions = c.partitions[:n]
 }
 
+// replayPartitionChange changes a partition that exists.
 func (e *Edit) replayPartitionChange(o *owner, r *records.PartitionChange, offset int64) {
 	t := e.writableTopic(o, r, r.TopicID, offset)
 	if t.find(r.PartitionID) == nil {
 		fail(r, offset, "topic %q has no partition %d", t.Name, r.PartitionID)
 	}
-	p := &t.writableChunk(o, r.PartitionID).partitions[r.PartitionID%chunkSize]
+
+	c := t.writableChunk(o, r.PartitionID)
+	p := &c.partitions[r.PartitionID%chunkSize]
 	before := *p
 	p.change(&e.head.topics.lists, o, r, offset)
+
 	e.head.topics.counts.change(o, &before, p)
 	e.head.topics.counts.addElection(&before, r.Leader, r.LeaderRecoveryState)
 }
 
+// replayClearELR removes the eligible leader replicas (KIP-966) of one topic, or of all if the record names none.
 func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
 	if r.TopicName != "" {
 		t, ok := e.head.topics.byName.get(r.TopicName)
@@ -339,29 +298,39 @@ func (e *Edit) replayClearELR(o *owner, r *records.ClearELR, offset int64) {
 		e.clearELR(o, t)
 		return
 	}
-	// A scan does not allow changes of the tree.
+
+	// The topics are collected first, because clearELR changes the tree, and a scan does not allow that.
 	for _, t := range slices.Collect(e.head.Topics()) {
 		e.clearELR(o, t)
 	}
 }
 
+// clearELR removes the eligible leader replicas and the last known leaders of a topic. A partition that has neither does
+// not change, and keeps its epoch.
 func (e *Edit) clearELR(o *owner, t *Topic) {
 	t.each(func(id int32, p *partition) bool {
-		if x := p.getExtras(); x.elr != nil || x.lastKnownELR != nil {
-			before := *p
-			p = &e.makeTopicWritable(o, t).writableChunk(o, id).partitions[id%chunkSize]
-			p.clearELR()
-			e.head.topics.counts.change(o, &before, p)
+		x := p.getExtras()
+		if x.elr == nil && x.lastKnownELR == nil {
+			return true
 		}
+
+		// p may belong to an image, so the change goes to the edit's own version of it.
+		before := *p
+		c := e.makeTopicWritable(o, t).writableChunk(o, id)
+		after := &c.partitions[id%chunkSize]
+		after.clearELR()
+
+		e.head.topics.counts.change(o, &before, after)
 		return true
 	})
 }
 
-// writableTopic returns the topic with this id for changes in place.
+// writableTopic returns the topic with this id for changes in place. If there is none, the replay of r fails.
 func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset int64) *Topic {
 	if e.lastTopic != nil && e.lastTopic.ID == id {
 		return e.lastTopic
 	}
+
 	t, ok := e.head.Topic(id)
 	if !ok {
 		fail(r, offset, "no topic has id %v", id)
@@ -370,71 +339,39 @@ func (e *Edit) writableTopic(o *owner, r records.Record, id records.UUID, offset
 	return e.lastTopic
 }
 
-// makeTopicWritable returns the head's version of the topic for changes in place.
+// makeTopicWritable returns the head's version of the topic for changes in place. If an image shares the topic, it puts a
+// copy into the head. The copy still shares its chunks.
 func (e *Edit) makeTopicWritable(o *owner, t *Topic) *Topic {
 	if t.owner == o {
 		return t
 	}
+	// clearELR passes the same old version for each partition. A second copy of that would lose the changes of the first.
 	if e.lastTopic != nil && e.lastTopic.ID == t.ID {
 		return e.lastTopic
 	}
-	c := *t
-	c.owner = o
-	c.chunks = slices.Clone(t.chunks)
-	e.head.topics.byName.set(o, c.Name, &c)
-	e.lastTopic = &c
-	return &c
+
+	own := *t
+	own.owner = o
+	own.chunks = slices.Clone(t.chunks)
+	e.head.topics.byName.set(o, own.Name, &own)
+	e.lastTopic = &own
+	return &own
 }
 
-// writableChunk returns the chunk of the partition for changes in place, and creates it if
-// necessary. The topic must be writable.
+// writableChunk returns the chunk of a partition for changes in place. It creates one that is missing, and copies one that
+// an image shares. The topic must be writable.
 func (t *Topic) writableChunk(o *owner, id int32) *chunk {
-	n := int(id) >> chunkBits
-	for len(t.chunks) <= n {
+	index := int(id) >> chunkBits
+	for len(t.chunks) <= index {
 		t.chunks = append(t.chunks, nil)
 	}
-	switch c := t.chunks[n]; {
-	case c == nil:
-		t.chunks[n] = &chunk{owner: o}
-	case c.owner != o:
-		t.chunks[n] = &chunk{owner: o, present: c.present, partitions: slices.Clone(c.partitions)}
-	}
-	return t.chunks[n]
-}
 
-// MetadataTopic is the name of the metadata log. An image never has a topic with this name.
-const MetadataTopic = "__cluster_metadata"
-
-// InternalTopic reports whether Kafka uses the topic itself. Clients see this as a flag.
-func InternalTopic(name string) bool {
-	return strings.HasPrefix(name, "__") && slices.Contains(InternalTopics(), name)
-}
-
-// InternalTopics returns the names of those topics.
-func InternalTopics() []string {
-	return []string{"__consumer_offsets", "__transaction_state", "__share_group_state"}
-}
-
-// maxTopicName is the longest name in bytes. The name of a partition's directory is longer by
-// "-<partition>".
-const maxTopicName = 249
-
-// CheckTopicName returns an error if the name is not allowed. The error does not contain a name
-// that is too long.
-func CheckTopicName(name string) error {
+	c := t.chunks[index]
 	switch {
-	case name == "":
-		return fmt.Errorf("it is empty")
-	case name == "." || name == "..":
-		return fmt.Errorf("%q would name a directory", name)
-	case len(name) > maxTopicName:
-		return fmt.Errorf("it has %d bytes; at most %d are allowed", len(name), maxTopicName)
-	case strings.ContainsFunc(name, func(r rune) bool { return !allowedInTopicName(r) }):
-		return fmt.Errorf("%q has characters other than ASCII letters, digits, '.', '_' and '-'", name)
+	case c == nil:
+		t.chunks[index] = &chunk{owner: o}
+	case c.owner != o:
+		t.chunks[index] = &chunk{owner: o, present: c.present, partitions: slices.Clone(c.partitions)}
 	}
-	return nil
-}
-
-func allowedInTopicName(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
+	return t.chunks[index]
 }

@@ -1,5 +1,8 @@
 package image
 
+// This file has what the log says about the controllers: the quorum, from control records (KIP-595, KIP-853), and the
+// registrations of controllers, from metadata records (KIP-919).
+
 import (
 	"iter"
 
@@ -8,10 +11,15 @@ import (
 
 // quorum holds the state from control records. An aborted metadata transaction does not change it.
 type quorum struct {
+	// kraftVersion is the finalized kraft.version.
 	kraftVersion int16
-	voters       *records.KRaftVoters
-	leader       *records.LeaderChange
-	continues    *records.Continuation // the latest one
+	// voters is the latest voter set, or nil.
+	voters *records.KRaftVoters
+	// leader is the latest LeaderChange, or nil if none has come since the checkpoint.
+	leader *records.LeaderChange
+	// continues is the latest place at which other controllers have continued the log, as after a migration or a
+	// restore. It links to the earlier ones, and is nil if there is none.
+	continues *records.Continuation
 }
 
 // KRaftVersion returns the finalized kraft.version.
@@ -33,14 +41,15 @@ func (i *Image) Leader() (id, epoch int32) {
 // ContinuationAfter returns the first place at which other controllers have continued the log after
 // an epoch, or nil if the log knows of none.
 func (i *Image) ContinuationAfter(epoch int32) (first *records.Continuation) {
+	// The list begins with the latest place, so the last one that the loop visits is the first in time.
 	for c := i.quorum.continues; c != nil && c.Epoch > epoch; c = c.Earlier {
 		first = c
 	}
 	return first
 }
 
-// controlRecords returns the control records of a checkpoint. The kraft.version is nil if it is 0,
-// and the voters are nil if there are none.
+// controlRecords returns the control records of a checkpoint. Both are nil at kraft.version 0. The
+// voters are also nil if there are none.
 func (i *Image) controlRecords() (*records.KRaftVersion, *records.KRaftVoters) {
 	if i.quorum.kraftVersion == 0 {
 		return nil, nil
@@ -52,6 +61,7 @@ func (i *Image) controlRecords() (*records.KRaftVersion, *records.KRaftVoters) {
 // The image keeps the record, so the caller must not modify it later.
 func (e *Edit) ReplayControl(c records.ControlRecord, offset int64) {
 	e.beginWrite()
+
 	switch c := c.(type) {
 	case *records.LeaderChange:
 		e.head.quorum.leader = c
@@ -65,8 +75,10 @@ func (e *Edit) ReplayControl(c records.ControlRecord, offset int64) {
 	case *records.KRaftVoters:
 		e.head.quorum.voters = c
 	case *records.SnapshotHeader:
-		e.head.timestamp, e.head.quorum.continues = c.LastContainedLogTimestamp, c.Continues
+		e.head.timestamp = c.LastContainedLogTimestamp
+		e.head.quorum.continues = c.Continues
 	}
+
 	e.head.endOffset = max(e.head.endOffset, offset+1)
 }
 
@@ -84,12 +96,13 @@ func (e *Edit) replayRegisterController(o *owner, r *records.RegisterController)
 	c := *r
 	c.EndPoints = sortedEndpoints(r.EndPoints)
 	c.Features = sortedFeatures(r.Features)
-	c.Unknown = nil
+	c.Unknown = nil // An image drops unknown tagged fields.
 	e.head.controllers.set(o, c.ControllerID, &c)
 }
 
 func (e *Edit) replayUnregisterController(o *owner, r *records.UnregisterController, offset int64) {
-	if !e.head.controllers.delete(o, r.ControllerID) {
+	existed := e.head.controllers.delete(o, r.ControllerID)
+	if !existed {
 		fail(r, offset, "controller %d is not registered", r.ControllerID)
 	}
 }
