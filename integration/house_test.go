@@ -156,7 +156,7 @@ var mayImport = map[string][]string{
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
-		"controller/internal/shell",
+		"controller/internal/printed", "controller/internal/shell",
 	},
 	"controller": {
 		"records/histogram", "records", "controller/access", "controller/image", "controller/plan", "controller/query",
@@ -183,6 +183,7 @@ var mayImport = map[string][]string{
 	"controller/internal/errortext": {},
 	"controller/internal/fair":      {},
 	"controller/internal/planner":   {},
+	"controller/internal/printed":   {},
 	"controller/internal/shell":     {},
 	"controller/internal/goals":     {"records", "controller/image"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
@@ -383,7 +384,7 @@ func TestDecisionsArePureFunctions(t *testing.T) {
 	pure := []string{
 		"controller/access", "controller/configs", "controller/image", "controller/plan", "controller/query",
 		"controller/internal/planner", "controller/internal/workplan", "httpapi/internal/health",
-		"cmd/internal/migration/election",
+		"cmd/internal/migration/election", "controller/internal/printed",
 	}
 	forbidden := []string{
 		"net", "net/http", "os", "os/exec", "sync", "sync/atomic", "context", "log", "log/slog",

@@ -1,13 +1,19 @@
 package query
 
+// This file has the types in which a controller reports what it has seen of brokers. The metadata alone can look better
+// than the cluster is, so the health checks rely on these. Package liveness collects the evidence and fills them.
+
 import "time"
 
 // Account is what the active controller knows about a broker, from all evidence. Controllers
 // exchange it as JSON.
 type Account struct {
-	Condition   Condition `json:"condition"`
-	FailedDirs  int       `json:"failedDirs,omitzero"`  // log directories that its heartbeats call failed
-	Unreachable bool      `json:"unreachable,omitzero"` // no listener accepts, so a crash would not be noticed
+	Condition Condition `json:"condition"`
+	// FailedDirs is the number of log directories that the broker's heartbeats report as failed.
+	FailedDirs int `json:"failedDirs,omitzero"`
+	// Unreachable is set if no listener of the broker accepts a connection of the controller, which therefore would not
+	// notice a crash.
+	Unreachable bool `json:"unreachable,omitzero"`
 
 	// NewDirectory is set if the broker has started replicas again in another log directory. A replica
 	// in a directory that the broker lacks is then a new one, and not on a failed disk.
@@ -17,19 +23,30 @@ type Account struct {
 // Condition is the reason why a node serves, does not serve, or is unknown.
 type Condition string
 
-// The conditions of a broker.
+// The conditions of a broker. With Unheard and Disconnected it is unknown whether it serves. With those after them, it
+// does not.
 const (
+	// Serving means that recent evidence shows the broker to do its work.
 	Serving Condition = "serving"
 
-	Unheard      Condition = "unheard"      // it has yet to show this controller that it follows the log
-	Disconnected Condition = "disconnected" // its connections have ended, and there is no other sign
+	// Unheard means that the broker has yet to show this controller that it follows the log.
+	Unheard Condition = "unheard"
+	// Disconnected means that the broker's connections have ended, and that there is no other sign.
+	Disconnected Condition = "disconnected"
 
-	Fenced           Condition = "fenced"
-	Starting         Condition = "starting" // fenced, but it sends heartbeats
-	Stopping         Condition = "stopping"
-	Crashed          Condition = "crashed"
-	Silent           Condition = "silent"
-	Lagging          Condition = "lagging" // it sends heartbeats, but lacks current metadata
+	// Fenced means that the broker is registered, but may neither lead nor join an ISR.
+	Fenced Condition = "fenced"
+	// Starting means that the broker is fenced, but sends heartbeats.
+	Starting Condition = "starting"
+	// Stopping means that the broker is in a controlled shutdown, or has asked for one.
+	Stopping Condition = "stopping"
+	// Crashed means that the broker's process has ended.
+	Crashed Condition = "crashed"
+	// Silent means that the controller has not heard from the broker for too long.
+	Silent Condition = "silent"
+	// Lagging means that the broker sends heartbeats, but lacks current metadata.
+	Lagging Condition = "lagging"
+	// KnowsLostRecords means that the broker has metadata that the controllers lack, as after a restore.
 	KnowsLostRecords Condition = "knows-lost-records"
 )
 
@@ -47,8 +64,9 @@ func (c Condition) Known() bool {
 
 // RefusedBroker is a broker that a controller has lately refused. Controllers exchange it as JSON.
 type RefusedBroker struct {
-	ID     int32     `json:"id"`
-	Host   string    `json:"host"`
-	Reason string    `json:"reason"`
-	Time   time.Time `json:"time"` // of the last refusal
+	ID     int32  `json:"id"`
+	Host   string `json:"host"`
+	Reason string `json:"reason"`
+	// Time is when the controller last refused the broker.
+	Time time.Time `json:"time"`
 }

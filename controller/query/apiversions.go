@@ -1,5 +1,8 @@
 package query
 
+// This file answers the requests with which a client begins a connection: ApiVersions, and those of SASL on a listener
+// that has no SASL.
+
 import (
 	"regexp"
 
@@ -24,52 +27,75 @@ func APIVersions(q *Context, req *kmsg.ApiVersionsRequest) kmsg.Response {
 		resp.ErrorCode = err.Code
 		return resp
 	}
+
 	for _, v := range q.Versions {
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
 			ApiKey: v.Key, MinVersion: v.Min, MaxVersion: v.Max,
 		})
 	}
-	if req.Version < 3 {
-		return resp
+
+	if req.Version >= 3 {
+		addSupportedFeatures(resp, req.Version)
+		q.addFinalizedFeatures(resp)
 	}
+	return resp
+}
+
+// addSupportedFeatures adds the levels of each feature that this release supports.
+func addSupportedFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
+	clientReadsLevelZero := version >= 4
 	for _, f := range records.SupportedFeatures() {
-		if f.Min > 0 || req.Version >= 4 {
+		if f.Min > 0 || clientReadsLevelZero {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
 				Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max,
 			})
 		}
 	}
-	finalized := func(name string, level int16) {
+}
+
+// addFinalizedFeatures adds the level of each feature that is on in the cluster. Their epoch is the last offset of the image.
+func (q *Context) addFinalizedFeatures(resp *kmsg.ApiVersionsResponse) {
+	add := func(name string, level int16) {
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
 			Name: name, MinVersionLevel: level, MaxVersionLevel: level,
 		})
 	}
+
 	for name, level := range q.Image.Features() {
-		finalized(name, level)
+		add(name, level)
 	}
-	if level := q.Image.KRaftVersion(); level > 0 {
-		finalized(records.FeatureKRaftVersion, level)
+	// kraft.version comes from control records, so it is not among the others.
+	kraftVersion := q.Image.KRaftVersion()
+	if kraftVersion > 0 {
+		add(records.FeatureKRaftVersion, kraftVersion)
 	}
+
 	resp.FinalizedFeaturesEpoch = q.Image.EndOffset() - 1
-	return resp
 }
 
 // checkClient refuses a client without a valid name, and one that expects another node.
 func (q *Context) checkClient(req *kmsg.ApiVersionsRequest) *kerr.Error {
 	if req.Version < 3 {
-		return nil
+		return nil // The request has no name.
 	}
-	named := softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)
-	if !named {
+	validName := softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)
+	if !validName {
 		return kerr.InvalidRequest
 	}
+
 	if req.Version < 5 {
+		return nil // The request cannot say which node the client expects.
+	}
+	namesCluster := req.ClusterID != nil
+	namesNode := req.NodeID != unknownNode
+	if namesCluster != namesNode {
+		return kerr.InvalidRequest // A client must send both or none.
+	}
+	if !namesCluster {
 		return nil
 	}
-	switch known := req.ClusterID != nil; {
-	case known != (req.NodeID != -1): // a client must send both or none
-		return kerr.InvalidRequest
-	case known && (*req.ClusterID != q.ClusterID || req.NodeID != q.NodeID):
+
+	if *req.ClusterID != q.ClusterID || req.NodeID != q.NodeID {
 		return kerr.RebootstrapRequired
 	}
 	return nil
@@ -89,6 +115,7 @@ func SASLHandshake(_ *Context, req *kmsg.SASLHandshakeRequest) kmsg.Response {
 func SASLAuthenticate(_ *Context, req *kmsg.SASLAuthenticateRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	message := "SASL is not enabled on this listener; connect without it."
-	resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, &message
+	resp.ErrorCode = kerr.IllegalSaslState.Code
+	resp.ErrorMessage = &message
 	return resp
 }

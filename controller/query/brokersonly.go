@@ -1,5 +1,9 @@
 package query
 
+// This file answers requests about what only brokers have. Some clients ask every known node for its groups, transactions
+// or log directories, and the active controller is one of these nodes. It has none of them, but an error would fail the
+// client's whole call.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -7,10 +11,6 @@ import (
 	"yakt/controller/access"
 	"yakt/controller/image"
 )
-
-// Some clients ask every known node for its groups, transactions or log directories, and the
-// active controller is one of these nodes. It has none of them, but an error would fail the whole
-// question.
 
 // ConsumerGroupHeartbeat (v0-1, KIP-848) refers group members to their coordinator, which is a
 // broker. franz-go chooses the group protocol by the APIs of the first node that it connects to.
@@ -21,8 +21,10 @@ func ConsumerGroupHeartbeat(q *Context, req *kmsg.ConsumerGroupHeartbeatRequest)
 		resp.ErrorCode = denied.Code
 		return resp
 	}
+
 	message := "This node is a controller; ask for the coordinator of the group."
-	resp.ErrorCode, resp.ErrorMessage = kerr.NotCoordinator.Code, &message
+	resp.ErrorCode = kerr.NotCoordinator.Code
+	resp.ErrorMessage = &message
 	return resp
 }
 

@@ -1,8 +1,9 @@
 package query
 
+// This file answers DescribeCluster (KIP-700), by which admin clients find the brokers or the controllers.
+
 import (
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,7 +11,7 @@ import (
 	"yakt/controller/access"
 )
 
-// Types of endpoints (KIP-919).
+// The types of endpoints that a client can ask for (KIP-919).
 const (
 	endpointBroker     int8 = 1
 	endpointController int8 = 2
@@ -28,47 +29,68 @@ const (
 // then believes for five minutes that there is no controller.
 func DescribeCluster(q *Context, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
-	kind := endpointType(req)
-	if kind == endpointController {
-		if denied := q.authorize(access.Alter, access.Cluster); denied != nil {
-			resp.ErrorCode, resp.ControllerID = denied.Code, unknownNode
-			return resp
-		}
+	setError := func(err *kerr.Error, message string) {
+		resp.ErrorCode = err.Code
+		resp.ErrorMessage = &message
 	}
+
 	var nodes []node
+	kind := endpointType(req)
 	switch kind {
 	case endpointBroker:
-		nodes, resp.ControllerID = q.clientNodes(req.IncludeFencedBrokers && req.Version >= 2)
+		withFenced := req.IncludeFencedBrokers && req.Version >= 2
+		nodes, resp.ControllerID = q.clientNodes(withFenced)
+
 	case endpointController:
-		nodes, resp.ControllerID = q.registeredControllers(), unknownNode
-		// Clients accept only a controller that is in the list.
-		if slices.ContainsFunc(nodes, func(n node) bool { return n.id == q.LeaderID }) {
-			resp.ControllerID = q.LeaderID
-		} else {
-			message := "This node does not know the active controller; try again or ask another node."
-			resp.ErrorCode, resp.ErrorMessage = kerr.NotController.Code, &message
-		}
-	default:
-		message := fmt.Sprintf("There is no endpoint type %d; ask for %d (brokers) or %d (controllers).",
-			kind, endpointBroker, endpointController)
-		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, &message
 		resp.ControllerID = unknownNode
-		return resp
-	}
-	resp.EndpointType, resp.ClusterID = kind, q.ClusterID
-	resp.ClusterAuthorizedOperations = q.authorizedOperations(req.IncludeClusterAuthorizedOperations, access.Cluster)
-	size := q.startSizeCount()
-	for _, n := range nodes {
-		if !size.fits(n.bytes()) {
-			message := size.tooLargeMessage("the cluster has too many nodes for one response")
-			resp.ErrorCode, resp.ErrorMessage, resp.Brokers = errTooLarge.Code, &message, nil
+		if denied := q.authorize(access.Alter, access.Cluster); denied != nil {
+			resp.ErrorCode = denied.Code
 			return resp
 		}
-		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = n.id, n.host, n.port, n.rack, n.fenced
-		resp.Brokers = append(resp.Brokers, b)
+
+		// Clients accept only an active controller that is in the list.
+		nodes = q.registeredControllers()
+		if hasNode(nodes, q.LeaderID) {
+			resp.ControllerID = q.LeaderID
+		} else {
+			setError(kerr.NotController, "This node does not know the active controller; try again or ask another node.")
+		}
+
+	default:
+		resp.ControllerID = unknownNode
+		message := fmt.Sprintf("There is no endpoint type %d; ask for %d (brokers) or %d (controllers).",
+			kind, endpointBroker, endpointController)
+		setError(kerr.UnsupportedEndpointType, message)
+		return resp
+	}
+
+	resp.EndpointType = kind
+	resp.ClusterID = q.ClusterID
+	resp.ClusterAuthorizedOperations = q.authorizedOperations(req.IncludeClusterAuthorizedOperations, access.Cluster)
+
+	// The field Brokers holds the nodes of either type.
+	size := q.startSizeCount()
+	for _, n := range nodes {
+		size.add(n.bytes())
+		if size.exceeded() {
+			setError(errTooLarge, size.tooLargeMessage("the cluster has too many nodes for one response"))
+			resp.Brokers = nil
+			return resp
+		}
+		resp.Brokers = append(resp.Brokers, describedNode(n))
 	}
 	return resp
+}
+
+// describedNode returns the entry of a node in the response.
+func describedNode(n node) kmsg.DescribeClusterResponseBroker {
+	entry := kmsg.NewDescribeClusterResponseBroker()
+	entry.NodeID = n.id
+	entry.Host = n.host
+	entry.Port = n.port
+	entry.Rack = n.rack
+	entry.IsFenced = n.fenced
+	return entry
 }
 
 // AsksForControllers reports whether a request asks for controllers, and not for brokers.
@@ -76,6 +98,7 @@ func AsksForControllers(req *kmsg.DescribeClusterRequest) bool {
 	return endpointType(req) == endpointController
 }
 
+// endpointType returns the type that a request asks for. Version 0 has no such field, and asks for brokers.
 func endpointType(req *kmsg.DescribeClusterRequest) int8 {
 	if req.Version < 1 {
 		return endpointBroker

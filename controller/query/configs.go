@@ -1,5 +1,12 @@
 package query
 
+// This file answers DescribeConfigs, as Kafka's ConfigHelper does.
+//
+// A config of a topic or a group gets its value from the strongest place that has one. First comes the resource itself.
+// Then come the layers of broker configs: the dynamic ones of this node, the dynamic ones of all brokers, and this node's
+// properties. The default is last. In these layers a config has other names, such as log.retention.ms for retention.ms.
+// A response can list each place with its name and value, and calls these the config's synonyms (KIP-226).
+
 import (
 	"fmt"
 	"maps"
@@ -13,6 +20,12 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 )
+
+// describedConfig is one config in a response.
+type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
+
+// synonym is one place from which a config could get its value.
+type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 
 // DescribeConfigs (v1-4) describes the configs of topics, groups, metrics subscriptions and
 // brokers.
@@ -28,51 +41,69 @@ import (
 func DescribeConfigs(q *Context, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	describer := configDescriber{
-		Context: q, layers: q.nodeLayers(), synonyms: req.IncludeSynonyms, unset: map[int8][]describedConfig{},
+		query:        q,
+		layers:       q.nodeLayers(),
+		withSynonyms: req.IncludeSynonyms,
+		unconfigured: map[int8][]describedConfig{},
 	}
 	size := q.startSizeCount()
 	tooLarge := size.tooLargeMessage("name fewer resources or configs in each request")
-	for _, r := range mergeResources(req.Resources) {
-		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
+
+	for _, asked := range mergeResources(req.Resources) {
+		entry := kmsg.NewDescribeConfigsResponseResource()
+		entry.ResourceType = asked.ResourceType
+		entry.ResourceName = asked.ResourceName
+
 		if !size.exceeded() {
-			all, code, message := describer.describe(int8(r.ResourceType), r.ResourceName)
-			out.ErrorCode, out.ErrorMessage, out.Configs = code, &message, selectConfigs(all, r.ConfigNames)
-			size.fits(stringBytes(r.ResourceName) + stringBytes(message) + describedBytes(out.Configs))
+			all, err, message := describer.describe(int8(asked.ResourceType), asked.ResourceName)
+			if err != nil {
+				entry.ErrorCode = err.Code
+			}
+			entry.ErrorMessage = &message
+			entry.Configs = selectConfigs(all, asked.ConfigNames)
+			size.add(stringBytes(asked.ResourceName) + stringBytes(message) + describedBytes(entry.Configs))
 		}
+
+		// The resource that exceeds the limit gets this error, and so do all after it.
 		if size.exceeded() {
-			out.ErrorCode, out.ErrorMessage, out.Configs = errTooLarge.Code, &tooLarge, nil
+			entry.ErrorCode = errTooLarge.Code
+			entry.ErrorMessage = &tooLarge
+			entry.Configs = nil
 		}
-		resp.Resources = append(resp.Resources, out)
+		resp.Resources = append(resp.Resources, entry)
 	}
 	return resp
 }
 
 // mergeResources returns each resource once. One that was repeated has the config names of all its
 // occurrences.
-func mergeResources(asked []kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsRequestResource {
+func mergeResources(requested []kmsg.DescribeConfigsRequestResource) []kmsg.DescribeConfigsRequestResource {
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
 	}
-	at := make(map[resource]int, len(asked))
-	merged := make([]kmsg.DescribeConfigsRequestResource, 0, len(asked))
-	for _, r := range asked {
-		key := resource{r.ResourceType, r.ResourceName}
-		i, repeated := at[key]
+	indexOf := make(map[resource]int, len(requested))
+	merged := make([]kmsg.DescribeConfigsRequestResource, 0, len(requested))
+
+	for _, asked := range requested {
+		key := resource{kind: asked.ResourceType, name: asked.ResourceName}
+		i, repeated := indexOf[key]
 		if !repeated {
-			at[key] = len(merged)
-			r.ConfigNames = slices.Clip(r.ConfigNames) // to append without a change to the request
-			merged = append(merged, r)
+			indexOf[key] = len(merged)
+			// Without spare capacity, a later append copies the names and leaves the request as it is.
+			asked.ConfigNames = slices.Clip(asked.ConfigNames)
+			merged = append(merged, asked)
 			continue
 		}
+
+		// An occurrence without names asks for all configs, and that includes whatever the others ask for.
 		first := &merged[i]
 		switch {
-		case len(first.ConfigNames) == 0: // no names mean all configs
-		case len(r.ConfigNames) == 0:
+		case len(first.ConfigNames) == 0:
+		case len(asked.ConfigNames) == 0:
 			first.ConfigNames = nil
 		default:
-			first.ConfigNames = append(first.ConfigNames, r.ConfigNames...)
+			first.ConfigNames = append(first.ConfigNames, asked.ConfigNames...)
 		}
 	}
 	return merged
@@ -83,138 +114,31 @@ func selectConfigs(all []describedConfig, names []string) []describedConfig {
 	if len(names) == 0 {
 		return all
 	}
-	var out []describedConfig
+
+	var selected []describedConfig
 	for _, c := range all {
 		if slices.Contains(names, c.Name) {
-			out = append(out, c)
+			selected = append(selected, c)
 		}
 	}
-	return out
+	return selected
 }
 
 // describedBytes returns the encoded size of some configs.
 func describedBytes(all []describedConfig) int {
-	const flags = 8
+	// These stand for the small fields of a config and of a synonym, such as flags and the source.
+	const configFixedBytes = 8
+	const synonymFixedBytes = 2
+
 	n := 0
 	for i := range all {
 		c := &all[i]
-		n += flags + stringBytes(c.Name) + nullableBytes(c.Value) + lengthBytes
+		n += configFixedBytes + stringBytes(c.Name) + nullableBytes(c.Value) + lengthBytes
 		for _, s := range c.ConfigSynonyms {
-			n += stringBytes(s.Name) + nullableBytes(s.Value) + 2
+			n += synonymFixedBytes + stringBytes(s.Name) + nullableBytes(s.Value)
 		}
 	}
 	return n
-}
-
-// describedConfig is one config in a response.
-type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
-
-// synonym is one place from which a config could get its value.
-type synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
-
-// configDescriber describes the resources of one request.
-type configDescriber struct {
-	*Context
-	layers   configs.Layers // this node's own configs
-	synonyms bool           // list the synonyms too
-	// unset has, by type, the configs of a resource for which nothing is set. The response shares
-	// these lists: most resources have no configs of their own, and a request may name many.
-	unset map[int8][]describedConfig
-}
-
-// inheriting describes a resource with build, from the configs that are set for it. The other
-// configs come from this node and are the same for all resources of the type.
-func (q *configDescriber) inheriting(
-	kind int8, name string, build func(set map[string]string) []describedConfig,
-) []describedConfig {
-	set := q.configsOf(kind, name)
-	if all, known := q.unset[kind]; known && len(set) == 0 {
-		return all
-	}
-	all := q.withoutSynonyms(withUnknown(build(set), set, kind))
-	if len(set) == 0 {
-		q.unset[kind] = all
-	}
-	return all
-}
-
-// ownSources has the source of a config that is set for a resource, by the type of the resource.
-var ownSources = map[int8]kmsg.ConfigSource{
-	image.ConfigTopic:         kmsg.ConfigSourceDynamicTopicConfig,
-	image.ConfigGroup:         kmsg.ConfigSourceGroupConfig,
-	image.ConfigClientMetrics: kmsg.ConfigSourceClientMetricsConfig,
-}
-
-// withUnknown adds the configs of a set that Kafka does not have any more, so that users can find
-// and delete them. Their values stay hidden, like those of all unknown configs.
-func withUnknown(all []describedConfig, set map[string]string, kind int8) []describedConfig {
-	for _, name := range slices.Sorted(maps.Keys(set)) {
-		if !slices.ContainsFunc(all, func(c describedConfig) bool { return c.Name == name }) {
-			c := newDescribed(name, nil, ownSources[kind], 0)
-			c.IsSensitive, c.ConfigSynonyms = true, []synonym{newSynonym(name, nil, c.Source)}
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
-// withoutSynonyms removes the synonyms from all, unless the request wants them.
-func (q *configDescriber) withoutSynonyms(all []describedConfig) []describedConfig {
-	if !q.synonyms {
-		for i := range all {
-			all[i].ConfigSynonyms = nil
-		}
-	}
-	return all
-}
-
-// describe returns all configs of a resource, or an error for it.
-func (q *configDescriber) describe(kind int8, name string) (all []describedConfig, code int16, message string) {
-	refuse := func(e *kerr.Error, format string, a ...any) ([]describedConfig, int16, string) {
-		return nil, e.Code, fmt.Sprintf(format, a...)
-	}
-	if denied := q.authorize(access.DescribeConfigs, access.ConfigsOf(kind, name)); denied != nil {
-		return refuse(denied, "You need permission to describe these configs.")
-	}
-	switch kind {
-	case image.ConfigTopic:
-		if err := image.CheckTopicName(name); err != nil {
-			return refuse(kerr.InvalidTopicException, "Invalid topic name: %v.", err)
-		}
-		if _, ok := q.Image.TopicByName(name); !ok {
-			return refuse(kerr.UnknownTopicOrPartition, "There is no topic with this name.")
-		}
-		return q.inheriting(kind, name, q.topicConfigs), 0, ""
-	case image.ConfigBroker:
-		if name == "" {
-			return q.withoutSynonyms(brokerConfigs(configs.Layers{Cluster: q.layers.Cluster})), 0, ""
-		}
-		switch id, err := strconv.ParseInt(name, 10, 32); {
-		case err != nil:
-			return refuse(kerr.InvalidRequest, "The name of a broker must be its id, or empty for all brokers.")
-		case id != int64(q.NodeID):
-			return refuse(kerr.InvalidRequest,
-				"This is node %d; ask node %d for its configs, or leave the name empty for those of all brokers.",
-				q.NodeID, id)
-		}
-		return q.withoutSynonyms(brokerConfigs(q.layers)), 0, ""
-	case image.ConfigGroup:
-		if name == "" {
-			return refuse(kerr.InvalidRequest, "The name of a group must not be empty.")
-		}
-		return q.inheriting(kind, name, q.groupConfigs), 0, ""
-	case image.ConfigClientMetrics:
-		if name == "" {
-			return refuse(kerr.InvalidRequest, "The name of a metrics subscription must not be empty.")
-		}
-		return q.inheriting(kind, name, clientMetricsConfigs), 0, ""
-	case image.ConfigLogger:
-		if name != strconv.Itoa(int(q.NodeID)) {
-			return refuse(kerr.InvalidRequest, "This is node %d; ask each node for its own loggers.", q.NodeID)
-		}
-		return nil, 0, ""
-	}
-	return refuse(kerr.InvalidRequest, "There are no configs for resource type %d.", kind)
 }
 
 // configsOf returns the configs that are set for a resource.
@@ -233,204 +157,319 @@ func (q *Context) nodeLayers() configs.Layers {
 	}
 }
 
-// topicConfigs returns all configs of a topic.
-func (q *configDescriber) topicConfigs(set map[string]string) []describedConfig {
-	layers := q.layers
-	layers.Topic = set
-	var out []describedConfig
-	for _, e := range configs.EffectiveTopic(layers) {
-		c := newDescribed(e.Def.Name, e.Value, e.Source, e.Def.Type)
-		c.IsSensitive = e.Secret()
-		if value, ok := layers.Topic[e.Def.Name]; ok {
-			own := newSynonym(e.Def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig)
-			c.ConfigSynonyms = append(c.ConfigSynonyms, own)
-		}
-		c.ConfigSynonyms = append(c.ConfigSynonyms, inheritedSynonyms(e.Def, layers)...)
-		out = append(out, c)
-	}
-	return out
+// configDescriber describes the resources of one request.
+type configDescriber struct {
+	query *Context
+	// layers has this node's own configs, from which topics and groups inherit.
+	layers configs.Layers
+	// withSynonyms is set if the request asks for the synonyms too.
+	withSynonyms bool
+	// unconfigured has, by type, the configs of a resource for which nothing is set. The response shares
+	// these lists: most resources have no configs of their own, and a request may name many.
+	unconfigured map[int8][]describedConfig
 }
 
-// groupConfigs returns all configs of a group. Those that are set for it replace inherited values.
-func (q *configDescriber) groupConfigs(set map[string]string) []describedConfig {
-	var out []describedConfig
-	for d := range configs.GroupsWith(q.Properties) {
-		e := d.Effective(q.layers)
-		value, own := set[d.Name]
-		if d.Internal() && !own && e.Source == kmsg.ConfigSourceDefaultConfig {
+// describe returns all configs of a resource, or an error with a message.
+func (d *configDescriber) describe(kind int8, name string) ([]describedConfig, *kerr.Error, string) {
+	if denied := d.query.authorize(access.DescribeConfigs, access.ConfigsOf(kind, name)); denied != nil {
+		return nil, denied, "You need permission to describe these configs."
+	}
+
+	switch kind {
+	case image.ConfigTopic:
+		if err := image.CheckTopicName(name); err != nil {
+			return nil, kerr.InvalidTopicException, fmt.Sprintf("Invalid topic name: %v.", err)
+		}
+		if _, ok := d.query.Image.TopicByName(name); !ok {
+			return nil, kerr.UnknownTopicOrPartition, "There is no topic with this name."
+		}
+		return d.describeWith(kind, name, d.topicConfigs), nil, ""
+
+	case image.ConfigBroker:
+		return d.describeBroker(name)
+
+	case image.ConfigGroup:
+		if name == "" {
+			return nil, kerr.InvalidRequest, "The name of a group must not be empty."
+		}
+		return d.describeWith(kind, name, d.groupConfigs), nil, ""
+
+	case image.ConfigClientMetrics:
+		if name == "" {
+			return nil, kerr.InvalidRequest, "The name of a metrics subscription must not be empty."
+		}
+		return d.describeWith(kind, name, clientMetricsConfigs), nil, ""
+
+	case image.ConfigLogger:
+		nodeID := d.query.NodeID
+		if name != strconv.Itoa(int(nodeID)) {
+			return nil, kerr.InvalidRequest, fmt.Sprintf("This is node %d; ask each node for its own loggers.", nodeID)
+		}
+		return nil, nil, "" // This node lists no loggers.
+	}
+	return nil, kerr.InvalidRequest, fmt.Sprintf("There are no configs for resource type %d.", kind)
+}
+
+// describeBroker returns the configs that are set for all brokers if the name is empty, and those of this node if it is
+// this node's id. For any other name it returns an error with a message, because only that node knows its properties.
+func (d *configDescriber) describeBroker(name string) ([]describedConfig, *kerr.Error, string) {
+	if name == "" {
+		all := brokerConfigs(configs.Layers{Cluster: d.layers.Cluster})
+		d.dropUnwantedSynonyms(all)
+		return all, nil, ""
+	}
+
+	id, err := strconv.ParseInt(name, 10, 32)
+	if err != nil {
+		return nil, kerr.InvalidRequest, "The name of a broker must be its id, or empty for all brokers."
+	}
+	if id != int64(d.query.NodeID) {
+		return nil, kerr.InvalidRequest, fmt.Sprintf(
+			"This is node %d; ask node %d for its configs, or leave the name empty for those of all brokers.",
+			d.query.NodeID, id)
+	}
+
+	all := brokerConfigs(d.layers)
+	d.dropUnwantedSynonyms(all)
+	return all, nil, ""
+}
+
+// describeWith describes a topic, a group or a subscription. build gets the configs that are set for the resource itself,
+// and returns all known configs of its type. The others come from this node, and are the same for all resources of the type.
+func (d *configDescriber) describeWith(
+	kind int8, name string, build func(own map[string]string) []describedConfig,
+) []describedConfig {
+	own := d.query.configsOf(kind, name)
+	isUnconfigured := len(own) == 0
+	if isUnconfigured {
+		if shared, ok := d.unconfigured[kind]; ok {
+			return shared
+		}
+	}
+
+	all := build(own)
+	all = appendUnknownConfigs(all, own, kind)
+	d.dropUnwantedSynonyms(all)
+
+	if isUnconfigured {
+		d.unconfigured[kind] = all
+	}
+	return all
+}
+
+// ownSources has the source of a config that is set for a resource, by the type of the resource.
+var ownSources = map[int8]kmsg.ConfigSource{
+	image.ConfigTopic:         kmsg.ConfigSourceDynamicTopicConfig,
+	image.ConfigGroup:         kmsg.ConfigSourceGroupConfig,
+	image.ConfigClientMetrics: kmsg.ConfigSourceClientMetricsConfig,
+}
+
+// appendUnknownConfigs adds those of a resource's own configs that Kafka does not have any more, so that users can find
+// and delete them. Their values stay hidden, like those of all unknown configs, because they may be secrets.
+func appendUnknownConfigs(all []describedConfig, own map[string]string, kind int8) []describedConfig {
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		listed := slices.ContainsFunc(all, func(c describedConfig) bool { return c.Name == name })
+		if listed {
 			continue
 		}
-		c := newDescribed(d.Name, e.Value, e.Source, d.Type)
-		c.IsSensitive = e.Secret() && !own
-		c.ConfigSynonyms = inheritedSynonyms(d, q.layers)
-		if len(d.Synonyms) == 0 && !d.Internal() {
-			c.ConfigSynonyms = []synonym{newSynonym(d.Name, e.Value, kmsg.ConfigSourceDefaultConfig)}
-		}
-		if own {
-			c.Value, c.Source = &value, kmsg.ConfigSourceGroupConfig
-			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, newSynonym(d.Name, &value, c.Source))
-		}
-		out = append(out, c)
+
+		c := newDescribed(name, nil, ownSources[kind], unknownConfigType)
+		c.IsSensitive = true
+		c.ConfigSynonyms = []synonym{newSynonym(name, nil, c.Source)}
+		all = append(all, c)
 	}
-	return out
+	return all
 }
 
-// clientMetricsConfigs returns all configs of a metrics subscription.
-func clientMetricsConfigs(set map[string]string) []describedConfig {
-	var out []describedConfig
-	for d := range configs.AllClientMetrics() {
-		c := newDescribed(d.Name, &d.Default, kmsg.ConfigSourceDefaultConfig, d.Type)
-		if value, ok := set[d.Name]; ok {
-			c.Value, c.Source = &value, kmsg.ConfigSourceClientMetricsConfig
-			c.ConfigSynonyms = []synonym{newSynonym(d.Name, &value, c.Source)}
-		}
-		out = append(out, c)
+// unknownConfigType is the type in a response of a config whose type is not known.
+const unknownConfigType kmsg.ConfigType = 0
+
+// dropUnwantedSynonyms removes the synonyms from the configs, unless the request asks for them.
+func (d *configDescriber) dropUnwantedSynonyms(all []describedConfig) {
+	if d.withSynonyms {
+		return
 	}
-	return out
+	for i := range all {
+		all[i].ConfigSynonyms = nil
+	}
 }
 
-// brokerLayer is a set of broker configs, and its name in responses.
+// topicConfigs returns all configs of a topic that has these of its own.
+func (d *configDescriber) topicConfigs(own map[string]string) []describedConfig {
+	layers := d.layers
+	layers.Topic = own
+
+	var all []describedConfig
+	for _, effective := range configs.EffectiveTopic(layers) {
+		def := effective.Def
+		c := newDescribed(def.Name, effective.Value, effective.Source, def.Type)
+		c.IsSensitive = effective.Secret()
+
+		if value, ok := own[def.Name]; ok {
+			c.ConfigSynonyms = append(c.ConfigSynonyms, newSynonym(def.Name, &value, kmsg.ConfigSourceDynamicTopicConfig))
+		}
+		c.ConfigSynonyms = append(c.ConfigSynonyms, inheritedSynonyms(def, layers)...)
+		all = append(all, c)
+	}
+	return all
+}
+
+// groupConfigs returns all configs of a group that has these of its own.
+func (d *configDescriber) groupConfigs(own map[string]string) []describedConfig {
+	var all []describedConfig
+	for def := range configs.GroupsWith(d.query.Properties) {
+		inherited := def.Effective(d.layers)
+		ownValue, isOwn := own[def.Name]
+
+		// A config that Kafka does not document is listed only where it is set.
+		setAnywhere := isOwn || inherited.Source != kmsg.ConfigSourceDefaultConfig
+		if def.Internal() && !setAnywhere {
+			continue
+		}
+
+		c := newDescribed(def.Name, inherited.Value, inherited.Source, def.Type)
+		c.IsSensitive = inherited.Secret() && !isOwn
+		if len(def.Synonyms) == 0 && !def.Internal() {
+			// No broker config stands for this one, so its default is listed under its own name.
+			c.ConfigSynonyms = []synonym{newSynonym(def.Name, inherited.Value, kmsg.ConfigSourceDefaultConfig)}
+		} else {
+			c.ConfigSynonyms = inheritedSynonyms(def, d.layers)
+		}
+
+		// The group's own value replaces the inherited one, and is the strongest synonym.
+		if isOwn {
+			c.Value = &ownValue
+			c.Source = kmsg.ConfigSourceGroupConfig
+			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, newSynonym(def.Name, &ownValue, c.Source))
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// clientMetricsConfigs returns all configs of a metrics subscription that has these of its own. It inherits nothing.
+func clientMetricsConfigs(own map[string]string) []describedConfig {
+	var all []describedConfig
+	for def := range configs.AllClientMetrics() {
+		c := newDescribed(def.Name, &def.Default, kmsg.ConfigSourceDefaultConfig, def.Type)
+		if value, ok := own[def.Name]; ok {
+			c.Value = &value
+			c.Source = kmsg.ConfigSourceClientMetricsConfig
+			c.ConfigSynonyms = []synonym{newSynonym(def.Name, &value, c.Source)}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// brokerLayer is one of the places in which broker configs are set.
 type brokerLayer struct {
-	set    map[string]string
+	// values has the configs that are set there, by name.
+	values map[string]string
+	// source is what responses call the layer.
 	source kmsg.ConfigSource
-	secret map[string]bool // keys of set
+	// secret has the names whose values no response may show.
+	secret map[string]bool
 }
 
-// synonym returns a config of this place, without its value if that is secret.
-func (p brokerLayer) synonym(name, value string) synonym {
-	if p.secret[name] {
-		return newSynonym(name, nil, p.source)
+// synonym returns a config of this layer, without its value if that is secret.
+func (l brokerLayer) synonym(name, value string) synonym {
+	if l.secret[name] {
+		return newSynonym(name, nil, l.source)
 	}
-	return newSynonym(name, &value, p.source)
+	return newSynonym(name, &value, l.source)
 }
 
-// brokerLayers returns the places of broker configs, the strongest first.
-func brokerLayers(l configs.Layers) [3]brokerLayer {
+// brokerLayers returns the layers of broker configs, the strongest first.
+func brokerLayers(layers configs.Layers) [3]brokerLayer {
 	return [3]brokerLayer{
-		{l.Node, kmsg.ConfigSourceDynamicBrokerConfig, nil},
-		{l.Cluster, kmsg.ConfigSourceDynamicDefaultBrokerConfig, nil},
-		{l.Static, kmsg.ConfigSourceStaticBrokerConfig, l.Secret},
+		{values: layers.Node, source: kmsg.ConfigSourceDynamicBrokerConfig},
+		{values: layers.Cluster, source: kmsg.ConfigSourceDynamicDefaultBrokerConfig},
+		{values: layers.Static, source: kmsg.ConfigSourceStaticBrokerConfig, secret: layers.Secret},
 	}
 }
 
-// brokerConfigs returns the broker configs that are set in any layer.
-func brokerConfigs(l configs.Layers) []describedConfig {
-	places := brokerLayers(l)
+// brokerConfigs returns the broker configs that are set in any layer, in the order of their names.
+func brokerConfigs(layers configs.Layers) []describedConfig {
+	ordered := brokerLayers(layers)
 	names := map[string]bool{}
-	for _, p := range places {
-		for name := range p.set {
+	for _, layer := range ordered {
+		for name := range layer.values {
 			names[name] = true
 		}
 	}
-	var out []describedConfig
+
+	var all []describedConfig
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		c := newDescribed(name, nil, 0, configs.BrokerType(name))
-		c.ReadOnly, c.IsSensitive = configs.BrokerReadOnly(name), configs.BrokerSensitive(name)
-		for _, p := range places {
-			value, ok := p.set[name]
+		all = append(all, brokerConfig(name, ordered[:]))
+	}
+	return all
+}
+
+// brokerConfig describes a broker config that is set in at least one of the layers. The strongest of these gives its value.
+func brokerConfig(name string, layers []brokerLayer) describedConfig {
+	sensitive := configs.BrokerSensitive(name)
+
+	var synonyms []synonym
+	for _, layer := range layers {
+		value, ok := layer.values[name]
+		if !ok {
+			continue
+		}
+		s := layer.synonym(name, value)
+		if sensitive {
+			s.Value = nil
+		}
+		synonyms = append(synonyms, s)
+	}
+
+	strongest := synonyms[0]
+	c := newDescribed(name, strongest.Value, strongest.Source, configs.BrokerType(name))
+	c.ReadOnly = configs.BrokerReadOnly(name)
+	c.IsSensitive = strongest.Value == nil // Either the config is sensitive, or its layer has marked the value as secret.
+	c.ConfigSynonyms = synonyms
+	return c
+}
+
+// inheritedSynonyms returns the synonyms of a config of a topic or a group, without the resource's own value.
+func inheritedSynonyms(def *configs.Def, layers configs.Layers) []synonym {
+	var synonyms []synonym
+	for _, layer := range brokerLayers(layers) {
+		for _, s := range def.Synonyms {
+			value, ok := layer.values[s.Name]
 			if !ok {
 				continue
 			}
-			s := p.synonym(name, value)
-			if c.IsSensitive {
-				s.Value = nil
-			}
-			c.ConfigSynonyms = append(c.ConfigSynonyms, s)
-		}
-		c.Value, c.Source = c.ConfigSynonyms[0].Value, c.ConfigSynonyms[0].Source
-		c.IsSensitive = c.Value == nil
-		out = append(out, c)
-	}
-	return out
-}
 
-// inheritedSynonyms returns the synonyms of a config, without the resource itself. As in Apache Kafka, the
-// list begins with the config's first synonym. The default is missing if a synonym has another
-// unit.
-func inheritedSynonyms(d *configs.Def, l configs.Layers) []synonym {
-	var out []synonym
-	for _, p := range brokerLayers(l) {
-		for _, s := range d.Synonyms {
-			if value, ok := p.set[s.Name]; ok && (len(out) > 0 || s.Name == d.Synonyms[0].Name) {
-				out = append(out, p.synonym(s.Name, value))
+			// As in Apache Kafka, the list begins with the config's first synonym. Others are dropped until that has come.
+			hasBegun := len(synonyms) > 0
+			if hasBegun || s.Name == def.Synonyms[0].Name {
+				synonyms = append(synonyms, layer.synonym(s.Name, value))
 			}
 		}
 	}
-	if len(d.Synonyms) == 1 {
-		out = append(out, newSynonym(d.Synonyms[0].Name, &d.Default, kmsg.ConfigSourceDefaultConfig))
+
+	// Only a config with exactly one synonym lists its default. So the default is missing where a further synonym has
+	// another unit, such as log.retention.hours.
+	if len(def.Synonyms) == 1 {
+		synonyms = append(synonyms, newSynonym(def.Synonyms[0].Name, &def.Default, kmsg.ConfigSourceDefaultConfig))
 	}
-	return out
+	return synonyms
 }
 
 func newDescribed(name string, value *string, source kmsg.ConfigSource, kind kmsg.ConfigType) describedConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.Value, c.Source, c.ConfigType = name, value, source, kind
+	c.Name = name
+	c.Value = value
+	c.Source = source
+	c.ConfigType = kind
 	return c
 }
 
 func newSynonym(name string, value *string, source kmsg.ConfigSource) synonym {
 	s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-	s.Name, s.Value, s.Source = name, value, source
+	s.Name = name
+	s.Value = value
+	s.Source = source
 	return s
-}
-
-// ListConfigResources (v0-1) returns the resources that can have configs:
-//
-//   - All topics, and all unfenced brokers. A broker is in the list twice, for configs and for
-//     loggers.
-//   - The groups and metrics subscriptions that have configs.
-//
-// Version 0 returns subscriptions only (KIP-1000). Version 1 can ask for certain types (KIP-1142).
-// Apache's controllers do not support this API. But a client that bootstraps here may ask this
-// node.
-func ListConfigResources(q *Context, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
-	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
-	known := []int8{
-		image.ConfigGroup, image.ConfigClientMetrics, image.ConfigLogger, image.ConfigBroker, image.ConfigTopic,
-	}
-	asked := req.ResourceTypes
-	switch {
-	case req.Version < 1:
-		asked = []int8{image.ConfigClientMetrics}
-	case len(asked) == 0:
-		asked = known
-	}
-	for _, kind := range asked {
-		if !slices.Contains(known, kind) {
-			resp.ErrorCode = kerr.UnsupportedVersion.Code
-			return resp
-		}
-	}
-	size := q.startSizeCount()
-	add := func(kind int8, name string) {
-		if !size.fits(1 + stringBytes(name)) {
-			return
-		}
-		r := kmsg.NewListConfigResourcesResponseConfigResource()
-		r.Type, r.Name = kind, name
-		resp.ConfigResources = append(resp.ConfigResources, r)
-	}
-	for _, kind := range known {
-		if !slices.Contains(asked, kind) {
-			continue
-		}
-		switch kind {
-		case image.ConfigTopic:
-			for t := range q.Image.Topics() {
-				add(kind, t.Name)
-			}
-		case image.ConfigBroker, image.ConfigLogger:
-			for _, n := range q.brokers(false) {
-				add(kind, strconv.Itoa(int(n.id)))
-			}
-		default:
-			for name := range q.Image.ConfigResources(kind) {
-				add(kind, name)
-			}
-		}
-	}
-	if size.exceeded() { // the response has no field for a message
-		resp.ErrorCode, resp.ConfigResources = errTooLarge.Code, nil
-	}
-	return resp
 }

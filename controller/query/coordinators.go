@@ -1,5 +1,8 @@
 package query
 
+// This file answers FindCoordinator as a broker does. Clients may send it to any node that they know, and the active
+// controller is one of these.
+
 import (
 	"fmt"
 	"math"
@@ -12,13 +15,26 @@ import (
 	"yakt/controller/access"
 )
 
+// The types of keys that have coordinators, with their numbers in the request.
+const (
+	// groupKey is the id of a group.
+	groupKey int8 = 0
+	// transactionKey is a transactional id.
+	transactionKey int8 = 1
+	// shareKey is a share partition, written as group:topicId:partition (KIP-932). Version 6 added it.
+	shareKey int8 = 2
+)
+
 // coordinatorTopics has the internal topic for each type of key. The leaders of its partitions are
 // the coordinators.
 var coordinatorTopics = map[int8]string{
-	0: "__consumer_offsets",  // groups
-	1: "__transaction_state", // transactions
-	2: "__share_group_state", // share partitions, as group:topicId:partition (KIP-932)
+	groupKey:       "__consumer_offsets",
+	transactionKey: "__transaction_state",
+	shareKey:       "__share_group_state",
 }
+
+// noCoordinator is the node in an answer with an error.
+var noCoordinator = node{id: unknownNode, port: -1}
 
 // FindCoordinator (v0-6) returns the coordinator of a group, a transactional id or a share
 // partition. It is the leader of one partition of an internal topic. The hash of the key picks the
@@ -30,95 +46,129 @@ func FindCoordinator(q *Context, req *kmsg.FindCoordinatorRequest) kmsg.Response
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	kind := req.CoordinatorType
 	if req.Version < 1 {
-		kind = 0
+		kind = groupKey
 	}
+
 	if req.Version >= 4 {
-		size := q.startSizeCount()
-		tooLarge := size.tooLargeMessage("name fewer keys in each request")
-		seen := make(map[string]bool, len(req.CoordinatorKeys))
-		for _, key := range req.CoordinatorKeys {
-			if seen[key] {
-				continue
-			}
-			seen[key] = true
-			c := kmsg.NewFindCoordinatorResponseCoordinator()
-			c.Key = key
-			if size.exceeded() {
-				c.NodeID, c.Port, c.ErrorCode, c.ErrorMessage = unknownNode, -1, errTooLarge.Code, &tooLarge
-				resp.Coordinators = append(resp.Coordinators, c)
-				continue
-			}
-			n, e, message := q.coordinator(kind, key, req.Version)
-			c.NodeID, c.Host, c.Port = n.id, n.host, n.port
-			if e != nil {
-				c.ErrorCode, c.ErrorMessage = e.Code, &message
-			}
-			size.fits(n.bytes() + stringBytes(key) + stringBytes(message))
-			resp.Coordinators = append(resp.Coordinators, c)
-		}
+		resp.Coordinators = q.coordinators(kind, req.CoordinatorKeys, req.Version)
 		return resp
 	}
-	n, e, message := q.coordinator(kind, req.CoordinatorKey, req.Version)
-	resp.NodeID, resp.Host, resp.Port = n.id, n.host, n.port
-	if e != nil {
-		resp.ErrorCode, resp.ErrorMessage = e.Code, &message
+
+	broker, err, message := q.coordinator(kind, req.CoordinatorKey, req.Version)
+	resp.NodeID = broker.id
+	resp.Host = broker.host
+	resp.Port = broker.port
+	if err != nil {
+		resp.ErrorCode = err.Code
+		resp.ErrorMessage = &message
 	}
 	return resp
 }
 
-// coordinator returns the broker for one key, or an error with a message.
+// coordinators answers a request with several keys. Each key gets one entry, even if the request repeats it.
+func (q *Context) coordinators(kind int8, keys []string, version int16) []kmsg.FindCoordinatorResponseCoordinator {
+	size := q.startSizeCount()
+	tooLarge := size.tooLargeMessage("name fewer keys in each request")
+
+	var entries []kmsg.FindCoordinatorResponseCoordinator
+	seen := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+
+		if size.exceeded() {
+			entries = append(entries, coordinatorEntry(key, noCoordinator, errTooLarge, &tooLarge))
+			continue
+		}
+		broker, err, message := q.coordinator(kind, key, version)
+		size.add(broker.bytes() + stringBytes(key) + stringBytes(message))
+		entries = append(entries, coordinatorEntry(key, broker, err, &message))
+	}
+	return entries
+}
+
+// coordinatorEntry returns the entry for one key. The message counts only if there is an error.
+func coordinatorEntry(key string, broker node, err *kerr.Error, message *string) kmsg.FindCoordinatorResponseCoordinator {
+	entry := kmsg.NewFindCoordinatorResponseCoordinator()
+	entry.Key = key
+	entry.NodeID = broker.id
+	entry.Host = broker.host
+	entry.Port = broker.port
+	if err != nil {
+		entry.ErrorCode = err.Code
+		entry.ErrorMessage = message
+	}
+	return entry
+}
+
+// coordinator checks one key and the caller's permission for it. It returns the key's broker, or an error with a message.
 func (q *Context) coordinator(kind int8, key string, version int16) (node, *kerr.Error, string) {
-	none := node{id: unknownNode, port: -1}
-	name, ok := coordinatorTopics[kind]
-	switch {
-	case !ok || kind == 2 && version < 6:
-		return none, kerr.InvalidRequest, fmt.Sprintf(
+	topic, known := coordinatorTopics[kind]
+	tooNewForVersion := kind == shareKey && version < 6
+	if !known || tooNewForVersion {
+		return noCoordinator, kerr.InvalidRequest, fmt.Sprintf(
 			"Version %d of the request has no coordinators of type %d; use another type.", version, kind)
-	case kind == 2 && strings.Count(key, ":") < 2:
-		return none, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
 	}
-	if denied := q.authorize(coordinatorPermission(kind, key)); denied != nil {
-		return none, denied, "You need permission to use this group, transactional id or share partition."
+	if kind == shareKey && strings.Count(key, ":") < 2 {
+		return noCoordinator, kerr.InvalidRequest, "The key of a share partition must have the form group:topicId:partition."
 	}
-	t, ok := q.Image.TopicByName(name)
+
+	operation, resource := coordinatorPermission(kind, key)
+	if denied := q.authorize(operation, resource); denied != nil {
+		return noCoordinator, denied, "You need permission to use this group, transactional id or share partition."
+	}
+	return q.leaderForKey(topic, key)
+}
+
+// leaderForKey returns the broker that leads the key's partition of an internal topic, or an error with a message.
+func (q *Context) leaderForKey(topic, key string) (node, *kerr.Error, string) {
+	t, ok := q.Image.TopicByName(topic)
 	if !ok {
-		return none, kerr.CoordinatorNotAvailable, fmt.Sprintf(
-			"The topic %s does not exist yet; ask a broker, which creates it.", name)
+		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
+			"The topic %s does not exist yet; ask a broker, which creates it.", topic)
 	}
-	p, ok := t.Partition(int32(javaHash(key) % int64(t.NumPartitions())))
+
+	partitionID := int32(javaHash(key) % int64(t.NumPartitions()))
+	p, ok := t.Partition(partitionID)
 	if !ok || !p.HasLeader() {
-		return none, kerr.CoordinatorNotAvailable, fmt.Sprintf(
-			"The partition of %s for this key has no leader; try again.", name)
+		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
+			"The partition of %s for this key has no leader; try again.", topic)
 	}
-	b, ok := q.Image.Broker(p.Leader)
+
+	leader, ok := q.Image.Broker(p.Leader)
 	if !ok {
-		return none, kerr.CoordinatorNotAvailable, fmt.Sprintf("Broker %d is leaving the cluster; try again.", p.Leader)
+		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
+			"Broker %d is leaving the cluster; try again.", p.Leader)
 	}
-	e, ok := q.brokerEndpoint(b)
+	e, ok := q.brokerEndpoint(leader)
 	if !ok {
-		return none, kerr.CoordinatorNotAvailable, fmt.Sprintf("Broker %d has no endpoint; add a listener.", p.Leader)
+		return noCoordinator, kerr.CoordinatorNotAvailable, fmt.Sprintf(
+			"Broker %d has no endpoint; add a listener.", p.Leader)
 	}
-	return node{id: b.ID, host: e.Host, port: int32(e.Port)}, nil, ""
+	return node{id: leader.ID, host: e.Host, port: int32(e.Port)}, nil, ""
 }
 
 // coordinatorPermission returns the permission needed to ask for the coordinator of a key.
 func coordinatorPermission(kind int8, key string) (access.Operation, access.Resource) {
 	switch kind {
-	case 0:
+	case groupKey:
 		return access.Describe, access.Group(key)
-	case 1:
+	case transactionKey:
 		return access.Describe, access.Resource{Type: access.TransactionalIDType, Name: key}
 	}
-	return access.ClusterAction, access.Cluster // only brokers ask for share partitions
+	return access.ClusterAction, access.Cluster // Only brokers ask for share partitions.
 }
 
 // javaHash returns the absolute value of Java's String.hashCode. The smallest int has none, and
-// gives 0.
+// gives 0. The result must be that of the brokers, or a client would go to the wrong coordinator.
 func javaHash(s string) int64 {
 	var h int32
 	for _, unit := range utf16.Encode([]rune(s)) {
 		h = 31*h + int32(unit)
 	}
+
 	switch {
 	case h == math.MinInt32:
 		return 0

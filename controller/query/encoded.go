@@ -1,5 +1,9 @@
 package query
 
+// This file lets responses share encoded topics (decision 17), because encoding took most of the time of Metadata and
+// DescribeTopicPartitions. These queries let kmsg encode their response without topics, and insert the topics' bytes
+// into the result. A layout is a number for one way to encode a topic, which depends on the API and its version.
+
 import (
 	"bytes"
 	"encoding/binary"
@@ -32,50 +36,67 @@ func (q *Context) cacheTopic(t *image.Topic, layout int16, encoded []byte) {
 	}
 }
 
-// encodedTopics are the topics of a response. Responses share the bytes. The authorized operations
-// depend on the caller, so each response sets them in its own copy.
+// encodeBufferSize is the room that a buffer has at least when a single topic is encoded into it.
+const encodeBufferSize = 1 << 10
+
+// encodedTopics are the topics of a response.
 type encodedTopics []encodedTopic
 
 type encodedTopic struct {
-	bytes      []byte // It is nil if the topic's name is too long to encode.
+	// bytes is the encoded topic. Responses share it, so it must not change. It is nil if the topic's name is too long
+	// to encode.
+	bytes []byte
+	// operations are the authorized operations. They depend on the caller, so each response sets them in its own copy of
+	// the bytes.
 	operations int32
 }
 
 // eachErrorCode calls f with the error code of each topic. It is the first field of all versions.
-func (l encodedTopics) eachErrorCode(f func(code int16)) {
-	for i := range l {
-		if l[i].bytes != nil {
-			f(int16(binary.BigEndian.Uint16(l[i].bytes)))
+func (topics encodedTopics) eachErrorCode(f func(code int16)) {
+	for i := range topics {
+		if topics[i].bytes != nil {
+			code := int16(binary.BigEndian.Uint16(topics[i].bytes))
+			f(code)
 		}
 	}
 }
 
-// insert puts the topics into an encoded response. The response has an empty list of topics that
-// ends at the position at. Like kmsg, it returns nil if a part cannot be encoded.
-func (l encodedTopics) insert(resp []byte, at int, flexible, withOperations bool) []byte {
+// insert puts the topics into an encoded response, whose empty list of topics ends at the position listEnd. flexible says
+// that the version has compact lists and tagged fields (KIP-482). withOperations says that its topics have the field for
+// authorized operations. Like kmsg, insert returns nil if a part cannot be encoded.
+func (topics encodedTopics) insert(resp []byte, listEnd int, flexible, withOperations bool) []byte {
 	if resp == nil {
-		return nil // kmsg could not encode a field
+		return nil // kmsg could not encode a field.
 	}
-	rest := bytes.Clone(resp[at:])
-	size := binary.MaxVarintLen32 + len(rest)
-	for i := range l {
-		if l[i].bytes == nil {
+
+	// What follows the list is saved, because the topics overwrite it.
+	rest := bytes.Clone(resp[listEnd:])
+	needed := binary.MaxVarintLen32 + len(rest)
+	for i := range topics {
+		if topics[i].bytes == nil {
 			return nil
 		}
-		size += len(l[i].bytes)
+		needed += len(topics[i].bytes)
 	}
-	resp = slices.Grow(resp[:at], size)
-	operationsAt := 4 // from the end of the topic
+	resp = slices.Grow(resp[:listEnd], needed)
+
+	// An empty list is only its length, which is replaced. A compact list has the length plus one as a varint, and that
+	// takes one byte for an empty list.
 	if flexible {
-		resp = binary.AppendUvarint(resp[:at-1], uint64(len(l)+1))
-		operationsAt++ // the tags are last
+		resp = binary.AppendUvarint(resp[:listEnd-1], uint64(len(topics)+1))
 	} else {
-		resp = binary.BigEndian.AppendUint32(resp[:at-4], uint32(len(l)))
+		resp = binary.BigEndian.AppendUint32(resp[:listEnd-int32Bytes], uint32(len(topics)))
 	}
-	for i := range l {
-		resp = append(resp, l[i].bytes...)
+
+	// The operations are the last field of a topic. In a flexible version, one byte for the tagged fields follows them.
+	operationsFromEnd := int32Bytes
+	if flexible {
+		operationsFromEnd++
+	}
+	for i := range topics {
+		resp = append(resp, topics[i].bytes...)
 		if withOperations {
-			binary.BigEndian.PutUint32(resp[len(resp)-operationsAt:], uint32(l[i].operations))
+			binary.BigEndian.PutUint32(resp[len(resp)-operationsFromEnd:], uint32(topics[i].operations))
 		}
 	}
 	return append(resp, rest...)

@@ -1,25 +1,30 @@
 package query
 
+// This file has the types in which operators and the balancer talk to each other. An operator sets a goal, such as
+// "broker 104 is empty", gets a preview of the moves, and follows their progress. A move is the change of one replica to
+// another broker. HTTP serves the types as they are, and the tags "doc" describe their fields in its OpenAPI document.
+
 import (
 	"time"
 
-	"yakt/controller/image"
 	"yakt/controller/internal/goals"
-	"yakt/records"
 )
-
-// This file has what operators and the balancer say to each other. HTTP serves the types as they are.
 
 // GoalKind is the command that sets a goal.
 type GoalKind string
 
 // The kinds of goals.
 const (
-	GoalDrain     GoalKind = "drain"     // stays until the empty broker is unregistered
-	GoalDemote    GoalKind = "demote"    // stays until the broker is unregistered
-	GoalRebalance GoalKind = "rebalance" // ends when it is reached
-	GoalReplicas  GoalKind = "replicas"  // ends when it is reached
-	GoalRelieve   GoalKind = "relieve"   // only the policy relieve.above sets it; ends when it is reached
+	// GoalDrain asks that a broker has no replicas. It stays until the empty broker is unregistered.
+	GoalDrain GoalKind = "drain"
+	// GoalDemote asks that a broker leads as few partitions as possible. It stays until the broker is unregistered.
+	GoalDemote GoalKind = "demote"
+	// GoalRebalance asks for an even load on the brokers. It ends when it is reached.
+	GoalRebalance GoalKind = "rebalance"
+	// GoalReplicas asks for another replication factor of a topic. It ends when it is reached.
+	GoalReplicas GoalKind = "replicas"
+	// GoalRelieve asks for free space on a full disk. Only the policy relieve.above sets it. It ends when it is reached.
+	GoalRelieve GoalKind = "relieve"
 )
 
 // Goal is a state of the cluster that an operator has asked for.
@@ -35,13 +40,21 @@ type Goal struct {
 
 // GoalChange is a change of the stored goals.
 type GoalChange struct {
-	Add, Undo    []Goal
-	Rate         int64 // bytes a second that each broker may receive; 0 keeps the rate
-	DiskLimit    int   // percent of a log directory that moves may fill; 0 keeps the limit
-	AcceptStalls bool  // also move partitions that take no writes while they move
-	Pause        *bool // false also confirms the goals after a restore or a migration
-	Store        bool  // otherwise nothing changes
-	ListMoves    bool  // fill Preview.Assignments
+	// Add has the goals to set, and Undo those to remove.
+	Add, Undo []Goal
+	// Rate is the bytes a second that each broker may receive. 0 keeps the rate.
+	Rate int64
+	// DiskLimit is the percentage of a log directory that moves may fill. 0 keeps the limit.
+	DiskLimit int
+	// AcceptStalls also allows moves of partitions that take no writes while they move.
+	AcceptStalls bool
+	// Pause pauses the goals if it is true, and resumes them if it is false. False also confirms the goals after a
+	// restore or a migration. Nil changes neither.
+	Pause *bool
+	// Store makes the change. Without it there is only a preview, and nothing changes.
+	Store bool
+	// ListMoves asks for Preview.Assignments.
+	ListMoves bool
 }
 
 // Preview is the work that all goals together mean after a change.
@@ -103,11 +116,16 @@ type GoalState string
 
 // The states of the balancer.
 const (
-	GoalsReached  GoalState = "reached" // or there are none; no throttle remains
+	// GoalsReached means that all goals are reached, or that there are none. No throttle remains.
+	GoalsReached GoalState = "reached"
+	// GoalsPlanning means that the balancer has yet to plan the moves.
 	GoalsPlanning GoalState = "planning"
-	GoalsMoving   GoalState = "moving"
-	GoalsBlocked  GoalState = "blocked" // work remains, and none of it can start
-	GoalsPaused   GoalState = "paused"
+	// GoalsMoving means that the balancer carries out its plan.
+	GoalsMoving GoalState = "moving"
+	// GoalsBlocked means that work remains, and that none of it can start.
+	GoalsBlocked GoalState = "blocked"
+	// GoalsPaused means that the goals wait until an operator resumes them.
+	GoalsPaused GoalState = "paused"
 )
 
 // Progress says how far the stored goals are.
@@ -139,66 +157,14 @@ type RunningMove struct {
 
 // Finding is what the brokers' logs have shown for an operator's election.
 type Finding struct {
-	Text string        // the figures, and why they decide as they do
-	Wait time.Duration // after which a refused election may succeed; 0: waiting does not help
+	// Text has the figures, and says why they decide as they do.
+	Text string
+	// Wait is the time after which a refused election may succeed. It is 0 if waiting does not help.
+	Wait time.Duration
 }
 
-// GoalsFeature is in the registration of each controller that knows goals.
+// GoalsFeature is the name of a feature in the registration of each controller that knows goals.
 const GoalsFeature = goals.Feature
 
-// GoalsLevel is the version of that feature in this release.
+// GoalsLevel is the version of GoalsFeature in this release.
 const GoalsLevel = goals.Level
-
-// Goals returns the goals that an image stores.
-func Goals(img *image.Image) []Goal {
-	all := []Goal{}
-	for key, value := range img.Configs(image.ConfigBroker, goals.Resource) {
-		if g, ok := decodeGoal(img, key, value); ok {
-			all = append(all, g)
-		}
-	}
-	return all
-}
-
-// GoalOf returns the goal that a record stores or removes; before is the image without the record.
-// own reports whether the record is part of the balancer's state, which is no config of any broker.
-func GoalOf(before *image.Image, r *records.Config) (_ *Goal, own bool) {
-	if r.ResourceType != image.ConfigBroker || r.ResourceName != goals.Resource || !goals.IsKey(r.Name) {
-		return nil, false
-	}
-	value, _ := before.Config(r.ResourceType, r.ResourceName, r.Name)
-	if r.Value != nil {
-		value = *r.Value
-	}
-	if g, ok := decodeGoal(before, r.Name, value); ok {
-		return &g, true
-	}
-	return nil, true
-}
-
-func decodeGoal(img *image.Image, key, value string) (Goal, bool) {
-	var s goals.State
-	s.Decode(key, value)
-	for id, factor := range s.Factors {
-		if t, ok := img.Topic(id); ok {
-			return Goal{Kind: GoalReplicas, Topic: t.Name, Replicas: factor}, true
-		}
-	}
-	for id := range s.Repair {
-		return Goal{Kind: GoalDrain, Broker: &id, Policy: goals.RepairAfter.String()}, true
-	}
-	for id := range s.Relieve {
-		return Goal{Kind: GoalRelieve, Broker: &id, Policy: goals.RelieveAbove.String()}, true
-	}
-	for id := range s.Drain {
-		return Goal{Kind: GoalDrain, Broker: &id}, true
-	}
-	for id := range s.Demote {
-		return Goal{Kind: GoalDemote, Broker: &id}, true
-	}
-	return Goal{Kind: GoalRebalance, Topics: s.Scope.Topics, Except: s.Scope.Except}, s.Rebalance
-}
-
-// Throttling reports whether the balancer has set throttles that it has yet to remove. Apache's
-// controller would leave them for ever.
-func Throttling(img *image.Image) bool { return goals.Read(img).Throttling() }

@@ -1,5 +1,9 @@
 package query
 
+// This file answers Metadata, by which clients find the brokers and the leaders of partitions. Apache's controllers leave
+// that to the brokers, and YAKt answers as these do. The topics of a response are encoded one by one, so that responses
+// can share them, see encoded.go.
+
 import (
 	"bytes"
 	"slices"
@@ -31,77 +35,75 @@ func Metadata(q *Context, req *kmsg.MetadataRequest) kmsg.Response {
 		}
 		return resp
 	}
-	nodes, controller := q.clientNodes(false)
+
+	nodes, controllerID := q.clientNodes(false)
 	size := q.startSizeCount()
 	resp.Brokers = make([]kmsg.MetadataResponseBroker, len(nodes))
 	for i, n := range nodes {
-		size.fits(n.bytes())
-		b := &resp.Brokers[i]
-		b.NodeID, b.Host, b.Port, b.Rack = n.id, n.host, n.port, n.rack
+		size.add(n.bytes())
+		resp.Brokers[i] = kmsg.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack}
 	}
-	resp.ClusterID, resp.ControllerID = &q.ClusterID, controller
-	withOperations := req.Version >= 8
-	resp.AuthorizedOperations = q.authorizedOperations(withOperations && req.IncludeClusterAuthorizedOperations, access.Cluster)
+	resp.ClusterID = &q.ClusterID
+	resp.ControllerID = controllerID
+
+	hasOperations := req.Version >= metadataOperationsVersion
+	resp.AuthorizedOperations = q.authorizedOperations(hasOperations && req.IncludeClusterAuthorizedOperations, access.Cluster)
+
 	topics := metadataTopics{
-		query: q, version: req.Version, size: size,
-		withOperations: withOperations && req.IncludeTopicAuthorizedOperations,
+		query:          q,
+		version:        req.Version,
+		size:           size,
+		withOperations: hasOperations && req.IncludeTopicAuthorizedOperations,
 	}
 	switch {
-	case req.Topics == nil, len(req.Topics) == 0 && req.Version == 0:
-		if q.OnlyComplete {
-			expected := q.Image.NumPartitions() * usualPartitionBytes
-			if !size.fits(expected) {
-				return resp
-			}
-			size.bytes -= expected // the topics count themselves
+	case asksForAllTopics(req):
+		expectedBytes := q.Image.NumPartitions() * usualPartitionBytes
+		if q.OnlyComplete && !size.hasRoom(expectedBytes) {
+			// The caller would drop a response that is cut off, so none is built. The count lets Exceeded report that.
+			size.add(expectedBytes)
+			return resp
 		}
-		topics.list = make(encodedTopics, 0, q.Image.NumTopics())
-		for t := range q.Image.Topics() {
-			if q.allowed(access.Describe, access.Topic(t.Name)) {
-				topics.add(t)
-			}
-		}
+		topics.addAll()
 	case slices.ContainsFunc(req.Topics, hasTopicID):
-		// If one topic has an id, all topics without an id are left out.
-		seen := map[records.UUID]bool{{}: true}
-		for _, asked := range req.Topics {
-			if id := records.UUID(asked.TopicID); !seen[id] {
-				seen[id] = true
-				t, ok := q.Image.Topic(id)
-				if !ok {
-					topics.addError(nil, id, kerr.UnknownTopicID)
-				} else if denied := q.authorize(access.Describe, access.Topic(t.Name)); denied != nil {
-					topics.addError(nil, id, denied)
-				} else {
-					topics.add(t)
-				}
-			}
-		}
+		topics.addByID(req.Topics)
 	default:
-		seen := map[string]bool{}
-		for _, asked := range req.Topics {
-			if asked.Topic == nil || seen[*asked.Topic] {
-				continue
-			}
-			seen[*asked.Topic] = true
-			if denied := q.authorize(access.Describe, access.Topic(*asked.Topic)); denied != nil {
-				topics.addError(asked.Topic, records.ZeroUUID, denied)
-				continue
-			}
-			if t, ok := q.Image.TopicByName(*asked.Topic); ok {
-				topics.add(t)
-			} else {
-				topics.addError(asked.Topic, records.ZeroUUID, unknownTopicError(*asked.Topic))
-			}
-		}
+		topics.addByName(req.Topics)
 	}
-	return &metadataResponse{resp, topics.list}
+	return &metadataResponse{MetadataResponse: resp, topics: topics.list}
 }
+
+const (
+	// metadataOperationsVersion is the first version of Metadata with authorized operations (KIP-430).
+	metadataOperationsVersion = 8
+	// lastMetadataLayout is the last version of Metadata that encodes topics in a new way. The later ones share its layout.
+	lastMetadataLayout = 10
+)
+
+// validMetadataTopics reports whether the request names topics in a way that its version allows. Before version 12, each
+// must have a name and no id.
+func validMetadataTopics(req *kmsg.MetadataRequest) bool {
+	if req.Version >= 12 {
+		return true
+	}
+	needsVersion12 := func(t kmsg.MetadataRequestTopic) bool { return t.Topic == nil || hasTopicID(t) }
+	return !slices.ContainsFunc(req.Topics, needsVersion12)
+}
+
+// asksForAllTopics reports whether the list of topics is null. Version 0 has no null, so there an empty list means the same.
+func asksForAllTopics(req *kmsg.MetadataRequest) bool {
+	if req.Version == 0 {
+		return len(req.Topics) == 0
+	}
+	return req.Topics == nil
+}
+
+func hasTopicID(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
 
 // metadataResponse is a response whose topics are already encoded.
 type metadataResponse struct {
-	*kmsg.MetadataResponse // without topics
-	topics                 encodedTopics
+	// MetadataResponse has all fields except the topics.
+	*kmsg.MetadataResponse
+	topics encodedTopics
 }
 
 // EachErrorCode calls f with the error codes of the response and of its topics.
@@ -113,31 +115,96 @@ func (r *metadataResponse) EachErrorCode(f func(code int16)) {
 // AppendTo implements kmsg.Response.
 func (r *metadataResponse) AppendTo(dst []byte) []byte {
 	dst = r.MetadataResponse.AppendTo(dst)
-	return r.topics.insert(dst, len(dst)-afterMetadataTopics(r.Version), r.IsFlexible(), r.Version >= 8)
+	listEnd := len(dst) - afterMetadataTopics(r.Version)
+	return r.topics.insert(dst, listEnd, r.IsFlexible(), r.Version >= metadataOperationsVersion)
 }
 
 // afterMetadataTopics returns the number of bytes after the topics of a response.
 func afterMetadataTopics(version int16) int {
 	n := 0
 	if version >= 8 && version <= 10 {
-		n += 4 // the authorized operations
+		n += 4 // the authorized operations of the cluster
 	}
 	if version >= 9 {
-		n++ // the tags
+		n++ // the number of tagged fields
 	}
 	if version >= 13 {
-		n += 2 // the error
+		n += 2 // the error code
 	}
 	return n
 }
 
-func hasTopicID(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
+// metadataTopics collects the encoded topics of a response.
+type metadataTopics struct {
+	query   *Context
+	version int16
+	size    *responseSize
+	// withOperations is set if the client has asked for its authorized operations on each topic.
+	withOperations bool
+	// list has the topics so far.
+	list encodedTopics
 
-// validMetadataTopics reports whether the request names topics in a way that its version allows.
-func validMetadataTopics(req *kmsg.MetadataRequest) bool {
-	return req.Version >= 12 || !slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
-		return t.Topic == nil || hasTopicID(t)
-	})
+	// partitions and buf are scratch space for one topic. The next topic uses them again.
+	partitions []kmsg.MetadataResponseTopicPartition
+	buf        []byte
+}
+
+// addAll adds all topics that the caller may describe.
+func (m *metadataTopics) addAll() {
+	m.list = make(encodedTopics, 0, m.query.Image.NumTopics())
+	for t := range m.query.Image.Topics() {
+		if m.query.allowed(access.Describe, access.Topic(t.Name)) {
+			m.add(t)
+		}
+	}
+}
+
+// addByID adds each topic that the request names by its id, once. It leaves out all topics without an id.
+func (m *metadataTopics) addByID(requested []kmsg.MetadataRequestTopic) {
+	seen := map[records.UUID]bool{}
+	for _, asked := range requested {
+		id := records.UUID(asked.TopicID)
+		if !hasTopicID(asked) || seen[id] {
+			continue
+		}
+		seen[id] = true
+
+		t, ok := m.query.Image.Topic(id)
+		if !ok {
+			m.addError(nil, id, kerr.UnknownTopicID)
+			continue
+		}
+		// The entry of a denial has no name, because the caller may not learn it.
+		if denied := m.query.authorize(access.Describe, access.Topic(t.Name)); denied != nil {
+			m.addError(nil, id, denied)
+			continue
+		}
+		m.add(t)
+	}
+}
+
+// addByName adds each topic that the request names, once.
+func (m *metadataTopics) addByName(requested []kmsg.MetadataRequestTopic) {
+	seen := map[string]bool{}
+	for _, asked := range requested {
+		if asked.Topic == nil || seen[*asked.Topic] {
+			continue
+		}
+		name := *asked.Topic
+		seen[name] = true
+
+		// The permission comes first, so that a caller without it cannot find out whether the topic exists.
+		if denied := m.query.authorize(access.Describe, access.Topic(name)); denied != nil {
+			m.addError(asked.Topic, records.ZeroUUID, denied)
+			continue
+		}
+		t, ok := m.query.Image.TopicByName(name)
+		if !ok {
+			m.addError(asked.Topic, records.ZeroUUID, unknownTopicError(name))
+			continue
+		}
+		m.add(t)
+	}
 }
 
 // unknownTopicError returns the error for a name without a topic.
@@ -148,110 +215,119 @@ func unknownTopicError(name string) *kerr.Error {
 	return kerr.UnknownTopicOrPartition
 }
 
-// metadataErrorTopic returns the entry of a topic with an error.
-func metadataErrorTopic(name *string, id records.UUID, err *kerr.Error) kmsg.MetadataResponseTopic {
-	out := kmsg.NewMetadataResponseTopic()
-	out.ErrorCode, out.Topic, out.TopicID = err.Code, name, id
-	out.IsInternal = name != nil && image.InternalTopic(*name)
-	return out
-}
-
-// metadataTopics collects the encoded topics of a response.
-type metadataTopics struct {
-	query          *Context
-	version        int16
-	size           *responseSize
-	withOperations bool
-	list           encodedTopics
-
-	// The next topic uses these again.
-	partitions []kmsg.MetadataResponseTopicPartition
-	buf        []byte
-}
-
 // add adds a topic, or an error if it does not fit.
 func (m *metadataTopics) add(t *image.Topic) {
-	layout := min(m.version, 10) // later versions have the same topics
+	layout := min(m.version, lastMetadataLayout)
 	encoded := m.query.cachedTopic(t, layout)
 	if encoded == nil {
-		if topic, ok := m.topic(t); ok {
+		if topic, fits := m.topic(t); fits {
 			encoded = m.encode(topic)
 			m.query.cacheTopic(t, layout, encoded)
 		}
 	}
-	if encoded == nil || !m.size.fits(len(encoded)) {
+
+	m.size.add(len(encoded))
+	if encoded == nil || m.size.exceeded() {
 		m.addError(&t.Name, t.ID, errTooLarge)
 		return
 	}
-	m.list = append(m.list, encodedTopic{encoded, m.query.authorizedOperations(m.withOperations, access.Topic(t.Name))})
+
+	operations := m.query.authorizedOperations(m.withOperations, access.Topic(t.Name))
+	m.list = append(m.list, encodedTopic{bytes: encoded, operations: operations})
 }
 
-// addError adds the entry of a topic with an error.
+// addError adds the entry of a topic with an error. The name is nil if the request has asked by id.
 func (m *metadataTopics) addError(name *string, id records.UUID, err *kerr.Error) {
 	operations := noOperations
 	if name != nil && err != kerr.TopicAuthorizationFailed {
 		operations = m.query.authorizedOperations(m.withOperations, access.Topic(*name))
 	}
-	m.list = append(m.list, encodedTopic{m.encode(metadataErrorTopic(name, id, err)), operations})
+
+	encoded := m.encode(metadataErrorTopic(name, id, err))
+	m.list = append(m.list, encodedTopic{bytes: encoded, operations: operations})
+}
+
+// metadataErrorTopic returns the entry of a topic with an error.
+func metadataErrorTopic(name *string, id records.UUID, err *kerr.Error) kmsg.MetadataResponseTopic {
+	entry := kmsg.NewMetadataResponseTopic()
+	entry.ErrorCode = err.Code
+	entry.Topic = name
+	entry.TopicID = id
+	entry.IsInternal = name != nil && image.InternalTopic(*name)
+	return entry
 }
 
 // encode returns an encoded topic, or nil if its name is too long. kmsg encodes only whole responses,
 // so encode cuts the topic out of a response without anything else.
 func (m *metadataTopics) encode(topic kmsg.MetadataResponseTopic) []byte {
+	// A response without topics shows how many bytes come before the first one.
 	resp := kmsg.MetadataResponse{Version: m.version}
-	after := afterMetadataTopics(m.version)
-	m.buf = resp.AppendTo(slices.Grow(m.buf[:0], 1<<10))
-	before := len(m.buf) - after
+	m.buf = resp.AppendTo(slices.Grow(m.buf[:0], encodeBufferSize))
+	bytesAfter := afterMetadataTopics(m.version)
+	bytesBefore := len(m.buf) - bytesAfter
+
 	resp.Topics = []kmsg.MetadataResponseTopic{topic}
-	m.buf = resp.AppendTo(slices.Grow(m.buf[:0], 1<<10))
+	m.buf = resp.AppendTo(slices.Grow(m.buf[:0], encodeBufferSize))
 	if m.buf == nil {
 		return nil
 	}
-	return bytes.Clone(m.buf[before : len(m.buf)-after])
+	return bytes.Clone(m.buf[bytesBefore : len(m.buf)-bytesAfter])
 }
 
-// topic returns the entry of a topic, or false if it does not fit. The entry is valid until the
-// next call.
+// topic builds the entry of a topic, which is valid until the next call. If the topic does not fit, it returns false, and
+// the response counts as exceeded from then on.
 func (m *metadataTopics) topic(t *image.Topic) (kmsg.MetadataResponseTopic, bool) {
-	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, image.InternalTopic(t.Name)
+	entry := kmsg.NewMetadataResponseTopic()
+	entry.Topic = &t.Name
+	entry.TopicID = t.ID
+	entry.IsInternal = image.InternalTopic(t.Name)
+
+	// Each partition counts with an estimate, so that a huge topic ends the loop before it has taken the memory.
+	bytesBefore := m.size.bytes
 	m.partitions = slices.Grow(m.partitions[:0], min(t.NumPartitions(), maxDescribedPartitions))
-	before := m.size.bytes
 	for id, p := range t.Partitions() {
-		one := m.query.metadataPartition(id, &p, m.version)
-		if !m.size.fits(minPartitionBytes + replicasBytes(one.Replicas, one.ISR)) {
-			return out, false
+		partition := m.query.metadataPartition(id, &p, m.version)
+		m.size.add(minPartitionBytes + replicasBytes(partition.Replicas, partition.ISR))
+		if m.size.exceeded() {
+			return entry, false
 		}
-		m.partitions = append(m.partitions, one)
+		m.partitions = append(m.partitions, partition)
 	}
-	m.size.bytes = before // add counts the exact size
-	out.Partitions = m.partitions
-	return out, true
+
+	// The estimate is taken back, because add counts the exact size.
+	m.size.bytes = bytesBefore
+	entry.Partitions = m.partitions
+	return entry, true
 }
 
+// metadataPartition returns the entry of a partition, as clients of a version expect it.
 func (q *Context) metadataPartition(id int32, p *image.Partition, version int16) kmsg.MetadataResponseTopicPartition {
-	out := kmsg.NewMetadataResponseTopicPartition()
-	out.Partition, out.LeaderEpoch = id, p.LeaderEpoch
-	out.Replicas, out.ISR, out.OfflineReplicas = p.Replicas, p.ISR, q.offlineReplicas(p)
-	if version == 0 { // these clients expect to reach each broker in the lists
-		unreachable := func(id int32) bool {
-			b, ok := q.Image.Broker(id)
-			return !ok || !reachable(b)
-		}
-		out.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), unreachable)
-		out.ISR = slices.DeleteFunc(slices.Clone(p.ISR), unreachable)
+	entry := kmsg.NewMetadataResponseTopicPartition()
+	entry.Partition = id
+	entry.LeaderEpoch = p.LeaderEpoch
+	entry.Replicas = p.Replicas
+	entry.ISR = p.ISR
+	entry.OfflineReplicas = q.offlineReplicas(p)
+
+	// Clients of version 0 expect to reach each broker in the lists.
+	if version == 0 {
+		entry.Replicas = q.onlyReachable(p.Replicas)
+		entry.ISR = q.onlyReachable(p.ISR)
 	}
+	brokersLeftOut := len(entry.Replicas) < len(p.Replicas) || len(entry.ISR) < len(p.ISR)
+
 	leader, err := q.leader(p)
-	out.Leader = leader
+	entry.Leader = leader
 	switch {
-	case err != nil && version < 6: // LISTENER_NOT_FOUND is newer
-		out.ErrorCode = kerr.LeaderNotAvailable.Code
+	case err != nil && version < 6:
+		// These versions are older than the error LISTENER_NOT_FOUND.
+		entry.ErrorCode = kerr.LeaderNotAvailable.Code
 	case err != nil:
-		out.ErrorCode = err.Code
-	case len(out.Replicas) < len(p.Replicas) || len(out.ISR) < len(p.ISR):
-		out.ErrorCode = kerr.ReplicaNotAvailable.Code
+		entry.ErrorCode = err.Code
+	case brokersLeftOut:
+		entry.ErrorCode = kerr.ReplicaNotAvailable.Code
 	}
-	return out
+	return entry
 }
 
 // leader returns the leader of a partition, or -1 and an error if clients cannot reach it.
@@ -269,14 +345,24 @@ func (q *Context) leader(p *image.Partition) (int32, *kerr.Error) {
 // reachable reports whether a broker is unfenced and has an endpoint for clients.
 func reachable(b *image.Broker) bool { return !b.Fenced && len(b.EndPoints) > 0 }
 
+// onlyReachable returns a copy of a list of brokers, without those that clients cannot reach.
+func (q *Context) onlyReachable(brokers []int32) []int32 {
+	unreachable := func(id int32) bool {
+		b, ok := q.Image.Broker(id)
+		return !ok || !reachable(b)
+	}
+	return slices.DeleteFunc(slices.Clone(brokers), unreachable)
+}
+
 // offlineReplicas returns the replicas on unreachable brokers and in failed directories.
 func (q *Context) offlineReplicas(p *image.Partition) []int32 {
-	var out []int32
+	var offline []int32
 	for i, id := range p.Replicas {
-		b, ok := q.Image.Broker(id)
-		if !ok || !reachable(b) || !b.HasOnlineDir(p.Directories[i]) {
-			out = append(out, id)
+		b, registered := q.Image.Broker(id)
+		online := registered && reachable(b) && b.HasOnlineDir(p.Directories[i])
+		if !online {
+			offline = append(offline, id)
 		}
 	}
-	return out
+	return offline
 }

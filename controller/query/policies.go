@@ -1,16 +1,18 @@
 package query
 
+// This file shows the policies, and what the active controller watches for them. A policy is a rule by which the controller
+// sets goals or refuses requests. Its stored value is a positive number, or 0 while it is off. HTTP serves the types as they
+// are, and the tags "doc" describe their fields in its OpenAPI document.
+
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/shell"
 )
-
-// This file has the policies, and what the active controller watches for them. HTTP serves the types as they are.
 
 // Policies are the rules that operators have given a cluster.
 type Policies struct {
@@ -22,58 +24,74 @@ type Policies struct {
 
 // PoliciesOf returns the policies that an image stores. visible says which topics the caller may know.
 func PoliciesOf(img *image.Image, now time.Time, visible func(topic string) bool) Policies {
-	s := goals.Read(img)
-	p := Policies{Values: map[string]string{}, Paused: s.PoliciesPaused(img)}
+	state := goals.Read(img)
+	policies := Policies{Values: map[string]string{}, Paused: state.PoliciesPaused(img)}
+
 	for _, policy := range goals.Settable() {
-		if p.Values[policy.String()] = "off"; s.Policies[policy] != 0 {
-			p.Values[policy.String()] = policy.Text(s.Policies[policy])
+		value := state.Policies[policy]
+		if value == 0 {
+			policies.Values[policy.String()] = "off"
+		} else {
+			policies.Values[policy.String()] = policy.Text(value)
 		}
 	}
-	p.Protected = slices.DeleteFunc(append([]string{}, goals.Protections(img)...), func(t string) bool { return !visible(t) })
-	if s.Policies.HoldLeft(now) > 0 {
-		p.HeldUntil = time.UnixMilli(s.Policies[goals.HoldUntil]).UTC()
+
+	protected := append([]string{}, goals.Protections(img)...) // The list is never nil, which JSON would show as null.
+	policies.Protected = slices.DeleteFunc(protected, func(pattern string) bool { return !visible(pattern) })
+
+	if state.Policies.HoldLeft(now) > 0 {
+		policies.HeldUntil = time.UnixMilli(state.Policies[goals.HoldUntil]).UTC()
 	}
-	return p
+	return policies
 }
 
-// PolicyNotes returns what an operator may have overlooked in a change that has set some policies, and
-// protected some topics. The image includes the change.
+// shortRepairDelay is the value of repair.after below which an operator is reminded that a restart can take longer.
+const shortRepairDelay = 5 * time.Minute
+
+// PolicyNotes returns what an operator may have overlooked in a change. set has the names of the policies that the change
+// has set, and protected the names and patterns of the topics that it has protected. The image includes the change.
 func PolicyNotes(img *image.Image, set, protected []string) []string {
-	notes, all := []string{}, goals.ReadPolicies(img)
-	sets := func(p goals.Policy) bool { return all[p] > 0 && slices.Contains(set, p.String()) }
-	if sets(goals.RepairAfter) && all[goals.RepairAfter] < (5*time.Minute).Milliseconds() {
+	notes := []string{}
+	values := goals.ReadPolicies(img)
+	turnedOn := func(p goals.Policy) bool { return values[p] > 0 && slices.Contains(set, p.String()) }
+
+	if turnedOn(goals.RepairAfter) && values[goals.RepairAfter] < shortRepairDelay.Milliseconds() {
 		notes = append(notes, "A broker that takes longer than repair.after to restart loses its replicas to others.")
 	}
-	if sets(goals.MinFactor) && all[goals.MinFactor] > int64(img.NumBrokers()) {
-		notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered.", all[goals.MinFactor]))
-	}
-	if sets(goals.MinFactor) {
+
+	if turnedOn(goals.MinFactor) {
+		minFactor := values[goals.MinFactor]
+		if minFactor > int64(img.NumBrokers()) {
+			notes = append(notes, fmt.Sprintf("No topic can be created until %d brokers are registered.", minFactor))
+		}
 		notes = append(notes, "Topics that are created automatically need a default.replication.factor of at least that.")
 	}
-	if sets(goals.MaxPartitions) && all[goals.MaxPartitions] <= int64(img.NumPartitions()) {
-		notes = append(notes, fmt.Sprintf("The cluster has %d partitions already, with those of Kafka's own topics.", img.NumPartitions()))
+
+	if turnedOn(goals.MaxPartitions) && values[goals.MaxPartitions] <= int64(img.NumPartitions()) {
+		notes = append(notes,
+			fmt.Sprintf("The cluster has %d partitions already, with those of Kafka's own topics.", img.NumPartitions()))
 	}
+
 	for _, pattern := range protected {
 		if !goals.MatchesAny(img, pattern) {
-			notes = append(notes, fmt.Sprintf("%s matches no topic yet; check the name.", ShellWord(pattern)))
+			notes = append(notes, fmt.Sprintf("%s matches no topic yet; check the name.", shell.Word(pattern)))
 		}
 	}
 	return notes
 }
 
-// ParseRate reads bytes a second, such as 100MiB.
-func ParseRate(text string) (int64, error) { return goals.ParseRate(text) }
-
-// RateText returns bytes a second as ParseRate reads them.
-func RateText(bytes int64) string { return goals.MoveRate.Text(bytes) }
-
 // Watch is what the active controller sees of the brokers' disks, and what its policies are about to do.
 type Watch struct {
-	Disks     []Disk           `json:"disks"`     // by broker
-	Unchecked map[int32]string `json:"unchecked"` // why a broker does not tell its disks
-	Threshold int              `json:"threshold"` // in percent
-	Intents   []Intent         `json:"intents"`
-	Outdated  []int32          `json:"outdated"` // voters that would not enforce the stored policies
+	// Disks are sorted by broker.
+	Disks []Disk `json:"disks"`
+	// Unchecked says, by broker id, why a broker does not tell its disks.
+	Unchecked map[int32]string `json:"unchecked"`
+	// Threshold is the percentage from which on a disk counts as filling up.
+	Threshold int `json:"threshold"`
+	// Intents are the moves that policies have yet to begin.
+	Intents []Intent `json:"intents"`
+	// Outdated has the voters that would not enforce the stored policies as the active controller.
+	Outdated []int32 `json:"outdated"`
 }
 
 // Disk is the file system of a broker's log directory.
@@ -90,21 +108,12 @@ type Disk struct {
 
 // Intent is a move that a policy has yet to begin.
 type Intent struct {
-	Policy  string `json:"policy"`
-	Broker  int32  `json:"broker"`
-	Seconds int64  `json:"seconds"` // until it begins, unless it is held back
-	Reason  string `json:"reason"`  // why it waits
-	Held    bool   `json:"held"`    // it does not begin by waiting alone
-}
-
-// Roughly returns a time for people, such as "40 s" or "2 h 10 min".
-func Roughly(seconds int64) string {
-	switch minutes := (seconds + 30) / 60; {
-	case seconds < 90:
-		return fmt.Sprintf("%d s", max(seconds, 1))
-	case minutes >= 48*60:
-		return fmt.Sprintf("%d days", (minutes+12*60)/(24*60))
-	default:
-		return strings.TrimPrefix(fmt.Sprintf("%d h %d min", minutes/60, minutes%60), "0 h ")
-	}
+	Policy string `json:"policy"`
+	Broker int32  `json:"broker"`
+	// Seconds is the time until the move begins, unless it is held back.
+	Seconds int64 `json:"seconds"`
+	// Reason says why the move waits.
+	Reason string `json:"reason"`
+	// Held is set if the move is held back, so that it does not begin by waiting alone.
+	Held bool `json:"held"`
 }

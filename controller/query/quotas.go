@@ -1,5 +1,8 @@
 package query
 
+// This file answers DescribeClientQuotas. A quota applies to an entity with one or two parts, such as a user and a client
+// id. A part without a name is the default of its type. A filter has one component for each type that it asks for.
+
 import (
 	"fmt"
 	"slices"
@@ -16,49 +19,69 @@ import (
 // Apache's controllers do not support this API, but its brokers do.
 func DescribeClientQuotas(q *Context, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
-	fail := func(e *kerr.Error, message string) kmsg.Response {
-		resp.ErrorCode, resp.ErrorMessage, resp.Entries = e.Code, &message, nil
+	refuse := func(err *kerr.Error, message string) kmsg.Response {
+		resp.ErrorCode = err.Code
+		resp.ErrorMessage = &message
+		resp.Entries = nil
 		return resp
 	}
-	if e, message := checkQuotaFilter(req.Components); e != nil {
-		return fail(e, message)
+
+	if err, message := checkQuotaFilter(req.Components); err != nil {
+		return refuse(err, message)
 	}
+
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	size := q.startSizeCount()
 	for quota := range q.Image.Quotas() {
 		if !quotaMatches(quota.Entity, req) {
 			continue
 		}
-		type entity = kmsg.DescribeClientQuotasResponseEntryEntity
-		var out kmsg.DescribeClientQuotasResponseEntry
-		bytes := 2 * lengthBytes
-		for _, part := range quota.Entity {
-			bytes += stringBytes(part.Type) + nullableBytes(part.Name)
-			out.Entity = append(out.Entity, entity{Type: part.Type, Name: part.Name})
+
+		size.add(quotaBytes(quota))
+		if size.exceeded() {
+			return refuse(errTooLarge, size.tooLargeMessage("ask for fewer entities"))
 		}
-		for _, v := range quota.Values {
-			bytes += stringBytes(v.Key) + 8
-			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: v.Key, Value: v.Value})
-		}
-		if !size.fits(bytes) {
-			return fail(errTooLarge, size.tooLargeMessage("ask for fewer entities"))
-		}
-		resp.Entries = append(resp.Entries, out)
+		resp.Entries = append(resp.Entries, quotaEntry(quota))
 	}
 	return resp
 }
 
-// checkQuotaFilter returns the first error of a filter, or nil.
+// quotaEntry returns an entity with its quotas as an entry of the response.
+func quotaEntry(quota *image.Quota) kmsg.DescribeClientQuotasResponseEntry {
+	var entry kmsg.DescribeClientQuotasResponseEntry
+	for _, part := range quota.Entity {
+		entry.Entity = append(entry.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
+	}
+	for _, v := range quota.Values {
+		entry.Values = append(entry.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: v.Key, Value: v.Value})
+	}
+	return entry
+}
+
+// quotaBytes returns the encoded size of an entity with its quotas.
+func quotaBytes(quota *image.Quota) int {
+	n := 2 * lengthBytes // the lengths of the two lists
+	for _, part := range quota.Entity {
+		n += stringBytes(part.Type) + nullableBytes(part.Name)
+	}
+	for _, v := range quota.Values {
+		n += stringBytes(v.Key) + int64Bytes
+	}
+	return n
+}
+
+// checkQuotaFilter returns the first error of a filter with its message, or nil.
 func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (*kerr.Error, string) {
-	var seen []string
+	var seenTypes []string
 	for _, c := range components {
+		knownType := c.EntityType == image.QuotaUser || c.EntityType == image.QuotaClientID || c.EntityType == image.QuotaIP
 		switch {
 		case c.EntityType == "":
 			return kerr.InvalidRequest, "An entity type is empty; use user, client-id or ip."
-		case slices.Contains(seen, c.EntityType):
+		case slices.Contains(seenTypes, c.EntityType):
 			return kerr.InvalidRequest, fmt.Sprintf("The filter contains %s more than once; send it once.",
 				configs.Quote(c.EntityType))
-		case c.EntityType != image.QuotaUser && c.EntityType != image.QuotaClientID && c.EntityType != image.QuotaIP:
+		case !knownType:
 			return kerr.UnsupportedVersion, fmt.Sprintf("Quotas have no entity type %s; use user, client-id or ip.",
 				configs.Quote(c.EntityType))
 		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
@@ -68,36 +91,39 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (*
 		case c.MatchType != kmsg.QuotasMatchTypeExact && c.Match != nil:
 			return kerr.InvalidRequest, "Only an exact match has a name; remove the name."
 		}
-		seen = append(seen, c.EntityType)
+		seenTypes = append(seenTypes, c.EntityType)
 	}
-	if len(seen) > 1 && slices.Contains(seen, image.QuotaIP) {
+
+	if len(seenTypes) > 1 && slices.Contains(seenTypes, image.QuotaIP) {
 		return kerr.InvalidRequest, "An ip cannot be combined with a user or client-id; send two requests."
 	}
 	return nil, ""
 }
 
 // quotaMatches reports whether an entity has all parts of the filter and, if the filter is strict,
-// no others.
+// no others. The filter must have passed checkQuotaFilter.
 func quotaMatches(entity []records.QuotaEntity, req *kmsg.DescribeClientQuotasRequest) bool {
 	if req.Strict && len(entity) != len(req.Components) {
 		return false
 	}
+
 	for _, c := range req.Components {
-		at := slices.IndexFunc(entity, func(p records.QuotaEntity) bool { return p.Type == c.EntityType })
-		if at < 0 {
+		at := slices.IndexFunc(entity, func(part records.QuotaEntity) bool { return part.Type == c.EntityType })
+		if at < 0 || !quotaNameMatches(entity[at].Name, c) {
 			return false
-		}
-		name := entity[at].Name
-		switch c.MatchType {
-		case kmsg.QuotasMatchTypeExact:
-			if name == nil || *name != *c.Match {
-				return false
-			}
-		case kmsg.QuotasMatchTypeDefault:
-			if name != nil {
-				return false
-			}
 		}
 	}
 	return true
+}
+
+// quotaNameMatches reports whether a component of a filter matches the name of a part. A nil name is the default.
+func quotaNameMatches(name *string, c kmsg.DescribeClientQuotasRequestComponent) bool {
+	switch c.MatchType {
+	case kmsg.QuotasMatchTypeExact:
+		return name != nil && *name == *c.Match
+	case kmsg.QuotasMatchTypeDefault:
+		return name == nil
+	default:
+		return true // QuotasMatchTypeAny matches each name, and the default too.
+	}
 }

@@ -1,5 +1,7 @@
 package query
 
+// This file answers DescribeUserScramCredentials. A user has at most one credential for each SCRAM mechanism.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,66 +17,85 @@ func DescribeUserScramCredentials(q *Context, req *kmsg.DescribeUserSCRAMCredent
 	resp := req.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	resp.Results = []kmsg.DescribeUserSCRAMCredentialsResponseResult{}
 	if len(req.Users) == 0 {
-		return q.allScramUsers(resp)
+		q.addAllScramUsers(resp)
+		return resp
 	}
-	times := make(map[string]int, len(req.Users)) // how often the request has a user; 0: answered
-	for _, u := range req.Users {
-		times[u.Name]++
+
+	// Each user gets one result, at the place where the request names it first.
+	occurrences := make(map[string]int, len(req.Users))
+	for _, user := range req.Users {
+		occurrences[user.Name]++
 	}
-	for _, u := range req.Users {
-		if times[u.Name] > 0 {
-			resp.Results = append(resp.Results, q.scramUser(u.Name, times[u.Name] > 1))
-			times[u.Name] = 0
+	for _, user := range req.Users {
+		count, unanswered := occurrences[user.Name]
+		if !unanswered {
+			continue
 		}
+		delete(occurrences, user.Name)
+
+		repeated := count > 1
+		resp.Results = append(resp.Results, q.scramUser(user.Name, repeated))
 	}
 	return resp
 }
 
-// allScramUsers adds all users. The image has the credentials of a user next to each other.
-func (q *Context) allScramUsers(resp *kmsg.DescribeUserSCRAMCredentialsResponse) kmsg.Response {
+// scramCredentialBytes is what a credential counts for in the size of a response, besides the name of its user.
+const scramCredentialBytes = 16
+
+// addAllScramUsers adds a result for each user. If they do not fit, the response gets an error instead.
+func (q *Context) addAllScramUsers(resp *kmsg.DescribeUserSCRAMCredentialsResponse) {
 	size := q.startSizeCount()
-	for c := range q.Image.ScramCredentials() {
-		last := len(resp.Results) - 1
-		if last < 0 || resp.Results[last].User != c.User {
-			out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-			out.User = c.User
-			resp.Results = append(resp.Results, out)
-			last++
-		}
-		if !size.fits(stringBytes(c.User) + 16) {
+
+	// The image has the credentials of a user next to each other, so a result ends where another user comes.
+	var result *kmsg.DescribeUserSCRAMCredentialsResponseResult
+	for credential := range q.Image.ScramCredentials() {
+		size.add(stringBytes(credential.User) + scramCredentialBytes)
+		if size.exceeded() {
 			message := size.tooLargeMessage("ask for fewer users")
-			resp.ErrorCode, resp.ErrorMessage, resp.Results = errTooLarge.Code, &message, nil
-			return resp
+			resp.ErrorCode = errTooLarge.Code
+			resp.ErrorMessage = &message
+			resp.Results = nil
+			return
 		}
-		resp.Results[last].CredentialInfos = append(resp.Results[last].CredentialInfos, scramInfo(c))
+
+		if result == nil || result.User != credential.User {
+			resp.Results = append(resp.Results, kmsg.NewDescribeUserSCRAMCredentialsResponseResult())
+			result = &resp.Results[len(resp.Results)-1]
+			result.User = credential.User
+		}
+		result.CredentialInfos = append(result.CredentialInfos, scramInfo(credential))
 	}
-	return resp
 }
 
-// scramUser returns the answer for one user of the request.
+// scramUser returns the result for one user of the request. It is an error if the request has repeated the user.
 func (q *Context) scramUser(name string, repeated bool) kmsg.DescribeUserSCRAMCredentialsResponseResult {
-	out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-	out.User = name
-	fail := func(e *kerr.Error, message string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
-		out.ErrorCode, out.ErrorMessage = e.Code, &message
-		return out
+	result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
+	result.User = name
+	refuse := func(err *kerr.Error, message string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+		result.ErrorCode = err.Code
+		result.ErrorMessage = &message
+		return result
 	}
+
 	if repeated {
-		return fail(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
+		return refuse(kerr.DuplicateResource, "The request contains this user more than once; send it once.")
 	}
+
 	for _, mechanism := range []int8{image.ScramSHA256, image.ScramSHA512} {
-		if c, ok := q.Image.ScramCredential(name, mechanism); ok {
-			out.CredentialInfos = append(out.CredentialInfos, scramInfo(c))
+		if credential, ok := q.Image.ScramCredential(name, mechanism); ok {
+			result.CredentialInfos = append(result.CredentialInfos, scramInfo(credential))
 		}
 	}
-	if len(out.CredentialInfos) == 0 {
-		return fail(kerr.ResourceNotFound, "The user has no SCRAM credential; check the name.")
+	if len(result.CredentialInfos) == 0 {
+		return refuse(kerr.ResourceNotFound, "The user has no SCRAM credential; check the name.")
 	}
-	return out
+	return result
 }
 
-func scramInfo(c *image.ScramCredential) kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo {
-	out := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-	out.Mechanism, out.Iterations = c.Mechanism, c.Iterations
-	return out
+// scramInfo returns the parts of a credential that are no secret.
+func scramInfo(credential *image.ScramCredential) kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo {
+	info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
+	info.Mechanism = credential.Mechanism
+	info.Iterations = credential.Iterations
+	return info
 }

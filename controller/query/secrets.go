@@ -1,35 +1,40 @@
 package query
 
+// This file hides secrets. Only brokers need the secrets of the cluster, and they read the metadata log. All other output
+// leaves them out: HTTP, DescribeConfigs and `yakt dump`.
+
 import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/records"
 )
 
-// Only brokers need the secrets of the cluster, and they read the metadata log. All other output
-// leaves them out: HTTP, DescribeConfigs and `yakt dump`.
-
 // redacted replaces a secret string. Secret bytes become empty.
 const redacted = "redacted"
 
-// PublicConfig returns the value of a config, or redacted if it is secret. Configs of brokers can
-// be passwords and keys. Those of plug-ins can have any name, so unknown configs stay hidden.
+// PublicConfig returns the value of a config, or "redacted" if it may be secret. kind is the type of its resource.
 func PublicConfig(kind int8, name, value string) string {
-	known := false
-	switch kind {
-	case image.ConfigTopic:
-		_, known = configs.Topic(name)
-	case image.ConfigBroker:
-		known = !configs.BrokerSensitive(name)
-	case image.ConfigClientMetrics:
-		_, known = configs.ClientMetrics(name)
-	case image.ConfigGroup:
-		_, known = configs.Group(name)
-	}
-	if !known {
+	if !isPublicConfig(kind, name) {
 		return redacted
 	}
 	return value
+}
+
+// isPublicConfig reports whether a config is known to be no secret. Configs of brokers can be passwords and keys. Those of
+// plug-ins can have any name, so unknown configs stay hidden.
+func isPublicConfig(kind int8, name string) bool {
+	public := false
+	switch kind {
+	case image.ConfigTopic:
+		_, public = configs.Topic(name)
+	case image.ConfigBroker:
+		public = !configs.BrokerSensitive(name)
+	case image.ConfigClientMetrics:
+		_, public = configs.ClientMetrics(name)
+	case image.ConfigGroup:
+		_, public = configs.Group(name)
+	}
+	return public
 }
 
 // WithoutSecrets returns the record itself, or a copy without its secrets.
@@ -37,17 +42,24 @@ func WithoutSecrets(r records.Record) records.Record {
 	switch r := r.(type) {
 	case *records.UserScramCredential:
 		public := *r
-		public.Salt, public.StoredKey, public.ServerKey = nil, nil, nil
+		public.Salt = nil
+		public.StoredKey = nil
+		public.ServerKey = nil
 		return &public
+
 	case *records.Config:
-		if r.Value == nil || PublicConfig(r.ResourceType, r.Name, *r.Value) == *r.Value {
+		if r.Value == nil {
+			return r // The record removes the config.
+		}
+		shown := PublicConfig(r.ResourceType, r.Name, *r.Value)
+		if shown == *r.Value {
 			return r
 		}
 		public := *r
-		value := redacted
-		public.Value = &value
+		public.Value = new(shown)
 		return &public
 	}
-	// The record of a delegation token has no secret. The token's key is computed from a config.
+
+	// No other record has a secret. That of a delegation token is computed from a config, and is not in its record.
 	return r
 }

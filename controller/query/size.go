@@ -1,5 +1,9 @@
 package query
 
+// This file limits the size of a response. Without a limit, a small request could ask for more than the process has memory
+// for. So each query that lists things counts their encoded size as it adds them, and stops once that exceeds the limit.
+// A list of errors needs no count, because the request has an item for each.
+
 import (
 	"fmt"
 
@@ -11,13 +15,15 @@ import (
 // response takes up to three times as much, and its encoded form comes on top.
 const maxResponseBytes = 128 << 20
 
-// responseSize counts the bytes of one response while a query builds it. Without it a small
-// request could ask for more than the process has memory for. Each query that lists things counts
-// them as it adds them. A list of errors needs no count, because the request has an item for each.
+// responseSize counts the bytes of one response while a query builds it.
 type responseSize struct {
-	limit, bytes int
+	// limit is the largest number of bytes that the response may have.
+	limit int
+	// bytes is the size so far. It includes the items that did not fit, so after the first of them no other one does.
+	bytes int
 }
 
+// startSizeCount begins the count for a new response. The context keeps it for Exceeded.
 func (q *Context) startSizeCount() *responseSize {
 	q.size = &responseSize{limit: maxResponseBytes}
 	if q.MaxResponseBytes > 0 {
@@ -29,29 +35,43 @@ func (q *Context) startSizeCount() *responseSize {
 // Exceeded reports whether the latest response was cut off at MaxResponseBytes.
 func (q *Context) Exceeded() bool { return q.size != nil && q.size.exceeded() }
 
-// fits counts n more bytes and reports whether the response may still grow. After the first item
-// that does not fit, no other does.
-func (s *responseSize) fits(n int) bool {
-	s.bytes += n
-	return s.bytes <= s.limit
-}
+// add counts n more bytes, whether or not they fit.
+func (s *responseSize) add(n int) { s.bytes += n }
 
 // exceeded reports whether an item did not fit.
 func (s *responseSize) exceeded() bool { return s.bytes > s.limit }
+
+// hasRoom reports whether n more bytes would fit.
+func (s *responseSize) hasRoom(n int) bool { return s.bytes+n <= s.limit }
 
 // errTooLarge is the error for items that do not fit.
 var errTooLarge = kerr.PolicyViolation
 
 // tooLargeMessage returns the message that belongs to errTooLarge. The advice tells how to ask for less.
 func (s *responseSize) tooLargeMessage(advice string) string {
-	return fmt.Sprintf("The response would exceed %d MiB; %s.", s.limit>>20, advice)
+	limitInMiB := s.limit >> 20
+	return fmt.Sprintf("The response would exceed %d MiB; %s.", limitInMiB, advice)
 }
 
-// Sizes of encoded values, with the longest form of their length.
-const lengthBytes = 4
+const (
+	// lengthBytes is what the length of a string or a list is counted as, which is its longest form.
+	lengthBytes = 4
+	// int32Bytes is the encoded size of an int32, such as the id of a broker.
+	int32Bytes = 4
+	// int64Bytes is the encoded size of an int64 or a float64.
+	int64Bytes = 8
 
+	// minPartitionBytes is the smallest encoded size of a partition, without its replicas: the error code, the id, the
+	// leader, and a byte for each of its three lists.
+	minPartitionBytes = 2 + 4 + 4 + 3
+	// usualPartitionBytes is the encoded size of a partition with three replicas, all of which are in its ISR too.
+	usualPartitionBytes = minPartitionBytes + 2*3*int32Bytes
+)
+
+// stringBytes returns the encoded size of a string.
 func stringBytes(s string) int { return lengthBytes + len(s) }
 
+// nullableBytes returns the encoded size of a string that may be null.
 func nullableBytes(s *string) int {
 	if s == nil {
 		return lengthBytes
@@ -59,19 +79,14 @@ func nullableBytes(s *string) int {
 	return stringBytes(*s)
 }
 
-func int32sBytes(list []int32) int { return lengthBytes + 4*len(list) }
-
-// minPartitionBytes is the smallest encoded size of a partition, without its replicas.
-const minPartitionBytes = 2 + 4 + 4 + 3
-
-// usualPartitionBytes is the encoded size of a partition with three replicas.
-const usualPartitionBytes = minPartitionBytes + 2*3*4
+// int32sBytes returns the encoded size of a list, with its length.
+func int32sBytes(list []int32) int { return lengthBytes + int32Bytes*len(list) }
 
 // replicasBytes returns the encoded size of lists of replicas, without their lengths.
 func replicasBytes(lists ...[]int32) int {
 	n := 0
 	for _, list := range lists {
-		n += 4 * len(list)
+		n += int32Bytes * len(list)
 	}
 	return n
 }

@@ -1,7 +1,12 @@
 package query
 
+// This file works out what the stop of brokers would do to each partition: whether it loses its leader, or falls below
+// min.insync.replicas and so refuses writes with acks=all.
+//
+// min.insync.replicas can be set for a topic, for a broker, for all brokers, or in a broker's own file. The controller
+// cannot see those files, so the value may be unknown. That is reported as a possible harm, and never as none.
+
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,31 +24,39 @@ type StopRisk struct {
 	Broker   int32 `json:"id"`
 	Fenced   bool  `json:"fenced"`
 	Stopping bool  `json:"inControlledShutdown"`
-	Manual   bool  `json:"manual"` // registered over HTTP
+	// Manual is set if the broker was registered over HTTP.
+	Manual bool `json:"manual"`
 
-	Offline     int `json:"offline"`       // no other replica could lead
-	BelowMinISR int `json:"belowMinIsr"`   // too few in-sync replicas would remain for acks=all
-	Unknown     int `json:"unknownMinIsr"` // only the brokers' own files have min.insync.replicas
+	// Offline counts the partitions that no other replica could lead.
+	Offline int `json:"offline"`
+	// BelowMinISR counts the partitions that would keep too few in-sync replicas for acks=all.
+	BelowMinISR int `json:"belowMinIsr"`
+	// Unknown counts the partitions for which that is unknown, because only the brokers' own files have
+	// min.insync.replicas.
+	Unknown int `json:"unknownMinIsr"`
 }
 
 // StopRisks returns the risk of stopping each registered broker, in the order of their ids. The
 // brokers in gone count as stopped already, although they may still be in an ISR.
 func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
 	risks := make([]StopRisk, 0, img.NumBrokers())
-	at := map[int32]int{}
+	indexOf := map[int32]int{} // the position of each broker in risks
 	for b := range img.Brokers() {
-		at[b.ID] = len(risks)
+		indexOf[b.ID] = len(risks)
 		risks = append(risks,
 			StopRisk{Broker: b.ID, Fenced: b.Fenced, Stopping: b.InControlledShutdown, Manual: b.Manual()})
 	}
+
 	marginOf := Margins(img, gone)
 	img.EachPartition(func(t *image.Topic, _ int32, p *image.Partition) bool {
 		margin := marginOf(t, p)
 		for _, id := range p.Replicas {
-			if harm := margin.Harm(p, id); harm != Harmless {
-				if i, registered := at[id]; registered {
-					risks[i].Add(harm)
-				}
+			harm := margin.Harm(p, id)
+			if harm == Harmless {
+				continue
+			}
+			if i, registered := indexOf[id]; registered {
+				risks[i].Add(harm)
 			}
 		}
 		return true
@@ -51,7 +64,7 @@ func StopRisks(img *image.Image, gone map[int32]bool) []StopRisk {
 	return risks
 }
 
-// Add counts a partition.
+// Add counts a partition that would suffer this harm.
 func (r *StopRisk) Add(harm Harm) {
 	switch harm {
 	case GoesOffline:
@@ -66,78 +79,126 @@ func (r *StopRisk) Add(harm Harm) {
 // Harm is what a stop of brokers does to a partition.
 type Harm int8
 
-// The harms, as StopRisk counts them.
+// The harms, from the least to the worst.
 const (
+	// Harmless means that the stop takes none of the partition's replicas, or leaves it enough in-sync ones.
 	Harmless Harm = iota
+	// MayFallBelowMinISR means that in-sync replicas remain, but that it is unknown how many the partition needs.
 	MayFallBelowMinISR
+	// FallsBelowMinISR means that the partition keeps too few in-sync replicas for acks=all.
 	FallsBelowMinISR
+	// GoesOffline means that the partition keeps no in-sync replica that could lead it.
 	GoesOffline
 )
 
 // Margin compares the in-sync replicas of a partition with those that it needs.
 type Margin struct {
-	Serving []int32 // the members of the ISR that run; valid until the next partition
-	// Needed is min.insync.replicas, whichever replica leads. Brokers never demand more than all
-	// replicas. Unless it is Known, the brokers' own files may have a higher value.
+	// Serving has the members of the ISR that run. It is valid only until the margin of the next partition is found.
+	Serving []int32
+	// Needed is min.insync.replicas, whichever replica leads. Brokers never demand more than all replicas.
 	Needed int
-	Known  bool
+	// Known is set if Needed is certain. Otherwise the brokers' own files may have a higher value.
+	Known bool
 }
 
 // Margins returns a function that finds the margin of a partition, for one goroutine. It is
 // quickest topic by topic. The brokers in gone count as stopped.
 func Margins(img *image.Image, gone map[int32]bool) func(*image.Topic, *image.Partition) Margin {
-	type broker struct {
-		id                 int32
-		registered, serves bool
-		minISR             int
-	}
-	brokers, cluster := map[int32]broker{}, minISR(img, image.ConfigBroker, "")
+	finder := &marginFinder{img: img, brokers: map[int32]marginBroker{}}
+	clusterMinISR := minISR(img, image.ConfigBroker, "")
 	for b := range img.Brokers() {
-		own := minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID)))
-		brokers[b.ID] = broker{b.ID, true, b.Active() && !gone[b.ID], cmp.Or(own, cluster)}
-	}
-	var topic *image.Topic
-	var own int
-	var serving []int32
-	var recent [256]broker // by the id's lowest byte; much quicker than the map
-	return func(t *image.Topic, p *image.Partition) Margin {
-		if t != topic {
-			topic, own = t, minISR(img, image.ConfigTopic, t.Name)
+		brokerMinISR := minISR(img, image.ConfigBroker, strconv.Itoa(int(b.ID)))
+		if brokerMinISR == 0 {
+			brokerMinISR = clusterMinISR
 		}
-		serving = serving[:0]
-		needed, known := own, true
-		for _, id := range p.Replicas {
-			b := &recent[byte(id)]
-			if b.id != id || !b.registered {
-				*b = brokers[id]
-			}
-			if b.serves && p.InISR(id) {
-				serving = append(serving, id)
-			}
-			if own == 0 && b.registered {
-				needed, known = max(needed, b.minISR), known && b.minISR > 0
+		serves := b.Active() && !gone[b.ID]
+		finder.brokers[b.ID] = marginBroker{id: b.ID, registered: true, serves: serves, minISR: brokerMinISR}
+	}
+	return finder.margin
+}
+
+// marginFinder finds the margins of many partitions. It keeps what it has looked up for one, because the next one
+// probably needs the same.
+type marginFinder struct {
+	img *image.Image
+	// brokers has the registered brokers by id.
+	brokers map[int32]marginBroker
+	// recent is a cache of brokers, indexed by the lowest byte of the id. It is much quicker than the map.
+	recent [256]marginBroker
+
+	// topic is the topic of the previous partition.
+	topic *image.Topic
+	// topicMinISR is the min.insync.replicas that is set for that topic, or 0.
+	topicMinISR int
+	// serving is the memory of Margin.Serving, which each partition uses again.
+	serving []int32
+}
+
+// marginBroker is what a margin depends on in a broker. The zero value stands for one that is not registered.
+type marginBroker struct {
+	id         int32
+	registered bool
+	// serves is set if the broker is neither fenced nor shutting down, and does not count as stopped.
+	serves bool
+	// minISR is the min.insync.replicas that is set for the broker, or else for all brokers, or 0.
+	minISR int
+}
+
+// margin returns the margin of a partition of the topic t.
+func (f *marginFinder) margin(t *image.Topic, p *image.Partition) Margin {
+	if t != f.topic {
+		f.topic = t
+		f.topicMinISR = minISR(f.img, image.ConfigTopic, t.Name)
+	}
+
+	f.serving = f.serving[:0]
+	needed := f.topicMinISR
+	known := true
+	for _, id := range p.Replicas {
+		b := f.broker(id)
+		if b.serves && p.InISR(id) {
+			f.serving = append(f.serving, id)
+		}
+
+		// Without a value for the topic, that of its leader applies. Any replica may lead after the stop, so the highest
+		// value counts, and one broker without a value makes it unknown.
+		if f.topicMinISR == 0 && b.registered {
+			needed = max(needed, b.minISR)
+			if b.minISR == 0 {
+				known = false
 			}
 		}
-		return Margin{serving, min(needed, len(p.Replicas)), known}
 	}
+	return Margin{Serving: f.serving, Needed: min(needed, len(p.Replicas)), Known: known}
+}
+
+// broker returns a broker through the cache. The result is valid until the next call.
+func (f *marginFinder) broker(id int32) *marginBroker {
+	cached := &f.recent[byte(id)]
+	if cached.id != id || !cached.registered {
+		*cached = f.brokers[id]
+	}
+	return cached
 }
 
 // Harm returns what happens to the partition if these brokers stop together. One that has too
 // few in-sync replicas already suffers from the stop of any replica, because it waits for them.
 func (m Margin) Harm(p *image.Partition, stopping ...int32) Harm {
-	left, involved := len(m.Serving), false
+	remaining := len(m.Serving)
+	stopsReplica := false
 	for _, id := range stopping {
 		if slices.Contains(m.Serving, id) {
-			left--
+			remaining--
 		}
-		involved = involved || slices.Contains(p.Replicas, id)
+		stopsReplica = stopsReplica || slices.Contains(p.Replicas, id)
 	}
+
 	switch {
-	case !involved:
+	case !stopsReplica:
 		return Harmless
-	case left == 0:
+	case remaining == 0:
 		return GoesOffline
-	case left < m.Needed:
+	case remaining < m.Needed:
 		return FallsBelowMinISR
 	case !m.Known:
 		return MayFallBelowMinISR
@@ -145,7 +206,7 @@ func (m Margin) Harm(p *image.Partition, stopping ...int32) Harm {
 	return Harmless
 }
 
-// minISR returns the min.insync.replicas that is set for a resource, or 0.
+// minISR returns the min.insync.replicas that is set for a resource. It returns 0 if that is missing or no positive number.
 func minISR(img *image.Image, kind int8, name string) int {
 	text, _ := img.Config(kind, name, configs.MinISR)
 	n, _ := strconv.Atoi(strings.TrimSpace(text))

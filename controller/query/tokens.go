@@ -1,5 +1,7 @@
 package query
 
+// This file answers DescribeDelegationToken (KIP-48). A principal is a text such as "User:alice".
+
 import (
 	"crypto/sha512"
 	"slices"
@@ -27,26 +29,38 @@ func DescribeDelegationToken(q *Context, req *kmsg.DescribeDelegationTokenReques
 		resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code
 		return resp
 	}
+
+	// A null list of owners asks for all tokens, and an empty one for none.
+	wantsAll := req.Owners == nil
 	asked := map[string]bool{}
-	for _, o := range req.Owners {
-		asked[o.PrincipalType+":"+o.PrincipalName] = true
+	for _, owner := range req.Owners {
+		asked[owner.PrincipalType+":"+owner.PrincipalName] = true
 	}
+	isAsked := func(principal string) bool { return asked[principal] }
+
 	size := q.startSizeCount()
-	for t := range q.Image.DelegationTokens() {
-		if req.Owners != nil && !involves(t, func(principal string) bool { return asked[principal] }) {
+	for token := range q.Image.DelegationTokens() {
+		wanted := wantsAll || involves(token, isAsked)
+		if !wanted || !q.maySeeToken(token) {
 			continue
 		}
-		isCaller := func(principal string) bool { return principal == q.Caller.Principal }
-		if !involves(t, isCaller) && !q.allowed(access.Describe, access.DelegationToken(t.TokenID)) &&
-			!q.allowed(access.DescribeTokens, access.User(t.Owner)) {
-			continue
-		}
-		if !size.fits(tokenBytes(t)) {
+
+		size.add(tokenBytes(token))
+		if size.exceeded() {
 			return &kmsg.DescribeDelegationTokenResponse{Version: resp.Version, ErrorCode: errTooLarge.Code}
 		}
-		resp.TokenDetails = append(resp.TokenDetails, tokenDetail(t, q.TokenKey))
+		resp.TokenDetails = append(resp.TokenDetails, tokenDetail(token, q.TokenKey))
 	}
 	return resp
+}
+
+// maySeeToken reports whether the caller may get a token. The response has its secret, with which anybody can log in as
+// its owner. So a caller that has no part in the token needs a permission for it, or for all tokens of its owner.
+func (q *Context) maySeeToken(t *records.DelegationToken) bool {
+	isCaller := func(principal string) bool { return principal == q.Caller.Principal }
+	return involves(t, isCaller) ||
+		q.allowed(access.Describe, access.DelegationToken(t.TokenID)) ||
+		q.allowed(access.DescribeTokens, access.User(t.Owner))
 }
 
 // involves reports whether one of the token's principals matches: its owner, its requester, or one
@@ -55,25 +69,33 @@ func involves(t *records.DelegationToken, match func(principal string) bool) boo
 	return match(t.Owner) || match(t.Requester) || slices.ContainsFunc(t.Renewers, match)
 }
 
+// tokenDetail returns the entry of a token in the response, with the secret that follows from the key.
 func tokenDetail(t *records.DelegationToken, key image.Secret) kmsg.DescribeDelegationTokenResponseTokenDetail {
-	out := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
-	out.PrincipalType, out.PrincipalName, _ = strings.Cut(t.Owner, ":")
-	out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName, _ = strings.Cut(t.Requester, ":")
-	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp = t.IssueTimestamp, t.ExpirationTimestamp, t.MaxTimestamp
-	out.TokenID, out.HMAC = t.TokenID, image.TokenHMAC(key, t.TokenID)
-	for _, p := range t.Renewers {
+	detail := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
+	detail.PrincipalType, detail.PrincipalName, _ = strings.Cut(t.Owner, ":")
+	detail.TokenRequesterPrincipalType, detail.TokenRequesterPrincipalName, _ = strings.Cut(t.Requester, ":")
+	detail.IssueTimestamp = t.IssueTimestamp
+	detail.ExpiryTimestamp = t.ExpirationTimestamp
+	detail.MaxTimestamp = t.MaxTimestamp
+	detail.TokenID = t.TokenID
+	detail.HMAC = image.TokenHMAC(key, t.TokenID)
+
+	for _, principal := range t.Renewers {
 		renewer := kmsg.NewDescribeDelegationTokenResponseTokenDetailRenewer()
-		renewer.PrincipalType, renewer.PrincipalName, _ = strings.Cut(p, ":")
-		out.Renewers = append(out.Renewers, renewer)
+		renewer.PrincipalType, renewer.PrincipalName, _ = strings.Cut(principal, ":")
+		detail.Renewers = append(detail.Renewers, renewer)
 	}
-	return out
+	return detail
 }
 
-// tokenBytes returns the encoded size of a token with its HMAC and three times.
+// tokenBytes returns the encoded size of a token with its secret.
 func tokenBytes(t *records.DelegationToken) int {
-	n := stringBytes(t.TokenID) + stringBytes(t.Owner) + stringBytes(t.Requester) + lengthBytes + sha512.Size + 3*8
-	for _, p := range t.Renewers {
-		n += lengthBytes + stringBytes(p)
+	const secretBytes = lengthBytes + sha512.Size
+	const timestampBytes = 3 * int64Bytes // when it was issued, when it expires, and when it does at the latest
+
+	n := stringBytes(t.TokenID) + stringBytes(t.Owner) + stringBytes(t.Requester) + secretBytes + timestampBytes
+	for _, renewer := range t.Renewers {
+		n += lengthBytes + stringBytes(renewer) // Its type and its name each have a length.
 	}
 	return n
 }

@@ -1,0 +1,83 @@
+package query
+
+// This file tells an operator what remains of the balancer after a hand-back to Apache's controllers. These know neither
+// goals nor policies. They finish a running move, which is an ordinary reassignment, but never remove its replication
+// throttle (KIP-73). A throttle has two configs: a rate for all brokers, and a list of replicas for each topic.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"yakt/controller/image"
+	"yakt/controller/internal/goals"
+)
+
+// GoalsLeft returns what an operator must know if Apache's controller continues from an image: lines
+// of text, and then the commands that remove the balancer's throttles and no others.
+func GoalsLeft(img *image.Image) (lines []string) {
+	var names []string
+	for _, g := range Goals(img) {
+		names = append(names, g.String())
+	}
+	if len(names) > 0 {
+		lines = append(lines, fmt.Sprintf("Apache's controller ignores the stored goals (%s), so drained and demoted "+
+			"brokers get replicas and leaders again. After a take-over the goals are paused.", strings.Join(names, ", ")))
+	}
+
+	if goals.HasPolicies(img) {
+		lines = append(lines, "Apache's controller does not enforce the stored policies: protected topics can be deleted, "+
+			"no limit applies, and nothing is repaired or relieved. After a take-over they apply again.")
+	}
+
+	commands := unthrottleCommands(img)
+	if len(commands) > 0 {
+		lines = append(lines, "Apache's controller finishes the balancer's moves, but leaves their throttles. "+
+			"Once `kafka-reassign-partitions.sh --list` is empty, run:")
+		lines = append(lines, commands...)
+	}
+	return lines
+}
+
+// unthrottleCommands returns the commands that take the balancer's throttles back. They keep what others have set.
+func unthrottleCommands(img *image.Image) []string {
+	state := goals.Read(img)
+
+	// ownEntries has, by topic, the entries that the balancer has put into the list of throttled replicas.
+	ownEntries := map[string][]string{}
+	for partition, move := range state.Moves {
+		t, exists := img.Topic(partition.Topic)
+		if exists && move.Listed {
+			ownEntries[t.Name] = append(ownEntries[t.Name], goals.Entry(partition.ID, move.Add))
+		}
+	}
+
+	var commands []string
+	for _, topic := range slices.Sorted(maps.Keys(ownEntries)) {
+		isOwn := func(entry string) bool { return slices.Contains(ownEntries[topic], entry) }
+		others := slices.DeleteFunc(goals.Throttled(img, topic), isOwn)
+		entity := "topics --entity-name=" + singleQuoted(topic)
+		commands = append(commands, configCommand(entity, goals.ListConfig, strings.Join(others, ",")))
+	}
+
+	// The rate goes back to its earlier value, unless somebody else has changed it since the balancer has set it.
+	rate, isSet := img.Config(image.ConfigBroker, "", goals.RateConfig)
+	if isSet && rate == state.Throttle.Ours {
+		commands = append(commands, configCommand("brokers --entity-default", goals.RateConfig, state.Throttle.Previous))
+	}
+	return commands
+}
+
+// configCommand returns the command that sets a config, or deletes it if the value is empty. The value is put in brackets,
+// since kafka-configs.sh would otherwise split a list at its commas.
+func configCommand(entity, key, value string) string {
+	change := "--delete-config " + key
+	if value != "" {
+		change = "--add-config " + singleQuoted(key+"=["+value+"]")
+	}
+	return "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type " + entity + " " + change
+}
+
+// singleQuoted quotes a text for a shell. Unlike shell.Word, it also does so where that is not necessary.
+func singleQuoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

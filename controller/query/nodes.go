@@ -1,0 +1,179 @@
+package query
+
+// This file chooses the brokers and controllers that a response lists, and the endpoint of each for the client that asks.
+// Unlike Apache's controllers, YAKt also answers ordinary clients, and lists the active controller beside the brokers
+// for them (decision 2).
+
+import (
+	"cmp"
+	"slices"
+
+	"yakt/controller/image"
+	"yakt/records"
+)
+
+// node is a broker or controller with its endpoint for clients.
+type node struct {
+	id     int32
+	host   string
+	port   int32
+	rack   *string
+	fenced bool
+}
+
+// bytes returns the encoded size of a node.
+func (n *node) bytes() int {
+	const fixedBytes = 4 + 4 + 1 // the id, the port, and whether it is fenced
+	return fixedBytes + stringBytes(n.host) + nullableBytes(n.rack)
+}
+
+// unknownNode is the id in a response that names no node.
+const unknownNode int32 = -1
+
+// indexOfNode returns the position of the node with an id, or -1.
+func indexOfNode(nodes []node, id int32) int {
+	return slices.IndexFunc(nodes, func(n node) bool { return n.id == id })
+}
+
+// hasNode reports whether one of the nodes has this id.
+func hasNode(nodes []node, id int32) bool { return indexOfNode(nodes, id) >= 0 }
+
+// brokerEndpoint returns the endpoint of a broker for clients of this node. That is the first one
+// with the same security protocol, which these clients can use, and otherwise the first one. A
+// registration does not tell which listener is meant for clients.
+func (q *Context) brokerEndpoint(b *image.Broker) (records.Endpoint, bool) {
+	for _, e := range b.EndPoints {
+		if e.SecurityProtocol == q.SecurityProtocol {
+			return e, true
+		}
+	}
+	if len(b.EndPoints) > 0 {
+		return b.EndPoints[0], true
+	}
+	return records.Endpoint{}, false
+}
+
+// brokers returns the registered brokers that have an endpoint, in the order of their ids.
+func (q *Context) brokers(withFenced bool) []node {
+	nodes := make([]node, 0, q.Image.NumBrokers()+1) // clientNodes adds the active controller.
+	for b := range q.Image.Brokers() {
+		if b.Fenced && !withFenced {
+			continue
+		}
+		if e, ok := q.brokerEndpoint(b); ok {
+			nodes = append(nodes, node{id: b.ID, host: e.Host, port: int32(e.Port), rack: b.Rack, fenced: b.Fenced})
+		}
+	}
+	return nodes
+}
+
+// clientNodes returns the nodes for clients of brokers, in the order of their ids, and the id of
+// the controller. Clients accept only a controller that is one of the nodes, so the active
+// controller is among them. Without one the id is -1, and clients retry.
+func (q *Context) clientNodes(withFenced bool) (nodes []node, controllerID int32) {
+	nodes = q.brokers(withFenced)
+	if q.HideController {
+		// A broker plays the controller, and forwards the requests that it gets in that role.
+		return nodes, firstUnfenced(nodes)
+	}
+
+	active, ok := q.controller(q.LeaderID)
+	if !ok {
+		return nodes, unknownNode
+	}
+
+	// A broker has the same id only if one process has both roles, in a cluster that Apache's controllers began.
+	at, listed := slices.BinarySearchFunc(nodes, active.id, func(n node, id int32) int { return cmp.Compare(n.id, id) })
+	if !listed {
+		nodes = slices.Insert(nodes, at, active)
+	}
+	return nodes, active.id
+}
+
+// firstUnfenced returns the id of the first node that is not fenced, or unknownNode.
+func firstUnfenced(nodes []node) int32 {
+	for _, n := range nodes {
+		if !n.fenced {
+			return n.id
+		}
+	}
+	return unknownNode
+}
+
+// controllers returns the voters that have an endpoint for the client, in the order of their ids. In a quorum that only
+// configuration files describe, no voters may be known. Then the registered controllers count.
+func (q *Context) controllers() []node {
+	voters := q.currentVoters()
+	if len(voters) == 0 {
+		return q.registrations()
+	}
+
+	var nodes []node
+	for _, v := range voters {
+		if e, ok := v.Endpoint(q.Listener, q.OnlyListener); ok {
+			nodes = append(nodes, node{id: v.ID, host: e.Host, port: int32(e.Port)})
+		}
+	}
+	slices.SortFunc(nodes, func(a, b node) int { return cmp.Compare(a.id, b.id) })
+	return nodes
+}
+
+// currentVoters returns the voters of the latest KRaftVoters record. It returns those that raft knows instead if there is
+// no such record, or if it is out of date.
+func (q *Context) currentVoters() []records.Voter {
+	raftVoters := q.Voters()
+	recorded := q.Image.Voters()
+	if recorded == nil || len(recorded.Voters) == 0 {
+		return raftVoters
+	}
+
+	// A removed node receives no further records, so its record may still name it. Raft may know of the removal.
+	isSelf := func(v records.Voter) bool { return v.ID == q.NodeID }
+	removedByRaft := len(raftVoters) > 0 && !slices.ContainsFunc(raftVoters, isSelf)
+	if removedByRaft && slices.ContainsFunc(recorded.Voters, isSelf) {
+		return raftVoters
+	}
+	return recorded.Voters
+}
+
+// registrations returns all controllers that have ever registered, in the order of their ids.
+func (q *Context) registrations() []node {
+	var nodes []node
+	for c := range q.Image.Controllers() {
+		// The endpoint is chosen by the same rule as that of a voter.
+		asVoter := records.Voter{Endpoints: c.VoterEndpoints()}
+		if c.ControllerID == q.NodeID && q.OwnEndpoints != nil {
+			asVoter.Endpoints = q.OwnEndpoints
+		}
+
+		if e, ok := asVoter.Endpoint(q.Listener, q.OnlyListener); ok {
+			nodes = append(nodes, node{id: c.ControllerID, host: e.Host, port: int32(e.Port)})
+		}
+	}
+	return nodes
+}
+
+// registeredControllers returns the voters that have registered (KIP-919), in the order of their
+// ids. A registration stays after a removal, so others are left out. Before Kafka 3.7 there are no
+// registrations, and all voters count.
+func (q *Context) registeredControllers() []node {
+	voters := q.controllers()
+	if !q.Image.MetadataVersion().HasControllerRegistration() {
+		return voters
+	}
+	return slices.DeleteFunc(q.registrations(), func(n node) bool { return !hasNode(voters, n.id) })
+}
+
+// controller returns the voter with this id.
+func (q *Context) controller(id int32) (node, bool) {
+	if id == unknownNode {
+		return node{}, false
+	}
+
+	voters := q.controllers()
+	at := indexOfNode(voters, id)
+	if at < 0 {
+		return node{}, false
+	}
+	return voters[at], true
+}

@@ -1,0 +1,31 @@
+package query
+
+// This file passes on the functions that print values and commands for people. They are in the internal packages printed
+// and shell, which cmd and httpapi cannot import. Packages below controller use those directly.
+
+import (
+	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
+	"yakt/controller/internal/shell"
+)
+
+// BytesText returns a size such as "1.5 GiB".
+func BytesText(bytes int64) string { return printed.Bytes(bytes) }
+
+// Roughly returns a time for people, such as "40 s" or "2 h 10 min".
+func Roughly(seconds int64) string { return printed.Roughly(seconds) }
+
+// ParseRate reads bytes a second, such as 100MiB.
+func ParseRate(text string) (int64, error) { return goals.ParseRate(text) }
+
+// RateText returns bytes a second as ParseRate reads them.
+func RateText(bytes int64) string { return goals.MoveRate.Text(bytes) }
+
+// Command returns a command of yakt for a shell, whatever its arguments contain. Pass a flag with a value
+// as one text, such as "--rate=1MiB".
+func Command(name string, args []string, flags ...string) string {
+	return shell.Command(name, args, flags...)
+}
+
+// ShellWord quotes a text for a shell, if that is necessary.
+func ShellWord(text string) string { return shell.Word(text) }
