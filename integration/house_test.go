@@ -148,11 +148,14 @@ var mayImport = map[string][]string{
 	"raftlog/store":      {"records/histogram", "records/properties", "records"},
 	"controller/image":   {"records"},
 	"controller/configs": {},
-	"controller/events":  {"records", "controller/image", "controller/internal/goals", "controller/query"},
 	"controller/access":  {"records", "controller/image"},
+	"controller/events": {
+		"records", "controller/image", "controller/query", "controller/internal/goals", "controller/internal/printed",
+		"controller/internal/shell",
+	},
 	"controller/plan": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
-		"controller/internal/shell", "controller/internal/errortext",
+		"controller/internal/printed", "controller/internal/shell", "controller/internal/errortext",
 	},
 	"controller/query": {
 		"records", "controller/access", "controller/configs", "controller/image", "controller/internal/goals",
@@ -167,12 +170,12 @@ var mayImport = map[string][]string{
 	},
 	"controller/internal/balance": {
 		"records", "controller/image", "controller/plan", "controller/query", "controller/internal/goals",
-		"controller/internal/planner", "controller/configs",
+		"controller/internal/planner", "controller/configs", "controller/internal/printed", "controller/internal/shell",
 		"controller/internal/brokerinfo", "controller/internal/policies", "controller/internal/workplan",
 	},
 	"controller/internal/policies": {
 		"controller/image", "controller/query", "controller/internal/brokerinfo", "controller/internal/goals",
-		"controller/internal/planner", "controller/internal/workplan",
+		"controller/internal/planner", "controller/internal/printed", "controller/internal/workplan",
 	},
 	"controller/internal/workplan": {
 		"records", "controller/configs", "controller/image", "controller/query", "controller/internal/brokerinfo",
@@ -185,7 +188,7 @@ var mayImport = map[string][]string{
 	"controller/internal/planner":   {},
 	"controller/internal/printed":   {},
 	"controller/internal/shell":     {},
-	"controller/internal/goals":     {"records", "controller/image"},
+	"controller/internal/goals":     {"records", "controller/image", "controller/internal/printed"},
 	"controller/internal/observers": {"records", "controller/access", "controller/image", "controller/internal/shared"},
 	"controller/internal/changes":   {"records", "controller/image", "controller/internal/shared"},
 	"controller/internal/shared": {

@@ -9,6 +9,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/shell"
 	"yakt/controller/query"
 )
 
@@ -58,15 +59,15 @@ func (e *Event) Recreation() string {
 	// Somebody will paste the command into a shell, so each text of the event is quoted.
 	words := []string{
 		"kafka-topics.sh --bootstrap-server BROKER --create",
-		query.ShellWord("--topic=" + e.Topic),
+		shell.Word("--topic=" + e.Topic),
 		"--partitions", strconv.Itoa(e.Count),
-		"--replication-factor", query.ShellWord(factor),
+		"--replication-factor", shell.Word(factor),
 	}
 	for _, v := range e.Values {
 		isConfig := v.Name != replicationFactorName
 		isRecorded := !v.Secret && v.Before != nil
 		if isConfig && isRecorded {
-			words = append(words, "--config", query.ShellWord(v.Name+"="+*v.Before))
+			words = append(words, "--config", shell.Word(v.Name+"="+*v.Before))
 		}
 	}
 	return strings.Join(words, " ")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 )
 
 // History has the events of one node. Any goroutine may call it.
@@ -84,7 +84,7 @@ type Page struct {
 // ParseSince reads a time in RFC 3339, a date with an optional time in the zone of now, or an age
 // such as 90m or 7d.
 func ParseSince(text string, now time.Time) (time.Time, error) {
-	age, err := goals.ParseDuration(text)
+	age, err := printed.ParseDuration(text)
 	if err == nil && age >= 0 {
 		return now.Add(-age), nil
 	}

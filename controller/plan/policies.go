@@ -14,6 +14,7 @@ import (
 
 	"yakt/controller/access"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 	"yakt/controller/internal/shell"
 	"yakt/records"
 )
@@ -117,7 +118,7 @@ func (v *View) endOfHold(hold string) (int64, *Refusal) {
 		return 0, nil
 	}
 
-	duration, err := goals.ParseDuration(hold)
+	duration, err := printed.ParseDuration(hold)
 	if err != nil || duration < 0 || duration > goals.LongestWait {
 		return 0, refuse(kerr.InvalidRequest,
 			"%.40q is not a time of up to 30 days; write it as 90m, 2h or 1d, or use off.", hold)

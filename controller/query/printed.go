@@ -4,7 +4,6 @@ package query
 // and shell, which cmd and httpapi cannot import. Packages below controller use those directly.
 
 import (
-	"yakt/controller/internal/goals"
 	"yakt/controller/internal/printed"
 	"yakt/controller/internal/shell"
 )
@@ -16,10 +15,10 @@ func BytesText(bytes int64) string { return printed.Bytes(bytes) }
 func Roughly(seconds int64) string { return printed.Roughly(seconds) }
 
 // ParseRate reads bytes a second, such as 100MiB.
-func ParseRate(text string) (int64, error) { return goals.ParseRate(text) }
+func ParseRate(text string) (int64, error) { return printed.ParseRate(text) }
 
 // RateText returns bytes a second as ParseRate reads them.
-func RateText(bytes int64) string { return goals.MoveRate.Text(bytes) }
+func RateText(bytes int64) string { return printed.Rate(bytes) }
 
 // Command returns a command of yakt for a shell, whatever its arguments contain. Pass a flag with a value
 // as one text, such as "--rate=1MiB".

@@ -11,6 +11,7 @@ import (
 	"yakt/controller/configs"
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 	"yakt/controller/plan"
 	"yakt/controller/query"
 )
@@ -59,7 +60,7 @@ func applyChange(c *Cluster, s *goals.State, change query.GoalChange) *plan.Refu
 
 // applySettings sets the rate, the disk limit and the consent to stalls, which apply to all goals.
 func applySettings(s *goals.State, change query.GoalChange) *plan.Refusal {
-	if change.Rate != 0 && (change.Rate < goals.MinRate || change.Rate > goals.MaxRate) {
+	if change.Rate != 0 && (change.Rate < printed.MinRate || change.Rate > printed.MaxRate) {
 		return refuse(kerr.InvalidRequest, "A rate of %d bytes a second is out of range; use 1 KiB to 1 TiB.", change.Rate)
 	}
 	if change.DiskLimit < 0 || change.DiskLimit > maxDiskLimit {
@@ -96,7 +97,7 @@ func checkHasEffect(s *goals.State, change query.GoalChange) *plan.Refusal {
 	automatic := s.Policies.Automatic()
 	if automatic && change.Rate != 0 {
 		return refuse(kerr.InvalidRequest, "There is no goal to change; for automatic moves, run `yakt policy set %s=%s`.",
-			goals.MoveRate, query.RateText(change.Rate))
+			goals.MoveRate, printed.Rate(change.Rate))
 	}
 	if automatic && change.Pause != nil {
 		return nil

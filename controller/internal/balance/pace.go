@@ -14,7 +14,7 @@ import (
 	"yakt/controller/image"
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
-	"yakt/controller/query"
+	"yakt/controller/internal/printed"
 )
 
 // paceWindow is the time over which the pace of a move is measured. A throttled follower fetches about
@@ -191,7 +191,7 @@ func (r *round) diagnose(p partition, m goals.Move, progress *moveProgress) diag
 	}
 	if r.isSlowedByOthers(p, m, last, intake) {
 		return diagnosis{problem: fmt.Sprintf("Its new replica on broker %d gains only %s/s from broker %d; check their disks and "+
-			"their network.%s", m.Add, query.BytesText(last.gained), p.Leader, throttles)}
+			"their network.%s", m.Add, printed.Bytes(last.gained), p.Leader, throttles)}
 	}
 
 	if last.catchesUp {

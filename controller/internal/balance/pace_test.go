@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/printed"
 	"yakt/controller/query"
 	"yakt/records"
 )
@@ -22,7 +23,7 @@ func TestRetentionMakesNoMoveLookSlow(t *testing.T) {
 		w.deleted["orders"] = 1000 * mib
 		w.pass(10 * time.Second)
 		if left := w.progress().BytesLeft; shy == nil && (left < 1700*mib || left > 1900*mib) {
-			t.Errorf("%s are left, expected about 1800 MiB", query.BytesText(left))
+			t.Errorf("%s are left, expected about 1800 MiB", printed.Bytes(left))
 		}
 		w.until("both have moved", func() bool {
 			if p := w.progress(); w.moves()+w.reassigning() != 2 || p.Blocked.Count+p.Slow().Count > 0 {
@@ -132,7 +133,7 @@ func TestCompactionMakesNoMoveLookSlow(t *testing.T) {
 		w.topic("orders", 10_000*mib, []int32{1})
 		w.cleaned["orders"], w.inflow["orders"], w.shy = 9000*mib, 2*mib, shy
 		if p := w.store(add(drain(1))); p.Bytes != 1900*mib {
-			t.Errorf("the preview has %s", query.BytesText(p.Bytes))
+			t.Errorf("the preview has %s", printed.Bytes(p.Bytes))
 		}
 		w.until("it has moved", func() bool {
 			if p := w.progress(); p.Blocked.Count+p.Slow().Count > 0 {

@@ -11,6 +11,7 @@ import (
 
 	"yakt/controller/image"
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 	"yakt/controller/internal/workplan"
 	"yakt/controller/query"
 )
@@ -231,7 +232,7 @@ func (v *previewer) whyBytesStayUneven(loads []query.BrokerLoad) string {
 	}
 
 	return fmt.Sprintf("The bytes stay uneven, with %s on broker %d and %s on broker %d, because %s.",
-		query.BytesText(fullest.Goal.Bytes), fullest.Broker, query.BytesText(emptiest.Goal.Bytes), emptiest.Broker,
+		printed.Bytes(fullest.Goal.Bytes), fullest.Broker, printed.Bytes(emptiest.Goal.Bytes), emptiest.Broker,
 		v.causeOfGap(fullest, emptiest))
 }
 

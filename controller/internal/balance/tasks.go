@@ -13,8 +13,8 @@ import (
 	"yakt/controller/internal/brokerinfo"
 	"yakt/controller/internal/goals"
 	"yakt/controller/internal/policies"
+	"yakt/controller/internal/shell"
 	"yakt/controller/internal/workplan"
-	"yakt/controller/query"
 )
 
 // longestThrottleEntry is the length that a throttled replica may add to a topic's list.
@@ -119,7 +119,7 @@ func (r *round) decideTask(task workplan.Task, p partition, announced *goals.Mov
 	// This does not ask whether the leader has recovered from an unclean election. It serves at once, but reports its
 	// recovery only when its ISR next changes.
 	if !r.cluster.Serves(p.Leader) {
-		command := query.Command("why", []string{p.topic.Name})
+		command := shell.Command("why", []string{p.topic.Name})
 		return block("It has no leader that serves; start the brokers that `" + command + "` names.")
 	}
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yakt/controller/image"
+	"yakt/controller/internal/printed"
 	"yakt/records"
 )
 
@@ -68,7 +69,7 @@ var definitions = [numPolicies]struct {
 	RepairAfter:   {"repair.after", duration, time.Second.Milliseconds(), LongestWait.Milliseconds()},
 	RelieveAbove:  {"relieve.above", percent, 10, 98},
 	WarnAbove:     {"warn.above", percent, 10, 99},
-	MoveRate:      {"move.rate", rate, MinRate, MaxRate},
+	MoveRate:      {"move.rate", rate, printed.MinRate, printed.MaxRate},
 	MinFactor:     {"min.replication.factor", number, 1, math.MaxInt16},
 	MaxPerTopic:   {"max.partitions.per.topic", number, 1, math.MaxInt32},
 	MaxPerBroker:  {"max.partitions.per.broker", number, 1, math.MaxInt32},

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"yakt/controller/internal/goals"
+	"yakt/controller/internal/printed"
 	"yakt/controller/internal/workplan"
-	"yakt/controller/query"
 )
 
 // maxAbsentVoters is the number of voters that may be missing while automatic moves start.
@@ -60,7 +60,7 @@ func whyOperatorHolds(c *workplan.Cluster, s goals.State) string {
 	}
 	if left := s.Policies.HoldLeft(c.Now); left > 0 {
 		return fmt.Sprintf("An operator holds automatic moves off for another %s; `yakt policy hold off` ends that.",
-			query.Roughly(int64(left/time.Second)))
+			printed.Roughly(int64(left/time.Second)))
 	}
 	return ""
 }
