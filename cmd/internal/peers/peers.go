@@ -1,5 +1,8 @@
-// Package peers asks other controllers: one or all of them, with a request of Kafka's protocol or an
-// RPC of YAKt's own. Nodes and commands ask in the same way, and differ only in how they dial.
+// Package peers sends requests to other controllers: to one or to all of them, in Kafka's protocol or as an RPC of
+// YAKt's own. Nodes and commands send them in the same way, and differ only in how they dial.
+//
+//	peers.go  Kafka requests, calls to several peers, and addresses
+//	rpc.go    both ends of YAKt's own RPCs
 package peers
 
 import (
@@ -18,54 +21,71 @@ import (
 	"yakt/wire"
 )
 
-// ClientID names a node in its requests to other controllers.
+// ClientID is the client id in the Kafka requests that a node sends to other controllers.
 const ClientID = "yakt-controller"
 
-// Request sends one Kafka request on a connection of its own.
+// Request sends one Kafka request on a connection of its own, and returns the response.
 func Request(ctx context.Context, dial link.Dialer, addr, clientID string, req kmsg.Request) (kmsg.Response, error) {
 	conn, err := dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
+
 	return wire.Ask(ctx, conn, clientID, req)
 }
 
-// All calls ask for each of some peers at once, so that one that is down delays no other. The results
-// are in their order.
-func All[P, R any](of []P, ask func(P) R) []R {
-	results := make([]R, len(of))
-	var asking sync.WaitGroup
-	for i, peer := range of {
-		asking.Go(func() { results[i] = ask(peer) })
+// All runs call for all peers at the same time, so that one that is down delays no other. It waits for all calls, and
+// returns their results in the order of the peers.
+func All[Peer, Result any](peers []Peer, call func(Peer) Result) []Result {
+	results := make([]Result, len(peers))
+	var calls sync.WaitGroup
+	for i, peer := range peers {
+		calls.Go(func() { results[i] = call(peer) })
 	}
-	asking.Wait()
+	calls.Wait()
 	return results
 }
 
-// Staggered asks one peer after the other, and yields the results as they arrive. The next peer is
-// asked after a result, or once the last one has had its head start. The loop may append to the peers.
-// If it ends early, the open calls are cancelled, and their results are dropped.
-func Staggered[P, R any](ctx context.Context, of *[]P, headStart time.Duration, ask func(context.Context, P) R) iter.Seq[R] {
-	return func(yield func(R) bool) {
+// Staggered starts a call for one peer after the other, and yields the results in the order of their arrival. The next
+// call starts when any result arrives, or when the latest call has run for headStart. So a silent peer delays the
+// others by no more than that.
+//
+// The peers are passed as a pointer because the body of the caller's loop may append to them. If that loop ends early,
+// Staggered cancels the running calls, waits for them, and drops their results.
+func Staggered[Peer, Result any](
+	ctx context.Context, peers *[]Peer, headStart time.Duration, call func(context.Context, Peer) Result,
+) iter.Seq[Result] {
+	return func(yield func(Result) bool) {
 		ctx, cancel := context.WithCancel(ctx)
-		results, open := make(chan R), 0
+		results := make(chan Result)
+		started := 0
+		running := 0
+
+		// Each call blocks until its result is received. Without this, those that still run would leak.
 		defer func() {
-			for cancel(); open > 0; open-- {
+			cancel()
+			for range running {
 				<-results
 			}
 		}()
-		for asked := 0; asked < len(*of) || open > 0; {
-			var next <-chan time.Time
-			if asked < len(*of) {
-				peer := (*of)[asked]
-				go func() { results <- ask(ctx, peer) }()
-				asked, open, next = asked+1, open+1, time.After(headStart)
+
+		for started < len(*peers) || running > 0 {
+			// Once all calls have started, this channel stays nil, so that only a result ends the wait below.
+			var headStartOver <-chan time.Time
+			if started < len(*peers) {
+				peer := (*peers)[started]
+				go func() { results <- call(ctx, peer) }()
+				started++
+				running++
+				headStartOver = time.After(headStart)
 			}
+
 			select {
-			case <-next:
+			case <-headStartOver:
 			case result := <-results:
-				if open--; !yield(result) {
+				running--
+				if !yield(result) {
 					return
 				}
 			}
@@ -73,7 +93,7 @@ func Staggered[P, R any](ctx context.Context, of *[]P, headStart time.Duration, 
 	}
 }
 
-// Pause waits before the next attempt. It returns false if ctx ends first.
+// Pause sleeps for a duration, such as the back-off before a retry. It returns false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -83,19 +103,19 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// TimedOut reports whether an error is that of a deadline.
+// TimedOut reports whether an error comes from a deadline, such as that of a context or of a connection.
 func TimedOut(err error) bool {
 	var timeout interface{ Timeout() bool }
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// Addr returns HOST:PORT.
+// Addr returns HOST:PORT, with brackets around an IPv6 address.
 func Addr[Port uint16 | int32](host string, port Port) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// AddrOf returns the address at which the other controllers reach a voter.
+// AddrOf returns the address at which the other controllers reach a voter. That is its first endpoint.
 func AddrOf(v records.Voter) string {
-	e, _ := v.Endpoint("", false)
-	return Addr(e.Host, e.Port)
+	endpoint, _ := v.Endpoint("", false) // Without a match for the name, this returns the first endpoint.
+	return Addr(endpoint.Host, endpoint.Port)
 }

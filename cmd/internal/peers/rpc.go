@@ -1,7 +1,13 @@
 package peers
 
+// This file has both ends of YAKt's own RPCs, which raftlog and docs/formats.md call questions. Each call uses a new
+// connection of the protocol between controllers:
+//
+//  1. Both sides introduce themselves with a link.Hello.
+//  2. The caller sends the number of the RPC, and then the request.
+//  3. The other node sends the response. If it has no handler for the number, it closes the connection instead.
+
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -18,25 +24,32 @@ import (
 )
 
 const (
-	// Timeout limits one question to a peer.
+	// Timeout is the usual time limit of one RPC. Callers put it on their context, and a handler has that long to
+	// write its response.
 	Timeout = 10 * time.Second
 
-	maxRequestBytes  = 100
+	// maxRequestBytes limits a request in JSON, so that a caller cannot make a handler buffer any amount.
+	maxRequestBytes = 100
+	// maxResponseBytes limits a response in JSON, so that a peer cannot make a caller buffer any amount.
 	maxResponseBytes = 1 << 20
 )
 
-// ErrUnknownRPC means that a node has closed the connection instead of answering.
+// ErrUnknownRPC means that a node has closed the connection instead of responding. A node does that if it has no
+// handler for the RPC, for example because it runs an older release.
 var ErrUnknownRPC = errors.New("it does not know the question")
 
-// A Caller is a node or a command that asks questions on connections between controllers.
+// A Caller is a node or a command that sends RPCs.
 type Caller struct {
-	// Connect calls use with such a connection, and closes it.
+	// Connect opens a connection for the protocol between controllers, calls use with it, and closes it.
 	Connect func(ctx context.Context, addr string, use func(net.Conn) error) error
-	TLS     *ssl.TLS   // for requests without credentials; nil: plain text
-	Hello   link.Hello // empty for a command
+	// TLS is for the requests that the caller sends without credentials, and so without Connect. It is nil for
+	// plain text.
+	TLS *ssl.TLS
+	// Hello is how the caller introduces itself. It is empty for a command.
+	Hello link.Hello
 }
 
-// Dialing returns the Connect of a node.
+// Dialing turns the dialer of a node into a function for Caller.Connect.
 func Dialing(dial link.Dialer) func(context.Context, string, func(net.Conn) error) error {
 	return func(ctx context.Context, addr string, use func(net.Conn) error) error {
 		conn, err := dial(ctx, addr)
@@ -44,48 +57,60 @@ func Dialing(dial link.Dialer) func(context.Context, string, func(net.Conn) erro
 			return err
 		}
 		defer conn.Close()
+
 		return use(conn)
 	}
 }
 
-// Hello returns how a node introduces itself.
+// Hello returns the introduction of a node with this cluster id, node id and directory id.
 func Hello(cluster string, node int32, directory string) link.Hello {
-	self := link.Hello{Cluster: cluster}
-	setText(&self.From, fmt.Sprintf("%d:%s", node, directory))
-	return self
+	hello := link.Hello{Cluster: cluster}
+	setString(&hello.From, fmt.Sprintf("%d:%s", node, directory))
+	return hello
 }
 
-// setText sets a string whose type belongs to a library of raftlog.
-func setText[T ~string](to *T, text string) { *to = T(text) }
+// setString assigns to a variable of any string type, without naming that type. The type of link.Hello.From belongs
+// to the Raft library, which only raftlog may import.
+func setString[T ~string](variable *T, text string) { *variable = T(text) }
 
-// An RPC is the kind of a question, see raftlog.BeginQuestion. A Q of a fixed size is sent in
-// binary, and any other as JSON. The answer is JSON.
-type RPC[Q, A any] byte
+// An RPC is the number of one kind of call, together with the types of its request and its response. A request of a
+// fixed size, such as a bool, is sent in binary, and any other one as JSON. The response is JSON.
+type RPC[Req, Resp any] byte
 
-// Call asks the node at an address.
-func (kind RPC[Q, A]) Call(ctx context.Context, from Caller, addr string, q Q) (a A, err error) {
-	err = Exchange(ctx, from, addr, byte(kind), q, func(answer io.Reader) error {
-		return json.NewDecoder(io.LimitReader(answer, maxResponseBytes)).Decode(&a)
-	})
-	return a, err
+// Call sends a request to the node at an address, and returns its response.
+func (rpc RPC[Req, Resp]) Call(ctx context.Context, from Caller, addr string, req Req) (Resp, error) {
+	var resp Resp
+	readResponse := func(r io.Reader) error {
+		return json.NewDecoder(io.LimitReader(r, maxResponseBytes)).Decode(&resp)
+	}
+
+	err := Exchange(ctx, from, addr, byte(rpc), req, readResponse)
+	return resp, err
 }
 
-// Exchange is Call for an answer that is not JSON.
-func Exchange[Q any](ctx context.Context, from Caller, addr string, kind byte, q Q, read func(io.Reader) error) error {
-	return from.Connect(ctx, addr, func(c net.Conn) error {
-		defer context.AfterFunc(ctx, func() { c.Close() })()
-		if _, err := link.Greet(c, from.Hello); err != nil {
-			return cmp.Or(ctx.Err(), err)
+// Exchange sends the request of the RPC with this number, and lets readResponse read what comes back. Use it instead
+// of RPC.Call if the response is not JSON.
+func Exchange[Req any](
+	ctx context.Context, from Caller, addr string, number byte, req Req, readResponse func(io.Reader) error,
+) error {
+	return from.Connect(ctx, addr, func(conn net.Conn) error {
+		// Closing the connection interrupts a read or a write when ctx ends. The errors below then report that end,
+		// so that the caller's own timeout is not mistaken for a node that does not know the RPC.
+		stopWatching := context.AfterFunc(ctx, func() { conn.Close() })
+		defer stopWatching()
+
+		if _, err := link.Greet(conn, from.Hello); err != nil {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			return err
 		}
-		err := raftlog.BeginQuestion(c, kind)
-		if err == nil && binary.Size(q) > 0 {
-			err = binary.Write(c, binary.BigEndian, q)
-		} else if err == nil {
-			err = json.NewEncoder(c).Encode(q)
-		}
+
+		err := writeRequest(conn, number, req)
 		if err == nil {
-			err = read(c)
+			err = readResponse(conn)
 		}
+
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return ctx.Err()
@@ -96,19 +121,47 @@ func Exchange[Q any](ctx context.Context, from Caller, addr string, kind byte, q
 	})
 }
 
-// Handler reads a question, and writes the result of answer unless that is nil.
-func (RPC[Q, A]) Handler(answer func(context.Context, Q, raftlog.Sender) *A) raftlog.Answerer {
-	return func(ctx context.Context, c net.Conn, from raftlog.Sender) {
-		var q Q
-		if binary.Size(q) > 0 {
-			if binary.Read(c, binary.BigEndian, &q) != nil {
-				return
-			}
-		} else if json.NewDecoder(io.LimitReader(c, maxRequestBytes)).Decode(&q) != nil {
+// Handler returns the serving end of the RPC. It reads the request, passes it to respond, and writes the result. It
+// writes nothing if the request is malformed, or if respond returns nil.
+func (RPC[Req, Resp]) Handler(respond func(context.Context, Req, raftlog.Sender) *Resp) raftlog.Answerer {
+	return func(ctx context.Context, conn net.Conn, from raftlog.Sender) {
+		req, err := readRequest[Req](conn)
+		if err != nil {
 			return
 		}
-		if a := answer(ctx, q, from); a != nil && c.SetWriteDeadline(time.Now().Add(Timeout)) == nil {
-			_ = json.NewEncoder(c).Encode(a) // the caller asks again
+
+		resp := respond(ctx, req, from)
+		if resp == nil {
+			return
 		}
+
+		if err := conn.SetWriteDeadline(time.Now().Add(Timeout)); err != nil {
+			return
+		}
+		_ = json.NewEncoder(conn).Encode(resp) // If the response is lost, the caller retries.
 	}
 }
+
+// writeRequest writes the number of an RPC and its request.
+func writeRequest[Req any](conn net.Conn, number byte, req Req) error {
+	if err := raftlog.BeginQuestion(conn, number); err != nil {
+		return err
+	}
+	if hasFixedSize(req) {
+		return binary.Write(conn, binary.BigEndian, req)
+	}
+	return json.NewEncoder(conn).Encode(req)
+}
+
+// readRequest reads a request. raftlog has read the number of the RPC already, to choose the handler.
+func readRequest[Req any](conn net.Conn) (req Req, err error) {
+	if hasFixedSize(req) {
+		err = binary.Read(conn, binary.BigEndian, &req)
+	} else {
+		err = json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&req)
+	}
+	return req, err
+}
+
+// hasFixedSize reports whether package binary can encode a request.
+func hasFixedSize(req any) bool { return binary.Size(req) > 0 }
