@@ -1,7 +1,9 @@
 package client
 
+// This file keeps a command working while some controllers are down, or while they elect a leader. Ask tries one
+// server after the other, Retry repeats an attempt, and Change does both for a request that changes the cluster.
+
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,71 +16,100 @@ import (
 	"yakt/cmd/internal/peers"
 )
 
-// RetryPause is the time between two attempts.
+// RetryPause is the back-off between two attempts.
 const RetryPause = 100 * time.Millisecond
 
-// Retry repeats an attempt until it succeeds, or says that it must not be repeated. If ctx ends first,
-// Retry returns the last error that this end has not caused.
-func Retry(ctx context.Context, attempt func() (again bool, err error)) (last error) {
+// Retry repeats an attempt until it succeeds, or says that it must not be repeated. If ctx ends first, Retry returns
+// the error of the last attempt that ran to its end, or that of the first attempt if none did.
+func Retry(ctx context.Context, attempt func() (again bool, err error)) error {
+	var lastErr error
 	for {
 		again, err := attempt()
 		if err == nil || !again {
 			return err
 		}
-		if last == nil || !Ended(ctx) {
-			last = err
+
+		// An attempt that the end of ctx has cut short only reports that end. It must not hide the real reason.
+		if lastErr == nil || !Ended(ctx) {
+			lastErr = err
 		}
+
 		if !peers.Pause(ctx, RetryPause) {
-			return last
+			return lastErr
 		}
 	}
 }
 
-// Ended reports whether ctx has ended. A dial may notice a deadline before ctx does.
+// Ended reports whether ctx has ended. It also compares the deadline with the clock, because a dial may fail at the
+// deadline a moment before ctx.Err reports it.
 func Ended(ctx context.Context) bool {
-	deadline, limited := ctx.Deadline()
-	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
+	if ctx.Err() != nil {
+		return true
+	}
+	deadline, hasDeadline := ctx.Deadline()
+	return hasDeadline && !time.Now().Before(deadline)
 }
 
 // ErrNoServer is the error of a client without an address.
 var ErrNoServer = errors.New("--server is empty; set it to the address of a running controller")
 
-// Final marks an error for Ask: the other servers would say the same.
+// Final wraps an error that the other servers would return too. It makes Ask stop, and return Err.
 type Final struct{ Err error }
 
 func (f Final) Error() string { return f.Err.Error() }
 
-// Ask calls a function with each server in turn, until one succeeds or returns a Final. Each gets its
-// share of the time that remains, so that a machine that is down does not use it all.
+// Ask calls a function with each server in turn, until one call succeeds or returns a Final. If all fail, the error
+// has all their errors.
 func (c *Client) Ask(ctx context.Context, ask func(ctx context.Context, addr string) error) error {
 	var failures []error
-	runs := false // a server has answered, so the address is not at fault
+	anyAnswered := false
 	for i, addr := range c.Servers {
-		share, cancel := ctx, func() {}
-		if deadline, ok := ctx.Deadline(); ok {
-			share, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(c.Servers)-i))
-		}
-		err := ask(share, addr)
+		serverCtx, cancel := withShareOfDeadline(ctx, len(c.Servers)-i)
+		err := ask(serverCtx, addr)
 		cancel()
-		if final, ok := err.(Final); ok || err == nil {
+
+		if err == nil {
+			return nil
+		}
+		if final, ok := err.(Final); ok {
 			return final.Err
 		}
-		failures, runs = append(failures, err), runs || !DialFailed(err) || errors.Is(err, errNoLeader)
+
+		failures = append(failures, err)
+		// errNoLeader can wrap a failed dial of the last leader. The server that named that leader has answered.
+		if !DialFailed(err) || errors.Is(err, errNoLeader) {
+			anyAnswered = true
+		}
 	}
-	err := cmp.Or(errors.Join(failures...), ErrNoServer)
-	if failures != nil && !runs {
+
+	if len(failures) == 0 {
+		return ErrNoServer
+	}
+	err := errors.Join(failures...)
+	if !anyAnswered {
 		return fmt.Errorf("%w; set --server to a running controller", err)
 	}
 	return err
 }
 
-// DialFailed reports whether an error is that of a connection which was never usable.
+// withShareOfDeadline returns a context for one of the servers that are left to try. It gets an equal share of the
+// remaining time, so that a machine that is down does not use it all.
+func withShareOfDeadline(ctx context.Context, serversLeft int) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(serversLeft))
+}
+
+// DialFailed reports whether an error is that of a connection which was never usable. That includes a failure of the
+// TLS handshake or of the login; see security.DialError.
 func DialFailed(err error) bool {
 	failed, ok := errors.AsType[*net.OpError](err)
 	return ok && failed.Op == "dial"
 }
 
-// AddServers appends the addresses that are new, so that later calls survive the loss of a server.
+// AddServers appends the addresses that are new to Servers, so that later calls survive the loss of a server.
 func (c *Client) AddServers(addrs ...string) {
 	for _, addr := range addrs {
 		if !slices.Contains(c.Servers, addr) {
@@ -87,37 +118,50 @@ func (c *Client) AddServers(addrs ...string) {
 	}
 }
 
-// Prefer lets later calls begin with these addresses.
+// Prefer puts these addresses at the front of Servers, so that later calls try them first.
 func (c *Client) Prefer(addrs ...string) {
 	all := slices.Concat(addrs, c.Servers)
 	c.Servers = nil
 	c.AddServers(all...)
 }
 
-// Change sends a change that is safe to repeat, and decodes the response. Any node forwards it to
-// the active controller. While the nodes have none, Change tries again until the timeout.
-func (c *Client) Change(ctx context.Context, method, path string, body, into any) (err error) {
-	var text []byte
+// Change sends an HTTP request that changes the cluster, with body as JSON, and decodes the response into result. Any
+// node forwards it to the active controller. While the nodes have none, Change retries until the client's timeout.
+//
+// The change must be safe to repeat, because it goes to the next server if one does not answer.
+func (c *Client) Change(ctx context.Context, method, path string, body, result any) error {
+	var content []byte
 	if body != nil {
-		if text, err = json.Marshal(body); err != nil {
+		var err error
+		content, err = json.Marshal(body)
+		if err != nil {
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	var unavailable error // of the latest attempt that was answered
-	return Retry(ctx, func() (again bool, _ error) {
-		err := c.Ask(ctx, func(ctx context.Context, addr string) error {
-			err := c.doJSON(ctx, addr, method, path, text, into)
-			if Refused(err) {
-				return Final{err}
-			}
-			return err
-		})
-		if errors.Is(err, context.DeadlineExceeded) {
-			return false, errors.Join(unavailable, fmt.Errorf("%w\nif the command asked for a change, that may still happen; check with `yakt events`", err))
+
+	sendTo := func(ctx context.Context, addr string) error {
+		err := c.doJSON(ctx, addr, method, path, content, result)
+		if Refused(err) {
+			return Final{err}
 		}
-		unavailable = err
+		return err
+	}
+
+	// previousErr is the error of the attempt before this one. After a timeout, it says why no node took the change.
+	var previousErr error
+	return Retry(ctx, func() (again bool, _ error) {
+		err := c.Ask(ctx, sendTo)
+
+		// A timeout leaves the outcome open, so the user must not conclude that nothing has changed.
+		if errors.Is(err, context.DeadlineExceeded) {
+			timeout := fmt.Errorf("%w\nif the command asked for a change, that may still happen; check with `yakt events`", err)
+			return false, errors.Join(previousErr, timeout)
+		}
+
+		previousErr = err
 		return Status(err) == http.StatusServiceUnavailable, err
 	})
 }

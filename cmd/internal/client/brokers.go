@@ -1,5 +1,9 @@
 package client
 
+// This file has the client with which the active controller asks brokers for what the metadata lacks: the sizes of
+// their replicas and disks (DescribeLogDirs), and where their logs end (ListOffsets). The balancer and the policies
+// need both. See "Sizes for the balancer" in docs/security.md.
+
 import (
 	"context"
 	"fmt"
@@ -16,97 +20,141 @@ import (
 	"yakt/controller/image"
 )
 
-// Cluster is what BrokerClient must know to tell a broker from another one. A *controller.Controller is one.
+const (
+	// listOffsetsWithMaxTimestamp is the first version of ListOffsets that can ask for the record with the highest
+	// timestamp (KIP-734).
+	listOffsetsWithMaxTimestamp = 7
+	// listOffsetsTimeoutMillis is the timeout that a ListOffsets request gives the broker.
+	listOffsetsTimeoutMillis = 1000
+)
+
+// Cluster is what a BrokerClient must know to tell one broker from another. A *controller.Controller is one.
 type Cluster interface {
 	ClusterID() string
 	Image() *image.Image
 }
 
-// BrokerClient asks brokers for the sizes and offsets of their replicas, and whether they run. Whoever registers a broker
-// chooses its addresses. So a registration decides neither which listener gets credentials, nor how they travel.
-// Nor does it show who answers there; see identity.go.
+// BrokerClient asks brokers for the sizes and offsets of their replicas, and whether they run.
+//
+// Whoever registers a broker chooses its addresses, and could point them at a host that collects credentials. So the
+// controller's settings decide which listener gets credentials and how they travel, and never the registration. Nor
+// does a registration show who answers at an address; see identity.go.
 type BrokerClient struct {
-	Warnings []string // about the settings
-	// Cluster must be set before the first question.
+	// Warnings are messages for the operator about the settings.
+	Warnings []string
+	// Cluster must be set before the first request.
 	Cluster Cluster
 
-	client   Client
-	listener string // empty: each PLAINTEXT listener, and the client has no credentials
+	// client has the TLS and the credentials, and opens the connections.
+	client Client
+	// listener is the name of the brokers' listener that gets the requests. If it is empty, any PLAINTEXT listener
+	// does, and the client has no credentials.
+	listener string
+	// protocol is the security protocol that the listener must have, such as SASL_SSL.
 	protocol string
-	denials  denials
+	// denials remembers the brokers that have lately refused to list this user's permissions.
+	denials denials
 }
 
-// NewBrokerClient reads the file that the settings name. It refuses one whose credentials could reach
-// another host than a broker of the cluster.
+// NewBrokerClient returns the client for a node's settings. If they name a properties file for it, it reads that, and
+// refuses one whose credentials could reach another host than a broker of the cluster.
 func NewBrokerClient(s config.Settings) (*BrokerClient, error) {
-	l := &BrokerClient{listener: s.SizesListener, protocol: config.Plaintext}
-	switch {
-	case s.SizesConfig == "":
-		return l, nil
-	case l.listener == "":
+	bc := &BrokerClient{listener: s.SizesListener, protocol: config.Plaintext}
+	if s.SizesConfig == "" {
+		return bc, nil
+	}
+
+	if bc.listener == "" {
 		return nil, fmt.Errorf("%s needs %s; name the listener of the brokers that may get these credentials",
 			config.SizesConfigKey, config.SizesListenerKey)
 	}
-	if err := l.load(s); err != nil {
+	if err := bc.loadConfig(s); err != nil {
 		return nil, s.Mask(fmt.Errorf("%s=%s: %w", config.SizesConfigKey, s.SizesConfig, err))
 	}
-	return l, nil
+	return bc, nil
 }
 
-func (l *BrokerClient) load(s config.Settings) error {
+// loadConfig reads the client's properties file, and sets up TLS and SASL from it.
+func (bc *BrokerClient) loadConfig(s config.Settings) error {
 	list, err := source.Read(source.Input{File: s.SizesConfig, Environ: os.Environ(), Client: true})
 	if err != nil {
 		return err
 	}
 	values := config.NewValues(list)
-	keys := values.Properties()
-	// This also refuses the file of a controller, whose credentials would let a broker vote.
-	if l.protocol = strings.ToUpper(keys[protocolKey]); l.protocol == "" {
+	properties := values.Properties()
+
+	// This also refuses the file of a controller, which lacks the key. Its credentials would let a broker vote.
+	bc.protocol = strings.ToUpper(properties[protocolKey])
+	if bc.protocol == "" {
 		return fmt.Errorf("%s is missing; use the file of a client, and set it to SASL_SSL or SSL", protocolKey)
 	}
-	l.Warnings = slices.Clone(values.Warnings)
-	if err := l.client.use(list, io.Discard); err != nil {
+
+	bc.Warnings = slices.Clone(values.Warnings)
+	if err := bc.client.applyClientProperties(list, io.Discard); err != nil {
 		return err
 	}
-	var risk string
-	switch tls := l.client.TLS; {
-	case l.client.Login == nil && (tls == nil || tls.Expiry().IsZero()): // no credentials
-		return nil
-	case tls == nil:
-		risk = "without TLS, any host that is registered as a broker gets the credentials; use SASL_SSL"
-	case tls.AcceptsAnyHost():
-		risk = "without a check of host names, any certificate of the CA gets the credentials; " +
-			"remove ssl.endpoint.identification.algorithm"
-	case keys["ssl.truststore.location"]+keys["ssl.truststore.certificates"] == "":
-		risk = "without a trust store, any host with a public certificate can get the credentials; " +
-			"add ssl.truststore.location with the CA of the brokers"
-	default:
+
+	risk := bc.credentialRisk(properties)
+	if risk == "" {
 		return nil
 	}
 	if !s.SizesUnverified {
 		return fmt.Errorf("%s, or set %s=true", risk, config.SizesUnverifiedKey)
 	}
-	l.Warnings = append(l.Warnings, config.SizesUnverifiedKey+": "+risk)
+	bc.Warnings = append(bc.Warnings, config.SizesUnverifiedKey+": "+risk)
 	return nil
 }
 
-// AskLogDirs is controller.Config.AskLogDirs.
-func (l *BrokerClient) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return l.describe(ctx, b, nil) // all of them
+// credentialRisk says how a host that is no broker of the cluster could get the client's credentials, and what
+// prevents that. It returns "" if there is no such risk.
+func (bc *BrokerClient) credentialRisk(properties map[string]string) string {
+	tls := bc.client.TLS
+	hasCredentials := bc.client.Login != nil || bc.hasCertificate()
+	hasTrustStore := properties["ssl.truststore.location"] != "" || properties["ssl.truststore.certificates"] != ""
+
+	switch {
+	case !hasCredentials:
+		return ""
+	case tls == nil:
+		return "without TLS, any host that is registered as a broker gets the credentials; use SASL_SSL"
+	case tls.AcceptsAnyHost():
+		return "without a check of host names, any certificate of the CA gets the credentials; " +
+			"remove ssl.endpoint.identification.algorithm"
+	case !hasTrustStore:
+		return "without a trust store, any host with a public certificate can get the credentials; " +
+			"add ssl.truststore.location with the CA of the brokers"
+	}
+	return ""
 }
 
-// AskDisks is controller.Config.AskDisks.
-func (l *BrokerClient) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
-	return l.describe(ctx, b, []kmsg.DescribeLogDirsRequestTopic{})
+// hasCertificate reports whether the client has a certificate of its own. Without one, TLS has no time of expiry.
+func (bc *BrokerClient) hasCertificate() bool {
+	return bc.client.TLS != nil && !bc.client.TLS.Expiry().IsZero()
 }
 
-func (l *BrokerClient) describe(
+// AskLogDirs asks a broker for its log directories, with the sizes of all replicas in them. It implements
+// controller.Config.AskLogDirs.
+func (bc *BrokerClient) AskLogDirs(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	var allTopics []kmsg.DescribeLogDirsRequestTopic // In this request, nil means all, and an empty list means none.
+	return bc.describeLogDirs(ctx, b, allTopics)
+}
+
+// AskDisks asks a broker how full its log directories are, without any replicas. It implements
+// controller.Config.AskDisks.
+func (bc *BrokerClient) AskDisks(ctx context.Context, b *image.Broker) (*kmsg.DescribeLogDirsResponse, error) {
+	noTopics := []kmsg.DescribeLogDirsRequestTopic{}
+	return bc.describeLogDirs(ctx, b, noTopics)
+}
+
+// describeLogDirs sends DescribeLogDirs to a broker. An error code for the whole response becomes an error.
+func (bc *BrokerClient) describeLogDirs(
 	ctx context.Context, b *image.Broker, topics []kmsg.DescribeLogDirsRequestTopic,
 ) (*kmsg.DescribeLogDirsResponse, error) {
-	resp, listener, err := l.ask(ctx, b, &kmsg.DescribeLogDirsRequest{Topics: topics}, 0)
+	resp, listener, err := bc.request(ctx, b, &kmsg.DescribeLogDirsRequest{Topics: topics}, anyVersion)
 	if err != nil {
 		return nil, err
 	}
+
 	dirs := resp.(*kmsg.DescribeLogDirsResponse)
 	if dirs.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return nil, fmt.Errorf("its listener %s refuses DescribeLogDirs; allow Describe on the cluster for the "+
@@ -115,29 +163,36 @@ func (l *BrokerClient) describe(
 	return dirs, kerr.ErrorForCode(dirs.ErrorCode)
 }
 
-// AskOffsets is controller.Config.AskOffsets.
-func (l *BrokerClient) AskOffsets(
+// AskOffsets sets the timeout and the version of a ListOffsets request, and sends it to a broker. It implements
+// controller.Config.AskOffsets.
+func (bc *BrokerClient) AskOffsets(
 	ctx context.Context, b *image.Broker, req *kmsg.ListOffsetsRequest,
 ) (*kmsg.ListOffsetsResponse, error) {
-	const knowsMaxTimestamp = 7
-	req.TimeoutMillis = 1000
-	resp, _, err := l.ask(ctx, b, req, knowsMaxTimestamp)
+	req.TimeoutMillis = listOffsetsTimeoutMillis
+	resp, _, err := bc.request(ctx, b, req, listOffsetsWithMaxTimestamp)
+	if err != nil {
+		return nil, err
+	}
+
 	offsets, _ := resp.(*kmsg.ListOffsetsResponse)
-	return offsets, err
+	return offsets, nil
 }
 
-// ask sends a request in the highest version that both sides know, and returns the listener that has answered.
-func (l *BrokerClient) ask(ctx context.Context, b *image.Broker, req kmsg.Request, oldest int16) (kmsg.Response, string, error) {
-	c, err := l.connect(ctx, b)
+// request sends one request on a new connection, in the highest version that both sides know. It fails if that is below
+// minVersion. It also returns the name of the listener that has answered.
+func (bc *BrokerClient) request(
+	ctx context.Context, b *image.Broker, req kmsg.Request, minVersion int16,
+) (resp kmsg.Response, listener string, err error) {
+	c, err := bc.connect(ctx, b)
 	if err != nil {
 		return nil, "", err
 	}
 	defer c.Close()
 
-	if !c.offers(kmsg.Key(req.Key()), oldest) {
+	if !c.offers(kmsg.Key(req.Key()), minVersion) {
 		return nil, "", fmt.Errorf("its listener %s supports no known version of %s", c.listener, kmsg.NameForKey(req.Key()))
 	}
-	resp, err := c.request(ctx, req)
+	resp, err = c.request(ctx, req)
 	if err != nil {
 		return nil, "", listenerError(c.listener, err)
 	}

@@ -1,12 +1,25 @@
-// Package client connects commands to running controllers, which may be Apache's or YAKt's. All
-// such commands have the same Flags. A Client sends single requests and describes the quorum.
-// ask.go has how it tries each server, and how it waits for a leader.
+// Package client connects to running controllers and brokers.
 //
-// BrokerClient is the client with which a controller asks brokers.
+// A Client is how a command talks to controllers, which may be Apache's or YAKt's:
+//
+//	client.go         the flags of all such commands, and connections for Kafka's protocol
+//	commandconfig.go  TLS and SASL from the file of --command-config
+//	ask.go            tries one server after the other, and retries
+//	http.go           requests to the HTTP API
+//	describe.go       finds the leader, and asks it for the state of the quorum
+//	view.go           reads a response to DescribeQuorum
+//	quorum.go         the state of the quorum as a value
+//	stops.go          whether each member is safe to stop
+//
+// A BrokerClient is how a controller talks to brokers:
+//
+//	brokers.go     its settings, and the requests for sizes and offsets
+//	connection.go  chooses a listener, and connects to it
+//	identity.go    checks that the expected broker answers there
+//	ping.go        finds out whether a broker runs
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,18 +45,25 @@ type Flags struct {
 	Timeout       time.Duration `default:"30s" help:"Fail after this time without a leader (default: 30s)."`
 	CommandConfig string        `placeholder:"FILE" help:"Properties file for TLS and SASL, as for Kafka's tools."`
 
-	local bool // Server is the default
+	// serverIsDefault says that the user gave no --server, so that Client may replace it with a better guess.
+	serverIsDefault bool
 }
 
-// OrLocal returns flags whose server defaults to the controller whose own file is the
-// --command-config, to the node of this container, or to a node that runs here without flags.
+// OrLocal returns flags for which --server is optional. Without it, the client talks to the first of these:
+//
+//   - the controller whose own properties file is the --command-config,
+//   - the node of this container,
+//   - a node that runs on this machine without flags.
 func (f Flags) OrLocal() Flags {
-	f.local = f.local || f.Server == ""
-	f.Server = cmp.Or(f.Server, config.Default().Addr)
+	if f.Server == "" {
+		f.Server = config.Default().Addr
+		f.serverIsDefault = true
+	}
 	return f
 }
 
-// HTTPClient is OrLocal().Client() for a command that asks the HTTP API, and waits for --timeout.
+// HTTPClient returns the client for a command that uses the HTTP API. Such a command defaults to the local node, and
+// needs a positive --timeout.
 func (f Flags) HTTPClient() (*Client, error) {
 	if f.Timeout <= 0 {
 		return nil, errors.New("--timeout must be positive, such as 30s")
@@ -53,20 +73,30 @@ func (f Flags) HTTPClient() (*Client, error) {
 
 // Client talks to the controllers of one cluster.
 type Client struct {
+	// Servers are the addresses of controllers, in the order in which they are tried.
 	Servers []string
+	// Timeout is the value of --timeout: how long a command waits for a leader.
 	Timeout time.Duration
-	TLS     *ssl.TLS        // nil: plain text
-	Login   *security.Login // nil: no SASL
-	Waiting io.Writer       // gets a line if Describe has to wait; may be nil
+	// TLS secures the connections. It is nil for plain text.
+	TLS *ssl.TLS
+	// Login has the credentials for SASL. It is nil without SASL.
+	Login *security.Login
+	// Waiting gets one line of text if Describe has to wait for a leader. It may be nil.
+	Waiting io.Writer
 
-	HasConfig bool   // there is a --command-config
-	own       string // the address in a controller's own file
+	// HasConfig says that the user gave a --command-config.
+	HasConfig bool
+	// controllerAddr is the address of the controller whose credentials this client uses. It is empty if the client
+	// has credentials of its own, or none.
+	controllerAddr string
 }
 
-// Client checks the flags and reads the file of --command-config.
+// Client checks the flags, reads the file of --command-config, and returns a client. It opens no connection.
 func (f Flags) Client() (*Client, error) {
 	c := &Client{Servers: config.List(f.Server), Timeout: f.Timeout, HasConfig: f.CommandConfig != ""}
-	if f.Server != "" && len(c.Servers) == 0 { // such as "$A,$B" in a script that sets neither
+
+	// The flag may have nothing but commas, as from "$A,$B" in a script that sets neither variable.
+	if f.Server != "" && len(c.Servers) == 0 {
 		return nil, ErrNoServer
 	}
 	for _, addr := range c.Servers {
@@ -74,28 +104,22 @@ func (f Flags) Client() (*Client, error) {
 			return nil, fmt.Errorf("--server: %w", err)
 		}
 	}
+
 	if c.HasConfig {
-		if err := c.load(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
+		if err := c.loadCommandConfig(f.CommandConfig, os.Environ(), os.Stderr); err != nil {
 			return nil, fmt.Errorf("--command-config %s: %w", f.CommandConfig, err)
 		}
 	}
-	if f.local && c.own != "" {
-		c.Servers = []string{c.own}
-	} else if f.local && config.InImage(os.Environ()) {
-		if err := c.useContainer(); err != nil {
+
+	switch {
+	case f.serverIsDefault && c.controllerAddr != "":
+		c.Servers = []string{c.controllerAddr}
+	case f.serverIsDefault && config.InImage(os.Environ()):
+		if err := c.useContainerNode(); err != nil {
 			return nil, fmt.Errorf("cannot find the node of this container; add --server: %w", err)
 		}
 	}
 	return c, nil
-}
-
-// hint adds the remedy to the error of a plain connection that the controller has closed.
-func (c *Client) hint(err error) error {
-	if !c.HasConfig && wire.HungUp(err) {
-		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
-			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
-	}
-	return err
 }
 
 // Dial opens a connection for Kafka's protocol.
@@ -103,40 +127,56 @@ func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return c.connect(ctx, addr, "")
 }
 
-// WithConnection calls use with a connection for the protocol between controllers. Reads and writes
-// fail once ctx ends.
+// WithConnection opens a connection for the protocol between controllers, calls use with it, and closes it. Reads
+// and writes fail once ctx ends.
 func (c *Client) WithConnection(ctx context.Context, addr string, use func(net.Conn) error) error {
 	conn, err := c.connect(ctx, addr, wire.LoginMagic)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	defer stop()
-	return c.hint(use(conn))
+
+	// A deadline in the past interrupts the reads and writes that are in progress.
+	stopWatching := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	defer stopWatching()
+
+	return c.explainHangUp(use(conn))
 }
 
-// Caller returns this client as the sender of questions.
+// Caller returns this client as the sender of YAKt's own RPCs.
 func (c *Client) Caller() peers.Caller { return peers.Caller{Connect: c.WithConnection, TLS: c.TLS} }
 
 // Request sends one Kafka request to a controller and returns the response.
 func (c *Client) Request(ctx context.Context, addr string, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := peers.Request(ctx, c.Dial, addr, "yakt-quorum", req)
-	return resp, c.hint(err)
+	return resp, c.explainHangUp(err)
 }
 
-// connect opens a connection to a controller. Before a login, it sends the bytes of first, which a
-// connection for another protocol than Kafka's needs.
-func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, error) {
+// Follow fetches the metadata log of the quorum as an observer, and passes it to log. See wire.Observer.
+func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
+	if len(c.Servers) == 0 {
+		return ErrNoServer
+	}
+
+	observer := &wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}
+	return c.explainHangUp(observer.Follow(ctx, log))
+}
+
+// connect opens a connection, and logs in if the client uses SASL. Before a login it sends loginPrefix. That is empty
+// for Kafka's protocol, and otherwise tells the server that another protocol follows the login.
+func (c *Client) connect(ctx context.Context, addr, loginPrefix string) (net.Conn, error) {
 	if c.Login == nil {
 		return security.Connect(ctx, addr, c.TLS)
 	}
+
 	return c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
 		conn, err := security.Connect(ctx, addr, c.TLS)
 		if err != nil {
 			return nil, err
 		}
-		if _, err = conn.Write([]byte(first)); err == nil {
+
+		_, err = conn.Write([]byte(loginPrefix))
+		if err == nil {
 			err = wire.LogIn(ctx, conn, "yakt", login)
 		}
 		if err != nil {
@@ -147,10 +187,12 @@ func (c *Client) connect(ctx context.Context, addr, first string) (net.Conn, err
 	})
 }
 
-// Follow passes the log of the quorum to log. See wire.Observer.
-func (c *Client) Follow(ctx context.Context, log wire.MetadataLog) error {
-	if len(c.Servers) == 0 {
-		return ErrNoServer
+// explainHangUp adds the likely causes to an error if the controller has closed the connection, and the user gave no
+// --command-config. It returns any other error, and nil, unchanged.
+func (c *Client) explainHangUp(err error) error {
+	if !c.HasConfig && wire.HungUp(err) {
+		return fmt.Errorf("%w; if the controller uses TLS, add --command-config; "+
+			"if it is starting or waits for its quorum, its /readyz or `yakt migrate status` says why", err)
 	}
-	return c.hint((&wire.Observer{Servers: c.Servers, Dial: c.Dial, Patience: c.Timeout}).Follow(ctx, log))
+	return err
 }

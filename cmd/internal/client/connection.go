@@ -1,6 +1,8 @@
 package client
 
-// This file opens a connection to a broker. Every answer that the controller believes arrives on such a connection.
+// This file opens a connection from the controller to a broker, for a request about sizes or offsets. A broker may have
+// several listeners, so it tries those that the settings allow, and takes the first one at which that very broker
+// answers. Every answer that the controller believes arrives on such a connection.
 
 import (
 	"context"
@@ -21,11 +23,16 @@ import (
 	"yakt/wire"
 )
 
-// maxListeners limits the connections that one registration can cause.
-const maxListeners = 8
-
-// headStart is how long a listener is tried alone. A firewall may drop the packets to the first one.
-const headStart = 100 * time.Millisecond
+const (
+	// maxListeners is how many listeners of a broker are tried. It limits the connections that one registration can
+	// cause.
+	maxListeners = 8
+	// headStart is how long one listener is tried before the next one is tried too. Without that limit, a firewall
+	// that drops the packets to the first listener would use up all the time.
+	headStart = 100 * time.Millisecond
+	// anyVersion is the minimum version of a request for which each version will do.
+	anyVersion = 0
+)
 
 // connection is an open connection to a listener that has answered ApiVersions.
 type connection struct {
@@ -36,12 +43,13 @@ type connection struct {
 	apis []kmsg.ApiVersionsResponseApiKey
 }
 
-// greet connects to a listener, and asks which requests it offers.
-func greet(ctx context.Context, dial link.Dialer, at address) (*connection, error) {
+// dialListener connects to a listener, and asks with ApiVersions which requests it offers.
+func dialListener(ctx context.Context, dial link.Dialer, at address) (*connection, error) {
 	conn, err := dial(ctx, at.hostPort())
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := wire.Ask(ctx, conn, peers.ClientID, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		conn.Close()
@@ -50,7 +58,7 @@ func greet(ctx context.Context, dial link.Dialer, at address) (*connection, erro
 	return &connection{Conn: conn, listener: at.Name, apis: resp.(*kmsg.ApiVersionsResponse).ApiKeys}, nil
 }
 
-// version returns the highest version of a request that both sides know, or -1.
+// version returns the highest version of a request that both sides know, or -1 if they have none in common.
 func (c *connection) version(key kmsg.Key) int16 {
 	highest := key.Request().MaxVersion()
 	for _, api := range c.apis {
@@ -61,8 +69,8 @@ func (c *connection) version(key kmsg.Key) int16 {
 	return -1
 }
 
-// offers reports whether both sides know a version of a request that is not older than oldest.
-func (c *connection) offers(key kmsg.Key, oldest int16) bool { return c.version(key) >= oldest }
+// offers reports whether both sides know a request in minVersion or later.
+func (c *connection) offers(key kmsg.Key, minVersion int16) bool { return c.version(key) >= minVersion }
 
 // request sends a request that the other end offers, in the highest version that both sides know.
 func (c *connection) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -70,36 +78,46 @@ func (c *connection) request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 	return wire.Ask(ctx, c.Conn, peers.ClientID, req)
 }
 
-// mayAsk reports whether the settings allow questions, and with them the credentials, at a listener.
-func (l *BrokerClient) mayAsk(e records.Endpoint) bool {
-	named := l.listener == "" || e.Name == l.listener
-	return named && int(e.SecurityProtocol) == slices.Index(plan.SecurityProtocols[:], l.protocol)
+// allowsListener reports whether the settings allow requests at a listener, and with them the credentials. The
+// listener must have the configured name, if there is one, and the configured security protocol.
+func (bc *BrokerClient) allowsListener(e records.Endpoint) bool {
+	nameMatches := bc.listener == "" || e.Name == bc.listener
+	protocolID := slices.Index(plan.SecurityProtocols[:], bc.protocol)
+	return nameMatches && int(e.SecurityProtocol) == protocolID
 }
 
 // connect returns a connection to the first listener at which the broker itself answers.
-func (l *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
+func (bc *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connection, error) {
+	// Whoever may use the HTTP API has chosen the addresses of such a broker, and must not get the credentials.
 	if b.Manual() {
 		return nil, errors.New("it was registered over HTTP, so it is not asked")
 	}
-	addresses := addressesOf(l.Cluster.Image(), b, l.mayAsk)
-	if len(addresses) == 0 {
-		return nil, l.noListenerError()
-	}
 
+	addresses := addressesOf(bc.Cluster.Image(), b, bc.allowsListener)
+	if len(addresses) == 0 {
+		return nil, bc.noListenerError()
+	}
+	return bc.connectToAny(ctx, b.ID, addresses)
+}
+
+// connectToAny tries several addresses of a broker, and returns the first connection that passes the identity check.
+func (bc *BrokerClient) connectToAny(ctx context.Context, broker int32, addresses []address) (*connection, error) {
 	type attempt struct {
 		conn *connection
 		err  error
 	}
 	try := func(ctx context.Context, at address) attempt {
-		conn, err := l.open(ctx, b.ID, at)
+		conn, err := bc.connectAndIdentify(ctx, broker, at)
 		return attempt{conn, err}
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// The loop goes on after the first success, because later attempts may succeed too, and their connections would leak.
 	var first *connection
 	var unreachable, wrongBroker error
-	for a := range peers.Staggered(ctx, &addresses, headStart, try) { // to its end, since each attempt may have a connection
+	for a := range peers.Staggered(ctx, &addresses, headStart, try) {
 		switch {
 		case errors.As(a.err, new(wrongBrokerError)):
 			wrongBroker = a.err
@@ -124,14 +142,14 @@ func (l *BrokerClient) connect(ctx context.Context, b *image.Broker) (*connectio
 	return nil, fmt.Errorf("%w; besides, %w", wrongBroker, unreachable)
 }
 
-// open connects to one listener, and checks who answers there.
-func (l *BrokerClient) open(ctx context.Context, broker int32, at address) (*connection, error) {
-	c, err := greet(ctx, l.client.Dial, at)
+// connectAndIdentify connects to one listener. It fails if the answers there would not count as the broker's.
+func (bc *BrokerClient) connectAndIdentify(ctx context.Context, broker int32, at address) (*connection, error) {
+	c, err := dialListener(ctx, bc.client.Dial, at)
 	if err != nil {
 		return nil, listenerError(at.Name, err)
 	}
 
-	who, err := l.identify(ctx, c, broker)
+	who, err := bc.identify(ctx, c, broker)
 	if err != nil {
 		c.Close()
 		return nil, listenerError(at.Name, err)
@@ -143,14 +161,16 @@ func (l *BrokerClient) open(ctx context.Context, broker int32, at address) (*con
 	return c, nil
 }
 
-func (l *BrokerClient) noListenerError() error {
-	if l.listener == "" {
-		return fmt.Errorf("it has no %s listener; set %s and %s", l.protocol, config.SizesListenerKey, config.SizesConfigKey)
+// noListenerError returns the error for a broker that has no listener which the settings allow.
+func (bc *BrokerClient) noListenerError() error {
+	if bc.listener == "" {
+		return fmt.Errorf("it has no %s listener; set %s and %s", bc.protocol, config.SizesListenerKey, config.SizesConfigKey)
 	}
 	return fmt.Errorf("it has no listener %s with the protocol %s; correct %s, or %s in the file of %s",
-		l.listener, l.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
+		bc.listener, bc.protocol, config.SizesListenerKey, protocolKey, config.SizesConfigKey)
 }
 
+// listenerError adds the name of a listener, and the settings to check, to the failure of a connection.
 func listenerError(listener string, err error) error {
 	return fmt.Errorf("its listener %s: %w; check %s and %s", listener, err, config.SizesListenerKey, config.SizesConfigKey)
 }

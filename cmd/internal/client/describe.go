@@ -1,10 +1,13 @@
 package client
 
+// This file gets the state of the quorum, from Apache's controllers or from YAKt's. Only the leader has that state,
+// so it takes two requests: DescribeCluster (KIP-919) asks any controller who leads, and DescribeQuorum (KIP-595) then
+// goes to that leader. If there is none, the errors say as much as possible about the cause.
+
 import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,80 +19,104 @@ import (
 	"yakt/cmd/internal/peers"
 )
 
+// errNoLeader is wrapped by each error that may pass once the quorum has elected a leader. Describe retries after it.
 var errNoLeader = errors.New("no leader is known")
 
 const (
+	// majorityAdvice is the remedy in the errors about a missing leader.
 	majorityAdvice = "check that a majority of the controllers is running"
-	// quietWait is how long Describe waits before it says so.
-	quietWait = 1500 * time.Millisecond
-	// peerTimeout keeps a machine that is down from using all the time of the search for a leader.
-	// A voter that knows no leader holds its answer back for three seconds.
+	// waitNoticeDelay is how long Describe waits for a leader before it tells the user that it is waiting.
+	waitNoticeDelay = 1500 * time.Millisecond
+	// peerTimeout keeps a machine that is down from using all the time of the search for a leader. It must exceed
+	// the three seconds for which a voter that knows no leader holds its answer back.
 	peerTimeout = 5 * time.Second
+	// controllerEndpoints is the EndpointType with which DescribeCluster lists controllers instead of brokers.
+	controllerEndpoints = 2
 )
 
-// Describe returns the state of the quorum from its leader. It waits while there is no leader.
-// The request has the given tagged fields, without values.
-func (c *Client) Describe(ctx context.Context, tags ...uint32) (q *Quorum, err error) {
-	var last atomic.Pointer[error] // of the last attempt
+// Describe returns the state of the quorum from its leader. While there is no leader, it retries until ctx ends. The
+// tags name YAKt's own tagged fields that the leader is to add to its response.
+func (c *Client) Describe(ctx context.Context, tags ...uint32) (*Quorum, error) {
+	var lastNoLeaderErr atomic.Pointer[error]
 	if c.Waiting != nil {
-		said := make(chan struct{})
-		timer := time.AfterFunc(quietWait, func() {
-			defer close(said)
-			reason := errNoLeader.Error() + " yet"
-			if err := last.Load(); err != nil {
-				reason = (*err).Error()
-			}
-			fmt.Fprintf(c.Waiting, "waiting for up to %v: %s\n", c.Timeout, reason)
-		})
-		defer func() {
-			if !timer.Stop() {
-				<-said
-			}
-		}()
+		stopNotice := c.scheduleWaitNotice(&lastNoLeaderErr)
+		defer stopNotice()
 	}
-	err = Retry(ctx, func() (again bool, err error) {
-		if q, err = c.DescribeOnce(ctx, tags...); errors.Is(err, errNoLeader) {
-			last.Store(&err)
+
+	var q *Quorum
+	err := Retry(ctx, func() (again bool, err error) {
+		q, err = c.DescribeOnce(ctx, tags...)
+		if errors.Is(err, errNoLeader) {
+			lastNoLeaderErr.Store(&err)
+			return true, err
 		}
-		return errors.Is(err, errNoLeader) || Ended(ctx), err
+		// If ctx has cut this attempt short, true makes Retry stop with the error of an earlier one, which says more.
+		return Ended(ctx), err
 	})
-	late := Ended(ctx) && ctx.Err() != context.Canceled && len(c.Servers) > 0
-	if err == nil || errors.Is(err, errNoLeader) || !late {
+	if err == nil || errors.Is(err, errNoLeader) {
 		return q, err
 	}
-	if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
-		return nil, fmt.Errorf("%w; %s", errNoLeader, why)
+
+	timedOut := Ended(ctx) && ctx.Err() != context.Canceled
+	if timedOut && len(c.Servers) > 0 {
+		return nil, c.explainTimeout(ctx, err)
 	}
-	return nil, fmt.Errorf("%w; %s; %s named none in time: %w",
-		errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), err)
+	return q, err
 }
 
-// DescribeOnce is Describe without the wait for a leader.
+// scheduleWaitNotice writes one line to Waiting after waitNoticeDelay, with the error that lastErr has by then. The
+// returned function cancels that. If it is too late, it waits for the line, so that nothing is written afterwards.
+func (c *Client) scheduleWaitNotice(lastErr *atomic.Pointer[error]) (stop func()) {
+	written := make(chan struct{})
+	timer := time.AfterFunc(waitNoticeDelay, func() {
+		defer close(written)
+
+		reason := errNoLeader.Error() + " yet"
+		if err := lastErr.Load(); err != nil {
+			reason = (*err).Error()
+		}
+		fmt.Fprintf(c.Waiting, "waiting for up to %v: %s\n", c.Timeout, reason)
+	})
+
+	return func() {
+		if !timer.Stop() {
+			<-written
+		}
+	}
+}
+
+// explainTimeout returns the error for a search in which no server has answered in time. The first server may still
+// tell over HTTP what it is waiting for.
+func (c *Client) explainTimeout(ctx context.Context, cause error) error {
+	if why := c.WhyNotReady(ctx, c.Servers[0]); why != "" {
+		return fmt.Errorf("%w; %s", errNoLeader, why)
+	}
+	return fmt.Errorf("%w; %s; %s named none in time: %w",
+		errNoLeader, majorityAdvice, strings.Join(c.Servers, ", "), cause)
+}
+
+// DescribeOnce is like Describe, but tries each server only once, and so does not wait for a leader.
 func (c *Client) DescribeOnce(ctx context.Context, tags ...uint32) (q *Quorum, err error) {
 	err = c.Ask(ctx, func(ctx context.Context, addr string) error {
-		q, err = c.describeAt(ctx, addr, tags)
+		q, err = c.describeVia(ctx, addr, tags)
 		return err
 	})
 	return q, err
 }
 
-func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (*Quorum, error) {
-	q, controllers, err := c.findLeader(ctx, server)
+// describeVia finds the leader with the help of one server, and asks that leader for the state of the quorum.
+func (c *Client) describeVia(ctx context.Context, server string, tags []uint32) (*Quorum, error) {
+	q, controllers, err := c.describeCluster(ctx, server)
 	if err != nil {
 		return nil, err
 	}
-	// A removed or isolated controller may not know the leader, but its former peers may.
 	if q.LeaderAddr == "" {
-		others := slices.DeleteFunc(slices.Collect(maps.Values(controllers)), func(addr string) bool { return addr == server })
-		if len(others) == 0 {
-			if why := c.WhyNotReady(ctx, server); why != "" {
-				return nil, fmt.Errorf("%w; %s; %s", errNoLeader, majorityAdvice, why)
-			}
-		}
-		if q, err = c.askPeers(ctx, others); err != nil {
+		q, err = c.findLeaderElsewhere(ctx, server, controllers)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	resp, err := c.Request(ctx, q.LeaderAddr, NewDescribeQuorum(tags...))
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s; the last leader, node %d, does not answer: %w",
@@ -98,28 +125,56 @@ func (c *Client) describeAt(ctx context.Context, server string, tags []uint32) (
 	return q, q.Fill(resp.(*kmsg.DescribeQuorumResponse))
 }
 
-// askPeers asks controllers for the leader, all at once. Its error names those that do not answer.
-func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) {
-	if len(addrs) == 0 { // a restarted node lists no controllers until it has heard a leader
-		return nil, fmt.Errorf("%w; %s; /readyz of a YAKt node lists the other voters", errNoLeader, majorityAdvice)
-	}
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-	defer cancel()
-	type answer struct {
-		addr string
-		q    *Quorum // nil: none
-	}
-	var silent []string
-	for a := range peers.Staggered(ctx, &addrs, 0, func(ctx context.Context, addr string) answer {
-		q, _, _ := c.findLeader(ctx, addr)
-		return answer{addr, q}
-	}) {
-		if a.q == nil {
-			silent = append(silent, a.addr)
-		} else if a.q.LeaderAddr != "" {
-			return a.q, nil
+// findLeaderElsewhere continues the search after a server that knows no leader, at the controllers that it has listed.
+// A removed or isolated controller may not know the leader, but its former peers may.
+func (c *Client) findLeaderElsewhere(ctx context.Context, server string, controllers map[int32]string) (*Quorum, error) {
+	var others []string
+	for _, addr := range controllers {
+		if addr != server {
+			others = append(others, addr)
 		}
 	}
+
+	// With nobody else to ask, the server's own reason is the best explanation.
+	if len(others) == 0 {
+		if why := c.WhyNotReady(ctx, server); why != "" {
+			return nil, fmt.Errorf("%w; %s; %s", errNoLeader, majorityAdvice, why)
+		}
+	}
+	return c.askPeers(ctx, others)
+}
+
+// askPeers asks controllers for the leader, all at once, and returns the first answer that names one. Its error lists
+// the controllers that have not answered.
+func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) {
+	// A restarted node lists no controllers until it has heard from a leader.
+	if len(addrs) == 0 {
+		return nil, fmt.Errorf("%w; %s; /readyz of a YAKt node lists the other voters", errNoLeader, majorityAdvice)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	type answer struct {
+		addr string
+		// quorum is nil if the request has failed.
+		quorum *Quorum
+	}
+	askPeer := func(ctx context.Context, addr string) answer {
+		q, _, _ := c.describeCluster(ctx, addr)
+		return answer{addr: addr, quorum: q}
+	}
+
+	const noHeadStart = 0
+	var silent []string
+	for a := range peers.Staggered(ctx, &addrs, noHeadStart, askPeer) {
+		if a.quorum == nil {
+			silent = append(silent, a.addr)
+		} else if a.quorum.LeaderAddr != "" {
+			return a.quorum, nil
+		}
+	}
+
 	if len(silent) == 0 {
 		return nil, fmt.Errorf("%w; %s", errNoLeader, majorityAdvice)
 	}
@@ -127,36 +182,40 @@ func (c *Client) askPeers(ctx context.Context, addrs []string) (*Quorum, error) 
 	return nil, fmt.Errorf("%w; %s; no answer from %s", errNoLeader, majorityAdvice, strings.Join(silent, ", "))
 }
 
-// findLeader asks one controller for the leader. It also returns the addresses of all controllers
-// that this one knows.
-func (c *Client) findLeader(ctx context.Context, addr string) (q *Quorum, controllers map[int32]string, err error) {
+// describeCluster asks one controller who leads. The returned Quorum has only Cluster, Leader and LeaderAddr, and the
+// last one is empty if that controller knows no leader. The map has the addresses of all controllers that it knows.
+func (c *Client) describeCluster(ctx context.Context, addr string) (*Quorum, map[int32]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.Version = 1
-	req.EndpointType = 2 // controllers
+	req.Version = 1 // This is the first version with EndpointType.
+	req.EndpointType = controllerEndpoints
 	resp, err := c.Request(ctx, addr, req)
 	if err != nil {
 		return nil, nil, err
 	}
 	cluster := resp.(*kmsg.DescribeClusterResponse)
+
+	// Apache's controller answers UNSUPPORTED_VERSION until it has read its log, so a retry may succeed.
 	err = kerr.ErrorForCode(cluster.ErrorCode)
-	if err == kerr.UnsupportedVersion { // the answer of Apache's controller until it has read its log
+	if err == kerr.UnsupportedVersion {
 		return nil, nil, fmt.Errorf("%w; the controller at %s is starting, or metadata.version is below 3.7",
 			errNoLeader, addr)
 	}
-	if err != nil && err != kerr.NotController { // NOT_CONTROLLER comes with a list of controllers
+	// NOT_CONTROLLER is no failure here, because it comes with a list of controllers.
+	if err != nil && err != kerr.NotController {
 		return nil, nil, fmt.Errorf("controller at %s: %w", addr, err)
 	}
-	q = &Quorum{Cluster: cluster.ClusterID, Leader: cluster.ControllerID}
-	controllers = map[int32]string{}
+
+	// In spite of its name, the field Brokers lists the controllers.
+	controllers := map[int32]string{}
 	for _, node := range cluster.Brokers {
 		controllers[node.NodeID] = peers.Addr(node.Host, node.Port)
 	}
-	q.LeaderAddr = controllers[q.Leader]
+	q := &Quorum{Cluster: cluster.ClusterID, Leader: cluster.ControllerID, LeaderAddr: controllers[cluster.ControllerID]}
 	return q, controllers, nil
 }
 
-// Controllers returns the addresses of all controllers that one of them knows.
+// Controllers returns the addresses of all controllers that one of them knows, by node id.
 func (c *Client) Controllers(ctx context.Context, addr string) (map[int32]string, error) {
-	_, controllers, err := c.findLeader(ctx, addr)
+	_, controllers, err := c.describeCluster(ctx, addr)
 	return controllers, err
 }

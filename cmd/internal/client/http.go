@@ -1,9 +1,11 @@
 package client
 
+// This file sends requests to YAKt's HTTP API, which shares a controller's port with Kafka's protocol. Each request
+// gets a connection of its own. The user may have named the wrong kind of server, so a failure says what runs there.
+
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,8 +23,13 @@ import (
 )
 
 const (
-	maxProblem = 64 << 10
-	maxJSON    = 256 << 20
+	// maxProblemBytes limits how much of the body of a refusal is read.
+	maxProblemBytes = 64 << 10
+	// maxJSONBytes limits how much of the body of a successful response is decoded.
+	maxJSONBytes = 256 << 20
+	// readinessTimeout limits a request to /readyz. It is short, because the node has just failed to answer and may
+	// be frozen.
+	readinessTimeout = time.Second
 )
 
 // ErrNoRoute marks the error of a server that runs, but does not serve a path: it has --http=off,
@@ -31,15 +38,20 @@ var ErrNoRoute = errors.New("this command needs the HTTP API of a current YAKt c
 
 // A Problem is a node's refusal of an HTTP request.
 type Problem struct {
-	Addr   string `json:"-"`
-	Status int    `json:"-"`
+	// Addr is the address of the node.
+	Addr string `json:"-"`
+	// Status is the HTTP status of the response.
+	Status int `json:"-"`
+	// Detail is the node's explanation, for people.
 	Detail string `json:"detail"`
-	Name   string `json:"error"` // of Kafka's error; may be empty
+	// Name is the name of Kafka's error, such as UNKNOWN_TOPIC_OR_PARTITION. It may be empty.
+	Name string `json:"error"`
 }
 
+// Error escapes the node's text, so that it cannot act on the user's terminal.
 func (p *Problem) Error() string { return p.Addr + ": " + escape.Text(p.Detail) }
 
-// Status returns the HTTP status of the first Problem in an error, or 0.
+// Status returns the HTTP status of the first Problem in an error, or 0 if there is none.
 func Status(err error) int {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p.Status
@@ -47,51 +59,70 @@ func Status(err error) int {
 	return 0
 }
 
-// Refused reports whether a node has refused a request for a reason that holds on all nodes.
-func Refused(err error) bool { return Status(err) != 0 && Status(err) != http.StatusServiceUnavailable }
-
-// GetJSON is Get for a response with one JSON value.
-func (c *Client) GetJSON(ctx context.Context, addr, path string, into any) error {
-	return c.doJSON(ctx, addr, http.MethodGet, path, nil, into)
+// Refused reports whether a node has refused a request for a reason that holds on all nodes. That is each status but
+// 503, after which another node or a later attempt may succeed.
+func Refused(err error) bool {
+	status := Status(err)
+	return status != 0 && status != http.StatusServiceUnavailable
 }
 
-func (c *Client) doJSON(ctx context.Context, addr, method, path string, content []byte, into any) error {
+// Get sends GET to a node, with the TLS and the credentials of the client. The path must be escaped already, and may
+// have a query. The caller closes the returned body, whose reads fail once ctx ends. Any status but 200 leads to a
+// *Problem or to ErrNoRoute. Use Ask to try each server.
+func (c *Client) Get(ctx context.Context, addr, path string, header map[string]string) (io.ReadCloser, error) {
+	return c.do(ctx, addr, http.MethodGet, path, header, nil)
+}
+
+// GetJSON sends GET as Get does, and decodes the one JSON value of the response into result.
+func (c *Client) GetJSON(ctx context.Context, addr, path string, result any) error {
+	return c.doJSON(ctx, addr, http.MethodGet, path, nil, result)
+}
+
+// doJSON sends a request with any method and content, and decodes the response into result.
+func (c *Client) doJSON(ctx context.Context, addr, method, path string, content []byte, result any) error {
 	body, err := c.do(ctx, addr, method, path, nil, content)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	if err := json.NewDecoder(io.LimitReader(body, maxJSON)).Decode(into); err != nil {
-		return fmt.Errorf("%s: read the response: %w", addr, cmp.Or(ctx.Err(), err))
+
+	if err := json.NewDecoder(io.LimitReader(body, maxJSONBytes)).Decode(result); err != nil {
+		if ctx.Err() != nil {
+			err = ctx.Err() // The end of ctx has closed the connection, so it is the real cause.
+		}
+		return fmt.Errorf("%s: read the response: %w", addr, err)
 	}
 	return nil
 }
 
-// Get sends GET to a node, with the TLS and the credentials of the client. The path is escaped, and
-// may have a query. The caller closes the body, whose reads fail once ctx ends. Any status but 200
-// is a *Problem or ErrNoRoute. Use Ask to try each server.
-func (c *Client) Get(ctx context.Context, addr, path string, header map[string]string) (io.ReadCloser, error) {
-	return c.do(ctx, addr, http.MethodGet, path, header, nil)
-}
-
-// do is Get with any method and a body.
-func (c *Client) do(ctx context.Context, addr, method, path string, header map[string]string, content []byte) (
-	io.ReadCloser, error,
-) {
+// do sends a request with any method and content, and returns the body of the response as Get does.
+func (c *Client) do(
+	ctx context.Context, addr, method, path string, header map[string]string, content []byte,
+) (io.ReadCloser, error) {
+	// The host in the URL is a placeholder: send dials addr itself, and req.Host sets the header.
 	req, err := http.NewRequest(method, "http://node"+path, bytes.NewReader(content))
 	if err != nil {
 		return nil, err
 	}
-	req.Host, req.Close = addr, true
+	req.Host = addr
+	req.Close = true
 	req.Header.Set("User-Agent", "yakt")
 	for name, value := range header {
 		req.Header.Set(name, value)
 	}
+
 	if c.Login == nil {
 		return c.send(ctx, addr, req, nil)
 	}
-	var body io.ReadCloser
-	_, _ = c.Login.Dial(func(login sasl.Login) (net.Conn, error) { // only tries the readings
+	return c.sendWithLogin(ctx, addr, req)
+}
+
+// sendWithLogin sends a request with the client's credentials. A password outside ASCII has two readings, so after
+// the status 401 it sends the request again with the other one, if there is one.
+func (c *Client) sendWithLogin(ctx context.Context, addr string, req *http.Request) (body io.ReadCloser, err error) {
+	// Login.Dial only serves as the loop over the readings here: an error makes it try the next one. The outcome of
+	// the last attempt is in body and err.
+	_, _ = c.Login.Dial(func(login sasl.Login) (net.Conn, error) {
 		body, err = c.send(ctx, addr, req, &login)
 		if Status(err) == http.StatusUnauthorized {
 			return nil, err
@@ -101,72 +132,103 @@ func (c *Client) do(ctx context.Context, addr, method, path string, header map[s
 	return body, err
 }
 
-// send sends a request on a connection of its own.
-func (c *Client) send(ctx context.Context, addr string, req *http.Request, login *sasl.Login) (
-	_ io.ReadCloser, err error,
-) {
+// send sends a request on a connection of its own, with the credentials in login unless that is nil. Closing the
+// returned body closes the connection.
+func (c *Client) send(ctx context.Context, addr string, req *http.Request, login *sasl.Login) (io.ReadCloser, error) {
 	conn, err := security.Connect(ctx, addr, c.TLS)
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	closer := closerFunc(func() error {
-		stop()
-		return conn.Close()
-	})
-	defer func() {
-		if err != nil {
-			closer.Close()
-		}
-	}()
+	body := &responseBody{conn: conn}
+	body.stopWatching = context.AfterFunc(ctx, func() { conn.Close() })
+
+	body.Reader, err = c.roundTrip(ctx, conn, addr, req, login)
+	if err != nil {
+		body.Close()
+		return nil, err
+	}
+	return body, nil
+}
+
+// roundTrip writes a request to a connection, and returns the body of the response if its status is 200.
+func (c *Client) roundTrip(
+	ctx context.Context, conn net.Conn, addr string, req *http.Request, login *sasl.Login,
+) (io.Reader, error) {
 	if login != nil {
-		to, _ := conn.RemoteAddr().(*net.TCPAddr)
-		value, err := login.Authorization(ctx, c.TLS != nil || to != nil && to.IP.IsLoopback())
+		// HTTP sends the password itself, unlike SCRAM. So Authorization refuses a password of SCRAM if others could
+		// read the connection.
+		private := c.TLS != nil || isLoopback(conn.RemoteAddr())
+		authorization, err := login.Authorization(ctx, private)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", addr, err)
 		}
-		req.Header.Set("Authorization", value)
+		req.Header.Set("Authorization", authorization)
 	}
-	req.Body, _ = req.GetBody() // an earlier attempt has read it; bytes cannot fail
+
+	// An earlier attempt may have consumed the content. It is in memory, so GetBody cannot fail.
+	req.Body, _ = req.GetBody()
+
 	var resp *http.Response
-	if err = req.Write(conn); err == nil {
+	err := req.Write(conn)
+	if err == nil {
 		resp, err = http.ReadResponse(bufio.NewReader(conn), req)
 	}
+
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("%s does not answer: %w", addr, ctx.Err())
 	case err != nil:
-		return nil, c.withoutHTTP(ctx, addr)
+		return nil, c.diagnoseNoHTTP(ctx, addr)
 	case resp.StatusCode != http.StatusOK:
-		return nil, c.refusal(addr, resp.StatusCode, resp.Body)
+		return nil, c.readRefusal(addr, resp.StatusCode, resp.Body)
 	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{resp.Body, closer}, nil
+	return resp.Body, nil
 }
 
-type closerFunc func() error
+// isLoopback reports whether an address is on this machine's loopback interface.
+func isLoopback(addr net.Addr) bool {
+	tcp, _ := addr.(*net.TCPAddr)
+	return tcp != nil && tcp.IP.IsLoopback()
+}
 
-func (f closerFunc) Close() error { return f() }
+// responseBody is the body of a response. It owns the connection.
+type responseBody struct {
+	io.Reader
+	conn net.Conn
+	// stopWatching cancels the callback that closes conn when the context of the request ends.
+	stopWatching func() bool
+}
 
-// refusal returns the error of a response that is not a success.
-func (c *Client) refusal(addr string, status int, body io.Reader) error {
-	p := &Problem{Addr: addr, Status: status}
-	switch err := json.NewDecoder(io.LimitReader(body, maxProblem)).Decode(p); {
-	case err != nil || p.Detail == "":
+func (b *responseBody) Close() error {
+	b.stopWatching()
+	return b.conn.Close()
+}
+
+// readRefusal turns a response whose status is not 200 into an error.
+func (c *Client) readRefusal(addr string, status int, body io.Reader) error {
+	problem := &Problem{Addr: addr, Status: status}
+	err := json.NewDecoder(io.LimitReader(body, maxProblemBytes)).Decode(problem)
+	if err != nil || problem.Detail == "" {
 		return fmt.Errorf("%s is not a YAKt controller (HTTP status %d); %w", addr, status, ErrNoRoute)
-	case status == http.StatusNotFound && p.Name == "", status == http.StatusMethodNotAllowed:
-		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w", addr, ErrNoRoute)
-	case status == http.StatusUnauthorized && c.Login == nil:
-		p.Detail = "it requires authentication; add --command-config with security.protocol=SASL_SSL or SASL_PLAINTEXT"
 	}
-	return p
+
+	// A 404 for something that does not exist, such as a topic, names Kafka's error. One for a path does not.
+	unknownPath := status == http.StatusNotFound && problem.Name == ""
+	if unknownPath || status == http.StatusMethodNotAllowed {
+		return fmt.Errorf("%s is an older YAKt, or an address for health checks; %w", addr, ErrNoRoute)
+	}
+
+	if status == http.StatusUnauthorized && c.Login == nil {
+		problem.Detail = "it requires authentication; add --command-config with security.protocol=SASL_SSL or SASL_PLAINTEXT"
+	}
+	return problem
 }
 
-// withoutHTTP asks a server that has not answered HTTP for its Kafka APIs, and says what it is.
-func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
-	switch isApache, err := security.ProbeApache(ctx, addr, c.TLS); {
+// diagnoseNoHTTP returns the error for a server that has not answered HTTP. It asks the server for its Kafka APIs, to
+// tell the user what runs there.
+func (c *Client) diagnoseNoHTTP(ctx context.Context, addr string) error {
+	isApache, err := security.ProbeApache(ctx, addr, c.TLS)
+	switch {
 	case isApache:
 		return fmt.Errorf("%s is Apache's controller; %w; `yakt quorum status` works with both", addr, ErrNoRoute)
 	case errors.Is(err, security.ErrBroker):
@@ -181,35 +243,40 @@ func (c *Client) withoutHTTP(ctx context.Context, addr string) error {
 		"or use `yakt quorum status`", addr, ErrNoRoute)
 }
 
-// readinessTimeout is short, because the node has just failed to answer and may be frozen.
-const readinessTimeout = time.Second
-
-// WhyNotReady returns what the /readyz of a YAKt node complains of, or nothing. A node that starts,
-// or waits for its quorum, answers no Kafka request, and only this tells it from one that is down.
-// It may outlast the deadline of ctx.
+// WhyNotReady returns the reason that a YAKt node gives at /readyz, or "" if it is ready or gives none. A node that
+// starts, or waits for its quorum, answers no Kafka request, and only this tells it from one that is down.
+//
+// It helps to explain a timeout, so it runs even after the deadline of ctx. It does not run if ctx was cancelled.
 func (c *Client) WhyNotReady(ctx context.Context, addr string) string {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readinessTimeout)
 	defer cancel()
-	body, err := (&Client{TLS: c.TLS}).Get(ctx, addr, "/readyz", nil) // it needs no credentials
+
+	withoutLogin := &Client{TLS: c.TLS} // /readyz needs no credentials.
+	body, err := withoutLogin.Get(ctx, addr, "/readyz", nil)
 	if err == nil {
 		body.Close()
-	} else if Status(err) == http.StatusServiceUnavailable {
+		return ""
+	}
+	if Status(err) == http.StatusServiceUnavailable {
 		return err.Error()
 	}
 	return ""
 }
 
-// partitionName matches a partition as Kafka and YAKt print it.
+// partitionName matches a partition as Kafka and YAKt print it, such as orders-3. Its groups are topic and number.
 var partitionName = regexp.MustCompile(`^(.+)-([0-9]+)$`)
 
-// HintAtPartition adds a hint to the error of a command whose unknown topic is the name of a partition.
+// HintAtPartition adds a hint to the error of a command if its topic was not found, and looks like the name of a
+// partition. The hint is the same command with topic and partition as separate arguments.
 func HintAtPartition(err error, command, topic string, flags ...string) error {
-	parts := partitionName.FindStringSubmatch(topic)
-	if Status(err) != http.StatusNotFound || parts == nil {
+	match := partitionName.FindStringSubmatch(topic)
+	if Status(err) != http.StatusNotFound || match == nil {
 		return err
 	}
-	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, query.Command(command, parts[1:], flags...))
+
+	topicAndPartition := match[1:]
+	return fmt.Errorf("%w\nif you mean a partition, run `%s`", err, query.Command(command, topicAndPartition, flags...))
 }

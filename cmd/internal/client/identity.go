@@ -4,7 +4,8 @@ package client
 // address, a load balancer stands before several, or the address of a dead one has been given away. Taken for the
 // expected broker's, its answers would let a replica lead without the records, or keep a dead broker unfenced.
 //
-// The proof holds for one connection only, because a load balancer may send the next one elsewhere.
+// The proof holds for one connection only, because a load balancer may send the next one elsewhere. These checks find
+// mistakes in the network; only TLS keeps out an impostor.
 
 import (
 	"context"
@@ -28,11 +29,11 @@ import (
 type identity int
 
 const (
-	// unproven means that the other end cannot show who it is, or may not.
+	// unproven means that the other end cannot show who it is, or that this user is not permitted to ask.
 	unproven identity = iota
-	// expectedBroker means that it has confirmed the ids of the cluster and the broker.
+	// expectedBroker means that the other end has confirmed the ids of the cluster and the broker.
 	expectedBroker
-	// anotherServer means that it has shown another id.
+	// anotherServer means that the other end is a controller, another broker, or part of another cluster.
 	anotherServer
 )
 
@@ -46,18 +47,22 @@ const (
 
 // identify asks the other end of a connection who it is. Under SASL that works only after the login. It sends only
 // requests that the other end offers, and needs no permission. An error means that the connection has failed.
-func (l *BrokerClient) identify(ctx context.Context, c *connection, broker int32) (identity, error) {
+func (bc *BrokerClient) identify(ctx context.Context, c *connection, broker int32) (identity, error) {
 	if c.offers(kmsg.ApiVersions, apiVersionsWithIDs) {
-		return identifyByAPIVersions(ctx, c, l.Cluster.ClusterID(), broker)
+		return identifyByAPIVersions(ctx, c, bc.Cluster.ClusterID(), broker)
 	}
-	if !c.offers(kmsg.DescribeCluster, 0) {
-		return unproven, nil
+	if c.offers(kmsg.DescribeCluster, anyVersion) {
+		return bc.identifyOlderBroker(ctx, c, broker)
 	}
+	return unproven, nil
+}
 
-	// Older brokers tell anybody their cluster. They also list the caller's permissions, which avoids a request
-	// that would be denied.
+// identifyOlderBroker identifies a server before Kafka 4.4 in two steps. DescribeCluster tells anybody the cluster id.
+// DescribeConfigs then shows the broker id, but needs a permission.
+func (bc *BrokerClient) identifyOlderBroker(ctx context.Context, c *connection, broker int32) (identity, error) {
+	// The response can also list this user's permissions, which avoids a DescribeConfigs that would be denied.
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = !l.denials.recent(broker)
+	req.IncludeClusterAuthorizedOperations = !bc.denials.recent(broker)
 	resp, err := c.request(ctx, req)
 	if err != nil {
 		return unproven, err
@@ -65,26 +70,28 @@ func (l *BrokerClient) identify(ctx context.Context, c *connection, broker int32
 	cluster := resp.(*kmsg.DescribeClusterResponse)
 
 	switch {
-	case cluster.ErrorCode == kerr.MismatchedEndpointType.Code: // a controller
-		return anotherServer, nil
+	case cluster.ErrorCode == kerr.MismatchedEndpointType.Code:
+		return anotherServer, nil // Only a controller refuses to list brokers in this way.
 	case cluster.ErrorCode != 0:
 		return unproven, nil
-	case cluster.ClusterID != l.Cluster.ClusterID():
+	case cluster.ClusterID != bc.Cluster.ClusterID():
 		return anotherServer, nil
 	}
 
+	// The permissions are a set with one bit for each operation. A broker that refuses to list them sends none.
 	permitted := cluster.ClusterAuthorizedOperations
 	if req.IncludeClusterAuthorizedOperations && permitted == 0 {
-		l.denials.note(broker)
+		bc.denials.note(broker)
 	}
 	mayDescribeConfigs := permitted&(1<<kmsg.ACLOperationDescribeConfigs) != 0
-	if !mayDescribeConfigs || !c.offers(kmsg.DescribeConfigs, 0) {
+	if !mayDescribeConfigs || !c.offers(kmsg.DescribeConfigs, anyVersion) {
 		return unproven, nil
 	}
 	return identifyByConfigs(ctx, c, broker)
 }
 
-// identifyByAPIVersions names the expected node, so that any other one refuses the request.
+// identifyByAPIVersions sends ApiVersions with the ids of the expected broker. Any other node refuses that request
+// with REBOOTSTRAP_REQUIRED.
 func identifyByAPIVersions(ctx context.Context, c *connection, cluster string, broker int32) (identity, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName = peers.ClientID
@@ -105,7 +112,8 @@ func identifyByAPIVersions(ctx context.Context, c *connection, cluster string, b
 	return unproven, nil
 }
 
-// identifyByConfigs asks for a config of the expected broker. A broker describes only its own configs.
+// identifyByConfigs asks for a config of the expected broker. A broker describes only its own configs, so
+// any other one answers INVALID_REQUEST.
 func identifyByConfigs(ctx context.Context, c *connection, broker int32) (identity, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
@@ -131,22 +139,27 @@ func identifyByConfigs(ctx context.Context, c *connection, broker int32) (identi
 
 // denials remembers when each broker has last refused to list this user's permissions. Any goroutine may use it.
 type denials struct {
-	mu     sync.Mutex
+	mu sync.Mutex
+	// latest has the time of the last refusal, by broker id. It is nil until the first one.
 	latest map[int32]time.Time
 }
 
+// note records that a broker has refused just now.
 func (d *denials) note(broker int32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.latest == nil {
 		d.latest = map[int32]time.Time{}
 	}
 	d.latest[broker] = time.Now()
 }
 
+// recent reports whether a broker has refused within denialBackoff.
 func (d *denials) recent(broker int32) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	at, denied := d.latest[broker]
 	return denied && time.Since(at) < denialBackoff
 }
@@ -156,9 +169,9 @@ type wrongBrokerError struct{ text string }
 
 func (e wrongBrokerError) Error() string { return e.text }
 
-// checkIdentity returns a wrongBrokerError unless an answer at an address counts as that of its broker. Without proof
-// either way it does, as long as no other broker has registered the address: brokers before Kafka 4.4 may be unable
-// to give that proof.
+// checkIdentity returns a wrongBrokerError if an answer at an address must not count as that of the expected broker.
+// An answer without proof counts as long as no other broker has registered the address. Demanding proof would shut
+// out brokers before Kafka 4.4, which may be unable to give it.
 func checkIdentity(who identity, at address) error {
 	const remedy = "give each broker its own address in advertised.listeners, or name another listener in " +
 		config.SizesListenerKey
@@ -183,9 +196,11 @@ type address struct {
 
 func (a address) hostPort() string { return peers.Addr(a.Host, a.Port) }
 
+// shared reports whether another broker may answer at the address.
 func (a address) shared() bool { return len(a.sharedWith) > 0 }
 
-// addressesOf returns up to maxListeners of a broker's wanted listeners. Those that it has to itself come first.
+// addressesOf returns the addresses of those listeners of a broker that wanted accepts, at most maxListeners. The ones
+// that it shares with no other broker come first, because an answer there counts even without proof.
 func addressesOf(img *image.Image, b *image.Broker, wanted func(records.Endpoint) bool) []address {
 	var own, shared []address
 	for _, e := range b.EndPoints {
@@ -216,8 +231,9 @@ func advertises(b *image.Broker, e records.Endpoint) bool {
 	})
 }
 
-// hasReplaced reports whether a running broker has taken over all addresses of a fenced one, as a new machine does
-// under a new id. The old registration stays until its replicas are repaired, and the repair must ask the new broker.
+// hasReplaced reports whether b runs and has taken over all addresses of the fenced broker old, as a new machine does
+// under a new id. Those addresses do not count as shared. Otherwise the repair of old's replicas could not ask b, since
+// the old registration stays until that repair is done.
 func hasReplaced(b, old *image.Broker) bool {
 	if b.Fenced || !old.Fenced {
 		return false

@@ -1,13 +1,16 @@
 package client
 
-// This file finds out whether a broker runs, although it sends no heartbeats to this controller.
+// This file finds out whether a broker runs, although it sends no heartbeats to this controller. After a failover, a
+// broker may need longer than its session to find the new active controller. While it answers a ping, it is not fenced.
+//
+// Both mistakes do harm. If a running broker fails the ping, it is fenced without need. If another server answers for a
+// dead one, the partitions of that broker wait longer for new leaders.
 
 import (
 	"context"
 	"crypto/tls"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"yakt/cmd/internal/config"
@@ -20,13 +23,14 @@ import (
 const (
 	// pingTimeout is how long a busy broker may take to answer.
 	pingTimeout = 4 * time.Second
-	// objectionTime is how long an answer without proof waits for the other listeners, which may show that the host
-	// runs another server now. A firewall may keep them from ever answering.
-	objectionTime = 500 * time.Millisecond
+	// disputeWindow is how long an answer without proof waits for the other listeners, which may show that the host
+	// runs another server now. It is short, because a firewall may keep them from ever answering.
+	disputeWindow = 500 * time.Millisecond
 )
 
 // pong is the outcome of a ping at one listener.
 type pong struct {
+	// at is the listener that was pinged.
 	at address
 	// answered is set if a Kafka server runs there. An accepted connection does not show that: the kernel accepts
 	// for a frozen broker, and a proxy for a dead one.
@@ -35,27 +39,30 @@ type pong struct {
 	who identity
 }
 
-// Ping is controller.Config.PingRegistered.
-func (l *BrokerClient) Ping(ctx context.Context, b *image.Broker, answered func()) {
+// Ping returns at once, and calls answered later if the broker runs. It implements controller.Config.PingRegistered.
+func (bc *BrokerClient) Ping(ctx context.Context, b *image.Broker, answered func()) {
 	go func() {
-		if l.Runs(ctx, b) {
+		if bc.Runs(ctx, b) {
 			answered()
 		}
 	}()
 }
 
-// Runs reports whether a broker answers at one of its listeners.
-func (l *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
+// Runs pings all listeners of a broker at the same time, and reports whether the broker answers at one of them. An
+// answer that proves the broker's identity decides at once. One without proof counts unless another one disputes it.
+func (bc *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	addresses := addressesOf(l.Cluster.Image(), b, func(records.Endpoint) bool { return true })
-	arriving := make(chan pong, len(addresses))
+
+	anyListener := func(records.Endpoint) bool { return true }
+	addresses := addressesOf(bc.Cluster.Image(), b, anyListener)
+	arriving := make(chan pong, len(addresses)) // With room for all results, no ping blocks after an early return.
 	for _, at := range addresses {
-		go func() { arriving <- l.pingAt(ctx, b.ID, at) }()
+		go func() { arriving <- bc.pingAt(ctx, b.ID, at) }()
 	}
 
 	var pongs []pong
-	var objectionsEnd <-chan time.Time
+	var disputeWindowOver <-chan time.Time // It is nil, and never fires, until an answer without proof has come.
 	for len(pongs) < len(addresses) {
 		select {
 		case p := <-arriving:
@@ -63,20 +70,23 @@ func (l *BrokerClient) Runs(ctx context.Context, b *image.Broker) bool {
 				return true
 			}
 			pongs = append(pongs, p)
-		case <-objectionsEnd:
+		case <-disputeWindowOver:
 			if hasUndisputedAnswer(pongs) {
 				return true
 			}
 		}
+
+		// Each further result starts the window again, as long as an answer stands.
 		if hasUndisputedAnswer(pongs) {
-			objectionsEnd = time.After(objectionTime)
+			disputeWindowOver = time.After(disputeWindow)
 		}
 	}
 	return hasUndisputedAnswer(pongs)
 }
 
-// hasUndisputedAnswer reports whether one of some answers without proof counts. It does not if another server has
-// shown itself at one of the broker's own addresses on the same host: that server probably has all of them.
+// hasUndisputedAnswer reports whether any of these answers without proof counts as the broker's. An answer is disputed
+// if another server has shown itself on the same host, at an address that only this broker has registered. That server
+// has probably taken over all the broker's ports there.
 func hasUndisputedAnswer(pongs []pong) bool {
 	for _, p := range pongs {
 		disputed := slices.ContainsFunc(pongs, func(other pong) bool {
@@ -89,54 +99,62 @@ func hasUndisputedAnswer(pongs []pong) bool {
 	return false
 }
 
-// pingAt pings one listener. It uses the credentials for sizes only where questions about sizes do.
-func (l *BrokerClient) pingAt(ctx context.Context, broker int32, at address) pong {
-	if l.protocol != config.Plaintext && l.mayAsk(at.Endpoint) {
-		c, err := greet(ctx, l.client.Dial, at)
+// pingAt pings one listener. It sends the credentials only to the listener that gets them for sizes too.
+func (bc *BrokerClient) pingAt(ctx context.Context, broker int32, at address) pong {
+	if bc.protocol != config.Plaintext && bc.allowsListener(at.Endpoint) {
+		c, err := dialListener(ctx, bc.client.Dial, at)
 		if err == nil {
 			defer c.Close()
-			return l.pongOf(ctx, c, broker, at)
+			return bc.pongOf(ctx, c, broker, at)
 		}
-		// A wrong password or an expired certificate must not get a running broker fenced.
+		// Try again without credentials: a wrong password or an expired certificate must not get a running broker fenced.
 	}
-	return l.pingAnonymously(ctx, broker, at)
+	return bc.pingAnonymously(ctx, broker, at)
 }
 
 // pingAnonymously pings one listener without any credentials.
-func (l *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at address) pong {
+func (bc *BrokerClient) pingAnonymously(ctx context.Context, broker int32, at address) pong {
 	protocol := protocolOf(at.Endpoint)
 	asksForCertificate := false
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		if !strings.HasSuffix(protocol, "SSL") {
-			return security.Connect(ctx, addr, nil)
+		if usesTLS(protocol) {
+			return dialUnverifiedTLS(ctx, addr, func() { asksForCertificate = true })
 		}
-		secure := tls.Dialer{Config: &tls.Config{
-			InsecureSkipVerify: true, // the requests have nothing to protect
-			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-				asksForCertificate = true
-				return new(tls.Certificate), nil
-			},
-		}}
-		return secure.DialContext(ctx, "tcp", addr)
+		return security.Connect(ctx, addr, nil)
 	}
 
-	c, err := greet(ctx, dial, at)
+	c, err := dialListener(ctx, dial, at)
 	if err != nil {
+		// A listener with mutual TLS lets no anonymous client get further, so its demand for a certificate is the only
+		// sign of life that it can give.
 		return pong{at: at, answered: asksForCertificate}
 	}
 	defer c.Close()
 
-	// Before a login, a broker answers ApiVersions once, and checks no ids in it.
-	if strings.HasPrefix(protocol, "SASL") {
+	// Before a login, a broker answers ApiVersions once, and checks no ids in it. So there is no proof to get.
+	if usesSASL(protocol) {
 		return pong{at: at, answered: true}
 	}
-	return l.pongOf(ctx, c, broker, at)
+	return bc.pongOf(ctx, c, broker, at)
+}
+
+// dialUnverifiedTLS opens a TLS connection that accepts any server and shows no certificate. It calls
+// onCertificateRequest if the server asks for one.
+func dialUnverifiedTLS(ctx context.Context, addr string, onCertificateRequest func()) (net.Conn, error) {
+	dialer := tls.Dialer{Config: &tls.Config{
+		InsecureSkipVerify: true, // An anonymous ping sends nothing that needs protection.
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			onCertificateRequest()
+			return new(tls.Certificate), nil
+		},
+	}}
+	return dialer.DialContext(ctx, "tcp", addr)
 }
 
 // pongOf asks the other end of a connection who it is. One that offers the request and then does not answer it is
 // no running broker, but perhaps a gateway that has answered ApiVersions in the place of a dead one.
-func (l *BrokerClient) pongOf(ctx context.Context, c *connection, broker int32, at address) pong {
-	who, err := l.identify(ctx, c, broker)
+func (bc *BrokerClient) pongOf(ctx context.Context, c *connection, broker int32, at address) pong {
+	who, err := bc.identify(ctx, c, broker)
 	return pong{at: at, answered: err == nil, who: who}
 }
 

@@ -1,5 +1,8 @@
 package client
 
+// This file has the state of the quorum as a value. Quorum.Fill reads it from the leader's response to DescribeQuorum,
+// and `yakt quorum status` prints it, as a table or as JSON.
+
 import (
 	"cmp"
 	"math"
@@ -13,76 +16,139 @@ import (
 	"yakt/records"
 )
 
+const (
+	// unknown stands for a node id, an offset, a lag or an age that is not known, as in Kafka's protocol.
+	unknown = -1
+
+	// recentWindow is how long a report counts as current. A member is silent if the leader has not heard from it
+	// for that long, and is behind if it has not had the whole log for that long.
+	recentWindow = 5 * time.Second
+
+	// firstToolID is the lowest id under which backups and migrations read the log. They count down from the highest
+	// one, and a leader lists each of them as an observer for five minutes. See wire.Observer.
+	firstToolID = math.MaxInt32 - 10_000
+)
+
 // Quorum is the state of the quorum as its leader reports it.
 type Quorum struct {
-	Cluster string   `json:"clusterId"`
-	Leader  int32    `json:"leaderId"`
-	Epoch   int32    `json:"leaderEpoch"`
-	End     int64    `json:"highWatermark"`
+	Cluster string `json:"clusterId"`
+	Leader  int32  `json:"leaderId"`
+	Epoch   int32  `json:"leaderEpoch"`
+	// End is the high watermark: the offset after the last committed record.
+	End int64 `json:"highWatermark"`
+	// Members are the voters and the observers, in the order of their ids.
 	Members []Member `json:"members"`
 
+	// LeaderAddr is the leader's address as HOST:PORT.
 	LeaderAddr string `json:"-"`
-	Listener   string `json:"-"` // the name of the controllers' listener
+	// Listener is the name of the controllers' listener.
+	Listener string `json:"-"`
 
-	Brokers []query.StopRisk `json:"-"` // nil: the leader has not reported them
+	// Brokers has each registered broker, with what its stop would do to its partitions. It is nil if the leader has
+	// not reported them.
+	Brokers []query.StopRisk `json:"-"`
 
-	stops nodeStops // nil: no controller has sent them
+	// stops says for each node whether it is safe to stop. It is nil if no controller has sent that.
+	stops nodeStops
 }
 
-// Member is a voter or an observer. Observers are brokers and controllers that do not vote yet.
+// Member is a voter or an observer. Observers are brokers, and controllers that do not vote yet.
 type Member struct {
-	ID         int32           `json:"id"`
-	Directory  string          `json:"directoryId"`
-	Votes      bool            `json:"votes"`
-	Leads      bool            `json:"leads"`
-	End        int64           `json:"logEndOffset"`
-	Lag        int64           `json:"lag"`           // in records; -1: unknown
-	HeardAgo   int64           `json:"heardAgoMs"`    // by the leader's clock; -1: never
-	CaughtAgo  int64           `json:"caughtUpAgoMs"` // by the leader's clock; -1: never
-	Endpoints  []string        `json:"endpoints"`
-	SafeToStop bool            `json:"mayStop"`
-	StopReason string          `json:"why"`
-	Lost       bool            `json:"knowsLostRecords"` // a broker that the leader does not serve
-	Plaintext  *bool           `json:"acceptsPlaintext"` // null: unknown, or not a controller
-	State      string          `json:"state"`
-	Broker     *query.StopRisk `json:"broker"` // null: unknown, or not a broker
+	ID int32 `json:"id"`
+	// Directory is DirectoryID as text.
+	Directory string `json:"directoryId"`
+	Votes     bool   `json:"votes"`
+	Leads     bool   `json:"leads"`
+	// End is the offset after the last record of the member's log, or -1 if that is unknown.
+	End int64 `json:"logEndOffset"`
+	// Lag is the number of committed records that the member lacks, or -1 if that is unknown.
+	Lag int64 `json:"lag"`
+	// HeardAgo is the time since the leader last heard from the member, in milliseconds by the leader's clock. It is
+	// -1 for never.
+	HeardAgo int64 `json:"heardAgoMs"`
+	// CaughtAgo is the time since the member last had the whole log, in milliseconds by the leader's clock. It is -1
+	// for never.
+	CaughtAgo int64 `json:"caughtUpAgoMs"`
+	// Endpoints are the listeners of a voter, each as NAME://HOST:PORT.
+	Endpoints []string `json:"endpoints"`
+	// SafeToStop is set if Stop is Safe.
+	SafeToStop bool `json:"mayStop"`
+	// StopReason explains Stop.
+	StopReason string `json:"why"`
+	// Lost marks a broker that knows committed records which the controllers have lost, as after a restore. The leader
+	// does not serve its fetches.
+	Lost bool `json:"knowsLostRecords"`
+	// Plaintext says whether a controller accepts connections without TLS. It is nil if that is unknown, and for a
+	// broker.
+	Plaintext *bool `json:"acceptsPlaintext"`
+	// State is "ok", or a word for each thing that is wrong with the member, with commas between them.
+	State string `json:"state"`
+	// Broker is the member's entry in Quorum.Brokers. It is nil if that is unknown, or if the member is no broker.
+	Broker *query.StopRisk `json:"broker"`
 
+	// DirectoryID is the id of the member's data directory (KIP-853).
 	DirectoryID records.UUID `json:"-"`
-	Stop        Verdict      `json:"-"`
+	// Stop says whether the member is safe to stop. Quorum.JudgeStops sets it.
+	Stop Verdict `json:"-"`
 }
 
 // silent reports whether the leader has not heard from a member lately. Its position says little
 // then: in an idle cluster, a dead node has the whole log.
-func (m Member) silent() bool {
-	return !m.Leads && (m.HeardAgo < 0 || m.HeardAgo >= recentlyCaughtUp.Milliseconds())
-}
-
-// state returns "ok", or the words for all that is wrong with a member.
-func (m Member) state() string {
-	var words []string
-	if m.Lost {
-		words = append(words, "waiting")
-	}
-	if b := m.Broker; b != nil && b.Fenced {
-		words = append(words, "fenced")
-	} else if b != nil && b.Stopping {
-		words = append(words, "stopping")
-	}
-	if m.silent() {
-		words = append(words, "silent")
-	}
-	return cmp.Or(strings.Join(words, ","), "ok")
-}
-
-// recentlyCaughtUp is how long a voter counts as caught up after it had the whole log.
-const recentlyCaughtUp = 5 * time.Second
+func (m Member) silent() bool { return !m.Leads && !isRecent(m.HeardAgo) }
 
 // CaughtUp reports whether a member votes and recently had the whole log.
 func (m Member) CaughtUp() bool { return m.Votes && (m.Leads || m.HadWholeLog()) }
 
 // HadWholeLog reports whether a member, which need not vote, recently had the whole log.
-func (m Member) HadWholeLog() bool {
-	return m.CaughtAgo >= 0 && m.CaughtAgo < recentlyCaughtUp.Milliseconds()
+func (m Member) HadWholeLog() bool { return isRecent(m.CaughtAgo) }
+
+// isRecent reports whether an age in milliseconds is known, and within recentWindow.
+func isRecent(millisAgo int64) bool { return millisAgo >= 0 && millisAgo < recentWindow.Milliseconds() }
+
+// state returns the text for the field State.
+func (m Member) state() string {
+	var words []string
+	if m.Lost {
+		words = append(words, "waiting")
+	}
+	if m.Broker != nil {
+		if m.Broker.Fenced {
+			words = append(words, "fenced")
+		} else if m.Broker.Stopping {
+			words = append(words, "stopping")
+		}
+	}
+	if m.silent() {
+		words = append(words, "silent")
+	}
+
+	if len(words) == 0 {
+		return "ok"
+	}
+	return strings.Join(words, ",")
+}
+
+// Address returns the first endpoint of a member as HOST:PORT. Without any, it returns that placeholder itself.
+func (m Member) Address() string {
+	if len(m.Endpoints) == 0 {
+		return "HOST:PORT"
+	}
+	_, addr, _ := strings.Cut(m.Endpoints[0], "://")
+	return addr
+}
+
+// Voter returns a member as an entry of a voter set. It leaves out the endpoints that it cannot parse.
+func (m Member) Voter() records.Voter {
+	// MaxKRaft is the highest kraft.version that the voter supports. Version 1 is that of KIP-853.
+	voter := records.Voter{ID: m.ID, DirectoryID: m.DirectoryID, MaxKRaft: 1}
+	for _, endpoint := range m.Endpoints {
+		name, addr, _ := strings.Cut(endpoint, "://")
+		host, port, err := config.SplitAddr(addr)
+		if err == nil {
+			voter.Endpoints = append(voter.Endpoints, records.VoterEndpoint{Name: name, Host: host, Port: port})
+		}
+	}
+	return voter
 }
 
 // Find returns the member with a node id and a directory id.
@@ -95,75 +161,61 @@ func (q *Quorum) Find(id int32, directory records.UUID) (Member, bool) {
 	return Member{}, false
 }
 
-// Voters returns the members that vote.
+// Voters returns copies of the members that vote.
 func (q *Quorum) Voters() []Member {
 	return slices.DeleteFunc(slices.Clone(q.Members), func(m Member) bool { return !m.Votes })
 }
 
-// Address returns the first endpoint of a member as HOST:PORT, or a placeholder.
-func (m Member) Address() string {
-	if len(m.Endpoints) == 0 {
-		return "HOST:PORT"
-	}
-	_, addr, _ := strings.Cut(m.Endpoints[0], "://")
-	return addr
-}
-
-// Voter returns the id, the directory and the valid endpoints of a member.
-func (m Member) Voter() records.Voter {
-	v := records.Voter{ID: m.ID, DirectoryID: m.DirectoryID, MaxKRaft: 1}
-	for _, e := range m.Endpoints {
-		name, addr, _ := strings.Cut(e, "://")
-		if host, port, err := config.SplitAddr(addr); err == nil {
-			v.Endpoints = append(v.Endpoints, records.VoterEndpoint{Name: name, Host: host, Port: port})
-		}
-	}
-	return v
-}
-
-// LeaderAt returns the leader with its endpoint on a listener, or its only one.
-func (q *Quorum) LeaderAt(listener string) (l controller.LeaderAt, ok bool) {
-	l = controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch}
+// LeaderAt returns the leader with its endpoint on a listener. If the leader has only one endpoint, that counts
+// whatever its name. ok is false if no endpoint fits.
+func (q *Quorum) LeaderAt(listener string) (leader controller.LeaderAt, ok bool) {
+	leader = controller.LeaderAt{ClusterID: q.Cluster, ID: q.Leader, Epoch: q.Epoch}
 	for _, m := range q.Members {
 		if m.Leads {
-			leader := m.Voter()
-			l.Endpoint, ok = leader.Endpoint(listener, len(m.Endpoints) > 1)
+			voter := m.Voter()
+			nameMustMatch := len(m.Endpoints) > 1
+			leader.Endpoint, ok = voter.Endpoint(listener, nameMustMatch)
 		}
 	}
-	return l, ok
+	return leader, ok
 }
 
-// Assess completes Members with Brokers, and sets their states.
+// Assess prepares Members for people: it merges Brokers into them, drops the tools, sorts them, and sets each State.
 func (q *Quorum) Assess() {
-	q.addBrokers()
+	q.mergeBrokers()
+	q.Members = slices.DeleteFunc(q.Members, Member.isTool)
 	slices.SortFunc(q.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+
 	for i := range q.Members {
 		q.Members[i].State = q.Members[i].state()
 	}
 }
 
-// firstToolID is the lowest id under which backups and migrations read the log. They count down
-// from the highest one, and a leader lists each of them for five minutes. See wire.Observer.
-const firstToolID = math.MaxInt32 - 10_000
-
-// addBrokers marks the observers that are brokers, and adds the brokers that do not fetch. It drops
-// the observers that are only tools.
-func (q *Quorum) addBrokers() {
-	for _, b := range q.Brokers {
+// mergeBrokers sets Broker in the members that are registered brokers. It adds a member for each broker that does not
+// fetch, so that a dead one is not missing from the list. Brokers that were registered over HTTP get none.
+func (q *Quorum) mergeBrokers() {
+	for _, broker := range q.Brokers {
 		listed := false
 		for i := range q.Members {
-			if m := &q.Members[i]; m.ID == b.Broker {
-				m.Broker, listed = &b, true
+			if q.Members[i].ID == broker.Broker {
+				q.Members[i].Broker = &broker
+				listed = true
 			}
 		}
-		if !listed && !b.Manual {
+
+		if !listed && !broker.Manual {
 			q.Members = append(q.Members, Member{
-				ID: b.Broker, Directory: records.ZeroUUID.String(), End: -1, Lag: -1, HeardAgo: -1, CaughtAgo: -1,
-				Broker: &b,
+				ID:        broker.Broker,
+				Directory: records.ZeroUUID.String(),
+				End:       unknown,
+				Lag:       unknown,
+				HeardAgo:  unknown,
+				CaughtAgo: unknown,
+				Broker:    &broker,
 			})
 		}
 	}
-	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool {
-		return !m.Votes && m.Broker == nil && m.ID >= firstToolID
-	})
 }
+
+// isTool reports whether an observer is only a backup or a migration that has read the log.
+func (m Member) isTool() bool { return !m.Votes && m.Broker == nil && m.ID >= firstToolID }

@@ -1,7 +1,10 @@
 package client
 
+// This file says for each member of the quorum whether it is safe to stop, for `yakt quorum status`. A current YAKt
+// controller sends those answers itself. Apache's controllers and older releases do not, and then the command judges
+// what it can: the voters, but never that a broker is safe.
+
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,89 +24,137 @@ const StopsTag = 0x59414d
 // nodeStops is the value of StopsTag, by node id.
 type nodeStops = map[int32]httpapi.NodeStop
 
-// stopsTimeout lets a controller wait for another one that is down.
+// stopsTimeout limits the request for StopsTag to a follower. It is long enough for that follower to wait for
+// another controller that is down.
 const stopsTimeout = 10 * time.Second
 
 // A Verdict says whether a node is safe to stop.
 type Verdict string
 
-// The verdicts.
 const (
-	Safe      Verdict = "yes"
-	Harmful   Verdict = "no"
+	// Safe means that the node can stop without harm.
+	Safe Verdict = "yes"
+	// Harmful means that the quorum or a partition would suffer.
+	Harmful Verdict = "no"
+	// Uncertain means that the evidence for either answer is missing.
 	Uncertain Verdict = "unknown"
 )
 
-// DescribeStops is Describe with the answer for the stop of each member.
+// DescribeStops is like Describe, and also says in each member whether it is safe to stop.
 func (c *Client) DescribeStops(ctx context.Context) (*Quorum, error) {
 	q, err := c.Describe(ctx, query.StopRisksTag, StopsTag)
 	if err != nil {
 		return nil, err
 	}
-	answered := map[int32]bool{q.Leader: true}
-	if q.stops == nil { // the leader is an earlier YAKt or Apache's; in an upgrade, another voter can tell
-		c.askVoters(ctx, q, answered)
+
+	// A leader that sends no answers is Apache's or an older YAKt. During an upgrade, a follower may send them.
+	reachable := map[int32]bool{q.Leader: true}
+	if q.stops == nil {
+		c.fillStopsFromFollowers(ctx, q, reachable)
 	}
-	q.JudgeStops(answered)
+
+	q.JudgeStops(reachable)
 	return q, nil
 }
 
-// askVoters asks the followers for their answers, and notes which of them reply at all.
-func (c *Client) askVoters(ctx context.Context, q *Quorum, answered map[int32]bool) {
+// fillStopsFromFollowers asks the followers for StopsTag, and stores the value of the first one that has it in q. It
+// notes in reachable which of them have responded at all.
+func (c *Client) fillStopsFromFollowers(ctx context.Context, q *Quorum, reachable map[int32]bool) {
+	// A follower that hangs may use up at most half of the command's --timeout.
 	ctx, cancel := context.WithTimeout(ctx, min(stopsTimeout, c.Timeout/2))
 	defer cancel()
+
 	followers := slices.DeleteFunc(q.Voters(), func(m Member) bool { return m.Leads || m.silent() })
-	for i, view := range peers.All(followers, func(m Member) *View {
-		if view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag))); err == nil {
-			return &view
+	views := peers.All(followers, func(m Member) *View {
+		view, err := ViewOf(c.Request(ctx, m.Address(), NewDescribeQuorum(StopsTag)))
+		if err != nil {
+			return nil
 		}
-		return nil
-	}) {
-		answered[followers[i].ID] = view != nil
+		return &view
+	})
+
+	for i, view := range views {
+		reachable[followers[i].ID] = view != nil
 		if view != nil && q.stops == nil {
 			q.stops = Field[nodeStops](*view, StopsTag)
 		}
 	}
 }
 
-// JudgeStops gives each member its answer. If no controller has sent any, the same rule judges the
-// voters here, from their positions and from whether they have just answered.
-func (q *Quorum) JudgeStops(answered map[int32]bool) {
+// JudgeStops sets Stop, StopReason and SafeToStop in each member, and may add a word to its State. reachable has the
+// voters that have just responded to this command. It matters only if no controller has sent its own answers.
+func (q *Quorum) JudgeStops(reachable map[int32]bool) {
 	stops := q.stops
-	if stops == nil {
-		var f httpapi.Facts
-		f.LeaderID = q.Leader
-		for _, v := range q.Voters() {
-			var m httpapi.MemberFacts
-			m.ID, m.Reachable, m.CaughtUp = v.ID, answered[v.ID], v.CaughtUp()
-			f.Members = append(f.Members, m)
-		}
-		stops = f.Stops(new(image.Image))
+	judgedLocally := stops == nil
+	if judgedLocally {
+		stops = q.judgeVotersLocally(reachable)
 	}
+
 	for i := range q.Members {
 		m := &q.Members[i]
 		stop, judged := stops[m.ID]
-		m.Stop, m.StopReason = Verdict(stop.Answer), stop.Why
+		m.Stop = Verdict(stop.Answer)
+		m.StopReason = stop.Why
+
+		// A member is known to be no broker only if the leader has listed the brokers.
+		hasNoRole := !m.Votes && m.Broker == nil && q.Brokers != nil
+		// The local rule looks only at the quorum. Its yes would ignore the partitions of a voter that is a broker too.
+		ignoresPartitions := judgedLocally && m.Broker != nil && m.Stop == Safe
+
 		switch {
-		case !m.Votes && m.Broker == nil && q.Brokers != nil:
-			m.Stop, m.StopReason = Safe, "it does not vote and is not a registered broker"
-		case !judged, q.stops == nil && m.Broker != nil && m.Stop == Safe:
-			m.Stop, m.StopReason = unjudged(m.Broker)
-		case stop.Condition != query.Serving && stop.Condition != query.KnowsLostRecords &&
-			!strings.Contains(m.State, string(stop.Condition)):
-			m.State = strings.TrimPrefix(m.State+","+string(stop.Condition), "ok,")
+		case hasNoRole:
+			m.Stop = Safe
+			m.StopReason = "it does not vote and is not a registered broker"
+		case !judged || ignoresPartitions:
+			m.Stop, m.StopReason = judgeBrokerLocally(m.Broker)
+		default:
+			m.addCondition(stop.Condition)
 		}
 		m.SafeToStop = m.Stop == Safe
 	}
 }
 
-// unjudged is the answer for a broker that no controller has judged. It is never yes, because an
-// earlier YAKt counts brokers that have crashed or lack metadata.
-func unjudged(b *query.StopRisk) (Verdict, string) {
-	if b = cmp.Or(b, new(query.StopRisk)); b.Offline+b.BelowMinISR > 0 {
-		return Harmful, fmt.Sprintf("without it, %d of its partitions would have too few in-sync replicas",
-			b.Offline+b.BelowMinISR)
+// judgeVotersLocally applies the rule of `yakt can-stop` to the voters, with the only evidence that a command has:
+// their positions, and whether they have just responded. It has no metadata, so it judges no broker.
+func (q *Quorum) judgeVotersLocally(reachable map[int32]bool) nodeStops {
+	var facts httpapi.Facts
+	facts.LeaderID = q.Leader
+	for _, voter := range q.Voters() {
+		var member httpapi.MemberFacts
+		member.ID = voter.ID
+		member.Reachable = reachable[voter.ID]
+		member.CaughtUp = voter.CaughtUp()
+		facts.Members = append(facts.Members, member)
+	}
+	return facts.Stops(new(image.Image))
+}
+
+// judgeBrokerLocally returns the verdict and its reason for a broker that no controller has judged. risk is nil if the
+// leader has reported none. The verdict is never Safe: an older YAKt computes the risk as if brokers that have crashed
+// or lack metadata could take over, so a risk of zero proves nothing.
+func judgeBrokerLocally(risk *query.StopRisk) (Verdict, string) {
+	endangered := 0
+	if risk != nil {
+		endangered = risk.Offline + risk.BelowMinISR
+	}
+
+	if endangered > 0 {
+		return Harmful, fmt.Sprintf("without it, %d of its partitions would have too few in-sync replicas", endangered)
 	}
 	return Uncertain, "the leader does not report which brokers serve, because it is Apache's controller or an older " +
 		"YAKt; check the ISRs with kafka-topics.sh --describe"
+}
+
+// addCondition adds to State the reason why a member does not serve, unless State says so already.
+func (m *Member) addCondition(condition query.Condition) {
+	// State has its own word, "waiting", for a broker that knows lost records.
+	if condition == query.Serving || condition == query.KnowsLostRecords {
+		return
+	}
+	if strings.Contains(m.State, string(condition)) {
+		return
+	}
+
+	// The condition replaces "ok", and follows any other word.
+	m.State = strings.TrimPrefix(m.State+","+string(condition), "ok,")
 }
