@@ -344,7 +344,7 @@ func (c *conn) unreserve() {
 // dispatch decodes a frame, begins the request, and answers or queues its call.
 func (c *conn) dispatch(request []byte) error {
 	s, t := c.server, arrive()
-	c.place.UseAt(t.arrived) // the response may come much later
+	c.place.MarkUsedAt(t.arrived) // the response may come much later
 	h, rest := frame.ParseHeader(request)
 	served, ok := s.versions[h.Key]
 	switch {
@@ -529,7 +529,7 @@ func (c *conn) write(b []byte) error {
 			return err
 		}
 		n, err := c.nc.Write(b[:min(len(b), writePiece)])
-		c.place.Use()
+		c.place.MarkUsed()
 		c.server.counters.bytesOut.Add(uint64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			timeout := c.server.config.WriteTimeout

@@ -104,7 +104,7 @@ type handshakeError struct{ error }
 // secure does the handshake on the connection below c, and learns the principal.
 func (c *muxConn) secure(ctx context.Context, t *ssl.TLS, processors *shares.Shares) error {
 	below := &handshakeConn{
-		Conn: c.raw, ctx: ctx, processors: processors, host: c.waiting.Host(), floods: c.waiting.Floods,
+		Conn: c.raw, ctx: ctx, processors: processors, host: c.waiting.Host(), floods: c.waiting.HostFloods,
 	}
 	// Without a cancel function, the handshake needs no second goroutine. Where ctx ends, the
 	// connection closes too.

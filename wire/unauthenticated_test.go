@@ -238,7 +238,7 @@ func TestProcessorRestsOnlyForAFlood(t *testing.T) {
 			for range opened {
 				last = limit.Add(from{host: host}, nil)
 			}
-			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.Floods, since: time.Now()}
+			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.HostFloods, since: time.Now()}
 			c.held, _ = c.processors.Claim(t.Context(), host, 1)
 			time.Sleep(time.Millisecond) // virtual
 			c.end()

@@ -19,59 +19,59 @@ import (
 	"yakt/wire/shares"
 )
 
-var started = time.Now()
+var processStart = time.Now()
 
 // Uptime returns the time since the start of the process. It is the clock by which connections are
 // idle, and is cheaper to read than time.Now.
-func Uptime() time.Duration { return time.Since(started) }
+func Uptime() time.Duration { return time.Since(processStart) }
 
 // Limit counts the connections of one kind. Any goroutine may call its methods.
 type Limit struct {
 	kind string // for the log
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	most    int
-	open    int
-	hosts   map[string]*byUse
-	brokers map[int32]*Conn // the marked connections
-	evicted atomic.Uint64   // connections closed because there were too many
+	mu       sync.Mutex
+	maxConns int
+	open     int
+	byHost   map[string]*idleHeap
+	brokers  map[int32]*Conn // the marked connections
+	evicted  atomic.Uint64   // connections closed because there were too many
 }
 
 // New returns a limit of most connections. kind names them in the log.
 func New(kind string, most int, log *slog.Logger) *Limit {
-	return &Limit{kind: kind, most: most, log: log, hosts: map[string]*byUse{}, brokers: map[int32]*Conn{}}
+	return &Limit{kind: kind, maxConns: most, log: log, byHost: map[string]*idleHeap{}, brokers: map[int32]*Conn{}}
 }
 
 // Conn is a connection that counts towards a Limit.
 type Conn struct {
 	net.Conn
-	limit *Limit
-	host  string
-	used  atomic.Int64 // the Uptime of the latest use
-	mark  atomic.Int64 // the broker id that Keep has marked it for, or -1
+	limit    *Limit
+	host     string
+	lastUsed atomic.Int64 // the Uptime of the latest use
+	keptFor  atomic.Int64 // the broker id that Keep has marked it for, or -1
 
 	// Limit.mu guards these fields until the limit closes the connection.
-	evict func() // closes the connection
-	index int    // in byUse; -1: in none
-	known int64  // the value of used by which byUse orders it
+	evict     func() // closes the connection
+	heapIndex int    // in byUse; -1: in none
+	heapKey   int64  // the value of used by which byUse orders it
 }
 
 // Add counts a connection, and closes another one if there are too many. evict closes this one when
 // its turn has come.
 func (l *Limit) Add(nc net.Conn, evict func()) *Conn {
-	c := &Conn{Conn: nc, limit: l, evict: evict, host: HostOf(nc.RemoteAddr()), index: -1}
-	c.mark.Store(-1)
-	c.Use()
+	c := &Conn{Conn: nc, limit: l, evict: evict, host: HostOf(nc.RemoteAddr()), heapIndex: -1}
+	c.keptFor.Store(-1)
+	c.MarkUsed()
 	var evicted *Conn
 	l.mu.Lock()
-	most := l.most
+	most := l.maxConns
 	if l.open >= most {
-		evicted = l.longestIdle()
+		evicted = l.chooseVictim()
 		l.remove(evicted)
 	}
 	l.open++
-	l.group(c)
+	l.addToHost(c)
 	l.mu.Unlock()
 	if evicted != nil {
 		l.evicted.Add(1)
@@ -82,17 +82,17 @@ func (l *Limit) Add(nc net.Conn, evict func()) *Conn {
 	return c
 }
 
-// manyConns is more connections than a broker or a client opens at once.
-const manyConns = 16
+// floodThreshold is more connections than a broker or a client opens at once.
+const floodThreshold = 16
 
-// Floods reports whether more than half of the allowed connections are open, and many of them are
+// HostFloods reports whether more than half of the allowed connections are open, and many of them are
 // from the host of this one.
-func (c *Conn) Floods() bool {
+func (c *Conn) HostFloods() bool {
 	l := c.limit
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	conns := l.hosts[c.host]
-	return l.open > l.most/2 && conns != nil && len(*conns) > manyConns
+	conns := l.byHost[c.host]
+	return l.open > l.maxConns/2 && conns != nil && len(*conns) > floodThreshold
 }
 
 // Evicted returns the number of connections that were closed because there were too many.
@@ -109,36 +109,36 @@ func HostOf(a net.Addr) string {
 	return shares.HostOf(a.String())
 }
 
-// group puts a connection among those of its host. The caller holds l.mu.
-func (l *Limit) group(c *Conn) {
-	conns := l.hosts[c.host]
+// addToHost puts a connection among those of its host. The caller holds l.mu.
+func (l *Limit) addToHost(c *Conn) {
+	conns := l.byHost[c.host]
 	if conns == nil {
-		conns = new(byUse)
-		l.hosts[c.host] = conns
+		conns = new(idleHeap)
+		l.byHost[c.host] = conns
 	}
-	c.known = c.used.Load()
+	c.heapKey = c.lastUsed.Load()
 	heap.Push(conns, c)
 }
 
-// ungroup is the opposite of group.
-func (l *Limit) ungroup(c *Conn) {
-	conns := l.hosts[c.host]
-	heap.Remove(conns, c.index)
+// removeFromHost is the opposite of group.
+func (l *Limit) removeFromHost(c *Conn) {
+	conns := l.byHost[c.host]
+	heap.Remove(conns, c.heapIndex)
 	if len(*conns) == 0 {
-		delete(l.hosts, c.host)
+		delete(l.byHost, c.host)
 	}
 }
 
-// longestIdle returns the connection to close. There is always one, because Keep marks at most half
+// chooseVictim returns the connection to close. There is always one, because Keep marks at most half
 // of them. The caller holds l.mu.
-func (l *Limit) longestIdle() *Conn {
+func (l *Limit) chooseVictim() *Conn {
 	var found *Conn
 	most := 0
-	for _, conns := range l.hosts {
+	for _, conns := range l.byHost {
 		if len(*conns) < most {
 			continue
 		}
-		if c := conns.longestIdle(); len(*conns) > most || c.known < found.known {
+		if c := conns.fixAndPeek(); len(*conns) > most || c.heapKey < found.heapKey {
 			found, most = c, len(*conns)
 		}
 	}
@@ -149,7 +149,7 @@ func (l *Limit) longestIdle() *Conn {
 func (l *Limit) CloseAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, conns := range l.hosts {
+	for _, conns := range l.byHost {
 		for _, c := range slices.Clone(*conns) {
 			l.remove(c)
 			c.evict()
@@ -160,9 +160,9 @@ func (l *Limit) CloseAll() {
 // remove ends the count of a connection. It returns false if that has happened before. The caller
 // holds l.mu.
 func (l *Limit) remove(c *Conn) bool {
-	switch broker := int32(c.mark.Load()); {
-	case c.index >= 0:
-		l.ungroup(c)
+	switch broker := int32(c.keptFor.Load()); {
+	case c.heapIndex >= 0:
+		l.removeFromHost(c)
 	case l.brokers[broker] == c:
 		delete(l.brokers, broker)
 	default:
@@ -183,22 +183,22 @@ func (c *Conn) Leave() bool {
 // Keep marks the connection as that of a broker. Only the latest one of each broker is marked, and
 // at most half of all connections, so that no client can mark many.
 func (c *Conn) Keep(broker int32) {
-	if c.mark.Load() == int64(broker) {
+	if c.keptFor.Load() == int64(broker) {
 		return
 	}
 	l := c.limit
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	earlier := l.brokers[broker]
-	if c.index < 0 || earlier == nil && len(l.brokers) >= l.most/2 {
+	if c.heapIndex < 0 || earlier == nil && len(l.brokers) >= l.maxConns/2 {
 		return // c is closed or marked for another broker, or too many are marked
 	}
 	if earlier != nil {
-		earlier.mark.Store(-1)
-		l.group(earlier)
+		earlier.keptFor.Store(-1)
+		l.addToHost(earlier)
 	}
-	l.ungroup(c)
-	c.mark.Store(int64(broker))
+	l.removeFromHost(c)
+	c.keptFor.Store(int64(broker))
 	l.brokers[broker] = c
 }
 
@@ -206,7 +206,7 @@ func (c *Conn) Keep(broker int32) {
 func (c *Conn) OnEvict(f func()) {
 	c.limit.mu.Lock()
 	defer c.limit.mu.Unlock()
-	if evict := c.evict; c.index >= 0 {
+	if evict := c.evict; c.heapIndex >= 0 {
 		c.evict = func() {
 			f()
 			evict()
@@ -214,23 +214,23 @@ func (c *Conn) OnEvict(f func()) {
 	}
 }
 
-// Use notes that the connection is not idle.
-func (c *Conn) Use() { c.UseAt(Uptime()) }
+// MarkUsed notes that the connection is not idle.
+func (c *Conn) MarkUsed() { c.MarkUsedAt(Uptime()) }
 
-// UseAt is Use for a caller that has just read Uptime.
-func (c *Conn) UseAt(uptime time.Duration) { c.used.Store(int64(uptime)) }
+// MarkUsedAt is Use for a caller that has just read Uptime.
+func (c *Conn) MarkUsedAt(uptime time.Duration) { c.lastUsed.Store(int64(uptime)) }
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.Use()
+	c.MarkUsed()
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
-	c.Use()
+	c.MarkUsed()
 	return n, err
 }
 
@@ -251,44 +251,44 @@ func SetWriteBuffer(nc net.Conn, bytes int) error {
 	return nil
 }
 
-// byUse is a heap of connections, longest idle first.
-type byUse []*Conn
+// idleHeap is a heap of connections, longest idle first.
+type idleHeap []*Conn
 
-func (b byUse) Len() int           { return len(b) }
-func (b byUse) Less(i, j int) bool { return b[i].known < b[j].known }
+func (b idleHeap) Len() int           { return len(b) }
+func (b idleHeap) Less(i, j int) bool { return b[i].heapKey < b[j].heapKey }
 
-func (b byUse) Swap(i, j int) {
+func (b idleHeap) Swap(i, j int) {
 	b[i], b[j] = b[j], b[i]
-	b[i].index, b[j].index = i, j
+	b[i].heapIndex, b[j].heapIndex = i, j
 }
 
 // longestIdle returns the first connection, after it has corrected the order.
-func (b *byUse) longestIdle() *Conn {
+func (b *idleHeap) fixAndPeek() *Conn {
 	for {
 		c := (*b)[0]
-		used := c.used.Load()
-		if used == c.known {
+		used := c.lastUsed.Load()
+		if used == c.heapKey {
 			return c
 		}
-		c.known = used
+		c.heapKey = used
 		heap.Fix(b, 0)
 	}
 }
 
 // Push implements heap.Interface.
-func (b *byUse) Push(x any) {
+func (b *idleHeap) Push(x any) {
 	c := x.(*Conn)
-	c.index = len(*b)
+	c.heapIndex = len(*b)
 	*b = append(*b, c)
 }
 
 // Pop implements heap.Interface.
-func (b *byUse) Pop() any {
+func (b *idleHeap) Pop() any {
 	last := len(*b) - 1
 	c := (*b)[last]
 	(*b)[last] = nil
 	*b = (*b)[:last]
-	c.index = -1
+	c.heapIndex = -1
 	return c
 }
 
@@ -296,16 +296,16 @@ func (b *byUse) Pop() any {
 func (l *Limit) Resize(most int) {
 	var evicted []*Conn
 	l.mu.Lock()
-	l.most = most
+	l.maxConns = most
 	for broker, c := range l.brokers {
 		if len(l.brokers) > most/2 {
 			delete(l.brokers, broker)
-			c.mark.Store(-1)
-			l.group(c)
+			c.keptFor.Store(-1)
+			l.addToHost(c)
 		}
 	}
 	for l.open > most {
-		c := l.longestIdle()
+		c := l.chooseVictim()
 		l.remove(c)
 		evicted = append(evicted, c)
 	}

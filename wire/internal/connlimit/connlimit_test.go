@@ -32,7 +32,7 @@ func (l limited) open(host string) *Conn {
 
 func (l limited) use(c *Conn) {
 	time.Sleep(time.Second)
-	c.Use()
+	c.MarkUsed()
 }
 
 func isOpen(c *Conn) bool { return !c.Conn.(*hostConn).closed }
@@ -127,7 +127,7 @@ func TestLongestIdleConnectionCloses(t *testing.T) {
 					if d := count[b.host] - count[a.host]; d != 0 {
 						return d
 					}
-					return int(a.used.Load() - b.used.Load())
+					return int(a.lastUsed.Load() - b.lastUsed.Load())
 				})
 				if isOpen(want) || len(open) != most {
 					t.Fatal("another connection than the longest idle one was closed")
