@@ -18,7 +18,7 @@ const (
 	// maxAuthFrame limits requests before authentication. So an unauthenticated client never
 	// takes a part of Config.MaxReceiveBytes from others. Kafka allows 512 KiB, because of
 	// Kerberos.
-	maxAuthFrame = frame.Small
+	maxAuthFrame = frame.MaxUnreserved
 	// authTimeout is for all SASL messages, and their responses.
 	authTimeout = 10 * time.Second
 	// refusalDelay slows down clients that repeat a wrong password, as in Kafka
@@ -230,7 +230,7 @@ func (c *muxConn) authenticate(ctx context.Context) error {
 
 // readSASLRequest reads one SASL request, and no byte after it.
 func (c *muxConn) readSASLRequest() (frame.Header, kmsg.Request, error) {
-	b, err := frame.Read(c.Conn, frame.MinRequest, maxAuthFrame, nil)
+	b, err := frame.Read(c.Conn, frame.MinRequestSize, maxAuthFrame, nil)
 	if err != nil {
 		return frame.Header{}, nil, err
 	}

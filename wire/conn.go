@@ -314,7 +314,7 @@ func (c *conn) readFrame() ([]byte, error) {
 	if c.authTimer != nil {
 		most = min(most, maxAuthFrame)
 	}
-	return frame.Read(c.in, frame.MinRequest, most, c.reserve)
+	return frame.Read(c.in, frame.MinRequestSize, most, c.reserve)
 }
 
 // reserve waits until MaxReceiveBytes has room for a frame of n bytes, at most for the

@@ -60,7 +60,7 @@ func (s *Server) decode(ctx context.Context, host string, h *frame.Header, rest 
 	if err != nil {
 		return nil, pending{}, err
 	}
-	n := int64(frame.MinRequest + len(rest))
+	n := int64(frame.MinRequestSize + len(rest))
 	memory := pending{from: s.pending.part(n), host: host}
 	if memory.bytes, err = memory.from.Claim(ctx, host, n); err != nil { // the whole part for a longer request
 		return nil, pending{}, err

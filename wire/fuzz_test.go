@@ -30,7 +30,7 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) < frame.MinRequest {
+		if len(b) < frame.MinRequestSize {
 			return
 		}
 		h, rest := frame.ParseHeader(b)

@@ -22,11 +22,11 @@ import (
 	"io"
 )
 
-// firstPiece is the most memory that a connection gets for a length alone.
-const firstPiece = 4 << 10
+// initialBufferSize is the most memory that a connection gets for a length alone.
+const initialBufferSize = 4 << 10
 
-// Small is the length up to which Read needs no reservation.
-const Small = 64 << 10
+// MaxUnreserved is the length up to which Read needs no reservation.
+const MaxUnreserved = 64 << 10
 
 // tlsAlert is the first two bytes with which Kafka's TLS port answers a client without TLS.
 const tlsAlert = 0x1503
@@ -54,7 +54,7 @@ func Read(r io.Reader, least, most int, reserve func(n int) error) ([]byte, erro
 	if n < least || n > most {
 		return nil, Malformed(fmt.Sprintf("frame length %d is not within %d to %d", n, least, most))
 	}
-	frame := make([]byte, min(n, firstPiece))
+	frame := make([]byte, min(n, initialBufferSize))
 	for have := 0; ; {
 		if _, err := io.ReadFull(r, frame[have:]); err != nil {
 			if errors.Is(err, io.EOF) { // which means an end between two frames
@@ -67,7 +67,7 @@ func Read(r io.Reader, least, most int, reserve func(n int) error) ([]byte, erro
 			return frame, nil
 		}
 		size := min(n, 2*have)
-		if reserve != nil && have <= Small && size > Small {
+		if reserve != nil && have <= MaxUnreserved && size > MaxUnreserved {
 			if err := reserve(n); err != nil {
 				return nil, err
 			}

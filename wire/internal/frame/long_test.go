@@ -32,9 +32,9 @@ func TestLongFieldsAreEncodedLikeShortOnes(t *testing.T) {
 		versions int16
 	}{{fetch, 18}, {snapshot, 1}} {
 		for version := range api.versions + 1 {
-			for _, n := range []int{0, longField - 1, longField, 1 << 20} {
+			for _, n := range []int{0, minLongField - 1, minLongField, 1 << 20} {
 				data := bytes.Repeat([]byte{1, 2, 3, 4}, n/4+1)[:n]
-				h := Header{Key: api.response(nil).Key(), Version: version, Correlation: 5}
+				h := Header{Key: api.response(nil).Key(), Version: version, CorrelationID: 5}
 				want, err := appendResponse(nil, h, api.response(data))
 				if err != nil {
 					t.Fatal(err)
@@ -43,7 +43,7 @@ func TestLongFieldsAreEncodedLikeShortOnes(t *testing.T) {
 				if err != nil || !bytes.Equal(slices.Concat(out.Head, out.Shared, out.Tail), want) {
 					t.Fatalf("version %d of %T with %d bytes: %v, another encoding", version, api.response(nil), n, err)
 				}
-				if isLong := n >= longField; isLong != (out.Shared != nil) || isLong && &out.Shared[0] != &data[0] {
+				if isLong := n >= minLongField; isLong != (out.Shared != nil) || isLong && &out.Shared[0] != &data[0] {
 					t.Errorf("version %d of %T: %d of %d bytes are shared",
 						version, api.response(nil), len(out.Shared), n)
 				}

@@ -9,24 +9,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MinRequest is the length of the fields that start every request header.
-const MinRequest = 2 + 2 + 4
+// MinRequestSize is the length of the fields that start every request header.
+const MinRequestSize = 2 + 2 + 4
 
 // Header is the header of a request.
 type Header struct {
-	Key, Version int16
-	Correlation  int32
-	ClientID     string
+	Key, Version  int16
+	CorrelationID int32
+	ClientID      string
 }
 
 // ParseHeader reads the header up to the correlation id, and returns the rest of the frame. The frame
 // must have at least MinRequest bytes.
 func ParseHeader(frame []byte) (Header, []byte) {
 	return Header{
-		Key:         int16(binary.BigEndian.Uint16(frame)),
-		Version:     int16(binary.BigEndian.Uint16(frame[2:])),
-		Correlation: int32(binary.BigEndian.Uint32(frame[4:])),
-	}, frame[MinRequest:]
+		Key:           int16(binary.BigEndian.Uint16(frame)),
+		Version:       int16(binary.BigEndian.Uint16(frame[2:])),
+		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
+	}, frame[MinRequestSize:]
 }
 
 // NewRequest reads the rest of the header, and returns an empty request with its encoded body. kmsg

@@ -24,12 +24,12 @@ type Response struct{ Head, Shared, Tail []byte }
 // Thousands of brokers may wait for the same batches. So long batches and long parts of a snapshot
 // are not copied: Shared is that field of resp.
 func EncodeResponse(buf []byte, h Header, resp kmsg.Response) (Response, error) {
-	long := takeLong(resp)
+	long := extractLongField(resp)
 	head, err := appendResponse(buf[:0], h, resp)
 	if long == nil || err != nil {
 		return Response{Head: head}, err
 	}
-	return withLong(head, long, resp.IsFlexible())
+	return insertLongField(head, long, resp.IsFlexible())
 }
 
 // appendResponse appends the frame of a response to the request with header h.
@@ -41,7 +41,7 @@ func appendResponse(dst []byte, h Header, resp kmsg.Response) ([]byte, error) {
 	clearNewerTags(resp, h.Version)
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0) // the length, set below
-	dst = binary.BigEndian.AppendUint32(dst, uint32(h.Correlation))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(h.CorrelationID))
 	if resp.IsFlexible() && h.Key != keyAPIVersions {
 		dst = append(dst, 0)
 	}
@@ -84,15 +84,15 @@ func ReadResponse(conn io.Reader, req kmsg.Request, correlation int32, limit int
 	return resp, nil
 }
 
-// longField is the size from which a field is not copied. Shorter ones fit the buffer of a connection.
-const longField = 12 << 10
+// minLongField is the size from which a field is not copied. Shorter ones fit the buffer of a connection.
+const minLongField = 12 << 10
 
 // placeholder stands for the long field while kmsg encodes the rest of the response.
 var placeholder = []byte("the long field goes here")
 
-// takeLong replaces the long field of a response by the placeholder. It returns nil if there is
+// extractLongField replaces the long field of a response by the placeholder. It returns nil if there is
 // none.
-func takeLong(resp kmsg.Response) []byte {
+func extractLongField(resp kmsg.Response) []byte {
 	var field *[]byte
 	switch r := resp.(type) {
 	case *kmsg.FetchResponse:
@@ -104,7 +104,7 @@ func takeLong(resp kmsg.Response) []byte {
 			field = &r.Topics[0].Partitions[0].Bytes
 		}
 	}
-	if field == nil || len(*field) < longField {
+	if field == nil || len(*field) < minLongField {
 		return nil
 	}
 	long := *field
@@ -112,8 +112,8 @@ func takeLong(resp kmsg.Response) []byte {
 	return long
 }
 
-// withLong puts the long field into a frame that has the placeholder, without a copy.
-func withLong(frame, long []byte, flexible bool) (Response, error) {
+// insertLongField puts the long field into a frame that has the placeholder, without a copy.
+func insertLongField(frame, long []byte, flexible bool) (Response, error) {
 	at := bytes.Index(frame, placeholder)
 	if at < 0 {
 		return Response{}, errors.New("response lacks its long field")
