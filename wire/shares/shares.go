@@ -23,14 +23,14 @@ type Shares struct {
 
 	limit int64
 
-	mu    sync.Mutex
-	free  int64
-	held  map[string]int64 // by host
-	turns []*turn          // of the waiting hosts
+	mu     sync.Mutex
+	free   int64
+	held   map[string]int64 // by host
+	queues []*hostQueue     // of the waiting hosts
 }
 
-// turn holds the waiting claims of one host, oldest first.
-type turn struct {
+// hostQueue holds the waiting claims of one host, oldest first.
+type hostQueue struct {
 	host   string
 	claims []*claim
 }
@@ -50,20 +50,20 @@ func New(limit int64) *Shares {
 func (s *Shares) Claim(ctx context.Context, host string, n int64) (int64, error) {
 	n = min(n, s.limit)
 	s.mu.Lock()
-	if len(s.turns) == 0 && n <= s.free && s.fair(host, n) {
+	if len(s.queues) == 0 && n <= s.free && s.withinShare(host, n) {
 		s.hold(host, n)
 		s.mu.Unlock()
 		return n, nil
 	}
 	c := &claim{n, make(chan struct{})}
-	i := slices.IndexFunc(s.turns, func(t *turn) bool { return t.host == host })
+	i := slices.IndexFunc(s.queues, func(t *hostQueue) bool { return t.host == host })
 	if i < 0 {
-		i = len(s.turns)
-		s.turns = append(s.turns, &turn{host: host})
+		i = len(s.queues)
+		s.queues = append(s.queues, &hostQueue{host: host})
 	}
-	t := s.turns[i]
+	t := s.queues[i]
 	t.claims = append(t.claims, c)
-	s.grant()
+	s.grantWaiting()
 	s.mu.Unlock()
 	select {
 	case <-c.granted:
@@ -84,8 +84,8 @@ func (s *Shares) Free() int64 {
 	return s.free
 }
 
-// fair reports whether the host leaves enough for others. The caller holds s.mu.
-func (s *Shares) fair(host string, n int64) bool {
+// withinShare reports whether the host leaves enough for others. The caller holds s.mu.
+func (s *Shares) withinShare(host string, n int64) bool {
 	held := s.held[host]
 	return held == 0 || held+n <= s.free-n
 }
@@ -103,22 +103,22 @@ func (s *Shares) Release(host string, n int64) {
 	if s.held[host] -= n; s.held[host] == 0 {
 		delete(s.held, host)
 	}
-	s.grant()
+	s.grantWaiting()
 }
 
-// grant serves the waiting hosts in turn. It passes over those that already hold their share. Any
+// grantWaiting serves the waiting hosts in turn. It passes over those that already hold their share. Any
 // other host that needs more than is free keeps the rest waiting, or it would never get it. The
 // caller holds s.mu.
-func (s *Shares) grant() {
-	for i := 0; i < len(s.turns); {
-		t := s.turns[i]
+func (s *Shares) grantWaiting() {
+	for i := 0; i < len(s.queues); {
+		t := s.queues[i]
 		next := 0
 		if s.NewestFirst {
 			next = len(t.claims) - 1
 		}
 		c := t.claims[next]
 		switch {
-		case !s.fair(t.host, c.units):
+		case !s.withinShare(t.host, c.units):
 			i++
 			continue
 		case c.units > s.free:
@@ -127,9 +127,9 @@ func (s *Shares) grant() {
 		s.hold(t.host, c.units)
 		close(c.granted)
 		t.claims = slices.Delete(t.claims, next, next+1)
-		s.turns = slices.Delete(s.turns, i, i+1)
+		s.queues = slices.Delete(s.queues, i, i+1)
 		if len(t.claims) > 0 {
-			s.turns = append(s.turns, t)
+			s.queues = append(s.queues, t)
 		}
 	}
 }
@@ -137,16 +137,16 @@ func (s *Shares) grant() {
 // withdraw ends a claim whose request is given up.
 func (s *Shares) withdraw(host string, c *claim) {
 	s.mu.Lock()
-	for i, t := range s.turns {
+	for i, t := range s.queues {
 		j := slices.Index(t.claims, c)
 		if j < 0 {
 			continue
 		}
 		t.claims = slices.Delete(t.claims, j, j+1)
 		if len(t.claims) == 0 {
-			s.turns = slices.Delete(s.turns, i, i+1)
+			s.queues = slices.Delete(s.queues, i, i+1)
 		}
-		s.grant() // others may have waited for this claim
+		s.grantWaiting() // others may have waited for this claim
 		s.mu.Unlock()
 		return
 	}
@@ -168,9 +168,9 @@ func HostOf(address string) string {
 	return network.String()
 }
 
-// budget is what TLS handshakes, password checks and large responses may use together. The other
+// processorBudget is what TLS handshakes, password checks and large responses may use together. The other
 // half of the processors remains for the quorum and for brokers.
-var budget = semaphore.NewWeighted(halfOfProcessors())
+var processorBudget = semaphore.NewWeighted(halfOfProcessors())
 
 func halfOfProcessors() int64 { return int64(max(1, runtime.GOMAXPROCS(0)/2)) }
 
@@ -184,7 +184,7 @@ func Processors() *Shares { return New(halfOfProcessors()) }
 //
 // After nil, the caller must call ReturnProcessor, and must not wait for a queue or for a client
 // until then.
-func TakeProcessor(ctx context.Context) error { return budget.Acquire(ctx, 1) }
+func TakeProcessor(ctx context.Context) error { return processorBudget.Acquire(ctx, 1) }
 
 // ReturnProcessor ends the turn that TakeProcessor has begun.
-func ReturnProcessor() { budget.Release(1) }
+func ReturnProcessor() { processorBudget.Release(1) }

@@ -34,8 +34,8 @@ func TestGreedyHostsLeaveAPart(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-		if len(s.turns) != 0 || s.free != 15 {
-			t.Errorf("%d hosts still wait, %d bytes are free", len(s.turns), s.free)
+		if len(s.queues) != 0 || s.free != 15 {
+			t.Errorf("%d hosts still wait, %d bytes are free", len(s.queues), s.free)
 		}
 		if n, err := s.Claim(t.Context(), "late", 15); n != 15 || err != nil {
 			t.Errorf("a modest host got %d bytes: %v", n, err)
