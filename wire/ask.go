@@ -17,8 +17,8 @@ import (
 // maxResponse is far above the length of a response between controllers, except those with records.
 const maxResponse = 1 << 20
 
-// maxLogDirs is enough for DescribeLogDirs or ListOffsets of a broker with 50,000 topics, whatever their names.
-const maxLogDirs = 16 << 20
+// maxBrokerResponse is enough for DescribeLogDirs or ListOffsets of a broker with 50,000 topics, whatever their names.
+const maxBrokerResponse = 16 << 20
 
 // Ask sends one request and returns the response. The request keeps its version.
 //
@@ -26,13 +26,13 @@ const maxLogDirs = 16 << 20
 // Controllers use Ask to call each other. Clients have libraries, which also find the right node.
 func Ask(ctx context.Context, conn net.Conn, clientID string, req kmsg.Request) (kmsg.Response, error) {
 	if req.Key() == kmsg.DescribeLogDirs.Int16() || req.Key() == kmsg.ListOffsets.Int16() {
-		return ask(ctx, conn, clientID, req, maxLogDirs)
+		return askWithLimit(ctx, conn, clientID, req, maxBrokerResponse)
 	}
-	return ask(ctx, conn, clientID, req, maxResponse)
+	return askWithLimit(ctx, conn, clientID, req, maxResponse)
 }
 
-// ask is Ask with a limit for the length of the response.
-func ask(
+// askWithLimit is Ask with a limit for the length of the response.
+func askWithLimit(
 	ctx context.Context, conn net.Conn, clientID string, req kmsg.Request, limit int,
 ) (resp kmsg.Response, err error) {
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
@@ -85,7 +85,7 @@ func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 	exchange, message, err := login.Start()
 	for done := false; err == nil && !done; {
 		var answer *kmsg.SASLAuthenticateResponse
-		if answer, err = authenticate(ctx, conn, clientID, message); err != nil {
+		if answer, err = sendSASLMessage(ctx, conn, clientID, message); err != nil {
 			return "", err
 		}
 		answer.UnknownTags.Each(func(tag uint32, value []byte) {
@@ -98,8 +98,8 @@ func logIn(ctx context.Context, conn net.Conn, clientID string, login sasl.Login
 	return user, err
 }
 
-// authenticate sends one SASL message.
-func authenticate(
+// sendSASLMessage sends one SASL message.
+func sendSASLMessage(
 	ctx context.Context, conn net.Conn, clientID string, message []byte,
 ) (*kmsg.SASLAuthenticateResponse, error) {
 	req := kmsg.NewPtrSASLAuthenticateRequest()

@@ -52,7 +52,7 @@ type session struct {
 	network   string // of the client, see NetworkOf
 	cleartext bool   // others could read a password on the network
 
-	mechanism         string
+	exchangeMechanism string
 	exchange          *sasl.Exchange // nil: SaslHandshake has to come next
 	identity          *sasl.Identity // nil: the client has not authenticated yet
 	identityMechanism string
@@ -60,11 +60,11 @@ type session struct {
 
 // newSession returns nil if the listener has no SASL.
 func newSession(peer Peer) *session {
-	if peer.sasl == nil {
+	if peer.saslServer == nil {
 		return nil
 	}
 	return &session{
-		server: peer.sasl, network: peer.network, cleartext: peer.Cleartext() && !peer.plain,
+		server: peer.saslServer, network: peer.network, cleartext: peer.Cleartext() && !peer.allowPlain,
 		identity: peer.Login, identityMechanism: peer.Mechanism,
 	}
 }
@@ -111,7 +111,7 @@ func (s *session) handshake(ctx context.Context, req *kmsg.SASLHandshakeRequest)
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return resp, fmt.Errorf("%w: the mechanism %.20q is not enabled", errAuthFailed, req.Mechanism)
 	}
-	s.mechanism = req.Mechanism
+	s.exchangeMechanism = req.Mechanism
 	s.exchange, _ = s.server.Begin(req.Mechanism)
 	return resp, nil
 }
@@ -161,10 +161,10 @@ func (s *session) authenticate(ctx context.Context, req *kmsg.SASLAuthenticateRe
 // the same connection.
 func (s *session) accept(id *sasl.Identity) error {
 	s.exchange = nil
-	if s.identity != nil && (s.identity.Principal != id.Principal || s.identityMechanism != s.mechanism) {
+	if s.identity != nil && (s.identity.Principal != id.Principal || s.identityMechanism != s.exchangeMechanism) {
 		return fmt.Errorf("%w: re-authentication cannot change the principal or the mechanism", sasl.ErrRefused)
 	}
-	s.identity, s.identityMechanism = id, s.mechanism
+	s.identity, s.identityMechanism = id, s.exchangeMechanism
 	return nil
 }
 
@@ -177,7 +177,7 @@ func (c *conn) begin(req kmsg.Request) (_ func() (kmsg.Response, error), ready b
 	}
 	id := c.session.identity
 	refuse := func() (kmsg.Response, error) {
-		c.note(errRevoked)
+		c.setCloseReason(errRevoked)
 		return nil, errRevoked
 	}
 	if id.Revoked(c.ctx) {
@@ -208,8 +208,8 @@ func (c *muxConn) authenticate(ctx context.Context) error {
 			return err
 		}
 		resp, refused := s.answer(ctx, req)
-		if last, ok := resp.(*kmsg.SASLAuthenticateResponse); ok && s.identity != nil && c.peer.user != "" {
-			last.UnknownTags.Set(userTag, []byte(c.peer.user))
+		if last, ok := resp.(*kmsg.SASLAuthenticateResponse); ok && s.identity != nil && c.peer.nodeUser != "" {
+			last.UnknownTags.Set(userTag, []byte(c.peer.nodeUser))
 		}
 		if resp != nil {
 			out, err := frame.EncodeResponse(nil, h, resp)

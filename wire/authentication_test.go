@@ -214,8 +214,8 @@ func TestKafkaFollowsALogin(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
 	c := newConn(s, &muxConn{Conn: server, peer: Peer{Login: &sasl.Identity{Principal: "User:alice", Token: true}}})
-	defer c.leave()
-	defer c.fail(errShutdown)
+	defer c.releaseSlot()
+	defer c.closeWith(errShutdown)
 	if c.caller.Principal != "User:alice" || !c.caller.Token {
 		t.Errorf("a client with a delegation token is %+v", c.caller)
 	}

@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	readBuffer = 4 << 10
-	// keptBuffer is the largest buffer that a connection keeps for its next response.
-	keptBuffer = 16 << 10
-	// writePiece is the most that one write passes to the network.
-	writePiece = 64 << 10
+	readBufferSize = 4 << 10
+	// maxKeptBuffer is the largest buffer that a connection keeps for its next response.
+	maxKeptBuffer = 16 << 10
+	// maxWriteSize is the most that one write passes to the network.
+	maxWriteSize = 64 << 10
 )
 
 // Reasons to end a connection that are not errors.
@@ -54,32 +54,32 @@ func (e *handlerError) Unwrap() error { return e.err }
 // reader answers any other request itself, because waking a second goroutine costs more than most
 // queries.
 type conn struct {
-	server *Server
-	nc     net.Conn
-	in     *bufio.Reader
-	place  *connlimit.Conn // counts the connection; until authentication, it is that of the Mux
-	caller Caller          // sends each request; the reader changes it
-	ctx    context.Context // ends with the connection
-	cancel context.CancelFunc
+	server  *Server
+	netConn net.Conn
+	reader  *bufio.Reader
+	slot    *connlimit.Conn // counts the connection; until authentication, it is that of the Mux
+	caller  Caller          // sends each request; the reader changes it
+	ctx     context.Context // ends with the connection
+	cancel  context.CancelFunc
 
 	session   *session    // nil: the client needs none
 	authTimer *time.Timer // closes the connection unless the client authenticates; nil after that
 
-	toRead   deadline
-	reserved int64          // the reader's part of MaxReceiveBytes
-	calls    chan *call     // nil while no call needs the writer; the reader closes it
-	writer   sync.WaitGroup // the writer goroutine
-	running  atomic.Int32   // requests in progress
-	draining atomic.Bool    // the reader accepts no further request
-	progress atomic.Int64   // the Uptime when the peer last read a part of a large response
+	readDeadline  deadline
+	reservedBytes int64          // the reader's part of MaxReceiveBytes
+	calls         chan *call     // nil while no call needs the writer; the reader closes it
+	writer        sync.WaitGroup // the writer goroutine
+	inFlight      atomic.Int32   // requests in progress
+	draining      atomic.Bool    // the reader accepts no further request
+	lastProgress  atomic.Int64   // the Uptime when the peer last read a part of a large response
 
 	// These fields belong to the goroutine that answers a call.
-	toWrite deadline
-	out     []byte
+	writeDeadline  deadline
+	responseBuffer []byte
 
-	mu     sync.Mutex
-	reason error // the first reason to end the connection
-	closed bool
+	mu          sync.Mutex
+	closeReason error // the first reason to end the connection
+	closed      bool
 }
 
 // call is one request in progress.
@@ -89,43 +89,43 @@ type call struct {
 	finish func() (kmsg.Response, error) // nil: it has returned resp and err
 	resp   kmsg.Response
 	err    error
-	memory pending
+	memory pendingClaim
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
 	host, port := splitAddr(nc.RemoteAddr())
 	peer := PeerOf(nc)
 	c := &conn{
-		server: s,
-		nc:     nc,
-		in:     bufio.NewReaderSize(nc, readBuffer),
+		server:  s,
+		netConn: nc,
+		reader:  bufio.NewReaderSize(nc, readBufferSize),
 		caller: Caller{
 			Principal: peer.Principal(), Token: peer.Login != nil && peer.Login.Token, Controller: peer.Controller,
 			Listener: peer.Listener, Host: host, Port: port,
 		},
-		session: newSession(peer),
-		toRead:  deadline{set: nc.SetReadDeadline},
-		toWrite: deadline{set: nc.SetWriteDeadline},
+		session:       newSession(peer),
+		readDeadline:  deadline{set: nc.SetReadDeadline},
+		writeDeadline: deadline{set: nc.SetWriteDeadline},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	if c.mustAuthenticate() {
-		c.place = muxConnOf(nc).waiting
-		c.place.OnEvict(c.cancel)
-		c.authTimer = time.AfterFunc(authTimeout, func() { c.fail(errAuthTimeout) })
+		c.slot = muxConnOf(nc).waiting
+		c.slot.OnEvict(c.cancel)
+		c.authTimer = time.AfterFunc(authTimeout, func() { c.closeWith(errAuthTimeout) })
 	} else {
-		c.count()
+		c.takeSlot()
 	}
 	return c
 }
 
-// count makes the connection one of those that MaxConnections limits.
-func (c *conn) count() {
-	c.place = c.server.limit.Add(c.nc, func() {
-		c.note(errEvicted)
+// takeSlot makes the connection one of those that MaxConnections limits.
+func (c *conn) takeSlot() {
+	c.slot = c.server.connLimit.Add(c.netConn, func() {
+		c.setCloseReason(errEvicted)
 		c.cancel()
-		abort(c.nc)
+		abort(c.netConn)
 	})
-	c.caller.place = c.place
+	c.caller.slot = c.slot
 }
 
 // splitAddr returns the IP address and the port of a TCP connection. Another address stays whole.
@@ -143,18 +143,18 @@ func (c *conn) serve() {
 	case err == errDrained:
 		// The writer still answers the earlier requests, and may fail.
 	case errors.As(err, new(frame.Malformed)):
-		c.note(err) // The writer still answers the earlier requests.
+		c.setCloseReason(err) // The writer still answers the earlier requests.
 	default:
-		c.fail(err)
+		c.closeWith(err)
 	}
 	c.finishCalls()
-	c.fail(err)
-	c.logEnd()
+	c.closeWith(err)
+	c.logClose()
 }
 
-// leave ends the count of the connection.
-func (c *conn) leave() {
-	c.place.Leave()
+// releaseSlot ends the count of the connection.
+func (c *conn) releaseSlot() {
+	c.slot.Leave()
 	if c.authTimer != nil {
 		c.authTimer.Stop()
 	}
@@ -169,52 +169,52 @@ func (c *conn) finishCalls() {
 	}
 }
 
-// note stores the first reason to end the connection.
-func (c *conn) note(err error) {
+// setCloseReason stores the first reason to end the connection.
+func (c *conn) setCloseReason(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.reason == nil {
-		c.reason = err
+	if c.closeReason == nil {
+		c.closeReason = err
 	}
 }
 
-// fail closes the connection and ends the contexts of its requests.
-func (c *conn) fail(err error) {
-	c.note(err)
+// closeWith closes the connection and ends the contexts of its requests.
+func (c *conn) closeWith(err error) {
+	c.setCloseReason(err)
 	c.mu.Lock()
 	closed := c.closed
 	c.closed = true
 	c.mu.Unlock()
 	if !closed {
 		c.cancel()
-		c.nc.Close()
+		c.netConn.Close()
 	}
 }
 
 // drain stops the reader before the next request, even if a part of that request has arrived.
 func (c *conn) drain() {
 	c.draining.Store(true)
-	c.nc.SetReadDeadline(time.Unix(1, 0))
+	c.netConn.SetReadDeadline(time.Unix(1, 0))
 }
 
-// logEnd logs the reason why the connection ended. The reason no longer changes.
-func (c *conn) logEnd() {
+// logClose logs the reason why the connection ended. The reason no longer changes.
+func (c *conn) logClose() {
 	s := c.server
 	switch {
-	case errors.As(c.reason, new(frame.Malformed)):
+	case errors.As(c.closeReason, new(frame.Malformed)):
 		s.counters.malformed.Add(1)
-		s.log.Warn("connection closed: invalid request", "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case isAuthFailure(c.reason):
-		s.log.Warn(authFailedMessage, "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case errors.Is(c.reason, errNoRoom):
-		s.log.Warn("connection closed: no memory for request", "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case errors.Is(c.reason, errUnread):
-		s.log.Warn("connection closed: no memory for unread response", "peer", c.nc.RemoteAddr(), "err", c.reason)
-	case errors.As(c.reason, new(*handlerError)):
+		s.log.Warn("connection closed: invalid request", "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
+	case isAuthFailure(c.closeReason):
+		s.log.Warn(authFailedMessage, "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
+	case errors.Is(c.closeReason, errNoRoom):
+		s.log.Warn("connection closed: no memory for request", "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
+	case errors.Is(c.closeReason, errUnread):
+		s.log.Warn("connection closed: no memory for unread response", "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
+	case errors.As(c.closeReason, new(*handlerError)):
 		s.counters.failed.Add(1)
-		s.log.Warn("connection closed: request failed", "peer", c.nc.RemoteAddr(), "err", c.reason)
+		s.log.Warn("connection closed: request failed", "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
 	default:
-		s.log.Debug("connection closed", "peer", c.nc.RemoteAddr(), "err", c.reason)
+		s.log.Debug("connection closed", "peer", c.netConn.RemoteAddr(), "err", c.closeReason)
 	}
 }
 
@@ -225,8 +225,8 @@ type deadline struct {
 	at  time.Time
 }
 
-// allow gives the peer the timeout from now on, or up to a quarter less.
-func (d *deadline) allow(timeout time.Duration) error {
+// extend gives the peer the timeout from now on, or up to a quarter less.
+func (d *deadline) extend(timeout time.Duration) error {
 	now := time.Now()
 	if left := d.at.Sub(now); left <= timeout && left >= timeout-timeout/4 {
 		return nil
@@ -241,7 +241,7 @@ func (c *conn) readLoop() error {
 		if err := c.awaitFrame(); err != nil {
 			return err
 		}
-		if err := c.takeRequest(); err != nil {
+		if err := c.receiveRequest(); err != nil {
 			return err
 		}
 	}
@@ -250,18 +250,18 @@ func (c *conn) readLoop() error {
 
 // awaitFrame returns when the first byte of a request has arrived.
 func (c *conn) awaitFrame() error {
-	for c.in.Buffered() == 0 {
-		if err := c.readWithin(c.server.config.IdleTimeout); err != nil {
+	for c.reader.Buffered() == 0 {
+		if err := c.setReadTimeout(c.server.config.IdleTimeout); err != nil {
 			return err
 		}
-		_, err := c.in.Peek(1)
+		_, err := c.reader.Peek(1)
 		switch {
 		case err == nil:
 		case c.draining.Load():
 			return errDrained
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return err
-		case c.running.Load() == 0:
+		case c.inFlight.Load() == 0:
 			return errIdle
 		}
 	}
@@ -271,9 +271,9 @@ func (c *conn) awaitFrame() error {
 	return nil
 }
 
-// readWithin sets the read deadline, unless drain has set the final one.
-func (c *conn) readWithin(d time.Duration) error {
-	err := c.toRead.allow(d)
+// setReadTimeout sets the read deadline, unless drain has set the final one.
+func (c *conn) setReadTimeout(d time.Duration) error {
+	err := c.readDeadline.extend(d)
 	// This order matters: drain stores the flag before it sets its deadline.
 	if c.draining.Load() {
 		return errDrained
@@ -283,18 +283,18 @@ func (c *conn) readWithin(d time.Duration) error {
 
 // frameArrived reports whether the buffer holds a whole frame.
 func (c *conn) frameArrived() bool {
-	b, _ := c.in.Peek(c.in.Buffered())
+	b, _ := c.reader.Peek(c.reader.Buffered())
 	return len(b) >= 4 && uint64(len(b)-4) >= uint64(binary.BigEndian.Uint32(b))
 }
 
-// takeRequest receives one request and begins it.
-func (c *conn) takeRequest() error {
+// receiveRequest receives one request and begins it.
+func (c *conn) receiveRequest() error {
 	if !c.frameArrived() {
-		if err := c.readWithin(c.server.config.FrameTimeout); err != nil {
+		if err := c.setReadTimeout(c.server.config.FrameTimeout); err != nil {
 			return err
 		}
 	}
-	defer c.unreserve()
+	defer c.releaseFrame()
 	request, err := c.readFrame()
 	switch {
 	case err == nil:
@@ -314,37 +314,37 @@ func (c *conn) readFrame() ([]byte, error) {
 	if c.authTimer != nil {
 		most = min(most, maxAuthFrame)
 	}
-	return frame.Read(c.in, frame.MinRequestSize, most, c.reserve)
+	return frame.Read(c.reader, frame.MinRequestSize, most, c.reserveFrame)
 }
 
-// reserve waits until MaxReceiveBytes has room for a frame of n bytes, at most for the
+// reserveFrame waits until MaxReceiveBytes has room for a frame of n bytes, at most for the
 // FrameTimeout. After the wait, the peer again has the whole FrameTimeout.
-func (c *conn) reserve(n int) error {
+func (c *conn) reserveFrame(n int) error {
 	timeout := c.server.config.FrameTimeout
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	reserved, err := c.server.receive.Claim(ctx, c.place.Host(), int64(n))
+	reserved, err := c.server.receivePool.Claim(ctx, c.slot.Host(), int64(n))
 	if err != nil {
 		if c.ctx.Err() == nil {
 			err = fmt.Errorf("%w for a frame of %d bytes within %v", errNoRoom, n, timeout)
 		}
 		return err
 	}
-	c.reserved = reserved
-	return c.readWithin(timeout)
+	c.reservedBytes = reserved
+	return c.setReadTimeout(timeout)
 }
 
-func (c *conn) unreserve() {
-	if c.reserved > 0 {
-		c.server.receive.Release(c.place.Host(), c.reserved)
-		c.reserved = 0
+func (c *conn) releaseFrame() {
+	if c.reservedBytes > 0 {
+		c.server.receivePool.Release(c.slot.Host(), c.reservedBytes)
+		c.reservedBytes = 0
 	}
 }
 
 // dispatch decodes a frame, begins the request, and answers or queues its call.
 func (c *conn) dispatch(request []byte) error {
-	s, t := c.server, arrive()
-	c.place.MarkUsedAt(t.arrived) // the response may come much later
+	s, t := c.server, startTiming()
+	c.slot.MarkUsedAt(t.arrived) // the response may come much later
 	h, rest := frame.ParseHeader(request)
 	served, ok := s.versions[h.Key]
 	switch {
@@ -354,7 +354,7 @@ func (c *conn) dispatch(request []byte) error {
 	case h.Key == keyAPIVersions:
 		h.Version = 0 // which every client can read
 		finish := func() (kmsg.Response, error) { return unsupportedVersion(served), nil }
-		c.handle(call{Header: h, finish: finish}, true)
+		c.answerOrQueue(call{Header: h, finish: finish}, true)
 		return nil
 	default:
 		return frame.Malformed(fmt.Sprintf("%s version %d is not served, only %d to %d",
@@ -363,33 +363,33 @@ func (c *conn) dispatch(request []byte) error {
 	if c.mustAuthenticate() && !allowedBeforeAuth(h.Key) {
 		return frame.Malformed(apiName(h.Key) + " before SASL authentication, or after the session expired")
 	}
-	if s.pending.part(int64(len(request))) == s.pending.long && c.running.Load() > 0 {
+	if s.pending.poolFor(int64(len(request))) == s.pending.long && c.inFlight.Load() > 0 {
 		// Such a request can keep those of other clients waiting. So it must not wait itself until
 		// this client has read earlier responses.
 		c.finishCalls()
 	}
 	h.ClientID = c.caller.ClientID
-	req, memory, err := s.decode(c.ctx, c.place.Host(), &h, rest)
+	req, memory, err := s.decode(c.ctx, c.slot.Host(), &h, rest)
 	if err != nil {
 		return err
 	}
-	c.unreserve() // the frame now counts as pending
+	c.releaseFrame() // the frame now counts as pending
 	c.caller.ClientID = h.ClientID
 	if c.session != nil && isSASL(h.Key) {
 		if c.authTimer != nil { // authentication can take long, and maxAuthFrame limits its memory
 			memory.release()
-			memory = pending{}
+			memory = pendingClaim{}
 		}
-		c.authenticate(call{Header: h, timing: t, memory: memory}, req)
+		c.answerSASL(call{Header: h, timing: t, memory: memory}, req)
 		return nil
 	}
 	finish, ready, err := c.tryBegin(req)
 	if err != nil { // earlier requests still get their responses
 		finish = func() (kmsg.Response, error) { return nil, errPanicked }
 	}
-	api, version := s.counters.of(h, req)
-	t.begin(api, version, len(request))
-	c.handle(call{Header: h, timing: t, finish: finish, memory: memory}, ready)
+	api, version := s.counters.forRequest(h, req)
+	t.markBegun(api, version, len(request))
+	c.answerOrQueue(call{Header: h, timing: t, finish: finish, memory: memory}, ready)
 	return nil
 }
 
@@ -398,17 +398,17 @@ func (c *conn) mustAuthenticate() bool {
 	return c.session != nil && !c.caller.Controller && !c.session.valid()
 }
 
-// authenticate answers a SASL request, after all earlier ones.
-func (c *conn) authenticate(next call, req kmsg.Request) {
+// answerSASL answers a SASL request, after all earlier ones.
+func (c *conn) answerSASL(next call, req kmsg.Request) {
 	c.finishCalls()
 	next.finish = func() (kmsg.Response, error) {
 		resp, err := c.session.answer(c.ctx, req)
 		if isAuthFailure(err) {
-			c.note(err) // the client still gets its response
+			c.setCloseReason(err) // the client still gets its response
 		}
 		return resp, err
 	}
-	c.handle(next, true)
+	c.answerOrQueue(next, true)
 	id := c.session.identity
 	if id == nil {
 		return
@@ -417,15 +417,15 @@ func (c *conn) authenticate(next call, req kmsg.Request) {
 	if c.authTimer != nil {
 		c.authTimer.Stop()
 		c.authTimer = nil
-		c.place.Leave() // if the limit has just closed the connection, the next read fails
-		c.count()
+		c.slot.Leave() // if the limit has just closed the connection, the next read fails
+		c.takeSlot()
 	}
 }
 
-// handle answers a call at once if it is ready and no earlier request is in progress. Otherwise it
+// answerOrQueue answers a call at once if it is ready and no earlier request is in progress. Otherwise it
 // queues the call for the writer, and waits while too many are in progress.
-func (c *conn) handle(next call, ready bool) {
-	if c.running.Add(1) == 1 && ready {
+func (c *conn) answerOrQueue(next call, ready bool) {
+	if c.inFlight.Add(1) == 1 && ready {
 		next.resp, next.err = c.tryFinish(&next)
 		next.finish = nil
 		if _, waits := next.resp.(DeferredResponse); !waits {
@@ -464,18 +464,18 @@ func (c *conn) answer(call *call) {
 	out, last, err := c.tryRespond(call)
 	if err == nil {
 		err = c.send(out)
-		call.send()
+		call.markSent()
 	}
 	if err != nil {
-		c.fail(err)
+		c.closeWith(err)
 	}
 	if last {
 		c.drain()
 	}
-	if cap(out.Head) <= keptBuffer {
-		c.out = out.Head
+	if cap(out.Head) <= maxKeptBuffer {
+		c.responseBuffer = out.Head
 	}
-	c.running.Add(-1)
+	c.inFlight.Add(-1)
 }
 
 // respond waits for the response and encodes it, with buf as its head. last reports whether the
@@ -488,7 +488,7 @@ func (c *call) respond(buf []byte) (out frame.Response, last bool, err error) {
 	}
 	switch {
 	case resp != nil:
-		c.answer(resp)
+		c.markAnswered(resp)
 		last = err != nil
 		out, err = frame.EncodeResponse(buf, c.Header, resp)
 	case err == nil:
@@ -500,17 +500,17 @@ func (c *call) respond(buf []byte) (out frame.Response, last bool, err error) {
 	return out, last, nil
 }
 
-// pieces has the buffers in which the parts of a response are joined.
-var pieces = sync.Pool{New: func() any { return new([writePiece]byte) }}
+// joinBuffers has the buffers in which the parts of a response are joined.
+var joinBuffers = sync.Pool{New: func() any { return new([maxWriteSize]byte) }}
 
 // send writes a response. Only its own memory counts as unread, not the shared field.
 func (c *conn) send(out frame.Response) error {
-	if len(out.Shared) > 0 && len(out.Head)+len(out.Shared)+len(out.Tail) <= writePiece { // one write for three
-		piece := pieces.Get().(*[writePiece]byte)
-		defer pieces.Put(piece)
+	if len(out.Shared) > 0 && len(out.Head)+len(out.Shared)+len(out.Tail) <= maxWriteSize { // one write for three
+		piece := joinBuffers.Get().(*[maxWriteSize]byte)
+		defer joinBuffers.Put(piece)
 		out = frame.Response{Head: append(append(append(piece[:0], out.Head...), out.Shared...), out.Tail...)}
 	}
-	if cap(out.Head) > keptBuffer {
+	if cap(out.Head) > maxKeptBuffer {
 		c.server.unread.add(c, cap(out.Head))
 		defer c.server.unread.remove(c)
 	}
@@ -525,11 +525,11 @@ func (c *conn) send(out frame.Response) error {
 // write sends b in pieces, and gives the peer the WriteTimeout for each.
 func (c *conn) write(b []byte) error {
 	for len(b) > 0 {
-		if err := c.toWrite.allow(c.server.config.WriteTimeout); err != nil {
+		if err := c.writeDeadline.extend(c.server.config.WriteTimeout); err != nil {
 			return err
 		}
-		n, err := c.nc.Write(b[:min(len(b), writePiece)])
-		c.place.MarkUsed()
+		n, err := c.netConn.Write(b[:min(len(b), maxWriteSize)])
+		c.slot.MarkUsed()
 		c.server.counters.bytesOut.Add(uint64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			timeout := c.server.config.WriteTimeout
@@ -539,7 +539,7 @@ func (c *conn) write(b []byte) error {
 			return err
 		}
 		if b = b[n:]; len(b) > 0 {
-			c.progress.Store(int64(connlimit.Uptime()))
+			c.lastProgress.Store(int64(connlimit.Uptime()))
 		}
 	}
 	return nil

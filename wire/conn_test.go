@@ -284,7 +284,7 @@ func TestLargeAndSmallResponsesArriveComplete(t *testing.T) {
 func TestWaitingResponsesKeepTheirSharedFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, wanted := NewServer(Config{Handler: emptyResponses()}), map[net.Conn]string{}
-		for i, size := range []int{20_000, 20_000, writePiece - 8, writePiece - 7} {
+		for i, size := range []int{20_000, 20_000, maxWriteSize - 8, maxWriteSize - 7} {
 			client, server := net.Pipe()
 			shared := strings.Repeat(fmt.Sprint(i), size)
 			wanted[client] = "head" + shared + "tail"
@@ -557,7 +557,7 @@ func TestFrameWithoutRoomClosesTheConnection(t *testing.T) {
 		s, nc := pipe(t, Config{
 			Handler: emptyResponses(), MaxReceiveBytes: 1 << 20, MaxFrameBytes: 1 << 20, Logger: log.logger(),
 		})
-		s.receive.Claim(t.Context(), "another host", 1<<20)
+		s.receivePool.Claim(t.Context(), "another host", 1<<20)
 		begin := time.Now()
 		frame := make([]byte, 1<<20)
 		frame[1] = 0xf
@@ -569,7 +569,7 @@ func TestFrameWithoutRoomClosesTheConnection(t *testing.T) {
 		if !strings.Contains(log.String(), "no room for a frame of 983040 bytes within 30s") {
 			t.Errorf("logged %q", log.String())
 		}
-		s.receive.Release("another host", 1<<20)
+		s.receivePool.Release("another host", 1<<20)
 	})
 }
 

@@ -17,20 +17,20 @@ const maxHandshakeBytes = 64 << 10
 // After each step for a host that floods the port, the processor rests floodRest times as long. An
 // unbroken series of handshakes would keep Go's scheduler from looking at other connections.
 const (
-	floodRest = 4
-	maxRest   = 10 * time.Millisecond
+	floodRestFactor = 4
+	maxFloodRest    = 10 * time.Millisecond
 )
 
-// handshakePatience is how long a step waits for the processors that it shares with other work. A
+// processorTimeout is how long a step waits for the processors that it shares with other work. A
 // large response holds one for seconds, and an election may depend on the handshake.
-const handshakePatience = 10 * time.Millisecond
+const processorTimeout = 10 * time.Millisecond
 
-// newHandshakes returns the limit of the handshakes that compute at the same time. A flood of new
+// newHandshakeQueue returns the limit of the handshakes that compute at the same time. A flood of new
 // connections leaves half of the processors to the others. Hosts take turns.
 //
 // The newest connection of a host comes first. The oldest ones close when there are too many, and
 // would otherwise do so just before their turn.
-func newHandshakes() *shares.Shares {
+func newHandshakeQueue() *shares.Shares {
 	s := shares.Processors()
 	s.NewestFirst = true
 	return s
@@ -40,15 +40,15 @@ func newHandshakes() *shares.Shares {
 // for a processor. One goroutine uses it until done is set.
 type handshakeConn struct {
 	net.Conn
-	ctx        context.Context
-	processors *shares.Shares
-	host       string
-	floods     func() bool
-	held       int64     // processors
-	computing  bool      // it has taken a processor of the whole process too
-	since      time.Time // it holds them
-	received   int
-	done       bool
+	ctx            context.Context
+	queue          *shares.Shares
+	host           string
+	hostFloods     func() bool
+	held           int64     // processors
+	holdsProcessor bool      // it has taken a processor of the whole process too
+	heldSince      time.Time // it holds them
+	received       int
+	done           bool
 }
 
 // Read implements net.Conn.
@@ -65,13 +65,13 @@ func (c *handshakeConn) Read(p []byte) (int, error) {
 	if c.received > maxHandshakeBytes {
 		return n, frame.Malformed(fmt.Sprintf("more than %d bytes before the end of the handshake", maxHandshakeBytes))
 	}
-	c.held, err = c.processors.Claim(c.ctx, c.host, 1)
+	c.held, err = c.queue.Claim(c.ctx, c.host, 1)
 	if err == nil {
-		ctx, cancel := context.WithTimeout(c.ctx, handshakePatience)
+		ctx, cancel := context.WithTimeout(c.ctx, processorTimeout)
 		defer cancel()
-		c.computing = shares.TakeProcessor(ctx) == nil
+		c.holdsProcessor = shares.TakeProcessor(ctx) == nil
 	}
-	c.since = time.Now()
+	c.heldSince = time.Now()
 	return n, err
 }
 
@@ -84,8 +84,8 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 }
 
 func (c *handshakeConn) returnProcessor() {
-	if c.computing {
-		c.computing = false
+	if c.holdsProcessor {
+		c.holdsProcessor = false
 		shares.ReturnProcessor()
 	}
 }
@@ -97,12 +97,12 @@ func (c *handshakeConn) release() {
 		return
 	}
 	c.held = 0
-	release := func() { c.processors.Release(c.host, held) }
-	if !c.floods() {
+	release := func() { c.queue.Release(c.host, held) }
+	if !c.hostFloods() {
 		release()
 		return
 	}
-	time.AfterFunc(min(floodRest*time.Since(c.since), maxRest), release)
+	time.AfterFunc(min(floodRestFactor*time.Since(c.heldSince), maxFloodRest), release)
 }
 
 // end makes the connection transparent.

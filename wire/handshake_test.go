@@ -24,7 +24,7 @@ func TestHandshakeUsesTheSharedProcessorsButCannotBeStarved(t *testing.T) {
 		defer far.Close()
 		go far.Write([]byte{1, 2})
 		c := &handshakeConn{
-			Conn: near, ctx: t.Context(), processors: newHandshakes(), floods: func() bool { return false },
+			Conn: near, ctx: t.Context(), queue: newHandshakeQueue(), hostFloods: func() bool { return false },
 		}
 		if _, err := c.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestHandshakeUsesTheSharedProcessorsButCannotBeStarved(t *testing.T) {
 		during := takeAll()
 		c.release()
 		after := takeAll()
-		if limit := c.processors.Limit(); during != limit-1 || after != 1 {
+		if limit := c.queue.Limit(); during != limit-1 || after != 1 {
 			t.Errorf("others get %d of %d processors during a step, and %d more after it", during, limit, after)
 		}
 		if _, err := c.Read(make([]byte, 1)); err != nil { // others never return theirs

@@ -23,10 +23,10 @@ const rateWindow = 10 * time.Second
 
 // admission applies the limits that keep new connections out.
 type admission struct {
-	mu     sync.Mutex
-	limits Limits
-	open   map[string]int // by IP address
-	next   time.Time      // when the rate allows the next connection
+	mu          sync.Mutex
+	limits      Limits
+	open        map[string]int // by IP address
+	nextAllowed time.Time      // when the rate allows the next connection
 }
 
 // SetLimits replaces the limits. Only a lower number of Connections closes open ones.
@@ -34,7 +34,7 @@ func (s *Server) SetLimits(l Limits) {
 	s.admission.mu.Lock()
 	s.admission.limits = l
 	s.admission.mu.Unlock()
-	s.limit.Resize(cmp.Or(l.Connections, s.config.MaxConnections))
+	s.connLimit.Resize(cmp.Or(l.Connections, s.config.MaxConnections))
 }
 
 // admit waits until the rate allows a new connection, and counts it. It closes the connection and
@@ -77,11 +77,11 @@ func (a *admission) enter(host string, exempt bool) (wait time.Duration, ok bool
 	if a.limits.Rate == 0 || exempt {
 		return 0, true
 	}
-	if earliest := time.Now().Add(-rateWindow); a.next.Before(earliest) {
-		a.next = earliest
+	if earliest := time.Now().Add(-rateWindow); a.nextAllowed.Before(earliest) {
+		a.nextAllowed = earliest
 	}
-	a.next = a.next.Add(time.Second / time.Duration(a.limits.Rate))
-	return time.Until(a.next), true
+	a.nextAllowed = a.nextAllowed.Add(time.Second / time.Duration(a.limits.Rate))
+	return time.Until(a.nextAllowed), true
 }
 
 func (a *admission) leave(host string) {

@@ -24,7 +24,7 @@ type Metrics struct {
 	BytesIn   uint64               // complete requests
 	BytesOut  uint64               // responses
 	Responses uint64               // responses that were sent
-	APIs      map[int16]APIMetrics // by API key; see counters.of
+	APIs      map[int16]APIMetrics // by API key; see counters.forRequest
 
 	RequestBytes     int64 // held by requests that arrive or have no response yet
 	FreeRequestBytes int64 // that further requests may hold
@@ -44,8 +44,8 @@ type APIMetrics struct {
 }
 
 const (
-	maxVersions = 32  // no API has as many
-	maxErrors   = 256 // Kafka's codes start at -1 and end far below
+	maxVersions   = 32  // no API has as many
+	maxErrorCodes = 256 // Kafka's codes start at -1 and end far below
 )
 
 // counters holds the values behind Metrics.
@@ -61,7 +61,7 @@ type apiCounters struct {
 	codes                               *errorCodes
 	countError                          func(code int16) // exists once, because a response can keep it
 	versions                            [maxVersions]atomic.Uint64
-	errors                              [maxErrors]atomic.Uint64 // by code + 1
+	errors                              [maxErrorCodes]atomic.Uint64 // by code + 1
 	bytes, begun, answered, sent, total histogram.Histogram
 }
 
@@ -69,15 +69,15 @@ func newCounters(list []APIVersions) *counters {
 	c := &counters{apis: make(map[int16]*apiCounters, len(list))}
 	for _, v := range list {
 		api := &apiCounters{codes: errorCodesOf(v.Key)}
-		api.countError = func(code int16) { api.errors[uint(code+1)%maxErrors].Add(1) }
+		api.countError = func(code int16) { api.errors[uint(code+1)%maxErrorCodes].Add(1) }
 		c.apis[v.Key] = api
 	}
 	return c
 }
 
-// of returns the counters for a request, and its version. A request that a broker forwards counts
+// forRequest returns the counters for a request, and its version. A request that a broker forwards counts
 // for its own API and not for Envelope, as in Apache.
-func (c *counters) of(h frame.Header, req kmsg.Request) (api *apiCounters, version int16) {
+func (c *counters) forRequest(h frame.Header, req kmsg.Request) (api *apiCounters, version int16) {
 	if e, ok := req.(*kmsg.EnvelopeRequest); ok && len(e.RequestData) >= 4 {
 		key, version := binary.BigEndian.Uint16(e.RequestData), binary.BigEndian.Uint16(e.RequestData[2:])
 		if api := c.apis[int16(key)]; api != nil {
@@ -94,19 +94,19 @@ type timing struct {
 	arrived, begun, answered time.Duration // by connlimit.Uptime
 }
 
-// arrive starts to measure a request when its frame is complete.
-func arrive() timing { return timing{arrived: connlimit.Uptime()} }
+// startTiming starts to measure a request when its frame is complete.
+func startTiming() timing { return timing{arrived: connlimit.Uptime()} }
 
-// begin counts a request that the Handler has begun.
-func (t *timing) begin(api *apiCounters, version int16, bytes int) {
+// markBegun counts a request that the Handler has begun.
+func (t *timing) markBegun(api *apiCounters, version int16, bytes int) {
 	t.api, t.begun = api, connlimit.Uptime()
 	api.versions[uint(version)%maxVersions].Add(1)
 	api.bytes.Observe(int64(bytes))
 	api.begun.ObserveTime(t.begun - t.arrived)
 }
 
-// answer notes the response.
-func (t *timing) answer(resp kmsg.Response) {
+// markAnswered notes the response.
+func (t *timing) markAnswered(resp kmsg.Response) {
 	if t.api == nil {
 		return
 	}
@@ -118,8 +118,8 @@ func (t *timing) answer(resp kmsg.Response) {
 	t.api.codes.each(resp, t.api.countError)
 }
 
-// send notes that the response has left.
-func (t *timing) send() {
+// markSent notes that the response has left.
+func (t *timing) markSent() {
 	if t.api == nil {
 		return
 	}
@@ -132,11 +132,11 @@ func (t *timing) send() {
 func (s *Server) Metrics() Metrics {
 	c := s.counters
 	m := Metrics{
-		Open: c.open.Load(), Accepted: c.accepted.Load(), Refused: c.refused.Load() + s.limit.Evicted(),
+		Open: c.open.Load(), Accepted: c.accepted.Load(), Refused: c.refused.Load() + s.connLimit.Evicted(),
 		Malformed: c.malformed.Load(), Failed: c.failed.Load(), BytesIn: c.bytesIn.Load(),
 		BytesOut: c.bytesOut.Load(), APIs: map[int16]APIMetrics{},
 	}
-	for _, part := range []*shares.Shares{s.receive, s.pending.small, s.pending.medium, s.pending.long} {
+	for _, part := range []*shares.Shares{s.receivePool, s.pending.small, s.pending.medium, s.pending.long} {
 		free := part.Free()
 		m.RequestBytes, m.FreeRequestBytes = m.RequestBytes+part.Limit()-free, m.FreeRequestBytes+free
 	}

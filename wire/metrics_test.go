@@ -11,10 +11,10 @@ import (
 
 // measured passes a response through the timing of a request.
 func measured(c *apiCounters, resp kmsg.Response) {
-	t := arrive()
-	t.begin(c, 7, 100)
-	t.answer(resp)
-	t.send()
+	t := startTiming()
+	t.markBegun(c, 7, 100)
+	t.markAnswered(resp)
+	t.markSent()
 }
 
 func TestMetricsCountEachErrorOfAResponse(t *testing.T) {
@@ -42,10 +42,10 @@ func TestForwardedRequestsCountForTheirAPI(t *testing.T) {
 	counters := newCounters([]APIVersions{{Key: create.Key()}, {Key: envelope.Key()}})
 	for _, data := range [][]byte{{0, byte(create.Key()), 0, 7}, {0, 99, 0, 7}, nil} {
 		envelope.RequestData = data
-		timing := arrive()
-		api, version := counters.of(frame.Header{Key: envelope.Key()}, envelope)
-		timing.begin(api, version, 100)
-		timing.answer(forwardedResponse{kmsg.NewPtrEnvelopeResponse(), create})
+		timing := startTiming()
+		api, version := counters.forRequest(frame.Header{Key: envelope.Key()}, envelope)
+		timing.markBegun(api, version, 100)
+		timing.markAnswered(forwardedResponse{kmsg.NewPtrEnvelopeResponse(), create})
 	}
 	m := counters.apis[create.Key()].metrics()
 	if !maps.Equal(m.Versions, map[int16]uint64{7: 1}) || !maps.Equal(m.Errors, map[int16]uint64{36: 1}) {

@@ -33,8 +33,8 @@ const (
 	defaultDeadline   = 10 * time.Second
 	defaultMaxWaiting = 1024
 	defaultListener   = "CONTROLLER"
-	// acceptPause is the time between two attempts while the process has no file descriptor left.
-	acceptPause = 250 * time.Millisecond
+	// acceptBackoff is the time between two attempts while the process has no file descriptor left.
+	acceptBackoff = 250 * time.Millisecond
 )
 
 // Mux shares one port between three protocols. It reads the first bytes of each connection:
@@ -55,11 +55,11 @@ type Mux struct {
 	waiting           *connlimit.Limit // the connections that no Accept has returned, or that must authenticate
 	handshakes        *shares.Shares   // the processors for them
 	log               *slog.Logger
-	kafka, raft, http *subListener
+	kafka, raft, http *protocolListener
 	ctx               context.Context
 	cancel            context.CancelFunc
-	ended             sync.WaitGroup
-	others            []*Mux // see Add
+	goroutines        sync.WaitGroup
+	otherPorts        []*Mux // see Add
 
 	mu     sync.Mutex
 	closed bool
@@ -98,10 +98,10 @@ func NewMux(l net.Listener, config MuxConfig) *Mux {
 	config.Name = cmp.Or(config.Name, defaultListener)
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	m := &Mux{listener: l, config: config, log: config.Logger}
-	m.waiting, m.handshakes = connlimit.New("new", config.MaxWaiting, m.log), newHandshakes()
+	m.waiting, m.handshakes = connlimit.New("new", config.MaxWaiting, m.log), newHandshakeQueue()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.kafka, m.raft, m.http = newSubListener(m), newSubListener(m), newSubListener(m)
-	m.open()
+	m.kafka, m.raft, m.http = newProtocolListener(m), newProtocolListener(m), newProtocolListener(m)
+	m.startAccepting()
 	return m
 }
 
@@ -115,18 +115,18 @@ func (m *Mux) Add(l net.Listener, config MuxConfig) {
 		kafka: m.kafka, http: m.http,
 	}
 	other.ctx, other.cancel = context.WithCancel(m.ctx)
-	other.raft = newSubListener(other)
+	other.raft = newProtocolListener(other)
 	other.raft.end(errFirstPort)
-	m.others = append(m.others, other)
-	other.open()
+	m.otherPorts = append(m.otherPorts, other)
+	other.startAccepting()
 }
 
 // errFirstPort closes the connections of raft on other ports.
 const errFirstPort = frame.Malformed("raft connection on another listener; controllers must use the first one")
 
-// open accepts connections until Close.
-func (m *Mux) open() {
-	m.ended.Go(func() {
+// startAccepting accepts connections until Close.
+func (m *Mux) startAccepting() {
+	m.goroutines.Go(func() {
 		err := m.acceptLoop()
 		m.endAll(fmt.Errorf("wire: accept on %s: %w", m.listener.Addr(), err))
 	})
@@ -151,15 +151,15 @@ func (m *Mux) Close() error {
 	err := m.listener.Close()
 	m.waiting.CloseAll()
 	m.mu.Unlock()
-	m.ended.Wait()
-	for _, other := range m.others {
+	m.goroutines.Wait()
+	for _, other := range m.otherPorts {
 		err = errors.Join(err, other.Close())
 	}
 	return err
 }
 
 func (m *Mux) endAll(err error) {
-	for _, sub := range []*subListener{m.kafka, m.raft, m.http} {
+	for _, sub := range []*protocolListener{m.kafka, m.raft, m.http} {
 		sub.end(err)
 	}
 }
@@ -180,7 +180,7 @@ func (m *Mux) acceptLoop() error {
 		}
 		m.log.Warn("cannot accept connections; retrying", "err", err)
 		select {
-		case <-time.After(acceptPause):
+		case <-time.After(acceptBackoff):
 		case <-m.ctx.Done():
 			return err
 		}
@@ -201,7 +201,7 @@ func (m *Mux) start(nc net.Conn) {
 		nc.Close()
 	}
 	c := &muxConn{Conn: nc, raw: nc, waiting: m.waiting.Add(nc, evict), peer: m.newPeer(nc.RemoteAddr())}
-	m.ended.Go(func() {
+	m.goroutines.Go(func() {
 		defer cancel()
 		m.deliver(ctx, c)
 	})
@@ -213,10 +213,10 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 	if err == nil && m.config.TLS != nil {
 		err = m.secure(ctx, c)
 	}
-	m.recognize(c)
-	var sub *subListener
+	m.checkController(c)
+	var sub *protocolListener
 	if err == nil {
-		sub, err = m.identify(ctx, c)
+		sub, err = m.detectProtocol(ctx, c)
 	}
 	if err == nil {
 		select {
@@ -248,30 +248,30 @@ func (m *Mux) deliver(ctx context.Context, c *muxConn) {
 // TLS.
 func (m *Mux) secure(ctx context.Context, c *muxConn) error {
 	if m.config.AcceptPlaintext {
-		encrypted, err := c.beginsWithTLS()
+		encrypted, err := c.peekForTLS()
 		if err != nil {
 			return err
 		}
 		if !encrypted {
-			c.peer.sasl = nil
+			c.peer.saslServer = nil
 			return nil
 		}
 	}
-	return c.secure(ctx, m.config.TLS, m.handshakes)
+	return c.handshake(ctx, m.config.TLS, m.handshakes)
 }
 
-// recognize sets whether the other end is a controller.
-func (m *Mux) recognize(c *muxConn) {
+// checkController sets whether the other end is a controller.
+func (m *Mux) checkController(c *muxConn) {
 	c.peer.Controller = m.config.Controller != nil && m.config.Controller(c.peer)
 }
 
-// identify reads as many bytes as it needs to tell the protocol. Then it removes the deadline.
-func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
+// detectProtocol reads as many bytes as it needs to tell the protocol. Then it removes the deadline.
+func (m *Mux) detectProtocol(ctx context.Context, c *muxConn) (*protocolListener, error) {
 	buf := make([]byte, 0, len(RaftMagic))
 	for {
 		n, err := c.Conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
-		sub, invalid := m.protocol(buf)
+		sub, invalid := m.listenerFor(buf)
 		switch {
 		case invalid != nil:
 			return nil, invalid
@@ -279,14 +279,14 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 			if err := c.authenticate(ctx); err != nil {
 				return nil, err
 			}
-			m.recognize(c)
+			m.checkController(c)
 			buf = buf[:0]
 			continue
 		case sub == m.http && c.peer.Login != nil && !c.peer.Controller:
 			return nil, errHTTPAfterSASL
 		case sub != nil:
 			c.SetDeadline(time.Time{}) // an error here appears again in the next Read
-			c.first = buf
+			c.unconsumed = buf
 			return sub, nil
 		case err == nil:
 		case errors.Is(err, os.ErrDeadlineExceeded) && len(buf) > 0:
@@ -303,9 +303,9 @@ func (m *Mux) identify(ctx context.Context, c *muxConn) (*subListener, error) {
 // request are checked again.
 const errHTTPAfterSASL = frame.Malformed("HTTP after SASL authentication; send the credentials with each request")
 
-// protocol returns the listener for a connection that starts with b, or nil if more bytes have to
+// listenerFor returns the listener for a connection that starts with b, or nil if more bytes have to
 // decide.
-func (m *Mux) protocol(b []byte) (*subListener, error) {
+func (m *Mux) listenerFor(b []byte) (*protocolListener, error) {
 	switch {
 	case len(b) == 0:
 		return nil, nil
@@ -323,8 +323,8 @@ func (m *Mux) protocol(b []byte) (*subListener, error) {
 	return nil, frame.Malformed(fmt.Sprintf("first bytes %q", b))
 }
 
-// subListener is the net.Listener of one protocol.
-type subListener struct {
+// protocolListener is the net.Listener of one protocol.
+type protocolListener struct {
 	mux   *Mux
 	conns chan *muxConn
 	done  chan struct{}
@@ -332,11 +332,11 @@ type subListener struct {
 	err   error // returned by Accept after done is closed
 }
 
-func newSubListener(m *Mux) *subListener {
-	return &subListener{mux: m, conns: make(chan *muxConn), done: make(chan struct{})}
+func newProtocolListener(m *Mux) *protocolListener {
+	return &protocolListener{mux: m, conns: make(chan *muxConn), done: make(chan struct{})}
 }
 
-func (l *subListener) end(err error) {
+func (l *protocolListener) end(err error) {
 	l.once.Do(func() {
 		l.err = err
 		close(l.done)
@@ -344,7 +344,7 @@ func (l *subListener) end(err error) {
 }
 
 // Accept returns the next connection of this protocol, or net.ErrClosed after Close.
-func (l *subListener) Accept() (net.Conn, error) {
+func (l *protocolListener) Accept() (net.Conn, error) {
 	for {
 		select {
 		case <-l.done:
@@ -353,7 +353,7 @@ func (l *subListener) Accept() (net.Conn, error) {
 		}
 		select {
 		case c := <-l.conns:
-			// A Kafka client waits until it has authenticated, see conn.authenticate.
+			// A Kafka client waits until it has authenticated, see conn.answerSASL.
 			if l == l.mux.kafka && c.peer.Principal() == "" || c.waiting.Leave() {
 				return c, nil
 			}
@@ -364,30 +364,30 @@ func (l *subListener) Accept() (net.Conn, error) {
 }
 
 // Close ends Accept. The port stays open for the other protocols.
-func (l *subListener) Close() error {
+func (l *protocolListener) Close() error {
 	l.end(net.ErrClosed)
 	return nil
 }
 
 // Addr returns the address of the shared port.
-func (l *subListener) Addr() net.Addr { return l.mux.listener.Addr() }
+func (l *protocolListener) Addr() net.Addr { return l.mux.listener.Addr() }
 
 // muxConn is a connection whose first bytes can be read again.
 type muxConn struct {
 	net.Conn
-	raw     net.Conn        // below TLS
-	waiting *connlimit.Conn // until Accept returns the connection, or until authentication
-	first   []byte
-	peer    Peer
+	raw        net.Conn        // below TLS
+	waiting    *connlimit.Conn // until Accept returns the connection, or until authentication
+	unconsumed []byte
+	peer       Peer
 }
 
 // Read returns the first bytes before it reads from the network.
 func (c *muxConn) Read(p []byte) (int, error) {
-	if len(c.first) == 0 {
+	if len(c.unconsumed) == 0 {
 		return c.Conn.Read(p)
 	}
-	n := copy(p, c.first)
-	c.first = c.first[n:]
+	n := copy(p, c.unconsumed)
+	c.unconsumed = c.unconsumed[n:]
 	return n, nil
 }
 

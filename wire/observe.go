@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	observerClient = "yakt-observer"
-	metadataTopic  = "__cluster_metadata"
-	fetchBytes     = 4 << 20                // asked for at once; a single batch may be longer
-	maxFetched     = 65 << 20               // above the longest batch that a node accepts
-	fetchWait      = 500 * time.Millisecond // at the end of the log, as brokers do
-	answerTimeout  = 10 * time.Second       // for one request
-	searchPause    = 100 * time.Millisecond // between two searches for the leader
+	observerClient   = "yakt-observer"
+	metadataTopic    = "__cluster_metadata"
+	fetchBytes       = 4 << 20                // asked for at once; a single batch may be longer
+	maxFetchResponse = 65 << 20               // above the longest batch that a node accepts
+	fetchWait        = 500 * time.Millisecond // at the end of the log, as brokers do
+	requestTimeout   = 10 * time.Second       // for one request
+	searchBackoff    = 100 * time.Millisecond // between two searches for the leader
 )
 
 // Quorum is a leader with its voters.
@@ -73,45 +73,45 @@ type Observer struct {
 // the leader and follows it when it changes. An address that does not answer is an error at first,
 // and later a reason to wait.
 func (o *Observer) Follow(ctx context.Context, log MetadataLog) error {
-	f := &observation{Observer: o, log: log, servers: slices.Clone(o.Servers), heard: time.Now()}
-	_, _ = rand.Read(f.directory[:]) // never fails
+	f := &observation{Observer: o, log: log, servers: slices.Clone(o.Servers), lastResponse: time.Now()}
+	_, _ = rand.Read(f.directoryID[:]) // never fails
 	for {
 		at, err := f.findLeader(ctx)
 		if err == nil {
-			err = f.follow(ctx, at)
+			err = f.followLeader(ctx, at)
 		}
 		switch {
-		case !errors.As(err, new(lostLeader)), !f.connected:
+		case !errors.As(err, new(leaderLostError)), !f.connected:
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case time.Since(f.heard) > o.Patience:
+		case time.Since(f.lastResponse) > o.Patience:
 			return fmt.Errorf("no leader has answered for %v: %w", o.Patience, err)
 		}
 		select {
-		case <-time.After(searchPause):
+		case <-time.After(searchBackoff):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// lostLeader is an error after which the observer looks for the leader again.
-type lostLeader struct{ error }
+// leaderLostError is an error after which the observer looks for the leader again.
+type leaderLostError struct{ error }
 
-func (e lostLeader) Unwrap() error { return e.error }
+func (e leaderLostError) Unwrap() error { return e.error }
 
 // observation is the state of one call of Follow.
 type observation struct {
 	*Observer
-	log       MetadataLog
-	cluster   string   // empty until a leader has answered
-	servers   []string // Servers and the voters, in turn
-	directory [16]byte // tells this observer from others with the same id
-	id        int32
-	epoch     int32     // the highest one that a controller has named
-	connected bool      // a controller has answered
-	heard     time.Time // the last response of a leader
+	log          MetadataLog
+	clusterID    string   // empty until a leader has answered
+	servers      []string // Servers and the voters, in turn
+	directoryID  [16]byte // tells this observer from others with the same id
+	replicaID    int32
+	epoch        int32     // the highest one that a controller has named
+	connected    bool      // a controller has answered
+	lastResponse time.Time // the last response of a leader
 }
 
 // leader is a controller that another one has named as the leader.
@@ -128,7 +128,7 @@ func (f *observation) findLeader(ctx context.Context) (leader, error) {
 		addr := f.servers[0]
 		f.servers = append(f.servers[1:], addr)
 		at, err := f.askForLeader(ctx, addr)
-		if !errors.As(err, new(lostLeader)) {
+		if !errors.As(err, new(leaderLostError)) {
 			return at, err
 		}
 		failed = append(failed, err)
@@ -143,12 +143,12 @@ func (f *observation) askForLeader(ctx context.Context, addr string) (leader, er
 		return leader{}, err
 	}
 	defer conn.Close()
-	at, err := f.namedLeader(ctx, conn)
+	at, err := f.queryLeader(ctx, conn)
 	if err != nil {
 		return leader{}, err
 	}
 	if at.id < 0 || at.addr == "" || at.epoch < f.epoch {
-		return leader{}, lostLeader{fmt.Errorf("the controller at %s knows no leader", addr)}
+		return leader{}, leaderLostError{fmt.Errorf("the controller at %s knows no leader", addr)}
 	}
 	f.epoch = at.epoch
 	return at, nil
@@ -156,19 +156,19 @@ func (f *observation) askForLeader(ctx context.Context, addr string) (leader, er
 
 // AskLeader returns the epoch of a controller, and the leader that it knows there, or -1.
 func AskLeader(ctx context.Context, conn net.Conn) (id, epoch int32, err error) {
-	at, err := new(observation).namedLeader(ctx, conn)
+	at, err := new(observation).queryLeader(ctx, conn)
 	return at.id, at.epoch, err
 }
 
-// namedLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
+// queryLeader sends a Fetch that no leader accepts. The refusal names the leader. The request has
 // the id of a client, because the ids of the voters are not known yet.
-func (f *observation) namedLeader(ctx context.Context, conn net.Conn) (leader, error) {
+func (f *observation) queryLeader(ctx context.Context, conn net.Conn) (leader, error) {
 	resp, err := f.ask(ctx, conn, f.fetchRequest(-1, 0, 0, 0))
 	if err != nil {
 		return leader{}, err
 	}
 	f.connected = true
-	p, err := fetched(resp.(*kmsg.FetchResponse))
+	p, err := fetchedPartition(resp.(*kmsg.FetchResponse))
 	if err != nil {
 		return leader{}, err
 	}
@@ -183,33 +183,33 @@ func (f *observation) namedLeader(ctx context.Context, conn net.Conn) (leader, e
 
 // dial connects to a controller. It waits no longer than for a response.
 func (f *observation) dial(ctx context.Context, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, err := f.Dial(ctx, addr)
 	if err != nil {
-		return nil, lostLeader{err}
+		return nil, leaderLostError{err}
 	}
 	return conn, nil
 }
 
 func (f *observation) ask(ctx context.Context, conn net.Conn, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := ask(ctx, conn, observerClient, req, maxFetched)
+	resp, err := askWithLimit(ctx, conn, observerClient, req, maxFetchResponse)
 	if err != nil {
-		return nil, lostLeader{err}
+		return nil, leaderLostError{err}
 	}
 	return resp, nil
 }
 
-// follow reads the log from the leader. It returns nil when the log is done.
-func (f *observation) follow(ctx context.Context, at leader) error {
+// followLeader reads the log from the leader. It returns nil when the log is done.
+func (f *observation) followLeader(ctx context.Context, at leader) error {
 	conn, err := f.dial(ctx, at.addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if f.cluster == "" {
+	if f.clusterID == "" {
 		if err := f.learnCluster(ctx, conn); err != nil {
 			return err
 		}
@@ -219,21 +219,21 @@ func (f *observation) follow(ctx context.Context, at leader) error {
 	}
 	for {
 		offset, epoch := f.log.End()
-		resp, err := f.ask(ctx, conn, f.fetchRequest(f.id, at.epoch, offset, epoch))
+		resp, err := f.ask(ctx, conn, f.fetchRequest(f.replicaID, at.epoch, offset, epoch))
 		if err != nil {
 			return err
 		}
-		p, err := fetched(resp.(*kmsg.FetchResponse))
+		p, err := fetchedPartition(resp.(*kmsg.FetchResponse))
 		if err == nil {
 			err = leaderError(p.ErrorCode)
 		}
 		if err != nil {
 			return err
 		}
-		f.heard = time.Now()
+		f.lastResponse = time.Now()
 		switch {
 		case p.SnapshotID.Epoch >= 0:
-			err = f.replace(ctx, conn, at, p.SnapshotID.EndOffset, p.SnapshotID.Epoch)
+			err = f.fetchCheckpoint(ctx, conn, at, p.SnapshotID.EndOffset, p.SnapshotID.Epoch)
 		case p.DivergingEpoch.Epoch >= 0:
 			err = f.log.Truncate(p.DivergingEpoch.EndOffset, p.DivergingEpoch.Epoch)
 			if err == nil {
@@ -265,11 +265,11 @@ func (f *observation) learnCluster(ctx context.Context, conn net.Conn) error {
 		refusal := kerr.ErrorForCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode)
 		err := fmt.Errorf("%s does not report its cluster id: %w", conn.RemoteAddr(), refusal)
 		if refusal == kerr.UnsupportedVersion { // Apache's leader may not have read its log yet
-			return lostLeader{fmt.Errorf("%w; upgrade metadata.version to 3.7 or later", err)}
+			return leaderLostError{fmt.Errorf("%w; upgrade metadata.version to 3.7 or later", err)}
 		}
 		return err
 	}
-	f.cluster = id
+	f.clusterID = id
 	return f.log.Begin(id)
 }
 
@@ -302,9 +302,9 @@ func (f *observation) chooseID(ctx context.Context, conn net.Conn, at leader) er
 		used[v.ReplicaID] = true
 	}
 	for _, o := range p.Observers {
-		used[o.ReplicaID] = used[o.ReplicaID] || o.ReplicaDirectoryID != f.directory
+		used[o.ReplicaID] = used[o.ReplicaID] || o.ReplicaDirectoryID != f.directoryID
 	}
-	for f.id = math.MaxInt32; used[f.id]; f.id-- {
+	for f.replicaID = math.MaxInt32; used[f.replicaID]; f.replicaID-- {
 	}
 	voters := addressesLike(at.addr, resp.Nodes)
 	for _, addr := range voters {
@@ -346,12 +346,12 @@ func (f *observation) fetchRequest(replica, leaderEpoch int32, offset int64, las
 	req.Version = 17
 	req.ReplicaState.ID = replica
 	req.MaxWaitMillis, req.MaxBytes = int32(fetchWait.Milliseconds()), fetchBytes
-	if f.cluster != "" {
-		req.ClusterID = &f.cluster
+	if f.clusterID != "" {
+		req.ClusterID = &f.clusterID
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = leaderEpoch, offset, lastEpoch
-	p.LogStartOffset, p.ReplicaDirectoryID = 0, f.directory
+	p.LogStartOffset, p.ReplicaDirectoryID = 0, f.directoryID
 	topic := kmsg.NewFetchRequestTopic()
 	topic.TopicID = records.MetadataTopicID
 	topic.Partitions = []kmsg.FetchRequestTopicPartition{p}
@@ -359,8 +359,8 @@ func (f *observation) fetchRequest(replica, leaderEpoch int32, offset int64, las
 	return req
 }
 
-// fetched returns the one partition of a response, which may have an error code.
-func fetched(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error) {
+// fetchedPartition returns the one partition of a response, which may have an error code.
+func fetchedPartition(resp *kmsg.FetchResponse) (*kmsg.FetchResponseTopicPartition, error) {
 	if err := leaderError(resp.ErrorCode); err != nil {
 		return nil, err
 	}
@@ -376,7 +376,7 @@ func leaderError(code int16) error {
 	switch err {
 	case kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.SnapshotNotFound,
 		kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.UnknownServerError:
-		return lostLeader{err}
+		return leaderLostError{err}
 	case kerr.ClusterAuthorizationFailed:
 		return fmt.Errorf("%w; authenticate as a broker or as a super user", err)
 	case kerr.InconsistentClusterID:

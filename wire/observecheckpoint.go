@@ -10,21 +10,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// replace passes a checkpoint to the log. The leader names it instead of batches if the log is
+// fetchCheckpoint passes a checkpoint to the log. The leader names it instead of batches if the log is
 // empty, or if the leader has deleted the next batches.
-func (f *observation) replace(ctx context.Context, conn net.Conn, at leader, offset int64, epoch int32) error {
-	file := &checkpointFile{f: f, ctx: ctx, conn: conn}
+func (f *observation) fetchCheckpoint(ctx context.Context, conn net.Conn, at leader, offset int64, epoch int32) error {
+	file := &checkpointFile{observation: f, ctx: ctx, conn: conn}
 	req := &file.request
-	req.Version, req.ReplicaID, req.MaxBytes = 1, f.id, fetchBytes
-	req.ClusterID = &f.cluster
+	req.Version, req.ReplicaID, req.MaxBytes = 1, f.replicaID, fetchBytes
+	req.ClusterID = &f.clusterID
 	p := kmsg.NewFetchSnapshotRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.ReplicaDirectoryID = at.epoch, f.directory
+	p.CurrentLeaderEpoch, p.ReplicaDirectoryID = at.epoch, f.directoryID
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = offset, epoch
 	topic := kmsg.NewFetchSnapshotRequestTopic()
 	topic.Topic = metadataTopic
 	topic.Partitions = []kmsg.FetchSnapshotRequestTopicPartition{p}
 	req.Topics = []kmsg.FetchSnapshotRequestTopic{topic}
-	if err := file.next(); err != nil { // learns the size
+	if err := file.fetchPart(); err != nil { // learns the size
 		return err
 	}
 	return f.log.Replace(offset, epoch, file.size, file)
@@ -32,12 +32,12 @@ func (f *observation) replace(ctx context.Context, conn net.Conn, at leader, off
 
 // checkpointFile reads a checkpoint from the leader, one part after the other.
 type checkpointFile struct {
-	f       *observation
-	ctx     context.Context
-	conn    net.Conn
-	request kmsg.FetchSnapshotRequest
-	size    int64
-	part    []byte // not read yet
+	observation *observation
+	ctx         context.Context
+	conn        net.Conn
+	request     kmsg.FetchSnapshotRequest
+	size        int64
+	part        []byte // not read yet
 }
 
 // Read implements io.Reader.
@@ -46,7 +46,7 @@ func (c *checkpointFile) Read(b []byte) (int, error) {
 		if c.request.Topics[0].Partitions[0].Position == c.size {
 			return 0, io.EOF
 		}
-		if err := c.next(); err != nil {
+		if err := c.fetchPart(); err != nil {
 			return 0, err
 		}
 	}
@@ -55,9 +55,9 @@ func (c *checkpointFile) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// next fetches the next part.
-func (c *checkpointFile) next() error {
-	answer, err := c.f.ask(c.ctx, c.conn, &c.request)
+// fetchPart fetches the next part.
+func (c *checkpointFile) fetchPart() error {
+	answer, err := c.observation.ask(c.ctx, c.conn, &c.request)
 	if err != nil {
 		return err
 	}
@@ -73,9 +73,9 @@ func (c *checkpointFile) next() error {
 		return err
 	}
 	if len(p.Bytes) == 0 {
-		return lostLeader{errors.New("the leader sent an empty part of a checkpoint")}
+		return leaderLostError{errors.New("the leader sent an empty part of a checkpoint")}
 	}
-	c.f.heard = time.Now()
+	c.observation.lastResponse = time.Now()
 	c.size, c.part = p.Size, p.Bytes
 	c.request.Topics[0].Partitions[0].Position += int64(len(p.Bytes))
 	return nil

@@ -56,5 +56,5 @@ func (c *conn) tryFinish(call *call) (_ kmsg.Response, err error) {
 // tryRespond is call.respond, with an error in place of a panic.
 func (c *conn) tryRespond(call *call) (_ frame.Response, last bool, err error) {
 	defer c.catchPanic(call.Key, &err)
-	return call.respond(c.out)
+	return call.respond(c.responseBuffer)
 }

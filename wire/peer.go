@@ -35,24 +35,24 @@ type Peer struct {
 	// Leaf is the certificate whose key it has, or nil. With SASL it may be invalid.
 	Leaf *x509.Certificate
 
-	sasl    *sasl.Server
-	network string // of the client, see NetworkOf
-	trust   bool   // in the network: it is this machine, or MuxConfig.Cleartext is set
-	plain   bool   // it may use PLAIN in any case, see MuxConfig.CleartextPlain
-	user    string // see MuxConfig.User
+	saslServer     *sasl.Server
+	network        string // of the client, see NetworkOf
+	networkTrusted bool   // in the network: it is this machine, or MuxConfig.Cleartext is set
+	allowPlain     bool   // it may use PLAIN in any case, see MuxConfig.CleartextPlain
+	nodeUser       string // see MuxConfig.User
 }
 
 // Cleartext reports whether others could read a password on the connection. The passwords of HTTP
 // are then refused, and so is PLAIN without MuxConfig.CleartextPlain.
-func (p Peer) Cleartext() bool { return !p.Encrypted && !p.trust }
+func (p Peer) Cleartext() bool { return !p.Encrypted && !p.networkTrusted }
 
 // newPeer returns a client that has not proved anything yet.
 func (m *Mux) newPeer(from net.Addr) Peer {
 	tcp, ok := from.(*net.TCPAddr)
 	local := ok && tcp.IP.IsLoopback()
 	return Peer{
-		Listener: m.config.Name, sasl: m.config.SASL, network: NetworkOf(from), trust: m.config.Cleartext || local,
-		plain: m.config.CleartextPlain, user: m.config.User,
+		Listener: m.config.Name, saslServer: m.config.SASL, network: NetworkOf(from), networkTrusted: m.config.Cleartext || local,
+		allowPlain: m.config.CleartextPlain, nodeUser: m.config.User,
 	}
 }
 
@@ -62,7 +62,7 @@ func (p Peer) Principal() string {
 	switch {
 	case p.Login != nil:
 		return p.Login.Principal
-	case p.sasl != nil && !p.Controller:
+	case p.saslServer != nil && !p.Controller:
 		return ""
 	}
 	return cmp.Or(p.Certificate, Anonymous)
@@ -101,10 +101,10 @@ func abort(nc net.Conn) {
 // handshakeError is the reason why a connection is not secure.
 type handshakeError struct{ error }
 
-// secure does the handshake on the connection below c, and learns the principal.
-func (c *muxConn) secure(ctx context.Context, t *ssl.TLS, processors *shares.Shares) error {
+// handshake does the handshake on the connection below c, and learns the principal.
+func (c *muxConn) handshake(ctx context.Context, t *ssl.TLS, processors *shares.Shares) error {
 	below := &handshakeConn{
-		Conn: c.raw, ctx: ctx, processors: processors, host: c.waiting.Host(), floods: c.waiting.HostFloods,
+		Conn: c.raw, ctx: ctx, queue: processors, host: c.waiting.Host(), hostFloods: c.waiting.HostFloods,
 	}
 	// Without a cancel function, the handshake needs no second goroutine. Where ctx ends, the
 	// connection closes too.

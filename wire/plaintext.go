@@ -17,13 +17,13 @@ import (
 // tlsHandshake is the first byte of a connection with TLS. No other protocol of a Mux has it.
 const tlsHandshake = 0x16
 
-// beginsWithTLS reads the first byte of a connection. It can be read again.
-func (c *muxConn) beginsWithTLS() (bool, error) {
+// peekForTLS reads the first byte of a connection. It can be read again.
+func (c *muxConn) peekForTLS() (bool, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(c.raw, first); err != nil {
 		return false, err
 	}
-	c.Conn = &muxConn{Conn: c.raw, first: first}
+	c.Conn = &muxConn{Conn: c.raw, unconsumed: first}
 	c.raw = c.Conn
 	return first[0] == tlsHandshake, nil
 }

@@ -71,14 +71,14 @@ type Caller struct {
 	Host       string // the peer's IP address
 	Port       uint16 // the peer's port
 
-	place *connlimit.Conn
+	slot *connlimit.Conn
 }
 
 // Keep protects the connection of the request from the limit of connections, as that of a broker.
 // Each broker has one such connection, the latest. Call Keep only if the broker is registered.
 func (c Caller) Keep(brokerID int32) {
-	if c.place != nil {
-		c.place.Keep(brokerID)
+	if c.slot != nil {
+		c.slot.Keep(brokerID)
 	}
 }
 
@@ -159,20 +159,20 @@ type Server struct {
 	// onPanic is the function of CatchPanics, or nil.
 	onPanic func(request, principal, host string, value any)
 
-	config   Config
-	versions map[int16]APIVersions // by API key
-	receive  *shares.Shares        // MaxReceiveBytes
-	pending  pendingBytes          // MaxPendingBytes
-	limit    *connlimit.Limit      // MaxConnections
-	unread   *unread               // MaxUnreadBytes
-	counters *counters
-	log      *slog.Logger
+	config      Config
+	versions    map[int16]APIVersions // by API key
+	receivePool *shares.Shares        // MaxReceiveBytes
+	pending     pendingPools          // MaxPendingBytes
+	connLimit   *connlimit.Limit      // MaxConnections
+	unread      *unreadResponses      // MaxUnreadBytes
+	counters    *counters
+	log         *slog.Logger
 
 	admission admission
 
-	ctx    context.Context // parent of each request's context; ends when Shutdown stops waiting
-	cancel context.CancelFunc
-	ended  sync.WaitGroup // connections
+	ctx        context.Context // parent of each request's context; ends when Shutdown stops waiting
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup // connections
 
 	mu        sync.Mutex
 	closed    bool
@@ -186,15 +186,15 @@ func NewServer(config Config) *Server {
 	config = config.withDefaults()
 	list := config.Handler.Versions()
 	s := &Server{
-		config:   config,
-		versions: checkVersions(list),
-		receive:  shares.New(config.MaxReceiveBytes),
-		pending:  newPendingBytes(config.MaxPendingBytes),
-		limit:    connlimit.New("Kafka", config.MaxConnections, config.Logger),
-		unread:   newUnread(config.MaxUnreadBytes),
-		counters: newCounters(list),
-		log:      config.Logger,
-		conns:    make(map[*conn]struct{}),
+		config:      config,
+		versions:    checkVersions(list),
+		receivePool: shares.New(config.MaxReceiveBytes),
+		pending:     newPendingPools(config.MaxPendingBytes),
+		connLimit:   connlimit.New("Kafka", config.MaxConnections, config.Logger),
+		unread:      newUnreadResponses(config.MaxUnreadBytes),
+		counters:    newCounters(list),
+		log:         config.Logger,
+		conns:       make(map[*conn]struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -235,19 +235,19 @@ func (s *Server) start(nc net.Conn) {
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
-		c.fail(errShutdown)
-		c.leave()
+		c.closeWith(errShutdown)
+		c.releaseSlot()
 		return
 	}
 	s.conns[c] = struct{}{}
-	s.ended.Add(1)
+	s.goroutines.Add(1)
 	s.mu.Unlock()
 	s.counters.accepted.Add(1)
 	s.counters.open.Add(1)
 	go func() {
-		defer s.ended.Done()
+		defer s.goroutines.Done()
 		c.serve()
-		c.leave()
+		c.releaseSlot()
 		s.admission.leave(c.caller.Host)
 		s.counters.open.Add(-1)
 		s.mu.Lock()
@@ -274,11 +274,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for c := range s.conns {
-			c.fail(errShutdown)
+			c.closeWith(errShutdown)
 		}
 	})
 	defer s.cancel()
-	s.ended.Wait()
+	s.goroutines.Wait()
 	if stop() {
 		return nil
 	}

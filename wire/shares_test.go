@@ -26,7 +26,7 @@ func TestOneHostCannotStopTheRequestsOfOthers(t *testing.T) {
 			}
 			return nil
 		})
-		s := NewServer(Config{MaxPendingBytes: 8 * smallRequest, Handler: h})
+		s := NewServer(Config{MaxPendingBytes: 8 * maxSmallRequest, Handler: h})
 		connect := func(host string) net.Conn {
 			client, server := net.Pipe()
 			s.start(remoteConn{server, host})

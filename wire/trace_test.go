@@ -61,7 +61,7 @@ func TestFramesMatchAnApacheController(t *testing.T) {
 				if !bytes.Equal(again, unhex(t, e.Request)) {
 					t.Errorf("request became %x,\nwant %s", again, e.Request)
 				}
-				from.place = nil
+				from.slot = nil
 				want := Caller{
 					Principal: Anonymous, Listener: "CONTROLLER", ClientID: e.ClientID,
 					Host: "127.0.0.1", Port: from.Port,

@@ -238,16 +238,16 @@ func TestProcessorRestsOnlyForAFlood(t *testing.T) {
 			for range opened {
 				last = limit.Add(from{host: host}, nil)
 			}
-			c := &handshakeConn{processors: shares.New(1), host: host, floods: last.HostFloods, since: time.Now()}
-			c.held, _ = c.processors.Claim(t.Context(), host, 1)
+			c := &handshakeConn{queue: shares.New(1), host: host, hostFloods: last.HostFloods, heldSince: time.Now()}
+			c.held, _ = c.queue.Claim(t.Context(), host, 1)
 			time.Sleep(time.Millisecond) // virtual
 			c.end()
 			ended := time.Now()
-			_, _ = c.processors.Claim(t.Context(), "other", 1)
+			_, _ = c.queue.Claim(t.Context(), "other", 1)
 			return time.Since(ended)
 		}
 		burst, flood, other := restAfter("10.0.0.1", 40), restAfter("10.0.0.1", 40), restAfter("10.0.0.2", 3)
-		if burst != 0 || flood != floodRest*time.Millisecond || other != 0 {
+		if burst != 0 || flood != floodRestFactor*time.Millisecond || other != 0 {
 			t.Errorf("rests: %v for a burst, %v for a flood, %v for another host", burst, flood, other)
 		}
 	})

@@ -10,12 +10,12 @@ import (
 // errUnread ends a connection whose peer does not read while others need the memory.
 var errUnread = errors.New("peer reads too slowly while memory is short")
 
-// unread limits the responses that peers have not read yet, of all connections together. If a
+// unreadResponses limits the responses that peers have not read yet, of all connections together. If a
 // response exceeds the limit, others make room at once: the server closes the connection whose peer
 // has read nothing for longest, of the address with the most unread bytes.
 //
 // No response waits for memory. Otherwise clients that read nothing could stop all others.
-type unread struct {
+type unreadResponses struct {
 	limit int64
 
 	mu     sync.Mutex
@@ -24,51 +24,51 @@ type unread struct {
 	byHost map[string]int64
 }
 
-func newUnread(limit int64) *unread {
-	return &unread{limit: limit, conns: map[*conn]int64{}, byHost: map[string]int64{}}
+func newUnreadResponses(limit int64) *unreadResponses {
+	return &unreadResponses{limit: limit, conns: map[*conn]int64{}, byHost: map[string]int64{}}
 }
 
 // add counts the response that c begins to write, and makes room for it.
-func (u *unread) add(c *conn, n int) {
-	c.progress.Store(int64(connlimit.Uptime()))
+func (u *unreadResponses) add(c *conn, n int) {
+	c.lastProgress.Store(int64(connlimit.Uptime()))
 	u.mu.Lock()
-	u.count(c, int64(n))
+	u.adjust(c, int64(n))
 	var slowest []*conn
 	for u.total > u.limit {
-		next := u.slowest(c)
+		next := u.chooseVictim(c)
 		if next == nil {
 			break // a single response may exceed the limit
 		}
-		u.count(next, -u.conns[next])
+		u.adjust(next, -u.conns[next])
 		slowest = append(slowest, next)
 	}
 	u.mu.Unlock()
 	for _, c := range slowest {
-		c.fail(errUnread)
+		c.closeWith(errUnread)
 	}
 }
 
 // remove forgets the response of c.
-func (u *unread) remove(c *conn) {
+func (u *unreadResponses) remove(c *conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.count(c, -u.conns[c])
+	u.adjust(c, -u.conns[c])
 }
 
-// count changes the unread bytes of a connection. The caller holds mu.
-func (u *unread) count(c *conn, n int64) {
+// adjust changes the unread bytes of a connection. The caller holds mu.
+func (u *unreadResponses) adjust(c *conn, n int64) {
 	u.total += n
 	if u.conns[c] += n; u.conns[c] == 0 {
 		delete(u.conns, c)
 	}
-	if u.byHost[c.place.Host()] += n; u.byHost[c.place.Host()] == 0 {
-		delete(u.byHost, c.place.Host())
+	if u.byHost[c.slot.Host()] += n; u.byHost[c.slot.Host()] == 0 {
+		delete(u.byHost, c.slot.Host())
 	}
 }
 
-// slowest returns the connection to close, never newest. It returns nil if there is no other. The
+// chooseVictim returns the connection to close, never newest. It returns nil if there is no other. The
 // caller holds mu.
-func (u *unread) slowest(newest *conn) *conn {
+func (u *unreadResponses) chooseVictim(newest *conn) *conn {
 	var found *conn
 	for c := range u.conns {
 		if c == newest {
@@ -78,8 +78,8 @@ func (u *unread) slowest(newest *conn) *conn {
 			found = c
 			continue
 		}
-		bytes, most := u.byHost[c.place.Host()], u.byHost[found.place.Host()]
-		if bytes > most || bytes == most && c.progress.Load() < found.progress.Load() {
+		bytes, most := u.byHost[c.slot.Host()], u.byHost[found.slot.Host()]
+		if bytes > most || bytes == most && c.lastProgress.Load() < found.lastProgress.Load() {
 			found = c
 		}
 	}

@@ -35,7 +35,7 @@ func TestUnreadResponsesShareALimit(t *testing.T) {
 			synctest.Wait()
 			time.Sleep(time.Second)
 			if i == 1 { // the first client reads a little
-				if _, err := clients[0].Read(make([]byte, writePiece)); err != nil {
+				if _, err := clients[0].Read(make([]byte, maxWriteSize)); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
@@ -61,7 +61,7 @@ func TestUnreadResponsesShareALimit(t *testing.T) {
 }
 
 func TestAddressWithMostUnreadBytesGivesWay(t *testing.T) {
-	u, s := newUnread(100), NewServer(Config{Handler: emptyResponses()})
+	u, s := newUnreadResponses(100), NewServer(Config{Handler: emptyResponses()})
 	of := func(host string) *conn {
 		nc, _ := net.Pipe()
 		return newConn(s, remoteConn{nc, host})
