@@ -35,16 +35,16 @@ type WrongCredentials struct{ Err error }
 func (w WrongCredentials) Error() string { return w.Err.Error() }
 
 const (
-	authorization = "Authorization"
+	authorizationHeader = "Authorization"
 	// refusalDelay slows down a client that guesses passwords.
 	refusalDelay = 100 * time.Millisecond
 	// authTimeout limits the wait while others authenticate.
 	authTimeout = 10 * time.Second
 )
 
-// authenticated passes on the requests whose sender is known. It adds the principal to the others,
+// requireAuthentication passes on the requests whose sender is known. It adds the principal to the others,
 // or refuses them.
-func (s *Server) authenticated(next http.Handler) http.Handler {
+func (s *Server) requireAuthentication(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		logins := senderOf(r).Logins
 		public := isPublic(r.URL.Path)
@@ -53,20 +53,20 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 		if logins != nil && !public {
 			principal, err := s.authenticate(r, logins)
 			if err != nil {
-				logins.challenge(w.Header())
-				s.fail(w, r, err, refuse(http.StatusServiceUnavailable,
+				logins.addChallenges(w.Header())
+				s.writeError(w, r, err, newProblem(http.StatusServiceUnavailable,
 					"This node cannot authenticate requests right now. Ask another node of the quorum, or retry in a moment."))
 				return
 			}
 			ctx := context.WithValue(r.Context(), senderKey{}, Sender{Principal: principal})
-			r = r.WithContext(context.WithValue(ctx, loginKey{}, s.loginAgain(r, logins)))
+			r = r.WithContext(context.WithValue(ctx, loginRecheckKey{}, s.newLoginRecheck(r, logins)))
 		}
 		if outdated && s.needsCurrentACLs(r, logins != nil) {
-			writeProblem(w, refuse(http.StatusServiceUnavailable,
+			writeProblem(w, newProblem(http.StatusServiceUnavailable,
 				"This node may lack the newest users and ACLs. Ask another node of the quorum, or retry in a moment."))
 			return
 		}
-		r.Header.Del(authorization)
+		r.Header.Del(authorizationHeader)
 		next.ServeHTTP(w, r)
 	})
 }
@@ -74,13 +74,13 @@ func (s *Server) authenticated(next http.Handler) http.Handler {
 // isPublic reports whether a path needs no credentials.
 func isPublic(path string) bool { return path == livezPath || path == readyzPath }
 
-// loginKey is the key of the result of loginAgain in the context of a request.
-type loginKey struct{}
+// loginRecheckKey is the key of the result of loginAgain in the context of a request.
+type loginRecheckKey struct{}
 
-// loginAgain returns a function that fails once the credentials of a request are no longer valid.
-func (s *Server) loginAgain(r *http.Request, logins *Logins) func() error {
+// newLoginRecheck returns a function that fails once the credentials of a request are no longer valid.
+func (s *Server) newLoginRecheck(r *http.Request, logins *Logins) func() error {
 	again := r.WithContext(r.Context())
-	again.Header = http.Header{authorization: r.Header[authorization]}
+	again.Header = http.Header{authorizationHeader: r.Header[authorizationHeader]}
 	return func() error {
 		_, err := s.authenticate(again, logins)
 		return err
@@ -105,10 +105,10 @@ func (s *Server) authenticate(r *http.Request, logins *Logins) (principal string
 	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
 	name, password, isBasic := r.BasicAuth()
-	scheme, token, _ := strings.Cut(r.Header.Get(authorization), " ")
+	scheme, token, _ := strings.Cut(r.Header.Get(authorizationHeader), " ")
 	switch {
 	case logins.Cleartext && (isBasic || logins.Token == nil):
-		return "", refuse(http.StatusForbidden, "Others could read a password on this connection. "+
+		return "", newProblem(http.StatusForbidden, "Others could read a password on this connection. "+
 			"Use TLS, or set yakt.allow.cleartext.passwords=true on this node.")
 	case isBasic && logins.Password != nil:
 		principal, err = logins.Password(ctx, name, password)
@@ -144,8 +144,8 @@ func (l *Logins) advice() string {
 	return "Send " + strings.Join(ways, " or ") + "."
 }
 
-// challenge names the accepted schemes.
-func (l *Logins) challenge(h http.Header) {
+// addChallenges names the accepted schemes.
+func (l *Logins) addChallenges(h http.Header) {
 	if l.Password != nil && !l.Cleartext {
 		h.Add("WWW-Authenticate", `Basic realm="YAKt", charset="UTF-8"`)
 	}

@@ -135,11 +135,11 @@ func TestForwardedRequestHasNoCredentials(t *testing.T) {
 	leader := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.Header }))
 	defer leader.Close()
 	s := followerOf(t, leader.Listener.Addr().String())
-	defer s.toLeader.CloseIdleConnections()
+	defer s.leaderTransport.CloseIdleConnections()
 	for _, sender := range []Sender{{Logins: someLogins()}, {Principal: "User:alice"}} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, from(sender, "PUT", "/delete_broker/1", basic("alice:secret")))
-		if w.Code != 200 || got.Get("Authorization") != "" || got.Get(forwardedFor) != "User:alice" {
+		if w.Code != 200 || got.Get("Authorization") != "" || got.Get(forwardedForHeader) != "User:alice" {
 			t.Errorf("%d, the leader got %v", w.Code, got)
 		}
 	}
@@ -154,11 +154,11 @@ func TestHealthAddressServesNothingElse(t *testing.T) {
 	for path, want := range map[string]int{
 		"/livez": 200, "/readyz": 200, "/metrics": 200, "/get_metadata": 404, "/debug/pprof/": 404, "/": 404,
 	} {
-		if w := get(s.health.Handler, path); w.Code != want {
+		if w := get(s.healthServer.Handler, path); w.Code != want {
 			t.Errorf("%s: %d, want %d", path, w.Code, want)
 		}
 	}
-	if w := send(s.health.Handler, "POST", "/create_topic", `{"name": "t"}`); w.Code != 404 {
+	if w := send(s.healthServer.Handler, "POST", "/create_topic", `{"name": "t"}`); w.Code != 404 {
 		t.Errorf("a change: %d", w.Code)
 	}
 	if w := get(s, "/metrics"); w.Code != 403 {

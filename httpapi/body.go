@@ -36,7 +36,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 	deadline := http.NewResponseController(w)
 	limited := http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	if r.ContentLength > maxBodyBytes {
-		discard(r)
+		discardBody(r)
 		return nil, nil, tooLarge()
 	}
 	release = func() {}
@@ -48,12 +48,12 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), s.config.BodyTimeout)
 		defer cancel()
-		if s.bodies.Acquire(ctx, size) != nil {
+		if s.bodyBudget.Acquire(ctx, size) != nil {
 			w.Header().Set("Connection", "close") // see below
-			return nil, nil, refuse(http.StatusServiceUnavailable,
+			return nil, nil, newProblem(http.StatusServiceUnavailable,
 				"Too many large requests are in progress. Nothing was changed; retry in a moment.")
 		}
-		release = func() { s.bodies.Release(size) }
+		release = func() { s.bodyBudget.Release(size) }
 		deadline.SetReadDeadline(time.Now().Add(s.config.BodyTimeout)) // the client did not cause the wait
 		all := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
 		all.Write(body)
@@ -66,15 +66,15 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 	var over *http.MaxBytesError
 	switch {
 	case errors.As(err, &over):
-		discard(r)
+		discardBody(r)
 		return nil, nil, tooLarge()
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		// The rest of the body may still arrive. The server must not read it as the next request.
 		w.Header().Set("Connection", "close")
-		return nil, nil, refuse(http.StatusRequestTimeout,
+		return nil, nil, newProblem(http.StatusRequestTimeout,
 			"The body did not arrive in time; check its Content-Length and the connection.")
 	case err != nil:
-		return nil, nil, refuse(http.StatusBadRequest, "The body cannot be read: %v. Send the request again.", err)
+		return nil, nil, newProblem(http.StatusBadRequest, "The body cannot be read: %v. Send the request again.", err)
 	}
 	// While a change is committed, the deadline would look like a closed connection.
 	deadline.SetReadDeadline(time.Time{})
@@ -83,7 +83,7 @@ func (s *Server) readBody(w http.ResponseWriter, r *http.Request) (body []byte, 
 }
 
 func tooLarge() *problem {
-	return refuse(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", maxBodyBytes)
+	return newProblem(http.StatusRequestEntityTooLarge, "The body is too large; send at most %d bytes.", maxBodyBytes)
 }
 
 // parseBody reads a JSON object into a struct, by the struct's tags. It refuses unknown and
@@ -114,13 +114,13 @@ func parseBody(body []byte, into any) *problem {
 		field, ok := fields[name]
 		switch {
 		case !ok:
-			return badRequest("Unknown field %s; %s.", quoted(name), accepts("field", names))
+			return badRequest("Unknown field %s; %s.", quoted(name), acceptedNames("field", names))
 		case seen[name]:
 			return badRequest("The field %s occurs twice; give it once.", name)
-		case string(value) == "null" && optional(field.Type()):
+		case string(value) == "null" && isOptional(field.Type()):
 			return nil
 		case string(value) == "null" || json.Unmarshal(value, field.Addr().Interface()) != nil:
-			return badRequest("The field %s must be %s, not %s.", name, expected(field.Type()), excerpt(value))
+			return badRequest("The field %s must be %s, not %s.", name, expectedValues(field.Type()), excerpt(value))
 		}
 		seen[name] = true
 		return nil
@@ -132,8 +132,8 @@ func parseBody(body []byte, into any) *problem {
 		return notJSON(err)
 	}
 	for _, name := range names {
-		if !seen[name] && !optional(fields[name].Type()) {
-			return badRequest("The field %s is missing; it must be %s.", name, expected(fields[name].Type()))
+		if !seen[name] && !isOptional(fields[name].Type()) {
+			return badRequest("The field %s is missing; it must be %s.", name, expectedValues(fields[name].Type()))
 		}
 	}
 	return nil
@@ -141,17 +141,17 @@ func parseBody(body []byte, into any) *problem {
 
 func notJSON(err error) *problem { return badRequest("The body is not valid JSON: %v.", err) }
 
-// accepts returns a part of a sentence that lists the fields or parameters of a route.
-func accepts(kind string, names []string) string {
+// acceptedNames returns a part of a sentence that lists the fields or parameters of a route.
+func acceptedNames(kind string, names []string) string {
 	if len(names) == 0 {
 		return "this route accepts no " + kind + "s"
 	}
 	return "this route accepts " + strings.Join(names, ", ")
 }
 
-// discard reads more of a long body if the client wants to close the connection. net/http would
+// discardBody reads more of a long body if the client wants to close the connection. net/http would
 // close it at once then, and the client might lose the response.
-func discard(r *http.Request) {
+func discardBody(r *http.Request) {
 	if r.Close {
 		_, _ = io.CopyN(io.Discard, r.Body, 8*maxBodyBytes)
 	}
@@ -183,18 +183,18 @@ func eachMember(text []byte, f func(name string, value json.RawMessage) error) e
 	return nil
 }
 
-func optional(field reflect.Type) bool {
+func isOptional(field reflect.Type) bool {
 	return slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map}, field.Kind())
 }
 
-// expected describes the JSON values that a field of this type accepts.
-func expected(t reflect.Type) string {
+// expectedValues describes the JSON values that a field of this type accepts.
+func expectedValues(t reflect.Type) string {
 	if described, ok := reflect.New(t).Interface().(interface{ expected() string }); ok {
 		return described.expected()
 	}
 	switch {
 	case t.Kind() == reflect.Pointer:
-		return expected(t.Elem())
+		return expectedValues(t.Elem())
 	case t == reflect.TypeFor[records.UUID]():
 		return "an id of 22 characters"
 	}
@@ -285,8 +285,8 @@ func (*configValues) expected() string {
 }
 
 func (*configValues) schema() schema {
-	return schema{Type: types{"object"}, Others: &schema{AnyOf: []schema{
-		stringSchema().orNull(), {Type: types{"number", "boolean"}}, {Type: types{"array"}, Items: new(stringSchema())},
+	return schema{Type: jsonTypes{"object"}, AdditionalProperties: &schema{AnyOf: []schema{
+		stringSchema().orNull(), {Type: jsonTypes{"number", "boolean"}}, {Type: jsonTypes{"array"}, Items: new(stringSchema())},
 	}}}
 }
 

@@ -48,14 +48,14 @@ func toBroker(b *image.Broker) brokerJSON {
 		Fenced:               b.Fenced,
 		InControlledShutdown: b.InControlledShutdown,
 		Rack:                 b.Rack,
-		EndPoints:            endpoints(b.EndPoints),
-		Features:             ranges(b.Features),
+		EndPoints:            toEndpoints(b.EndPoints),
+		Features:             toFeatureRanges(b.Features),
 		LogDirs:              orEmpty(b.LogDirs),
 		CordonedLogDirs:      b.CordonedLogDirs,
 	}
 }
 
-func endpoints(list []records.Endpoint) []endpointJSON {
+func toEndpoints(list []records.Endpoint) []endpointJSON {
 	j := []endpointJSON{}
 	for _, e := range list {
 		j = append(j, endpointJSON{e.Name, e.Host, e.Port, e.SecurityProtocol})
@@ -63,7 +63,7 @@ func endpoints(list []records.Endpoint) []endpointJSON {
 	return j
 }
 
-func ranges(list []records.FeatureRange) []featureRange {
+func toFeatureRanges(list []records.FeatureRange) []featureRange {
 	j := []featureRange{}
 	for _, f := range list {
 		j = append(j, featureRange{f.Name, f.Min, f.Max})
@@ -82,14 +82,14 @@ func (s *Server) getAllBrokers(w http.ResponseWriter, _ *http.Request) error {
 	img := s.config.Controller.Image()
 	stream(w, func(o *objectWriter) {
 		o.field("offset", img.EndOffset())
-		list(o, "brokers", mapped(img.Brokers(), toBroker))
+		writeList(o, "brokers", mapped(img.Brokers(), toBroker))
 	})
 	return nil
 }
 
 // getBroker returns one registered broker.
 func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
-	b, p := brokerNamed(s.config.Controller.Image(), parameter(r, "broker_id"))
+	b, p := brokerNamed(s.config.Controller.Image(), pathParameter(r, "broker_id"))
 	if p != nil {
 		return p
 	}
@@ -99,7 +99,7 @@ func (s *Server) getBroker(w http.ResponseWriter, r *http.Request) error {
 
 // brokerNamed returns the broker with the id in a path.
 func brokerNamed(img *image.Image, text string) (*image.Broker, *problem) {
-	id, p := brokerID(text)
+	id, p := parseBrokerID(text)
 	if p != nil {
 		return nil, p
 	}
@@ -138,8 +138,8 @@ func (s *Server) registerBroker(r *changeRequest, body registerBrokerBody) (brok
 	if body.SecurityProtocol != nil {
 		broker.SecurityProtocol = int16(*body.SecurityProtocol)
 	}
-	a, err := s.config.Controller.RegisterManually(r.ctx, r.from, broker)
-	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, refused(a, err)
+	a, err := s.config.Controller.RegisterManually(r.ctx, r.caller, broker)
+	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, manualError(a, err)
 }
 
 type deletedBrokerJSON struct {
@@ -149,12 +149,12 @@ type deletedBrokerJSON struct {
 
 // deleteBroker unregisters any broker. Its partitions get other leaders first.
 func (s *Server) deleteBroker(r *changeRequest, _ noBody) (deletedBrokerJSON, error) {
-	id, p := brokerID(parameter(r.Request, "broker_id"))
+	id, p := parseBrokerID(pathParameter(r.Request, "broker_id"))
 	if p != nil {
 		return deletedBrokerJSON{}, p
 	}
-	a, err := s.config.Controller.UnregisterManually(r.ctx, r.from, id)
-	return deletedBrokerJSON{id, a.Offset}, refused(a, err)
+	a, err := s.config.Controller.UnregisterManually(r.ctx, r.caller, id)
+	return deletedBrokerJSON{id, a.Offset}, manualError(a, err)
 }
 
 type registrationChangeBody struct {
@@ -171,17 +171,17 @@ func (registrationChangeBody) refine(s *schema) {
 // changeRegistration fences or unfences a broker, starts its controlled shutdown, or sets its log
 // directories.
 func (s *Server) changeRegistration(r *changeRequest, body registrationChangeBody) (brokerResult, error) {
-	a, err := s.config.Controller.ChangeRegistration(r.ctx, r.from, plan.RegistrationChange{
+	a, err := s.config.Controller.ChangeRegistration(r.ctx, r.caller, plan.RegistrationChange{
 		BrokerID:             body.BrokerID,
 		Fenced:               body.Fenced,
 		InControlledShutdown: body.InControlledShutdown,
 		LogDirs:              body.LogDirs,
 	})
-	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, refused(a, err)
+	return brokerResult{body.BrokerID, a.BrokerEpoch, a.Offset}, manualError(a, err)
 }
 
-// brokerID parses the id of a broker.
-func brokerID(text string) (int32, *problem) {
+// parseBrokerID parses the id of a broker.
+func parseBrokerID(text string) (int32, *problem) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 0 {
 		return 0, badRequest("%s is not a broker id; use an integer of 0 or more.", quoted(text))
@@ -199,7 +199,7 @@ func (*securityProtocol) expected() string {
 
 func (*securityProtocol) schema() schema {
 	names := plan.SecurityProtocols[:]
-	return schema{AnyOf: []schema{{Type: types{"string"}, Enum: names}, integerIn(0, int64(len(names)-1))}}
+	return schema{AnyOf: []schema{{Type: jsonTypes{"string"}, Enum: names}, integerIn(0, int64(len(names)-1))}}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

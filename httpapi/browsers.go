@@ -19,12 +19,12 @@ import (
 //
 // Other clients may use any name, because they run no foreign code.
 
-// namedByBrowsers passes on the requests of browsers only if their Host is an IP address, localhost,
+// checkBrowserHost passes on the requests of browsers only if their Host is an IP address, localhost,
 // the advertised name of a controller, or one of Config.HostNames.
-func (s *Server) namedByBrowsers(next http.Handler) http.Handler {
+func (s *Server) checkBrowserHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if fromBrowser(r) && !s.ownName(r.Host) {
-			writeProblem(w, refuse(http.StatusForbidden,
+		if fromBrowser(r) && !s.isOwnHost(r.Host) {
+			writeProblem(w, newProblem(http.StatusForbidden,
 				"A browser sent this request to %s, which is not an advertised name of a controller. "+
 					"Use an IP address or an advertised name, or add this one to yakt.http.host.names.", quoted(r.Host)))
 			return
@@ -44,8 +44,8 @@ func fromBrowser(r *http.Request) bool {
 		(has("Accept-Language") || has("Priority")) && !has("Sec-Fetch-Mode")
 }
 
-// ownName reports whether no other site can have this host.
-func (s *Server) ownName(host string) bool {
+// isOwnHost reports whether no other site can have this host.
+func (s *Server) isOwnHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -55,7 +55,7 @@ func (s *Server) ownName(host string) bool {
 	if err == nil || same("localhost") || slices.ContainsFunc(s.config.HostNames, same) {
 		return true
 	}
-	for v := range voters(s.config.Controller.Image()) {
+	for v := range votersOf(s.config.Controller.Image()) {
 		for _, e := range v.Endpoints {
 			if same(e.Host) {
 				return true

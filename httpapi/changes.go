@@ -59,7 +59,7 @@ type clientImageJSON struct {
 // brokerMgmt returns all changes after a time, or the whole image if the log no longer has them.
 func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
 	return s.writeChanges(w, r, s.writeImage, func(o *objectWriter, all iter.Seq[controller.Change], _ *image.Image) {
-		list(o, "changes", mapped(all, toChange))
+		writeList(o, "changes", mapped(all, toChange))
 	})
 }
 
@@ -67,7 +67,7 @@ func (s *Server) brokerMgmt(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) clientMgmt(w http.ResponseWriter, r *http.Request) error {
 	return s.writeChanges(w, r, s.writeClientImage, func(o *objectWriter, all iter.Seq[controller.Change], now *image.Image) {
 		shown := filtered(all, concernsClients)
-		list(o, "changes", mapped(shown, func(c controller.Change) clientChangeJSON { return toClientChange(c, now) }))
+		writeList(o, "changes", mapped(shown, func(c controller.Change) clientChangeJSON { return toClientChange(c, now) }))
 	})
 }
 
@@ -79,30 +79,30 @@ func (s *Server) writeChanges(w http.ResponseWriter, r *http.Request, full func(
 	if err != nil {
 		return err
 	}
-	visible := s.viewer(r)
+	visible := s.viewerOf(r)
 	now := s.config.Controller.Image() // newer than the changes, so it contains them
-	leader, epoch := s.leader(now)
+	leader, epoch := s.leaderOf(now)
 	stream(w, func(o *objectWriter) {
 		o.field("clusterId", s.config.ClusterID)
 		o.field("controllerId", leader)
 		o.field("epoch", epoch)
-		list(o, "voters", voters(now))
+		writeList(o, "voters", votersOf(now))
 		if c.Image == nil {
 			o.field("full", nil)
 		} else {
 			o.object("full", func(o *objectWriter) { full(o, c.Image, visible) })
 		}
-		changes(o, filtered(s.readable(o, &c), visible.change), now)
+		changes(o, filtered(s.readableChanges(o, &c), visible.seesChange), now)
 		o.field("timestamp", c.Next)
 		o.field("more", c.More)
 	})
 	return nil
 }
 
-// readable returns the changes up to the first error, which ends the response. If a new snapshot
+// readableChanges returns the changes up to the first error, which ends the response. If a new snapshot
 // has replaced the rest of the log, the response is complete up to its last change. The next one
 // then has the whole image.
-func (s *Server) readable(o *objectWriter, changes *controller.Changes) iter.Seq[controller.Change] {
+func (s *Server) readableChanges(o *objectWriter, changes *controller.Changes) iter.Seq[controller.Change] {
 	return func(yield func(controller.Change) bool) {
 		last := changes.Since
 		for c, err := range changes.All {
@@ -127,12 +127,12 @@ func (s *Server) readable(o *objectWriter, changes *controller.Changes) iter.Seq
 // writeClientImage writes the part of the image that clients need.
 func (s *Server) writeClientImage(o *objectWriter, img *image.Image, visible viewer) {
 	s.writePosition(o, img)
-	list(o, "brokers", mapped(filtered(img.Brokers(), live), toBroker))
-	list(o, "topics", mapped(visible.topics(img.Topics()), byPartition))
+	writeList(o, "brokers", mapped(filtered(img.Brokers(), usableByClients), toBroker))
+	writeList(o, "topics", mapped(visible.visibleTopics(img.Topics()), streamedTopic))
 }
 
-// live reports whether clients can use a broker.
-func live(b *image.Broker) bool { return !b.Fenced }
+// usableByClients reports whether clients can use a broker.
+func usableByClients(b *image.Broker) bool { return !b.Fenced }
 
 func toChange(c controller.Change) changeJSON {
 	data, err := records.AppendJSON(nil, query.WithoutSecrets(c.Record), c.Version)
@@ -144,9 +144,9 @@ func toChange(c controller.Change) changeJSON {
 
 func toClientChange(c controller.Change, now *image.Image) clientChangeJSON {
 	change := clientChangeJSON{changeJSON: toChange(c)}
-	if id, ok := aboutBroker(c.Record); ok {
+	if id, ok := changedBroker(c.Record); ok {
 		change.Broker = json.RawMessage("null")
-		if b, ok := now.Broker(id); ok && live(b) {
+		if b, ok := now.Broker(id); ok && usableByClients(b) {
 			change.Broker = mustEncode(toBroker(b))
 		}
 	}
@@ -159,12 +159,12 @@ func concernsClients(c controller.Change) bool {
 	case *records.Topic, *records.RemoveTopic, *records.Partition, *records.PartitionChange, *records.ClearELR:
 		return true
 	}
-	_, ok := aboutBroker(c.Record)
+	_, ok := changedBroker(c.Record)
 	return ok
 }
 
-// aboutBroker returns the broker whose state a record changes.
-func aboutBroker(r records.Record) (id int32, ok bool) {
+// changedBroker returns the broker whose state a record changes.
+func changedBroker(r records.Record) (id int32, ok bool) {
 	switch r := r.(type) {
 	case *records.RegisterBroker:
 		return r.BrokerID, true
@@ -182,13 +182,13 @@ func aboutBroker(r records.Record) (id int32, ok bool) {
 
 // changesSince returns the changes after the timestamp in the path.
 func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
-	since, p := timestamp(parameter(r, "timestamp"))
+	since, p := parseTimestamp(pathParameter(r, "timestamp"))
 	if p != nil {
 		return controller.Changes{}, p
 	}
 	limit := controller.MaxChanges
 	if query := r.URL.Query(); query.Has("limit") {
-		n, err := wholeNumber(query.Get("limit"), 1, controller.MaxChanges)
+		n, err := parseIntIn(query.Get("limit"), 1, controller.MaxChanges)
 		if err != nil {
 			return controller.Changes{}, badRequest("The parameter limit must be an integer from 1 to %d, not %s.",
 				controller.MaxChanges, quoted(query.Get("limit")))
@@ -198,8 +198,8 @@ func (s *Server) changesSince(r *http.Request) (controller.Changes, error) {
 	return s.config.Controller.ChangesSince(r.Context(), since, limit)
 }
 
-// timestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339.
-func timestamp(text string) (int64, *problem) {
+// parseTimestamp returns milliseconds since 1970. text contains them, or a time as in RFC 3339.
+func parseTimestamp(text string) (int64, *problem) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
 		return ms, nil
 	}

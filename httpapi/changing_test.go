@@ -219,7 +219,7 @@ func TestEveryKafkaErrorHasAStatus(t *testing.T) {
 		if e == kerr.UnknownServerError {
 			continue
 		}
-		if s := status(e); s < 400 || s == 500 || s > 599 {
+		if s := httpStatus(e); s < 400 || s == 500 || s > 599 {
 			t.Errorf("%s has status %d", e.Message, s)
 		}
 	}
@@ -235,7 +235,7 @@ func TestEveryKafkaErrorHasAStatus(t *testing.T) {
 		kerr.RequestTimedOut:         503,
 		kerr.NotController:           504,
 	} {
-		if got := status(e); got != want {
+		if got := httpStatus(e); got != want {
 			t.Errorf("%s has status %d, want %d", e.Message, got, want)
 		}
 	}

@@ -14,33 +14,33 @@ func (s *Server) classicRoutes() []route {
 		{name: "timestamp", description: "Milliseconds since 1970, or a time as in RFC 3339. Start with 0.",
 			schema: schema{AnyOf: []schema{
 				integerIn(0, math.MaxInt64),
-				{Type: types{"string"}, Format: "date-time", Pattern: "^(19[7-9]|[2-9])[0-9-]+T[0-9:.+Z-]+$"},
+				{Type: jsonTypes{"string"}, Format: "date-time", Pattern: "^(19[7-9]|[2-9])[0-9-]+T[0-9:.+Z-]+$"},
 			}}},
 		{name: "limit", description: "About how many changes to return.", schema: integerIn(1, controller.MaxChanges)},
 	}
 	return []route{{
 		method: "GET", pattern: "/get_metadata", summary: "Read all metadata",
-		describes: true, read: s.getMetadata, responses: jsonOf[metadataJSON](),
+		needsDescribe: true, read: s.getMetadata, responses: jsonOf[metadataJSON](),
 	}, {
 		method: "GET", pattern: "/get_all_brokers", summary: "Read the registrations of all brokers",
-		describes: true, read: s.getAllBrokers, responses: jsonOf[allBrokersJSON](),
+		needsDescribe: true, read: s.getAllBrokers, responses: jsonOf[allBrokersJSON](),
 	}, {
 		method: "GET", pattern: "/get_broker/{broker_id}", summary: "Read the registration of a broker",
-		parameters: broker, describes: true, read: s.getBroker, responses: jsonOf[brokerJSON](),
+		parameters: broker, needsDescribe: true, read: s.getBroker, responses: jsonOf[brokerJSON](),
 	}, {
 		method: "GET", pattern: "/get_topic/{topic_name}", summary: "Read the partitions of a topic",
 		parameters: []param{{name: "topic_name", schema: topicNameSchema()}},
 		read:       s.getTopic, responses: jsonOf[topicJSON](),
 	}, {
 		method: "GET", pattern: "/get_partitions", summary: "Read the partitions of all topics, or of one",
-		parameters: []param{{name: "topic", schema: topicNameSchema()}}, problems: []int{http.StatusNotFound},
+		parameters: []param{{name: "topic", schema: topicNameSchema()}}, problemStatuses: []int{http.StatusNotFound},
 		read: s.getPartitions, responses: jsonOf[allPartitionsJSON](),
 	}, {
 		method: "GET", pattern: "/get_producer_ids", summary: "Read the blocks of producer ids",
-		describes: true, read: s.getProducerIDs, responses: jsonOf[allProducerIDsJSON](),
+		needsDescribe: true, read: s.getProducerIDs, responses: jsonOf[allProducerIDsJSON](),
 	}, {
 		method: "GET", pattern: "/broker_mgmt/{timestamp}", summary: "Read the metadata records after a time",
-		parameters: since, describes: true, read: s.brokerMgmt, responses: jsonOf[brokerChangesJSON](),
+		parameters: since, needsDescribe: true, read: s.brokerMgmt, responses: jsonOf[brokerChangesJSON](),
 	}, {
 		method: "GET", pattern: "/client_mgmt/{timestamp}", summary: "Read the records for clients after a time",
 		parameters: since, read: s.clientMgmt, responses: jsonOf[clientChangesJSON](),

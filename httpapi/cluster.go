@@ -93,29 +93,29 @@ type metadataJSON struct {
 
 // getMetadata returns the whole image at one offset.
 func (s *Server) getMetadata(w http.ResponseWriter, r *http.Request) error {
-	img, visible := s.config.Controller.Image(), s.viewer(r)
+	img, visible := s.config.Controller.Image(), s.viewerOf(r)
 	stream(w, func(o *objectWriter) { s.writeImage(o, img, visible) })
 	return nil
 }
 
 func (s *Server) writeImage(o *objectWriter, img *image.Image, visible viewer) {
 	s.writePosition(o, img)
-	o.field("features", features(img))
-	list(o, "voters", voters(img))
-	list(o, "controllers", mapped(img.Controllers(), toController))
-	list(o, "brokers", mapped(img.Brokers(), toBroker))
-	list(o, "topics", mapped(visible.topics(img.Topics()), byPartition))
+	o.field("features", featureLevels(img))
+	writeList(o, "voters", votersOf(img))
+	writeList(o, "controllers", mapped(img.Controllers(), toController))
+	writeList(o, "brokers", mapped(img.Brokers(), toBroker))
+	writeList(o, "topics", mapped(visible.visibleTopics(img.Topics()), streamedTopic))
 	o.field("producerIds", producerIDs(img))
-	list(o, "configs", configSets(img, visible))
-	list(o, "clientQuotas", mapped(visible.shown(img.Quotas()), toQuota))
-	list(o, "acls", mapped(img.ACLs(), toACL))
-	list(o, "userScramCredentials", mapped(img.ScramCredentials(), toScram))
-	list(o, "delegationTokens", mapped(filtered(img.DelegationTokens(), visible.token), toToken))
+	writeList(o, "configs", configSets(img, visible))
+	writeList(o, "clientQuotas", mapped(visible.visibleQuotas(img.Quotas()), toQuota))
+	writeList(o, "acls", mapped(img.ACLs(), toACL))
+	writeList(o, "userScramCredentials", mapped(img.ScramCredentials(), toScram))
+	writeList(o, "delegationTokens", mapped(filtered(img.DelegationTokens(), visible.seesToken), toToken))
 }
 
 // writePosition writes the cluster, the leader and the offset of an image.
 func (s *Server) writePosition(o *objectWriter, img *image.Image) {
-	leader, epoch := s.leader(img)
+	leader, epoch := s.leaderOf(img)
 	o.field("clusterId", s.config.ClusterID)
 	o.field("controllerId", leader)
 	o.field("offset", img.EndOffset())
@@ -123,9 +123,9 @@ func (s *Server) writePosition(o *objectWriter, img *image.Image) {
 	o.field("timestamp", img.Timestamp())
 }
 
-// leader returns the leader that wrote the last record of the image, and its epoch. An image from a
+// leaderOf returns the leader that wrote the last record of the image, and its epoch. An image from a
 // checkpoint lacks the leader. Then leader returns the present one if it has the same epoch, or -1.
-func (s *Server) leader(img *image.Image) (id, epoch int32) {
+func (s *Server) leaderOf(img *image.Image) (id, epoch int32) {
 	if id, epoch = img.Leader(); id < 0 {
 		if now, since := s.config.Controller.Leader(); since == epoch {
 			id = now
@@ -134,8 +134,8 @@ func (s *Server) leader(img *image.Image) (id, epoch int32) {
 	return id, epoch
 }
 
-// features returns the finalized feature levels, with kraft.version, which has its own record.
-func features(img *image.Image) map[string]int16 {
+// featureLevels returns the finalized feature levels, with kraft.version, which has its own record.
+func featureLevels(img *image.Image) map[string]int16 {
 	levels := maps.Collect(img.Features())
 	if level := img.KRaftVersion(); level > 0 {
 		levels["kraft.version"] = level
@@ -143,7 +143,7 @@ func features(img *image.Image) map[string]int16 {
 	return levels
 }
 
-func voters(img *image.Image) iter.Seq[voterJSON] {
+func votersOf(img *image.Image) iter.Seq[voterJSON] {
 	return func(yield func(voterJSON) bool) {
 		set := img.Voters()
 		if set == nil {
@@ -162,7 +162,7 @@ func voters(img *image.Image) iter.Seq[voterJSON] {
 }
 
 func toController(c *records.RegisterController) controllerJSON {
-	return controllerJSON{c.ControllerID, c.IncarnationID, endpoints(c.EndPoints), ranges(c.Features)}
+	return controllerJSON{c.ControllerID, c.IncarnationID, toEndpoints(c.EndPoints), toFeatureRanges(c.Features)}
 }
 
 func configSets(img *image.Image, visible viewer) iter.Seq[configJSON] {
@@ -170,7 +170,7 @@ func configSets(img *image.Image, visible viewer) iter.Seq[configJSON] {
 	return func(yield func(configJSON) bool) {
 		for _, kind := range kinds {
 			for name := range img.ConfigResources(kind) {
-				set := visible.configsOf(img, kind, name)
+				set := visible.visibleConfigs(img, kind, name)
 				if len(set) > 0 && !yield(configJSON{kind, name, set}) {
 					return
 				}

@@ -25,8 +25,8 @@ type problem struct {
 // Error implements error.
 func (p *problem) Error() string { return p.Detail }
 
-// refuse returns a problem. The message tells the sender of the request the next step.
-func refuse(status int, format string, args ...any) *problem {
+// newProblem returns a problem. The message tells the sender of the request the next step.
+func newProblem(status int, format string, args ...any) *problem {
 	return &problem{Title: http.StatusText(status), Status: status, Detail: fmt.Sprintf(format, args...)}
 }
 
@@ -35,9 +35,9 @@ func badRequest(format string, args ...any) *problem {
 	return kafkaProblem(kerr.InvalidRequest, fmt.Sprintf(format, args...))
 }
 
-// statuses maps Kafka errors to HTTP statuses. Any other error becomes 503 if Kafka clients would
+// statusByKafkaError maps Kafka errors to HTTP statuses. Any other error becomes 503 if Kafka clients would
 // retry, and 400 if not. 503 means that nothing was changed; 504 means that the outcome is unknown.
-var statuses = map[*kerr.Error]int{
+var statusByKafkaError = map[*kerr.Error]int{
 	kerr.UnknownTopicOrPartition: http.StatusNotFound,
 	kerr.UnknownTopicID:          http.StatusNotFound,
 	kerr.BrokerIDNotRegistered:   http.StatusNotFound,
@@ -61,8 +61,8 @@ var statuses = map[*kerr.Error]int{
 	kerr.UnknownServerError:      http.StatusInternalServerError,
 }
 
-func status(e *kerr.Error) int {
-	if s, ok := statuses[e]; ok {
+func httpStatus(e *kerr.Error) int {
+	if s, ok := statusByKafkaError[e]; ok {
 		return s
 	}
 	if e.Retriable {
@@ -80,7 +80,7 @@ func kafkaProblem(e *kerr.Error, message string) *problem {
 	if e == kerr.NotController { // Kafka's message is for clients that retry by themselves
 		message = "The active controller changed during the request. " + checkOutcome
 	}
-	p := refuse(status(e), "%s", message)
+	p := newProblem(httpStatus(e), "%s", message)
 	p.Name = e.Message
 	return p
 }
@@ -96,16 +96,16 @@ func kafkaError(code int16, message *string) error {
 
 const checkOutcome = "The outcome is unknown; check the cluster before you retry."
 
-// refused returns the error of a manual operation, or nil if it succeeded.
-func refused(a plan.ManualResponse, err error) error {
+// manualError returns the error of a manual operation, or nil if it succeeded.
+func manualError(a plan.ManualResponse, err error) error {
 	if err != nil || a.Refusal == nil {
 		return err
 	}
 	return kafkaProblem(a.Refusal.Err, a.Refusal.Message)
 }
 
-// fail writes err if it is a problem. It logs any other error, and writes the problem otherwise.
-func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error, otherwise *problem) {
+// writeError writes err if it is a problem. It logs any other error, and writes the problem otherwise.
+func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error, otherwise *problem) {
 	p := otherwise
 	if !errors.As(err, &p) && r.Context().Err() == nil { // the client is still there
 		s.config.Logger.Warn("HTTP request failed", "method", r.Method, "path", r.URL.Path, "err", err)
@@ -115,7 +115,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error, otherwi
 
 // unreadable returns the response to a read that failed.
 func unreadable() *problem {
-	return refuse(http.StatusServiceUnavailable,
+	return newProblem(http.StatusServiceUnavailable,
 		"This node is stopping, or cannot read its log. Ask another node of the quorum.")
 }
 
@@ -123,17 +123,17 @@ func unreadable() *problem {
 // look like an empty cluster.
 func (s *Server) noMetadata() *problem {
 	if err := s.config.Ready(); err != nil {
-		return refuse(http.StatusServiceUnavailable,
+		return newProblem(http.StatusServiceUnavailable,
 			"This node has no metadata yet: %v. Ask another node of the quorum, or retry in a moment.", err)
 	}
 	leader, _ := s.config.Controller.Leader()
-	return refuse(http.StatusServiceUnavailable,
+	return newProblem(http.StatusServiceUnavailable,
 		"This node has no metadata yet. Ask node %d, the leader, or retry in a moment.", leader)
 }
 
 // unknownOutcome returns the response to a change that was not committed in time.
 func unknownOutcome() *problem {
-	p := refuse(http.StatusGatewayTimeout, "The change was not committed in time. "+checkOutcome)
+	p := newProblem(http.StatusGatewayTimeout, "The change was not committed in time. "+checkOutcome)
 	p.Name = kerr.RequestTimedOut.Message
 	return p
 }
@@ -143,20 +143,20 @@ func writeProblem(w http.ResponseWriter, p *problem) {
 	if p.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")
 	}
-	header(w, "application/problem+json")
+	setCommonHeaders(w, "application/problem+json")
 	w.WriteHeader(p.Status)
 	w.Write(append(mustEncode(p), '\n')) // an error means that the client has left
 }
 
-// header sets the headers that all responses have.
-func header(w http.ResponseWriter, contentType string) {
+// setCommonHeaders sets the headers that all responses have.
+func setCommonHeaders(w http.ResponseWriter, contentType string) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {
-	writeProblem(w, refuse(http.StatusNotFound,
+	writeProblem(w, newProblem(http.StatusNotFound,
 		"Unknown path %s; try /v1/topics or /v1/brokers, or see /openapi.json for all.", excerpt([]byte(r.URL.Path))))
 }
 
@@ -174,7 +174,7 @@ func methodNotAllowed(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Method == "PRI": // a client starts HTTP/2 without asking
 		w.Header().Set("Connection", "close")
-		writeProblem(w, refuse(http.StatusHTTPVersionNotSupported, "This server does not support HTTP/2; use HTTP/1.1."))
+		writeProblem(w, newProblem(http.StatusHTTPVersionNotSupported, "This server does not support HTTP/2; use HTTP/1.1."))
 		return
 	case len(allowed) == 0:
 		notFound(w, r)
@@ -182,6 +182,6 @@ func methodNotAllowed(w http.ResponseWriter, r *http.Request) {
 	}
 	methods := strings.Join(allowed, ", ")
 	w.Header().Set("Allow", methods)
-	writeProblem(w, refuse(http.StatusMethodNotAllowed, "%s accepts %s, not %s.",
+	writeProblem(w, newProblem(http.StatusMethodNotAllowed, "%s accepts %s, not %s.",
 		excerpt([]byte(r.URL.Path)), methods, excerpt([]byte(r.Method))))
 }

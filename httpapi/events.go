@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	eventStream = "text/event-stream"
-	lastEventID = "Last-Event-ID"
-	maxEvents   = 1000
+	eventStreamType   = "text/event-stream"
+	lastEventIDHeader = "Last-Event-ID"
+	maxEvents         = 1000
 )
 
 func (s *Server) eventRoutes() []route {
 	const idPattern = "[0-9]{1,9}-[0-9]{1,18}"
-	id, kind := matching(idPattern), "("+strings.ReplaceAll(strings.Join(events.TypeNames(), "|"), ".", `\.`)+")"
+	id, kind := stringMatching(idPattern), "("+strings.ReplaceAll(strings.Join(events.TypeNames(), "|"), ".", `\.`)+")"
 	sinceSchema := schema{AnyOf: []schema{
-		matching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
-		{Type: types{"string"}, Format: "date"}, {Type: types{"string"}, Format: "date-time"},
+		stringMatching("(0|[0-9]{1,4}d|([0-9]{1,5}[hms]){1,3})"),
+		{Type: jsonTypes{"string"}, Format: "date"}, {Type: jsonTypes{"string"}, Format: "date-time"},
 	}}
 	return []route{{
 		method: "GET", pattern: "/v1/events", summary: "Read or follow the history of changes",
 		description: "A page has the newest events, or with `after` or `since` the oldest ones from there. With " +
-			"`Accept: " + eventStream + "`, each event is a server-sent message without a name, and the stream " +
+			"`Accept: " + eventStreamType + "`, each event is a server-sent message without a name, and the stream " +
 			"starts now unless `Last-Event-ID`, `after` or `since` say otherwise. A message named `end` has the " +
 			"problem that ends it. Callers see what their ACLs allow; authors need Describe on the cluster.",
 		parameters: []param{
@@ -46,25 +46,25 @@ func (s *Server) eventRoutes() []route {
 			{name: "principal", description: "Only changes by this principal, such as User:alice.",
 				schema: stringSchema()},
 			{name: "type", description: "Only events of these types, separated by commas.",
-				schema: matching(kind + "(," + kind + ")*")},
+				schema: stringMatching(kind + "(," + kind + ")*")},
 			{name: "after", description: "The id of an event, or `next` of a page.", schema: id},
 			{name: "before", description: "The id of an event, or `previous` of a page. Not for streams.", schema: id},
 			{name: "limit", description: "The most events in a page; 100 by default.", schema: integerIn(1, maxEvents)},
-			{name: lastEventID, description: "Replaces `after`.", schema: matching("(" + idPattern + ")?"), header: true},
+			{name: lastEventIDHeader, description: "Replaces `after`.", schema: stringMatching("(" + idPattern + ")?"), inHeader: true},
 		},
-		responses: append(jsonOf[events.Page](), textOf(eventStream)...),
-		problems:  []int{http.StatusNotFound, http.StatusConflict},
-		read:      s.getEvents,
+		responses:       append(jsonOf[events.Page](), textOf(eventStreamType)...),
+		problemStatuses: []int{http.StatusNotFound, http.StatusConflict},
+		read:            s.getEvents,
 	}}
 }
 
 func (s *Server) getEvents(w http.ResponseWriter, r *http.Request) error {
-	q, p := eventQuery(r.URL.Query(), r.Header.Get(lastEventID))
+	q, p := parseEventQuery(r.URL.Query(), r.Header.Get(lastEventIDHeader))
 	if p != nil {
 		return p
 	}
-	v := &eventViewer{viewer: s.viewer(r)}
-	if p := v.admit(&q); p != nil {
+	v := &eventViewer{viewer: s.viewerOf(r)}
+	if p := v.authorizeQuery(&q); p != nil {
 		s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
 			"path", r.URL.Path)
 		return p
@@ -93,7 +93,7 @@ func wantsStream(r *http.Request) bool {
 			quality[kind], _ = strconv.ParseFloat(cmp.Or(parameters["q"], "1"), 64)
 		}
 	}
-	return quality[eventStream] > 0 && quality[eventStream] >= quality["application/json"]
+	return quality[eventStreamType] > 0 && quality[eventStreamType] >= quality["application/json"]
 }
 
 func historyError(err error, q events.Query) error {
@@ -101,14 +101,14 @@ func historyError(err error, q events.Query) error {
 	case !errors.Is(err, events.ErrAhead):
 		return err
 	case q.After == nil:
-		return refuse(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
+		return newProblem(http.StatusServiceUnavailable, "This node is still loading its history. Retry in a moment.")
 	}
-	return refuse(http.StatusConflict, "This node has not reached event %s. Ask another node or retry; "+
+	return newProblem(http.StatusConflict, "This node has not reached event %s. Ask another node or retry; "+
 		"if the id is from another cluster, start without it.", q.After)
 }
 
-// eventQuery returns the query of a request.
-func eventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
+// parseEventQuery returns the query of a request.
+func parseEventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
 	parse := func(name string, parse func(string) error) {
 		if values.Has(name) && p == nil {
 			if err := parse(values.Get(name)); err != nil {
@@ -138,12 +138,12 @@ func eventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
 		return image.CheckTopicName(name)
 	})
 	parse("broker", func(text string) error {
-		id, err := wholeNumber(text, 0, math.MaxInt32)
+		id, err := parseIntIn(text, 0, math.MaxInt32)
 		q.Broker = new(int32(id))
 		return err
 	})
 	parse("limit", func(text string) (err error) {
-		q.Limit, err = wholeNumber(text, 1, maxEvents)
+		q.Limit, err = parseIntIn(text, 1, maxEvents)
 		return err
 	})
 	parse("principal", func(name string) error {
@@ -159,7 +159,7 @@ func eventQuery(values url.Values, lastID string) (q events.Query, p *problem) {
 	return q, p
 }
 
-func wholeNumber(text string, least, most int) (int, error) {
+func parseIntIn(text string, least, most int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most {
 		return 0, errors.New("use a whole number from " + strconv.Itoa(least) + " to " + strconv.Itoa(most))
@@ -170,15 +170,15 @@ func wholeNumber(text string, least, most int) (int, error) {
 // eventViewer tells which events one caller may see, by the present ACLs.
 type eventViewer struct {
 	viewer
-	cluster bool         // the caller may describe the cluster
-	granted []permission // the first maxGranted that were needed; a stream ends if one is revoked
+	seesCluster bool         // the caller may describe the cluster
+	granted     []permission // the first maxGranted that were needed; a stream ends if one is revoked
 }
 
 type permission = access.Denial
 
 const maxGranted = 64
 
-func (v *eventViewer) may(op access.Operation, on access.Resource) bool {
+func (v *eventViewer) mayAndRemember(op access.Operation, on access.Resource) bool {
 	if v.authorizer.Trusts(v.caller) {
 		return true
 	}
@@ -189,57 +189,57 @@ func (v *eventViewer) may(op access.Operation, on access.Resource) bool {
 	return allowed
 }
 
-// admit refuses a caller that may see no event of a query. Otherwise it restricts the query.
-func (v *eventViewer) admit(q *events.Query) *problem {
-	v.cluster = v.may(access.Describe, access.Cluster)
-	q.ByTopic, q.Show = !v.cluster, v.show
+// authorizeQuery refuses a caller that may see no event of a query. Otherwise it restricts the query.
+func (v *eventViewer) authorizeQuery(q *events.Query) *problem {
+	v.seesCluster = v.mayAndRemember(access.Describe, access.Cluster)
+	q.ByTopic, q.Show = !v.seesCluster, v.redactAndAllow
 	switch {
-	case q.Topic != "" && !v.may(access.Describe, access.Topic(q.Topic)):
-		return lacking(access.Describe, access.Topic(q.Topic))
-	case !v.cluster && (q.Principal != "" || q.Topic == "" && !v.anyTopic()):
-		return lacking(access.Describe, access.Cluster)
+	case q.Topic != "" && !v.mayAndRemember(access.Describe, access.Topic(q.Topic)):
+		return permissionDenied(access.Describe, access.Topic(q.Topic))
+	case !v.seesCluster && (q.Principal != "" || q.Topic == "" && !v.rememberTopicPermissions()):
+		return permissionDenied(access.Describe, access.Cluster)
 	}
 	return nil
 }
 
-// anyTopic reports whether the caller may describe a topic that an ACL names, or all others.
-func (v *eventViewer) anyTopic() bool {
-	found := v.may(access.Describe, access.Topic(""))
+// rememberTopicPermissions reports whether the caller may describe a topic that an ACL names, or all others.
+func (v *eventViewer) rememberTopicPermissions() bool {
+	found := v.mayAndRemember(access.Describe, access.Topic(""))
 	for acl := range v.image.ACLs() {
 		own := acl.Principal == v.caller.Principal || acl.Principal == "User:*"
 		if own && access.ResourceType(acl.ResourceType) == access.TopicType {
-			found = v.may(access.Describe, access.Topic(acl.ResourceName)) || found
+			found = v.mayAndRemember(access.Describe, access.Topic(acl.ResourceName)) || found
 		}
 	}
 	return found
 }
 
-// show implements events.Query.Show. An event needs the permission of the Kafka request that
+// redactAndAllow implements events.Query.Show. An event needs the permission of the Kafka request that
 // describes its object.
-func (v *eventViewer) show(e *events.Event) bool {
-	if !v.cluster {
+func (v *eventViewer) redactAndAllow(e *events.Event) bool {
+	if !v.seesCluster {
 		e.Principal, e.ClientID, e.Address, e.ForwardedBy = "", "", "", ""
 	}
 	switch e.Type {
 	case events.TopicConfigured:
-		return v.may(access.Describe, access.Topic(e.Topic)) && v.may(access.DescribeConfigs, access.Topic(e.Topic))
+		return v.mayAndRemember(access.Describe, access.Topic(e.Topic)) && v.mayAndRemember(access.DescribeConfigs, access.Topic(e.Topic))
 	case events.TopicCreated, events.TopicDeleted:
-		if len(e.Values) > 0 && !v.may(access.DescribeConfigs, access.Topic(e.Topic)) {
+		if len(e.Values) > 0 && !v.mayAndRemember(access.DescribeConfigs, access.Topic(e.Topic)) {
 			e.Values = nil
 		}
 	case events.PolicyChanged:
-		return v.cluster && !slices.ContainsFunc(e.Values, func(value events.Value) bool {
-			return value.Name == "protect" && !v.may(access.Describe, access.Topic(*cmp.Or(value.After, value.Before, new(""))))
+		return v.seesCluster && !slices.ContainsFunc(e.Values, func(value events.Value) bool {
+			return value.Name == "protect" && !v.mayAndRemember(access.Describe, access.Topic(*cmp.Or(value.After, value.Before, new(""))))
 		})
 	case events.GroupConfigured:
-		return v.may(access.DescribeConfigs, access.Group(e.Name))
+		return v.mayAndRemember(access.DescribeConfigs, access.Group(e.Name))
 	case events.BrokerConfigured, events.MetricsConfigured, events.QuotaChanged:
-		return v.may(access.DescribeConfigs, access.Cluster)
+		return v.mayAndRemember(access.DescribeConfigs, access.Cluster)
 	case events.TokenChanged:
-		return v.cluster && v.may(access.DescribeTokens, access.User(e.Name))
+		return v.seesCluster && v.mayAndRemember(access.DescribeTokens, access.User(e.Name))
 	}
 	if e.Topic != "" {
-		return v.may(access.Describe, access.Topic(e.Topic))
+		return v.mayAndRemember(access.Describe, access.Topic(e.Topic))
 	}
-	return v.cluster
+	return v.seesCluster
 }

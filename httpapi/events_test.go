@@ -72,13 +72,13 @@ func TestEachEventNeedsThePermissionOfItsObject(t *testing.T) {
 			for want, granted := range map[bool]acls{false: c.has, true: slices.Concat(c.has, c.lacks)} {
 				s := guarded(t, granted...)
 				s.config.History = fixedHistory{c.event}
-				looked, err := encode(s.past(httptest.NewRequest("GET", "/", nil)).permitted(c.event))
+				looked, err := encode(s.historyLookupFor(httptest.NewRequest("GET", "/", nil)).redacted(c.event))
 				if err != nil {
 					t.Fatal(err)
 				}
 				for way, got := range map[string]string{
 					"page":   get(s, "/v1/events").Body.String(),
-					"stream": streamOf(s, "/v1/events?since=1h", eventStream).Body.String(),
+					"stream": streamOf(s, "/v1/events?since=1h", eventStreamType).Body.String(),
 					"lookup": string(looked),
 				} {
 					if strings.Contains(got, "hush") != want {
@@ -96,7 +96,7 @@ func TestLookupsShowNoMoreThanEvents(t *testing.T) {
 		{Type: events.TopicCreated, Topic: "orders", Count: 1, Values: []events.Value{{Name: "a", After: new("hush")}}},
 		{Type: events.PartitionsUnclean, Topic: "secret", Count: 3},
 	}
-	p := s.past(httptest.NewRequest("GET", "/", nil))
+	p := s.historyLookupFor(httptest.NewRequest("GET", "/", nil))
 	if e := p.LastChanges("orders", []int32{0}, nil).Events[0]; e.Text != "Topic orders was created with 1 partition." {
 		t.Errorf("the last change is %+v", e)
 	}
@@ -110,7 +110,7 @@ func TestStreamEndsWhenItsACLsMayBeOutdated(t *testing.T) {
 		s, began := guarded(t, entry(access.Cluster, access.Describe)), time.Now()
 		s.config.History = fixedHistory{}
 		s.config.Outdated = func() bool { return time.Since(began) > 3*time.Second }
-		if got := streamOf(s, "/v1/events", eventStream).Body.String(); !strings.Contains(got, "event: end") ||
+		if got := streamOf(s, "/v1/events", eventStreamType).Body.String(); !strings.Contains(got, "event: end") ||
 			!strings.Contains(got, "lost contact") {
 			t.Errorf("the stream has %q", got)
 		}
@@ -127,7 +127,7 @@ func TestOnlyClientsThatWantAStreamGetOne(t *testing.T) {
 			"text/event-stream;q=0.5, application/json": false, "application/json\ntext/event-stream": true,
 		} {
 			got := streamOf(s, "/v1/events", strings.Split(accept, "\n")...).Header().Get("Content-Type")
-			if strings.HasPrefix(got, eventStream) != want {
+			if strings.HasPrefix(got, eventStreamType) != want {
 				t.Errorf("%q gets %s", accept, got)
 			}
 		}

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// recheck is the longest time between two checks of a stream's credentials and permissions.
-	recheck = time.Second
-	// keepAlive is the longest silence of a stream. Proxies and clients take more for a failure.
-	keepAlive = 10 * time.Second
-	// withoutLeader ends the streams of a node that is cut off, so that they move to another one.
-	withoutLeader = 15 * time.Second
+	// recheckInterval is the longest time between two checks of a stream's credentials and permissions.
+	recheckInterval = time.Second
+	// keepAliveInterval is the longest silence of a stream. Proxies and clients take more for a failure.
+	keepAliveInterval = 10 * time.Second
+	// noLeaderTimeout ends the streams of a node that is cut off, so that they move to another one.
+	noLeaderTimeout = 15 * time.Second
 	// socketBuffer limits what the kernel holds for a client that does not read. By itself, it lets
 	// that grow to megabytes.
 	socketBuffer = 64 << 10
@@ -28,22 +28,22 @@ type connKey struct{}
 // eventWriter writes one stream of server-sent events. It holds one small page at a time, and reads
 // the next one only after the client has taken that.
 type eventWriter struct {
-	server  *Server
-	w       http.ResponseWriter
-	r       *http.Request
-	query   events.Query
-	viewer  *eventViewer
-	written time.Time
-	checked time.Time // the credentials
-	led     time.Time // this node last knew a leader
+	server          *Server
+	w               http.ResponseWriter
+	r               *http.Request
+	query           events.Query
+	viewer          *eventViewer
+	lastWrite       time.Time
+	lastCheck       time.Time // the credentials
+	leaderLastKnown time.Time // this node last knew a leader
 }
 
 func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, q events.Query, v *eventViewer) error {
 	if q.Before != nil {
 		return badRequest("A stream has no end; remove the parameter before.")
 	}
-	if v.cluster && q.Topic == "" {
-		v.anyTopic() // notes the permissions on topics
+	if v.seesCluster && q.Topic == "" {
+		v.rememberTopicPermissions() // notes the permissions on topics
 	}
 	q.Follow, q.Limit = true, maxEvents
 	if q.After != nil { // an unknown position is refused with a status
@@ -59,7 +59,7 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, q events.Q
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // ends a blocked write
 	})()
 	now := time.Now()
-	e := &eventWriter{server: s, w: w, r: r, query: q, viewer: v, checked: now, led: now}
+	e := &eventWriter{server: s, w: w, r: r, query: q, viewer: v, lastCheck: now, leaderLastKnown: now}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // its end would cancel the request
 	if c, ok := ctx.Value(connKey{}).(interface{ SetWriteBuffer(int) error }); ok {
 		_ = c.SetWriteBuffer(socketBuffer)
@@ -68,7 +68,7 @@ func (s *Server) streamEvents(w http.ResponseWriter, r *http.Request, q events.Q
 	var p *problem
 	switch {
 	case ctx.Err() != nil:
-	case e.written.IsZero():
+	case e.lastWrite.IsZero():
 		return historyError(err, q)
 	case errors.As(historyError(err, e.query), &p):
 		_ = e.write(appendMessage([]byte("event: end\n"), p))
@@ -89,7 +89,7 @@ func (e *eventWriter) run(ctx context.Context) error {
 		for i := range page.Events {
 			text = appendMessage(fmt.Appendf(text, "id: %s\n", page.Events[i].ID), &page.Events[i])
 		}
-		if len(text) == 0 && time.Since(e.written) >= keepAlive {
+		if len(text) == 0 && time.Since(e.lastWrite) >= keepAliveInterval {
 			// An id without data is no event, but a client resumes from there.
 			text = []byte(": alive\n\n")
 			if e.query.After != nil {
@@ -109,9 +109,9 @@ func (e *eventWriter) read(ctx context.Context) (events.Page, error) {
 	q := e.query
 	q.Show = func(event *events.Event) bool {
 		e.viewer.image = e.server.config.Controller.Image() // an ACL may have changed during the wait
-		return e.viewer.show(event)
+		return e.viewer.redactAndAllow(event)
 	}
-	if e.written.IsZero() && q.After != nil {
+	if e.lastWrite.IsZero() && q.After != nil {
 		return events.Page{}, nil // the client gets its header at once
 	}
 	page, err := e.server.config.History.Read(ctx, q)
@@ -134,23 +134,23 @@ func (e *eventWriter) check(ctx context.Context) error {
 	v.image = s.config.Controller.Image()
 	for _, p := range v.granted {
 		if !v.viewer.may(p.Operation, p.Resource) {
-			return lacking(p.Operation, p.Resource)
+			return permissionDenied(p.Operation, p.Resource)
 		}
 	}
 	now := time.Now()
-	if now.Sub(e.checked) < recheck {
+	if now.Sub(e.lastCheck) < recheckInterval {
 		return nil
 	}
-	e.checked = now
+	e.lastCheck = now
 	if leader, _ := s.config.Controller.Leader(); leader >= 0 {
-		e.led = now
+		e.leaderLastKnown = now
 	}
 	outdated := s.config.Outdated != nil && s.config.Outdated() && s.needsCurrentACLs(e.r, false)
-	if outdated || now.Sub(e.led) >= withoutLeader {
-		return refuse(http.StatusServiceUnavailable, "This node has lost contact with the active controller. "+
+	if outdated || now.Sub(e.leaderLastKnown) >= noLeaderTimeout {
+		return newProblem(http.StatusServiceUnavailable, "This node has lost contact with the active controller. "+
 			"Ask another node of the quorum, or retry in a moment.")
 	}
-	if again, ok := ctx.Value(loginKey{}).(func() error); ok {
+	if again, ok := ctx.Value(loginRecheckKey{}).(func() error); ok {
 		return again()
 	}
 	return nil
@@ -158,13 +158,13 @@ func (e *eventWriter) check(ctx context.Context) error {
 
 // write gives the client the WriteTimeout for some bytes.
 func (e *eventWriter) write(text []byte) error {
-	if e.written.IsZero() {
-		header(e.w, eventStream)
+	if e.lastWrite.IsZero() {
+		setCommonHeaders(e.w, eventStreamType)
 		e.w.Header().Set("X-Accel-Buffering", "no") // for nginx
 	}
-	e.written = time.Now()
+	e.lastWrite = time.Now()
 	response := http.NewResponseController(e.w)
-	_ = response.SetWriteDeadline(e.written.Add(e.server.config.WriteTimeout))
+	_ = response.SetWriteDeadline(e.lastWrite.Add(e.server.config.WriteTimeout))
 	if err := e.server.draining.Err(); err != nil {
 		return err
 	}

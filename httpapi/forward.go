@@ -25,10 +25,10 @@ import (
 // response.
 
 const (
-	// forwardedBy is the header with the id of the node that forwarded a request.
-	forwardedBy = "Yakt-Forwarded-By"
-	// forwardedFor is the header with the principal of its client, escaped like a path.
-	forwardedFor = "Yakt-Forwarded-For"
+	// forwardedByHeader is the header with the id of the node that forwarded a request.
+	forwardedByHeader = "Yakt-Forwarded-By"
+	// forwardedForHeader is the header with the principal of its client, escaped like a path.
+	forwardedForHeader = "Yakt-Forwarded-For"
 	// dialTimeout limits the time to connect to the leader.
 	dialTimeout = 3 * time.Second
 	// maxIdleToLeader is the number of idle connections to the leader.
@@ -44,7 +44,7 @@ const (
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
 	leader, _ := s.config.Controller.Leader()
 	switch {
-	case r.Header.Get(forwardedBy) != "":
+	case r.Header.Get(forwardedByHeader) != "":
 		writeProblem(w, noLeader("The leader has just changed."))
 		return
 	case leader < 0:
@@ -63,13 +63,13 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, body []byte) {
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "http", Host: addr}) // Config.Dial adds TLS
 			p.SetXForwarded()
-			p.Out.Header.Set(forwardedBy, strconv.Itoa(int(s.config.NodeID)))
-			p.Out.Header.Set(forwardedFor, url.PathEscape(senderOf(p.In).Principal))
+			p.Out.Header.Set(forwardedByHeader, strconv.Itoa(int(s.config.NodeID)))
+			p.Out.Header.Set(forwardedForHeader, url.PathEscape(senderOf(p.In).Principal))
 			// This node has checked them. The leader would compare them with its own address.
 			p.Out.Header.Del("Origin")
 			p.Out.Header.Del("Sec-Fetch-Site")
 		},
-		Transport:      &s.toLeader,
+		Transport:      &s.leaderTransport,
 		ModifyResponse: s.catchUp,
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			s.config.Logger.Warn("no response from the leader",
@@ -122,7 +122,7 @@ func (s *Server) catchUp(response *http.Response) error {
 
 // noLeader returns the response to a change that was not made because there is no leader now.
 func noLeader(reason string) *problem {
-	p := refuse(http.StatusServiceUnavailable, "%s Nothing was changed; retry in a moment.", reason)
+	p := newProblem(http.StatusServiceUnavailable, "%s Nothing was changed; retry in a moment.", reason)
 	p.Name = kerr.NotController.Message
 	return p
 }
@@ -134,14 +134,14 @@ func noResponse(r *http.Request, leader int32, err error) *problem {
 	case errors.As(err, &op) && op.Op == "dial":
 		return noLeader("The leader cannot be reached.")
 	case errors.Is(err, errOlderLeader):
-		return refuse(http.StatusServiceUnavailable,
+		return newProblem(http.StatusServiceUnavailable,
 			"Node %d, the leader, runs an older version without this route. Nothing was changed; upgrade it.", leader)
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		return noLeader("The leader does not answer; it is stopping or overloaded, or runs with --http=off.")
 	case errors.Is(err, context.DeadlineExceeded):
 		return unknownOutcome()
 	}
-	p := refuse(http.StatusGatewayTimeout, "Node %d, the leader, closed the connection without a response. "+
+	p := newProblem(http.StatusGatewayTimeout, "Node %d, the leader, closed the connection without a response. "+
 		"If it runs with --http=off, nothing was changed; restart it with --http=full. Otherwise it is stopping. "+
 		checkOutcome, leader)
 	p.Name = kerr.NetworkException.Message
@@ -150,10 +150,10 @@ func noResponse(r *http.Request, leader int32, err error) *problem {
 
 // readOnly returns the response to a change on a node with --http=read.
 func (s *Server) readOnly(r *http.Request) *problem {
-	if r.Header.Get(forwardedBy) != "" {
-		return refuse(http.StatusForbidden,
+	if r.Header.Get(forwardedByHeader) != "" {
+		return newProblem(http.StatusForbidden,
 			"Node %d, the leader, runs with --http=read; restart it with --http=full.", s.config.NodeID)
 	}
-	return refuse(http.StatusForbidden,
+	return newProblem(http.StatusForbidden,
 		"Node %d runs with --http=read; ask another node, or restart this one with --http=full.", s.config.NodeID)
 }

@@ -58,7 +58,7 @@ func followerOf(t *testing.T, leaderAddr string) *Server {
 	})
 	// A request that times out during the dial leaves an unused connection. The leader's Shutdown
 	// would wait five seconds for it.
-	t.Cleanup(s.toLeader.CloseIdleConnections)
+	t.Cleanup(s.leaderTransport.CloseIdleConnections)
 	return s
 }
 

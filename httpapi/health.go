@@ -18,13 +18,13 @@ const (
 
 // ServeHealth serves the health checks and the metrics on an address of their own, until Shutdown.
 // Clients need neither a certificate nor credentials there, because many probes have none.
-func (s *Server) ServeHealth(l net.Listener) error { return serve(&s.health, l) }
+func (s *Server) ServeHealth(l net.Listener) error { return serve(&s.healthServer, l) }
 
-func (s *Server) healthRoutes() http.Handler {
+func (s *Server) healthRouter() http.Handler {
 	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.catchingPanics, s.namedByBrowsers, middleware.GetHead)
+	r.Use(s.counters.countResponses, s.recoverPanics, s.checkBrowserHost, middleware.GetHead)
 	unknown := func(w http.ResponseWriter, _ *http.Request) {
-		writeProblem(w, refuse(http.StatusNotFound,
+		writeProblem(w, newProblem(http.StatusNotFound,
 			"This address only serves GET /livez, /readyz and /metrics. Use the address of the controller instead."))
 	}
 	r.NotFound(unknown)
@@ -42,19 +42,19 @@ func (s *Server) probeRoutes() []route {
 		serve: s.livez, responses: textOf("text/plain"),
 	}, {
 		method: "GET", pattern: readyzPath, summary: "Check that this node can serve requests",
-		serve: s.readyz, responses: textOf("text/plain"), problems: []int{http.StatusServiceUnavailable},
+		serve: s.readyz, responses: textOf("text/plain"), problemStatuses: []int{http.StatusServiceUnavailable},
 	}}
 	if s.config.Metrics == nil {
 		return rows
 	}
 	return append(rows, route{
 		method: "GET", pattern: metricsPath, summary: "Read the metrics of this node, for Prometheus",
-		describes: true, serve: s.config.Metrics.ServeHTTP, responses: textOf("text/plain"),
+		needsDescribe: true, serve: s.config.Metrics.ServeHTTP, responses: textOf("text/plain"),
 	})
 }
 
-// started passes on only health checks, metrics and the web page while the node is starting.
-func (s *Server) started(next http.Handler) http.Handler {
+// requireStarted passes on only health checks, metrics and the web page while the node is starting.
+func (s *Server) requireStarted(next http.Handler) http.Handler {
 	if s.config.Starting == nil {
 		return next
 	}
@@ -65,10 +65,10 @@ func (s *Server) started(next http.Handler) http.Handler {
 			return
 		}
 		if errors.Is(err, net.ErrClosed) {
-			writeProblem(w, refuse(http.StatusServiceUnavailable, "%v", err))
+			writeProblem(w, newProblem(http.StatusServiceUnavailable, "%v", err))
 			return
 		}
-		writeProblem(w, refuse(http.StatusServiceUnavailable,
+		writeProblem(w, newProblem(http.StatusServiceUnavailable,
 			"This node has not started yet: %v. Ask another node of the quorum, or retry in a moment.", err))
 	})
 }
@@ -80,13 +80,13 @@ func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { writeOK(w) }
 // readyz answers 200 if this node can serve requests, and 503 with the reason if not.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	if err := s.config.Ready(); err != nil {
-		writeProblem(w, refuse(http.StatusServiceUnavailable, "%v", err))
+		writeProblem(w, newProblem(http.StatusServiceUnavailable, "%v", err))
 		return
 	}
 	writeOK(w)
 }
 
 func writeOK(w http.ResponseWriter) {
-	header(w, "text/plain; charset=utf-8")
+	setCommonHeaders(w, "text/plain; charset=utf-8")
 	io.WriteString(w, "ok\n") // an error means that the client has left
 }

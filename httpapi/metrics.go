@@ -25,14 +25,14 @@ type counters struct {
 	times     histogram.Histogram
 }
 
-// measured counts the responses of a handler.
-func (c *counters) measured(next http.Handler) http.Handler {
+// countResponses counts the responses of a handler.
+func (c *counters) countResponses(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start, response := time.Now(), middleware.NewWrapResponseWriter(w, r.ProtoMajor)
 		next.ServeHTTP(response, r)
 		status := cmp.Or(response.Status(), http.StatusOK)
 		c.responses[status%maxStatus].Add(1)
-		if w.Header().Get("Content-Type") != eventStream { // it lasts as long as the client likes
+		if w.Header().Get("Content-Type") != eventStreamType { // it lasts as long as the client likes
 			c.times.ObserveTime(time.Since(start))
 		}
 	})

@@ -61,8 +61,8 @@ type openAPIMedia struct {
 	Schema schema `json:"schema,omitzero"`
 }
 
-// meanings explains each status of an error.
-var meanings = map[int]string{
+// statusDescriptions explains each status of an error.
+var statusDescriptions = map[int]string{
 	http.StatusBadRequest:            "The request is invalid, or Kafka's rules refuse it.",
 	http.StatusUnauthorized:          "The credentials are missing or wrong.",
 	http.StatusForbidden:             "A permission is missing, or this node refuses the request.",
@@ -77,7 +77,7 @@ var meanings = map[int]string{
 }
 
 func (s *Server) openAPIRoutes() []route {
-	document := sync.OnceValue(func() openAPIDocument { return openAPI(s.table()) })
+	document := sync.OnceValue(func() openAPIDocument { return openAPI(s.routeTable()) })
 	return []route{{
 		method: "GET", pattern: "/openapi.json", summary: "Read this description of all routes",
 		responses: textOf("application/json"),
@@ -87,7 +87,7 @@ func (s *Server) openAPIRoutes() []route {
 
 // openAPI describes some routes.
 func openAPI(table []route) openAPIDocument {
-	c := &schemas{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	c := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
 	d := openAPIDocument{OpenAPI: "3.0.3", Paths: map[string]map[string]openAPIOperation{}}
 	d.Info.Title, d.Info.Version = "YAKt", "1"
 	d.Info.Description = "The metadata of a Kafka cluster. Any controller accepts any request. " +
@@ -103,10 +103,10 @@ func openAPI(table []route) openAPIDocument {
 		op := row.operation(c)
 		for _, status := range row.errorStatuses() {
 			name := camelCase(http.StatusText(status))
-			d.Components.Responses[name] = openAPIBody{Description: cmp.Or(meanings[status], name), Content: problems}
+			d.Components.Responses[name] = openAPIBody{Description: cmp.Or(statusDescriptions[status], name), Content: problems}
 			op.Responses[strconv.Itoa(status)] = openAPIBody{Ref: "#/components/responses/" + name}
 		}
-		for _, status := range row.textErrors {
+		for _, status := range row.textErrorStatuses {
 			op.Responses[strconv.Itoa(status)] = openAPIBody{
 				Description: http.StatusText(status), Content: c.ofContents(textOf("text/plain")),
 			}
@@ -120,16 +120,16 @@ func openAPI(table []route) openAPIDocument {
 }
 
 // operation describes a route without its errors.
-func (r route) operation(c *schemas) openAPIOperation {
+func (r route) operation(c *schemaBuilder) openAPIOperation {
 	op := openAPIOperation{ID: camelCase(r.method + r.path()), Summary: r.summary, Description: r.description}
-	if r.describes {
+	if r.needsDescribe {
 		op.Description = strings.TrimSpace(op.Description + " It needs the permission Describe on the cluster.")
 	}
 	if isPublic(r.pattern) {
 		op.Security = []map[string][]string{}
 	}
 	for _, p := range r.parameters {
-		in := r.place(p)
+		in := r.locationOf(p)
 		op.Parameters = append(op.Parameters,
 			openAPIParameter{p.name, in, p.description, in == "path" || p.required, p.schema})
 	}
@@ -142,17 +142,17 @@ func (r route) operation(c *schemas) openAPIOperation {
 		}
 	}
 	op.Responses = map[string]openAPIBody{
-		strconv.Itoa(r.success()): {Description: http.StatusText(r.success()), Content: c.ofContents(responses)},
+		strconv.Itoa(r.successStatus()): {Description: http.StatusText(r.successStatus()), Content: c.ofContents(responses)},
 	}
 	return op
 }
 
-// success returns the status of a success.
-func (r route) success() int { return cmp.Or(r.status, http.StatusOK) }
+// successStatus returns the status of a success.
+func (r route) successStatus() int { return cmp.Or(r.status, http.StatusOK) }
 
 // errorStatuses returns the statuses of all problems that a route can answer with.
 func (r route) errorStatuses() []int {
-	all := append(slices.Clone(r.problems), http.StatusForbidden)
+	all := append(slices.Clone(r.problemStatuses), http.StatusForbidden)
 	if !isPublic(r.pattern) {
 		all = append(all, http.StatusUnauthorized, http.StatusServiceUnavailable)
 	}
@@ -163,17 +163,17 @@ func (r route) errorStatuses() []int {
 		all = append(all, http.StatusBadRequest, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge)
 	}
 	if r.change.serve != nil {
-		all = slices.AppendSeq(all, maps.Values(statuses))
+		all = slices.AppendSeq(all, maps.Values(statusByKafkaError))
 	}
 	return all
 }
 
-func (c *schemas) ofContents(all []content) map[string]openAPIMedia {
+func (c *schemaBuilder) ofContents(all []content) map[string]openAPIMedia {
 	media := map[string]openAPIMedia{}
 	for _, one := range all {
 		var m openAPIMedia
-		if one.of != nil {
-			m.Schema = c.of(one.of)
+		if one.goType != nil {
+			m.Schema = c.of(one.goType)
 		}
 		media[one.mediaType] = m
 	}

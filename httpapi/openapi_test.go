@@ -76,7 +76,7 @@ func TestReadsHaveTheTypesOfTheirRows(t *testing.T) {
 			continue
 		}
 		t.Run(row.pattern, func(t *testing.T) {
-			w, typed := get(s, values.Replace(row.pattern)), reflect.New(row.responses[0].of).Interface()
+			w, typed := get(s, values.Replace(row.pattern)), reflect.New(row.responses[0].goType).Interface()
 			if err := json.Unmarshal(w.Body.Bytes(), typed); err != nil {
 				t.Fatal(err)
 			}
@@ -103,7 +103,7 @@ func TestSchemasFollowTheTypes(t *testing.T) {
 		Name string `json:"name"`
 		IDs  idList `json:"ids"`
 	}
-	c := &schemas{components: map[string]schema{}, names: map[reflect.Type]string{}}
+	c := &schemaBuilder{components: map[string]schema{}, names: map[reflect.Type]string{}}
 	w := httptest.NewRecorder()
 	writeJSON(w, 200, []any{c.of(reflect.TypeFor[node]()), c.components, c.ofBody(reflect.TypeFor[body]())})
 	checkJSON(t, w, 200, `[{"$ref":"#/components/schemas/Node"},

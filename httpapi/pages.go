@@ -43,7 +43,7 @@ func parsePage(r *http.Request) (pageRequest, *problem) {
 	query := r.URL.Query()
 	p := pageRequest{strings.ToLower(strings.TrimSpace(query.Get("search"))), query.Get("after"), defaultPageSize}
 	if query.Has("limit") {
-		n, ok := natural(query.Get("limit"))
+		n, ok := parseDigits(query.Get("limit"))
 		if !ok || n == 0 {
 			return p, badRequest("The parameter limit must be an integer of 1 or more, not %s.",
 				quoted(query.Get("limit")))
@@ -53,8 +53,8 @@ func parsePage(r *http.Request) (pageRequest, *problem) {
 	return p, nil
 }
 
-// natural parses digits. A number that is too large becomes the largest one.
-func natural(text string) (n int64, ok bool) {
+// parseDigits parses digits. A number that is too large becomes the largest one.
+func parseDigits(text string) (n int64, ok bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return n, strings.Trim(text, "0123456789") == "" && (err == nil || errors.Is(err, strconv.ErrRange))
 }
@@ -63,8 +63,8 @@ func (p pageRequest) matches(text string) bool {
 	return p.search == "" || strings.Contains(strings.ToLower(text), p.search)
 }
 
-// cut shortens a list to one page. The list needs one more entry if there is another page.
-func cut[T any](list []T, p pageRequest, cursor func(T) string) (page []T, next *string) {
+// cutPage shortens a list to one page. The list needs one more entry if there is another page.
+func cutPage[T any](list []T, p pageRequest, cursor func(T) string) (page []T, next *string) {
 	if len(list) <= p.limit {
 		return orEmpty(list), nil
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// catchingPanics reports the panic of a handler to Config.OnPanic, and fails its request. net/http
+// recoverPanics reports the panic of a handler to Config.OnPanic, and fails its request. net/http
 // would recover from it too, but leave nothing for an operator to see.
-func (s *Server) catchingPanics(next http.Handler) http.Handler {
+func (s *Server) recoverPanics(next http.Handler) http.Handler {
 	if s.config.OnPanic == nil {
 		return next
 	}
@@ -34,7 +34,7 @@ func (s *Server) failAfterPanic(w middleware.WrapResponseWriter, r *http.Request
 
 	// The route is named by its pattern, so that no text of a client reaches `yakt status`.
 	route := cmp.Or(chi.RouteContext(r.Context()).RoutePattern(), "without a route")
-	s.config.OnPanic("HTTP "+route, "", s.caller(r).Host, value)
+	s.config.OnPanic("HTTP "+route, "", s.callerOf(r).Host, value)
 
 	if w.Status() != 0 { // the client must not take a part of the response for the whole
 		panic(http.ErrAbortHandler)

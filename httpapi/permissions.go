@@ -36,9 +36,9 @@ func senderOf(r *http.Request) Sender {
 	return Sender{Principal: access.Anonymous} // a test without a connection
 }
 
-// caller returns the sender of a request. If another controller forwarded it, that is the client of
+// callerOf returns the sender of a request. If another controller forwarded it, that is the client of
 // the other controller.
-func (s *Server) caller(r *http.Request) access.Caller {
+func (s *Server) callerOf(r *http.Request) access.Caller {
 	const maxAgent = 100
 	agent := r.UserAgent()
 	addr, _ := netip.ParseAddrPort(r.RemoteAddr) // always valid on a TCP connection
@@ -52,7 +52,7 @@ func (s *Server) caller(r *http.Request) access.Caller {
 		Internal:  sender.Controller,
 	}
 	client, err := netip.ParseAddr(r.Header.Get("X-Forwarded-For"))
-	if err != nil || r.Header.Get(forwardedBy) == "" {
+	if err != nil || r.Header.Get(forwardedByHeader) == "" {
 		return from
 	}
 	if !sender.Controller {
@@ -80,33 +80,33 @@ func (s *Server) mayForward(from access.Caller) bool {
 // forwardedPrincipal returns the client of the controller that forwarded a request. An older one
 // does not send it.
 func forwardedPrincipal(r *http.Request) string {
-	principal, err := url.PathUnescape(r.Header.Get(forwardedFor))
+	principal, err := url.PathUnescape(r.Header.Get(forwardedForHeader))
 	if err != nil || principal == "" {
 		return access.Anonymous
 	}
 	return principal
 }
 
-// needs returns a problem if the sender of a request lacks a permission.
-func (s *Server) needs(r *http.Request, op access.Operation, on access.Resource) *problem {
-	v := s.viewer(r)
+// checkPermission returns a problem if the sender of a request lacks a permission.
+func (s *Server) checkPermission(r *http.Request, op access.Operation, on access.Resource) *problem {
+	v := s.viewerOf(r)
 	if v.may(op, on) {
 		return nil
 	}
 	s.config.Logger.Warn("request denied", "principal", v.caller.Principal, "host", v.caller.Host,
 		"path", r.URL.Path, "operation", op, "resource", on)
-	return lacking(op, on)
+	return permissionDenied(op, on)
 }
 
-func lacking(op access.Operation, on access.Resource) *problem {
+func permissionDenied(op access.Operation, on access.Resource) *problem {
 	denied := plan.Denied(access.Denial{Operation: op, Resource: on})
 	return kafkaProblem(denied.Err, denied.Message)
 }
 
-// describing returns a handler that needs permission to describe the cluster.
-func (s *Server) describing(serve http.HandlerFunc) http.HandlerFunc {
+// requireDescribe returns a handler that needs permission to describe the cluster.
+func (s *Server) requireDescribe(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if p := s.needs(r, access.Describe, access.Cluster); p != nil {
+		if p := s.checkPermission(r, access.Describe, access.Cluster); p != nil {
 			writeProblem(w, p)
 			return
 		}
@@ -121,89 +121,89 @@ type viewer struct {
 	caller     access.Caller
 }
 
-func (s *Server) viewer(r *http.Request) viewer {
-	return viewer{s.config.Authorizer, s.config.Controller.Image(), s.caller(r)}
+func (s *Server) viewerOf(r *http.Request) viewer {
+	return viewer{s.config.Authorizer, s.config.Controller.Image(), s.callerOf(r)}
 }
 
 func (v viewer) may(op access.Operation, on access.Resource) bool {
 	return v.authorizer.Allowed(v.image, v.caller, op, on)
 }
 
-// topics returns the visible ones of some topics.
-func (v viewer) topics(all iter.Seq[*image.Topic]) iter.Seq[*image.Topic] {
-	return filtered(all, func(t *image.Topic) bool { return v.topic(t.Name) })
+// visibleTopics returns the visible ones of some topics.
+func (v viewer) visibleTopics(all iter.Seq[*image.Topic]) iter.Seq[*image.Topic] {
+	return filtered(all, func(t *image.Topic) bool { return v.seesTopic(t.Name) })
 }
 
-func (v viewer) topic(name string) bool { return v.may(access.Describe, access.Topic(name)) }
+func (v viewer) seesTopic(name string) bool { return v.may(access.Describe, access.Topic(name)) }
 
-// topicID is topic for an id. The records of a deleted topic are only visible to callers that may
+// seesTopicID is topic for an id. The records of a deleted topic are only visible to callers that may
 // describe all topics.
-func (v viewer) topicID(id records.UUID) bool {
+func (v viewer) seesTopicID(id records.UUID) bool {
 	if t, ok := v.image.Topic(id); ok {
-		return v.topic(t.Name)
+		return v.seesTopic(t.Name)
 	}
-	return v.topic("")
+	return v.seesTopic("")
 }
 
-func (v viewer) configs(kind int8, name string) bool {
+func (v viewer) seesConfigs(kind int8, name string) bool {
 	return v.may(access.DescribeConfigs, access.ConfigsOf(kind, name))
 }
 
-// configsOf returns the configs that are set for a resource, without secrets. It returns nil if
+// visibleConfigs returns the configs that are set for a resource, without secrets. It returns nil if
 // the caller may not describe them.
-func (v viewer) configsOf(img *image.Image, kind int8, name string) map[string]string {
-	if !v.configs(kind, name) {
+func (v viewer) visibleConfigs(img *image.Image, kind int8, name string) map[string]string {
+	if !v.seesConfigs(kind, name) {
 		return nil
 	}
 	set := map[string]string{}
 	for key, value := range img.Configs(kind, name) {
-		if !v.ofBalancer(&records.Config{ResourceType: kind, ResourceName: name, Name: key}) {
+		if !v.isBalancerState(&records.Config{ResourceType: kind, ResourceName: name, Name: key}) {
 			set[key] = query.PublicConfig(kind, key, value)
 		}
 	}
 	return set
 }
 
-// ofBalancer reports whether a config stores the balancer's state, which /v1/goals shows instead.
-func (v viewer) ofBalancer(r *records.Config) bool {
+// isBalancerState reports whether a config stores the balancer's state, which /v1/goals shows instead.
+func (v viewer) isBalancerState(r *records.Config) bool {
 	_, own := query.GoalOf(v.image, r)
 	return own
 }
 
-// quotas needs the permission of DescribeClientQuotas.
-func (v viewer) quotas() bool { return v.may(access.DescribeConfigs, access.Cluster) }
+// seesQuotas needs the permission of DescribeClientQuotas.
+func (v viewer) seesQuotas() bool { return v.may(access.DescribeConfigs, access.Cluster) }
 
-// token needs a permission of DescribeDelegationToken.
-func (v viewer) token(t *records.DelegationToken) bool {
+// seesToken needs a permission of DescribeDelegationToken.
+func (v viewer) seesToken(t *records.DelegationToken) bool {
 	return v.may(access.Describe, access.DelegationToken(t.TokenID)) ||
 		v.may(access.DescribeTokens, access.User(t.Owner))
 }
 
-// shown returns the quotas, or none if they are not visible.
-func (v viewer) shown(all iter.Seq[*image.Quota]) iter.Seq[*image.Quota] {
-	if v.quotas() {
+// visibleQuotas returns the quotas, or none if they are not visible.
+func (v viewer) visibleQuotas(all iter.Seq[*image.Quota]) iter.Seq[*image.Quota] {
+	if v.seesQuotas() {
 		return all
 	}
 	return func(func(*image.Quota) bool) {}
 }
 
-// change reports whether a change is visible. All see the ids of deleted topics.
-func (v viewer) change(c controller.Change) bool {
+// seesChange reports whether a change is visible. All see the ids of deleted topics.
+func (v viewer) seesChange(c controller.Change) bool {
 	switch r := c.Record.(type) {
 	case *records.Topic:
-		return v.topic(r.Name)
+		return v.seesTopic(r.Name)
 	case *records.Partition:
-		return v.topicID(r.TopicID)
+		return v.seesTopicID(r.TopicID)
 	case *records.PartitionChange:
-		return v.topicID(r.TopicID)
+		return v.seesTopicID(r.TopicID)
 	case *records.ClearELR:
-		return v.topic(r.TopicName)
+		return v.seesTopic(r.TopicName)
 	case *records.Config:
-		return v.configs(r.ResourceType, r.ResourceName) && !v.ofBalancer(r)
+		return v.seesConfigs(r.ResourceType, r.ResourceName) && !v.isBalancerState(r)
 	case *records.ClientQuota:
-		return v.quotas()
+		return v.seesQuotas()
 	case *records.DelegationToken:
-		return v.token(r)
+		return v.seesToken(r)
 	}
 	return true
 }

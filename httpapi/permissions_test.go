@@ -75,9 +75,9 @@ func TestForwardingNeedsARight(t *testing.T) {
 	} {
 		s := guarded(t, entry(access.Cluster, right))
 		r := httptest.NewRequest("GET", "/get_metadata", nil) // from 192.0.2.1
-		r.Header.Set(forwardedBy, "2")
+		r.Header.Set(forwardedByHeader, "2")
 		r.Header.Set("X-Forwarded-For", "192.0.2.7")
-		if got := s.caller(r).Host; got != want {
+		if got := s.callerOf(r).Host; got != want {
 			t.Errorf("with the right %v the caller is %s, want %s", right, got, want)
 		}
 	}
@@ -96,10 +96,10 @@ func TestOnlyControllersForwardPrincipals(t *testing.T) {
 	} {
 		r := httptest.NewRequest("GET", "/get_metadata", nil) // from 192.0.2.1
 		r = r.WithContext(context.WithValue(r.Context(), senderKey{}, test.from))
-		r.Header.Set(forwardedBy, "2")
-		r.Header.Set(forwardedFor, "User:a%20b%2Cc")
+		r.Header.Set(forwardedByHeader, "2")
+		r.Header.Set(forwardedForHeader, "User:a%20b%2Cc")
 		r.Header.Set("X-Forwarded-For", "192.0.2.7")
-		if got := s.caller(r); got.Principal+" from "+got.Host != test.want {
+		if got := s.callerOf(r); got.Principal+" from "+got.Host != test.want {
 			t.Errorf("%+v is %s from %s", test.from, got.Principal, got.Host)
 		}
 	}
@@ -132,8 +132,8 @@ func TestNobodySpeaksForOthersUnnamed(t *testing.T) {
 	} {
 		fake := new(fakeController)
 		r := httptest.NewRequest("DELETE", "/v1/topics/orders", nil) // from 192.0.2.1
-		r.Header.Set(forwardedBy, "2")
-		r.Header.Set(forwardedFor, "User:bob")
+		r.Header.Set(forwardedByHeader, "2")
+		r.Header.Set(forwardedForHeader, "User:bob")
 		r.Header.Set("X-Forwarded-For", "192.0.2.7")
 		serverOf(fake).ServeHTTP(httptest.NewRecorder(), r.WithContext(context.WithValue(r.Context(), senderKey{}, from)))
 		got := fake.from

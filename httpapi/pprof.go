@@ -15,10 +15,10 @@ func (s *Server) profileRoutes() []route {
 	row := func(name, summary string, serve http.HandlerFunc, parameters ...param) route {
 		return route{
 			method: "GET", pattern: "/debug/pprof/" + name, summary: summary, parameters: parameters,
-			description: "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
-			serve:       localOnly(s.describing(serve)),
-			responses:   textOf("application/octet-stream", "text/plain", "text/html"),
-			textErrors:  []int{http.StatusBadRequest, http.StatusNotFound, http.StatusInternalServerError},
+			description:       "Go's profiler, only for localhost. It needs the permission Describe on the cluster.",
+			serve:             localOnly(s.requireDescribe(serve)),
+			responses:         textOf("application/octet-stream", "text/plain", "text/html"),
+			textErrorStatuses: []int{http.StatusBadRequest, http.StatusNotFound, http.StatusInternalServerError},
 		}
 	}
 	seconds := param{name: "seconds", description: "How long to record.", schema: integerFrom(1)}
@@ -37,11 +37,11 @@ func (s *Server) profileRoutes() []route {
 func localOnly(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		forwarded := false
-		for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via", forwardedBy} {
+		for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via", forwardedByHeader} {
 			forwarded = forwarded || r.Header.Get(name) != ""
 		}
 		if forwarded || !isLoopback(r.RemoteAddr) || !isLoopback(r.Host) {
-			writeProblem(w, refuse(http.StatusForbidden,
+			writeProblem(w, newProblem(http.StatusForbidden,
 				"Profiles are served only to localhost. Connect to 127.0.0.1 on the node itself, without a proxy."))
 			return
 		}

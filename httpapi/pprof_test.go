@@ -18,7 +18,7 @@ func TestProfilesAreOnlyForThisMachine(t *testing.T) {
 		{"a rebound name", "127.0.0.1:40000", "evil.example:5010", "", 403},
 		{"the address for others", "127.0.0.1:40000", "192.0.2.9:5010", "", 403},
 		{"a proxy", "127.0.0.1:40000", "localhost:5010", "X-Forwarded-For", 403},
-		{"another node", "127.0.0.1:40000", "localhost:5010", forwardedBy, 403},
+		{"another node", "127.0.0.1:40000", "localhost:5010", forwardedByHeader, 403},
 	} {
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/goroutine"} {
 			r := httptest.NewRequest(http.MethodGet, path, nil)

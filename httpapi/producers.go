@@ -44,11 +44,11 @@ type allocatedBlockJSON struct {
 
 // registerProducer allocates the next block of producer ids to a broker.
 func (s *Server) registerProducer(r *changeRequest, _ noBody) (allocatedBlockJSON, error) {
-	id, p := brokerID(parameter(r.Request, "broker_id"))
+	id, p := parseBrokerID(pathParameter(r.Request, "broker_id"))
 	if p != nil {
 		return allocatedBlockJSON{}, p
 	}
-	a, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.from, id)
+	a, err := s.config.Controller.AllocateProducerIDsFor(r.ctx, r.caller, id)
 	block := producerBlockJSON{id, a.ProducerIDStart, int64(a.ProducerIDLength)}
-	return allocatedBlockJSON{block, a.Offset}, refused(a, err)
+	return allocatedBlockJSON{block, a.Offset}, manualError(a, err)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/go-chi/chi/v5/middleware"
 )
 
-// table returns all routes. The router and /openapi.json are both made from it. Each file has the
+// routeTable returns all routes. The router and /openapi.json are both made from it. Each file has the
 // rows of its resource. A new route also needs a request in integration/http/access_test.go.
-func (s *Server) table() []route {
+func (s *Server) routeTable() []route {
 	return slices.Concat(
 		s.topicRoutes(),
 		s.brokerRoutes(),
@@ -37,15 +37,15 @@ type route struct {
 	// parameters has those of the path and of the query string. read and change refuse any other.
 	parameters []param
 	// responses has the forms of a success. A route with change gets them from its handler.
-	responses  []content
-	status     int   // of a success; 0 means 200
-	problems   []int // statuses of errors beyond those that all routes of its kind have
-	textErrors []int // statuses of errors that are plain text instead of problems
-	describes  bool  // the caller needs permission to describe the cluster
+	responses         []content
+	status            int   // of a success; 0 means 200
+	problemStatuses   []int // statuses of errors beyond those that all routes of its kind have
+	textErrorStatuses []int // statuses of errors that are plain text instead of problems
+	needsDescribe     bool  // the caller needs permission to describe the cluster
 
 	// A route has one of three kinds of handlers.
 	read   func(http.ResponseWriter, *http.Request) error // needs metadata; may return a *problem
-	change changeHandler                                  // runs on the active controller
+	change typedChange                                    // runs on the active controller
 	serve  http.HandlerFunc                               // gets the request without further checks
 }
 
@@ -53,14 +53,14 @@ type route struct {
 type param struct {
 	name, description string
 	schema            schema
-	header            bool // it is a header of the request
+	inHeader          bool // it is a header of the request
 	required          bool // although it is not part of the path
 }
 
 // content is one form of a response.
 type content struct {
 	mediaType string
-	of        reflect.Type // the Go type of JSON; nil for anything else
+	goType    reflect.Type // the Go type of JSON; nil for anything else
 }
 
 // jsonOf returns the responses of a route that writes a T as JSON.
@@ -74,8 +74,8 @@ func textOf(mediaTypes ...string) (all []content) {
 	return all
 }
 
-// changeHandler is the handler of a change, with the types of its body and its result.
-type changeHandler struct {
+// typedChange is the handler of a change, with the types of its body and its result.
+type typedChange struct {
 	body, result reflect.Type
 	serve        func(*changeRequest) (result any, err error)
 }
@@ -84,8 +84,8 @@ type changeHandler struct {
 type noBody struct{}
 
 // changeBy returns a handler that parses the body of a request and passes it to serve.
-func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) changeHandler {
-	return changeHandler{reflect.TypeFor[Body](), reflect.TypeFor[Result](), func(r *changeRequest) (any, error) {
+func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)) typedChange {
+	return typedChange{reflect.TypeFor[Body](), reflect.TypeFor[Result](), func(r *changeRequest) (any, error) {
 		var body Body
 		if p := parseBody(r.body, &body); p != nil {
 			return nil, p
@@ -94,10 +94,10 @@ func changeBy[Body, Result any](serve func(*changeRequest, Body) (Result, error)
 	}}
 }
 
-// place returns where a request has a parameter, in OpenAPI's words.
-func (r route) place(p param) string {
+// locationOf returns where a request has a parameter, in OpenAPI's words.
+func (r route) locationOf(p param) string {
 	switch {
-	case p.header:
+	case p.inHeader:
 		return "header"
 	case strings.Contains(r.path(), "{"+p.name+"}"):
 		return "path"
@@ -111,7 +111,7 @@ func (r route) path() string { return strings.Replace(r.pattern, "*", "{name}", 
 // queryNames returns the names that the query string may have.
 func (r route) queryNames() (names []string) {
 	for _, p := range r.parameters {
-		if r.place(p) == "query" {
+		if r.locationOf(p) == "query" {
 			names = append(names, p.name)
 		}
 	}
@@ -123,23 +123,23 @@ func (s *Server) handler(row route) http.HandlerFunc {
 	serve := row.serve
 	switch {
 	case row.read != nil:
-		serve = s.read(row.read, row.queryNames()...)
+		serve = s.readHandler(row.read, row.queryNames()...)
 	case row.change.serve != nil:
-		serve = s.change(row)
+		serve = s.changeHandler(row)
 	}
-	if row.describes {
-		return s.describing(serve)
+	if row.needsDescribe {
+		return s.requireDescribe(serve)
 	}
 	return serve
 }
 
 func (s *Server) router() chi.Router {
 	r := chi.NewRouter()
-	r.Use(s.counters.measured, s.catchingPanics)
-	r.Use(s.namedByBrowsers, s.started, s.authenticated, withoutTrailingSlash, middleware.GetHead)
+	r.Use(s.counters.countResponses, s.recoverPanics)
+	r.Use(s.checkBrowserHost, s.requireStarted, s.requireAuthentication, withoutTrailingSlash, middleware.GetHead)
 	r.NotFound(notFound)
 	r.MethodNotAllowed(methodNotAllowed)
-	for _, row := range s.table() {
+	for _, row := range s.routeTable() {
 		r.Method(row.method, row.pattern, s.handler(row))
 	}
 	return r
@@ -160,7 +160,7 @@ func withoutTrailingSlash(next http.Handler) http.Handler {
 
 // Routes returns the method and the pattern of each route, such as "GET /livez".
 func (s *Server) Routes() (all []string) {
-	for _, row := range s.table() {
+	for _, row := range s.routeTable() {
 		all = append(all, row.method+" "+row.pattern)
 	}
 	return all

@@ -28,12 +28,12 @@ import (
 
 // schema is a Schema Object of OpenAPI, as far as the routes need it.
 type schema struct {
-	Ref         string   `json:"$ref,omitempty"`
-	Description string   `json:"description,omitempty"`
-	Type        types    `json:"-"`
-	Nullable    bool     `json:"nullable,omitempty"`
-	AnyOf       []schema `json:"anyOf,omitempty"`
-	Not         *schema  `json:"not,omitempty"`
+	Ref         string    `json:"$ref,omitempty"`
+	Description string    `json:"description,omitempty"`
+	Type        jsonTypes `json:"-"`
+	Nullable    bool      `json:"nullable,omitempty"`
+	AnyOf       []schema  `json:"anyOf,omitempty"`
+	Not         *schema   `json:"not,omitempty"`
 
 	Format    string   `json:"format,omitempty"`
 	Enum      []string `json:"-"`
@@ -42,19 +42,19 @@ type schema struct {
 	Minimum   *int64   `json:"minimum,omitempty"`
 	Maximum   *int64   `json:"maximum,omitempty"`
 
-	Items      *schema           `json:"items,omitempty"`
-	Properties map[string]schema `json:"properties,omitempty"`
-	Required   []string          `json:"required,omitempty"`
-	Others     *schema           `json:"additionalProperties,omitempty"`
+	Items                *schema           `json:"items,omitempty"`
+	Properties           map[string]schema `json:"properties,omitempty"`
+	Required             []string          `json:"required,omitempty"`
+	AdditionalProperties *schema           `json:"additionalProperties,omitempty"`
 }
 
-// types names the JSON types that a value may have.
-type types []string
+// jsonTypes names the JSON types that a value may have.
+type jsonTypes []string
 
 // MarshalJSON implements json.Marshaler. OpenAPI allows only one name in the field type. nullable
 // counts only beside that field, and does not override enum or anyOf.
 func (s schema) MarshalJSON() ([]byte, error) {
-	if reflect.DeepEqual(s, nothing()) {
+	if reflect.DeepEqual(s, forbiddenSchema()) {
 		return []byte("false"), nil
 	}
 	type fields schema
@@ -75,36 +75,36 @@ func (s schema) MarshalJSON() ([]byte, error) {
 	}
 	out.Nullable, out.AnyOf = false, slices.Clone(s.AnyOf)
 	for _, name := range s.Type {
-		out.AnyOf = append(out.AnyOf, schema{Type: types{name}})
+		out.AnyOf = append(out.AnyOf, schema{Type: jsonTypes{name}})
 	}
 	if s.Nullable && out.AnyOf != nil { // a schema without any type allows null anyway
-		out.AnyOf = append(out.AnyOf, schema{Type: types{"object"}, Nullable: true, Enum: []string{}})
+		out.AnyOf = append(out.AnyOf, schema{Type: jsonTypes{"object"}, Nullable: true, Enum: []string{}})
 	}
 	return encode(out)
 }
 
-// nothing returns the value of Others that forbids further fields.
-func nothing() schema { return schema{Not: new(schema)} }
+// forbiddenSchema returns the value of Others that forbids further fields.
+func forbiddenSchema() schema { return schema{Not: new(schema)} }
 
-func stringSchema() schema { return schema{Type: types{"string"}} }
+func stringSchema() schema { return schema{Type: jsonTypes{"string"}} }
 
-// matching returns the schema of the strings that a regular expression matches as a whole.
-func matching(pattern string) schema {
-	return schema{Type: types{"string"}, Pattern: "^" + pattern + "$"}
+// stringMatching returns the schema of the strings that a regular expression matches as a whole.
+func stringMatching(pattern string) schema {
+	return schema{Type: jsonTypes{"string"}, Pattern: "^" + pattern + "$"}
 }
 
-func booleanSchema() schema { return schema{Type: types{"boolean"}} }
+func booleanSchema() schema { return schema{Type: jsonTypes{"boolean"}} }
 
-func integerFrom(least int64) schema { return schema{Type: types{"integer"}, Minimum: &least} }
+func integerFrom(least int64) schema { return schema{Type: jsonTypes{"integer"}, Minimum: &least} }
 
 func integerIn(least, most int64) schema {
-	return schema{Type: types{"integer"}, Minimum: &least, Maximum: &most}
+	return schema{Type: jsonTypes{"integer"}, Minimum: &least, Maximum: &most}
 }
 
 func brokerIDSchema() schema { return integerIn(0, math.MaxInt32) }
 
 func topicNameSchema() schema {
-	s := matching("[a-zA-Z0-9._-]+")
+	s := stringMatching("[a-zA-Z0-9._-]+")
 	s.MaxLength, s.Not = 249, &schema{Enum: []string{".", ".."}}
 	return s
 }
@@ -118,19 +118,19 @@ func (s schema) orNull() schema {
 	return s
 }
 
-// schemas makes the schemas of one document. Structs with a name become its components.
-type schemas struct {
+// schemaBuilder makes the schemas of one document. Structs with a name become its components.
+type schemaBuilder struct {
 	components map[string]schema
 	names      map[reflect.Type]string
 }
 
 // ofBody returns the schema of a struct that parseBody reads.
-func (c *schemas) ofBody(t reflect.Type) schema {
-	s := schema{Type: types{"object"}, Properties: map[string]schema{}, Others: new(nothing())}
+func (c *schemaBuilder) ofBody(t reflect.Type) schema {
+	s := schema{Type: jsonTypes{"object"}, Properties: map[string]schema{}, AdditionalProperties: new(forbiddenSchema())}
 	for f := range t.Fields() {
 		name := f.Tag.Get("json")
-		s.Properties[name] = c.ofField(f, optional(f.Type))
-		if !optional(f.Type) {
+		s.Properties[name] = c.ofField(f, isOptional(f.Type))
+		if !isOptional(f.Type) {
 			s.Required = append(s.Required, name)
 		}
 	}
@@ -150,7 +150,7 @@ func (s *schema) needOneOf(fields ...string) {
 }
 
 // of returns the schema of a type.
-func (c *schemas) of(t reflect.Type) schema {
+func (c *schemaBuilder) of(t reflect.Type) schema {
 	if t.Kind() == reflect.Pointer {
 		return c.of(t.Elem()).orNull()
 	}
@@ -158,11 +158,11 @@ func (c *schemas) of(t reflect.Type) schema {
 	case interface{ schema() schema }:
 		return v.schema()
 	case *records.UUID:
-		return schema{Type: types{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}
+		return schema{Type: jsonTypes{"string"}, Pattern: "^[a-zA-Z0-9_-]{22}(==)?$"}
 	case *health.State:
-		return schema{Type: types{"string"}, Enum: stateNames()}
+		return schema{Type: jsonTypes{"string"}, Enum: stateNames()}
 	case *time.Time:
-		return schema{Type: types{"string"}, Format: "date-time"}
+		return schema{Type: jsonTypes{"string"}, Format: "date-time"}
 	case json.Marshaler:
 		return schema{}
 	case interface{ MarshalText() ([]byte, error) }:
@@ -178,13 +178,13 @@ func (c *schemas) of(t reflect.Type) schema {
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
 		return integerIn(0, 1<<t.Bits()-1)
 	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64:
-		return schema{Type: types{"integer"}, Format: "int64"}
+		return schema{Type: jsonTypes{"integer"}, Format: "int64"}
 	case reflect.Float32, reflect.Float64:
-		return schema{Type: types{"number"}}
+		return schema{Type: jsonTypes{"number"}}
 	case reflect.Slice, reflect.Array:
-		return schema{Type: types{"array"}, Items: new(c.of(t.Elem()))}
+		return schema{Type: jsonTypes{"array"}, Items: new(c.of(t.Elem()))}
 	case reflect.Map:
-		return schema{Type: types{"object"}, Others: new(c.of(t.Elem()))}
+		return schema{Type: jsonTypes{"object"}, AdditionalProperties: new(c.of(t.Elem()))}
 	case reflect.Struct:
 		return c.ofStruct(t)
 	}
@@ -193,7 +193,7 @@ func (c *schemas) of(t reflect.Type) schema {
 
 // ofStruct returns the schema of a struct in a response. It allows further fields, because later
 // versions may add some.
-func (c *schemas) ofStruct(t reflect.Type) schema {
+func (c *schemaBuilder) ofStruct(t reflect.Type) schema {
 	if t.Name() == "" {
 		return c.withFields(schema{}, t)
 	}
@@ -210,9 +210,9 @@ func (c *schemas) ofStruct(t reflect.Type) schema {
 }
 
 // withFields adds the fields of a struct to s.
-func (c *schemas) withFields(s schema, t reflect.Type) schema {
+func (c *schemaBuilder) withFields(s schema, t reflect.Type) schema {
 	if s.Type == nil {
-		s.Type, s.Properties = types{"object"}, map[string]schema{}
+		s.Type, s.Properties = jsonTypes{"object"}, map[string]schema{}
 	}
 	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -232,7 +232,7 @@ func (c *schemas) withFields(s schema, t reflect.Type) schema {
 	return s
 }
 
-func (c *schemas) ofField(f reflect.StructField, nullable bool) schema {
+func (c *schemaBuilder) ofField(f reflect.StructField, nullable bool) schema {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()

@@ -154,57 +154,57 @@ const (
 
 // Server serves HTTP. Any goroutine may call its methods.
 type Server struct {
-	config   Config
-	http     http.Server
-	health   http.Server // see ServeHealth
-	toLeader http.Transport
-	origins  *http.CrossOriginProtection
-	counters counters
-	bodies   *semaphore.Weighted // MaxBodiesBytes
+	config          Config
+	apiServer       http.Server
+	healthServer    http.Server // see ServeHealth
+	leaderTransport http.Transport
+	crossOrigin     *http.CrossOriginProtection
+	counters        counters
+	bodyBudget      *semaphore.Weighted // MaxBodiesBytes
 
-	lastSurvey atomic.Pointer[survey]
+	lastFacts atomic.Pointer[cachedFacts]
 
-	ctx      context.Context // parent of each request's context; ends when Shutdown stops waiting
-	cancel   context.CancelFunc
-	draining context.Context // ends when Shutdown begins, because a stream would never finish
-	drain    context.CancelFunc
-	mu       sync.Mutex
-	stopped  bool           // no further request may begin
-	running  sync.WaitGroup // requests in progress
+	ctx           context.Context // parent of each request's context; ends when Shutdown stops waiting
+	cancel        context.CancelFunc
+	draining      context.Context // ends when Shutdown begins, because a stream would never finish
+	startDraining context.CancelFunc
+	mu            sync.Mutex
+	stopped       bool           // no further request may begin
+	running       sync.WaitGroup // requests in progress
 }
 
 // New returns a server that has no listener yet.
 func New(config Config) *Server {
 	config = config.withDefaults()
 	s := &Server{
-		config:  config,
-		origins: http.NewCrossOriginProtection(),
-		bodies:  semaphore.NewWeighted(config.MaxBodiesBytes),
+		config:      config,
+		crossOrigin: http.NewCrossOriginProtection(),
+		bodyBudget:  semaphore.NewWeighted(config.MaxBodiesBytes),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.draining, s.drain = context.WithCancel(s.ctx)
-	s.toLeader.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
+	s.draining, s.startDraining = context.WithCancel(s.ctx)
+	s.leaderTransport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		return config.Dial(ctx, addr)
 	}
-	s.toLeader.MaxIdleConnsPerHost = maxIdleToLeader
-	s.toLeader.IdleConnTimeout = idleTimeout / 2
-	s.http = s.server(s.router())
-	s.http.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+	s.leaderTransport.MaxIdleConnsPerHost = maxIdleToLeader
+	s.leaderTransport.IdleConnTimeout = idleTimeout / 2
+	s.apiServer = s.newHTTPServer(s.router())
+	s.apiServer.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
 		return context.WithValue(context.WithValue(ctx, connKey{}, nc), senderKey{}, config.Sender(nc))
 	}
-	s.health = s.server(s.healthRoutes())
+	s.healthServer = s.newHTTPServer(s.healthRouter())
 	return s
 }
 
 // SetClusterID sets the id of the cluster. Call it only while Config.Starting returns an error.
 func (s *Server) SetClusterID(id string) { s.config.ClusterID = id }
 
-// server returns an HTTP server that Shutdown stops.
-func (s *Server) server(h http.Handler) http.Server {
+// newHTTPServer returns an HTTP server that Shutdown stops.
+func (s *Server) newHTTPServer(h http.Handler) http.Server {
 	return http.Server{
-		Handler:           s.tracked(h),
+		Handler:           s.trackRequests(h),
 		BaseContext:       func(net.Listener) context.Context { return s.ctx },
 		ReadHeaderTimeout: s.config.HeaderTimeout,
 		ReadTimeout:       s.config.HeaderTimeout + s.config.BodyTimeout,
@@ -217,10 +217,12 @@ func (s *Server) server(h http.Handler) http.Server {
 }
 
 // ServeHTTP answers one request. Tests use it without a listener.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.http.Handler.ServeHTTP(w, r) }
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.apiServer.Handler.ServeHTTP(w, r)
+}
 
 // Serve serves the connections of a listener until Shutdown and then returns nil.
-func (s *Server) Serve(l net.Listener) error { return serve(&s.http, l) }
+func (s *Server) Serve(l net.Listener) error { return serve(&s.apiServer, l) }
 
 func serve(h *http.Server, l net.Listener) error {
 	if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -233,12 +235,12 @@ func serve(h *http.Server, l net.Listener) error {
 // closes their connections and returns the error of ctx. The Server does not use the Controller
 // after that.
 func (s *Server) Shutdown(ctx context.Context) error {
-	defer s.toLeader.CloseIdleConnections()
-	s.drain()
-	err := errors.Join(s.http.Shutdown(ctx), s.health.Shutdown(ctx))
+	defer s.leaderTransport.CloseIdleConnections()
+	s.startDraining()
+	err := errors.Join(s.apiServer.Shutdown(ctx), s.healthServer.Shutdown(ctx))
 	s.cancel()
 	if err != nil {
-		err = errors.Join(err, s.http.Close(), s.health.Close())
+		err = errors.Join(err, s.apiServer.Close(), s.healthServer.Close())
 	}
 	// http.Server.Close does not wait for its handlers.
 	s.mu.Lock()
@@ -248,8 +250,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// tracked returns a handler whose requests Shutdown waits for.
-func (s *Server) tracked(h http.Handler) http.Handler {
+// trackRequests returns a handler whose requests Shutdown waits for.
+func (s *Server) trackRequests(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stopped := s.stopped
@@ -265,10 +267,10 @@ func (s *Server) tracked(h http.Handler) http.Handler {
 	})
 }
 
-// read returns the handler of a route that changes nothing. The route accepts the named query
+// readHandler returns the handler of a route that changes nothing. The route accepts the named query
 // parameters and no body.
-func (s *Server) read(serve func(http.ResponseWriter, *http.Request) error, parameters ...string) http.HandlerFunc {
-	return s.withoutMetadata(func(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) readHandler(serve func(http.ResponseWriter, *http.Request) error, parameters ...string) http.HandlerFunc {
+	return s.readHandlerWithoutMetadata(func(w http.ResponseWriter, r *http.Request) error {
 		if r.ContentLength != 0 {
 			if p := s.checkNoBody(w, r); p != nil {
 				return p
@@ -281,16 +283,16 @@ func (s *Server) read(serve func(http.ResponseWriter, *http.Request) error, para
 	}, parameters...)
 }
 
-// withoutMetadata is Server.read for a route that also answers on a node without metadata. One that
+// readHandlerWithoutMetadata is Server.read for a route that also answers on a node without metadata. One that
 // has restarted without a majority may have none.
-func (s *Server) withoutMetadata(
+func (s *Server) readHandlerWithoutMetadata(
 	serve func(http.ResponseWriter, *http.Request) error, parameters ...string,
 ) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if p := checkParameters(r, parameters); p != nil {
+		if p := checkQuery(r, parameters); p != nil {
 			writeProblem(w, p)
 		} else if err := serve(w, r); err != nil {
-			s.fail(w, r, err, unreadable())
+			s.writeError(w, r, err, unreadable())
 		}
 	}
 }
@@ -305,21 +307,21 @@ func (s *Server) checkNoBody(w http.ResponseWriter, r *http.Request) *problem {
 	return parseBody(body, &noBody{})
 }
 
-// change returns the handler of a route that changes metadata. The active controller serves it; any
+// changeHandler returns the handler of a route that changes metadata. The active controller serves it; any
 // other node forwards the request.
-func (s *Server) change(row route) http.HandlerFunc {
+func (s *Server) changeHandler(row route) http.HandlerFunc {
 	parameters := row.queryNames()
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.config.ReadOnly {
 			writeProblem(w, s.readOnly(r))
 			return
 		}
-		if err := s.origins.Check(r); err != nil {
-			writeProblem(w, refuse(http.StatusForbidden,
+		if err := s.crossOrigin.Check(r); err != nil {
+			writeProblem(w, newProblem(http.StatusForbidden,
 				"A web page of another site sent this request: %v. Use a tool such as curl instead.", err))
 			return
 		}
-		if err := checkParameters(r, parameters); err != nil {
+		if err := checkQuery(r, parameters); err != nil {
 			writeProblem(w, err)
 			return
 		}
@@ -335,33 +337,33 @@ func (s *Server) change(row route) http.HandlerFunc {
 			s.forward(w, r.WithContext(ctx), body)
 			return
 		}
-		result, failure := row.change.serve(&changeRequest{Request: r, ctx: ctx, body: body, from: s.caller(r)})
+		result, failure := row.change.serve(&changeRequest{Request: r, ctx: ctx, body: body, caller: s.callerOf(r)})
 		if failure != nil {
-			s.fail(w, r, failure, unknownOutcome())
+			s.writeError(w, r, failure, unknownOutcome())
 			return
 		}
-		writeJSON(w, row.success(), result)
+		writeJSON(w, row.successStatus(), result)
 	}
 }
 
 // changeRequest is a request to change metadata.
 type changeRequest struct {
 	*http.Request
-	ctx  context.Context // ends after the CommitTimeout
-	body []byte
-	from access.Caller
+	ctx    context.Context // ends after the CommitTimeout
+	body   []byte
+	caller access.Caller
 }
 
 // writeJSON writes a response that fits into memory.
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	text := mustEncode(body)
-	header(w, "application/json")
+	setCommonHeaders(w, "application/json")
 	w.WriteHeader(status)
 	w.Write(append(text, '\n')) // an error means that the client has left
 }
 
-// parameter returns a path parameter, unescaped. chi does not unescape it if the path has escapes.
-func parameter(r *http.Request, name string) string {
+// pathParameter returns a path parameter, unescaped. chi does not unescape it if the path has escapes.
+func pathParameter(r *http.Request, name string) string {
 	text := chi.URLParam(r, name)
 	if r.URL.RawPath == "" {
 		return text
@@ -372,9 +374,9 @@ func parameter(r *http.Request, name string) string {
 	return text
 }
 
-// checkParameters returns a problem if the query string is invalid, or has an unknown or repeated
+// checkQuery returns a problem if the query string is invalid, or has an unknown or repeated
 // parameter.
-func checkParameters(r *http.Request, known []string) *problem {
+func checkQuery(r *http.Request, known []string) *problem {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return badRequest("The query string is invalid: %v. Escape its special characters.", err)
@@ -382,7 +384,7 @@ func checkParameters(r *http.Request, known []string) *problem {
 	for name, values := range query {
 		switch {
 		case !slices.Contains(known, name):
-			return badRequest("Unknown parameter %s; %s.", quoted(name), accepts("parameter", known))
+			return badRequest("Unknown parameter %s; %s.", quoted(name), acceptedNames("parameter", known))
 		case len(values) > 1:
 			return badRequest("The parameter %s occurs twice; give it once.", name)
 		}

@@ -34,15 +34,15 @@ type (
 	StrangerFacts = health.Stranger
 )
 
-// maxStopping limits the ids of one question.
-const maxStopping = 1000
+// maxCanStopIDs limits the ids of one question.
+const maxCanStopIDs = 1000
 
 func (s *Server) statusRoutes() []route {
 	return []route{{
 		method: "GET", pattern: "/v1/health", summary: "Check the health of the cluster",
-		description: "The status is 200 whatever the verdict, also without a majority.",
-		describes:   true, serve: s.withoutMetadata(s.getHealth), responses: jsonOf[Health](),
-		problems: []int{http.StatusBadRequest},
+		description:   "The status is 200 whatever the verdict, also without a majority.",
+		needsDescribe: true, serve: s.readHandlerWithoutMetadata(s.getHealth), responses: jsonOf[Health](),
+		problemStatuses: []int{http.StatusBadRequest},
 	}, {
 		method: "GET", pattern: "/v1/why/{topic}", summary: "Explain the state of a topic's partitions",
 		parameters: []param{
@@ -54,31 +54,31 @@ func (s *Server) statusRoutes() []route {
 		method: "GET", pattern: "/v1/can-stop", summary: "Ask whether brokers and controllers can stop together",
 		parameters: []param{{
 			name: "ids", description: "Node ids, with commas between them.", required: true,
-			schema: matching("0*1?[0-9]{1,9}(,0*1?[0-9]{1,9})*"),
+			schema: stringMatching("0*1?[0-9]{1,9}(,0*1?[0-9]{1,9})*"),
 		}},
-		describes: true, serve: s.withoutMetadata(s.getCanStop, "ids"), responses: jsonOf[CanStop](),
-		problems: []int{http.StatusBadRequest, http.StatusNotFound},
+		needsDescribe: true, serve: s.readHandlerWithoutMetadata(s.getCanStop, "ids"), responses: jsonOf[CanStop](),
+		problemStatuses: []int{http.StatusBadRequest, http.StatusNotFound},
 	}}
 }
 
-// examine returns the input of package health. The image comes last, because a node may catch up
+// healthInput returns the input of package health. The image comes last, because a node may catch up
 // while it collects the facts.
-func (s *Server) examine(r *http.Request) (*image.Image, Facts, health.Sight, error) {
+func (s *Server) healthInput(r *http.Request) (*image.Image, Facts, health.Sight, error) {
 	if s.config.Facts == nil {
-		p := refuse(http.StatusServiceUnavailable, "This server does not know its quorum.")
+		p := newProblem(http.StatusServiceUnavailable, "This server does not know its quorum.")
 		return nil, Facts{}, health.Sight{}, p
 	}
 	facts, err := s.config.Facts(r.Context())
 	if s.config.History != nil {
-		facts.History = s.past(r)
+		facts.History = s.historyLookupFor(r)
 	}
-	v := s.viewer(r)
+	v := s.viewerOf(r)
 	configs := func(topic string) bool { return v.may(access.DescribeConfigs, access.Topic(topic)) }
-	return v.image, facts, health.Sight{Topic: v.topic, Configs: configs}, err
+	return v.image, facts, health.Sight{Topic: v.seesTopic, Configs: configs}, err
 }
 
 func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
-	img, facts, sight, err := s.examine(r)
+	img, facts, sight, err := s.healthInput(r)
 	if err == nil {
 		writeJSON(w, http.StatusOK, health.Status(img, facts, sight))
 	}
@@ -86,7 +86,7 @@ func (s *Server) getHealth(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
-	name, partition := parameter(r, "topic"), int32(health.AllPartitions)
+	name, partition := pathParameter(r, "topic"), int32(health.AllPartitions)
 	if query := r.URL.Query(); query.Has("partition") {
 		n, err := strconv.ParseUint(query.Get("partition"), 10, 31)
 		if err != nil {
@@ -94,10 +94,10 @@ func (s *Server) getWhy(w http.ResponseWriter, r *http.Request) error {
 		}
 		partition = int32(n)
 	}
-	if p := s.needs(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
+	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
 		return p
 	}
-	img, facts, sight, err := s.examine(r)
+	img, facts, sight, err := s.healthInput(r)
 	if err != nil {
 		return err
 	}
@@ -121,10 +121,10 @@ func (s *Server) getCanStop(w http.ResponseWriter, r *http.Request) error {
 		}
 		ids = append(ids, int32(id))
 	}
-	if len(ids) > maxStopping {
-		return badRequest("The request has %d ids; ask for at most %d.", len(ids), maxStopping)
+	if len(ids) > maxCanStopIDs {
+		return badRequest("The request has %d ids; ask for at most %d.", len(ids), maxCanStopIDs)
 	}
-	img, facts, sight, err := s.examine(r)
+	img, facts, sight, err := s.healthInput(r)
 	if err != nil {
 		return err
 	}
@@ -142,48 +142,48 @@ const lookupTimeout = 2 * time.Second
 
 // past implements health.History for one caller. After an error it claims nothing about the events
 // that it lacks.
-type past struct {
+type historyLookup struct {
 	ctx      context.Context
 	history  events.History
 	viewer   *eventViewer
 	deadline time.Time
 }
 
-func (s *Server) past(r *http.Request) past {
-	v := &eventViewer{viewer: s.viewer(r)}
-	v.cluster = v.may(access.Describe, access.Cluster)
-	return past{r.Context(), s.config.History, v, time.Now().Add(lookupTimeout)}
+func (s *Server) historyLookupFor(r *http.Request) historyLookup {
+	v := &eventViewer{viewer: s.viewerOf(r)}
+	v.seesCluster = v.mayAndRemember(access.Describe, access.Cluster)
+	return historyLookup{r.Context(), s.config.History, v, time.Now().Add(lookupTimeout)}
 }
 
-func (p past) LastChanges(topic string, partitions []int32, counts func(events.Partition) bool) events.Found[int32] {
+func (p historyLookup) LastChanges(topic string, partitions []int32, counts func(events.Partition) bool) events.Found[int32] {
 	return lookUp(p, func(ctx context.Context) (events.Found[int32], error) {
 		return events.LastChanges(ctx, p.history, topic, partitions, counts)
 	})
 }
 
-func (p past) ReassignmentStarts(partitions []events.PartitionID) events.Found[events.PartitionID] {
+func (p historyLookup) ReassignmentStarts(partitions []events.PartitionID) events.Found[events.PartitionID] {
 	return lookUp(p, func(ctx context.Context) (events.Found[events.PartitionID], error) {
 		return events.ReassignmentStarts(ctx, p.history, partitions)
 	})
 }
 
-func (p past) LastFencings(brokers []int32) events.Found[int32] {
+func (p historyLookup) LastFencings(brokers []int32) events.Found[int32] {
 	return lookUp(p, func(ctx context.Context) (events.Found[int32], error) {
 		return events.LastFencings(ctx, p.history, brokers)
 	})
 }
 
-func (p past) UncleanElections(since time.Time) []events.Event {
+func (p historyLookup) UncleanElections(since time.Time) []events.Event {
 	ctx, cancel := context.WithDeadline(p.ctx, p.deadline)
 	defer cancel()
 	all, _ := events.UncleanElections(ctx, p.history, since)
 	for i, e := range all {
-		all[i] = p.permitted(e)
+		all[i] = p.redacted(e)
 	}
 	return all
 }
 
-func lookUp[K comparable](p past, find func(context.Context) (events.Found[K], error)) events.Found[K] {
+func lookUp[K comparable](p historyLookup, find func(context.Context) (events.Found[K], error)) events.Found[K] {
 	ctx, cancel := context.WithDeadline(p.ctx, p.deadline)
 	defer cancel()
 	found, err := find(ctx)
@@ -191,15 +191,15 @@ func lookUp[K comparable](p past, find func(context.Context) (events.Found[K], e
 		found.Since = time.Time{}
 	}
 	for key, e := range found.Events {
-		found.Events[key] = p.permitted(e)
+		found.Events[key] = p.redacted(e)
 	}
 	return found
 }
 
-// permitted returns what /v1/events would show the caller of an event. A hidden event keeps its time
+// redacted returns what /v1/events would show the caller of an event. A hidden event keeps its time
 // and its count, so that all callers get the same verdict.
-func (p past) permitted(e events.Event) events.Event {
-	if !p.viewer.show(&e) {
+func (p historyLookup) redacted(e events.Event) events.Event {
+	if !p.viewer.redactAndAllow(&e) {
 		return events.Event{Time: e.Time, Type: e.Type, Count: e.Count}
 	}
 	e.Text = e.Sentence()

@@ -27,16 +27,16 @@ const streamBuffer = 16 << 10
 // stream writes a response of one JSON object, piece by piece. So the text of a million partitions
 // never has to fit into memory. After an error it closes the connection. Otherwise the client could
 // take a part for the whole response.
-func stream(w http.ResponseWriter, write streamed) {
-	header(w, "application/json")
+func stream(w http.ResponseWriter, write streamedObject) {
+	setCommonHeaders(w, "application/json")
 	turns := &turnWriter{Writer: w}
 	turns.begin()
 	defer turns.end()
 	out := bufio.NewWriterSize(turns, streamBuffer)
-	o := objectWriter{w: out, values: newValues(), separator: ",\n"}
+	o := objectWriter{w: out, encoder: newValueEncoder(), separator: ",\n"}
 	write(&o)
 	o.end()
-	o.text("\n")
+	o.writeText("\n")
 	if o.err == nil {
 		o.err = out.Flush()
 	}
@@ -45,36 +45,36 @@ func stream(w http.ResponseWriter, write streamed) {
 	}
 }
 
-// encoding is the queue of responses before shares.TakeProcessor.
-var encoding = semaphore.NewWeighted(shares.Processors().Limit())
+// encodingQueue is the queue of responses before shares.TakeProcessor.
+var encodingQueue = semaphore.NewWeighted(shares.Processors().Limit())
 
-// blockedWrite is the time after which a write is taken to wait for the client.
-const blockedWrite = time.Millisecond
+// blockedWriteTime is the time after which a write is taken to wait for the client.
+const blockedWriteTime = time.Millisecond
 
 // turnWriter encodes a response in turns. A turn ends at a write, so that other work can go on
 // while this response waits for the network.
 type turnWriter struct {
 	io.Writer
-	// until keeps a turn going for as long as it has waited for other kinds of work. Their turns
+	// keepUntil keeps a turn going for as long as it has waited for other kinds of work. Their turns
 	// can take seconds, and one buffer after each of them would never finish a long response.
-	until time.Time
+	keepUntil time.Time
 }
 
 func (w *turnWriter) begin() {
-	_ = encoding.Acquire(context.Background(), 1) // only a context can fail these calls
+	_ = encodingQueue.Acquire(context.Background(), 1) // only a context can fail these calls
 	asked := time.Now()
 	_ = shares.TakeProcessor(context.Background())
-	w.until = time.Now().Add(time.Since(asked))
+	w.keepUntil = time.Now().Add(time.Since(asked))
 }
 
 func (*turnWriter) end() {
 	shares.ReturnProcessor()
-	encoding.Release(1)
+	encodingQueue.Release(1)
 }
 
 func (w *turnWriter) Write(b []byte) (int, error) {
-	if time.Now().Before(w.until) {
-		blocked := time.AfterFunc(blockedWrite, w.end)
+	if time.Now().Before(w.keepUntil) {
+		blocked := time.AfterFunc(blockedWriteTime, w.end)
 		defer func() {
 			if !blocked.Stop() {
 				w.begin()
@@ -87,64 +87,64 @@ func (w *turnWriter) Write(b []byte) (int, error) {
 	return w.Writer.Write(b)
 }
 
-// inTurn runs a long computation in one turn.
-func inTurn(compute func()) {
+// runInTurn runs a long computation in one turn.
+func runInTurn(compute func()) {
 	var turn turnWriter
 	turn.begin()
 	defer turn.end()
 	compute()
 }
 
-// streamed writes the fields of an object.
-type streamed func(*objectWriter)
+// streamedObject writes the fields of an object.
+type streamedObject func(*objectWriter)
 
 // objectWriter writes one JSON object, field by field. It keeps the first error and then writes
 // nothing.
 type objectWriter struct {
 	w         io.Writer
-	values    *values
+	encoder   *valueEncoder
 	separator string // between fields and between elements
 	begun     bool
 	err       error
 }
 
 func (o *objectWriter) field(name string, value any) {
-	o.name(name)
-	o.value(value)
+	o.writeName(name)
+	o.writeValue(value)
 }
 
-// fields begins the object with all fields of a struct. It must have at least one.
-func (o *objectWriter) fields(of any) {
-	text, err := o.values.encode(of)
+// beginWithFields begins the object with all fields of a struct. It must have at least one.
+func (o *objectWriter) beginWithFields(of any) {
+	text, err := o.encoder.encode(of)
 	o.begun, o.err = true, cmp.Or(o.err, err)
-	o.text(string(bytes.TrimSuffix(text, []byte("}"))))
+	o.writeText(string(bytes.TrimSuffix(text, []byte("}"))))
 }
 
 // object writes a field whose value is an object.
-func (o *objectWriter) object(name string, write streamed) {
-	o.name(name)
-	o.inner(o.separator, write)
+func (o *objectWriter) object(name string, write streamedObject) {
+	o.writeName(name)
+	o.writeObject(o.separator, write)
 }
 
-// inner writes an object as a value.
-func (o *objectWriter) inner(separator string, write streamed) {
-	inner := objectWriter{w: o.w, values: o.values, separator: separator, err: o.err}
+// writeObject writes an object as a value.
+func (o *objectWriter) writeObject(separator string, write streamedObject) {
+	inner := objectWriter{w: o.w, encoder: o.encoder, separator: separator, err: o.err}
 	write(&inner)
 	inner.end()
 	o.err = inner.err
 }
 
-// list writes a field whose value is an array, one element at a time. Elements that are objects
+// writeList writes a field whose value is an array, one element at a time. Elements that are objects
 // take one line each.
-func list[T any](o *objectWriter, name string, elements iter.Seq[T]) {
-	o.name(name)
+func writeList[T any](o *objectWriter, name string, elements iter.Seq[T]) {
+	o.writeName(name)
 	separator := "["
 	for element := range elements {
-		o.text(separator)
-		if write, ok := any(element).(streamed); ok {
-			o.inner(",", write)
+		o.writeText(separator)
+		if write, ok := any(element).(streamedObject); ok {
+			o.writeObject(",", write)
 		} else {
-			o.value(element)
+			o.writeValue(element)
 		}
 		separator = o.separator
 		if o.err != nil {
@@ -152,33 +152,33 @@ func list[T any](o *objectWriter, name string, elements iter.Seq[T]) {
 		}
 	}
 	if separator == "[" {
-		o.text("[")
+		o.writeText("[")
 	}
-	o.text("]")
+	o.writeText("]")
 }
 
-func (o *objectWriter) name(name string) {
+func (o *objectWriter) writeName(name string) {
 	if o.begun {
-		o.text(o.separator)
+		o.writeText(o.separator)
 	} else {
-		o.text("{")
+		o.writeText("{")
 	}
 	o.begun = true
-	o.value(name)
-	o.text(":")
+	o.writeValue(name)
+	o.writeText(":")
 }
 
-func (o *objectWriter) value(value any) {
+func (o *objectWriter) writeValue(value any) {
 	if o.err != nil {
 		return
 	}
 	var text []byte
-	if text, o.err = o.values.encode(value); o.err == nil {
+	if text, o.err = o.encoder.encode(value); o.err == nil {
 		_, o.err = o.w.Write(text)
 	}
 }
 
-func (o *objectWriter) text(text string) {
+func (o *objectWriter) writeText(text string) {
 	if o.err == nil {
 		_, o.err = io.WriteString(o.w, text)
 	}
@@ -186,19 +186,19 @@ func (o *objectWriter) text(text string) {
 
 func (o *objectWriter) end() {
 	if !o.begun {
-		o.text("{")
+		o.writeText("{")
 	}
-	o.text("}")
+	o.writeText("}")
 }
 
 // values encodes one value after another into the same buffer.
-type values struct {
+type valueEncoder struct {
 	buffer  bytes.Buffer
 	encoder *json.Encoder
 }
 
-func newValues() *values {
-	v := new(values)
+func newValueEncoder() *valueEncoder {
+	v := new(valueEncoder)
 	v.encoder = json.NewEncoder(&v.buffer)
 	v.encoder.SetEscapeHTML(false)
 	return v
@@ -206,7 +206,7 @@ func newValues() *values {
 
 // encode returns a value as JSON, valid until the next call. Unlike json.Marshal, it does not
 // escape <, > and &, so that names stay readable.
-func (v *values) encode(value any) ([]byte, error) {
+func (v *valueEncoder) encode(value any) ([]byte, error) {
 	v.buffer.Reset()
 	if err := v.encoder.Encode(value); err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func escapeInvisible(text []byte) []byte {
 }
 
 // encode returns a value as JSON, like values.
-func encode(value any) ([]byte, error) { return newValues().encode(value) }
+func encode(value any) ([]byte, error) { return newValueEncoder().encode(value) }
 
 // mustEncode is encode for strings, events and the responses of this package, which always encode.
 func mustEncode(value any) []byte {

@@ -39,13 +39,13 @@ type topicJSON struct {
 	Partitions []partitionJSON `json:"partitions"`
 }
 
-// byPartition returns the JSON of a topic, one partition at a time, because a topic can have
+// streamedTopic returns the JSON of a topic, one partition at a time, because a topic can have
 // thousands.
-func byPartition(t *image.Topic) streamed {
+func streamedTopic(t *image.Topic) streamedObject {
 	return func(o *objectWriter) {
 		o.field("name", t.Name)
 		o.field("topicId", t.ID)
-		list(o, "partitions", partitionsOf(t))
+		writeList(o, "partitions", partitionsOf(t))
 	}
 }
 
@@ -85,11 +85,11 @@ type topicPartitionJSON struct {
 
 // getTopic returns one topic with its partitions.
 func (s *Server) getTopic(w http.ResponseWriter, r *http.Request) error {
-	t, p := s.topicNamed(r, s.config.Controller.Image(), parameter(r, "topic_name"))
+	t, p := s.topicNamed(r, s.config.Controller.Image(), pathParameter(r, "topic_name"))
 	if p != nil {
 		return p
 	}
-	stream(w, byPartition(t))
+	stream(w, streamedTopic(t))
 	return nil
 }
 
@@ -102,7 +102,7 @@ type allPartitionsJSON struct {
 // getPartitions returns the partitions of all topics, or of one.
 func (s *Server) getPartitions(w http.ResponseWriter, r *http.Request) error {
 	img := s.config.Controller.Image()
-	topics := s.viewer(r).topics(img.Topics())
+	topics := s.viewerOf(r).visibleTopics(img.Topics())
 	if query := r.URL.Query(); query.Has("topic") {
 		t, p := s.topicNamed(r, img, query.Get("topic"))
 		if p != nil {
@@ -112,14 +112,14 @@ func (s *Server) getPartitions(w http.ResponseWriter, r *http.Request) error {
 	}
 	stream(w, func(o *objectWriter) {
 		o.field("offset", img.EndOffset())
-		list(o, "partitions", partitions(topics))
+		writeList(o, "partitions", partitionsOfTopics(topics))
 	})
 	return nil
 }
 
 // topicNamed returns a topic that the sender of the request may describe.
 func (s *Server) topicNamed(r *http.Request, img *image.Image, name string) (*image.Topic, *problem) {
-	if p := s.needs(r, access.Describe, access.Topic(name)); p != nil {
+	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil {
 		return nil, p
 	}
 	t, ok := img.TopicByName(name)
@@ -139,7 +139,7 @@ func unknownPartition(t *image.Topic, id int32) *problem {
 		"Topic %s has no partition %d; its last one is %d.", quoted(t.Name), id, t.NumPartitions()-1))
 }
 
-func partitions(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {
+func partitionsOfTopics(topics iter.Seq[*image.Topic]) iter.Seq[topicPartitionJSON] {
 	return func(yield func(topicPartitionJSON) bool) {
 		for t := range topics {
 			for id, p := range t.Partitions() {
@@ -191,7 +191,7 @@ func (s *Server) createTopic(r *changeRequest, body createTopicBody) (createdTop
 	req.SetVersion(createTopicVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
 	req.Topics = append(req.Topics, topic)
-	resp, err := s.config.Controller.Handle(r.ctx, r.from, req)
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
 		return createdTopicJSON{}, err
 	}
@@ -233,6 +233,6 @@ func (s *Server) createPartition(r *changeRequest, body createPartitionBody) (cr
 		}
 		partition.TopicID = *body.TopicID
 	}
-	a, err := s.config.Controller.CreatePartition(r.ctx, r.from, partition)
-	return createdPartitionJSON{a.TopicID, a.PartitionID, a.Offset}, refused(a, err)
+	a, err := s.config.Controller.CreatePartition(r.ctx, r.caller, partition)
+	return createdPartitionJSON{a.TopicID, a.PartitionID, a.Offset}, manualError(a, err)
 }

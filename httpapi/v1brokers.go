@@ -20,12 +20,12 @@ func (s *Server) brokerRoutes() []route {
 		method: "GET", pattern: "/v1/brokers", summary: "List brokers",
 		description: "The list has all registered brokers, also the fenced ones, sorted by id.",
 		parameters: pageParameters("An id, or a part of a rack or a host.",
-			schema{Type: types{"string"}, Pattern: "^[0-9]*$"}),
-		describes: true, read: s.listBrokers, responses: jsonOf[brokerPageJSON](),
+			schema{Type: jsonTypes{"string"}, Pattern: "^[0-9]*$"}),
+		needsDescribe: true, read: s.listBrokers, responses: jsonOf[brokerPageJSON](),
 	}, {
 		method: "GET", pattern: "/v1/brokers/{id}", summary: "Read a broker with its directories and configs",
-		parameters: []param{{name: "id", schema: brokerIDSchema()}},
-		describes:  true, read: s.readBroker, responses: jsonOf[brokerDetailJSON](),
+		parameters:    []param{{name: "id", schema: brokerIDSchema()}},
+		needsDescribe: true, read: s.readBroker, responses: jsonOf[brokerDetailJSON](),
 	}, {
 		method: "DELETE", pattern: "/v1/brokers/{id}", summary: "Unregister a broker that will not return",
 		description: "It needs the permission Alter on the cluster. The status is 409 while the broker runs, " +
@@ -76,8 +76,8 @@ func toBrokerSummary(b *image.Broker) brokerSummaryJSON {
 	return j
 }
 
-// summaries returns some brokers, with their replicas and leaders in the visible topics.
-func (v viewer) summaries(brokers ...*image.Broker) []brokerSummaryJSON {
+// brokerSummaries returns some brokers, with their replicas and leaders in the visible topics.
+func (v viewer) brokerSummaries(brokers ...*image.Broker) []brokerSummaryJSON {
 	all := make([]brokerSummaryJSON, len(brokers))
 	byID := map[int32]*brokerSummaryJSON{}
 	for i, b := range brokers {
@@ -88,7 +88,7 @@ func (v viewer) summaries(brokers ...*image.Broker) []brokerSummaryJSON {
 	var visible bool
 	count := func(t *image.Topic, _ int32, p *image.Partition) bool {
 		if t != topic {
-			topic, visible = t, v.topic(t.Name)
+			topic, visible = t, v.seesTopic(t.Name)
 		}
 		for _, id := range p.Replicas {
 			if b := byID[id]; b != nil && visible {
@@ -100,7 +100,7 @@ func (v viewer) summaries(brokers ...*image.Broker) []brokerSummaryJSON {
 		}
 		return true
 	}
-	inTurn(func() { v.image.EachPartition(count) })
+	runInTurn(func() { v.image.EachPartition(count) })
 	return all
 }
 
@@ -109,7 +109,7 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
-	after, ok := natural(asked.after)
+	after, ok := parseDigits(asked.after)
 	switch {
 	case asked.after == "":
 		after = -1
@@ -117,26 +117,26 @@ func (s *Server) listBrokers(w http.ResponseWriter, r *http.Request) error {
 		return badRequest("The parameter after must be the field next of the previous page, not %s.",
 			quoted(asked.after))
 	}
-	visible := s.viewer(r)
+	visible := s.viewerOf(r)
 	matches := slices.DeleteFunc(slices.Collect(visible.image.Brokers()), func(b *image.Broker) bool {
 		return !asked.matchesBroker(b)
 	})
 	page := brokerPageJSON{pageJSON: pageJSON{Offset: visible.image.EndOffset(), Total: len(matches)}}
-	for _, b := range visible.summaries(matches...) {
+	for _, b := range visible.brokerSummaries(matches...) {
 		page.TotalReplicas += b.NumReplicas
 		page.TotalLeaders += b.NumLeaders
 		if int64(b.BrokerID) > after {
 			page.Brokers = append(page.Brokers, b)
 		}
 	}
-	page.Brokers, page.Next = cut(page.Brokers, asked, func(b brokerSummaryJSON) string { return idText(b.BrokerID) })
+	page.Brokers, page.Next = cutPage(page.Brokers, asked, func(b brokerSummaryJSON) string { return idText(b.BrokerID) })
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
 
 // matchesBroker compares a number only with ids. Otherwise 1 would find each broker in 10.0.0.0/8.
 func (p pageRequest) matchesBroker(b *image.Broker) bool {
-	if id, ok := natural(p.search); ok {
+	if id, ok := parseDigits(p.search); ok {
 		return id == int64(b.ID)
 	}
 	return p.search == "" || b.Rack != nil && p.matches(*b.Rack) ||
@@ -158,20 +158,20 @@ type brokerDetailJSON struct {
 }
 
 func (s *Server) readBroker(w http.ResponseWriter, r *http.Request) error {
-	visible := s.viewer(r)
-	b, p := brokerNamed(visible.image, parameter(r, "id"))
+	visible := s.viewerOf(r)
+	b, p := brokerNamed(visible.image, pathParameter(r, "id"))
 	if p != nil {
 		return p
 	}
 	writeJSON(w, http.StatusOK, brokerDetailJSON{
-		brokerSummaryJSON: visible.summaries(b)[0],
+		brokerSummaryJSON: visible.brokerSummaries(b)[0],
 		Offset:            visible.image.EndOffset(),
 		BrokerEpoch:       b.Epoch,
 		IncarnationID:     b.IncarnationID,
-		Features:          ranges(b.Features),
+		Features:          toFeatureRanges(b.Features),
 		LogDirs:           orEmpty(b.LogDirs),
 		CordonedLogDirs:   b.CordonedLogDirs,
-		Configs:           visible.configsOf(visible.image, image.ConfigBroker, idText(b.ID)),
+		Configs:           visible.visibleConfigs(visible.image, image.ConfigBroker, idText(b.ID)),
 	})
 	return nil
 }
@@ -190,7 +190,7 @@ type brokerRetirer interface {
 var _ brokerRetirer = (*controller.Controller)(nil)
 
 func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, error) {
-	id, p := brokerID(parameter(r.Request, "id"))
+	id, p := parseBrokerID(pathParameter(r.Request, "id"))
 	if p != nil {
 		return retiredBrokerJSON{}, p
 	}
@@ -198,14 +198,14 @@ func (s *Server) retireBroker(r *changeRequest, _ noBody) (retiredBrokerJSON, er
 	if !ok {
 		return retiredBrokerJSON{}, lacksMethod("RetireBroker")
 	}
-	a, err := retirer.RetireBroker(r.ctx, r.from, id)
+	a, err := retirer.RetireBroker(r.ctx, r.caller, id)
 	if err == nil && a.Refusal != nil && a.Refusal.Err == kerr.PolicyViolation { // the request itself is valid
-		p = refuse(http.StatusConflict, "%s", a.Refusal.Message)
+		p = newProblem(http.StatusConflict, "%s", a.Refusal.Message)
 		p.Name = a.Refusal.Err.Message
 		return retiredBrokerJSON{}, p
 	}
-	if err := refused(a, err); err != nil {
+	if err := manualError(a, err); err != nil {
 		return retiredBrokerJSON{}, err
 	}
-	return retiredBrokerJSON{id, s.viewer(r.Request).summaries(&image.Broker{ID: id})[0].NumReplicas, a.Offset}, nil
+	return retiredBrokerJSON{id, s.viewerOf(r.Request).brokerSummaries(&image.Broker{ID: id})[0].NumReplicas, a.Offset}, nil
 }

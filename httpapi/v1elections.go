@@ -75,23 +75,23 @@ const (
 )
 
 func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) {
-	if p := s.needs(r.Request, access.Alter, access.Cluster); p != nil {
+	if p := s.checkPermission(r.Request, access.Alter, access.Cluster); p != nil {
 		return electionsJSON{}, p
 	}
-	e := elections{server: s, request: r, before: s.viewer(r.Request), unclean: isTrue(body.Unclean), broker: body.Broker}
+	e := electionRun{server: s, request: r, before: s.viewerOf(r.Request), unclean: isTrue(body.Unclean), broker: body.Broker}
 	if e.broker != nil && !e.unclean {
 		return electionsJSON{}, badRequest("Only an unclean election takes a broker; " +
 			"to move leaders off one, use `yakt demote`.")
 	}
 	e.result = electionsJSON{DryRun: e.unclean && !isTrue(body.AcceptLoss), Partitions: []electionJSON{}}
-	due, p := e.due(body)
+	due, p := e.duePartitions(body)
 	if p != nil {
 		return electionsJSON{}, p
 	}
 	for some := range slices.Chunk(due, electionsAtOnce) {
 		if err := e.hold(some); err != nil {
 			if e.result.Elected > 0 && !e.result.DryRun { // err may say that nothing was changed
-				err = refuse(http.StatusGatewayTimeout,
+				err = newProblem(http.StatusGatewayTimeout,
 					"The elections stopped after %d of them: %v", e.result.Elected, err)
 			}
 			return electionsJSON{}, err
@@ -103,8 +103,8 @@ func (s *Server) elect(r *changeRequest, body electBody) (electionsJSON, error) 
 
 func isTrue(flag *bool) bool { return flag != nil && *flag }
 
-// elections holds the elections of one request.
-type elections struct {
+// electionRun holds the elections of one request.
+type electionRun struct {
 	server  *Server
 	request *changeRequest
 	before  viewer
@@ -114,8 +114,8 @@ type elections struct {
 	listed  struct{ elected, failed int }
 }
 
-// due returns the partitions that a request covers and that need its kind of election.
-func (e *elections) due(body electBody) (due []image.Place, _ *problem) {
+// duePartitions returns the partitions that a request covers and that need its kind of election.
+func (e *electionRun) duePartitions(body electBody) (due []image.Place, _ *problem) {
 	img, demoted := e.before.image, query.Demoted(e.before.image)
 	add := func(t *image.Topic, id int32, p *image.Partition) bool {
 		needed := !p.HasLeader() || !e.unclean && p.Leader != p.Preferred() && !demoted[p.Preferred()]
@@ -145,7 +145,7 @@ func (e *elections) due(body electBody) (due []image.Place, _ *problem) {
 }
 
 // hold holds the elections of some partitions, and adds them to the result.
-func (e *elections) hold(places []image.Place) error {
+func (e *electionRun) hold(places []image.Place) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.SetVersion(electLeadersVersion)
 	if e.unclean {
@@ -176,56 +176,56 @@ func (e *elections) hold(places []image.Place) error {
 				continue
 			case refusal != nil:
 				one.Detail = refusal.Error()
-				e.waitFor(p.ErrorCode, held.Findings[at].Wait)
+				e.noteWaiting(p.ErrorCode, held.Findings[at].Wait)
 			default:
 				if e.result.DryRun { // each success has one record
 					one.Leader, planned = planned[0].(*records.PartitionChange).Leader, planned[1:]
 				}
-				one.Elected, one.Detail = true, risk(partitionAt(e.before.image, at), one.Leader)
+				one.Elected, one.Detail = true, describeRisk(partitionAt(e.before.image, at), one.Leader)
 			}
 			one.Detail = strings.TrimSpace(one.Detail + " " + held.Findings[at].Text)
-			e.add(one)
+			e.addToResult(one)
 		}
 	}
 	return nil
 }
 
 // send holds the elections, or plans them in a dry run.
-func (e *elections) send(req *kmsg.ElectLeadersRequest) (held controller.Elections, err error) {
+func (e *electionRun) send(req *kmsg.ElectLeadersRequest) (held controller.Elections, err error) {
 	c, r := e.server.config.Controller, e.request
 	planner, plans := c.(electionPlanner)
 	switch holder, holds := c.(electionHolder); {
 	case holds:
-		return holder.HoldElections(r.ctx, r.from, req, e.broker, e.result.DryRun)
+		return holder.HoldElections(r.ctx, r.caller, req, e.broker, e.result.DryRun)
 	case e.broker != nil:
 		err = lacksMethod("HoldElections")
 	case !e.result.DryRun:
 		var resp kmsg.Response
-		resp, err = c.Handle(r.ctx, r.from, req)
+		resp, err = c.Handle(r.ctx, r.caller, req)
 		held.Response, _ = resp.(*kmsg.ElectLeadersResponse)
 	case plans:
-		held.Response, held.Records, err = planner.PlanElections(r.ctx, r.from, req)
+		held.Response, held.Records, err = planner.PlanElections(r.ctx, r.caller, req)
 	default:
 		err = lacksMethod("PlanElections")
 	}
 	return held, err
 }
 
-// waitFor notes an election that has failed for want of evidence.
-func (e *elections) waitFor(code int16, wait time.Duration) {
+// noteWaiting notes an election that has failed for want of evidence.
+func (e *electionRun) noteWaiting(code int16, wait time.Duration) {
 	if code == kerr.ReplicaNotAvailable.Code || code == kerr.PolicyViolation.Code && wait > 0 {
 		e.result.Waiting++
 		e.result.WaitMillis = max(e.result.WaitMillis, wait.Milliseconds()+1)
 	}
 }
 
-func (e *elections) add(one electionJSON) {
+func (e *electionRun) addToResult(one electionJSON) {
 	total, listed := &e.result.Failed, &e.listed.failed
 	if one.Elected {
 		total, listed = &e.result.Elected, &e.listed.elected
 	}
 	*total++
-	if *listed < health.MaxListed && e.before.topic(one.Topic) {
+	if *listed < health.MaxListed && e.before.seesTopic(one.Topic) {
 		*listed++
 		e.result.Partitions = append(e.result.Partitions, one)
 	}
@@ -241,8 +241,8 @@ func partitionAt(img *image.Image, at image.Place) image.Partition {
 	return image.Partition{Leader: records.NoLeader}
 }
 
-// risk says which records a partition loses with a new leader, or "" if that has all of them.
-func risk(p image.Partition, leader int32) string {
+// describeRisk says which records a partition loses with a new leader, or "" if that has all of them.
+func describeRisk(p image.Partition, leader int32) string {
 	holders := slices.Concat(p.ISR, p.ELR)
 	if p.HasLeader() || slices.Contains(holders, leader) {
 		return ""

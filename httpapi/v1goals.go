@@ -21,7 +21,7 @@ func (s *Server) goalRoutes() []route {
 		parameters: []param{{
 			name: "brokers", description: "false leaves out the brokers, which is quicker.", schema: booleanSchema(),
 		}},
-		describes: true, read: s.getGoals, responses: jsonOf[goalsJSON](),
+		needsDescribe: true, read: s.getGoals, responses: jsonOf[goalsJSON](),
 	}, {
 		method: "POST", pattern: "/v1/goals", summary: "Preview or store a change of the balancer's goals",
 		description: "It needs Alter and AlterConfigs on the cluster, and AlterConfigs on the topics that move.",
@@ -64,8 +64,8 @@ func (s *Server) getGoals(w http.ResponseWriter, r *http.Request) error {
 		s.forward(w, r.WithContext(ctx), nil)
 		return nil
 	}
-	v := s.viewer(r)
-	result := goalsJSON{progress.Visible(v.topic), []query.BrokerLoad{}, []string{}, v.image.EndOffset()}
+	v := s.viewerOf(r)
+	result := goalsJSON{progress.Visible(v.seesTopic), []query.BrokerLoad{}, []string{}, v.image.EndOffset()}
 	if brokers != "false" {
 		result.Brokers = append(result.Brokers, b.BrokerLoads()...)
 	}
@@ -118,12 +118,12 @@ func (s *Server) changeGoals(r *changeRequest, body goalsBody) (query.Preview, e
 			return query.Preview{}, badRequest("The disk limit must be a percentage, such as 90.")
 		}
 	}
-	p, refusal, err := b.ChangeGoals(r.ctx, r.from, change)
-	if err := refused(plan.ManualResponse{Refusal: refusal}, err); err != nil {
+	p, refusal, err := b.ChangeGoals(r.ctx, r.caller, change)
+	if err := manualError(plan.ManualResponse{Refusal: refusal}, err); err != nil {
 		return query.Preview{}, err
 	}
-	v := s.viewer(r.Request)
-	p.Blocked, p.Stalling = p.Blocked.Visible(v.topic), p.Stalling.Visible(v.topic)
+	v := s.viewerOf(r.Request)
+	p.Blocked, p.Stalling = p.Blocked.Visible(v.seesTopic), p.Stalling.Visible(v.seesTopic)
 	p.Brokers, p.Notes = append([]query.BrokerLoad{}, p.Brokers...), append([]string{}, p.Notes...)
 	return p, nil
 }
@@ -138,8 +138,8 @@ func (*goalList) expected() string {
 func (*goalList) schema() schema {
 	kind := stringSchema()
 	kind.Enum = []string{"drain", "demote", "rebalance", "replicas"}
-	return schema{Type: types{"array"}, Items: &schema{
-		Type: types{"object"}, Required: []string{"kind"}, Others: new(nothing()),
+	return schema{Type: jsonTypes{"array"}, Items: &schema{
+		Type: jsonTypes{"object"}, Required: []string{"kind"}, AdditionalProperties: new(forbiddenSchema()),
 		Properties: map[string]schema{
 			"kind": kind, "broker": brokerIDSchema(), "topic": topicNameSchema(), "replicas": integerIn(1, math.MaxInt16),
 			"topics": stringSchema(), "except": stringSchema(),

@@ -61,7 +61,7 @@ func TestStandbyAsksTheActiveControllerForGoals(t *testing.T) {
 		standby: true, leader: 1, image: votersAt(t, serving(t, serverOf(leader))),
 	}}
 	s := testServer(func(c *Config) { c.NodeID, c.Controller = 2, standby })
-	t.Cleanup(s.toLeader.CloseIdleConnections)
+	t.Cleanup(s.leaderTransport.CloseIdleConnections)
 	for path, brokers := range map[string]int{"/v1/goals": 1, "/v1/goals?brokers=false": 0} {
 		var got goalsJSON
 		if w := get(s, path); json.Unmarshal(w.Body.Bytes(), &got) != nil || got.State != query.GoalsMoving ||

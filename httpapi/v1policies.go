@@ -17,7 +17,7 @@ import (
 func (s *Server) policyRoutes() []route {
 	return []route{{
 		method: "GET", pattern: "/v1/policies", summary: "Show the policies and the protected topics",
-		describes: true, read: s.getPolicies, responses: jsonOf[policiesJSON](),
+		needsDescribe: true, read: s.getPolicies, responses: jsonOf[policiesJSON](),
 	}, {
 		method: "POST", pattern: "/v1/policies", summary: "Change policies, protect topics, or hold automatic moves off",
 		description: "It needs Alter and AlterConfigs on the cluster. It changes all or nothing, and is safe to repeat.",
@@ -25,12 +25,12 @@ func (s *Server) policyRoutes() []route {
 	}}
 }
 
-// policyKeeper is the part of the controller that these routes need. See topicChanger.
-type policyKeeper interface {
+// policyChanger is the part of the controller that these routes need. See topicChanger.
+type policyChanger interface {
 	ChangePolicies(context.Context, access.Caller, plan.PolicyChange, func(*plan.Refusal))
 }
 
-var _ policyKeeper = (*controller.Controller)(nil)
+var _ policyChanger = (*controller.Controller)(nil)
 
 type policiesJSON struct {
 	query.Policies
@@ -39,11 +39,11 @@ type policiesJSON struct {
 }
 
 func (v viewer) policies() policiesJSON {
-	return policiesJSON{query.PoliciesOf(v.image, time.Now(), v.topic), []string{}, v.image.EndOffset()}
+	return policiesJSON{query.PoliciesOf(v.image, time.Now(), v.seesTopic), []string{}, v.image.EndOffset()}
 }
 
 func (s *Server) getPolicies(w http.ResponseWriter, r *http.Request) error {
-	writeJSON(w, http.StatusOK, s.viewer(r).policies())
+	writeJSON(w, http.StatusOK, s.viewerOf(r).policies())
 	return nil
 }
 
@@ -55,7 +55,7 @@ type policiesBody struct {
 }
 
 func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJSON, error) {
-	keeper, ok := s.config.Controller.(policyKeeper)
+	keeper, ok := s.config.Controller.(policyChanger)
 	values, p := body.Set.texts()
 	switch {
 	case !ok:
@@ -71,9 +71,9 @@ func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJS
 	for name, value := range values {
 		change.Set[name] = *cmp.Or(value, new("off"))
 	}
-	before := s.viewer(r.Request).policies().Protected
+	before := s.viewerOf(r.Request).policies().Protected
 	done := make(chan *plan.Refusal, 1)
-	keeper.ChangePolicies(r.ctx, r.from, change, func(refusal *plan.Refusal) { done <- refusal })
+	keeper.ChangePolicies(r.ctx, r.caller, change, func(refusal *plan.Refusal) { done <- refusal })
 	select {
 	case refusal := <-done:
 		if refusal != nil {
@@ -82,9 +82,9 @@ func (s *Server) changePolicies(r *changeRequest, body policiesBody) (policiesJS
 	case <-r.ctx.Done():
 		return policiesJSON{}, r.ctx.Err()
 	}
-	v := s.viewer(r.Request)
+	v := s.viewerOf(r.Request)
 	result := v.policies()
-	hidden := func(pattern string) bool { return !v.topic(pattern) }
+	hidden := func(pattern string) bool { return !v.seesTopic(pattern) }
 	result.Notes = query.PolicyNotes(v.image, slices.Collect(maps.Keys(values)), slices.DeleteFunc(body.Protect, hidden))
 	for _, pattern := range slices.DeleteFunc(body.Unprotect, hidden) {
 		if !slices.Contains(before, pattern) {
@@ -100,7 +100,7 @@ type patternList []string
 func (*patternList) expected() string { return `a list of topics, such as ["orders", "billing-*"]` }
 
 func (*patternList) schema() schema {
-	return schema{Type: types{"array"}, Items: new(matching(`[a-zA-Z0-9._*?-]{1,249}`))}
+	return schema{Type: jsonTypes{"array"}, Items: new(stringMatching(`[a-zA-Z0-9._*?-]{1,249}`))}
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -64,7 +64,7 @@ type topicSummaryJSON struct {
 	PartitionsInState int          `json:"partitionsInState"`
 }
 
-func toTopicSummary(t *image.Topic, state stateOf) topicSummaryJSON {
+func toTopicSummary(t *image.Topic, state partitionStateFunc) topicSummaryJSON {
 	j := topicSummaryJSON{
 		Name: t.Name, TopicID: t.ID, Internal: image.InternalTopic(t.Name), NumPartitions: t.NumPartitions(),
 	}
@@ -95,14 +95,14 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 	if p != nil {
 		return p
 	}
-	visible, state, err := s.judging(r)
+	visible, state, err := s.viewerAndStates(r)
 	if err != nil {
 		return err
 	}
 	page := topicPageJSON{pageJSON: pageJSON{Offset: visible.image.EndOffset()}}
-	inTurn(func() {
+	runInTurn(func() {
 		for t := range visible.image.Topics() {
-			if !asked.matches(t.Name) || !visible.topic(t.Name) || !filter.selects(t, state) {
+			if !asked.matches(t.Name) || !visible.seesTopic(t.Name) || !filter.selects(t, state) {
 				continue
 			}
 			page.Total++
@@ -112,7 +112,7 @@ func (s *Server) listTopics(w http.ResponseWriter, r *http.Request) error {
 			}
 		}
 	})
-	page.Topics, page.Next = cut(page.Topics, asked, func(t topicSummaryJSON) string { return t.Name })
+	page.Topics, page.Next = cutPage(page.Topics, asked, func(t topicSummaryJSON) string { return t.Name })
 	writeJSON(w, http.StatusOK, page)
 	return nil
 }
@@ -135,11 +135,11 @@ type topicHeadJSON struct {
 }
 
 func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
-	name := parameter(r, "name")
-	if p := s.needs(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
+	name := pathParameter(r, "name")
+	if p := s.checkPermission(r, access.Describe, access.Topic(name)); p != nil { // before other nodes have any work
 		return p
 	}
-	visible, state, err := s.judging(r)
+	visible, state, err := s.viewerAndStates(r)
 	if err != nil {
 		return err
 	}
@@ -148,9 +148,9 @@ func (s *Server) readTopic(w http.ResponseWriter, r *http.Request) error {
 		return p
 	}
 	stream(w, func(o *objectWriter) {
-		configs := visible.configsOf(visible.image, image.ConfigTopic, t.Name)
-		o.fields(topicHeadJSON{toTopicSummary(t, state), visible.image.EndOffset(), configs})
-		list(o, "partitions", func(yield func(judgedPartitionJSON) bool) {
+		configs := visible.visibleConfigs(visible.image, image.ConfigTopic, t.Name)
+		o.beginWithFields(topicHeadJSON{toTopicSummary(t, state), visible.image.EndOffset(), configs})
+		writeList(o, "partitions", func(yield func(judgedPartitionJSON) bool) {
 			for id, p := range t.Partitions() {
 				if !yield(judgedPartitionJSON{toPartition(id, &p), state(t, id, &p)}) {
 					return
@@ -209,7 +209,7 @@ type topicChanger interface {
 var _ topicChanger = (*controller.Controller)(nil)
 
 func lacksMethod(name string) *problem {
-	return refuse(http.StatusInternalServerError,
+	return newProblem(http.StatusInternalServerError,
 		"The controller of this server lacks the method %s; use Kafka's protocol instead.", name)
 }
 
@@ -224,21 +224,21 @@ func (s *Server) patchTopic(r *changeRequest, body patchTopicBody) (changedTopic
 	case !ok:
 		return changedTopicJSON{}, lacksMethod("ChangeTopic")
 	}
-	change := plan.TopicChange{Name: parameter(r.Request, "name"), Configs: values, NumPartitions: body.NumPartitions}
-	a, err := changer.ChangeTopic(r.ctx, r.from, change)
-	return changedTopicJSON{change.Name, a.TopicID, a.Offset}, refused(a, err)
+	change := plan.TopicChange{Name: pathParameter(r.Request, "name"), Configs: values, NumPartitions: body.NumPartitions}
+	a, err := changer.ChangeTopic(r.ctx, r.caller, change)
+	return changedTopicJSON{change.Name, a.TopicID, a.Offset}, manualError(a, err)
 }
 
 // deleteTopicsVersion is the newest version of DeleteTopics. Its response contains the topic id.
 const deleteTopicsVersion = 6
 
 func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, error) {
-	name := parameter(r.Request, "name")
+	name := pathParameter(r.Request, "name")
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.SetVersion(deleteTopicsVersion)
 	req.TimeoutMillis = int32(s.config.CommitTimeout.Milliseconds())
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
-	resp, err := s.config.Controller.Handle(r.ctx, r.from, req)
+	resp, err := s.config.Controller.Handle(r.ctx, r.caller, req)
 	if err != nil {
 		return changedTopicJSON{}, err
 	}
@@ -249,11 +249,11 @@ func (s *Server) deleteTopic(r *changeRequest, _ noBody) (changedTopicJSON, erro
 
 // The state of a topic is that of its worst partition, by the rules of /v1/why.
 
-// stateOf returns the state of a partition. Only one goroutine may call it.
-type stateOf func(*image.Topic, int32, *image.Partition) health.State
+// partitionStateFunc returns the state of a partition. Only one goroutine may call it.
+type partitionStateFunc func(*image.Topic, int32, *image.Partition) health.State
 
 // worst returns the state of a topic, and the number of its partitions in that state.
-func (state stateOf) worst(t *image.Topic) (worst health.State, partitions int) {
+func (state partitionStateFunc) worst(t *image.Topic) (worst health.State, partitions int) {
 	worst = health.Well
 	for id, p := range t.Partitions() {
 		switch s := state(t, id, &p); {
@@ -266,17 +266,17 @@ func (state stateOf) worst(t *image.Topic) (worst health.State, partitions int) 
 	return worst, partitions
 }
 
-// survey keeps facts for twice the time that they took. That is milliseconds, unless a controller
+// cachedFacts keeps facts for twice the time that they took. That is milliseconds, unless a controller
 // does not answer. Each page of a list would then wait for it again.
-type survey struct {
+type cachedFacts struct {
 	facts   Facts
 	expires time.Time
 }
 
-// judging returns what the caller sees, and the states of partitions in that image.
-func (s *Server) judging(r *http.Request) (viewer, stateOf, error) {
+// viewerAndStates returns what the caller sees, and the states of partitions in that image.
+func (s *Server) viewerAndStates(r *http.Request) (viewer, partitionStateFunc, error) {
 	var facts Facts // without them, the rules judge by the image alone
-	if last := s.lastSurvey.Load(); last != nil && time.Now().Before(last.expires) {
+	if last := s.lastFacts.Load(); last != nil && time.Now().Before(last.expires) {
 		facts = last.facts
 	} else if s.config.Facts != nil {
 		var err error
@@ -284,12 +284,12 @@ func (s *Server) judging(r *http.Request) (viewer, stateOf, error) {
 		if facts, err = s.config.Facts(r.Context()); err != nil {
 			return viewer{}, nil, err
 		}
-		s.lastSurvey.Store(&survey{facts, time.Now().Add(2 * time.Since(began))})
+		s.lastFacts.Store(&cachedFacts{facts, time.Now().Add(2 * time.Since(began))})
 	}
 	if s.config.History != nil {
-		facts.History = s.past(r)
+		facts.History = s.historyLookupFor(r)
 	}
-	v := s.viewer(r)
+	v := s.viewerOf(r)
 	return v, health.States(v.image, facts), nil
 }
 
@@ -305,7 +305,7 @@ func topicFilterParameters() []param {
 	state := "(" + strings.Join(stateNames(), "|") + ")"
 	return []param{{
 		name: "state", description: "Only topics in one of these states, with commas between them.",
-		schema: matching(state + "(," + state + ")*"),
+		schema: stringMatching(state + "(," + state + ")*"),
 	}, {
 		name: "broker", description: "Only topics with a replica on this broker.", schema: brokerIDSchema(),
 	}}
@@ -328,7 +328,7 @@ func parseTopicFilter(r *http.Request) (f topicFilter, _ *problem) {
 		}
 	}
 	if query.Has("broker") {
-		id, p := brokerID(query.Get("broker"))
+		id, p := parseBrokerID(query.Get("broker"))
 		if p != nil {
 			return f, p
 		}
@@ -337,7 +337,7 @@ func parseTopicFilter(r *http.Request) (f topicFilter, _ *problem) {
 	return f, nil
 }
 
-func (f topicFilter) selects(t *image.Topic, state stateOf) bool {
+func (f topicFilter) selects(t *image.Topic, state partitionStateFunc) bool {
 	if f.broker != nil && !hasReplica(t, *f.broker) {
 		return false
 	}

@@ -27,13 +27,13 @@ func (s *Server) pageRoutes() []route {
 func isPage(path string) bool { return path == "/" || strings.HasPrefix(path, pageFolder) }
 
 func servePage(w http.ResponseWriter, r *http.Request) {
-	name := parameter(r, "file")
+	name := pathParameter(r, "file")
 	text, contentType, ok := page.File(cmp.Or(name, page.Index))
 	if !ok || name == page.Index { // its relative addresses only work at /
 		notFound(w, r)
 		return
 	}
-	header(w, contentType)
+	setCommonHeaders(w, contentType)
 	w.Header().Set("Content-Security-Policy", page.Policy)
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	w.Write(text) // an error means that the client has left
