@@ -1,5 +1,7 @@
 package node
 
+// This file starts the goroutines that run beside a serving node, until Close stops them and waits for them.
+
 import (
 	"context"
 	"strings"
@@ -7,33 +9,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"yakt/cmd/internal/migration/combined"
+	"yakt/controller/image"
 )
 
-// startBackground keeps this controller registered, and starts the checks that warn the operator.
+// startBackground starts all work in the background, and sets n.stopBackground.
 func (n *Node) startBackground(ctx context.Context, registration *kmsg.ControllerRegistrationRequest) {
-	s, logger := n.settings, n.logger
+	settings := n.settings
 	ctx, n.stopBackground = context.WithCancel(ctx)
-	r := registrar{controller: n.controller, log: n.log, request: registration, dial: n.security.Dial, logger: logger}
-	n.background.Go(func() { r.run(ctx) })
+
+	// These look after the node's place in its cluster, and in a migration.
+	selfRegistrar := registrar{
+		controller: n.controller,
+		log:        n.log,
+		request:    registration,
+		dial:       n.security.Dial,
+		logger:     n.logger,
+	}
+	n.background.Go(func() { selfRegistrar.run(ctx) })
 	n.background.Go(func() { n.awaitHandBack(ctx) })
-	n.background.Go(func() { n.oldControllers.Run(ctx, s.DataDir, n.security.TLS, logger) })
+	n.background.Go(func() { n.oldControllers.Run(ctx, settings.DataDir, n.security.TLS, n.logger) })
 	n.background.Go(func() { n.watchOtherClusters(ctx) })
 	n.background.Go(func() { n.rememberAddress(ctx) })
-	if s.Beside != nil {
+	if settings.Beside != nil { // The node runs beside combined nodes, which must learn where the controllers are.
 		caller := combined.Caller{Cluster: n.log.ClusterID(), Security: n.security}
-		n.background.Go(func() { caller.Announce(ctx, s.Beside.Servers, n.controller, n.voters) })
+		n.background.Go(func() { caller.Announce(ctx, settings.Beside.Servers, n.controller, n.voters) })
 	}
-	n.background.Go(func() { n.security.WatchCertificates(ctx, logger) })
-	for _, l := range n.security.All() {
-		if server := l.SASL; server != nil {
-			n.background.Go(func() { server.KeepKeys(ctx, s.DataDir, logger) })
+
+	// These keep the certificates and the keys for OAUTHBEARER up to date, and notice ACLs without an authorizer.
+	n.background.Go(func() { n.security.WatchCertificates(ctx, n.logger) })
+	for _, listener := range n.security.All() {
+		sasl := listener.SASL
+		if sasl != nil {
+			n.background.Go(func() { sasl.KeepKeys(ctx, settings.DataDir, n.logger) })
 		}
 	}
-	if s.Authorizer == nil {
+	if settings.Authorizer == nil {
 		n.background.Go(func() { n.logUnenforcedACLs(ctx) })
 	}
+
+	// These compare the settings with the metadata.
 	n.background.Go(func() { n.followConfigs(ctx) })
-	if s.MetadataVersionSet || len(s.FirstFeatures) > 0 || len(s.FirstUsers) > 0 {
+	hasFirstStartFlags := settings.MetadataVersionSet || len(settings.FirstFeatures) > 0 || len(settings.FirstUsers) > 0
+	if hasFirstStartFlags {
 		n.background.Go(func() { n.logIgnoredFlags(ctx) })
 	}
 }
@@ -41,25 +58,41 @@ func (n *Node) startBackground(ctx context.Context, registration *kmsg.Controlle
 // logIgnoredFlags logs a warning if --metadata-version, --feature or --add-scram differ from the
 // cluster's state. These flags only count when a cluster starts for the first time.
 func (n *Node) logIgnoredFlags(ctx context.Context) {
-	s, logger := n.settings, n.logger
+	settings := n.settings
+	img, err := n.awaitMetadataVersion(ctx)
+	if err != nil {
+		return // The node is stopping.
+	}
+
+	if settings.MetadataVersionSet && img.MetadataVersion() != settings.MetadataVersion {
+		n.logger.Warn("--metadata-version ignored; the cluster already has one",
+			"requested", settings.MetadataVersion.String(), "metadata.version", img.MetadataVersion().String())
+	}
+
+	for name, requested := range settings.FirstFeatures {
+		finalized := img.FeatureLevel(name)
+		if finalized != requested {
+			n.logger.Warn("--feature ignored; the cluster already exists",
+				"feature", name, "requested", requested, "finalized", finalized)
+		}
+	}
+
+	ignoredUsers := settings.IgnoredUsers(img)
+	if len(ignoredUsers) > 0 {
+		n.logger.Warn("--add-scram ignored; the cluster already exists",
+			"users", strings.Join(ignoredUsers, ","), "advice", "change passwords with kafka-configs.sh")
+	}
+}
+
+// awaitMetadataVersion waits until this node has applied the first records of the cluster, which set
+// metadata.version, and returns the image.
+func (n *Node) awaitMetadataVersion(ctx context.Context) (*image.Image, error) {
 	img := n.controller.Image()
 	for img.MetadataVersion() == 0 {
-		if n.controller.WaitFor(ctx, img.EndOffset()+1) != nil {
-			return
+		if err := n.controller.WaitFor(ctx, img.EndOffset()+1); err != nil {
+			return nil, err
 		}
 		img = n.controller.Image()
 	}
-	if s.MetadataVersionSet && img.MetadataVersion() != s.MetadataVersion {
-		logger.Warn("--metadata-version ignored; the cluster already has one",
-			"requested", s.MetadataVersion.String(), "metadata.version", img.MetadataVersion().String())
-	}
-	for name, level := range s.FirstFeatures {
-		if has := img.FeatureLevel(name); has != level {
-			logger.Warn("--feature ignored; the cluster already exists", "feature", name, "requested", level, "finalized", has)
-		}
-	}
-	if users := s.IgnoredUsers(img); len(users) > 0 {
-		logger.Warn("--add-scram ignored; the cluster already exists",
-			"users", strings.Join(users, ","), "advice", "change passwords with kafka-configs.sh")
-	}
+	return img, nil
 }

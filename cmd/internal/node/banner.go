@@ -1,5 +1,9 @@
 package node
 
+// This file has the text that a server prints once it is up. It shows the server's addresses, and how to connect
+// the first broker of a cluster. Scripts may read the lines `address` and `cluster id`, so their names and format
+// never change.
+
 import (
 	"fmt"
 	"maps"
@@ -16,167 +20,17 @@ import (
 	"yakt/records"
 )
 
-// banner is the text that a server prints once it is up. It shows the server's addresses, and
-// how to connect the first broker of a cluster.
-//
-// Scripts may read the lines `address` and `cluster id`, so their names and format never change.
-type banner struct {
-	settings  config.Settings
-	listen    string // the address of the open port
-	health    string // the address for health checks, or empty
-	clusterID string
-	newDir    bool // the data directory was empty
+const (
+	// replayTimeout is how long Banner waits to learn whether the cluster has brokers.
+	replayTimeout = 500 * time.Millisecond
+	// replayPollInterval is how often it checks during that wait.
+	replayPollInterval = 2 * time.Millisecond
 
-	needsBroker bool             // the cluster is known to have no broker, and was not migrated or restored
-	controllers []int32          // their ids
-	otherVoters map[int32]string // the addresses of the other controllers, as far as they are known
-	level       records.MetadataVersion
-	minISR      string // the stored default of all brokers, or empty
-}
+	// brokerIDDistance is how far the id that is suggested for a broker is from that of this controller.
+	brokerIDDistance = 100
+)
 
-// replayTimeout is how long Banner waits to learn whether the cluster has brokers.
-const replayTimeout = 500 * time.Millisecond
-
-// needsBroker reports whether the operator has yet to connect the first broker. In doubt it reports
-// false: advice on formatting a broker could harm a cluster that is in use.
-func (n *Node) needsBroker() bool {
-	s := n.settings
-	created := n.newDir && !s.TakeOver && len(s.Peers) == 0 && len(s.Voters) <= 1
-	deadline := time.Now().Add(replayTimeout)
-	for {
-		known := created || n.log.Replayed()
-		if img := n.controller.Image(); img.NumBrokers() > 0 || img.ContinuationAfter(0) != nil {
-			return false
-		}
-		if known || time.Now().After(deadline) {
-			return known
-		}
-		<-time.After(2 * time.Millisecond)
-	}
-}
-
-// Banner returns the text for the operator who has started the node.
-func (n *Node) Banner() string {
-	s := n.settings
-	b := banner{
-		settings:    s,
-		listen:      n.Addr(),
-		health:      n.HealthAddr(),
-		clusterID:   n.log.ClusterID(),
-		newDir:      n.newDir,
-		level:       s.MetadataVersion,
-		needsBroker: n.needsBroker(),
-		otherVoters: map[int32]string{},
-	}
-	for _, p := range slices.Concat(s.Peers, s.Voters) {
-		b.controllers, b.otherVoters[p.NodeID] = append(b.controllers, p.NodeID), p.Addr
-	}
-	for _, v := range n.log.Voters() {
-		b.controllers = append(b.controllers, v.ID)
-		b.otherVoters[v.ID] = peers.AddrOf(v)
-	}
-	delete(b.otherVoters, s.NodeID)
-	delete(b.otherVoters, raftlog.AnyNode) // such a peer may be this node
-	img := n.controller.Image()
-	for c := range img.Controllers() {
-		b.controllers = append(b.controllers, c.ControllerID)
-	}
-	if level := img.MetadataVersion(); level != 0 {
-		b.level = level
-		b.minISR, _ = img.Config(image.ConfigBroker, "", configs.MinISR)
-		return b.String()
-	}
-	for _, f := range records.FeatureDefaults(b.level) { // the first records are not written yet
-		if f.Name == records.FeatureELRVersion && f.Level > 0 {
-			b.minISR = fmt.Sprint(s.MinISR)
-		}
-	}
-	return b.String()
-}
-
-func (b banner) String() string {
-	s := b.settings
-	var text strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
-
-	protocols := "Kafka and HTTP"
-	if s.HTTP == config.HTTPOff {
-		protocols = "Kafka"
-	}
-	dirState := "existing"
-	if b.newDir {
-		dirState = "new"
-	}
-	line("YAKt controller %d is up and serves %s.", s.NodeID, protocols)
-	line("")
-	line("  address     %s", b.listen)
-	if s.Advertise != b.listen {
-		line("  advertised  %s", s.Advertise)
-	}
-	if b.health != "" {
-		line("  health      %s", b.health)
-	}
-	for _, l := range s.Others {
-		line("  listener    %s://%s (%s)", l.ListenerName, l.Advertise, l.Protocol)
-	}
-	line("  data        %s (%s)", s.DataDir, dirState)
-	line("  cluster id  %s", b.clusterID)
-	if b.needsBroker {
-		line("")
-		line("To connect a broker, put these lines into its properties file. Each node needs its own node.id.")
-		line("")
-		for _, property := range b.brokerProperties() {
-			line("  %s", property)
-		}
-		if len(b.otherVoters) > 0 {
-			line("")
-			line("Consumer groups and transactions need three brokers. For a trial with fewer, add:")
-			line("")
-			for _, property := range singleReplica {
-				line("  %s", property)
-			}
-		}
-		line("")
-		line("Then run these commands in the directory of Apache Kafka:")
-		line("")
-		line("  bin/kafka-storage.sh format -t %s -c FILE", query.ShellWord(config.ClusterIDArgument(b.clusterID)))
-		line("  bin/kafka-server-start.sh FILE")
-		line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
-	}
-	if s.HTTP != config.HTTPOff {
-		url := map[string]string{
-			"SSL":            "--cacert CA.pem --cert CLIENT.pem https://",
-			"SASL_SSL":       "--cacert CA.pem -u USER https://",
-			"SASL_PLAINTEXT": "-u USER http://",
-		}[s.Protocol]
-		if url == "" {
-			url = "http://"
-		}
-		line("")
-		line("To see the cluster's metadata, run: curl %s%s/get_metadata", url, s.Advertise)
-	}
-	if !b.needsBroker || !b.newDir {
-		return text.String()
-	}
-	if b.minISR != "" {
-		line("")
-		line("The cluster stores min.insync.replicas=%s, which overrides the brokers' files. To change it:", b.minISR)
-		line("")
-		line("  bin/kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\")
-		line("    --entity-default --add-config min.insync.replicas=N")
-	}
-	if b.level < records.LatestMetadataVersion {
-		release, _, _ := strings.Cut(records.LatestMetadataVersion.String(), "-")
-		line("")
-		line("A new cluster starts at metadata.version %v, for older brokers. Once all nodes support %s, upgrade it:",
-			b.level, release)
-		line("")
-		line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s", s.Advertise, release)
-	}
-	return text.String()
-}
-
-// singleReplica is for clusters of fewer than three brokers. With Kafka's defaults, the topics of
+// singleReplica has the properties for clusters of fewer than three brokers. With Kafka's defaults, the topics of
 // consumer groups and transactions could not be created there.
 var singleReplica = []string{
 	"offsets.topic.replication.factor=1",
@@ -184,48 +38,298 @@ var singleReplica = []string{
 	"transaction.state.log.min.isr=1",
 }
 
-// brokerProperties returns the properties of a broker on this machine. Only a single controller
-// assumes that it is the only one.
+// banner has the facts from which the text is written.
+type banner struct {
+	settings config.Settings
+	// listen is the address of the open port.
+	listen string
+	// health is the separate address for health checks. It is empty if there is none.
+	health    string
+	clusterID string
+	// newDir says that the data directory was empty.
+	newDir bool
+
+	// needsBroker says that the cluster is known to have no broker, and was not migrated or restored.
+	needsBroker bool
+	// controllers has the ids of all known controllers, which a broker must not use. An id may occur repeatedly.
+	controllers []int32
+	// otherVoters has the addresses of the other controllers by their ids, as far as they are known.
+	otherVoters map[int32]string
+	// level is the metadata.version that the cluster has, or is about to get.
+	level records.MetadataVersion
+	// minISR is the min.insync.replicas that the cluster stores as the default of all brokers. It may be empty.
+	minISR string
+}
+
+// Banner returns the text for the operator who has started the node. It may wait for replayTimeout.
+func (n *Node) Banner() string {
+	b := banner{
+		settings:    n.settings,
+		listen:      n.Addr(),
+		health:      n.HealthAddr(),
+		clusterID:   n.log.ClusterID(),
+		newDir:      n.newDir,
+		needsBroker: n.needsBroker(),
+	}
+	voters := n.log.Voters()
+	img := n.controller.Image()
+	b.setControllers(voters, img)
+	b.setClusterDefaults(img)
+	return b.String()
+}
+
+// needsBroker reports whether the operator has yet to connect the first broker. It waits briefly for the replay of
+// the log. In doubt it reports false: advice on formatting a broker could harm a cluster that is in use.
+func (n *Node) needsBroker() bool {
+	// A node that has just created its cluster alone has no earlier records to wait for.
+	startsAlone := len(n.settings.Peers) == 0 && len(n.settings.Voters) <= 1
+	createdCluster := n.newDir && !n.settings.TakeOver && startsAlone
+
+	deadline := time.Now().Add(replayTimeout)
+	for {
+		// The image is loaded second, so that it has all that was replayed.
+		imageComplete := createdCluster || n.log.Replayed()
+		img := n.controller.Image()
+
+		// A continuation in the log shows a migration or a restore.
+		if img.NumBrokers() > 0 || img.ContinuationAfter(0) != nil {
+			return false
+		}
+		if imageComplete {
+			return true
+		}
+		if time.Now().After(deadline) {
+			return false
+		}
+		<-time.After(replayPollInterval)
+	}
+}
+
+// setControllers collects the controllers from the settings, the voters of the log and the registrations in the
+// image. An address in the log replaces one in the settings.
+func (b *banner) setControllers(voters []records.Voter, img *image.Image) {
+	b.otherVoters = map[int32]string{}
+	for _, peer := range slices.Concat(b.settings.Peers, b.settings.Voters) {
+		b.controllers = append(b.controllers, peer.NodeID)
+		b.otherVoters[peer.NodeID] = peer.Addr
+	}
+	for _, voter := range voters {
+		b.controllers = append(b.controllers, voter.ID)
+		b.otherVoters[voter.ID] = peers.AddrOf(voter)
+	}
+	delete(b.otherVoters, b.settings.NodeID)
+	delete(b.otherVoters, raftlog.AnyNode) // A peer without an id may be this node.
+
+	for registered := range img.Controllers() {
+		b.controllers = append(b.controllers, registered.ControllerID)
+	}
+}
+
+// setClusterDefaults sets the metadata.version and the stored min.insync.replicas.
+func (b *banner) setClusterDefaults(img *image.Image) {
+	if img.MetadataVersion() != 0 {
+		b.level = img.MetadataVersion()
+		b.minISR, _ = img.Config(image.ConfigBroker, "", configs.MinISR)
+		return
+	}
+
+	// The first records are not written yet, so the settings tell what they will hold. They store a
+	// min.insync.replicas if eligible leader replicas (KIP-966) are on.
+	b.level = b.settings.MetadataVersion
+	for _, feature := range records.FeatureDefaults(b.level) {
+		if feature.Name == records.FeatureELRVersion && feature.Level > 0 {
+			b.minISR = fmt.Sprint(b.settings.MinISR)
+		}
+	}
+}
+
+// lineWriter builds a text line by line.
+type lineWriter struct {
+	text strings.Builder
+}
+
+// line adds a formatted line.
+func (w *lineWriter) line(format string, args ...any) { fmt.Fprintf(&w.text, format+"\n", args...) }
+
+// indented adds an indented line for each of some texts.
+func (w *lineWriter) indented(lines []string) {
+	for _, text := range lines {
+		w.line("  %s", text)
+	}
+}
+
+// String returns the whole text.
+func (b banner) String() string {
+	var w lineWriter
+	b.writeAddresses(&w)
+	if b.needsBroker {
+		b.writeFirstBroker(&w)
+	}
+	if b.settings.HTTP != config.HTTPOff {
+		b.writeCurlCommand(&w)
+	}
+	if b.needsBroker && b.newDir {
+		b.writeNewClusterDefaults(&w)
+	}
+	return w.text.String()
+}
+
+// writeAddresses writes where the node listens, where its data is, and to which cluster it belongs.
+func (b banner) writeAddresses(w *lineWriter) {
+	settings := b.settings
+	protocols := "Kafka and HTTP"
+	if settings.HTTP == config.HTTPOff {
+		protocols = "Kafka"
+	}
+	dirState := "existing"
+	if b.newDir {
+		dirState = "new"
+	}
+
+	w.line("YAKt controller %d is up and serves %s.", settings.NodeID, protocols)
+	w.line("")
+	w.line("  address     %s", b.listen)
+	if settings.Advertise != b.listen {
+		w.line("  advertised  %s", settings.Advertise)
+	}
+	if b.health != "" {
+		w.line("  health      %s", b.health)
+	}
+	for _, listener := range settings.Others {
+		w.line("  listener    %s://%s (%s)", listener.ListenerName, listener.Advertise, listener.Protocol)
+	}
+	w.line("  data        %s (%s)", settings.DataDir, dirState)
+	w.line("  cluster id  %s", b.clusterID)
+}
+
+// writeFirstBroker writes the properties and the commands with which the operator starts a broker.
+func (b banner) writeFirstBroker(w *lineWriter) {
+	w.line("")
+	w.line("To connect a broker, put these lines into its properties file. Each node needs its own node.id.")
+	w.line("")
+	w.indented(b.brokerProperties())
+
+	if len(b.otherVoters) > 0 { // For a single controller, brokerProperties has these already.
+		w.line("")
+		w.line("Consumer groups and transactions need three brokers. For a trial with fewer, add:")
+		w.line("")
+		w.indented(singleReplica)
+	}
+
+	clusterID := query.ShellWord(config.ClusterIDArgument(b.clusterID))
+	w.line("")
+	w.line("Then run these commands in the directory of Apache Kafka:")
+	w.line("")
+	w.line("  bin/kafka-storage.sh format -t %s -c FILE", clusterID)
+	w.line("  bin/kafka-server-start.sh FILE")
+	w.line("  bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --create --topic hello --partitions 3")
+}
+
+// writeCurlCommand writes a first HTTP request, with the options that the security of the listener needs.
+func (b banner) writeCurlCommand(w *lineWriter) {
+	var optionsAndScheme string
+	switch b.settings.Protocol {
+	case "SSL":
+		optionsAndScheme = "--cacert CA.pem --cert CLIENT.pem https://"
+	case "SASL_SSL":
+		optionsAndScheme = "--cacert CA.pem -u USER https://"
+	case "SASL_PLAINTEXT":
+		optionsAndScheme = "-u USER http://"
+	default:
+		optionsAndScheme = "http://"
+	}
+
+	w.line("")
+	w.line("To see the cluster's metadata, run: curl %s%s/get_metadata", optionsAndScheme, b.settings.Advertise)
+}
+
+// writeNewClusterDefaults writes what a new cluster has stored without being asked, and how to change it.
+func (b banner) writeNewClusterDefaults(w *lineWriter) {
+	if b.minISR != "" {
+		w.line("")
+		w.line("The cluster stores min.insync.replicas=%s, which overrides the brokers' files. To change it:", b.minISR)
+		w.line("")
+		w.line("  bin/kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\")
+		w.line("    --entity-default --add-config min.insync.replicas=N")
+	}
+
+	if b.level < records.LatestMetadataVersion {
+		// The name of a metadata.version, such as 4.0-IV3, begins with Kafka's release.
+		release, _, _ := strings.Cut(records.LatestMetadataVersion.String(), "-")
+		w.line("")
+		w.line("A new cluster starts at metadata.version %v, for older brokers. Once all nodes support %s, upgrade it:",
+			b.level, release)
+		w.line("")
+		w.line("  bin/kafka-features.sh --bootstrap-controller %s upgrade --release-version %s",
+			b.settings.Advertise, release)
+	}
+}
+
+// brokerProperties returns the properties of a broker on this machine.
 func (b banner) brokerProperties() []string {
-	s := b.settings
-	broker := s.NodeID + 100
-	if broker < 0 { // int32 overflow
-		broker = s.NodeID - 100
-	}
-	for broker == s.NodeID || slices.Contains(b.controllers, broker) {
-		broker = max(broker+1, 0)
-	}
-	servers := map[int32]string{s.NodeID: s.Advertise}
-	maps.Copy(servers, b.otherVoters)
+	brokerID := b.freeBrokerID()
+	controllerAddrs := map[int32]string{b.settings.NodeID: b.settings.Advertise}
+	maps.Copy(controllerAddrs, b.otherVoters)
+	bootstrapServers := slices.Sorted(maps.Values(controllerAddrs))
+
 	properties := []string{
 		"process.roles=broker",
-		fmt.Sprintf("node.id=%d", broker),
+		fmt.Sprintf("node.id=%d", brokerID),
 		"listeners=PLAINTEXT://127.0.0.1:9092",
-		"controller.listener.names=" + s.ListenerName,
-		"controller.quorum.bootstrap.servers=" + strings.Join(slices.Sorted(maps.Values(servers)), ","),
-		fmt.Sprintf("log.dirs=kafka-data/%d", broker),
-		// After a crash, producers wait until the followers fetch from the new leaders.
+		"controller.listener.names=" + b.settings.ListenerName,
+		"controller.quorum.bootstrap.servers=" + strings.Join(bootstrapServers, ","),
+		fmt.Sprintf("log.dirs=kafka-data/%d", brokerID),
+		// After a crash, producers wait until the followers fetch from the new leaders. These two shorten that.
 		"replica.fetch.backoff.ms=50",
 		"replica.fetch.wait.max.ms=100",
 	}
+
+	// Only a single controller assumes that this broker will be the only one.
 	if len(b.otherVoters) == 0 {
 		properties = append(properties, singleReplica...)
 	}
-	if s.Protocol == "" || s.Protocol == "PLAINTEXT" {
-		return properties
+	return append(properties, b.brokerSecurityProperties()...)
+}
+
+// freeBrokerID returns a valid node id that no known controller has.
+func (b banner) freeBrokerID() int32 {
+	id := b.settings.NodeID + brokerIDDistance
+	if id < 0 { // The sum has overflowed.
+		id = b.settings.NodeID - brokerIDDistance
 	}
-	properties = append(properties,
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,"+s.ListenerName+":"+s.Protocol)
-	if s.Protocol == "SSL" {
+
+	for id == b.settings.NodeID || slices.Contains(b.controllers, id) {
+		id++
+		if id < 0 { // After the largest id, the search goes on at the smallest.
+			id = 0
+		}
+	}
+	return id
+}
+
+// brokerSecurityProperties returns the properties that a broker needs for the TLS and SASL of this node's listener.
+// They have placeholders for files and credentials.
+func (b banner) brokerSecurityProperties() []string {
+	protocol := b.settings.Protocol
+	listenerName := b.settings.ListenerName
+	if protocol == "" || protocol == "PLAINTEXT" {
+		return nil
+	}
+	properties := []string{"listener.security.protocol.map=PLAINTEXT:PLAINTEXT," + listenerName + ":" + protocol}
+
+	// The broker proves who it is with a certificate, or else with a password.
+	if protocol == "SSL" {
 		properties = append(properties, "ssl.keystore.type=PEM", "ssl.keystore.location=BROKER.pem")
 	} else {
 		properties = append(properties,
 			"sasl.mechanism.controller.protocol=SCRAM-SHA-512",
-			config.PrefixOf(s.ListenerName)+"scram-sha-512.sasl.jaas.config="+
+			config.PrefixOf(listenerName)+"scram-sha-512.sasl.jaas.config="+
 				"org.apache.kafka.common.security.scram.ScramLoginModule "+
 				`required username="USER" password="PASSWORD";`)
 	}
-	if strings.HasSuffix(s.Protocol, "SSL") {
+
+	usesTLS := strings.HasSuffix(protocol, "SSL")
+	if usesTLS {
 		properties = append(properties, "ssl.truststore.type=PEM", "ssl.truststore.location=CA.pem")
 	}
 	return properties

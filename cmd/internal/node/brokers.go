@@ -1,5 +1,8 @@
 package node
 
+// This file does the I/O that the controller needs in its dealings with brokers: it probes their ports, passes
+// requests to them, and stores which of them know lost records. The controller gets these functions in its Config.
+
 import (
 	"context"
 	"errors"
@@ -19,16 +22,25 @@ import (
 	"yakt/records"
 )
 
-// brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
-const brokerProbeTimeout = time.Second
+const (
+	// brokerProbeTimeout ends a probe whose packets are lost. A refusal takes one round trip.
+	brokerProbeTimeout = time.Second
+	// refusedOnWindows is WSAECONNREFUSED, which does not match syscall.ECONNREFUSED there.
+	refusedOnWindows = syscall.Errno(10061)
 
-// refusedOnWindows is WSAECONNREFUSED, which does not match syscall.ECONNREFUSED there.
-const refusedOnWindows = syscall.Errno(10061)
+	// waitingBrokersFile is the file in a data directory with the brokers that know lost records.
+	waitingBrokersFile = "waiting-brokers.json"
+)
 
-// probeBroker is controller.Config.ProbeBroker.
+// probeBroker opens a TCP connection to a listener of a broker, and closes it without sending anything. It does
+// not block. It calls done later, with the IP address and port that accepted, or with an error.
+//
+// A refusal is syscall.ECONNREFUSED on each platform. For early fencing, that is part of the evidence that the
+// broker's process has ended.
 func probeBroker(ctx context.Context, addr string, done func(reached string, err error)) {
 	go func() {
-		conn, err := (&net.Dialer{Timeout: brokerProbeTimeout}).DialContext(ctx, "tcp", addr)
+		dialer := net.Dialer{Timeout: brokerProbeTimeout}
+		conn, err := dialer.DialContext(ctx, "tcp", addr)
 		if errors.Is(err, refusedOnWindows) {
 			err = syscall.ECONNREFUSED
 		}
@@ -36,34 +48,38 @@ func probeBroker(ctx context.Context, addr string, done func(reached string, err
 			done("", err)
 			return
 		}
+
 		conn.Close()
 		done(conn.RemoteAddr().String(), nil)
 	}()
 }
 
-func dialPlain(ctx context.Context, addr string) (net.Conn, error) {
-	return security.Connect(ctx, addr, nil)
-}
-
 // askBroker sends a client's request to a PLAINTEXT listener of a broker, without any credentials
-// of this node.
+// of this node. The controller uses it for topics that only a broker can create.
 func askBroker(ctx context.Context, addr, clientID string, req kmsg.Request) error {
 	_, err := peers.Request(ctx, dialPlain, addr, clientID, req)
 	return err
 }
 
-// waitingFile is the note in a data directory with the brokers that know lost records.
-const waitingFile = "waiting-brokers.json"
+// dialPlain connects without TLS and without a login.
+func dialPlain(ctx context.Context, addr string) (net.Conn, error) {
+	return security.Connect(ctx, addr, nil)
+}
 
-// persistWaitingBrokers lets a controller recognize those brokers after a restart. By then its log may have
-// other records at their positions.
+// persistWaitingBrokers loads the waiting brokers from a data directory into cfg, and lets the controller store
+// them there. A broker waits if it knows records that the controllers have lost, as after a restore from an old
+// backup. Without the file, the controller might not recognize it after a restart: by then its own log may have
+// other records at the broker's position.
 func persistWaitingBrokers(cfg *controller.Config, dir string, logger *slog.Logger) {
-	file := filepath.Join(dir, waitingFile)
-	if err := migrate.ReadNote(file, &cfg.Waiting); err != nil && !errors.Is(err, os.ErrNotExist) {
+	file := filepath.Join(dir, waitingBrokersFile)
+
+	err := migrate.ReadNote(file, &cfg.Waiting)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		logger.Warn("cannot read which brokers knew lost records", "err", err)
 	}
-	cfg.StoreWaiting = func(all map[int32]records.SnapshotID) {
-		if err := migrate.WriteNote(file, all); err != nil {
+
+	cfg.StoreWaiting = func(logEnds map[int32]records.SnapshotID) {
+		if err := migrate.WriteNote(file, logEnds); err != nil {
 			logger.Warn("cannot store which brokers know lost records", "err", err)
 		}
 	}

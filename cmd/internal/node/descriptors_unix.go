@@ -8,7 +8,7 @@ import "syscall"
 // runtime has already raised the soft limit to the hard limit.
 func openFileLimit() uint64 {
 	var limit syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return 0
 	}
 	return uint64(limit.Cur)

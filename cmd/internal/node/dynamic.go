@@ -1,5 +1,12 @@
 package node
 
+// The metadata log can hold dynamic configs (KIP-226) for a controller: under its id, and among the defaults for all
+// brokers. Package controller/plan applies those about elections, and this file applies the limits of connections.
+//
+// Other dynamic configs have no effect on a controller, and a request to set one for it is refused. The log can still
+// have some, because a default that brokers need is accepted, and a log from Apache's controllers can hold anything.
+// This file warns of those.
+
 import (
 	"context"
 	"log/slog"
@@ -15,75 +22,108 @@ import (
 	"yakt/wire"
 )
 
-// The metadata log can hold dynamic configs for a controller: under its id, and among the defaults
-// for all brokers. Plans apply those of elections, and this file applies the limits of connections.
-// A request for any other is refused, but a default that brokers need is not, and a log from
-// Apache's controllers can hold anything. Those are reported.
+const (
+	// dynamicConfigInterval is the time between two looks at the configs, which is cheaper than one per commit.
+	dynamicConfigInterval = 200 * time.Millisecond
 
-// dynamicConfigInterval is the time between two looks at the configs, which is cheaper than one per commit.
-const dynamicConfigInterval = 200 * time.Millisecond
+	// overridesKey is the config with the limits of single hosts, as in "host1:100,127.0.0.1:200".
+	overridesKey = "max.connections.per.ip.overrides"
+	// allOtherAddresses is the key in wire.Limits.PerIP for the addresses without an entry of their own.
+	allOtherAddresses = ""
+)
 
 // followConfigs applies the dynamic configs of this node until ctx ends, and warns about the rest.
 func (n *Node) followConfigs(ctx context.Context) {
-	s, logger := n.settings, n.logger
-	var listeners []string
-	for _, l := range s.All() {
-		listeners = append(listeners, l.ListenerName)
+	settings := n.settings
+	var listenerNames []string
+	for _, listener := range settings.All() {
+		listenerNames = append(listenerNames, listener.ListenerName)
 	}
-	var last config.Dynamic
-	n.kafkaServer.SetLimits(dynamicLimits(ctx, last, s.Properties, logger))
+
+	// Until the log is replayed, only the properties file counts.
+	var previous config.Dynamic
+	n.applyLimits(ctx, previous)
+
 	for peers.Pause(ctx, dynamicConfigInterval) {
 		if !n.log.Replayed() {
 			continue
 		}
-		now := config.DynamicOf(n.controller.Image(), s.NodeID, listeners, s.Properties)
-		if !maps.Equal(now.Applied, last.Applied) {
-			n.kafkaServer.SetLimits(dynamicLimits(ctx, now, s.Properties, logger))
-			logger.Debug("dynamic configs applied", "configs", now.Applied)
+		current := config.DynamicOf(n.controller.Image(), settings.NodeID, listenerNames, settings.Properties)
+
+		if !maps.Equal(current.Applied, previous.Applied) {
+			n.applyLimits(ctx, current)
+			n.logger.Debug("dynamic configs applied", "configs", current.Applied)
 		}
-		if len(now.Ignored) > 0 && !maps.Equal(now.Ignored, last.Ignored) {
-			logger.Warn("dynamic configs have no effect on this controller",
-				"configs", strings.Join(slices.Sorted(maps.Keys(now.Ignored)), ","),
+
+		if len(current.Ignored) > 0 && !maps.Equal(current.Ignored, previous.Ignored) {
+			ignoredKeys := slices.Sorted(maps.Keys(current.Ignored))
+			n.logger.Warn("dynamic configs have no effect on this controller",
+				"configs", strings.Join(ignoredKeys, ","),
 				"advice", "it uses its properties file; move them there and delete them, unless brokers need them")
 		}
-		last = now
+		previous = current
 	}
 }
 
-// dynamicLimits returns the limits of connections. Dynamic configs win over the properties.
-func dynamicLimits(ctx context.Context, d config.Dynamic, file map[string]string, logger *slog.Logger) wire.Limits {
-	const overridesKey = "max.connections.per.ip.overrides"
-	l := wire.Limits{PerIP: map[string]int{}}
-	value := func(key string) string {
-		if dynamic, ok := d.Applied[key]; ok {
-			return dynamic
+// applyLimits gives the Kafka server the limits of connections that follow from some dynamic configs.
+func (n *Node) applyLimits(ctx context.Context, dynamic config.Dynamic) {
+	limits := dynamicLimits(ctx, dynamic, n.settings.Properties, n.logger)
+	n.kafkaServer.SetLimits(limits)
+}
+
+// dynamicLimits returns the limits of connections. Dynamic configs win over the properties file. A value that is
+// missing, or is no number, sets no limit.
+func dynamicLimits(
+	ctx context.Context, dynamic config.Dynamic, properties map[string]string, logger *slog.Logger,
+) wire.Limits {
+	effective := func(key string) string {
+		if value, ok := dynamic.Applied[key]; ok {
+			return value
 		}
-		return file[key]
+		return properties[key]
 	}
-	l.Rate, _ = strconv.Atoi(value("max.connection.creation.rate"))
-	if most, err := strconv.Atoi(d.Applied["max.connections"]); err == nil {
-		l.Connections = limitsFor(openFileLimit(), most).served
+
+	limits := wire.Limits{PerIP: map[string]int{}}
+	limits.Rate, _ = strconv.Atoi(effective("max.connection.creation.rate"))
+
+	// The server has the file's max.connections already. A dynamic one must leave descriptors for the store too.
+	maxConnections, err := strconv.Atoi(dynamic.Applied["max.connections"])
+	if err == nil {
+		limits.Connections = limitsFor(openFileLimit(), maxConnections).served
 	}
-	overrides := value(overridesKey)
-	if most, err := strconv.Atoi(value("max.connections.per.ip")); err == nil {
-		if most > 0 || overrides != "" { // brokers do not lock everybody out either
-			l.PerIP[""] = most
-		}
+
+	// A limit of 0 without any override would lock everybody out. Brokers do not apply that either.
+	overrides := effective(overridesKey)
+	maxPerIP, err := strconv.Atoi(effective("max.connections.per.ip"))
+	admitsSomebody := maxPerIP > 0 || overrides != ""
+	if err == nil && admitsSomebody {
+		limits.PerIP[allOtherAddresses] = maxPerIP
 	}
+
+	addOverrides(ctx, limits.PerIP, overrides, logger)
+	return limits
+}
+
+// addOverrides resolves the hosts in a value of overridesKey, and puts the limit of each of their addresses into
+// perIP. It skips entries that are not HOST:NUMBER.
+func addOverrides(ctx context.Context, perIP map[string]int, overrides string, logger *slog.Logger) {
 	for entry := range strings.SplitSeq(overrides, ",") {
-		colon := strings.LastIndexByte(entry, ':')
-		most, err := strconv.Atoi(strings.TrimSpace(entry[colon+1:]))
-		if colon < 0 || err != nil {
+		colon := strings.LastIndexByte(entry, ':') // An IPv6 address has colons of its own.
+		if colon < 0 {
 			continue
 		}
 		host := strings.TrimSpace(entry[:colon])
+		limit, err := strconv.Atoi(strings.TrimSpace(entry[colon+1:]))
+		if err != nil {
+			continue
+		}
+
 		addrs, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 		if err != nil {
 			logger.Warn("a host of "+overridesKey+" has no address", "host", host, "err", err)
 		}
 		for _, addr := range addrs {
-			l.PerIP[addr.IP.String()] = most
+			perIP[addr.IP.String()] = limit
 		}
 	}
-	return l
 }

@@ -1,11 +1,16 @@
 package node
 
+// This file has what a node does when its quorum hands the metadata log back to Apache's controllers. The quorum
+// commits a last entry, and each node notes that in its data directory. The node then closes, and its process goes on
+// with ReportHandBack, also after each restart. That opens the ports once more, without a log, to finish the
+// hand-back and to tell operators and peers the result.
+
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 
 	"yakt/cmd/internal/config"
@@ -20,26 +25,31 @@ import (
 )
 
 // ErrHandedBack means that the quorum has handed back to Apache's controllers. Start and Wait
-// return it. The process then continues with Report.
+// return it. The process then continues with ReportHandBack.
 var ErrHandedBack = errors.New("the quorum has handed back to Apache's controllers")
 
-// awaitHandBack ends Wait when the quorum has handed back.
+// awaitHandBack waits until the quorum has handed back, or ctx ends. After a hand-back it stops the node from
+// serving, and makes Wait return.
 func (n *Node) awaitHandBack(ctx context.Context) {
-	if n.handBack.Run(ctx, n.log) {
-		n.enter(handedBack{connectionCloser{}, func() error { return ErrHandedBack }})
-		n.failed <- ErrHandedBack
+	if !n.handBack.Run(ctx, n.log) {
+		return
 	}
+	n.enter(handedBack{Receiver: connectionCloser{}, reason: func() error { return ErrHandedBack }})
+	n.failed <- ErrHandedBack
 }
 
-// checkNoHandBack keeps a node from starting on a log that Apache continues.
-func checkNoHandBack(s config.Settings) error {
-	if s.TakeOver { // it clears a hand-back after which Apache has run
-		if err := handback.Retire(s.DataDir, s.ApacheDir); err != nil {
+// clearOrRefuseHandBack returns ErrHandedBack if a hand-back has begun in the data directory. That keeps the node
+// from starting on a log that Apache continues. With --take-over it first clears the directory of a hand-back
+// after which Apache has run, so that the node can take over again.
+func clearOrRefuseHandBack(settings config.Settings) error {
+	if settings.TakeOver {
+		if err := handback.Retire(settings.DataDir, settings.ApacheDir); err != nil {
 			return err
 		}
 	}
-	steps, err := handback.Begun(s)
-	if steps != nil {
+
+	note, err := handback.Begun(settings)
+	if note != nil {
 		return ErrHandedBack
 	}
 	return err
@@ -48,72 +58,123 @@ func checkNoHandBack(s config.Settings) error {
 // ReportHandBack finishes the hand-back of a node, and then only reports it, until ctx ends. It closes all
 // connections of Kafka's protocol, so brokers and Apache's controllers look elsewhere. Its addresses
 // belong to Apache's controller as soon as that starts on its directory.
-func ReportHandBack(ctx context.Context, s config.Settings, o Options) error {
-	n := newNode(s, o)
-	steps, err := handback.Begun(s)
-	if steps == nil {
-		return errors.Join(cmp.Or(err, fmt.Errorf("%s has no note of a hand-back", s.DataDir)), n.ports.close())
+func ReportHandBack(ctx context.Context, settings config.Settings, options Options) error {
+	n := newNode(settings, options)
+	note, err := handback.Begun(settings)
+	if note == nil {
+		if err == nil {
+			err = fmt.Errorf("%s has no note of a hand-back", settings.DataDir)
+		}
+		return errors.Join(err, n.ports.close())
 	}
-	stopped := handback.NewStopped(steps, n.logger)
-	n.enter(handedBack{connectionCloser{}, stopped.Reason})
-	if o.Live != nil {
-		o.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
+
+	stopped := handback.NewStopped(note, n.logger)
+	n.enter(handedBack{Receiver: connectionCloser{}, reason: stopped.Reason})
+	if options.Live != nil {
+		options.Live(func() error { return fmt.Errorf("%w: %w", ErrHandedBack, stopped.Reason()) })
 	}
+
 	if stopped.ApacheHasRun() {
 		err = n.ports.close()
 	} else {
-		err = n.serveHandedBack(ctx, stopped, steps)
+		err = n.serveHandedBack(ctx, stopped, note)
 	}
-	if err == nil && ctx.Err() == nil {
-		n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
-			"dir", steps.ApacheDir, "advice", "stop and disable this node")
-		<-ctx.Done()
+	if err != nil || ctx.Err() != nil {
+		return err
 	}
-	return err
+
+	n.logger.Warn("Apache's controller has started on its directory; this node listens nowhere",
+		"dir", note.ApacheDir, "advice", "stop and disable this node")
+	<-ctx.Done()
+	return nil
 }
 
-// serveHandedBack answers HTTP and the questions of peers and commands, until Apache's controller starts.
-func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, steps *migrate.HandBack) (err error) {
-	s := &n.settings
-	s.Peers = slices.Clone(s.Peers)
-	for _, v := range stopped.Voters() { // their certificates are recognized at these addresses
-		s.Peers = append(s.Peers, raftlog.Peer{NodeID: v.ID, Addr: peers.AddrOf(v)})
-	}
-	if n.security, err = security.Load(*s); err == nil {
-		err = n.openPorts()
-	}
-	if err != nil {
+// serveHandedBack opens the ports, and answers HTTP and the RPCs of peers and commands. It closes the ports again
+// when Apache's controller starts, or ctx ends.
+func (n *Node) serveHandedBack(ctx context.Context, stopped *handback.Stopped, note *migrate.HandBack) error {
+	if err := n.reopenPorts(stopped); err != nil {
 		return errors.Join(err, n.ports.close())
 	}
-	n.controller = controller.New(controller.Config{NodeID: s.NodeID, Settings: s.Settings, Logger: n.logger})
+
+	// The servers need a controller. This one never gets a log.
+	n.controller = controller.New(controller.Config{
+		NodeID:   n.settings.NodeID,
+		Settings: n.settings.Settings,
+		Logger:   n.logger,
+	})
+
+	// Combined nodes get the last entry over Kafka's protocol, from a courier. No other hand-back has one.
 	var courier *combined.Courier
-	if steps.Combined {
-		if courier, err = combined.NewCourier(*s, n.security, steps, n.logger); err != nil {
+	if note.Combined {
+		var err error
+		courier, err = combined.NewCourier(n.settings, n.security, note, n.logger)
+		if err != nil {
 			return errors.Join(err, n.ports.close())
 		}
-		n.enter(handedBack{courier, stopped.Reason})
+		n.enter(handedBack{Receiver: courier, reason: stopped.Reason})
 	} else if n.security.SASL != nil {
-		img, err := stopped.Image()
-		if err != nil {
-			n.logger.Warn("cannot read the users of the cluster", "err", err)
-		}
-		n.security.Users.SetFallbackImage(img)
+		n.loadUsers(stopped)
 	}
 	n.security.Users.SetController(n.controller)
+
 	n.openServers()
 	if courier != nil {
 		n.serveKafka()
 	} else {
-		n.mux.Kafka().Close() // the mux then closes all connections of this protocol
+		n.mux.Kafka().Close() // The mux then closes all connections of this protocol.
 	}
-	self := peers.Hello(steps.Cluster, steps.Node, steps.Directory)
-	questions := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
-	conns := link.Listen(n.mux.Raft(), nil, self, questions, n.sender, slog.New(slog.DiscardHandler))
-	n.background.Go(func() { // peers that have missed the last entry still try to speak raft
-		for c, err := conns.Accept(); err == nil; c, err = conns.Accept() {
-			c.Close()
-		}
-	})
+	peerListener := n.answerPeers(stopped, note)
+
 	stopped.Run(ctx, courier)
-	return errors.Join(conns.Close(), n.closeWithoutLog())
+	return errors.Join(peerListener.Close(), n.closeWithoutLog())
+}
+
+// reopenPorts loads the security and opens the ports of a node that has handed back.
+func (n *Node) reopenPorts(stopped *handback.Stopped) error {
+	// The certificate of a controller is recognized at its address. Without a log, only the settings can name
+	// those. The slice is copied, because the caller's settings share it.
+	settings := &n.settings
+	settings.Peers = slices.Clone(settings.Peers)
+	for _, voter := range stopped.Voters() {
+		settings.Peers = append(settings.Peers, raftlog.Peer{NodeID: voter.ID, Addr: peers.AddrOf(voter)})
+	}
+
+	var err error
+	n.security, err = security.Load(*settings)
+	if err != nil {
+		return err
+	}
+	return n.openPorts()
+}
+
+// loadUsers reads the users from the stopped log, so that they can still log in with SASL.
+func (n *Node) loadUsers(stopped *handback.Stopped) {
+	img, err := stopped.Image()
+	if err != nil {
+		n.logger.Warn("cannot read the users of the cluster", "err", err)
+	}
+	n.security.Users.SetFallbackImage(img)
+}
+
+// answerPeers answers the RPCs about the hand-back, until the returned listener is closed.
+func (n *Node) answerPeers(stopped *handback.Stopped, note *migrate.HandBack) net.Listener {
+	self := peers.Hello(note.Cluster, note.Node, note.Directory)
+	handlers := raftlog.ServeQuestions(map[byte]raftlog.Answerer{byte(handback.Kind): stopped.Answerer()})
+	listener := link.Listen(n.mux.Raft(), nil, self, handlers, n.identifySender, slog.New(slog.DiscardHandler))
+
+	// The listener handles RPCs itself, and passes on only raft's connections. Peers that have missed the last
+	// entry still open those.
+	n.background.Go(func() { closeEachConnection(listener) })
+	return listener
+}
+
+// closeEachConnection accepts connections and closes them at once, until the listener is closed.
+func closeEachConnection(listener net.Listener) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		conn.Close()
+	}
 }

@@ -1,5 +1,9 @@
 package node
 
+// This file connects package wire, which reads and writes Kafka's protocol, to the code that answers the requests.
+// Packages wire and controller do not import each other, so their types for a caller and for the served versions
+// are converted here.
+
 import (
 	"context"
 
@@ -12,19 +16,24 @@ import (
 
 // A Receiver takes Kafka requests. It is a node, a controller or a signpost.
 type Receiver interface {
+	// Begin accepts a request. finish waits for the response, and an error of it closes the connection. ready
+	// reports that finish will not wait.
 	Begin(context.Context, access.Caller, kmsg.Request) (finish func() (kmsg.Response, error), ready bool)
 }
 
-// Handler passes requests from wire to a Receiver. Neither package imports the other.
-func Handler(to Receiver) wire.Handler { return handler{to} }
+// Handler returns a handler for a wire.Server that passes each request to a Receiver.
+func Handler(to Receiver) wire.Handler { return handler{receiver: to} }
 
-type handler struct{ receiver Receiver }
+// handler adapts a Receiver to wire.Handler.
+type handler struct {
+	receiver Receiver
+}
 
-// Versions implements wire.Handler.
+// Versions implements wire.Handler. Each Receiver offers the APIs and versions of a controller.
 func (handler) Versions() []wire.APIVersions {
 	var served []wire.APIVersions
-	for _, v := range controller.Versions() {
-		served = append(served, wire.APIVersions(v))
+	for _, versions := range controller.Versions() {
+		served = append(served, wire.APIVersions(versions))
 	}
 	return served
 }
@@ -40,23 +49,26 @@ func (h handler) Begin(
 		Port:               from.Port,
 		ClientID:           from.ClientID,
 		Listener:           from.Listener,
-		Internal:           from.Controller, // it could write to the log without any ACL
+		// Another controller needs no ACL, since it could write to the log without any.
+		Internal: from.Controller,
 	}
 	finish, ready = h.receiver.Begin(ctx, caller, req)
-	if beat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok {
-		return keepAfterHeartbeat(from, beat.BrokerID, finish), ready
+
+	if heartbeat, ok := req.(*kmsg.BrokerHeartbeatRequest); ok {
+		return keepAfterHeartbeat(from, heartbeat.BrokerID, finish), ready
 	}
 	return finish, ready
 }
 
-// keepAfterHeartbeat marks the connection as a broker's once its heartbeat has succeeded.
+// keepAfterHeartbeat wraps the finish of a heartbeat. If the heartbeat succeeds, the connection is marked as that
+// of a registered broker, so that the server does not close it to stay within its limit of connections.
 func keepAfterHeartbeat(
-	from wire.Caller, broker int32, finish func() (kmsg.Response, error),
+	from wire.Caller, brokerID int32, finish func() (kmsg.Response, error),
 ) func() (kmsg.Response, error) {
 	return func() (kmsg.Response, error) {
 		resp, err := finish()
-		if r, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && r.ErrorCode == 0 {
-			from.Keep(broker)
+		if heartbeat, ok := resp.(*kmsg.BrokerHeartbeatResponse); ok && heartbeat.ErrorCode == 0 {
+			from.Keep(brokerID)
 		}
 		return resp, err
 	}

@@ -1,5 +1,8 @@
 package node
 
+// If the settings name no advertised address, package config has to derive one. This file stores it in the data
+// directory, so that later starts use the same.
+
 import (
 	"context"
 	"time"
@@ -10,7 +13,8 @@ import (
 // admissionPollInterval is how often a node checks whether the quorum has accepted its address.
 const admissionPollInterval = 200 * time.Millisecond
 
-// rememberAddress stores the advertised address once this node serves there.
+// rememberAddress stores the advertised address once this node is ready there, and the quorum has accepted that
+// address. Until then a restart can still correct a bad choice.
 func (n *Node) rememberAddress(ctx context.Context) {
 	for n.Ready() != nil || n.log.Standing().Moving {
 		if !peers.Pause(ctx, admissionPollInterval) {
@@ -18,8 +22,7 @@ func (n *Node) rememberAddress(ctx context.Context) {
 		}
 	}
 
-	err := n.settings.RememberAddress()
-	if err != nil {
+	if err := n.settings.RememberAddress(); err != nil {
 		n.logger.Warn("cannot store the advertised address; the next start derives it again", "err", err)
 	}
 }

@@ -4,6 +4,8 @@
 // nodes can run in one. phases.go has what a node answers at each time.
 package node
 
+// This file has the Node with its parts, and how it stops. start.go has how it starts.
+
 import (
 	"cmp"
 	"context"
@@ -18,7 +20,6 @@ import (
 
 	"yakt/cmd/internal/client"
 	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/datadir"
 	"yakt/cmd/internal/history"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/oldcontrollers"
@@ -30,18 +31,25 @@ import (
 	"yakt/wire"
 )
 
-// ShutdownTimeout is how long requests in progress may take when a node stops.
-const ShutdownTimeout = 5 * time.Second
+const (
+	// ShutdownTimeout is how long requests in progress may take when a node stops.
+	ShutdownTimeout = 5 * time.Second
+	// shutdownTimeoutWithoutLog replaces ShutdownTimeout on a node that has no open metadata log.
+	shutdownTimeoutWithoutLog = time.Second
 
-// never is the interval of work that is switched off.
-const never = 100 * 365 * 24 * time.Hour
+	// failedCapacity has room for each sender that would block on Node.failed: the servers for Kafka, HTTP and
+	// health checks, and the hand-back.
+	failedCapacity = 4
+)
 
 // Options has what a node needs beside its settings. The zero value works.
 type Options struct {
-	Logger *slog.Logger // nil: no log
-	// DroppedLines returns the number of lines that the log has lost. Nil: it loses none.
+	// Logger gets the node's log lines. With nil, they are discarded.
+	Logger *slog.Logger
+	// DroppedLines returns the number of lines that Logger has lost. It is nil if Logger loses none.
 	DroppedLines func() uint64
-	// Fatal is called if the metadata log cannot go on, and must not return. Nil: it panics.
+	// Fatal is called if the metadata log cannot go on, and must not return. With nil, the log ends the
+	// process itself.
 	Fatal func(error)
 	// SurvivePanics lets a panic in a request fail only that request, as the program needs it. Without
 	// it the panic ends the process, so that no test that runs a node in its own process can miss one.
@@ -55,151 +63,76 @@ type Options struct {
 
 // Node is one running controller with its servers.
 type Node struct {
+	// settings is the node's own copy. The start completes it, for example with the advertised addresses.
 	settings config.Settings
+	// security has the TLS and SASL of each listener, and recognizes other controllers.
 	security *security.Node
-	logDirs  *client.BrokerClient
-	logger   *slog.Logger
-	ports    ports
-	newDir   bool // the data directory was empty
+	// brokerClient is the client with which the controller pings brokers, and asks them for sizes and offsets.
+	brokerClient *client.BrokerClient
+	logger       *slog.Logger
+	ports        ports
+	// newDir says that the data directory was empty at the start.
+	newDir bool
 
-	phase       atomic.Pointer[phase]
+	// phase decides what the node answers at present.
+	phase atomic.Pointer[phase]
+	// mux divides the connections at the ports between Kafka's protocol, HTTP and raft.
 	mux         *wire.Mux
 	kafkaServer *wire.Server
-	serveKafka  func() // only the first call counts
 	httpServer  *httpapi.Server
-	failed      chan error // receives the result of each Serve
+	// serveKafka lets kafkaServer accept connections. Only the first call has an effect.
+	serveKafka func()
+	// failed receives the reasons for which Wait returns: the result of each server's Serve, a hand-back, or
+	// the discovery of an older cluster.
+	failed chan error
 
-	controller     *controller.Controller
-	log            *raftlog.Log     // once it serves
-	history        *history.History // nil: turned off
-	handBack       *handback.Member
-	takeOverStatus takeover.Status // at the end of its take-over
+	controller *controller.Controller
+	// log is the metadata log. It is nil until the node serves.
+	log *raftlog.Log
+	// history stores the events of the cluster. It is nil if the settings turn that off.
+	history *history.History
+	// handBack is this node's part in a hand-back of the quorum to Apache's controllers.
+	handBack *handback.Member
+	// takeOverStatus is the status with which this node's take-over has ended. It is zero without --take-over.
+	takeOverStatus takeover.Status
 
+	// oldControllers notices Apache's controllers that run again after a migration.
 	oldControllers oldcontrollers.Watcher
-	surveys        surveyCache // see facts
-	isolated       atomic.Bool // see watchOtherClusters
-	loggedErrors   atomic.Uint64
-	panics         *panicRecorder
-	droppedLines   func() uint64 // may be nil
+	// surveys has what the voters have last said about their health.
+	surveys surveyCache
+	// isolated is set while this node seems to be a cluster of its own by mistake; see watchOtherClusters.
+	isolated atomic.Bool
+	// loggedErrors counts the log lines of level ERROR, for a metric.
+	loggedErrors atomic.Uint64
+	// panics reports the panics that requests have caused.
+	panics *panicRecorder
+	// droppedLines is Options.DroppedLines, and may be nil.
+	droppedLines func() uint64
 
-	background     sync.WaitGroup // see startBackground
+	// background counts the goroutines that have to end before the node is closed; see startBackground.
+	background sync.WaitGroup
+	// stopBackground cancels the goroutines of startBackground.
 	stopBackground context.CancelFunc
-	closeOnce      func() error
+	// closeOnce runs close at its first call, and returns that result at each later one.
+	closeOnce func() error
 }
 
-func newNode(s config.Settings, o Options) *Node {
-	s.Others = slices.Clone(s.Others)
-	n := &Node{settings: s, ports: ports{first: o.Port}, failed: make(chan error, 4), droppedLines: o.DroppedLines}
-	n.logger = countErrors(cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), &n.loggedErrors)
-	n.panics = newPanicRecorder(n.logger, o.SurvivePanics)
+// newNode returns a node that has opened nothing yet.
+func newNode(settings config.Settings, options Options) *Node {
+	// openPorts writes the advertised addresses into this slice, which must not change the caller's settings.
+	settings.Others = slices.Clone(settings.Others)
+
+	n := &Node{
+		settings:     settings,
+		ports:        ports{first: options.Port},
+		failed:       make(chan error, failedCapacity),
+		droppedLines: options.DroppedLines,
+	}
+	logger := cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
+	n.logger = countErrors(logger, &n.loggedErrors)
+	n.panics = newPanicRecorder(n.logger, options.SurvivePanics)
 	n.closeOnce = sync.OnceValue(n.close)
 	return n
-}
-
-// Start returns when the node accepts requests, with or without a known leader. Until then it
-// answers health checks, and ctx can end the wait for a quorum. It refuses a data directory that
-// the start would harm, or leave less secure.
-func Start(ctx context.Context, s config.Settings, o Options) (*Node, error) {
-	n := newNode(s, o)
-	if err := n.prepare(); err != nil {
-		return nil, errors.Join(err, n.ports.close())
-	}
-	registration, err := registrationOf(&n.settings)
-	if err != nil {
-		return nil, errors.Join(err, n.ports.close())
-	}
-	olderCluster := n.stopForOlderCluster()
-	n.controller = controller.New(n.controllerConfig(registration, olderCluster))
-	n.security.Users.SetController(n.controller)
-	n.logDirs.Cluster = n.controller
-	n.newHistory()
-	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
-
-	wait, openLog := new(waiting), raftlog.Open
-	waited, endWait := context.WithCancel(context.Background())
-	defer endWait()
-	n.enter(wait)
-	if s.TakeOver {
-		t := takingOver{wait, n, n.newSuccessor(), waited}
-		n.enter(t)
-		openLog = t.openLog
-	}
-	n.openServers()
-	if o.Live != nil {
-		o.Live(n.Ready)
-	}
-	if n.log, err = openLog(n.withHistory(n.logConfig(ctx, o.Fatal, wait.setReason, olderCluster))); err != nil {
-		return nil, errors.Join(err, n.closeWithoutLog())
-	}
-
-	n.controller.Start(n.log)
-	n.startHistory()
-	n.security.Users.SetLog(n.log)
-	n.httpServer.SetClusterID(n.log.ClusterID())
-	n.enter(serving{n})
-	endWait()
-	n.serveKafka()
-	n.startBackground(context.WithoutCancel(ctx), registration)
-	n.rememberProtection()
-	return n, nil
-}
-
-// closeWithoutLog closes the ports of a node that does not serve.
-func (n *Node) closeWithoutLog() error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	err := errors.Join(n.stopServers(ctx), n.mux.Close())
-	n.background.Wait()
-	return err
-}
-
-// prepare loads the security, checks the data directory and opens the ports.
-func (n *Node) prepare() (err error) {
-	s := &n.settings
-	if err := checkNoHandBack(*s); err != nil {
-		return err
-	}
-	if n.security, err = security.Load(*s); err != nil {
-		return err
-	}
-	if n.logDirs, err = client.NewBrokerClient(*s); err != nil {
-		return err
-	}
-	if !s.TakeOver { // which decides first what the data directory is
-		err = n.checkDataDir()
-	}
-	if err != nil {
-		return err
-	}
-	if s.MissingUsers != nil {
-		n.logger.Warn("--add-scram ignored; the file is missing", "err", s.MissingUsers)
-	}
-	if err := n.openPorts(); err != nil {
-		return err
-	}
-	datadir.WarnOfOtherOwner(s.DataDir, n.logger)
-	for _, r := range n.security.Risks(n.isLocal) {
-		n.logger.Warn(r.Warning, "advice", r.Advice)
-	}
-	if err := n.security.CheckOwnCredential(); err != nil && len(s.Peers)+len(s.Voters) > 0 {
-		n.logger.Warn("other controllers may refuse the calls of this node", "err", err)
-	}
-	for _, warning := range n.logDirs.Warnings {
-		n.logger.Warn(warning)
-	}
-	return nil
-}
-
-// checkDataDir refuses a data directory that the settings do not fit.
-func (n *Node) checkDataDir() (err error) {
-	s := &n.settings
-	if n.newDir, err = datadir.Inspect(s.DataDir); err != nil {
-		return err
-	}
-	if n.newDir {
-		return s.CheckFirstStart()
-	}
-	return cmp.Or(checkNoOlderCluster(s.DataDir), n.checkProtection())
 }
 
 // Addr returns the address at which the first listener listens.
@@ -219,7 +152,8 @@ func (n *Node) Controller() *controller.Controller { return n.controller }
 // Log returns the node's metadata log.
 func (n *Node) Log() *raftlog.Log { return n.log }
 
-// Wait returns when ctx ends, or with the error of a server that has failed.
+// Wait returns nil when ctx ends. It returns an error as soon as the node cannot go on: a server has failed,
+// the node has met an older cluster, or the quorum has handed back (ErrHandedBack).
 func (n *Node) Wait(ctx context.Context) error {
 	select {
 	case err := <-n.failed:
@@ -229,32 +163,52 @@ func (n *Node) Wait(ctx context.Context) error {
 	}
 }
 
-// Close stops the node. Requests in progress have ShutdownTimeout to finish. The log closes last,
-// because requests read it. Further calls return the first result.
+// Close stops the node. Requests in progress have ShutdownTimeout to finish. Further calls return the
+// first result.
 func (n *Node) Close() error { return n.closeOnce() }
 
+// close stops the parts of a node that has started, each after those that use it.
 func (n *Node) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), ShutdownTimeout)
 	defer cancel()
+
 	n.stopBackground()
 	n.background.Wait()
-	// Clients that ask during the shutdown already learn the new leader.
+
+	// The node resigns while its servers still run, so clients that ask during the shutdown learn the new leader.
 	n.log.Resign()
-	err := n.stopServers(ctx)
+	serversErr := n.stopServers(ctx)
+
+	// The log closes after the servers and the controller, because requests read it.
 	n.controller.Close()
 	n.closeHistory()
-	return errors.Join(
-		err,
-		shutdownError("close the metadata log", n.log.Close()),
-		shutdownError("close the port", n.mux.Close()),
-	)
+	logErr := shutdownError("close the metadata log", n.log.Close())
+
+	portErr := shutdownError("close the port", n.mux.Close())
+	return errors.Join(serversErr, logErr, portErr)
 }
 
-// stopServers stops those for Kafka and HTTP at the same time.
+// closeWithoutLog closes the servers and ports of a node whose log has failed to open, or that has handed back.
+func (n *Node) closeWithoutLog() error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeoutWithoutLog)
+	defer cancel()
+
+	serversErr := n.stopServers(ctx)
+	portErr := n.mux.Close()
+	n.background.Wait()
+	return errors.Join(serversErr, portErr)
+}
+
+// stopServers stops the servers for Kafka and HTTP at the same time, so that each has until ctx ends.
 func (n *Node) stopServers(ctx context.Context) error {
-	web := make(chan error)
-	go func() { web <- shutdownError("stop the HTTP server", n.httpServer.Shutdown(ctx)) }()
-	return errors.Join(shutdownError("stop the Kafka server", n.kafkaServer.Shutdown(ctx)), <-web)
+	httpResult := make(chan error)
+	go func() {
+		httpResult <- shutdownError("stop the HTTP server", n.httpServer.Shutdown(ctx))
+	}()
+
+	kafkaErr := shutdownError("stop the Kafka server", n.kafkaServer.Shutdown(ctx))
+	httpErr := <-httpResult
+	return errors.Join(kafkaErr, httpErr)
 }
 
 // shutdownError adds the failed step to an error. A connection that was still busy at the deadline

@@ -1,5 +1,8 @@
 package node
 
+// A panic in a request fails only that request. The servers and the controller recover from it, and pass it to the
+// recorder in this file, so that the bug does not go unnoticed.
+
 import (
 	"fmt"
 	"log/slog"
@@ -11,10 +14,11 @@ import (
 )
 
 // panicWarningPeriod is how long `yakt status` warns after a panic. It is also the range of the alert
-// YaktRequestPanics. The request has changed nothing, so there is no damage that would have to outlast it.
+// YaktRequestPanics. The warning may end by itself, because the request has changed nothing.
 const panicWarningPeriod = time.Hour
 
-// A client that repeats its request must not fill the disk with stacks. The metric counts each panic.
+// These limit the stacks in the log, so that a client that repeats its request cannot fill the disk. The metric
+// still counts each panic.
 const (
 	stacksAtOnce    = 100
 	stacksPerSecond = 1
@@ -29,6 +33,7 @@ type panicRecorder struct {
 	// stacks limits the lines in the log.
 	stacks *rate.Limiter
 
+	// mu guards the fields below.
 	mu sync.Mutex
 	// count is the number of panics since the start of the node.
 	count uint64
@@ -45,7 +50,7 @@ func newPanicRecorder(logger *slog.Logger, survive bool) *panicRecorder {
 // record takes a panic that has just been recovered. It must run on the goroutine that has panicked.
 func (p *panicRecorder) record(request, principal, host string, value any) {
 	if !p.survive {
-		// net/http would recover from a panic on this goroutine.
+		// A panic on a new goroutine ends the process. On this one, net/http would recover from it.
 		go panic(fmt.Sprintf("%s has panicked: %v\n%s", request, value, debug.Stack()))
 	}
 
@@ -68,8 +73,8 @@ func (p *panicRecorder) total() uint64 {
 	return p.count
 }
 
-// recent describes the latest panic, or returns "" if there has been none within panicShown. The
-// value of the panic stays in the log, because it may quote metadata that the reader may not see.
+// recent describes the latest panic, or returns "" if there has been none within panicWarningPeriod.
+// The value of the panic stays in the log, because it may quote metadata that the reader may not see.
 func (p *panicRecorder) recent() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,244 +1,128 @@
 package node
 
+// This file translates the settings of a node into the configs of its two main parts, the controller and the
+// metadata log. Each config also has the functions by which its part calls the rest of the node.
+
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"yakt/cmd/internal/config"
-	"yakt/cmd/internal/history"
-	"yakt/cmd/internal/metrics"
 	"yakt/cmd/internal/migration/handback"
 	"yakt/cmd/internal/migration/takeover"
-	"yakt/cmd/internal/peers"
-	"yakt/cmd/internal/security"
 	"yakt/controller"
-	"yakt/controller/events"
-	"yakt/httpapi"
 	"yakt/raftlog"
-	"yakt/records"
-	"yakt/wire"
 )
-
-// This file hands the settings to the parts of a node.
 
 const (
-	// firstBytesTimeout is how long a new connection may take to send its first bytes.
-	firstBytesTimeout = 10 * time.Second
-	// maxFirstFrame limits Kafka requests to lengths whose first byte is 0. The port recognizes
-	// Kafka's protocol by that byte.
-	maxFirstFrame = 16<<20 - 1
+	// defaultLeaderTimeout is the time after which the log gives up a leader without a majority, unless the
+	// settings name one. It repeats the default of raftlog.Config.LeaderTimeout.
+	defaultLeaderTimeout = 2 * time.Second
+	// never is the interval of work that is switched off. The log would replace 0 with its default.
+	never = 100 * 365 * 24 * time.Hour
 )
 
-// newMux serves the first listener. It may lower the limit of connections in s.
-func newMux(port net.Listener, s *config.Settings, secure *security.Node, logger *slog.Logger) *wire.Mux {
-	for _, l := range secure.All() {
-		if l.TLS != nil {
-			l.TLS.Logger = logger
-		}
-	}
-	return wire.NewMux(port, wire.MuxConfig{
-		Name:       s.ListenerName,
-		TLS:        secure.TLS,
-		SASL:       secure.SASL,
-		Cleartext:  s.CleartextPasswords,
-		Controller: secure.IsController,
-		Deadline:   firstBytesTimeout,
-		MaxWaiting: limitConnections(s, openFileLimit(), logger),
-		Logger:     logger,
-
-		AcceptPlaintext: s.AcceptPlaintext,
-		CleartextPlain:  s.CleartextPlain(),
-		User:            secure.User(),
-	})
-}
-
-// openServers serves all listeners. Connections of Kafka's protocol wait for serveKafka.
-func (n *Node) openServers() {
-	s := &n.settings
-	n.mux = newMux(n.ports.first, s, n.security, n.logger)
-	for i, l := range n.security.Others {
-		n.mux.Add(n.ports.others[i], wire.MuxConfig{
-			Name: l.ListenerName, TLS: l.TLS, SASL: l.SASL, Cleartext: s.CleartextPasswords,
-			CleartextPlain: s.CleartextPlain(),
-		})
-	}
-	n.kafkaServer = newKafkaServer(*s, Handler(n), n.logger, n.panics)
-	n.serveKafka = sync.OnceFunc(func() { go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }() })
-	n.serveHTTP()
-}
-
-// sender recognizes the other end of a connection between controllers.
-func (n *Node) sender(nc net.Conn) raftlog.Sender {
-	return n.security.QuorumSender(nc, n.controller.Image())
-}
-
-func newKafkaServer(s config.Settings, h wire.Handler, logger *slog.Logger, panics *panicRecorder) *wire.Server {
-	server := wire.NewServer(wire.Config{
-		Handler:        h,
-		Logger:         logger,
-		MaxConnections: s.MaxConnections,
-		MaxFrameBytes:  min(int(s.MaxFrameBytes), maxFirstFrame),
-		IdleTimeout:    s.IdleTimeout,
-	})
-	server.CatchPanics(panics.record)
-	return server
-}
-
-// leaseFor is twice the time after which the log gives up a leader without a majority. A confirmation
-// counts from the leader's request, and a slow disk delays both that answer and the next.
+// leaseFor returns how long the controller acts as the leader after a majority has last confirmed it. That is
+// twice the time after which the log gives up a leader without a majority. A confirmation counts from the
+// leader's request, and a slow disk delays both that answer and the next.
 func leaseFor(leaderTimeout time.Duration) time.Duration {
-	return 2 * cmp.Or(leaderTimeout, 2*time.Second)
+	return 2 * cmp.Or(leaderTimeout, defaultLeaderTimeout)
 }
 
-func (n *Node) controllerConfig(self *kmsg.ControllerRegistrationRequest, olderCluster func(string)) controller.Config {
-	s := n.settings
-	s.Self = self
-	c := controller.Config{
-		NodeID:         s.NodeID,
-		ListenerName:   s.ListenerName,
-		HideController: !s.ListController,
-		Lease:          leaseFor(s.LeaderTimeout),
+// controllerConfig returns the config of the controller. registration describes this process, and
+// onOlderCluster stops the node; see oldercluster.go.
+func (n *Node) controllerConfig(
+	registration *kmsg.ControllerRegistrationRequest, onOlderCluster func(witness string),
+) controller.Config {
+	settings := n.settings
+	settings.Self = registration
+
+	cfg := controller.Config{
+		NodeID:         settings.NodeID,
+		ListenerName:   settings.ListenerName,
+		HideController: !settings.ListController,
+		Lease:          leaseFor(settings.LeaderTimeout),
 		AskBroker:      askBroker,
-		PingRegistered: n.logDirs.Ping,
-		AskLogDirs:     n.logDirs.AskLogDirs,
-		AskDisks:       n.logDirs.AskDisks,
-		AskOffsets:     n.logDirs.AskOffsets,
-		OlderCluster:   olderCluster,
-		Settings:       s.Settings,
+		PingRegistered: n.brokerClient.Ping,
+		AskLogDirs:     n.brokerClient.AskLogDirs,
+		AskDisks:       n.brokerClient.AskDisks,
+		AskOffsets:     n.brokerClient.AskOffsets,
+		OlderCluster:   onOlderCluster,
+		Settings:       settings.Settings,
 		Logger:         n.logger,
 		OnPanic:        n.panics.record,
 	}
-	if s.EarlyFencing {
-		c.ProbeBroker = probeBroker
+	if settings.EarlyFencing {
+		// Without a probe, the controller fences a crashed broker only at the end of its session.
+		cfg.ProbeBroker = probeBroker
 	}
-	persistWaitingBrokers(&c, s.DataDir, n.logger)
-	return c
+	persistWaitingBrokers(&cfg, settings.DataDir, n.logger)
+	return cfg
 }
 
-func (n *Node) logConfig(ctx context.Context, fatal func(error), awaits, olderCluster func(string)) raftlog.Config {
-	s := n.settings
-	return raftlog.Config{
-		Context:          ctx,
-		NodeID:           s.NodeID,
-		ClusterID:        s.ClusterID,
-		Dir:              s.DataDir,
-		Listener:         n.mux.Raft(),
-		Dial:             n.security.Dial,
-		Peers:            s.Peers,
-		Voters:           s.Voters,
-		Standalone:       s.Standalone,
-		Wait:             s.Wait,
-		Advertise:        s.Advertise,
-		ListenerName:     s.ListenerName,
-		LeaderTimeout:    s.LeaderTimeout,
-		SnapshotBytes:    s.SnapshotBytes,
-		SnapshotInterval: cmp.Or(s.SnapshotInterval, never),
-		Machine:          n.controller,
-		Logger:           n.logger,
-		Fatal:            fatal,
-		Awaits:           awaits,
-		Sender:           n.sender,
-		Questions: map[byte]raftlog.Answerer{
-			byte(handback.Kind):     n.handBack.Answerer(),
-			byte(takeover.Question): takeover.Answer(n.migrationStatus, func() {}),
-		},
-		HandedBack: n.handBack.Committed,
-		Mistaken: func(by int32, host string) {
-			if n.controller.Unused() {
-				olderCluster(fmt.Sprintf("controller %d at %s", by, host))
-			}
-		},
-		HasBrokers: n.controller.HasBrokers,
-		InUse: func(id int32) bool {
-			_, isBroker := n.controller.Image().Broker(id)
-			return isBroker
-		},
-	}
-}
+// logConfig returns the config of the metadata log. ctx ends the wait for a quorum, and onWait is told what the
+// log waits for. onFatal is Options.Fatal, and onOlderCluster stops the node; see oldercluster.go.
+func (n *Node) logConfig(
+	ctx context.Context, onFatal func(error), onWait func(reason string), onOlderCluster func(witness string),
+) raftlog.Config {
+	settings := n.settings
 
-// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
-func (n *Node) serveHTTP() {
-	s, logger := n.settings, n.logger
-	n.httpServer = httpapi.New(httpapi.Config{
-		NodeID:     s.NodeID,
-		Controller: n.controller,
-		History:    n.History(),
-		Ready:      n.Ready,
-		Starting:   n.whyNoLog,
-		Outdated:   n.security.Users.Outdated,
-		Facts:      n.facts,
-		HostNames:  s.HostNames(),
-		ReadOnly:   s.HTTP == config.HTTPRead,
-		Authorizer: s.Authorizer,
-		Dial:       n.security.Dial,
-		Voters:     func() *records.KRaftVoters { return &records.KRaftVoters{Voters: n.voters()} },
-		Sender:     n.security.HTTPSender,
-		Metrics:    metrics.Handler(n.Metrics),
-		Logger:     logger,
-		OnPanic:    n.panics.record,
-	})
-	if n.ports.health != nil {
-		go func() { n.failed <- n.httpServer.ServeHealth(n.ports.health) }()
+	// Other nodes and commands send these RPCs during a migration. This node takes over no more once it opens
+	// its log, so it ignores that a caller has news about a take-over.
+	ignoreNews := func() {}
+	migrationHandlers := map[byte]raftlog.Answerer{
+		byte(handback.Kind):     n.handBack.Answerer(),
+		byte(takeover.Question): takeover.Answer(n.migrationStatus, ignoreNews),
 	}
-	if s.HTTP == config.HTTPOff {
-		n.mux.HTTP().Close() // the mux then closes all HTTP connections
-		return
-	}
-	web := wire.LimitConnections(n.mux.HTTP(), "HTTP", s.MaxConnections, logger)
-	go func() { n.failed <- n.httpServer.Serve(web) }()
-}
 
-// newHistory prepares the history, unless the settings turn it off.
-func (n *Node) newHistory() {
-	if s := n.settings; s.HistoryBytes > 0 {
-		n.history = history.New(history.Config{
-			DataDir: s.DataDir, Fresh: n.newDir, MaxAge: s.HistoryAge, MaxBytes: s.HistoryBytes,
-			Image: n.controller.Image, Logger: n.logger,
-		})
-	}
-}
-
-// History returns the node's events, or nil if it keeps none.
-func (n *Node) History() events.History {
-	if n.history == nil {
-		return nil
-	}
-	return n.history
-}
-
-// withHistory lets the log pass its batches, and the questions of peers, to the history.
-func (n *Node) withHistory(c raftlog.Config) raftlog.Config {
-	if n.history != nil {
-		c.Committed, c.Questions[history.Question] = n.history.Committed, n.history.Answer
-	}
-	return c
-}
-
-func (n *Node) startHistory() {
-	if n.history != nil {
-		n.history.Start(n.log, history.Peers{Addresses: n.peerAddresses, Dial: n.security.Dial})
-	}
-}
-
-func (n *Node) closeHistory() {
-	if n.history != nil {
-		n.history.Close()
-	}
-}
-
-// peerAddresses returns the addresses of the voters without this node.
-func (n *Node) peerAddresses() (addresses []string) {
-	for _, v := range n.log.Voters() {
-		if len(v.Endpoints) > 0 && v.DirectoryID != n.log.DirectoryID() {
-			addresses = append(addresses, peers.AddrOf(v))
+	// A controller that takes this node for a member of its own quorum belongs to an older cluster. It is
+	// believed only while this cluster is unused, so that nobody can stop a real one by posing as such a node.
+	onMistaken := func(by int32, host string) {
+		if n.controller.Unused() {
+			onOlderCluster(fmt.Sprintf("controller %d at %s", by, host))
 		}
 	}
-	return addresses
+
+	return raftlog.Config{
+		Context:          ctx,
+		NodeID:           settings.NodeID,
+		ClusterID:        settings.ClusterID,
+		Dir:              settings.DataDir,
+		Listener:         n.mux.Raft(),
+		Dial:             n.security.Dial,
+		Peers:            settings.Peers,
+		Voters:           settings.Voters,
+		Standalone:       settings.Standalone,
+		Wait:             settings.Wait,
+		Advertise:        settings.Advertise,
+		ListenerName:     settings.ListenerName,
+		LeaderTimeout:    settings.LeaderTimeout,
+		SnapshotBytes:    settings.SnapshotBytes,
+		SnapshotInterval: cmp.Or(settings.SnapshotInterval, never),
+		Machine:          n.controller,
+		Logger:           n.logger,
+		Fatal:            onFatal,
+		Awaits:           onWait,
+		Sender:           n.identifySender,
+		Questions:        migrationHandlers,
+		HandedBack:       n.handBack.Committed,
+		Mistaken:         onMistaken,
+		HasBrokers:       n.controller.HasBrokers,
+		InUse:            n.isBrokerID,
+	}
+}
+
+// identifySender recognizes the other end of a connection between controllers.
+func (n *Node) identifySender(conn net.Conn) raftlog.Sender {
+	return n.security.QuorumSender(conn, n.controller.Image())
+}
+
+// isBrokerID reports whether a registered broker has this node id.
+func (n *Node) isBrokerID(id int32) bool {
+	_, isBroker := n.controller.Image().Broker(id)
+	return isBroker
 }

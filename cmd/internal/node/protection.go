@@ -1,5 +1,9 @@
 package node
 
+// All security comes from the properties file, so a forgotten --config would open the cluster to anyone. A data
+// directory therefore has a note of its protection: whether the last start had TLS, authentication and an
+// authorizer. This file writes that note, and refuses a start with less.
+
 import (
 	"context"
 	"errors"
@@ -13,106 +17,146 @@ import (
 	"yakt/cmd/internal/peers"
 )
 
-// All security comes from the properties file, so a forgotten --config would open the cluster to
-// anyone. A data directory therefore remembers its protection, and a start with less is refused.
+// aclPollInterval is how often a node without an authorizer looks whether the cluster has ACLs.
+const aclPollInterval = time.Second
 
-// protection returns the security of the settings.
+// protection returns the security of this start. TLS and authentication count if any listener has them.
 func (n *Node) protection() datadir.Protection {
-	p := datadir.Protection{Authorizer: n.settings.Authorizer != nil}
-	for _, l := range n.security.All() {
-		p.TLS = p.TLS || l.TLS != nil
-		p.Authentication = p.Authentication || l.Authenticates()
+	protection := datadir.Protection{Authorizer: n.settings.Authorizer != nil}
+	for _, listener := range n.security.All() {
+		if listener.TLS != nil {
+			protection.TLS = true
+		}
+		if listener.Authenticates() {
+			protection.Authentication = true
+		}
 	}
-	return p
+	return protection
 }
 
-// missingProtection names the parts of an expected protection that the settings lack.
-func (n *Node) missingProtection(expected datadir.Protection) (parts []string) {
-	has := n.protection()
-	if expected.TLS && !has.TLS {
-		parts = append(parts, "TLS")
+// hasProperties reports whether this start has a properties file with any content.
+func (n *Node) hasProperties() bool { return len(n.settings.Properties) > 0 }
+
+// missingProtection names the parts of an expected protection that this start lacks.
+func (n *Node) missingProtection(expected datadir.Protection) []string {
+	actual := n.protection()
+
+	var missing []string
+	if expected.TLS && !actual.TLS {
+		missing = append(missing, "TLS")
 	}
-	if expected.Authentication && !has.Authentication {
-		parts = append(parts, "authentication")
+	if expected.Authentication && !actual.Authentication {
+		missing = append(missing, "authentication")
 	}
-	if (expected.Authorizer || expected.ACLs && len(n.settings.Properties) == 0) && !has.Authorizer {
-		parts = append(parts, "an authorizer")
+
+	// The ACLs in a migrated or restored log may be meant for the brokers alone. So they only call for an
+	// authorizer if there is no properties file to say otherwise.
+	needsAuthorizer := expected.Authorizer || (expected.ACLs && !n.hasProperties())
+	if needsAuthorizer && !actual.Authorizer {
+		missing = append(missing, "an authorizer")
 	}
-	return parts
+	return missing
 }
 
-// checkProtection refuses settings with less security than the data directory expects.
+// checkProtection refuses settings with less security than the data directory expects, unless the operator has
+// allowed that.
 func (n *Node) checkProtection() error {
 	if n.settings.AllowLessSecurity {
 		n.logger.Warn(config.LessSecurityFlag+" is set; a forgotten --config would go unnoticed",
 			"advice", "remove the flag after this start")
 		return nil
 	}
-	if len(n.missingProtection(datadir.Protection{TLS: true, Authentication: true, Authorizer: true})) == 0 {
+
+	// No directory can expect more than everything, so nothing has to be read then.
+	everything := datadir.Protection{TLS: true, Authentication: true, Authorizer: true}
+	if len(n.missingProtection(everything)) == 0 {
 		return nil
 	}
-	expected, err := datadir.ReadProtection(n.settings.DataDir)
-	if errors.Is(err, os.ErrNotExist) {
-		// The start itself reports a damaged log better, and can recover from more.
-		if expected, err = n.protectionInLog(); err != nil {
-			n.logger.Warn("cannot tell from the log whether this cluster was secured", "err", err)
-		}
-	} else if err != nil {
+
+	expected, err := n.expectedProtection()
+	if err != nil {
 		return err
 	}
-	parts := n.missingProtection(expected)
-	if len(parts) == 0 {
+	missing := n.missingProtection(expected)
+	if len(missing) == 0 {
 		return nil
 	}
+
 	remedy := "correct the file of --config"
-	if len(n.settings.Properties) == 0 {
+	if !n.hasProperties() {
 		remedy = "add --config with the controller's properties file"
 	}
 	return fmt.Errorf("the cluster in %s was secured with %s, which this start would turn off; %s. "+
 		"To turn that off on purpose, start once with %s",
-		n.settings.DataDir, strings.Join(parts, " and "), remedy, config.LessSecurityFlag)
+		n.settings.DataDir, strings.Join(missing, " and "), remedy, config.LessSecurityFlag)
 }
 
-// protectionInLog stands in for the note in a directory without one. If a node has run there, the
-// log proves less: that node may have had no authorizer, or may have accepted plain text too.
-func (n *Node) protectionInLog() (p datadir.Protection, err error) {
+// expectedProtection returns the note of the data directory. Without a note, it returns what the log shows.
+func (n *Node) expectedProtection() (datadir.Protection, error) {
+	noted, err := datadir.ReadProtection(n.settings.DataDir)
+	if !errors.Is(err, os.ErrNotExist) {
+		return noted, err
+	}
+
+	// A damaged log is no reason to refuse here. The start itself reports it better, and can recover from more.
+	inLog, err := n.protectionInLog()
+	if err != nil {
+		n.logger.Warn("cannot tell from the log whether this cluster was secured", "err", err)
+	}
+	return inLog, nil
+}
+
+// protectionInLog derives the protection from the ACLs and the registered controllers in the log.
+//
+// That is good evidence in an unused directory, which a migration or a restore has just written. If a node has run
+// there, the log proves less: that node may have had no authorizer, or may have accepted plain text too. Then the ACLs
+// do not count, and the rest only counts against a start without any properties.
+func (n *Node) protectionInLog() (protection datadir.Protection, err error) {
 	dir, err := datadir.OpenStopped(n.settings.DataDir)
 	if err != nil {
-		return p, err
+		return datadir.Protection{}, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	if !dir.Unused() && len(n.settings.Properties) > 0 {
-		return p, nil
+
+	if !dir.Unused() && n.hasProperties() {
+		return datadir.Protection{}, nil
 	}
+
 	img, err := datadir.ReplayLog(dir, nil)
 	if err != nil {
-		return p, err
+		return datadir.Protection{}, err
 	}
-	p = datadir.ProtectionOf(img, n.settings.NodeID)
-	p.ACLs = p.ACLs && dir.Unused()
-	return p, nil
+	protection = datadir.ProtectionOf(img, n.settings.NodeID)
+	protection.ACLs = protection.ACLs && dir.Unused()
+	return protection, nil
 }
 
 // rememberProtection updates the note. The caller holds the lock of the directory. A full disk must
 // not stop the node, so a failure is only logged.
 func (n *Node) rememberProtection() {
-	p := n.protection()
-	if n.settings.AcceptPlaintext { // the next start may be the last step back to plain text
-		p.TLS, p.Authentication = false, false
+	protection := n.protection()
+
+	// A node that accepts plain text beside TLS may be on its way back to plain text. The next start must be able
+	// to take that last step.
+	if n.settings.AcceptPlaintext {
+		protection.TLS = false
+		protection.Authentication = false
 	}
-	if noted, err := datadir.ReadProtection(n.settings.DataDir); err == nil && noted == p {
+
+	noted, err := datadir.ReadProtection(n.settings.DataDir)
+	if err == nil && noted == protection {
 		return
 	}
-	if err := p.Write(n.settings.DataDir); err != nil {
+	if err := protection.Write(n.settings.DataDir); err != nil {
 		n.logger.Warn("cannot store the security of this start in the data directory", "err", err)
 	}
 }
 
-// logUnenforcedACLs warns if the log of a node without an authorizer has ACLs. An empty directory
+// logUnenforcedACLs warns once if the log of a node without an authorizer has ACLs. An empty directory
 // expects no protection, so this is the only sign that a joining node lacks its properties file.
 func (n *Node) logUnenforcedACLs(ctx context.Context) {
 	for !datadir.HasACLs(n.controller.Image()) {
-		if !peers.Pause(ctx, time.Second) {
+		if !peers.Pause(ctx, aclPollInterval) {
 			return
 		}
 	}

@@ -1,5 +1,11 @@
 package node
 
+// This file has the phase in which a node has an open metadata log and a running controller. Nearly all requests go
+// straight to the controller. The exceptions are in Begin. readiness.go decides whether such a node is ready.
+//
+// A node can be set aside in this phase: it is taken for a copy of a running member, or has another committed log
+// than the quorum. It then keeps its data, but takes no part. The stored reason for that is the verdict.
+
 import (
 	"context"
 	"fmt"
@@ -10,79 +16,85 @@ import (
 
 	"yakt/cmd/internal/peers"
 	"yakt/controller/access"
-	"yakt/httpapi"
+	"yakt/controller/query"
 )
 
 const (
 	// votersTimeout is how long a client waits until this node knows its own quorum. Then it asks another node.
 	votersTimeout = 3 * time.Second
-	// diskStuckTimeout is how long a write may block before the node counts as stuck.
-	diskStuckTimeout = 5 * time.Second
+	// votersPollInterval is how often the node checks during that wait.
+	votersPollInterval = 2 * time.Millisecond
 )
 
-// Begin implements Receiver. A node whose directory is set aside only tells that to `yakt status`.
-func (n serving) Begin(
+// serving is the phase with a log and a controller.
+type serving struct {
+	node *Node
+}
+
+// Begin implements Receiver.
+func (s serving) Begin(
 	ctx context.Context, from access.Caller, req kmsg.Request,
-) (_ func() (kmsg.Response, error), ready bool) {
+) (finish func() (kmsg.Response, error), ready bool) {
+	n := s.node
+
+	// A node that is set aside answers only DescribeQuorum, by which `yakt status` learns the verdict.
 	if describe, ok := req.(*kmsg.DescribeQuorumRequest); ok {
 		return n.describeQuorum(ctx, from, describe)
 	}
 	if n.log.Verdict() != "" {
 		return connectionCloser{}.Begin(ctx, from, req)
 	}
-	if key := kmsg.Key(req.Key()); (key == kmsg.Metadata || key == kmsg.DescribeCluster) && n.log.MayNameOtherVoters() {
-		return func() (kmsg.Response, error) { return n.afterOwnVoters(ctx, from, req) }, false
+
+	// The old records of a copied or restored cluster name the controllers of the original. A client that got
+	// those would send its changes to the original.
+	key := kmsg.Key(req.Key())
+	asksForControllers := key == kmsg.Metadata || key == kmsg.DescribeCluster
+	if asksForControllers && n.log.MayNameOtherVoters() {
+		return func() (kmsg.Response, error) { return n.answerWithOwnVoters(ctx, from, req) }, false
 	}
+
 	return n.controller.Begin(ctx, from, req)
 }
 
-// afterOwnVoters answers a request for the controllers. A client of a copied or restored cluster would
-// send its changes to the original, if it got those in the old records.
-func (n serving) afterOwnVoters(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
-	for began := time.Now(); n.log.MayNameOtherVoters(); {
-		if time.Since(began) > votersTimeout || !peers.Pause(ctx, 2*time.Millisecond) {
+// answerWithOwnVoters holds a request back until the metadata names the voters of this cluster. If that takes
+// too long, it closes the connection.
+func (n *Node) answerWithOwnVoters(ctx context.Context, from access.Caller, req kmsg.Request) (kmsg.Response, error) {
+	began := time.Now()
+	for n.log.MayNameOtherVoters() {
+		if time.Since(began) > votersTimeout {
+			return nil, net.ErrClosed
+		}
+		if !peers.Pause(ctx, votersPollInterval) {
 			return nil, net.ErrClosed
 		}
 	}
+
 	finish, _ := n.controller.Begin(ctx, from, req)
 	return finish()
 }
 
-// whyStuck names the work that stands still, or nothing.
-func (n *Node) whyStuck() string {
-	switch blocked := n.log.DiskBlocked(); {
-	case blocked > diskStuckTimeout:
-		return fmt.Sprintf("a write to its disk has not ended for %v", blocked.Round(time.Second))
-	case n.controller.Stuck():
-		return "its changes have not been committed for several seconds"
+// whyNoLog returns nil, unless the node is set aside. Then it returns the verdict with advice for the operator.
+func (s serving) whyNoLog() error {
+	n := s.node
+	verdict := n.log.Verdict()
+	if verdict == "" {
+		return nil
 	}
-	return ""
+
+	text := "this node takes no part in its quorum, because " + verdict +
+		"; see CONTROLLER_SET_ASIDE in docs/health.md, and never delete its data directory"
+	if n.log.TakenForCopy() {
+		member := fmt.Sprint(n.settings.NodeID, "/", n.settings.Advertise)
+		command := query.Command("quorum readmit", []string{member})
+		text += ". If that directory is the member's own and no copy, run `" + command + "`"
+	}
+	return setAsideError(text)
 }
 
-// addStanding adds the evidence that this node works only in part.
-func (n *Node) addStanding(f *httpapi.NodeFacts) {
-	s := n.log.Standing()
-	f.SetAside, f.Stuck, f.CutOff = n.log.Verdict(), n.whyStuck(), !s.Connected
-	f.Uncalled, f.Unheard, f.Differing = s.Uncalled, s.Unheard, s.Differing
-	f.Refused, f.Unresolved = n.controller.RefusedBrokers(), map[int32]string{}
-	for _, v := range n.voters() {
-		if err := n.security.Unresolved(peers.AddrOf(v)); err != nil && v.ID != f.ID {
-			f.Unresolved[v.ID] = err.Error()
-		}
-	}
-	if err := n.security.CheckOwnCredential(); err != nil {
-		f.Credential = err.Error()
-	}
-	f.Reload = n.security.RefusedFiles()
-	if leader, _ := n.controller.Leader(); leader < 0 && s.Moving && n.otherVotersClause() != "" && f.SetAside == "" {
-		place, _ := n.settings.List()
-		f.Unadmitted = fmt.Sprintf("it runs at %s, and takes the other controllers from %s", n.settings.Advertise, place)
-	}
-	for _, stranger := range s.Strangers {
-		facts := httpapi.StrangerFacts{ID: stranger.Node, Address: stranger.Address, Why: stranger.Why}
-		if stranger.Unlisted {
-			facts.Edit = n.settings.HowToList(stranger.Node, stranger.Address)
-		}
-		f.Strangers = append(f.Strangers, facts)
-	}
-}
+// setAsideError says why a node is set aside.
+type setAsideError string
+
+func (e setAsideError) Error() string { return string(e) }
+
+// Is matches net.ErrClosed. That tells callers that this state, like the end of a hand-back, does not pass by itself.
+func (setAsideError) Is(target error) bool { return target == net.ErrClosed }

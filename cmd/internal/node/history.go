@@ -1,0 +1,69 @@
+package node
+
+// This file connects a node to its history, which stores the events that `yakt events` prints. The history derives
+// them from the committed log, and asks the other voters for those that it has missed. The settings can turn it
+// off. Node.history is then nil, and the functions here do nothing.
+
+import (
+	"yakt/cmd/internal/history"
+	"yakt/cmd/internal/peers"
+	"yakt/controller/events"
+	"yakt/raftlog"
+)
+
+// createHistory prepares the history, unless the settings give it no space.
+func (n *Node) createHistory() {
+	if n.settings.HistoryBytes <= 0 {
+		return
+	}
+	n.history = history.New(history.Config{
+		DataDir:  n.settings.DataDir,
+		Fresh:    n.newDir,
+		MaxAge:   n.settings.HistoryAge,
+		MaxBytes: n.settings.HistoryBytes,
+		Image:    n.controller.Image,
+		Logger:   n.logger,
+	})
+}
+
+// History returns the node's events, or nil if it keeps none.
+func (n *Node) History() events.History {
+	if n.history == nil {
+		return nil // A nil pointer inside the interface would not compare equal to nil.
+	}
+	return n.history
+}
+
+// withHistory extends the config of the log, so that the history gets the committed batches and the RPCs of the
+// other nodes' histories.
+func (n *Node) withHistory(cfg raftlog.Config) raftlog.Config {
+	if n.history != nil {
+		cfg.Committed = n.history.Committed
+		cfg.Questions[history.Question] = n.history.Answer
+	}
+	return cfg
+}
+
+// startHistory lets the history follow the log, which must be open.
+func (n *Node) startHistory() {
+	if n.history != nil {
+		n.history.Start(n.log, history.Peers{Addresses: n.peerAddresses, Dial: n.security.Dial})
+	}
+}
+
+func (n *Node) closeHistory() {
+	if n.history != nil {
+		n.history.Close()
+	}
+}
+
+// peerAddresses returns the addresses of the voters without this node.
+func (n *Node) peerAddresses() []string {
+	var addresses []string
+	for _, voter := range n.log.Voters() {
+		if len(voter.Endpoints) > 0 && voter.DirectoryID != n.log.DirectoryID() {
+			addresses = append(addresses, peers.AddrOf(voter))
+		}
+	}
+	return addresses
+}

@@ -1,0 +1,74 @@
+package node
+
+// A node with an empty directory and no peers starts a new cluster, even if it has only lost its disk. When a broker
+// or a controller of the real, older cluster then turns up, the node stops; see
+// controller/internal/observers/oldcontrollers.go. This file does the stopping, and leaves a note in the data
+// directory that keeps the node from starting again. Otherwise each restart by a supervisor would be another chance
+// for a broker or a client to join the wrong cluster.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"yakt/raftlog/migrate"
+)
+
+// olderClusterFile is the file in a data directory that holds an olderClusterNote.
+const olderClusterFile = "older-cluster.json"
+
+// olderClusterNote is the stored reason why a node has stopped.
+type olderClusterNote struct {
+	// Witness describes the broker or controller that belongs to the older cluster.
+	Witness string `json:"witness"`
+}
+
+// explain returns the error that tells the operator what has happened in a data directory, and the ways out.
+func (note olderClusterNote) explain(dir string) error {
+	return fmt.Errorf(`this node started a new, empty cluster in %s, but %s belongs to an older one; it serves neither
+if the real data directory exists, mount it, or name it with -d
+if other YAKt controllers run, empty %[1]s and start this node with -e ID/HOST:PORT of one of them
+if the controllers are Apache's, use "yakt migrate"
+if all controllers are lost, empty %[1]s, leave the brokers running, and see
+  "Start again without controllers" in docs/recovery.md
+if you do want a new cluster, stop that node or format it again, and delete %[3]s`,
+		dir, note.Witness, filepath.Join(dir, olderClusterFile))
+}
+
+// checkNoOlderCluster refuses a directory on which a node has stopped for an older cluster.
+func checkNoOlderCluster(dir string) error {
+	var note olderClusterNote
+	err := migrate.ReadNote(filepath.Join(dir, olderClusterFile), &note)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return note.explain(dir)
+}
+
+// olderClusterCallback returns the function with which the controller and the log report a node of an older cluster.
+// Only its first call has an effect.
+func (n *Node) olderClusterCallback() func(witness string) {
+	var once sync.Once
+	return func(witness string) {
+		once.Do(func() { n.stopForOlderCluster(witness) })
+	}
+}
+
+// stopForOlderCluster writes the note, and makes Wait return with the explanation.
+func (n *Node) stopForOlderCluster(witness string) {
+	n.logger.Error("a node of an older cluster expects its controller here; stopping", "node", witness)
+
+	dir := n.settings.DataDir
+	note := olderClusterNote{Witness: witness}
+	writeErr := migrate.WriteNote(filepath.Join(dir, olderClusterFile), note)
+
+	select {
+	case n.failed <- errors.Join(note.explain(dir), writeErr):
+	default: // The channel is full, so the node is ending already.
+	}
+}

@@ -1,0 +1,133 @@
+package node
+
+// This file decides what /readyz says about a node that serves. A node is ready if it works itself, has caught up
+// with a leader, and is in contact with a majority of the voters. Several conditions often fail together, and the
+// operator sees only the first. So their order matters: a cause comes before its symptoms.
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"yakt/cmd/internal/peers"
+	"yakt/raftlog"
+)
+
+// diskStuckTimeout is how long a write may block before the node counts as stuck.
+const diskStuckTimeout = 5 * time.Second
+
+// ready returns nil, or the first reason why the node is not ready.
+func (s serving) ready() error {
+	n := s.node
+	leader, _ := n.controller.Leader()
+	standing := n.log.Standing()
+
+	if err := s.whyNoLog(); err != nil {
+		return err
+	}
+	if err := n.checkOwnState(); err != nil {
+		return err
+	}
+	if err := n.checkQuorum(leader, standing); err != nil {
+		return err
+	}
+
+	waitingBrokers := n.controller.WaitingBrokers()
+	if len(waitingBrokers) > 0 {
+		return fmt.Errorf("the brokers %v know records that are lost, and learn of no change; "+
+			"see \"Brokers that know lost metadata\" in docs/recovery.md", waitingBrokers)
+	}
+	return nil
+}
+
+// checkOwnState returns an error if this node cannot do its work, or is no member of the intended cluster.
+func (n *Node) checkOwnState() error {
+	stuck := n.whyStuck()
+	switch {
+	case stuck != "":
+		return errors.New("this node is stuck: " + stuck)
+	case n.log.Full():
+		return errors.New("the disk of the data directory is nearly full; free some space")
+	case !n.log.Member():
+		return errors.New("this node is not in the quorum; add it with `yakt quorum add`")
+	case n.isolated.Load():
+		return errors.New("controllers that this node's settings name belong to another cluster; see `yakt status`")
+	}
+	return nil
+}
+
+// checkQuorum returns an error unless this node has caught up with a leader, and is in contact with a majority.
+// leader is negative if none is known. standing has what this node knows from its calls with the other members.
+func (n *Node) checkQuorum(leader int32, standing raftlog.Standing) error {
+	switch {
+	case n.awaitsAdmission(leader, standing):
+		return errors.New("this node has another address than before, and no leader has admitted that yet; " +
+			"`yakt status` says what is missing" + n.otherVotersClause())
+
+	case !standing.Connected && len(standing.Unheard) > 0:
+		cannotCallBack := slices.Sorted(maps.Keys(standing.Unheard))
+		return fmt.Errorf("the controllers %v cannot reach this node at %s; check DNS, firewalls and credentials",
+			cannotCallBack, n.settings.Advertise)
+
+	// The id of a lost leader remains until the next election, and without a majority none begins. So raft has
+	// to confirm that it still counts on one.
+	case leader < 0 || !n.log.HasLeader():
+		return errors.New("no leader is known; an election is running or a majority of the voters is missing" +
+			n.otherVotersClause())
+
+	case leader == n.controller.NodeID() && !n.controller.Active():
+		return errors.New("this node has won the election and is taking over")
+
+	case standing.Differing[leader] != "":
+		return fmt.Errorf("this node has another log than the active controller %d: %s; "+
+			"see LOGS_DIFFER in docs/health.md", leader, standing.Differing[leader])
+
+	case !n.log.Replayed():
+		return errors.New("this node is replaying its log")
+
+	case !standing.Connected:
+		return errors.New("this node has not reached a majority of the voters; `yakt status` says why")
+	}
+	return nil
+}
+
+// awaitsAdmission reports whether this node runs at a new address that the other voters have yet to admit, and
+// knows no leader.
+func (n *Node) awaitsAdmission(leader int32, standing raftlog.Standing) bool {
+	return leader < 0 && standing.Moving && len(n.otherVoterNames()) > 0
+}
+
+// whyStuck names the work of this node that stands still. It returns "" if there is none.
+func (n *Node) whyStuck() string {
+	blocked := n.log.DiskBlocked()
+	if blocked > diskStuckTimeout {
+		return fmt.Sprintf("a write to its disk has not ended for %v", blocked.Round(time.Second))
+	}
+	if n.controller.Stuck() {
+		return "its changes have not been committed for several seconds"
+	}
+	return ""
+}
+
+// otherVotersClause returns the end of a sentence that lists the voters besides this node, or "" if there are none.
+func (n *Node) otherVotersClause() string {
+	names := n.otherVoterNames()
+	if len(names) == 0 {
+		return ""
+	}
+	return "; the other voters are " + strings.Join(names, ", ")
+}
+
+// otherVoterNames returns ID/HOST:PORT for each voter besides this node.
+func (n *Node) otherVoterNames() []string {
+	var names []string
+	for _, voter := range n.voters() {
+		if voter.ID != n.controller.NodeID() {
+			names = append(names, fmt.Sprintf("%d/%s", voter.ID, peers.AddrOf(voter)))
+		}
+	}
+	return names
+}

@@ -1,0 +1,165 @@
+package node
+
+// This file puts the servers behind the ports of a node. One port carries Kafka's protocol, HTTP and raft. A
+// wire.Mux tells them apart by the first bytes of a connection, and has a net.Listener for each protocol. If one of
+// those is closed, the mux closes all connections of that protocol.
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/metrics"
+	"yakt/cmd/internal/security"
+	"yakt/httpapi"
+	"yakt/records"
+	"yakt/wire"
+)
+
+const (
+	// firstBytesTimeout is how long a new connection may take to send its first bytes.
+	firstBytesTimeout = 10 * time.Second
+	// maxFirstFrame limits Kafka requests to lengths whose first byte is 0. The port recognizes
+	// Kafka's protocol by that byte.
+	maxFirstFrame = 16<<20 - 1
+)
+
+// openServers serves all listeners. HTTP is answered at once. Connections of Kafka's protocol wait until
+// n.serveKafka is called.
+func (n *Node) openServers() {
+	settings := &n.settings
+	n.mux = newMux(n.ports.first, settings, n.security, n.logger)
+	for i, listener := range n.security.Others {
+		n.mux.Add(n.ports.others[i], wire.MuxConfig{
+			Name:           listener.ListenerName,
+			TLS:            listener.TLS,
+			SASL:           listener.SASL,
+			Cleartext:      settings.CleartextPasswords,
+			CleartextPlain: settings.CleartextPlain(),
+		})
+	}
+
+	n.kafkaServer = newKafkaServer(*settings, Handler(n), n.logger, n.panics)
+	n.serveKafka = sync.OnceFunc(func() {
+		go func() { n.failed <- n.kafkaServer.Serve(n.mux.Kafka()) }()
+	})
+
+	n.serveHTTP()
+}
+
+// newMux serves the first listener. It also gives the TLS of each listener its logger, and lowers
+// settings.MaxConnections if the process may not open enough files.
+func newMux(port net.Listener, settings *config.Settings, secure *security.Node, logger *slog.Logger) *wire.Mux {
+	for _, listener := range secure.All() {
+		if listener.TLS != nil {
+			listener.TLS.Logger = logger
+		}
+	}
+	unidentifiedLimit := limitConnections(settings, openFileLimit(), logger)
+
+	return wire.NewMux(port, wire.MuxConfig{
+		Name:       settings.ListenerName,
+		TLS:        secure.TLS,
+		SASL:       secure.SASL,
+		Cleartext:  settings.CleartextPasswords,
+		Controller: secure.IsController,
+		Deadline:   firstBytesTimeout,
+		MaxWaiting: unidentifiedLimit,
+		Logger:     logger,
+
+		AcceptPlaintext: settings.AcceptPlaintext,
+		CleartextPlain:  settings.CleartextPlain(),
+		User:            secure.User(),
+	})
+}
+
+// newKafkaServer returns a server for Kafka's protocol that does not serve yet.
+func newKafkaServer(
+	settings config.Settings, handler wire.Handler, logger *slog.Logger, panics *panicRecorder,
+) *wire.Server {
+	server := wire.NewServer(wire.Config{
+		Handler:        handler,
+		Logger:         logger,
+		MaxConnections: settings.MaxConnections,
+		MaxFrameBytes:  min(int(settings.MaxFrameBytes), maxFirstFrame),
+		IdleTimeout:    settings.IdleTimeout,
+	})
+	server.CatchPanics(panics.record)
+	return server
+}
+
+// serveHTTP starts the server for HTTP, on the node's ports and at the address for health checks.
+func (n *Node) serveHTTP() {
+	settings := n.settings
+	n.httpServer = httpapi.New(httpapi.Config{
+		NodeID:     settings.NodeID,
+		Controller: n.controller,
+		History:    n.History(),
+		Ready:      n.Ready,
+		Starting:   n.whyNoLog,
+		Outdated:   n.security.Users.Outdated,
+		Facts:      n.facts,
+		HostNames:  settings.HostNames(),
+		ReadOnly:   settings.HTTP == config.HTTPRead,
+		Authorizer: settings.Authorizer,
+		Dial:       n.security.Dial,
+		Voters:     func() *records.KRaftVoters { return &records.KRaftVoters{Voters: n.voters()} },
+		Sender:     n.security.HTTPSender,
+		Metrics:    metrics.Handler(n.Metrics),
+		Logger:     n.logger,
+		OnPanic:    n.panics.record,
+	})
+
+	if n.ports.health != nil {
+		go func() { n.failed <- n.httpServer.ServeHealth(n.ports.health) }()
+	}
+
+	if settings.HTTP == config.HTTPOff {
+		n.mux.HTTP().Close()
+		return
+	}
+	listener := wire.LimitConnections(n.mux.HTTP(), "HTTP", settings.MaxConnections, n.logger)
+	go func() { n.failed <- n.httpServer.Serve(listener) }()
+}
+
+// StandIn answers Kafka's protocol at the first listener of the settings, without a log, HTTP or a quorum. A
+// signpost uses it at the address of an old controller. It has that listener's TLS. It leaves SASL to the handler,
+// and therefore removes it from secure.
+//
+// It serves until run returns. run gets the address of the port, and a context that also ends if the server fails.
+func StandIn(
+	ctx context.Context, settings config.Settings, secure *security.Node, handler wire.Handler, logger *slog.Logger,
+	run func(ctx context.Context, addr string),
+) error {
+	port, err := listen(settings.Addr)
+	if err != nil {
+		return err
+	}
+	secure.SASL = nil
+	mux := newMux(port, &settings, secure, logger)
+	defer mux.Close()
+	mux.HTTP().Close()
+	mux.Raft().Close()
+
+	const survivePanics = true
+	server := newKafkaServer(settings, handler, logger, newPanicRecorder(logger, survivePanics))
+	whileServing, fail := context.WithCancelCause(ctx)
+	go func() { fail(server.Serve(mux.Kafka())) }()
+
+	run(whileServing, port.Addr().String())
+
+	// The end of ctx is a regular stop. Any other cause is the error of the server.
+	var serveErr error
+	if ctx.Err() == nil {
+		serveErr = context.Cause(whileServing)
+	}
+
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
+	defer cancel()
+	shutdownErr := shutdownError("stop the Kafka server", server.Shutdown(shutdownCtx))
+	return errors.Join(serveErr, shutdownErr)
+}

@@ -1,0 +1,165 @@
+package node
+
+// This file starts a node, in these steps:
+//
+//  1. It checks the settings against the data directory, and opens the ports.
+//  2. It creates the controller, and answers health checks.
+//  3. It opens the metadata log. That has no time limit, since a new node waits for its quorum. With --take-over,
+//     the node first gets the log from Apache's controllers.
+//  4. It serves, and begins its work in the background.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"yakt/cmd/internal/client"
+	"yakt/cmd/internal/config"
+	"yakt/cmd/internal/datadir"
+	"yakt/cmd/internal/migration/handback"
+	"yakt/cmd/internal/security"
+	"yakt/controller"
+	"yakt/raftlog"
+)
+
+// Start returns when the node accepts requests, with or without a known leader. Until then it
+// answers health checks, and ctx can end the wait for a quorum. It refuses a data directory that
+// the start would harm, or leave less secure.
+func Start(ctx context.Context, settings config.Settings, options Options) (*Node, error) {
+	n := newNode(settings, options)
+	if err := n.prepare(); err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	registration, err := registrationOf(&n.settings)
+	if err != nil {
+		return nil, errors.Join(err, n.ports.close())
+	}
+	onOlderCluster := n.olderClusterCallback()
+	n.createController(registration, onOlderCluster)
+
+	// A phase must be set before the servers get their first request.
+	waitEnded, endWait := context.WithCancel(context.Background())
+	defer endWait()
+	wait := new(waiting)
+	n.enter(wait)
+	openLog := raftlog.Open
+	if settings.TakeOver {
+		takeOver := takingOver{waiting: wait, node: n, successor: n.newSuccessor(), waitEnded: waitEnded}
+		n.enter(takeOver)
+		openLog = takeOver.openLog
+	}
+	n.openServers()
+	if options.Live != nil {
+		options.Live(n.Ready)
+	}
+
+	logConfig := n.logConfig(ctx, options.Fatal, wait.setReason, onOlderCluster)
+	n.log, err = openLog(n.withHistory(logConfig))
+	if err != nil {
+		return nil, errors.Join(err, n.closeWithoutLog())
+	}
+	n.attachLog()
+
+	// The phase changes first, so that the fetches which endWait wakes go on to the controller.
+	n.enter(serving{node: n})
+	endWait()
+	n.serveKafka()
+
+	// ctx only limits the start. The work in the background lasts until Close.
+	n.startBackground(context.WithoutCancel(ctx), registration)
+	n.rememberProtection()
+	return n, nil
+}
+
+// prepare loads the security, checks the data directory and opens the ports.
+func (n *Node) prepare() error {
+	settings := &n.settings
+	if err := clearOrRefuseHandBack(*settings); err != nil {
+		return err
+	}
+
+	var err error
+	n.security, err = security.Load(*settings)
+	if err != nil {
+		return err
+	}
+	n.brokerClient, err = client.NewBrokerClient(*settings)
+	if err != nil {
+		return err
+	}
+
+	// A take-over decides first what the data directory holds, and checks it afterwards.
+	if !settings.TakeOver {
+		if err := n.inspectDataDir(); err != nil {
+			return err
+		}
+	}
+	if settings.MissingUsers != nil {
+		n.logger.Warn("--add-scram ignored; the file is missing", "err", settings.MissingUsers)
+	}
+
+	if err := n.openPorts(); err != nil {
+		return err
+	}
+	n.warnOfRisks()
+	return nil
+}
+
+// inspectDataDir notes whether the data directory is new. It refuses one that the settings do not fit.
+func (n *Node) inspectDataDir() error {
+	var err error
+	n.newDir, err = datadir.Inspect(n.settings.DataDir)
+	if err != nil {
+		return err
+	}
+	if n.newDir {
+		return n.settings.CheckFirstStart()
+	}
+
+	// Both checks run, and the first error counts.
+	olderClusterErr := checkNoOlderCluster(n.settings.DataDir)
+	protectionErr := n.checkProtection()
+	return cmp.Or(olderClusterErr, protectionErr)
+}
+
+// warnOfRisks logs what the operator should correct, although the node can run with it. The ports must be open.
+func (n *Node) warnOfRisks() {
+	datadir.WarnOfOtherOwner(n.settings.DataDir, n.logger)
+
+	for _, risk := range n.security.Risks(n.isLocal) {
+		n.logger.Warn(risk.Warning, "advice", risk.Advice)
+	}
+
+	credentialErr := n.security.CheckOwnCredential()
+	if credentialErr != nil && n.settingsNameControllers() {
+		n.logger.Warn("other controllers may refuse the calls of this node", "err", credentialErr)
+	}
+
+	for _, warning := range n.brokerClient.Warnings {
+		n.logger.Warn(warning)
+	}
+}
+
+// settingsNameControllers reports whether the settings have peers to join, or a list of voters.
+func (n *Node) settingsNameControllers() bool {
+	return len(n.settings.Peers) > 0 || len(n.settings.Voters) > 0
+}
+
+// createController creates the controller, and connects the parts that need it. None of them has a log yet.
+func (n *Node) createController(registration *kmsg.ControllerRegistrationRequest, onOlderCluster func(string)) {
+	n.controller = controller.New(n.controllerConfig(registration, onOlderCluster))
+	n.security.Users.SetController(n.controller)
+	n.brokerClient.Cluster = n.controller
+	n.createHistory()
+	n.handBack = handback.NewMember(n.settings, n.security, n.controller, n.logger)
+}
+
+// attachLog passes the open metadata log to the parts that were waiting for it, and starts them.
+func (n *Node) attachLog() {
+	n.controller.Start(n.log)
+	n.startHistory()
+	n.security.Users.SetLog(n.log)
+	n.httpServer.SetClusterID(n.log.ClusterID())
+}
