@@ -2,6 +2,9 @@
 // controllers under both names that dashboards use, and YAKt's own. It works only during a scrape.
 package metrics
 
+// This file runs a scrape. The parts of a node only count from their start, but Kafka also shows rates and quantiles
+// of the recent past. So the exporter keeps samples from earlier scrapes, and each scrape compares with those.
+
 import (
 	"net/http"
 	"runtime"
@@ -20,47 +23,6 @@ import (
 	"yakt/wire"
 )
 
-// Node has the parts and facts of a node that the page shows.
-type Node struct {
-	Controller *controller.Controller
-	Log        *raftlog.Log // nil while the node starts
-	Kafka      *wire.Server
-	HTTP       *httpapi.Server
-
-	Ready          bool
-	ListenerName   string
-	ListedVoters   bool // the settings have a list of voters
-	NamedVoters    int  // the number of controllers in the settings
-	OldControllers int64
-	LoggedErrors   uint64
-	Panics         uint64 // It counts the requests that have failed because of a panic.
-	DroppedLines   uint64
-	Certificates   map[string]time.Time // their expiry, by listener
-}
-
-// Handler serves the page. It calls node once for each scrape. Concurrent requests share a scrape.
-func Handler(node func() Node) http.Handler {
-	return promhttp.HandlerFor(newExporter(node), promhttp.HandlerOpts{CoalesceGather: true})
-}
-
-// exporter measures, and remembers earlier values for rates and quantiles.
-type exporter struct {
-	node    func() Node
-	runtime *prometheus.Registry // Go's and the process's own metrics
-
-	mu      sync.Mutex
-	samples []sample // oldest first
-}
-
-// sample is the state of the node at one time.
-type sample struct {
-	at         time.Time
-	cpu        float64 // seconds that the process has used
-	controller controller.Metrics
-	log        raftlog.Metrics
-	wire       wire.Metrics
-}
-
 const (
 	// sampleInterval is the time between two samples that the exporter keeps. Rates cover one to
 	// two intervals, as in Kafka, or the time since the last scrape if that is longer.
@@ -69,53 +31,132 @@ const (
 	quantileWindow = 5 * time.Minute
 )
 
-func newExporter(n func() Node) *exporter {
-	e := &exporter{node: n, runtime: prometheus.NewRegistry()}
-	e.runtime.MustRegister(collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	e.samples = []sample{{at: time.Now()}} // nothing is counted yet
-	return e
+// processStart is about when the process began.
+var processStart = time.Now()
+
+// Node has the parts and facts of a node that the page shows.
+type Node struct {
+	Controller *controller.Controller
+	// Log is nil while the node does not serve, as during its start. The page then has only a few metrics.
+	Log *raftlog.Log
+	// Kafka is the server for Kafka's protocol. It is only read if Log is set.
+	Kafka *wire.Server
+	HTTP  *httpapi.Server
+
+	// Ready says that /readyz succeeds.
+	Ready bool
+	// ListenerName is the name of the node's first listener.
+	ListenerName string
+	// ListedVoters says that the settings have a list of voters.
+	ListedVoters bool
+	// NamedVoters is the number of controllers in the settings.
+	NamedVoters int
+	// OldControllers counts the addresses at which Apache's controllers run again after a migration.
+	OldControllers int64
+	// LoggedErrors counts the log lines of level ERROR.
+	LoggedErrors uint64
+	// Panics counts the requests that have failed because of a panic.
+	Panics uint64
+	// DroppedLines counts the log lines that were lost, because their reader had stalled.
+	DroppedLines uint64
+	// Certificates says for each listener when the first certificate in its chain expires.
+	Certificates map[string]time.Time
 }
 
-func (n Node) measure(cpu float64) sample {
-	return sample{
-		at: time.Now(), cpu: cpu,
-		controller: n.Controller.Metrics(), log: n.Log.Metrics(), wire: n.Kafka.Metrics(),
-	}
+// Handler serves the page. It calls node once for each scrape. Concurrent requests share a scrape.
+func Handler(node func() Node) http.Handler {
+	return promhttp.HandlerFor(newExporter(node), promhttp.HandlerOpts{CoalesceGather: true})
 }
 
-// Gather implements prometheus.Gatherer.
+// exporter measures a node at each scrape, and remembers earlier values for rates and quantiles.
+type exporter struct {
+	// node returns the present parts and facts of the node.
+	node func() Node
+	// runtime has the standard metrics about Go and the process.
+	runtime *prometheus.Registry
+
+	// mu is held during a scrape, and guards samples.
+	mu sync.Mutex
+	// samples has some earlier states of the node, oldest first. It is never empty.
+	samples []sample
+}
+
+// sample is the state of the node at one time.
+type sample struct {
+	at time.Time
+	// cpuSeconds is the processor time that the process has used since its start.
+	cpuSeconds float64
+	controller controller.Metrics
+	log        raftlog.Metrics
+	wire       wire.Metrics
+}
+
+func newExporter(node func() Node) *exporter {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
+
+	// The first sample is all zeros, because nothing is counted yet.
+	return &exporter{node: node, runtime: registry, samples: []sample{{at: time.Now()}}}
+}
+
+// Gather implements prometheus.Gatherer. It returns all metrics, sorted by name.
 func (e *exporter) Gather() ([]*dto.MetricFamily, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
+	// After an error, the registry still returns what it could gather.
 	families, err := e.runtime.Gather()
-	cpu := 0.0
-	for _, f := range families {
-		if f.GetName() == "process_cpu_seconds_total" {
-			cpu = f.GetMetric()[0].GetCounter().GetValue()
-		}
-	}
+
 	s := scrape{page: newPage(), node: e.node()}
-	if s.node.Log == nil { // a node that starts knows only a few metrics
+	if s.node.Log == nil {
 		s.addActive()
 		s.addProcess()
 	} else {
-		e.addAll(&s, cpu)
+		e.addAll(&s, cpuSecondsIn(families))
 	}
+
 	families = append(families, s.all()...)
 	slices.SortFunc(families, byName)
 	return families, err
 }
 
-// addAll adds the metrics of a node that has started.
-func (e *exporter) addAll(s *scrape, cpu float64) {
-	s.sample = s.node.measure(cpu)
-	s.rateBaseline, s.quantileBaseline = e.baseline(s.at, sampleInterval), e.baseline(s.at, quantileWindow)
+// cpuSecondsIn returns the processor time from the standard metrics of the process, or 0 if they lack it.
+func cpuSecondsIn(families []*dto.MetricFamily) float64 {
+	for _, family := range families {
+		if family.GetName() == "process_cpu_seconds_total" {
+			return family.GetMetric()[0].GetCounter().GetValue()
+		}
+	}
+	return 0
+}
+
+// addAll measures a node that serves, adds all its metrics to the page, and keeps the sample for later scrapes.
+func (e *exporter) addAll(s *scrape, cpuSeconds float64) {
+	s.sample = s.node.measure(cpuSeconds)
+	s.rateBaseline = e.baseline(s.at, sampleInterval)
+	s.quantileBaseline = e.baseline(s.at, quantileWindow)
 	s.rateSeconds = s.at.Sub(s.rateBaseline.at).Seconds()
+
 	s.addKafka()
 	s.addRequests()
 	s.addYakt()
+
+	// This comes last, because it moves the samples to which the baselines point.
 	e.keep(s.sample)
+}
+
+// measure reads the present values of the node's parts.
+func (n Node) measure(cpuSeconds float64) sample {
+	return sample{
+		at:         time.Now(),
+		cpuSeconds: cpuSeconds,
+		controller: n.Controller.Metrics(),
+		log:        n.Log.Metrics(),
+		wire:       n.Kafka.Metrics(),
+	}
 }
 
 // baseline returns the newest sample that has at least an age, or else the oldest sample.
@@ -129,43 +170,57 @@ func (e *exporter) baseline(now time.Time, age time.Duration) *sample {
 }
 
 // keep adds a sample if the last one is old enough, and removes those that no window needs.
-func (e *exporter) keep(s sample) {
-	if s.at.Sub(e.samples[len(e.samples)-1].at) < sampleInterval {
+func (e *exporter) keep(current sample) {
+	newest := &e.samples[len(e.samples)-1]
+	if current.at.Sub(newest.at) < sampleInterval {
 		return
 	}
-	e.samples = append(e.samples, s)
-	for len(e.samples) > 1 && s.at.Sub(e.samples[1].at) >= quantileWindow {
+	e.samples = append(e.samples, current)
+
+	// The oldest sample can go once the second one is old enough to be the baseline of quantiles.
+	for len(e.samples) > 1 && current.at.Sub(e.samples[1].at) >= quantileWindow {
 		e.samples = slices.Delete(e.samples, 0, 1)
 	}
 }
 
-// processStart is about when the process began.
-var processStart = time.Now()
-
-// scrape is the work on one page.
+// scrape is a page that is being filled, with the values for it. Its methods in kafka.go, requests.go and yakt.go each
+// add a group of metrics.
 type scrape struct {
+	// page supplies the methods that add one value, such as gauge and counter.
 	*page
 	node Node
+	// sample is the present state. It supplies the fields at, cpuSeconds, controller, log and wire.
 	sample
-	rateBaseline     *sample // for rates
-	quantileBaseline *sample // for quantiles
-	rateSeconds      float64 // since recent
+
+	// rateBaseline is the earlier state from which rates, means and maxima are computed.
+	rateBaseline *sample
+	// quantileBaseline is the earlier state from which quantiles are computed.
+	quantileBaseline *sample
+	// rateSeconds is the time since rateBaseline.
+	rateSeconds float64
 }
 
-// idleShare returns the share of the time since recent in which a part did nothing.
+// idleShare returns the share of the time since rateBaseline in which a part did nothing, between 0 and 1.
 func (s *scrape) idleShare(busySeconds float64) float64 {
 	if s.rateSeconds <= 0 {
 		return 1
 	}
-	return min(max(1-busySeconds/s.rateSeconds, 0), 1)
+	share := 1 - busySeconds/s.rateSeconds
+	return min(max(share, 0), 1)
 }
 
-// idleNanos returns the time that the process has left each processor idle, in nanoseconds.
+// idleNanos returns the time that the process has left each processor idle since its start, in nanoseconds.
 func (s *scrape) idleNanos() float64 {
-	return max(float64(s.at.Sub(processStart))-s.cpu*1e9/float64(runtime.GOMAXPROCS(0)), 0)
+	uptime := float64(s.at.Sub(processStart))
+	busy := s.cpuSeconds * float64(time.Second) / processors()
+	return max(uptime-busy, 0)
 }
 
-// idleProcessors returns the share of the processors that the process has left idle.
+// idleProcessors returns the share of the processors that the process has left idle since rateBaseline.
 func (s *scrape) idleProcessors() float64 {
-	return s.idleShare((s.cpu - s.rateBaseline.cpu) / float64(runtime.GOMAXPROCS(0)))
+	cpuSeconds := s.cpuSeconds - s.rateBaseline.cpuSeconds
+	return s.idleShare(cpuSeconds / processors())
 }
+
+// processors returns the number of processors that the process may use.
+func processors() float64 { return float64(runtime.GOMAXPROCS(0)) }

@@ -1,134 +1,167 @@
 package metrics
 
+// This file adds the metrics that Apache's controllers do not have. Their names begin with yakt_, and they use seconds
+// and bytes. docs/monitoring.md lists the most useful ones.
+
 import (
 	"cmp"
 	"runtime"
-	"slices"
 	"strconv"
 
 	"yakt/cmd/internal/version"
-	"yakt/controller/image"
 	"yakt/controller/query"
 )
 
-// addYakt adds the metrics that Apache's controllers do not have.
+// addYakt adds all of YAKt's own metrics for a node that serves.
 func (s *scrape) addYakt() {
+	s.addWritePath()
+	s.addServers()
+	s.addQuorum()
+	s.addFencings()
+	s.addGoals()
+	s.addDisksAndPolicies()
+	s.addProcess()
+}
+
+// addWritePath adds the times of each step that a change takes, and the space that is left for changes.
+func (s *scrape) addWritePath() {
 	s.histogram("yakt_queue_seconds", "Time that changes waited in the queue of the active controller.",
 		s.controller.Queued)
 	s.histogram("yakt_log_sync_seconds", "Time of each synced write to the disk.", s.log.SyncTimes)
 	s.histogram("yakt_log_commit_seconds",
-		"Time from writing a batch as the leader until it was committed and applied.",
-		s.log.Commits)
+		"Time from writing a batch as the leader until it was committed and applied.", s.log.Commits)
 	s.histogram("yakt_log_apply_seconds", "Time to apply the batches that were committed together.", s.log.Applies)
+
+	if s.log.FreeBytes != nil { // It is nil if the free space is unknown.
+		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.",
+			float64(*s.log.FreeBytes))
+	}
+}
+
+// addServers adds the requests of Kafka's protocol and of HTTP.
+func (s *scrape) addServers() {
 	for key, api := range s.wire.APIs {
 		s.histogram("yakt_request_seconds", "Time from the arrival of a request until its response was sent.",
 			api.Total, "api", apiName(key))
 	}
 	s.gauge("yakt_unread_response_bytes", "Memory of the responses that brokers and clients have not read yet.",
 		float64(s.wire.UnreadBytes))
-	web := s.node.HTTP.Metrics()
+
+	http := s.node.HTTP.Metrics()
 	s.histogram("yakt_http_request_seconds", "Time from the header of an HTTP request to the end of its response.",
-		web.Times)
-	for status, n := range web.Responses {
-		s.counter("yakt_http_responses_total", "HTTP responses by status.", float64(n), "code", strconv.Itoa(status))
+		http.Times)
+	for status, count := range http.Responses {
+		s.counter("yakt_http_responses_total", "HTTP responses by status.", float64(count),
+			"code", strconv.Itoa(status))
 	}
+}
+
+// addQuorum adds how many controllers there are to spare, should be, and should not be.
+func (s *scrape) addQuorum() {
 	if s.controller.Active {
+		majority := s.log.Voters/2 + 1
 		s.gauge("yakt_quorum_spare_controllers", "Controllers that may fail before no change is possible. "+
-			"Only the active controller knows it.", float64(s.log.Available-s.log.Voters/2-1))
+			"Only the active controller knows it.", float64(s.log.Available-majority))
 	}
+
+	members := s.log.Voters + s.log.Learners
 	s.gauge("yakt_quorum_expected_voters", "Controllers that the quorum is meant to have: "+
-		"its members, or those in this node's settings if they are more.",
-		float64(max(s.log.Voters+s.log.Learners, s.node.NamedVoters)))
-	if free := s.log.FreeBytes; free != nil {
-		s.gauge("yakt_log_free_bytes", "Free space of the file system with the metadata log.", float64(*free))
-	}
-	const fenced = "Brokers that this node has fenced: early after a crash, or at the timeout of their session."
-	s.counter("yakt_brokers_fenced_total", fenced, float64(s.controller.Crashed), "reason", "crash")
-	s.counter("yakt_brokers_fenced_total", fenced, float64(s.controller.Expired), "reason", "timeout")
+		"its members, or those in this node's settings if they are more.", float64(max(members, s.node.NamedVoters)))
+
 	s.gauge("yakt_old_controllers", "Addresses at which Apache's controllers run again after a migration.",
 		float64(s.node.OldControllers))
-	s.addGoals()
-	s.addWatch()
-	s.addProcess()
+}
+
+// addFencings adds how often this node has fenced a broker, by the reason.
+func (s *scrape) addFencings() {
+	const help = "Brokers that this node has fenced: early after a crash, or at the timeout of their session."
+	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Crashed), "reason", "crash")
+	s.counter("yakt_brokers_fenced_total", help, float64(s.controller.Expired), "reason", "timeout")
 }
 
 // addGoals adds the progress of the balancer, which only the active controller knows.
 func (s *scrape) addGoals() {
-	p := s.node.Controller.GoalProgress()
-	if p == nil {
+	progress := s.node.Controller.GoalProgress()
+	if progress == nil {
 		return
 	}
-	kinds := map[query.GoalKind]float64{
+
+	// Each kind has a series, even if no goal is of that kind.
+	goalsByKind := map[query.GoalKind]float64{
 		query.GoalRelieve: 0, query.GoalDrain: 0, query.GoalDemote: 0, query.GoalRebalance: 0, query.GoalReplicas: 0,
 	}
-	for _, g := range p.Goals {
-		kinds[g.Kind]++
+	for _, goal := range progress.Goals {
+		goalsByKind[goal.Kind]++
 	}
-	for kind, n := range kinds {
-		s.gauge("yakt_balancer_goals", "Stored goals of the balancer.", n, "kind", string(kind))
+	for kind, count := range goalsByKind {
+		s.gauge("yakt_balancer_goals", "Stored goals of the balancer.", count, "kind", string(kind))
 	}
-	for _, state := range []query.GoalState{
+
+	states := []query.GoalState{
 		query.GoalsReached, query.GoalsPlanning, query.GoalsMoving, query.GoalsBlocked, query.GoalsPaused,
-	} {
+	}
+	for _, state := range states {
 		s.flag("yakt_balancer_state", "1 for the state of the balancer. Without goals, that is reached.",
-			p.State == state, "state", string(state))
+			progress.State == state, "state", string(state))
 	}
-	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer has yet to copy.", float64(p.MovesLeft))
-	if p.Sized || p.State == query.GoalsReached {
-		s.gauge("yakt_balancer_remaining_bytes", "Their size, if the brokers have told it.", float64(p.BytesLeft))
+
+	s.gauge("yakt_balancer_remaining_moves", "Replicas that the balancer has yet to copy.", float64(progress.MovesLeft))
+	bytesKnown := progress.Sized || progress.State == query.GoalsReached
+	if bytesKnown {
+		s.gauge("yakt_balancer_remaining_bytes", "Their size, if the brokers have told it.", float64(progress.BytesLeft))
 	}
-	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(p.Running)))
-	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.", float64(p.Blocked.Count))
+	s.gauge("yakt_balancer_running_moves", "Replicas that the balancer is copying.", float64(len(progress.Running)))
+	s.gauge("yakt_balancer_blocked_partitions", "Partitions that the balancer cannot move now.",
+		float64(progress.Blocked.Count))
 }
 
-// addWatch adds the brokers' disks and what the policies hold back, which only the active controller knows.
-func (s *scrape) addWatch() {
-	w := s.node.Controller.Watched()
-	if w == nil {
+// addDisksAndPolicies adds the brokers' disks and what the policies hold back, which only the active controller knows.
+func (s *scrape) addDisksAndPolicies() {
+	watched := s.node.Controller.Watched()
+	if watched == nil {
 		return
 	}
-	for _, d := range w.Disks {
-		labels := []string{"broker", strconv.Itoa(int(d.Broker)), "dir", d.Path}
+
+	for _, disk := range watched.Disks {
+		labels := []string{"broker", strconv.Itoa(int(disk.Broker)), "dir", disk.Path}
 		s.gauge("yakt_broker_disk_total_bytes", "Size of the file system of a broker's log directory.",
-			float64(d.TotalBytes), labels...)
-		s.gauge("yakt_broker_disk_free_bytes", "What the broker may still write there.", float64(d.FreeBytes), labels...)
-		s.flag("yakt_broker_disk_filling", "1 while the status warns of that disk.", d.Filling, labels...)
-		if d.FullInSeconds > 0 {
+			float64(disk.TotalBytes), labels...)
+		s.gauge("yakt_broker_disk_free_bytes", "What the broker may still write there.",
+			float64(disk.FreeBytes), labels...)
+		s.flag("yakt_broker_disk_filling", "1 while the status warns of that disk.", disk.Filling, labels...)
+		if disk.FullInSeconds > 0 {
 			s.gauge("yakt_broker_disk_full_in_seconds", "When that disk is full at its recent growth, if it grows.",
-				float64(d.FullInSeconds), labels...)
+				float64(disk.FullInSeconds), labels...)
 		}
 	}
-	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not tell how full their disks are.", float64(len(w.Unchecked)))
-	held := slices.DeleteFunc(slices.Clone(w.Intents), func(i query.Intent) bool { return !i.Held })
-	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.", float64(len(held)))
-}
+	s.gauge("yakt_brokers_unchecked", "Unfenced brokers that do not tell how full their disks are.",
+		float64(len(watched.Unchecked)))
 
-// countUnpreferred counts the partitions that their preferred leader should lead, and does not.
-func countUnpreferred(img *image.Image) int {
-	n := img.NumUnpreferred()
-	if demoted := query.Demoted(img); len(demoted) > 0 {
-		img.EachUnpreferred(image.Place{}, func(_ *image.Topic, _ int32, p *image.Partition) bool {
-			if demoted[p.Preferred()] && p.HasLeader() {
-				n--
-			}
-			return true
-		})
+	// An intent is what a policy is about to do for one broker.
+	heldBack := 0
+	for _, intent := range watched.Intents {
+		if intent.Held {
+			heldBack++
+		}
 	}
-	return n
+	s.gauge("yakt_policy_held_back", "Brokers that a policy should repair or relieve, but may not.", float64(heldBack))
 }
 
-// addProcess adds the metrics that need no log.
+// addProcess adds the metrics that need no metadata log, so that a node has them in each phase.
 func (s *scrape) addProcess() {
 	s.flag("yakt_ready", "1 if this node can serve requests. Otherwise /readyz has the reason.", s.node.Ready)
 	s.counter("yakt_dropped_log_lines_total", "Lines that are missing in the log, because its reader has stalled.",
 		float64(s.node.DroppedLines))
 	s.counter("yakt_request_panics_total", "Requests that have failed because of a bug. The log has the stack.",
 		float64(s.node.Panics))
+
 	for listener, expiry := range s.node.Certificates {
 		s.gauge("yakt_certificate_expiry_timestamp_seconds",
 			"When the first certificate in the chain of a listener expires.", float64(expiry.Unix()), "listener", listener)
 	}
-	b := version.Current()
+
+	build := version.Current()
+	revision := cmp.Or(build.Commit, "unknown")
 	s.gauge("yakt_build_info", "Version of this program. The value is always 1.", 1,
-		"goversion", runtime.Version(), "revision", cmp.Or(b.Commit, "unknown"), "version", b.Version)
+		"goversion", runtime.Version(), "revision", revision, "version", build.Version)
 }
