@@ -1,5 +1,8 @@
 package main
 
+// This file has what the program does differently inside YAKt's container image. That image has no shell and no other
+// program, and it replaces Kafka's images in manifests that were written for those.
+
 import (
 	"context"
 	"errors"
@@ -17,19 +20,26 @@ import (
 	"yakt/cmd/internal/datadir"
 )
 
-// programNames are the commands of containers that only name the program. The image has it as its
-// entry point, and the images that it replaces have theirs as the command.
+// programNames are the words with which a container's command only names the program to run. YAKt is the entry
+// point of its image, so it gets such a word as its first argument. The last two start the images that it replaces.
 var programNames = []string{"yakt", "/usr/bin/yakt", "/etc/kafka/docker/run", "/etc/confluent/docker/run"}
 
-// imageArgs returns the arguments that the command of a container stands for.
+// imageArgs returns the arguments that the command of a container stands for. It refuses a command that needs a
+// shell.
 func imageArgs(args []string) ([]string, error) {
-	switch {
-	case len(args) == 0:
-	case slices.Contains(programNames, args[0]):
+	if len(args) == 0 {
+		return args, nil
+	}
+	first := args[0]
+	if slices.Contains(programNames, first) {
 		return args[1:], nil
-	case path.Base(args[0]) == "sh", path.Base(args[0]) == "bash", path.Ext(args[0]) == ".sh":
+	}
+
+	isShell := path.Base(first) == "sh" || path.Base(first) == "bash"
+	isScript := path.Ext(first) == ".sh"
+	if isShell || isScript {
 		return nil, fmt.Errorf("cannot run %q, because this image has no shell and none of Kafka's scripts. "+
-			"Remove the container's command; YAKt formats its directory itself", args[0])
+			"Remove the container's command; YAKt formats its directory itself", first)
 	}
 	return args, nil
 }
@@ -37,19 +47,22 @@ func imageArgs(args []string) ([]string, error) {
 // idle is `yakt idle`. The image has no other program that could keep a container running.
 type idle struct{}
 
-// Run implements cli.Command.
+// Run implements cli.Command. It waits for SIGTERM or SIGINT.
 func (*idle) Run(ctx context.Context, screen io.Writer) (cli.Result, error) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
+
 	fmt.Fprintln(screen, "No controller runs here. This container only waits for your commands.")
 	<-ctx.Done()
 	return nil, nil
 }
 
-// withRemedy adds the remedy for an error of the disk. Inside a container, nobody can run chown.
+// withRemedy adds the remedy for an error of the disk. Inside a container nobody can run chown, so a missing
+// permission gets further advice there.
 func withRemedy(err error) error {
 	err = datadir.WithRemedy(err)
-	if !config.InImage(os.Environ()) || !errors.Is(err, fs.ErrPermission) {
+	deniedInContainer := config.InImage(os.Environ()) && errors.Is(err, fs.ErrPermission)
+	if !deniedInContainer {
 		return err
 	}
 	return fmt.Errorf("%w\nin a container, mount a volume there that the user %[2]d can use: run "+

@@ -1,5 +1,7 @@
 package main
 
+// This file formats the log of a server, as text or as JSON, and limits how often each warning appears.
+
 import (
 	"context"
 	"fmt"
@@ -14,13 +16,9 @@ import (
 	"yakt/cmd/internal/cli"
 )
 
-func newLogger(w io.Writer, level, format string) *slog.Logger {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil {
-		panic(err) // the settings only have valid levels
-	}
-	return slog.New(limitedHandler{newHandler(w, format, l), new(sync.Map)})
-}
+// jsonFormat is the value of --log-format for collectors. They read standard output and error as
+// one stream, so a server then prints nothing but its log.
+const jsonFormat = "json"
 
 // Each warning may appear ten times at once, and then once a second.
 const (
@@ -28,57 +26,14 @@ const (
 	warningsPerSecond = 1
 )
 
-// limitedHandler limits how often each warning appears. Clients and other nodes cause most
-// warnings, so that without a limit they could fill the disk. Lines of other levels always pass.
-type limitedHandler struct {
-	slog.Handler
-	limits *sync.Map // *warningLimit by message; nearly all messages are constants, so there are few
-}
-
-// warningLimit is the state of one message.
-type warningLimit struct {
-	*rate.Limiter
-	dropped atomic.Int64 // since the last line
-}
-
-// Handle implements slog.Handler. The next line that passes reports how many were dropped before
-// it.
-func (h limitedHandler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level == slog.LevelWarn {
-		limit := h.limit(r.Message)
-		if !limit.Allow() {
-			limit.dropped.Add(1)
-			return nil
-		}
-		if n := limit.dropped.Swap(0); n > 0 {
-			r.AddAttrs(slog.Int64("dropped", n))
-		}
+// newLogger returns the logger of a server, for the values of --log-level and --log-format.
+func newLogger(w io.Writer, levelName, format string) *slog.Logger {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(levelName)); err != nil {
+		panic(err) // The settings only have valid levels.
 	}
-	return h.Handler.Handle(ctx, r)
+	return slog.New(limitedHandler{Handler: newHandler(w, format, level), limits: new(sync.Map)})
 }
-
-func (h limitedHandler) limit(message string) *warningLimit {
-	limit, ok := h.limits.Load(message)
-	if !ok {
-		limiter := rate.NewLimiter(warningsPerSecond, warningsAtOnce)
-		limit, _ = h.limits.LoadOrStore(message, &warningLimit{Limiter: limiter})
-	}
-	return limit.(*warningLimit)
-}
-
-// WithAttrs implements slog.Handler.
-func (h limitedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return limitedHandler{h.Handler.WithAttrs(attrs), h.limits}
-}
-
-// WithGroup implements slog.Handler.
-func (h limitedHandler) WithGroup(name string) slog.Handler {
-	return limitedHandler{h.Handler.WithGroup(name), h.limits}
-}
-
-// jsonFormat is the value of --log-format for collectors. They read standard output and error as
-// one stream, so a server then prints nothing but its log.
-const jsonFormat = "json"
 
 // newHandler returns the handler for a value of --log-format.
 func newHandler(w io.Writer, format string, level slog.Level) slog.Handler {
@@ -88,20 +43,79 @@ func newHandler(w io.Writer, format string, level slog.Level) slog.Handler {
 	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 }
 
-// asInText writes all values besides numbers, booleans and times as the text format does.
-// encoding/json would ignore a String method that hides a secret, and write nanoseconds.
-func asInText(_ []string, a slog.Attr) slog.Attr {
-	switch a.Value.Kind() {
+// asInText turns all values besides numbers, booleans and times into the strings that the text format would write.
+// encoding/json would ignore a String method that hides a secret, and would write a duration as nanoseconds.
+func asInText(_ []string, attr slog.Attr) slog.Attr {
+	switch attr.Value.Kind() {
 	case slog.KindDuration, slog.KindAny:
-		return slog.String(a.Key, fmt.Sprintf("%+v", a.Value.Any()))
+		return slog.String(attr.Key, fmt.Sprintf("%+v", attr.Value.Any()))
 	}
-	return a
+	return attr
 }
 
-// logWriter turns each write into a line of the log.
-type logWriter struct{ *slog.Logger }
+// limitedHandler limits how often each warning appears. Clients and other nodes cause most
+// warnings, so that without a limit they could fill the disk. Lines of other levels always pass.
+type limitedHandler struct {
+	slog.Handler
+	// limits has a *warningLimit for each message, and is shared by all handlers that are derived from this one.
+	// It stays small, because nearly all messages are constants.
+	limits *sync.Map
+}
 
+// warningLimit is the state of one message.
+type warningLimit struct {
+	limiter *rate.Limiter
+	// dropped counts the lines with this message that were dropped since the last one was written.
+	dropped atomic.Int64
+}
+
+// Handle implements slog.Handler. A warning that passes reports how many like it were dropped before.
+func (h limitedHandler) Handle(ctx context.Context, record slog.Record) error {
+	if record.Level != slog.LevelWarn {
+		return h.Handler.Handle(ctx, record)
+	}
+
+	limit := h.limitOf(record.Message)
+	if !limit.limiter.Allow() {
+		limit.dropped.Add(1)
+		return nil
+	}
+
+	dropped := limit.dropped.Swap(0)
+	if dropped > 0 {
+		record.AddAttrs(slog.Int64("dropped", dropped))
+	}
+	return h.Handler.Handle(ctx, record)
+}
+
+// limitOf returns the state of a message, and creates it at the first call.
+func (h limitedHandler) limitOf(message string) *warningLimit {
+	limit, ok := h.limits.Load(message)
+	if !ok {
+		limiter := rate.NewLimiter(warningsPerSecond, warningsAtOnce)
+		limit, _ = h.limits.LoadOrStore(message, &warningLimit{limiter: limiter})
+	}
+	return limit.(*warningLimit)
+}
+
+// WithAttrs implements slog.Handler.
+func (h limitedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return limitedHandler{Handler: h.Handler.WithAttrs(attrs), limits: h.limits}
+}
+
+// WithGroup implements slog.Handler.
+func (h limitedHandler) WithGroup(name string) slog.Handler {
+	return limitedHandler{Handler: h.Handler.WithGroup(name), limits: h.limits}
+}
+
+// logWriter turns each write into a line of the log. With jsonFormat it replaces the standard output of a signpost,
+// which writes there only that it has started.
+type logWriter struct {
+	logger *slog.Logger
+}
+
+// Write implements io.Writer.
 func (w logWriter) Write(text []byte) (int, error) {
-	w.Info("started", "text", strings.TrimSpace(string(text)))
+	w.logger.Info("started", "text", strings.TrimSpace(string(text)))
 	return len(text), nil
 }

@@ -33,7 +33,15 @@ import (
 	"yakt/raftlog"
 )
 
-// commandLine defines the subcommands and flags. Without a subcommand, yakt runs a server.
+// These are the exit codes of a failure, unless a command chooses its own.
+const (
+	// exitFailure is for any error without a code of its own.
+	exitFailure = 1
+	// exitDirInUse says that a running node uses the data directory. A script can then stop the node.
+	exitDirInUse = 2
+)
+
+// commandLine defines the subcommands and flags, for the parser kong. Without a subcommand, yakt runs a server.
 type commandLine struct {
 	Server server           `cmd:"" group:"run" default:"withargs" help:"Run a controller. This is the default command."`
 	Config settings.Command `cmd:"" group:"run" help:"Check the settings of a controller without starting it."`
@@ -87,13 +95,16 @@ var commandGroups = kong.Groups{
 
 func main() {
 	parser := newParser()
-	if len(os.Args) > 1 && os.Args[1] == completion.Request {
-		for _, word := range completion.Suggest(parser.Model.Node, os.Args[2:]) {
+	args := os.Args[1:]
+
+	// The script of `yakt completion` calls the program in this way, with the words that the user has typed.
+	if len(args) > 0 && args[0] == completion.Request {
+		for _, word := range completion.Suggest(parser.Model.Node, args[1:]) {
 			fmt.Println(word)
 		}
 		return
 	}
-	args := os.Args[1:]
+
 	if config.InImage(os.Environ()) {
 		var err error
 		args, err = imageArgs(args)
@@ -101,22 +112,25 @@ func main() {
 	}
 	line, err := parse(parser, args)
 	parser.FatalIfErrorf(err)
-	if err := run(line.Selected().Target); err != nil {
-		if !errors.As(err, new(loggedError)) {
-			printError(os.Stderr, commandName(line.Command()), withRemedy(err))
-		}
-		os.Exit(exitCode(err))
+
+	err = run(line.Selected().Target)
+	if err == nil {
+		return
 	}
+	if _, logged := errors.AsType[loggedError](err); !logged {
+		printError(os.Stderr, commandName(line.Command()), withRemedy(err))
+	}
+	os.Exit(exitCode(err))
 }
 
 // newParser returns the parser of the command line.
 func newParser() *kong.Kong {
 	line := commandLine{
-		Server: server{config.NewFlags()},
+		Server: server{Flags: config.NewFlags()},
 		Config: settings.Command{Flags: config.NewFlags()},
 		Probe:  probe.Command{Flags: config.NewFlags()},
 	}
-	return kong.Must(&line, append(numberMappers(),
+	options := append(numberMappers(),
 		kong.Name("yakt"),
 		kong.Description("YAKt is a controller for Apache Kafka brokers. It replaces Apache's KRaft controllers."),
 		kong.ShortUsageOnError(),
@@ -124,59 +138,83 @@ func newParser() *kong.Kong {
 		kong.Vars{"version": version.Current().String()},
 		kong.Vars{"server_help": "Running controllers; one is enough (default: 127.0.0.1:5010)."},
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
-	)...)
+	)
+	return kong.Must(&line, options...)
 }
 
-// parse reads the arguments. The server takes only flags, so a first word must be a command, and a
-// misspelt one gets a suggestion. For a word such as undrain, kong would suggest the opposite.
+// parse reads the arguments. It may change the parser, so each parser serves only one call.
 func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
-	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+	beginsWithWord := len(args) > 0 && !strings.HasPrefix(args[0], "-")
+	if beginsWithWord {
+		// The server takes only flags, so this word must be a command. Without a default command, kong suggests
+		// the right spelling for a wrong one.
 		parser.Model.DefaultCmd = nil
-		for _, c := range parser.Model.Children {
-			if args[0] == "un"+c.Name && slices.ContainsFunc(c.Flags, func(f *kong.Flag) bool { return f.Name == "undo" }) {
-				return nil, fmt.Errorf("there is no command %s; add --undo to `yakt %s` instead", args[0], c.Name)
-			}
+		if err := checkNoUndoCommand(parser, args[0]); err != nil {
+			return nil, err
 		}
 	}
 	return parser.Parse(args)
 }
 
-// run runs a field of commandLine. Servers have a log, and run until a signal stops them.
-func run(command reflect.Value) error {
-	switch c := command.Addr().Interface().(type) {
-	case *server:
-		return c.run()
-	case *migration.Signpost:
-		out := newOutput(os.Stdout, os.Stderr, "info", c.LogFormat)
-		if c.LogFormat == jsonFormat {
-			out.stdout = logWriter{out.logger}
+// checkNoUndoCommand refuses a word such as undrain, and names the flag that the user wants. kong would suggest
+// drain, which does the opposite.
+func checkNoUndoCommand(parser *kong.Kong, word string) error {
+	isUndo := func(flag *kong.Flag) bool { return flag.Name == "undo" }
+	for _, command := range parser.Model.Children {
+		if word == "un"+command.Name && slices.ContainsFunc(command.Flags, isUndo) {
+			return fmt.Errorf("there is no command %s; add --undo to `yakt %s` instead", word, command.Name)
 		}
-		ctx, stop := untilSignal(out)
-		defer stop()
-		return out.end(c.LogFormat, c.Serve(ctx, out.logger, out.stdout))
+	}
+	return nil
+}
+
+// run runs the selected field of commandLine. The two servers have a log, and run until a signal stops them. All
+// other commands print a result.
+func run(field reflect.Value) error {
+	switch command := field.Addr().Interface().(type) {
+	case *server:
+		return command.run()
+	case *migration.Signpost:
+		return runSignpost(command)
 	default:
-		return cli.Execute(context.Background(), c.(cli.Command), os.Stdout, os.Stderr)
+		return cli.Execute(context.Background(), command.(cli.Command), os.Stdout, os.Stderr)
 	}
 }
 
-// printError prints each line of an error after the name of the failed command.
+// runSignpost runs `yakt signpost` with the log and the signals of a server.
+func runSignpost(command *migration.Signpost) error {
+	out := newOutput(os.Stdout, os.Stderr, "info", command.LogFormat)
+	if command.LogFormat == jsonFormat { // A collector must get nothing but JSON.
+		out.stdout = logWriter{logger: out.logger}
+	}
+
+	ctx, stop := untilSignal(out)
+	defer stop()
+	err := command.Serve(ctx, out.logger, out.stdout)
+	return out.end(command.LogFormat, err)
+}
+
+// printError prints each line of an error after the name of the failed command. What follows an empty line is an
+// example. It is printed without the name, so that it can be pasted.
 func printError(w io.Writer, name string, err error) {
-	text, example, hasExample := strings.Cut(err.Error(), "\n\n")
-	for line := range strings.SplitSeq(text, "\n") {
-		if line != "" { // see cli.Exit
+	message, example, hasExample := strings.Cut(err.Error(), "\n\n")
+	for line := range strings.SplitSeq(message, "\n") {
+		if line != "" { // A cli.Exit can have no message at all.
 			fmt.Fprintf(w, "%s: %s\n", name, escape.Text(line))
 		}
 	}
-	if hasExample { // without the name, so that it can be pasted
+	if hasExample {
 		fmt.Fprintf(w, "\n%s\n", example)
 	}
 }
 
-// commandName returns the name of a command without its arguments. The server is just "yakt".
+// commandName turns kong's description of a command, such as "drain <broker>", into its name, such as "yakt drain".
+// The server is just "yakt".
 func commandName(command string) string {
 	name := "yakt"
 	for _, word := range strings.Fields(command) {
-		if word == "server" || strings.ContainsAny(word, "<[") {
+		isPlaceholder := strings.ContainsAny(word, "<[")
+		if word == "server" || isPlaceholder {
 			break
 		}
 		name += " " + word
@@ -184,14 +222,13 @@ func commandName(command string) string {
 	return name
 }
 
-// exitCode returns the code that a command has chosen, or 2 if a running node uses the data
-// directory. A script can then stop the node.
+// exitCode returns the exit code for an error. A command chooses its own with a cli.Exit.
 func exitCode(err error) int {
 	if exit, ok := errors.AsType[cli.Exit](err); ok {
 		return exit.Code
 	}
 	if errors.Is(err, raftlog.ErrInUse) {
-		return 2
+		return exitDirInUse
 	}
-	return 1
+	return exitFailure
 }

@@ -1,5 +1,8 @@
 package main
 
+// This file makes each number on the command line decimal. The parser, kong, would read 020 as octal, and a command
+// would then act on broker 16.
+
 import (
 	"errors"
 	"fmt"
@@ -11,57 +14,80 @@ import (
 	"yakt/cmd/internal/cli"
 )
 
-// numberMappers make each number on the command line decimal. kong would read 020 as 16.
+// numberMappers returns the options with which kong uses a decimalMapper for each type of number that the commands
+// have, and for fields with the tag type:"percent".
 func numberMappers() []kong.Option {
-	options := []kong.Option{
+	return []kong.Option{
 		kong.NamedMapper("percent", decimalMapper{unit: "%"}),
 		kong.TypeMapper(reflect.TypeFor[[]int32](), decimalMapper{}),
+		kong.TypeMapper(reflect.TypeFor[int](), decimalMapper{}),
+		kong.TypeMapper(reflect.TypeFor[int32](), decimalMapper{}),
+		kong.TypeMapper(reflect.TypeFor[uint32](), decimalMapper{}),
 	}
-	for _, number := range []reflect.Type{reflect.TypeFor[int](), reflect.TypeFor[int32](), reflect.TypeFor[uint32]()} {
-		options = append(options, kong.TypeMapper(number, decimalMapper{}))
-	}
-	return options
 }
 
 // decimalMapper reads a number, or a list of them that is separated by spaces or commas.
-type decimalMapper struct{ unit string } // which may follow
+type decimalMapper struct {
+	// unit is a suffix that a number may have, such as "%".
+	unit string
+}
 
-// Decode implements kong.Mapper.
-func (n decimalMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
-	if target.Kind() != reflect.Slice {
-		token, err := ctx.Scan.PopValue("number")
-		if err != nil {
-			return err
-		}
-		return n.set(target, token.String())
+// Decode implements kong.Mapper. target is the field of the flag or the argument.
+func (m decimalMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+	if target.Kind() == reflect.Slice {
+		return m.decodeList(ctx, target)
 	}
+
+	token, err := ctx.Scan.PopValue("number")
+	if err != nil {
+		return err
+	}
+	return m.set(target, token.String())
+}
+
+// decodeList appends the numbers in all words up to the next flag to a slice.
+func (m decimalMapper) decodeList(ctx *kong.DecodeContext, list reflect.Value) error {
+	zero := reflect.Zero(list.Type().Elem())
 	for _, token := range ctx.Scan.PopWhile(kong.Token.IsValue) {
 		for _, text := range cli.Entries(token.String()) {
-			target.Set(reflect.Append(target, reflect.Zero(target.Type().Elem())))
-			if err := n.set(target.Index(target.Len()-1), text); err != nil {
+			list.Set(reflect.Append(list, zero))
+			last := list.Index(list.Len() - 1)
+			if err := m.set(last, text); err != nil {
 				return err
 			}
 		}
 	}
-	if target.Len() == 0 {
+
+	if list.Len() == 0 {
 		return errors.New("expected at least one number")
 	}
 	return nil
 }
 
-func (n decimalMapper) set(target reflect.Value, text string) error {
+// set parses a number into target, which is an integer or a pointer to one.
+func (m decimalMapper) set(target reflect.Value, text string) error {
 	if target.Kind() == reflect.Pointer {
 		target.Set(reflect.New(target.Type().Elem()))
 		target = target.Elem()
 	}
-	value, err := cli.Decimal(strings.TrimSuffix(text, n.unit), 64)
-	switch {
-	case err == nil && target.CanInt() && !target.OverflowInt(value):
-		target.SetInt(value)
-	case err == nil && target.CanUint() && value >= 0 && !target.OverflowUint(uint64(value)):
-		target.SetUint(uint64(value))
-	default:
+
+	value, err := cli.Decimal(strings.TrimSuffix(text, m.unit), 64)
+	if err != nil || !fitsInto(target, value) {
 		return fmt.Errorf("%.40q is not a whole number in the range of this value", text)
 	}
+
+	if target.CanInt() {
+		target.SetInt(value)
+	} else {
+		target.SetUint(uint64(value))
+	}
 	return nil
+}
+
+// fitsInto reports whether the type of target can hold a value.
+func fitsInto(target reflect.Value, value int64) bool {
+	if target.CanInt() {
+		return !target.OverflowInt(value)
+	}
+	return target.CanUint() && value >= 0 && !target.OverflowUint(uint64(value))
 }
