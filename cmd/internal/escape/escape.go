@@ -1,4 +1,5 @@
-// Package escape keeps the text of others from acting on a terminal.
+// Package escape keeps the text of others from acting on a terminal. Names and messages can come from any client or
+// node, and a control character in one could move the cursor or forge a line.
 package escape
 
 import (
@@ -14,12 +15,17 @@ func Text(text string) string {
 	var safe strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		if unicode.IsGraphic(r) && (r != utf8.RuneError || size > 1) {
-			safe.WriteString(text[:size])
-		} else {
-			safe.WriteString(strings.Trim(strconv.QuoteToASCII(text[:size]), `"`))
-		}
+		character := text[:size]
 		text = text[size:]
+
+		// An invalid byte decodes as the replacement character, which is graphic. A real one has three bytes.
+		invalidByte := r == utf8.RuneError && size == 1
+		if unicode.IsGraphic(r) && !invalidByte {
+			safe.WriteString(character)
+		} else {
+			quoted := strconv.QuoteToASCII(character)
+			safe.WriteString(strings.Trim(quoted, `"`))
+		}
 	}
 	return safe.String()
 }

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 )
 
+// noticesFile is the name of the list of dependencies, beside the program and inside the image.
 const noticesFile = "THIRD-PARTY.txt"
 
 func main() {
@@ -19,12 +20,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: go run ./cmd/internal/release DIR")
 		os.Exit(2)
 	}
+
 	if err := write(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
 }
 
+// write creates the folder dir, and puts both files into it.
 func write(dir string) error {
 	license, err := os.ReadFile("LICENSE")
 	if err != nil {
@@ -38,6 +41,7 @@ func write(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		os.MkdirAll(dir, 0o755),
 		os.WriteFile(filepath.Join(dir, noticesFile), thirdParty, 0o644),
