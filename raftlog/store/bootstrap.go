@@ -1,68 +1,94 @@
 package store
 
-import (
-	"encoding/binary"
+// This file has the writes that decide the members of a quorum without raft, before it starts: for a new cluster, for
+// a log that a migration or a restore has copied, and for a recovery after a majority is lost. Each stores a
+// configuration, which is raft's entry with the members, and the term of that entry in one atomic write.
 
+import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 
 	"yakt/records"
 )
 
+// A new log begins with an entry of this index and term.
+const (
+	bootstrapIndex = 1
+	bootstrapTerm  = 1
+)
+
+// admittedAsMember is the value of KeyAdmitted for a node that its quorum has admitted.
+const admittedAsMember = 1
+
 // Bootstrap writes the first entry, a configuration, and the first term into an empty store. raft's
 // own BootstrapCluster makes two writes. A crash between them would leave a node with a term and no
 // quorum.
 func (s *Store) Bootstrap(members raft.Configuration) error {
-	b := s.db.NewBatch()
-	setConfiguration(b, 1, 1, members)
-	if err := s.writeSynced(b, "bootstrap the log"); err != nil {
+	batch := s.db.NewBatch()
+	setConfiguration(batch, bootstrapIndex, bootstrapTerm, members)
+	if err := s.writeSynced(batch, "bootstrap the log"); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
-	s.firstIndex, s.lastIndex, s.term = 1, 1, 1
+	s.firstIndex = bootstrapIndex
+	s.lastIndex = bootstrapIndex
+	s.term = bootstrapTerm
 	s.mu.Unlock()
 	return nil
 }
 
-// Takeover makes the members of a configuration the whole quorum of an existing log.
+// Takeover describes the entries with which new members become the whole quorum of an existing log.
 type Takeover struct {
-	Members     raft.Configuration
-	Index, Term uint64          // of the entry with the members
-	Then        []records.Batch // the entries behind it
+	// Members replaces all earlier members of the quorum.
+	Members raft.Configuration
+	// Index and Term are those of the entry with the members. Term also becomes the current term.
+	Index, Term uint64
+	// Then has the record batches that follow that entry, each as one entry of the same term.
+	Then []records.Batch
 }
 
-func (t Takeover) addTo(b *pebble.Batch) {
-	setConfiguration(b, t.Index, t.Term, t.Members)
-	for i, data := range t.Then {
-		setEntry(b, &raft.Log{Index: t.Index + 1 + uint64(i), Term: t.Term, Data: data})
+// addTo adds the entries and the new term to a write.
+func (t Takeover) addTo(batch *pebble.Batch) {
+	setConfiguration(batch, t.Index, t.Term, t.Members)
+
+	index := t.Index
+	for _, data := range t.Then {
+		index++
+		setEntry(batch, &raft.Log{Index: index, Term: t.Term, Data: data})
 	}
 }
 
-// TakeOver ends the copy of a log. It is the last write to the copy. The caller closes the store
-// afterwards.
+// TakeOver appends a Takeover to a log that was copied into this store, as the last write to that copy. The caller
+// closes the store afterwards, because LastIndex and Term do not reflect this write.
 func (s *Store) TakeOver(t Takeover) error {
-	b := s.db.NewBatch()
-	t.addTo(b)
-	return s.writeSynced(b, "end the copy of the log")
+	batch := s.db.NewBatch()
+	t.addTo(batch)
+	return s.writeSynced(batch, "end the copy of the log")
 }
 
-// Recover makes this node the whole quorum, in one write. It also replaces the identity former with
-// now. The caller closes the store afterwards.
+// Recover makes this node the whole quorum by appending alone, and replaces its identity former with now. The new
+// identity keeps old members that return from using this node's vote or replacing its log (docs/decisions/0007).
+// All of that is one write. The caller closes the store afterwards, because LastIndex and Term do not reflect it.
 func (s *Store) Recover(now, former Identity, alone Takeover) error {
-	b := s.db.NewBatch()
-	alone.addTo(b)
-	must(b.Set([]byte(keyFormerIdentity), []byte(former.databaseText()), nil))
-	must(b.Set([]byte{keyIdentity}, []byte(now.databaseText()), nil))
-	if now.Joined { // it is a member without asking
-		must(b.Set(stableKey(string(KeyAdmitted)), []byte{1}, nil))
+	batch := s.db.NewBatch()
+	alone.addTo(batch)
+
+	// The caller replaces meta.properties after this write. If it crashes before that, Identity.Confirm recognizes
+	// the old file by the former identity.
+	must(batch.Set([]byte(keyFormerIdentity), []byte(former.databaseText()), nil))
+	must(batch.Set([]byte{keyIdentity}, []byte(now.databaseText()), nil))
+
+	// A node that once joined a quorum is a member of this one without asking for admission.
+	if now.Joined {
+		setStable(batch, string(KeyAdmitted), []byte{admittedAsMember})
 	}
-	return s.writeSynced(b, "make this node the whole quorum")
+	return s.writeSynced(batch, "make this node the whole quorum")
 }
 
-// setConfiguration adds an entry with the members of the quorum to b, and its term as the current
-// one.
-func setConfiguration(b *pebble.Batch, index, term uint64, members raft.Configuration) {
+// setConfiguration adds an entry with the members of the quorum to a write, and makes its term the current one.
+func setConfiguration(batch *pebble.Batch, index, term uint64, members raft.Configuration) {
 	data := raft.EncodeConfiguration(members)
-	setEntry(b, &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: data})
-	must(b.Set(stableKey(currentTermName), binary.BigEndian.AppendUint64(nil, term), nil))
+	setEntry(batch, &raft.Log{Index: index, Term: term, Type: raft.LogConfiguration, Data: data})
+	setStable(batch, currentTermName, encodeUint64(term))
 }

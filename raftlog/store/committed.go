@@ -1,5 +1,9 @@
 package store
 
+// raft forgets its commit index when the process ends. The store keeps a lower bound of it, so that a
+// restarted node still knows which entries no leader may replace. The bound has no write of its own
+// while the node runs: it is part of the next append. So a crash loses what was noted since the last one.
+
 import (
 	"encoding/binary"
 	"errors"
@@ -8,14 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// raft forgets its commit index when the process ends. The store keeps a lower bound of it, so that a
-// restarted node still knows which entries no leader may replace. The bound has no write of its own
-// while the node runs: it is part of the next append. So a crash loses what was noted since the last one.
-
-// committedName is the name of the stable value with that bound.
+// committedName is the name under which the database has the lower bound of the commit index.
 const committedName = "Committed"
 
-// committedRowLen is enough room for the bound in a batch of the database.
+// committedRowLen is enough room for the key and the value of that bound in a Pebble batch.
 const committedRowLen = 32
 
 // NoteCommitted records that all entries up to an index are committed. It does not wait for the disk.
@@ -25,14 +25,16 @@ func (s *Store) NoteCommitted(index uint64) {
 	s.committed = max(s.committed, index)
 }
 
-// Committed returns the highest index that NoteCommitted has got, also before a restart, or 0.
+// Committed returns the highest index that NoteCommitted has got in this process, or that an earlier process has
+// stored. It returns 0 if there is none.
 func (s *Store) Committed() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.committed
 }
 
-// SyncCommitted stores what NoteCommitted has got since the last append. A node calls it when it stops.
+// SyncCommitted stores what NoteCommitted has got since the last append. A node calls it when it stops. It does
+// nothing in a store that has failed.
 func (s *Store) SyncCommitted() error {
 	value, changed := s.takeCommitted()
 	if !changed || s.Err() != nil {
@@ -42,26 +44,28 @@ func (s *Store) SyncCommitted() error {
 }
 
 // addCommitted adds the bound to a write, unless the database has it already.
-func (s *Store) addCommitted(b *pebble.Batch) {
+func (s *Store) addCommitted(batch *pebble.Batch) {
 	value, changed := s.takeCommitted()
 	if changed {
-		must(b.Set(stableKey(committedName), value, nil))
+		setStable(batch, committedName, value)
 	}
 }
 
-// takeCommitted returns the encoded bound, and whether it has risen since the last call. The caller
-// must store it if so. It need not report a failure, because a failed write ends the store.
+// takeCommitted reports whether the bound has risen since the last call. If so, it returns the encoded bound and
+// counts it as stored, so the caller must write it. Nothing has to be undone if that fails, because a failed write
+// ends the store.
 func (s *Store) takeCommitted() (value []byte, changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.committed == s.storedCommitted {
 		return nil, false
 	}
 	s.storedCommitted = s.committed
-	return binary.BigEndian.AppendUint64(nil, s.committed), true
+	return encodeUint64(s.committed), true
 }
 
-// loadCommitted reads the bound. The directory of an older release has none.
+// loadCommitted reads the bound into memory. The directory of an older release has none.
 func (s *Store) loadCommitted() error {
 	value, err := s.Value([]byte(committedName))
 	if errors.Is(err, ErrNotFound) {
@@ -70,7 +74,7 @@ func (s *Store) loadCommitted() error {
 	if err != nil {
 		return err
 	}
-	if len(value) != 8 {
+	if len(value) != uint64Len {
 		return fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8. %s",
 			committedName, len(value), DamageAdvice)
 	}

@@ -1,5 +1,9 @@
 package store
 
+// This file is about a data directory as a whole. Its checks keep a node from starting on a directory that has lost
+// its log, or whose log a migration has continued elsewhere. Its other functions create directories and small files
+// so that they survive a crash.
+
 import (
 	"errors"
 	"fmt"
@@ -11,63 +15,89 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// The names in a data directory.
+// These are the names in a data directory.
 const (
-	MetaFile    = "meta.properties"      // the identity, in Kafka's format
-	DatabaseDir = "raft"                 // the Pebble database, with the LOCK file
-	MetadataDir = "__cluster_metadata-0" // the snapshots, under Kafka's names
+	// MetaFile is the file with the Identity, in Kafka's format.
+	MetaFile = "meta.properties"
+	// DatabaseDir is the folder of the Pebble database, which also has the LOCK file.
+	DatabaseDir = "raft"
+	// MetadataDir is the folder of the snapshots, which have Kafka's file names.
+	MetadataDir = "__cluster_metadata-0"
 
 	// SealedFile is the name of MetaFile after `yakt migrate` has migrated the log to another
 	// directory. A marker that no program accepts takes its place.
 	SealedFile = MetaFile + ".migrated"
 )
 
-// HadLog reports whether dir has ever held a log. If the database has lost that log, HadLog returns
-// an error, because the node must not vote again under its old name.
+// HadLog reports whether the data directory dir has ever held a log. If the database has lost that log, HadLog
+// returns an error: the node has forgotten its entries and votes, so it must not vote again under its old name.
 func (s *Store) HadLog(fs vfs.FS, dir string) (bool, error) {
-	// A new node creates the snapshot directory after its first term is durable.
-	hadLog, err := Exists(fs, fs.PathJoin(dir, MetadataDir))
+	// A new node creates the folder of the snapshots after its first term is durable. So that folder without a term
+	// proves a loss.
+	hasSnapshotDir, err := Exists(fs, fs.PathJoin(dir, MetadataDir))
 	if err != nil {
 		return false, fmt.Errorf("raftlog: %w", err)
 	}
-	if hadLog && s.Term() == 0 {
+	if hasSnapshotDir && s.Term() == 0 {
 		return true, fmt.Errorf("raftlog: the log of %s is gone: the database in %s is empty. %s",
 			dir, fs.PathJoin(dir, DatabaseDir), DamageAdvice)
 	}
-	last, _ := s.LastIndex()
-	return hadLog || s.Term() > 1 || last > 1, nil // the directory may be lost
+
+	// That folder may be lost instead. The database then shows that the node has got further than Bootstrap.
+	last, _ := s.LastIndex() // It never fails.
+	pastBootstrap := s.Term() > bootstrapTerm || last > bootstrapIndex
+	return hasSnapshotDir || pastBootstrap, nil
 }
 
-// checkManifest refuses files of a database without its manifest. Pebble would begin a new one, and
-// delete them as obsolete.
+// checkManifest refuses a folder that has the data files of a database, but no manifest, which is Pebble's list of
+// them. Pebble would begin a new database, and delete the files as obsolete.
 func checkManifest(fs vfs.FS, dir string) error {
-	desc, err := pebble.Peek(dir, fs)
-	if err != nil || desc.Exists {
+	database, err := pebble.Peek(dir, fs)
+	if err != nil {
 		return err
 	}
+	if database.Exists {
+		return nil
+	}
+
 	names, err := fs.List(dir)
-	isData := func(name string) bool { return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log") }
-	if slices.ContainsFunc(names, isData) {
+	if slices.ContainsFunc(names, isPebbleDataFile) {
 		return fmt.Errorf("raftlog: the database in %s lacks its file marker.manifest.*. If that is elsewhere, "+
 			"put it back. If not: %s", dir, DamageAdvice)
 	}
 	return err
 }
 
-// Sealed reports whether another directory continues the log of dir. A valid MetaFile does not
-// prove the opposite, because `kafka-storage format` writes one where the marker is missing. Only
-// one of another cluster or node does: the directory has been reused.
+// isPebbleDataFile reports whether a name is that of a table or of a write-ahead log.
+func isPebbleDataFile(name string) bool {
+	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".log")
+}
+
+// Sealed reports whether another directory continues the log of dir, so that no controller may start on dir.
+//
+// SealedFile is the seal. A valid MetaFile beside it does not prove the opposite, because `kafka-storage format`
+// writes one where the marker is missing. Only one of another cluster or node does: the directory has been reused.
 func Sealed(fs vfs.FS, dir string) (bool, error) {
-	path := fs.PathJoin(dir, SealedFile)
-	if found, err := Exists(fs, path); !found {
+	sealedPath := fs.PathJoin(dir, SealedFile)
+	hasSealedFile, err := Exists(fs, sealedPath)
+	if !hasSealedFile {
 		return false, err
 	}
-	now, err := ReadIdentity(fs, dir)
-	if errors.As(err, new(*os.PathError)) && !errors.Is(err, os.ErrNotExist) {
-		return false, err
+
+	// A MetaFile that is missing or invalid is normal in a sealed directory: the marker is invalid on purpose.
+	// One that the system cannot read allows no answer.
+	current, currentErr := ReadIdentity(fs, dir)
+	unreadable := errors.As(currentErr, new(*os.PathError)) && !errors.Is(currentErr, os.ErrNotExist)
+	if unreadable {
+		return false, currentErr
 	}
-	was, wasErr := ReadIdentityFile(fs, path)
-	return err != nil || wasErr != nil || now.Cluster == was.Cluster && now.Node == was.Node, nil
+
+	// Only two valid identities can show that the directory has been reused.
+	sealed, sealedErr := ReadIdentityFile(fs, sealedPath)
+	if currentErr != nil || sealedErr != nil {
+		return true, nil
+	}
+	return current.Cluster == sealed.Cluster && current.Node == sealed.Node, nil
 }
 
 // CheckSealed returns an error if another directory continues the log of dir.
@@ -97,12 +127,15 @@ func MakeDir(fs vfs.FS, dir string) error {
 	if found || err != nil {
 		return err
 	}
+
+	// The parents are created one by one, because the name of each needs a sync of the directory above it.
 	parent := fs.PathDir(dir)
 	if parent != dir {
 		if err := MakeDir(fs, parent); err != nil {
 			return err
 		}
 	}
+
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -111,9 +144,41 @@ func MakeDir(fs vfs.FS, dir string) error {
 
 // SyncDir makes the names in dir durable.
 func SyncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
+	file, err := fs.OpenDir(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(file.Sync(), file.Close())
+}
+
+// ReplaceFile writes a small file. After a crash, it has the old text or the new one.
+func ReplaceFile(fs vfs.FS, path, text string) error {
+	if err := writeAndRename(fs, path, text); err != nil {
+		return fmt.Errorf("raftlog: write %s: %w", path, err)
+	}
+	return nil
+}
+
+// writeAndRename writes a file under a temporary name, and gives it its name once its content is durable.
+func writeAndRename(fs vfs.FS, path, text string) error {
+	temporary := path + ".tmp"
+	if err := writeFile(fs, temporary, text); err != nil {
+		return err
+	}
+	if err := fs.Rename(temporary, path); err != nil {
+		return err
+	}
+	return SyncDir(fs, fs.PathDir(path))
+}
+
+// writeFile creates a file with a text. It syncs the file, but not its directory.
+func writeFile(fs vfs.FS, path, text string) error {
+	file, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	if _, err := file.Write([]byte(text)); err != nil {
+		return errors.Join(err, file.Close())
+	}
+	return errors.Join(file.Sync(), file.Close())
 }

@@ -1,5 +1,15 @@
 package store
 
+// This file decides what happens when the Pebble database fails. The first failure is final: the store writes nothing
+// after it. How the failure is reported depends on the phase:
+//
+//   - During the start, until ReportFailures, it is an error of the function that starts the store or raft.
+//   - After that, Store.onFail receives it, and the goroutine of raft that made the write ends. With an error, raft
+//     would continue with an election on the same disk, or panic.
+//
+// Pebble reports failures in three ways: as the error of a call, to its event listener, and to its logger's Fatalf.
+// Store.fail records the first one, whichever way it takes.
+
 import (
 	"context"
 	"errors"
@@ -13,31 +23,30 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// The first failure of the database is final. After the start, it also ends the goroutine of raft
-// that made the write. raft itself would continue with an election on the same disk, or panic.
-
 // ReportFailures marks the end of the start. Before it, the first failure is an error of the
 // function that starts the store or raft. After it, onFail receives the failure.
 func (s *Store) ReportFailures() { s.started.Store(true) }
 
 // Err returns the first failure of the database, or nil.
 func (s *Store) Err() error {
-	if failure := s.failure.Load(); failure != nil {
-		return *failure
+	failure := s.failure.Load()
+	if failure == nil {
+		return nil
 	}
-	return nil
+	return *failure
 }
 
-// fail marks the store as failed. It returns err.
+// fail marks the store as failed, and returns err. After the start, it passes the first failure to onFail.
 func (s *Store) fail(err error) error {
-	if s.failure.CompareAndSwap(nil, &err) && s.started.Load() {
+	isFirst := s.failure.CompareAndSwap(nil, &err)
+	if isFirst && s.started.Load() {
 		s.onFail(err)
 	}
 	return err
 }
 
 // exitOnError ends the calling goroutine if err is not nil. Only raft's goroutines may call it. Their
-// deferred functions still run, so raft can shut down. During the start, stop returns err instead.
+// deferred functions still run, so raft can shut down. During the start, it returns err instead.
 func (s *Store) exitOnError(err error) error {
 	if err != nil && s.started.Load() {
 		runtime.Goexit()
@@ -49,12 +58,14 @@ func (s *Store) exitOnError(err error) error {
 // while they start.
 func CatchPanic(f func() error) (err error) {
 	defer func() {
-		switch p := recover().(type) {
+		recovered := recover()
+		switch cause := recovered.(type) {
 		case nil:
+			// f has not panicked, so its result stands.
 		case error:
-			err = fmt.Errorf("raftlog: open: %w", p)
+			err = fmt.Errorf("raftlog: open: %w", cause)
 		default:
-			err = fmt.Errorf("raftlog: open: %v", p)
+			err = fmt.Errorf("raftlog: open: %v", cause)
 		}
 	}()
 	return f()
@@ -66,49 +77,47 @@ type openResult struct {
 	err error
 }
 
-// openDatabase is pebble.Open, except that it returns after a failed flush. Pebble
-// waits for a flush while it opens, and repeats one that fails forever, as on a full disk. Nothing
-// can cancel that. So the database is abandoned, and holds its lock until the process ends.
+// openDatabase is pebble.Open, except that it returns after a failed flush. Pebble waits for a flush while it opens,
+// and repeats one that fails forever, as on a full disk. Nothing can cancel that. So pebble.Open runs on a goroutine
+// of its own. After such a failure the database is abandoned, and holds its lock until the process ends.
 func (s *Store) openDatabase(dir string, opts *pebble.Options) (*pebble.DB, error) {
-	result := make(chan openResult, 1)
-	s.pendingOpen.Store(&result)
+	results := make(chan openResult, 1)
+	s.pendingOpen.Store(&results)
+
 	go func() {
-		var o openResult
-		o.err = CatchPanic(func() (err error) {
-			o.db, err = pebble.Open(dir, opts)
+		var db *pebble.DB
+		err := CatchPanic(func() (err error) {
+			db, err = pebble.Open(dir, opts)
 			return err
 		})
-		s.finishOpen(o)
+		s.finishOpen(openResult{db: db, err: err})
 	}()
-	o := <-result
-	return o.db, o.err
+
+	// The result comes from that goroutine, or from one on which Pebble reports a failure, whichever is first.
+	result := <-results
+	return result.db, result.err
 }
 
-// finishOpen reports whether openDatabase was still waiting.
-func (s *Store) finishOpen(o openResult) bool {
-	result := s.pendingOpen.Swap(nil)
-	if result != nil {
-		*result <- o
+// finishOpen makes a waiting openDatabase return a result. It returns false, and does nothing, if none waits.
+func (s *Store) finishOpen(result openResult) (wasWaiting bool) {
+	results := s.pendingOpen.Swap(nil)
+	if results == nil {
+		return false
 	}
-	return result != nil
+	*results <- result
+	return true
 }
 
-// eventListener receives the failures that Pebble encounters on its own goroutines.
+// eventListener returns the callbacks that receive the failures which Pebble encounters on its own goroutines.
 func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventListener {
-	var flushErr atomic.Pointer[error] // of the latest flush; it may also say that there was no data
+	// lastFlushErr points to the error of the latest flush. That alone is no failure, because it may also say that
+	// there was no data. It only tells whether a background error comes from a flush.
+	var lastFlushErr atomic.Pointer[error]
+
 	return &pebble.EventListener{
-		FlushEnd: func(info pebble.FlushInfo) { flushErr.Store(&info.Err) },
-		// Pebble would retry a failed flush or compaction at once and forever. Then writes would
-		// stall.
+		FlushEnd: func(info pebble.FlushInfo) { lastFlushErr.Store(&info.Err) },
 		BackgroundError: func(err error) {
-			if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
-				logger.Warn("raftlog: cannot read the free disk space", "dir", dir, "err", err)
-				return
-			}
-			s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
-			if flush := flushErr.Load(); flush != nil && errors.Is(err, *flush) && s.finishOpen(openResult{err: err}) {
-				select {} // to return would start the next attempt
-			}
+			s.handleBackgroundError(err, &lastFlushErr, dir, logger)
 		},
 		// Without this function Pebble calls Fatalf, with a page of stack. The reader gets the
 		// error too.
@@ -118,53 +127,86 @@ func (s *Store) eventListener(dir string, logger *slog.Logger) *pebble.EventList
 	}
 }
 
-// pebbleLogger passes Pebble's log lines to slog.
+// handleBackgroundError fails the store after a failed flush or compaction. Pebble would retry that at once and
+// forever, and writes would stall. If a flush fails while the database opens, this function never returns.
+func (s *Store) handleBackgroundError(err error, lastFlushErr *atomic.Pointer[error], dir string, logger *slog.Logger) {
+	// Pebble also asks for the free disk space in the background. A system that refuses that call has lost no data.
+	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
+		logger.Warn("raftlog: cannot read the free disk space", "dir", dir, "err", err)
+		return
+	}
+	s.fail(fmt.Errorf("raftlog: the database in %s failed: %w", dir, err))
+
+	flushErr := lastFlushErr.Load()
+	isFailedFlush := flushErr != nil && errors.Is(err, *flushErr)
+	if !isFailedFlush {
+		return
+	}
+
+	wasOpening := s.finishOpen(openResult{err: err})
+	if wasOpening {
+		// The database is abandoned. This goroutine blocks forever, because a return would start the next flush.
+		select {}
+	}
+}
+
+// pebbleLogger passes Pebble's log lines to slog, and its fatal errors to the store.
 type pebbleLogger struct {
 	logger *slog.Logger
 	store  *Store
 }
 
+// pebbleInfoLevel is the level of Pebble's routine messages. It is one step below debug, so a debug log omits them.
+const pebbleInfoLevel = slog.LevelDebug - 4
+
+// Infof logs a routine message of Pebble. It formats nothing unless that level is enabled.
 func (l pebbleLogger) Infof(format string, args ...any) {
-	const level = slog.LevelDebug - 4
-	if l.logger.Enabled(context.Background(), level) {
-		l.logger.Log(context.Background(), level, "pebble: "+fmt.Sprintf(format, args...))
+	if l.logger.Enabled(context.Background(), pebbleInfoLevel) {
+		l.logger.Log(context.Background(), pebbleInfoLevel, "pebble: "+fmt.Sprintf(format, args...))
 	}
 }
 
+// Errorf logs an error of Pebble as a warning. It does not fail the store.
 func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.logger.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf ends the goroutine. Pebble calls it after a failed write to its log or manifest, and would
+// Fatalf fails the store, and never returns. Pebble calls it after a failed write to its log or manifest, and would
 // continue as if the write had succeeded.
 func (l pebbleLogger) Fatalf(format string, args ...any) {
+	// An error among the arguments stays the cause, so that errors.Is still finds a full disk, for example.
 	err := fmt.Errorf("raftlog: the database failed: "+format, args...)
 	for _, arg := range args {
 		if cause, ok := arg.(error); ok {
-			err = &rewordedError{err.Error(), cause}
+			err = &rewordedError{text: err.Error(), cause: cause}
 		}
 	}
+
 	l.store.fail(err)
-	if !l.store.finishOpen(openResult{err: err}) && !l.store.started.Load() {
-		panic(err) // for CatchPanic
+	wasOpening := l.store.finishOpen(openResult{err: err})
+
+	// Between the opening of the database and the end of the start, neither openDatabase nor onFail gets the
+	// failure. It then reaches the code that starts raft through CatchPanic.
+	if !wasOpening && !l.store.started.Load() {
+		panic(err)
 	}
 	runtime.Goexit()
 }
 
 // firstLine shortens the text of one of Pebble's errors, which adds details on further lines.
 func firstLine(err error) error {
-	text, _, more := strings.Cut(err.Error(), "\n")
-	if !more {
+	text, _, hasMoreLines := strings.Cut(err.Error(), "\n")
+	if !hasMoreLines {
 		return err
 	}
-	return &rewordedError{text, err}
+	return &rewordedError{text: text, cause: err}
 }
 
-// rewordedError is an error with another text.
+// rewordedError wraps an error, and replaces its text.
 type rewordedError struct {
-	text string
-	error
+	text  string
+	cause error
 }
 
-func (s *rewordedError) Error() string { return s.text }
-func (s *rewordedError) Unwrap() error { return s.error }
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.cause }

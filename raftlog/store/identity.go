@@ -1,5 +1,8 @@
 package store
 
+// This file decides whether a node may use a data directory. It compares the identity in the file meta.properties
+// with the node's settings, and with the copy in the database. metaproperties.go has the format of that file.
+
 import (
 	"crypto/rand"
 	"errors"
@@ -18,9 +21,13 @@ import (
 // It is the first thing that a new directory stores, as meta.properties in Kafka's format, version
 // 1. The database also has the three ids. So a node notices if files of two directories were mixed.
 type Identity struct {
-	Cluster   string       // cluster id
-	Node      int32        // node id
-	Directory records.UUID // directory id; each empty directory gets a new one
+	// Cluster is the cluster id.
+	Cluster string
+	// Node is the node id.
+	Node int32
+	// Directory is the directory id (KIP-853). Each empty directory gets a new one, so a node that has lost its disk
+	// does not count as the voter that it was.
+	Directory records.UUID
 
 	// Joined means that the node joined an existing quorum. Its directory never begins a new log.
 	Joined bool
@@ -37,15 +44,17 @@ func NewIdentity(cluster string, node int32) Identity {
 	return Identity{Cluster: cluster, Node: node, Directory: records.RandomUUID(rand.Reader)}
 }
 
-// OpenIdentity reads the identity of dir, or creates one if dir is empty. It refuses a directory of
+// OpenIdentity reads the identity of dir, or creates one if dir is empty. It refuses a sealed directory, and one of
 // another node or cluster; an empty cluster matches any. If learn is not nil, it completes a new
 // identity before OpenIdentity writes it.
 func OpenIdentity(
 	fs vfs.FS, dir, cluster string, node int32, learn func(Identity) (Identity, error),
 ) (id Identity, isNew bool, err error) {
+	// Another directory continues the log of a sealed one. A node on this one would start a second history.
 	if err := CheckSealed(fs, dir); err != nil {
-		return id, false, err
+		return Identity{}, false, err
 	}
+
 	id, err = ReadIdentity(fs, dir)
 	if err == nil {
 		return id, false, id.checkConfigured(dir, cluster, node)
@@ -53,12 +62,15 @@ func OpenIdentity(
 	if !errors.Is(err, os.ErrNotExist) {
 		return id, false, err
 	}
+
+	// The directory has no identity. It only gets one if it has no data either.
 	if err := checkEmpty(fs, dir); err != nil {
 		return id, false, err
 	}
 	id = NewIdentity(cluster, node)
 	if learn != nil {
-		id.Cluster = cluster // learn must see whether a cluster id is configured
+		// learn must see whether a cluster id is configured, so it does not get one that NewIdentity has made up.
+		id.Cluster = cluster
 		id, err = learn(id)
 		if err != nil {
 			return id, false, err
@@ -67,7 +79,8 @@ func OpenIdentity(
 	return id, true, id.Write(fs, dir)
 }
 
-// checkConfigured returns an error if the identity is not the configured one.
+// checkConfigured returns an error unless the identity has the configured node id and cluster id. An empty cluster
+// matches any.
 func (id Identity) checkConfigured(dir, cluster string, node int32) error {
 	if id.Node != node {
 		return fmt.Errorf("raftlog: %s belongs to node %d, not to node %d. "+
@@ -80,31 +93,37 @@ func (id Identity) checkConfigured(dir, cluster string, node int32) error {
 	return nil
 }
 
-// checkEmpty returns an error if a directory without meta.properties contains a log or snapshots.
+// checkEmpty returns an error if a directory without meta.properties contains a log or snapshots. Nothing says whose
+// they are, so a new identity must not adopt them.
 func checkEmpty(fs vfs.FS, dir string) error {
-	for _, name := range []string{DatabaseDir, MetadataDir} {
-		names, err := fs.List(fs.PathJoin(dir, name))
+	for _, folder := range []string{DatabaseDir, MetadataDir} {
+		names, err := fs.List(fs.PathJoin(dir, folder))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("raftlog: list %s: %w", dir, err)
 		}
-		if len(names) > 0 && !slices.Equal(names, []string{"LOCK"}) {
+
+		// A node locks its directory before it writes anything, so the lock file is no data.
+		hasOnlyLockFile := slices.Equal(names, []string{"LOCK"})
+		if len(names) > 0 && !hasOnlyLockFile {
 			return fmt.Errorf("raftlog: %s holds %s but no %s, so its owner is unknown. "+
-				"Restore that file, or start with an empty directory", dir, name, MetaFile)
+				"Restore that file, or start with an empty directory", dir, folder, MetaFile)
 		}
 	}
 	return nil
 }
 
-// Claim makes meta.properties and the database agree, and returns the valid identity.
+// Claim makes meta.properties, whose content is id, and the database agree, and returns the valid identity. It stores
+// id in a new database, and replaces the file after an interrupted recovery. Any other difference is an error.
 func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
-	valid, known, err := id.Confirm(s, dir)
+	valid, inDatabase, err := id.Confirm(s, dir)
 	if err != nil {
 		return id, err
 	}
-	if !known {
-		b := s.db.NewBatch()
-		must(b.Set([]byte{keyIdentity}, []byte(id.databaseText()), nil))
-		return id, s.writeSynced(b, "store the identity")
+
+	if !inDatabase {
+		batch := s.db.NewBatch()
+		must(batch.Set([]byte{keyIdentity}, []byte(id.databaseText()), nil))
+		return id, s.writeSynced(batch, "store the identity")
 	}
 	if valid != id {
 		return valid, valid.Write(fs, dir)
@@ -112,31 +131,40 @@ func (id Identity) Claim(fs vfs.FS, s *Store, dir string) (Identity, error) {
 	return id, nil
 }
 
-// Confirm compares the identity in meta.properties with the one in the database, and returns the
-// valid one. known is false if the database has none yet. A recovery changes the database first. If
-// it was interrupted, the file has the former identity, and the database has the valid one.
+// Confirm compares id, the identity in meta.properties, with the one in the database, and returns the
+// valid one. known is false if the database has none yet. It changes nothing.
+//
+// The two may differ in one case. A recovery (Store.Recover) changes the database first. If it was interrupted, the
+// file has the former identity, and the database has the valid one.
 func (id Identity) Confirm(s *Store, dir string) (valid Identity, known bool, err error) {
 	stored, err := s.identityRow([]byte{keyIdentity})
 	if err != nil {
 		return id, false, err
 	}
-	if stored == "" || stored == id.databaseText() {
-		return id, stored != "", nil
+	if stored == "" {
+		return id, false, nil
 	}
+	if stored == id.databaseText() {
+		return id, true, nil
+	}
+
 	former, err := s.identityRow([]byte(keyFormerIdentity))
 	if err != nil {
 		return id, false, err
 	}
 	if former != id.databaseText() {
+		// The files of two directories were mixed. The node would vote under one name with the log of another.
 		return id, true, fmt.Errorf("raftlog: the database in %s was written with a different %s, with %q instead of %q. "+
 			"Restore the directory, or start with an empty one", dir, MetaFile, stored, id.databaseText())
 	}
+
+	// The database has only the three ids. A recovery keeps Joined, and empties Listed.
 	valid, err = parseIdentity("the database in "+dir, stored)
 	valid.Joined = id.Joined
 	return valid, true, err
 }
 
-// identityRow returns the text of an identity in the database, or "" if there is none.
+// identityRow returns the text of the identity under a key of the database, or "" if there is none.
 func (s *Store) identityRow(key []byte) (string, error) {
 	value, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -145,9 +173,12 @@ func (s *Store) identityRow(key []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("raftlog: read the identity: %w", err)
 	}
+
+	// A migrated cluster id may be stored with Java's escapes. Callers compare texts, so each identity is brought
+	// into the one spelling of databaseText.
 	text := string(value)
 	if id, err := parseIdentity("", text); err == nil {
-		text = id.databaseText() // a migrated cluster id may be stored with Java's escapes
+		text = id.databaseText()
 	}
 	return text, closer.Close()
 }

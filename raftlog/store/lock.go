@@ -1,5 +1,8 @@
 package store
 
+// This file keeps a second process out of a directory, by the lock of an empty file in it. Pebble and Kafka lock
+// their directories in the same way. lock_unix.go and lock_other.go have the system calls.
+
 import (
 	"errors"
 	"fmt"
@@ -13,11 +16,17 @@ import (
 // ErrInUse means that another process has locked the data directory.
 var ErrInUse = errors.New("raftlog: in use")
 
-// Lock locks a data directory. The kernel releases the lock when the process ends.
+// errNoLockFile means that something other than an empty, regular file has the name of a lock file.
+var errNoLockFile = errors.New("it is not a lock file; move it away, and create an empty file instead")
+
+// Lock locks a data directory. The kernel releases the lock when the process ends. The error is ErrInUse if another
+// process holds the lock.
 func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(fs.PathJoin(dir, DatabaseDir), lockingFS{fs})
-	var path *os.PathError
-	if errors.As(err, &path) { // the LOCK file cannot be opened, or the file system has no locks
+
+	// If the LOCK file cannot be opened, or the file system has no locks, that is no sign of another process.
+	var systemErr *os.PathError
+	if errors.As(err, &systemErr) {
 		return nil, fmt.Errorf("raftlog: lock %s: %w", dir, err)
 	}
 	if err != nil {
@@ -32,28 +41,32 @@ func Lock(fs vfs.FS, dir string) (*pebble.Lock, error) {
 //
 // Pebble's own function follows a link and empties its target. On Unix, this one does neither.
 func LockFile(fs vfs.FS, path string) (io.Closer, error) {
+	// Any other file system, such as one in memory for a test, has locks of its own.
 	if fs != vfs.Default {
 		return fs.Lock(path)
 	}
+
 	if err := CheckLockFile(path); err != nil {
 		return nil, err
 	}
 	return lockOnDisk(path)
 }
 
-var errNoLockFile = errors.New("it is not a lock file; move it away, and create an empty file instead")
-
-// CheckLockFile refuses a link or a file with content. A process loses its lock when it reads the
-// same file under another name, and some holders remove the file.
+// CheckLockFile refuses a link or a file with content in the place of a lock file. Either may be another file under a
+// second name. A process loses its lock when it reads the same file under another name, and some holders remove the
+// lock file afterwards.
 func CheckLockFile(path string) error {
 	info, err := os.Lstat(path)
-	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {
+	if err != nil {
+		return nil // A missing file is created later, and opening the file reports any other problem.
+	}
+	if !info.Mode().IsRegular() || info.Size() > 0 {
 		return &os.PathError{Op: "open", Path: path, Err: errNoLockFile}
 	}
 	return nil
 }
 
-// lockingFS makes Pebble use LockFile.
+// lockingFS is a file system that locks with LockFile. It makes Pebble use that function instead of its own.
 type lockingFS struct{ vfs.FS }
 
 // Lock implements vfs.FS.

@@ -1,5 +1,9 @@
 package store
 
+// This file has the methods with which hashicorp/raft changes its log: it appends entries, truncates the end, and
+// compacts the beginning once a snapshot covers it. The log never has a hole. A call that would make one is a fault of
+// the program, and panics. A failed write ends the calling goroutine (see failure.go).
+
 import (
 	"fmt"
 
@@ -8,84 +12,113 @@ import (
 
 var _ raft.LogStore = (*Store)(nil)
 
-// FirstIndex implements raft.LogStore.
+// entryRowOverhead is enough room for the key of an entry, and for the lengths that a Pebble batch stores with it.
+const entryRowOverhead = 32
+
+// FirstIndex implements raft.LogStore. It returns 0 for an empty log, and never fails.
 func (s *Store) FirstIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.firstIndex, nil
 }
 
-// LastIndex implements raft.LogStore.
+// LastIndex implements raft.LogStore. It returns 0 for an empty log, and never fails.
 func (s *Store) LastIndex() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastIndex, nil
 }
 
-// StoreLog implements raft.LogStore.
+// StoreLog implements raft.LogStore. It appends one entry.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It appends all entries in one synced write.
+// StoreLogs implements raft.LogStore. It appends all entries in one synced write. They must continue the log, unless
+// that is empty.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	defer s.markBlocked()()
-	first, last := logs[0].Index, logs[len(logs)-1].Index
-	if end, _ := s.LastIndex(); end != 0 && first != end+1 {
-		panic(fmt.Sprintf("raftlog: entry %d would follow entry %d", first, end))
+	unblock := s.markBlocked()
+	defer unblock()
+
+	firstNew := logs[0].Index
+	lastNew := logs[len(logs)-1].Index
+	lastStored, _ := s.LastIndex()
+	if lastStored != 0 && firstNew != lastStored+1 {
+		panic(fmt.Sprintf("raftlog: entry %d would follow entry %d", firstNew, lastStored))
 	}
+
+	// The batch gets its full size at once, so that it never has to grow.
 	size := 0
-	for _, l := range logs {
-		size += entryHeaderLen + len(l.Data) + len(l.Extensions) + 32 // 32: its key, and lengths
+	for _, entry := range logs {
+		size += entryHeaderLen + len(entry.Data) + len(entry.Extensions) + entryRowOverhead
 	}
-	b := s.db.NewBatchWithSize(size + committedRowLen)
-	for _, l := range logs {
-		setEntry(b, l)
+	batch := s.db.NewBatchWithSize(size + committedRowLen)
+	for _, entry := range logs {
+		setEntry(batch, entry)
 	}
-	s.addCommitted(b)
-	if err := s.writeSynced(b, "append to the log"); err != nil {
+	s.addCommitted(batch) // Here the commit index costs no sync of its own.
+
+	if err := s.writeSynced(batch, "append to the log"); err != nil {
 		return s.exitOnError(err)
 	}
 	s.counters.entries.Add(int64(len(logs)))
 	s.counters.bytes.Add(int64(size))
+
 	s.mu.Lock()
 	if s.lastIndex == 0 {
-		s.firstIndex = first
+		s.firstIndex = firstNew
 	}
-	s.lastIndex = last
+	s.lastIndex = lastNew
 	s.mu.Unlock()
 	return nil
 }
 
-// KeepFrom protects entry index and all later ones from compaction. 0 protects the whole log.
+// KeepFrom protects entry index and all later ones from compaction. 0 protects the whole log. The owner of the
+// snapshots passes the index of the oldest one.
 func (s *Store) KeepFrom(index uint64) {
 	s.mu.Lock()
 	s.keepFrom = index
 	s.mu.Unlock()
 }
 
-// DeleteRange implements raft.LogStore. If the range begins at the first entry, raft compacts the
-// log. Otherwise it removes the end of the log, which differs from the new leader's.
+// DeleteRange implements raft.LogStore. Both from and to belong to the range. raft calls it for two reasons:
+//
+//   - If the range begins at the first entry, raft compacts the log. The store then deletes only what KeepFrom allows.
+//   - Otherwise raft truncates the end of the log, which differs from the new leader's.
 func (s *Store) DeleteRange(from, to uint64) error {
 	s.mu.Lock()
-	first, last, keepFrom := s.firstIndex, s.lastIndex, s.keepFrom
+	first := s.firstIndex
+	last := s.lastIndex
+	keepFrom := s.keepFrom
 	s.mu.Unlock()
-	switch {
-	case last == 0 || from > last || to < first:
-		return nil
-	case from > first && to < last:
-		panic(fmt.Sprintf("raftlog: deleting entries %d to %d would leave a hole in %d to %d", from, to, first, last))
-	case from > first:
-		return s.truncate(from, last)
-	case keepFrom <= first: // also if it is 0
+
+	logIsEmpty := last == 0
+	outsideLog := from > last || to < first
+	if logIsEmpty || outsideLog {
 		return nil
 	}
-	// The entry at the index of the oldest snapshot stays, because a follower may ask for its term.
-	return s.compact(first, min(to, keepFrom-1, last))
+
+	isTruncation := from > first
+	if isTruncation {
+		if to < last {
+			panic(fmt.Sprintf("raftlog: deleting entries %d to %d would leave a hole in %d to %d", from, to, first, last))
+		}
+		return s.truncate(from, last)
+	}
+
+	// This includes a keepFrom of 0.
+	allProtected := keepFrom <= first
+	if allProtected {
+		return nil
+	}
+
+	// The entry at keepFrom, the index of the oldest snapshot, stays, because a follower may ask for its term.
+	lastUnprotected := keepFrom - 1
+	return s.compact(first, min(to, lastUnprotected, last))
 }
 
-// compact deletes the first entries of the log.
+// compact deletes the first entries of the log, up to and including to.
 func (s *Store) compact(from, to uint64) error {
 	if s.OnTrim != nil {
 		s.OnTrim()
@@ -93,29 +126,35 @@ func (s *Store) compact(from, to uint64) error {
 	if err := s.deleteEntries(from, to); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if to == s.lastIndex {
-		s.firstIndex, s.lastIndex = 0, 0
+	if to == s.lastIndex { // The log is empty now.
+		s.firstIndex = 0
+		s.lastIndex = 0
 	} else {
 		s.firstIndex = to + 1
 	}
 	return nil
 }
 
-// truncate deletes the last entries of the log.
+// truncate deletes the last entries of the log, beginning with from.
 func (s *Store) truncate(from, to uint64) error {
 	if err := s.deleteEntries(from, to); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	s.lastIndex = from - 1
 	s.mu.Unlock()
 	return nil
 }
 
+// deleteEntries deletes a range of entries, including both ends, from the database in one synced write.
 func (s *Store) deleteEntries(from, to uint64) error {
-	b := s.db.NewBatch()
-	must(b.DeleteRange(entryKey(from), entryKey(to+1), nil))
-	return s.exitOnError(s.writeSynced(b, fmt.Sprintf("delete entries %d to %d", from, to)))
+	batch := s.db.NewBatch()
+	must(batch.DeleteRange(entryKey(from), entryKey(to+1), nil)) // Pebble's range excludes its end.
+
+	err := s.writeSynced(batch, fmt.Sprintf("delete entries %d to %d", from, to))
+	return s.exitOnError(err)
 }

@@ -1,7 +1,14 @@
 package store
 
+// This file reads entries of raft's log from the database, and checks the checksum of each. There are three ways:
+//
+//   - GetLog and Entry decode one whole entry.
+//   - Read copies only the data of entries, which are Kafka's record batches, for the response to a Fetch.
+//   - Scan visits a range of entries without a copy, as for the check at start.
+//
+// The first two fail the store if an entry is damaged or the disk cannot be read. Scan leaves that to its caller.
+
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -16,18 +23,20 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	case nil, raft.ErrLogNotFound:
 		return err
 	case ErrClosed:
-		return raft.ErrLogNotFound // raft's goroutine for metrics may outlive the store
+		// raft's goroutine for metrics may outlive the store. It gets an answer that raft expects.
+		return raft.ErrLogNotFound
 	}
 	return s.exitOnError(err)
 }
 
-// Entry copies the entry at index into l. It returns raft.ErrLogNotFound if there is none.
+// Entry copies the entry at index into l. It returns raft.ErrLogNotFound if there is none. Any goroutine may call it.
 func (s *Store) Entry(index uint64, l *raft.Log) error {
-	done, err := s.keepOpen()
+	release, err := s.keepOpen()
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer release()
+
 	key := entryKey(index)
 	value, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -37,6 +46,7 @@ func (s *Store) Entry(index uint64, l *raft.Log) error {
 		return s.fail(fmt.Errorf("raftlog: read entry %d: %w", index, err))
 	}
 	defer closer.Close()
+
 	if err := decodeEntry(key, value, l); err != nil {
 		return s.fail(err)
 	}
@@ -44,14 +54,15 @@ func (s *Store) Entry(index uint64, l *raft.Log) error {
 }
 
 // Read appends the data of entries to out, and returns how many it appended. It stops before out
-// has more than maxBytes, but an empty out always gets the first entry. The indexes are ascending.
-// If an entry does not exist, the error is raft.ErrLogNotFound.
+// has more than maxBytes, but an empty out always gets the first entry. The indexes are ascending, and there is at
+// least one. If an entry does not exist, the error is raft.ErrLogNotFound.
 func (s *Store) Read(out []byte, indexes []uint64, maxBytes int) (_ []byte, taken int, err error) {
-	done, err := s.keepOpen()
+	release, err := s.keepOpen()
 	if err != nil {
 		return out, 0, err
 	}
-	defer done()
+	defer release()
+
 	if len(indexes) == 1 {
 		// Most reads want one batch at the end of the log. An iterator would cost more than this
 		// lookup.
@@ -59,12 +70,15 @@ func (s *Store) Read(out []byte, indexes []uint64, maxBytes int) (_ []byte, take
 	} else {
 		out, taken, err = s.readMany(out, indexes, maxBytes)
 	}
+
+	// A missing entry is no failure, because a compaction may just have deleted it.
 	if err != nil && err != raft.ErrLogNotFound {
 		return out, taken, s.fail(err)
 	}
 	return out, taken, err
 }
 
+// readOne is Read for one entry, which it looks up by its key.
 func (s *Store) readOne(out []byte, index uint64, maxBytes int) (_ []byte, taken int, err error) {
 	key := entryKey(index)
 	value, closer, err := s.db.Get(key)
@@ -75,34 +89,41 @@ func (s *Store) readOne(out []byte, index uint64, maxBytes int) (_ []byte, taken
 		return out, 0, fmt.Errorf("raftlog: read entry %d: %w", index, err)
 	}
 	defer closer.Close()
+
 	data, err := entryData(key, value)
-	if err != nil || !fits(out, data, maxBytes) {
+	if err != nil {
 		return out, 0, err
+	}
+	if !fits(out, data, maxBytes) {
+		return out, 0, nil
 	}
 	return append(out, data...), 1, nil
 }
 
+// readMany is Read for several entries, which it finds with one iterator.
 func (s *Store) readMany(out []byte, indexes []uint64, maxBytes int) (_ []byte, taken int, err error) {
 	it, err := s.iterator(indexes[0], indexes[len(indexes)-1])
 	if err != nil {
 		return out, 0, err
 	}
 	defer it.Close()
+
 	it.First()
 	for _, index := range indexes {
-		for it.Valid() && entryIndex(it.Key()) < index {
-			it.Next()
-		}
-		if !it.Valid() || entryIndex(it.Key()) != index {
-			return out, taken, cmp.Or(it.Error(), raft.ErrLogNotFound)
+		if err := advanceTo(it, index); err != nil {
+			return out, taken, err
 		}
 		value, err := it.ValueAndErr()
 		if err != nil {
 			return out, taken, fmt.Errorf("raftlog: read entry %d: %w", index, err)
 		}
 		data, err := entryData(it.Key(), value)
-		if err != nil || !fits(out, data, maxBytes) {
+		if err != nil {
 			return out, taken, err
+		}
+
+		if !fits(out, data, maxBytes) {
+			return out, taken, nil
 		}
 		out = append(out, data...)
 		taken++
@@ -110,35 +131,62 @@ func (s *Store) readMany(out []byte, indexes []uint64, maxBytes int) (_ []byte, 
 	return out, taken, nil
 }
 
+// advanceTo moves an iterator forward to the entry with an index. It returns raft.ErrLogNotFound if there is none.
+func advanceTo(it *pebble.Iterator, index uint64) error {
+	for it.Valid() && entryIndex(it.Key()) < index {
+		it.Next()
+	}
+	if it.Valid() && entryIndex(it.Key()) == index {
+		return nil
+	}
+
+	// An iterator also ends if it cannot read. That must not look like a missing entry.
+	if err := it.Error(); err != nil {
+		return err
+	}
+	return raft.ErrLogNotFound
+}
+
+// fits reports whether Read may append data to out. An empty out takes data of any size, so that a reader can get past
+// an entry that exceeds its limit.
 func fits(out, data []byte, maxBytes int) bool {
 	return len(out) == 0 || len(out)+len(data) <= maxBytes
 }
 
-// iterator returns an iterator over the entries from first to last.
+// iterator returns an iterator over the entries from first to last, including both.
 func (s *Store) iterator(first, last uint64) (*pebble.Iterator, error) {
 	return s.db.NewIter(&pebble.IterOptions{LowerBound: entryKey(first), UpperBound: entryKey(last + 1)})
 }
 
-// Scan calls f with each entry from first to last. It returns an error at the first entry that is
-// damaged or missing. The caller keeps the store open.
+// Scan calls f with each entry from first to last. data is only valid during the call. Scan returns an error at the
+// first entry that is damaged or missing, or for which f returns one. The caller keeps the store open.
 func (s *Store) Scan(first, last uint64, f func(index, term uint64, kind raft.LogType, data []byte) error) error {
+	// An empty log has 0 as its first and last index.
 	if first > last || last == 0 {
 		return nil
 	}
+
 	it, err := s.iterator(first, last)
 	if err != nil {
 		return err
 	}
-	err = errors.Join(scan(it, first, last, f), it.Close())
-	if err != nil {
+	scanErr := scan(it, first, last, f)
+	if err := errors.Join(scanErr, it.Close()); err != nil {
 		return firstLine(err)
 	}
 	return nil
 }
 
-func scan(it *pebble.Iterator, first, last uint64, f func(uint64, uint64, raft.LogType, []byte) error) error {
-	next := first
-	for it.First(); it.Valid() && entryIndex(it.Key()) == next; it.Next() {
+// scan is Scan with an iterator over exactly that range, which the caller closes.
+func scan(
+	it *pebble.Iterator, first, last uint64, visit func(index, term uint64, kind raft.LogType, data []byte) error,
+) error {
+	expected := first
+	for it.First(); it.Valid(); it.Next() {
+		if entryIndex(it.Key()) != expected {
+			break // The check after the loop reports the gap.
+		}
+
 		value, err := it.ValueAndErr()
 		if err != nil {
 			return err
@@ -147,16 +195,17 @@ func scan(it *pebble.Iterator, first, last uint64, f func(uint64, uint64, raft.L
 		if err != nil {
 			return err
 		}
-		if err := f(next, entryTerm(value), entryType(value), data); err != nil {
+		if err := visit(expected, entryTerm(value), entryType(value), data); err != nil {
 			return err
 		}
-		next++
+		expected++
 	}
+
 	if err := it.Error(); err != nil {
 		return err
 	}
-	if next <= last {
-		return fmt.Errorf("entry %d is missing", next)
+	if expected <= last {
+		return fmt.Errorf("entry %d is missing", expected)
 	}
 	return nil
 }

@@ -1,11 +1,14 @@
 package store
 
+// This file has the "stable values": small named values that must survive a restart. hashicorp/raft keeps its term
+// and its vote there, through Set, Get, SetUint64 and GetUint64. A failure of the database ends the goroutine that
+// calls one of those (see failure.go). All other code uses Value and SetValue, which return the failure.
+
 import (
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
@@ -13,44 +16,68 @@ import (
 
 var _ raft.StableStore = (*Store)(nil)
 
-// ErrNotFound means that a stable value does not exist. raft compares its text.
+// ErrNotFound means that a stable value does not exist. Its text must stay, because raft compares it.
 var ErrNotFound = errors.New("not found")
 
-// raft's names of the term and the vote.
+// These are the names under which raft stores its term, and the term and the candidate of its last vote.
 const (
 	currentTermName   = "CurrentTerm"
 	voteTermName      = "LastVoteTerm"
 	voteCandidateName = "LastVoteCand"
 )
 
-// The names of the values that record how this node entered its quorum, for Value and SetValue.
+// These are the names of the values that record this node's place in its quorum, for Value and SetValue.
 var (
 	// KeyAdmitted is set if the node must not ask to join: it was admitted, or waits to be added.
 	KeyAdmitted = []byte("LetIn")
 	// KeyBootstrapped is set once a majority of the listed voters of a new quorum votes.
 	KeyBootstrapped = []byte("Begun")
-	// KeyVerdict has a directory id, and why that directory must be set aside.
+	// KeyVerdict has a directory id, and why that directory must be set aside, that is, excluded from the quorum.
 	KeyVerdict = []byte("Aside")
 	// KeyInUse has the id of a restored directory once a broker has used it.
 	KeyInUse = []byte("InUse")
 )
 
+// uint64Len is the size of a stable value that is a number.
+const uint64Len = 8
+
+// encodeUint64 returns the stable value for a number.
+func encodeUint64(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
+
+// stableKey returns the key in the database of the stable value with a name.
 func stableKey(name string) []byte { return append([]byte{keyStable}, name...) }
 
-// Set implements raft.StableStore.
+// setStable adds a stable value to a write.
+func setStable(batch *pebble.Batch, name string, value []byte) {
+	must(batch.Set(stableKey(name), value, nil))
+}
+
+// Set implements raft.StableStore. With the candidate of a vote, it also writes the term that SetUint64 has held back.
+// Only raft may call it, because a failure ends the goroutine.
 func (s *Store) Set(key, value []byte) error {
-	defer s.markBlocked()()
-	b := s.db.NewBatch()
-	if string(key) == voteCandidateName {
-		s.mu.Lock()
-		if s.votePending {
-			s.votePending = false
-			must(b.Set(stableKey(voteTermName), binary.BigEndian.AppendUint64(nil, s.pendingVoteTerm), nil))
-		}
-		s.mu.Unlock()
+	unblock := s.markBlocked()
+	defer unblock()
+
+	name := string(key)
+	batch := s.db.NewBatch()
+	if name == voteCandidateName {
+		s.addPendingVoteTerm(batch)
 	}
-	must(b.Set(stableKey(string(key)), value, nil))
-	return s.exitOnError(s.writeSynced(b, "store "+string(key)))
+	setStable(batch, name, value)
+
+	err := s.writeSynced(batch, "store "+name)
+	return s.exitOnError(err)
+}
+
+// addPendingVoteTerm moves the term of a vote from memory into a write, if there is one that waits for its candidate.
+func (s *Store) addPendingVoteTerm(batch *pebble.Batch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.votePending {
+		s.votePending = false
+		setStable(batch, voteTermName, encodeUint64(s.pendingVoteTerm))
+	}
 }
 
 // Get implements raft.StableStore. Only raft may call it, because a failure ends the goroutine.
@@ -62,11 +89,13 @@ func (s *Store) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// SetUint64 implements raft.StableStore. raft stores a vote in two steps, first its term and then
-// its candidate. The store keeps the term in memory until Set writes both, so no crash leaves half
-// a vote.
+// SetUint64 implements raft.StableStore. Only raft may call it, because a failure ends the goroutine.
+//
+// raft stores a vote in two steps, first its term and then its candidate. A crash between them would leave the new term
+// beside the candidate of an earlier vote. So the store keeps the term in memory until Set writes both.
 func (s *Store) SetUint64(key []byte, v uint64) error {
-	switch string(key) {
+	name := string(key)
+	switch name {
 	case voteTermName:
 		s.mu.Lock()
 		s.pendingVoteTerm = v
@@ -76,25 +105,35 @@ func (s *Store) SetUint64(key []byte, v uint64) error {
 	case currentTermName:
 		return s.setTerm(v)
 	}
-	defer s.markBlocked()()
-	b := s.db.NewBatch()
-	must(b.Set(stableKey(string(key)), binary.BigEndian.AppendUint64(nil, v), nil))
-	return s.exitOnError(s.writeSynced(b, "store "+string(key)))
+
+	unblock := s.markBlocked()
+	defer unblock()
+
+	batch := s.db.NewBatch()
+	setStable(batch, name, encodeUint64(v))
+	err := s.writeSynced(batch, "store "+name)
+	return s.exitOnError(err)
 }
 
+// setTerm stores a new current term, and passes it to OnTerm once it is durable.
 func (s *Store) setTerm(term uint64) error {
+	// Brokers see the term as Kafka's leader epoch, which is an int32.
 	if term > math.MaxInt32 {
 		panic(fmt.Sprintf("raftlog: term %d is too high for a leader epoch", term))
 	}
 	if term == s.Term() {
-		return nil // at start, raft stores the term that it has just read
+		return nil // At start, raft stores the term that it has just read.
 	}
-	defer s.markBlocked()()
-	b := s.db.NewBatch()
-	must(b.Set(stableKey(currentTermName), binary.BigEndian.AppendUint64(nil, term), nil))
-	if err := s.writeSynced(b, "store the term"); err != nil {
+
+	unblock := s.markBlocked()
+	defer unblock()
+
+	batch := s.db.NewBatch()
+	setStable(batch, currentTermName, encodeUint64(term))
+	if err := s.writeSynced(batch, "store the term"); err != nil {
 		return s.exitOnError(err)
 	}
+
 	s.mu.Lock()
 	s.term = term
 	s.mu.Unlock()
@@ -107,20 +146,24 @@ func (s *Store) setTerm(term uint64) error {
 // GetUint64 implements raft.StableStore. Only raft may call it, because a failure ends the
 // goroutine.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
+	// raft must read back what it has set, even while SetUint64 holds that back.
 	if string(key) == voteTermName {
 		s.mu.Lock()
-		v, pending := s.pendingVoteTerm, s.votePending
+		term := s.pendingVoteTerm
+		isPending := s.votePending
 		s.mu.Unlock()
-		if pending {
-			return v, nil
+		if isPending {
+			return term, nil
 		}
 	}
+
 	value, err := s.Get(key)
 	if err != nil {
 		return 0, err
 	}
-	if len(value) != 8 {
-		return 0, s.exitOnError(s.fail(fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8", key, len(value))))
+	if len(value) != uint64Len {
+		err := s.fail(fmt.Errorf("raftlog: %s is damaged: it has %d bytes instead of 8", key, len(value)))
+		return 0, s.exitOnError(err)
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
@@ -132,31 +175,41 @@ func (s *Store) Term() uint64 {
 	return s.term
 }
 
-// Vote returns the candidate that this node has voted for in a term, in the transport's form. It
-// returns nothing without a vote.
+// Vote returns the candidate that this node has voted for in a term, as raft's transport has encoded it: the server
+// id, "@" and the address. It returns nil if the last stored vote is not of that term, or cannot be read.
 func (s *Store) Vote(term uint64) []byte {
-	voted, err := s.Value([]byte(voteTermName))
-	if err != nil || len(voted) != 8 || binary.BigEndian.Uint64(voted) != term {
+	termOfVote, err := s.Value([]byte(voteTermName))
+	if err != nil || len(termOfVote) != uint64Len {
 		return nil
 	}
-	candidate, _ := s.Value([]byte(voteCandidateName))
+	if binary.BigEndian.Uint64(termOfVote) != term {
+		return nil
+	}
+
+	candidate, _ := s.Value([]byte(voteCandidateName)) // It is nil after an error.
 	return candidate
 }
 
-// Unused reports whether this node has never voted, and was never recovered.
+// Unused reports whether this node has never voted, and was never recovered. A migration may only be undone on
+// that evidence, so the answer is false if the database cannot be read.
 func (s *Store) Unused() bool {
-	_, noVote := s.Value([]byte(voteTermName))
-	former, err := s.identityRow([]byte(keyFormerIdentity))
-	return noVote == ErrNotFound && err == nil && former == ""
+	_, err := s.Value([]byte(voteTermName))
+	neverVoted := err == ErrNotFound
+
+	formerIdentity, err := s.identityRow([]byte(keyFormerIdentity))
+	neverRecovered := err == nil && formerIdentity == ""
+
+	return neverVoted && neverRecovered
 }
 
-// Value returns a stable value, or ErrNotFound. Any goroutine may call it.
+// Value returns a copy of a stable value, or ErrNotFound. Any goroutine may call it.
 func (s *Store) Value(key []byte) ([]byte, error) {
-	done, err := s.keepOpen()
+	release, err := s.keepOpen()
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer release()
+
 	value, closer, err := s.db.Get(stableKey(string(key)))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, ErrNotFound
@@ -168,40 +221,19 @@ func (s *Store) Value(key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// SetValue stores a stable value. Any goroutine may call it. A failed write ends the goroutine that
-// made it, so SetValue starts one for the write.
+// SetValue stores a stable value, and returns once it is durable. Any goroutine may call it.
 func (s *Store) SetValue(key, value []byte) error {
-	b := s.db.NewBatch()
-	must(b.Set(stableKey(string(key)), value, nil))
+	batch := s.db.NewBatch()
+	setStable(batch, string(key), value)
 	operation := "store " + string(key)
+
+	// A failed write can end the goroutine that made it (see pebbleLogger.Fatalf), so the write gets one of its own.
 	outcome := make(chan error, 1)
 	go func() {
+		// The deferred function also runs if writeSynced never returns. It then sends this first error.
 		err := fmt.Errorf("raftlog: %s: the database failed", operation)
 		defer func() { outcome <- err }()
-		err = s.writeSynced(b, operation)
+		err = s.writeSynced(batch, operation)
 	}()
 	return <-outcome
-}
-
-// termFloor is a term that a node always accepts. It leaves room for recoveries and wrong clocks.
-const termFloor = 1 << 24
-
-// firstElection is a time before the first leader of any KRaft quorum.
-var firstElection = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-
-// MaxTerm returns the highest term that an honest quorum can have reached by now.
-//
-// Elections take longer than a second, so MaxTerm rises by one each second. All nodes must use the
-// same limit. Otherwise a voter could forever refuse a candidate with a forged term of its own.
-// Leader epochs have 31 bits, which this limit reaches in the year 2087.
-func MaxTerm(now time.Time) uint64 {
-	return uint64(termFloor + max(0, int64(now.Sub(firstElection)/time.Second)))
-}
-
-// CheckTerm returns an error if no quorum can have reached the term yet.
-func CheckTerm(term uint64, now time.Time) error {
-	if limit := MaxTerm(now); term > limit {
-		return fmt.Errorf("raftlog: term %d is forged: no quorum has reached term %d yet", term, limit)
-	}
-	return nil
 }

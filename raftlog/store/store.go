@@ -7,12 +7,14 @@
 //	raft/                   the Pebble database behind Store, and its LOCK file
 //	__cluster_metadata-0/   the snapshots, see package snapshot
 //
-// [Store] is raft's LogStore and StableStore:
+// [Store] is the LogStore and StableStore of hashicorp/raft:
 //
-//	store.go         opens and closes the database; makes, counts and times synced writes
+//	store.go         opens and closes the database
+//	write.go         makes, counts and times synced writes
 //	log.go           appends, truncates and compacts raft's log
 //	read.go          reads entries; entry.go has their bytes
 //	stable.go        the term, the vote and a few other values
+//	maxterm.go       the highest term that a node accepts
 //	committed.go     how much of the log is known to be committed
 //	snapshotrows.go  raft's metadata of the snapshots
 //	bootstrap.go     the first entry of a new quorum, or of a recovered one
@@ -23,7 +25,7 @@
 //
 //	identity.go        the cluster and the node that it belongs to
 //	metaproperties.go  reads and writes the identity in Kafka's format
-//	dir.go             creates directories durably
+//	dir.go             notices a lost or migrated log; creates directories and small files durably
 //	lock.go            keeps a second process out
 //
 // # Failures
@@ -50,54 +52,68 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"yakt/records/histogram"
 )
 
-// A Store is raft's LogStore and StableStore in one Pebble database. The first byte of a key is
-// the kind of its row:
+// A Store is raft's LogStore and StableStore in one Pebble database. A row is a key with its value, and the first
+// byte of the key is the kind of the row:
 //
 //	'e' index uint64 big-endian    one raft entry, see entry.go
 //	'i'                            the identity; "iwas" has the one before a recovery
 //	'p' file name                  raft's metadata of one snapshot
-//	's' name                       a stable value, such as CurrentTerm
+//	's' name                       a value of the StableStore, such as CurrentTerm
 //
 // The store begins no write before the previous one is durable. checkWALTail relies on that.
 type Store struct {
-	db     *pebble.DB
-	onFail func(error) // receives the first failure after ReportFailures
+	db *pebble.DB
+	// onFail receives the first failure of the database, if that happens after ReportFailures.
+	onFail func(error)
 
 	// OnTerm, if set, receives each new term once it is durable, on raft's main goroutine.
 	OnTerm func(term uint64)
-	// OnTrim, if set, runs before old entries are deleted.
+	// OnTrim, if set, runs before a compaction deletes old entries.
 	OnTrim func()
-	// Slow is a test hook around each write that raft's main goroutine waits for.
+	// Slow is a hook for tests. It runs before and after each write that raft's main goroutine waits for.
 	Slow func()
 
-	failure      atomic.Pointer[error]           // the first failure
-	started      atomic.Bool                     // set by ReportFailures
-	pendingOpen  atomic.Pointer[chan openResult] // set until openDatabase has its result
-	blockedSince atomic.Pointer[time.Time]       // when raft's main goroutine began to wait for the disk, or nil
+	// failure is the first failure of the database, or nil. Once it is set, the store refuses all writes.
+	failure atomic.Pointer[error]
+	// started is set by ReportFailures. From then on a failure goes to onFail, and can end a goroutine of raft.
+	started atomic.Bool
+	// pendingOpen is the channel on which openDatabase waits for its result. It is nil at all other times.
+	pendingOpen atomic.Pointer[chan openResult]
+	// blockedSince is when raft's main goroutine began to wait for the disk. It is nil while that does not wait.
+	blockedSince atomic.Pointer[time.Time]
 
-	writeMu sync.Mutex // held during one synced write
+	// writeMu is held during one synced write, so that no two of them overlap.
+	writeMu sync.Mutex
 
-	openMu sync.RWMutex // held for reading while the database must stay open
+	// openMu guards closed. A reader of the database holds it for reading, so that Close waits for it.
+	openMu sync.RWMutex
+	// closed says that Close has been called.
 	closed bool
 
-	mu                    sync.Mutex
-	firstIndex, lastIndex uint64 // the ends of the log; 0 and 0 if it is empty
-	keepFrom              uint64 // compaction deletes no entry from here on; 0: it deletes none at all
-	term                  uint64
-	pendingVoteTerm       uint64 // a LastVoteTerm that waits for its LastVoteCand, see SetUint64
-	votePending           bool
+	// mu guards the fields from here to storedCommitted.
+	mu sync.Mutex
+	// firstIndex and lastIndex are the indexes of the first and the last entry. Both are 0 if the log is empty.
+	firstIndex, lastIndex uint64
+	// keepFrom is the first index that a compaction must not delete. While it is 0, a compaction deletes nothing.
+	keepFrom uint64
+	// term is the current term that the database has, or 0 if it has none.
+	term uint64
+	// pendingVoteTerm is the term of a vote whose candidate raft has yet to store. See SetUint64.
+	pendingVoteTerm uint64
+	// votePending says that pendingVoteTerm is valid, and not in the database yet.
+	votePending bool
+	// committed is an index up to which all entries are committed. See committed.go.
+	committed uint64
+	// storedCommitted is the value of committed that the database has, or gets with the current write.
+	storedCommitted uint64
 
-	committed       uint64 // All entries up to this index are committed, see committed.go.
-	storedCommitted uint64 // The database has this value of committed.
-
+	// counters has the figures that Metrics reports about writes.
 	counters writeCounters
 }
 
-// The first bytes of the keys.
+// These are the beginnings of the keys. The comment on Store describes their rows.
 const (
 	keyEntry          = 'e'
 	keyIdentity       = 'i'
@@ -105,6 +121,11 @@ const (
 	keySnapshot       = 'p'
 	keyStable         = 's'
 )
+
+// pebbleFormat is the format of the database. Pebble raises a database to the format that it is
+// asked for and can never lower it again. So this is a fixed format and not pebble.FormatNewest:
+// otherwise an update of Pebble would lock every earlier release out of the directory.
+const pebbleFormat = pebble.FormatValueSeparation
 
 // ErrClosed means that the store was closed.
 var ErrClosed = errors.New("raftlog: closed")
@@ -116,17 +137,19 @@ const DamageAdvice = "This node must not vote with an incomplete log. Start it w
 // receives the first failure after ReportFailures, on the goroutine that encounters it.
 func Open(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error)) (*Store, error) {
 	s := &Store{onFail: onFail}
-	return s.open(dir, s.options(fs, dir, lock, logger))
+	opts := s.options(fs, dir, lock, logger)
+	return s.open(dir, opts)
 }
 
-// OpenReporting is Open for the goroutine of a command. onFail receives the first failure, which
-// can end this goroutine.
+// OpenReporting is Open with ReportFailures in effect from the beginning, for a command that writes a database
+// without raft. onFail receives the first failure, which can end the calling goroutine.
 func OpenReporting(
 	fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger, onFail func(error),
 ) (*Store, error) {
 	s := &Store{onFail: onFail}
 	s.ReportFailures()
-	return s.open(dir, s.options(fs, dir, lock, logger))
+	opts := s.options(fs, dir, lock, logger)
+	return s.open(dir, opts)
 }
 
 // OpenReadOnly is Open for an existing database, and changes no file.
@@ -137,27 +160,30 @@ func OpenReadOnly(fs vfs.FS, dir string, lock *pebble.Lock) (*Store, error) {
 	return s.open(dir, opts)
 }
 
+// options returns Pebble's options for this store. Through them, Pebble reports its failures to the store.
 func (s *Store) options(fs vfs.FS, dir string, lock *pebble.Lock, logger *slog.Logger) *pebble.Options {
 	opts := &pebble.Options{
 		FS:                 fs,
 		Lock:               lock,
 		FormatMajorVersion: pebbleFormat,
-		Logger:             pebbleLogger{logger, s},
+		Logger:             pebbleLogger{logger: logger, store: s},
 		EventListener:      s.eventListener(dir, logger),
 
-		// A controller is idle most of the time, and its log is short. Brokers read new entries at
-		// once, from the memtable.
+		// These limits are small, because a controller is idle most of the time, and its log is short. Brokers
+		// read new entries at once, from the memtable.
 		MemTableSize:                4 << 20,
 		MemTableStopWritesThreshold: 4,
 		CacheSize:                   8 << 20,
 		MaxOpenFiles:                100,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 1 },
 	}
-	opts.Experimental.ReadSamplingMultiplier = -1 // reads cause no compactions
+	opts.Experimental.ReadSamplingMultiplier = -1 // With this value, reads cause no compactions.
 	return opts
 }
 
+// open checks the files of the database, opens it, and loads the values that the store keeps in memory.
 func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
+	// The checks come before Pebble opens the database, because it would drop the damaged or orphaned data.
 	if err := checkWALTail(opts.FS, dir); err != nil {
 		return nil, err
 	}
@@ -169,6 +195,7 @@ func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
 			return nil, fmt.Errorf("raftlog: prepare the database in %s: %w", dir, err)
 		}
 	}
+
 	db, err := s.openDatabase(dir, opts)
 	if pebble.IsCorruptionError(err) {
 		return nil, fmt.Errorf("raftlog: the database in %s is damaged: %w. %s", dir, firstLine(err), DamageAdvice)
@@ -177,41 +204,56 @@ func (s *Store) open(dir string, opts *pebble.Options) (*Store, error) {
 		return nil, fmt.Errorf("raftlog: open the database in %s: %w", dir, err)
 	}
 	s.db = db
+
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return s, nil
 }
 
-// load reads the ends of the log and the current term.
+// load reads the ends of the log, the committed index and the current term into memory.
 func (s *Store) load() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{keyEntry}, UpperBound: []byte{keyEntry + 1}})
-	if err != nil {
+	if err := s.loadEndsOfLog(); err != nil {
 		return fmt.Errorf("raftlog: read the log: %w", err)
 	}
+	if err := s.loadCommitted(); err != nil {
+		return err
+	}
+
+	term, err := s.GetUint64([]byte(currentTermName))
+	if err == ErrNotFound {
+		return nil // A new database has no term yet.
+	}
+	s.term = term
+	return err
+}
+
+// loadEndsOfLog reads the indexes of the first and the last entry into memory.
+func (s *Store) loadEndsOfLog() error {
+	it, err := s.iterateKind(keyEntry)
+	if err != nil {
+		return err
+	}
+
 	if it.First() {
 		s.firstIndex = entryIndex(it.Key())
 	}
 	if it.Last() {
 		s.lastIndex = entryIndex(it.Key())
 	}
-	if err := it.Close(); err != nil {
-		return fmt.Errorf("raftlog: read the log: %w", err)
-	}
-	if err := s.loadCommitted(); err != nil {
-		return err
-	}
-	s.term, err = s.GetUint64([]byte(currentTermName))
-	if err == ErrNotFound {
-		return nil
-	}
-	return err
+	return it.Close()
+}
+
+// iterateKind returns an iterator over all rows whose key begins with this byte.
+func (s *Store) iterateKind(kind byte) (*pebble.Iterator, error) {
+	return s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
 }
 
 // Close closes the database. Later reads return ErrClosed. Only the first call has an effect.
 func (s *Store) Close() error {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
+
 	if s.closed {
 		return nil
 	}
@@ -219,100 +261,13 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
-// keepOpen keeps the database open until the caller calls done. Pebble panics if a closed database is
-// read.
-func (s *Store) keepOpen() (done func(), err error) {
+// keepOpen keeps the database open until the caller calls release, or returns ErrClosed. Pebble panics if a closed
+// database is read.
+func (s *Store) keepOpen() (release func(), err error) {
 	s.openMu.RLock()
 	if s.closed {
 		s.openMu.RUnlock()
 		return nil, ErrClosed
 	}
 	return s.openMu.RUnlock, nil
-}
-
-// writeSynced writes b and returns once it is durable. The error names the operation.
-func (s *Store) writeSynced(b *pebble.Batch, operation string) error {
-	defer b.Close()
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	if s.Err() != nil {
-		return errors.New("raftlog: an earlier write failed")
-	}
-	s.counters.syncs.Add(1)
-	start := time.Now()
-	if err := s.db.Apply(b, pebble.Sync); err != nil {
-		return s.fail(fmt.Errorf("raftlog: %s: %w", operation, err))
-	}
-	s.counters.times.ObserveTime(time.Since(start))
-	if s.Err() != nil { // Pebble reports a failed write to its logger, and Apply returns nil
-		return fmt.Errorf("raftlog: %s: the database failed", operation)
-	}
-	return nil
-}
-
-// must panics on an error that only wrong use of a batch can cause.
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-// markBlocked marks the beginning of a write on raft's main goroutine. The caller calls done after
-// it.
-func (s *Store) markBlocked() (done func()) {
-	now := time.Now()
-	s.blockedSince.Store(&now)
-	if s.Slow != nil {
-		s.Slow()
-	}
-	return func() {
-		if s.Slow != nil {
-			s.Slow()
-		}
-		s.blockedSince.Store(nil)
-	}
-}
-
-// Blocked returns how long raft's main goroutine has waited for its current write, or 0.
-func (s *Store) Blocked() time.Duration {
-	since := s.blockedSince.Load()
-	if since == nil {
-		return 0
-	}
-	return time.Since(*since)
-}
-
-// pebbleFormat is the format of the database. Pebble raises a database to the format that it is
-// asked for and can never lower it again. So this is a fixed format and not pebble.FormatNewest:
-// otherwise an update of Pebble would lock every earlier release out of the directory.
-const pebbleFormat = pebble.FormatValueSeparation
-
-// Metrics describes the synced writes since Open, and the files of the database.
-type Metrics struct {
-	Syncs     int64            // synced writes
-	Entries   int64            // raft entries, including raft's own
-	Bytes     int64            // size of these entries
-	SyncTimes histogram.Values // of synced writes, in microseconds
-	Files     int64            // of the write-ahead log and the tables
-	DiskBytes uint64           // in these files
-}
-
-// written holds the counters behind Metrics.
-type writeCounters struct {
-	syncs, entries, bytes atomic.Int64
-	times                 histogram.Histogram
-}
-
-// Metrics returns the present counts. After Close it knows nothing of the files.
-func (s *Store) Metrics() Metrics {
-	w := &s.counters
-	m := Metrics{
-		Syncs: w.syncs.Load(), Entries: w.entries.Load(), Bytes: w.bytes.Load(), SyncTimes: w.times.Values(),
-	}
-	if done, err := s.keepOpen(); err == nil {
-		defer done()
-		db := s.db.Metrics()
-		m.Files, m.DiskBytes = db.WAL.Files+db.Total().TablesCount, db.WAL.Size+db.Table.Local.LiveSize
-	}
-	return m
 }

@@ -1,27 +1,11 @@
 package store
 
-import (
-	"bytes"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"hash/crc32"
-	"io"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
-	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/wal"
-	"github.com/hashicorp/raft"
-
-	"yakt/records"
-)
-
 // This file works around record.Reader.readAheadForCorruption in Pebble 2.1.7, which is the answer
 // to cockroachdb/pebble#453. Once a release closes the gaps below, delete this file and its two
 // calls in Store.open.
 //
-// After a crash, the last write in the newest write-ahead log may be incomplete. Pebble reads the
+// Pebble first appends each write to a write-ahead log (WAL), in one or more chunks with a checksum each.
+// After a crash, the last write in the newest WAL may be incomplete. Pebble reads the
 // log up to the first chunk that is not intact, and drops the rest. It reports damage only if a
 // later chunk has a mark, which says that the file had been synced further. That leaves gaps:
 //
@@ -45,11 +29,58 @@ import (
 //
 // The four kinds in a row are: a whole write, its first chunk, a middle one, and its last one.
 // Integers are little-endian. The CRC covers everything from the kind on.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/wal"
+	"github.com/hashicorp/raft"
+
+	"yakt/records"
+)
+
 const (
-	walBlockSize       = 32 << 10
-	walHeaderLen       = 11
+	// walBlockSize is the size of a block of the WAL.
+	walBlockSize = 32 << 10
+	// walHeaderLen is the size of the header of a chunk without a mark.
+	walHeaderLen = 11
+	// walMarkedHeaderLen is the size of the header of a chunk with a mark.
 	walMarkedHeaderLen = 19
 )
+
+// These are the positions of the fields in the header of a chunk, which begins with the checksum.
+const (
+	chunkAtLength    = 4
+	chunkAtKind      = 6
+	chunkAtLogNumber = 7
+)
+
+// These are the kinds of chunks. A kind says which part of a write the chunk has, and whether it has a mark.
+const (
+	chunkWhole  = 5
+	chunkFirst  = 6
+	chunkMiddle = 7
+	chunkLast   = 8
+
+	markedChunkWhole  = 9
+	markedChunkFirst  = 10
+	markedChunkMiddle = 11
+	markedChunkLast   = 12
+)
+
+// chunkChecksumDelta is the constant that Pebble adds to a rotated CRC-32C before it stores it.
+const chunkChecksumDelta = 0xa282ead8
+
+// noOffset stands for the offset in Kafka's metadata log where no record has been found.
+const noOffset = -1
 
 // checkWALTail returns an error if the newest write-ahead log is damaged before its last write.
 func checkWALTail(fs vfs.FS, dir string) error {
@@ -60,124 +91,194 @@ func checkWALTail(fs vfs.FS, dir string) error {
 	if len(logs) == 0 {
 		return nil
 	}
+
 	newest := logs[len(logs)-1]
 	_, path := newest.SegmentLocation(0)
-	f, err := fs.Open(path, vfs.SequentialReadsOption)
+	data, err := readWAL(fs, path)
 	if err != nil {
-		return fmt.Errorf("raftlog: %w", err)
+		return err
 	}
-	data, err := io.ReadAll(f)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("raftlog: read %s: %w", path, err)
-	}
-	at, offset, damaged := findDamage(data, uint32(newest.Num))
+
+	position, lastIntactOffset, damaged := findDamage(data, uint32(newest.Num))
 	if !damaged {
 		return nil
 	}
 	where := "before the first offset"
-	if offset >= 0 {
-		where = fmt.Sprintf("after offset %d", offset)
+	if lastIntactOffset >= 0 {
+		where = fmt.Sprintf("after offset %d", lastIntactOffset)
 	}
-	return fmt.Errorf("raftlog: %s is damaged at byte %d, %s. %s", path, at, where, DamageAdvice)
+	return fmt.Errorf("raftlog: %s is damaged at byte %d, %s. %s", path, position, where, DamageAdvice)
 }
 
-// findDamage returns the position of the first bad chunk that a later write follows. offset is the
-// last one of the metadata log before it, or -1.
-func findDamage(data []byte, number uint32) (at int, offset int64, damaged bool) {
-	offset = -1
-	bad := -1
-	var write []byte // the chunks of the current write
-	for pos := 0; pos < len(data); {
-		block := data[pos:min(len(data), pos-pos%walBlockSize+walBlockSize)] // the rest of it
-		chunk, ok := readChunk(block, number)
+// readWAL returns the whole content of a write-ahead log.
+func readWAL(fs vfs.FS, path string) ([]byte, error) {
+	file, err := fs.Open(path, vfs.SequentialReadsOption)
+	if err != nil {
+		return nil, fmt.Errorf("raftlog: %w", err)
+	}
+
+	data, readErr := io.ReadAll(file)
+	if err := errors.Join(readErr, file.Close()); err != nil {
+		return nil, fmt.Errorf("raftlog: read %s: %w", path, err)
+	}
+	return data, nil
+}
+
+// findDamage reports whether the WAL with this number has a bad chunk that a later write follows. If so, it returns
+// the position of the first bad chunk. For the error message it also returns the last offset of the metadata log
+// before that chunk, or noOffset.
+func findDamage(data []byte, logNumber uint32) (badAt int, lastIntactOffset int64, damaged bool) {
+	lastIntactOffset = noOffset
+	foundBad := false
+	var write []byte // write collects the data of the chunks of the current write.
+
+	for position := 0; position < len(data); {
+		block := restOfBlock(data, position)
+		chunk, intact := readChunk(block, logNumber)
+
 		switch {
-		case ok && bad < 0:
-			if chunk.begins {
+		case intact && !foundBad:
+			if chunk.beginsWrite {
 				write = write[:0]
 			}
 			write = append(write, chunk.data...)
-			if chunk.ends {
-				offset = max(offset, lastOffset(write))
+			if chunk.endsWrite {
+				lastIntactOffset = max(lastIntactOffset, lastOffset(write))
 			}
-			pos += chunk.size
-		case ok && chunk.begins:
-			return bad, offset, true
-		case len(block) < walMarkedHeaderLen && isZero(block): // too short for a chunk
-			pos += len(block)
-		default: // a damaged length hides where the next chunk begins, so try each byte
-			if bad < 0 {
-				bad = pos
+			position += chunk.size
+
+		case intact && chunk.beginsWrite:
+			// This write began after the bad chunk had been synced. An intact chunk that begins no write would not
+			// prove that, because it may belong to the same, interrupted write.
+			return badAt, lastIntactOffset, true
+
+		case isPadding(block):
+			position += len(block)
+
+		default:
+			if !foundBad {
+				foundBad = true
+				badAt = position
 			}
-			pos++
+			// A damaged length hides where the next chunk begins, so each byte is tried.
+			position++
 		}
 	}
 	return 0, 0, false
 }
 
+// restOfBlock returns the bytes of a WAL from a position to the end of its block, or of the file if that comes first.
+func restOfBlock(data []byte, position int) []byte {
+	blockStart := position - position%walBlockSize
+	blockEnd := min(len(data), blockStart+walBlockSize)
+	return data[position:blockEnd]
+}
+
+// isPadding reports whether the rest of a block is too short for a chunk, and is filled with zeros.
+func isPadding(rest []byte) bool {
+	return len(rest) < walMarkedHeaderLen && bytes.Count(rest, []byte{0}) == len(rest)
+}
+
+// walChunk is an intact chunk of a WAL.
 type walChunk struct {
-	begins, ends bool // of a write
-	data         []byte
-	size         int
+	// beginsWrite says that this is the first or the only chunk of a write.
+	beginsWrite bool
+	// endsWrite says that this is the last or the only chunk of a write.
+	endsWrite bool
+	// data is this chunk's part of the write.
+	data []byte
+	// size is the size of the chunk with its header.
+	size int
 }
 
-// readChunk reads the chunk at the start of block. ok is false if it is not intact.
-func readChunk(block []byte, number uint32) (c walChunk, ok bool) {
-	if len(block) < walHeaderLen || binary.LittleEndian.Uint32(block[7:]) != number {
-		return c, false
+// readChunk reads the chunk at the start of block. It returns false if there is no intact chunk of the WAL with this
+// number. Pebble reuses files, so there may be one of an older WAL.
+func readChunk(block []byte, logNumber uint32) (chunk walChunk, intact bool) {
+	if len(block) < walHeaderLen {
+		return walChunk{}, false
 	}
-	kind := block[6]
-	header := walHeaderLen
-	if kind >= 9 {
-		header = walMarkedHeaderLen
+	if binary.LittleEndian.Uint32(block[chunkAtLogNumber:]) != logNumber {
+		return walChunk{}, false
 	}
-	c.size = header + int(binary.LittleEndian.Uint16(block[4:]))
-	if kind < 5 || kind > 12 || c.size > len(block) {
-		return c, false
+
+	kind := block[chunkAtKind]
+	var headerLen int
+	switch kind {
+	case chunkWhole, chunkFirst, chunkMiddle, chunkLast:
+		headerLen = walHeaderLen
+	case markedChunkWhole, markedChunkFirst, markedChunkMiddle, markedChunkLast:
+		headerLen = walMarkedHeaderLen
+	default:
+		return walChunk{}, false
 	}
-	sum := crc32.Checksum(block[6:c.size], castagnoli)
-	if (sum>>15|sum<<17)+0xa282ead8 != binary.LittleEndian.Uint32(block) {
-		return c, false
+
+	size := headerLen + int(binary.LittleEndian.Uint16(block[chunkAtLength:]))
+	if size > len(block) {
+		return walChunk{}, false
 	}
-	c.begins = kind%4 == 1 || kind%4 == 2
-	c.ends = kind%4 == 1 || kind%4 == 0
-	c.data = block[header:c.size]
-	return c, true
+	if chunkChecksum(block[chunkAtKind:size]) != binary.LittleEndian.Uint32(block) {
+		return walChunk{}, false
+	}
+
+	isWhole := kind == chunkWhole || kind == markedChunkWhole
+	return walChunk{
+		beginsWrite: isWhole || kind == chunkFirst || kind == markedChunkFirst,
+		endsWrite:   isWhole || kind == chunkLast || kind == markedChunkLast,
+		data:        block[headerLen:size],
+		size:        size,
+	}, true
 }
 
-func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
+// chunkChecksum returns the checksum that Pebble stores for some bytes: their CRC-32C, rotated right by 15 bits, plus
+// a constant.
+func chunkChecksum(covered []byte) uint32 {
+	sum := crc32.Checksum(covered, castagnoli)
+	rotated := sum>>15 | sum<<17
+	return rotated + chunkChecksumDelta
+}
 
-// lastOffset returns the last offset of the metadata log in a write, or -1.
+// lastOffset returns the last offset of the metadata log in a write, which is an encoded Pebble batch. It returns
+// noOffset if the write has no record batch.
 func lastOffset(write []byte) int64 {
-	offset := int64(-1)
+	offset := int64(noOffset)
 	if len(write) < batchrepr.HeaderLen {
 		return offset
 	}
-	r := batchrepr.Read(write)
+
+	rows := batchrepr.Read(write)
 	for {
-		_, key, value, more, err := r.Next()
-		if err != nil || !more {
+		_, key, value, found, err := rows.Next()
+		if err != nil || !found {
 			return offset
 		}
-		if len(key) != 9 || key[0] != keyEntry {
+
+		// Only a raft entry that is a command has a record batch.
+		isEntry := len(key) == entryKeyLen && key[0] == keyEntry
+		if !isEntry {
 			continue
 		}
 		data, err := entryData(key, value)
 		if err != nil || entryType(value) != raft.LogCommand {
 			continue
 		}
-		if b, _, err := records.ParseBatch(data); err == nil {
-			offset = b.LastOffset()
+
+		if batch, _, err := records.ParseBatch(data); err == nil {
+			offset = batch.LastOffset()
 		}
 	}
 }
 
 // upgradeFormat opens and closes a database that is new or has an older format. Pebble creates the
-// write-ahead log before it raises the format, so the first log would have no marks.
+// write-ahead log before it raises the format, so the first log would have no marks. This way nothing is written to it.
 func (s *Store) upgradeFormat(dir string, opts *pebble.Options) error {
-	desc, err := pebble.Peek(dir, opts.FS)
-	if err != nil || desc.Exists && desc.FormatMajorVersion >= opts.FormatMajorVersion {
+	database, err := pebble.Peek(dir, opts.FS)
+	if err != nil {
 		return err
 	}
+	if database.Exists && database.FormatMajorVersion >= opts.FormatMajorVersion {
+		return nil
+	}
+
 	db, err := s.openDatabase(dir, opts)
 	if err != nil {
 		return err
