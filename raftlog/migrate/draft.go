@@ -1,7 +1,13 @@
 package migrate
 
+// This file writes the database of a new data directory from a log in Apache's layout. The checkpoint becomes a raft
+// snapshot, and each batch after it becomes one raft entry whose term is the batch's leader epoch.
+//
+// Usually Apache.Restore creates and finishes a draft at once. `yakt migrate in --from` begins one earlier, from a
+// Copy, while Apache's controllers still run. Once they have stopped, only the rest has to be added (Apache.Adopt),
+// which keeps the pause short.
+
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,21 +26,37 @@ import (
 // chunkBytes is the size of one synced write of a draft.
 const chunkBytes = 4 << 20
 
+// raft needs to know which entries a snapshot stands for. These indexes are made up for a copied checkpoint.
+const (
+	// checkpointMembersIndex is the index of the entry with the members. In a new cluster that is the first one too.
+	checkpointMembersIndex = 1
+	// checkpointIndex is the index of the last entry in the snapshot, which comes after that with the members.
+	checkpointIndex = 2
+)
+
 // Draft is a directory of YAKt whose log still grows. It serves one goroutine. No later process
 // continues it.
 type Draft struct {
-	fs        vfs.FS
-	dir       string
+	fs  vfs.FS
+	dir string
+	// soleVoter is raft's configuration in which the new node is the only member.
 	soleVoter raft.Configuration
-	end       int64
-	epoch     int32 // of the last batch, or of the checkpoint
+	// end is the offset after the last record.
+	end int64
+	// epoch is the leader epoch of the last batch, or of the checkpoint if no batch follows that.
+	epoch int32
 
-	healthy context.Context // ends with the first failure of the database
-	fail    context.CancelCauseFunc
+	// healthy ends with the first failure of the database, which is then its cause.
+	healthy context.Context
+	// fail ends healthy. The database calls it.
+	fail context.CancelCauseFunc
 
-	mu   sync.Mutex // held by the goroutine of try
+	// mu is held by the goroutine that runOrFail starts. That may outlive the call, so later work waits for it.
+	mu sync.Mutex
+	// lock is the lock of dir. It is nil until create has taken it, and after Close.
 	lock io.Closer
-	db   *store.Store
+	// db is the database in dir. It is nil until create has opened it.
+	db *store.Store
 }
 
 // Draft writes the log of a Copy for a node with this id and address. It replaces an earlier draft
@@ -47,25 +69,35 @@ func (a *Apache) Draft(node int32, address string, progress func(offset int64)) 
 	return a.newDraft(dir, node, address, progress)
 }
 
+// newDraft creates a data directory with a new directory id in dir, and copies the whole log into it.
 func (a *Apache) newDraft(dir string, node int32, address string, progress func(int64)) (*Draft, error) {
 	id := store.Identity{Cluster: a.Cluster, Node: node, Directory: records.RandomUUID(rand.Reader)}
-	server := records.ReplicaKey{ID: node, DirectoryID: id.Directory}.String()
-	d := &Draft{fs: a.fs, dir: dir, end: a.End, epoch: a.LastEpoch}
-	d.soleVoter.Servers = []raft.Server{{ID: raft.ServerID(server), Address: raft.ServerAddress(address)}}
+	serverID := records.ReplicaKey{ID: node, DirectoryID: id.Directory}.String()
+	self := raft.Server{ID: raft.ServerID(serverID), Address: raft.ServerAddress(address)}
+
+	d := &Draft{
+		fs:        a.fs,
+		dir:       dir,
+		soleVoter: raft.Configuration{Servers: []raft.Server{self}},
+		end:       a.End,
+		epoch:     a.LastEpoch,
+	}
 	d.healthy, d.fail = context.WithCancelCause(context.Background())
+
 	err := d.runOrFail(func() error { return d.create(id, a) })
 	if err == nil {
 		err = d.copyBatches(a, progress)
 	}
 	if err != nil {
-		_ = d.Close() // it would repeat the error
+		_ = d.Close() // Its error would repeat this one.
 		return nil, err
 	}
 	return d, nil
 }
 
-// runOrFail returns the first error of f or of the database. The database also writes on goroutines that
-// cannot return an error, and a failed write can end the goroutine of f.
+// runOrFail runs f, which uses the database, and returns the first error of f or of the database. The database also
+// writes on goroutines that cannot return an error, and a failed write can end the goroutine that made it. So f runs
+// on a goroutine of its own, and a full disk is an error here instead of a panic.
 func (d *Draft) runOrFail(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -73,6 +105,7 @@ func (d *Draft) runOrFail(f func() error) error {
 		defer d.mu.Unlock()
 		result <- store.CatchPanic(f)
 	}()
+
 	select {
 	case err := <-result:
 		return err
@@ -81,10 +114,12 @@ func (d *Draft) runOrFail(f func() error) error {
 	}
 }
 
-// create writes the directory up to the checkpoint of a log.
+// create writes the directory with its identity, opens its database, and stores what comes before the batches of
+// a log: its checkpoint, or else the first entry of a new cluster.
 func (d *Draft) create(id store.Identity, from *Apache) error {
-	database, metadata := d.fs.PathJoin(d.dir, store.DatabaseDir), d.fs.PathJoin(d.dir, store.MetadataDir)
-	for _, dir := range []string{database, metadata} {
+	databaseDir := d.fs.PathJoin(d.dir, store.DatabaseDir)
+	snapshotDir := d.fs.PathJoin(d.dir, store.MetadataDir)
+	for _, dir := range []string{databaseDir, snapshotDir} {
 		if err := store.MakeDir(d.fs, dir); err != nil {
 			return err
 		}
@@ -92,63 +127,76 @@ func (d *Draft) create(id store.Identity, from *Apache) error {
 	if err := id.Write(d.fs, d.dir); err != nil {
 		return err
 	}
+
 	lock, err := store.Lock(d.fs, d.dir)
 	if err != nil {
 		return err
 	}
 	d.lock = lock
+
 	quiet := slog.New(slog.DiscardHandler)
-	d.db, err = store.OpenReporting(d.fs, database, lock, quiet, d.fail)
+	d.db, err = store.OpenReporting(d.fs, databaseDir, lock, quiet, d.fail)
 	if err != nil {
 		return err
 	}
 	if _, err := id.Claim(d.fs, d.db, d.dir); err != nil {
 		return err
 	}
+
 	if from.Checkpoint == nil {
 		return d.db.Bootstrap(d.soleVoter)
 	}
-	return from.copyCheckpoint(snapshot.New(d.fs, metadata, d.db, quiet), d.soleVoter)
+	snapshots := snapshot.New(d.fs, snapshotDir, d.db, quiet)
+	return from.copyCheckpoint(snapshots, d.soleVoter)
 }
 
-// copyCheckpoint stores the checkpoint as the snapshot after entry 2. Entry 1 would be the
-// configuration of a new cluster.
-func (a *Apache) copyCheckpoint(to *snapshot.Store, alone raft.Configuration) error {
-	from, err := a.OpenCheckpoint()
+// copyCheckpoint stores the checkpoint, byte for byte, as a raft snapshot of a quorum with these members.
+func (a *Apache) copyCheckpoint(to *snapshot.Store, members raft.Configuration) error {
+	checkpoint, err := a.OpenCheckpoint()
 	if err != nil {
 		return err
 	}
-	defer from.Close()
-	sink, err := to.Create(raft.SnapshotVersionMax, 2, uint64(a.Checkpoint.Epoch), alone, 1, nil)
+	defer checkpoint.Close()
+
+	term := uint64(a.Checkpoint.Epoch)
+	sink, err := to.Create(raft.SnapshotVersionMax, checkpointIndex, term, members, checkpointMembersIndex, nil)
 	if err != nil {
 		return err
 	}
-	state := snapshot.State{ID: *a.Checkpoint, Write: func(w io.Writer) error {
-		_, err := io.Copy(w, from)
-		return err
-	}}
+
+	state := snapshot.State{
+		ID: *a.Checkpoint,
+		Write: func(w io.Writer) error {
+			_, err := io.Copy(w, checkpoint)
+			return err
+		},
+	}
 	if err := state.Persist(sink); err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	return sink.Close()
 }
 
+// copyBatches appends the batches after the checkpoint of a log, in synced writes of about chunkBytes.
 func (d *Draft) copyBatches(from *Apache, progress func(int64)) error {
 	var chunk []records.Batch
-	size := 0
-	for b, err := range from.Batches() {
+	chunkSize := 0
+	for batch, err := range from.Batches() {
 		if err != nil {
 			return err
 		}
-		chunk = append(chunk, b)
-		size += len(b)
-		if size >= chunkBytes {
-			if err := d.Append(chunk); err != nil {
-				return err
-			}
-			progress(b.EndOffset())
-			chunk, size = nil, 0
+		chunk = append(chunk, batch)
+		chunkSize += len(batch)
+		if chunkSize < chunkBytes {
+			continue
 		}
+
+		if err := d.Append(chunk); err != nil {
+			return err
+		}
+		progress(batch.EndOffset())
+		chunk = nil
+		chunkSize = 0
 	}
 	return d.Append(chunk)
 }
@@ -158,12 +206,14 @@ func (d *Draft) Append(batches []records.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	index, _ := d.db.LastIndex()
+
+	index, _ := d.db.LastIndex() // It never fails.
 	var entries []*raft.Log
-	for _, b := range batches {
+	for _, batch := range batches {
 		index++
-		entries = append(entries, &raft.Log{Index: index, Term: uint64(b.LeaderEpoch()), Data: b})
-		d.end, d.epoch = b.EndOffset(), b.LeaderEpoch()
+		entries = append(entries, &raft.Log{Index: index, Term: uint64(batch.LeaderEpoch()), Data: batch})
+		d.end = batch.EndOffset()
+		d.epoch = batch.LeaderEpoch()
 	}
 	return d.runOrFail(func() error { return d.db.StoreLogs(entries) })
 }
@@ -171,42 +221,71 @@ func (d *Draft) Append(batches []records.Batch) error {
 // Adopt adds the rest of this log to a draft, and returns that rest. In and Restore then finish the
 // draft, with its id and address, and copy nothing.
 //
-// ok is false if this log does not have the last batch of the draft. Two logs with a batch of the
+// ok is false, and nothing changes, if this log does not have the last batch of the draft. The draft may then have
+// records that this log lacks. One batch is enough to compare: in Raft, two logs with a batch of the
 // same offset and epoch are equal up to there.
 func (a *Apache) Adopt(d *Draft) (rest []records.Batch, ok bool, err error) {
-	ok = a.Checkpoint != nil && *a.Checkpoint == records.SnapshotID{EndOffset: d.end, Epoch: d.epoch}
-	end := d.end
-	for b, err := range a.batchesAfter(d.end - 1) {
-		switch {
-		case err != nil:
-			return nil, false, err
-		case b.EndOffset() == d.end && b.LeaderEpoch() == d.epoch:
-			ok = true
-		case !ok || b.BaseOffset() != end:
-			return nil, false, nil
-		default:
-			rest, end = append(rest, b), b.EndOffset()
-		}
+	rest, ok, err = a.batchesThatContinue(d.end, d.epoch)
+	if err != nil || !ok {
+		return nil, false, err
 	}
-	if !ok || end != a.End {
-		return nil, false, nil
-	}
+
 	a.draft = d
 	return rest, true, d.Append(rest)
 }
 
-// finish ends the log, closes the draft and moves it to dir.
-func (d *Draft) finish(to store.Takeover, dir string) error {
-	last, _ := d.db.LastIndex()
-	to.Members, to.Index = d.soleVoter, last+1
-	err := d.runOrFail(func() error { return d.db.TakeOver(to) })
-	if err := cmp.Or(err, d.Close()); err != nil || dir == d.dir {
-		return err
+// batchesThatContinue returns all batches of this log that follow another log, which ends at an offset in an epoch.
+// ok is false unless a batch or the checkpoint of this log ends at that same place, and no batch after it is missing.
+func (a *Apache) batchesThatContinue(otherEnd int64, otherEpoch int32) (rest []records.Batch, ok bool, err error) {
+	endOfOther := records.SnapshotID{EndOffset: otherEnd, Epoch: otherEpoch}
+	foundEndOfOther := a.Checkpoint != nil && *a.Checkpoint == endOfOther
+
+	// The loop begins with the batch that has the other log's last offset, if the segments still have that.
+	end := otherEnd
+	for batch, err := range a.batchesAfter(otherEnd - 1) {
+		if err != nil {
+			return nil, false, err
+		}
+		if batch.EndOffset() == otherEnd && batch.LeaderEpoch() == otherEpoch {
+			foundEndOfOther = true
+			continue
+		}
+		if !foundEndOfOther || batch.BaseOffset() != end {
+			return nil, false, nil
+		}
+		rest = append(rest, batch)
+		end = batch.EndOffset()
+	}
+
+	if !foundEndOfOther || end != a.End {
+		return nil, false, nil
+	}
+	return rest, true, nil
+}
+
+// finish appends the entries that begin the new epoch with this node as the only voter, closes the draft, and moves it
+// to dir. newEpoch has the term and the batches.
+func (d *Draft) finish(newEpoch store.Takeover, dir string) error {
+	lastIndex, _ := d.db.LastIndex() // It never fails.
+	newEpoch.Members = d.soleVoter
+	newEpoch.Index = lastIndex + 1
+
+	writeErr := d.runOrFail(func() error { return d.db.TakeOver(newEpoch) })
+	closeErr := d.Close()
+	if writeErr != nil {
+		return writeErr
+	}
+	if closeErr != nil {
+		return closeErr
+	}
+
+	if dir == d.dir {
+		return nil
 	}
 	return renamePath(d.fs, d.dir, dir)
 }
 
-// Close closes the database. A second call does nothing.
+// Close closes the database, and unlocks the directory. A second call does nothing.
 func (d *Draft) Close() error {
 	return d.runOrFail(func() (err error) {
 		if d.lock == nil {
@@ -214,7 +293,10 @@ func (d *Draft) Close() error {
 		}
 		lock := d.lock
 		d.lock = nil
+
+		// As a deferred call, this also runs if a failure of the database ends the goroutine.
 		defer func() { err = errors.Join(err, lock.Close()) }()
+
 		if d.db == nil {
 			return nil
 		}

@@ -1,35 +1,48 @@
 package migrate
 
+// This file rehearses a hand-back (see HandBack) on a running node. Once the quorum has committed its last entry, YAKt
+// commits nothing more, and there is no undo. So all that could keep the node from writing the directory of Apache's
+// controller is checked before: whose log is there, the permissions, the lock and the free space.
+
 import (
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
-	"strconv"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yakt/raftlog/store"
 )
 
-// spareBytes is the room that a hand-back needs beside the log.
-const spareBytes = 16 << 20
+// Beside the size of the log, a hand-back asks for a reserve of free space, which has two parts.
+const (
+	// spareFraction divides the size of the log, and gives the part of the reserve that grows with it.
+	spareFraction = 8
+	// spareBytes is the fixed part of the reserve.
+	spareBytes = 16 << 20
+)
+
+// mebibyte is the unit of sizes in errors.
+const mebibyte = 1 << 20
 
 // Check returns an error if Finish would fail for a running node in this epoch, whose log and
-// checkpoints have this size. It also returns the user who will own Apache's directory.
+// checkpoints have this size. It also returns the user who will own Apache's directory. It leaves no files.
 func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
-	owner, err := h.apacheOwner()
+	kafkaUser, err := h.apacheOwner()
 	if err != nil {
 		return "", err
 	}
-	theirs, err := h.checkApacheDir()
+
+	// The log from before a migration has a much lower epoch than this quorum. One with a higher epoch is no such
+	// leftover, and may have records that exist nowhere else.
+	existingEpoch, err := h.checkApacheDir()
 	if err != nil {
 		return "", err
 	}
-	if theirs > epoch {
+	if existingEpoch > epoch {
 		return "", fmt.Errorf("%s has a log of epoch %d, which is newer than this quorum; move it away",
-			h.ApacheDir, theirs)
+			h.ApacheDir, existingEpoch)
 	}
+
+	// If Apache's directory exists, no process may run on it. If not, Finish will create it below dir.
 	dir := h.nearestExistingDir()
 	if dir == h.ApacheDir {
 		lock, err := lockApache(h.fs, dir)
@@ -38,138 +51,115 @@ func (h *HandBack) Check(epoch int32, size int64) (user string, err error) {
 		}
 		defer lock.Close()
 	}
-	probe := h.fs.PathJoin(dir, fmt.Sprint(stageFolder, "-", h.Node)) // nodes may share a parent
-	if err := errors.Join(h.fs.MkdirAll(probe, 0o700), h.fs.RemoveAll(probe)); errors.Is(err, os.ErrPermission) {
-		return "", fmt.Errorf("cannot write %s: %w; let user %s write there", h.ApacheDir, err, userName(os.Geteuid()))
-	} else if err != nil {
-		return "", fmt.Errorf("cannot write %s: %w", h.ApacheDir, err)
+	if err := h.checkWritable(dir); err != nil {
+		return "", err
 	}
-	need := uint64(size + size/8 + spareBytes)
-	if usage, err := h.fs.GetDiskUsage(dir); err == nil && usage.AvailBytes < need {
-		return "", fmt.Errorf("%s has %d MiB free, but needs %d; free some space", dir, usage.AvailBytes>>20, need>>20+1)
+	if err := h.checkFreeSpace(dir, size); err != nil {
+		return "", err
 	}
-	return userName(owner.uid), nil
+	return userName(kafkaUser.uid), nil
+}
+
+// checkWritable creates a folder in dir and removes it again.
+func (h *HandBack) checkWritable(dir string) error {
+	// The name has the node id, because the directories of several nodes may share a parent.
+	probe := h.fs.PathJoin(dir, fmt.Sprint(stageFolder, "-", h.Node))
+
+	err := errors.Join(h.fs.MkdirAll(probe, 0o700), h.fs.RemoveAll(probe))
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("cannot write %s: %w; let user %s write there", h.ApacheDir, err, userName(os.Geteuid()))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", h.ApacheDir, err)
+	}
+	return nil
+}
+
+// checkFreeSpace returns an error if the disk of dir lacks the room for a log of this size and the reserve. A disk
+// whose free space cannot be read passes.
+func (h *HandBack) checkFreeSpace(dir string, size int64) error {
+	needed := uint64(size + size/spareFraction + spareBytes)
+	usage, err := h.fs.GetDiskUsage(dir)
+	if err != nil || usage.AvailBytes >= needed {
+		return nil
+	}
+
+	freeMiB := usage.AvailBytes / mebibyte
+	neededMiB := needed/mebibyte + 1 // It is rounded up, so that the two figures differ.
+	return fmt.Errorf("%s has %d MiB free, but needs %d; free some space", dir, freeMiB, neededMiB)
 }
 
 // nearestExistingDir returns Apache's directory, or else the closest one above it that exists.
 func (h *HandBack) nearestExistingDir() string {
 	dir := h.ApacheDir
 	for {
-		if _, err := h.fs.Stat(dir); !isMissing(err) || h.fs.PathDir(dir) == dir {
+		parent := h.fs.PathDir(dir)
+		_, err := h.fs.Stat(dir)
+		if !isMissing(err) || parent == dir {
 			return dir
 		}
-		dir = h.fs.PathDir(dir)
+		dir = parent
 	}
 }
 
-// checkApacheDir refuses a directory whose log may not be replaced. It returns the epoch of that
-// log, or 0.
+// checkApacheDir refuses a directory whose log may not be replaced. A hand-back deletes that log, so it must be one of
+// Apache Kafka with this cluster id and node id. It returns the epoch of that log, or 0 if there is none.
+//
+// Finish calls it too, because a node that was down has missed the rehearsal.
 func (h *HandBack) checkApacheDir() (epoch int32, err error) {
-	fs, dir := h.fs, h.ApacheDir
+	// The directory then has this node's own files, which move aside.
 	if h.InPlace {
 		return 0, nil
 	}
+
+	dir := h.ApacheDir
 	found := map[string]bool{}
 	for _, name := range []string{store.MetaFile, store.SealedFile, store.MetadataDir} {
-		if found[name], err = store.Exists(fs, fs.PathJoin(dir, name)); err != nil {
+		found[name], err = store.Exists(h.fs, h.fs.PathJoin(dir, name))
+		if err != nil {
 			return 0, err
 		}
 	}
-	if !found[store.MetaFile] && !found[store.SealedFile] {
+
+	hasIdentity := found[store.MetaFile] || found[store.SealedFile]
+	if !hasIdentity {
 		if found[store.MetadataDir] {
-			err = fmt.Errorf("%s has a log but no %s, so its owner is unknown; move it away", dir, store.MetaFile)
+			return 0, fmt.Errorf("%s has a log but no %s, so its owner is unknown; move it away", dir, store.MetaFile)
 		}
+		return 0, nil
+	}
+
+	id, _, err := readIdentity(h.fs, dir)
+	if err != nil {
 		return 0, err
 	}
-	switch id, _, err := readIdentity(fs, dir); {
-	case err != nil:
-		return 0, err
-	case id.Cluster != h.Cluster || id.Node != h.Node:
+	if id.Cluster != h.Cluster || id.Node != h.Node {
 		return 0, fmt.Errorf("%s belongs to node %d of cluster %s; move it away, or give this node another "+
 			"metadata.log.dir", dir, id.Node, id.Cluster)
-	case belongsToYakt(fs, dir):
+	}
+	if belongsToYakt(h.fs, dir) {
 		return 0, fmt.Errorf("%s is another data directory of YAKt; move it away", dir)
 	}
 	return h.apacheEpoch()
 }
 
-// apacheEpoch returns the epoch in Apache's directory, or 0.
+// apacheEpoch returns the epoch in the file quorum-state of Apache's directory, or 0 without that file.
 func (h *HandBack) apacheEpoch() (int32, error) {
-	a := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
-	err := a.readQuorumState()
-	return a.Epoch, err
+	existing := &Apache{fs: h.fs, logDir: h.fs.PathJoin(h.ApacheDir, store.MetadataDir)}
+	err := existing.readQuorumState()
+	return existing.Epoch, err
 }
 
-// owner is the user of Apache's controller.
-type owner struct{ uid, gid int }
-
-// apacheOwner returns the user who has formatted Apache's directory, or else its owner. Only root can
-// write files for another user.
+// apacheOwner returns the user for whom Apache's new files are written: the one who has formatted Apache's directory,
+// or else its owner.
 func (h *HandBack) apacheOwner() (owner, error) {
+	// In a sealed directory, the file from the formatting is the renamed one.
 	paths := []string{h.fs.PathJoin(h.ApacheDir, store.SealedFile), h.fs.PathJoin(h.ApacheDir, store.MetaFile)}
-	if dir := h.nearestExistingDir(); dir == h.ApacheDir || os.Geteuid() == 0 {
+
+	// The owner of a directory further up only counts for root. Nobody else can write files for another user.
+	dir := h.nearestExistingDir()
+	if dir == h.ApacheDir || os.Geteuid() == rootUID {
 		paths = append(paths, dir)
 	}
 	return firstOwner(h.fs, paths...)
-}
-
-// firstOwner returns the owner of the first path that has another one than root, or else this process's user.
-func firstOwner(fs vfs.FS, paths ...string) (owner, error) {
-	self := owner{os.Geteuid(), os.Getegid()}
-	for _, path := range paths {
-		info, err := fs.Stat(path)
-		if err != nil {
-			continue
-		}
-		switch o, known := ownerOf(info); {
-		case !known || o.uid == 0: // a mount point, or a file of a command that ran as root
-		case self.uid != 0 && o.uid != self.uid:
-			return o, fmt.Errorf("%s belongs to user %s, but this process runs as %s; run it as that user or as root",
-				path, userName(o.uid), userName(self.uid))
-		default:
-			return o, nil
-		}
-	}
-	return self, nil
-}
-
-// makeDir creates a directory and its parents for the owner.
-func (o owner) makeDir(fs vfs.FS, dir string) error {
-	if found, err := store.Exists(fs, dir); found || err != nil {
-		return err
-	}
-	if parent := fs.PathDir(dir); parent != dir {
-		if err := o.makeDir(fs, parent); err != nil {
-			return err
-		}
-	}
-	if err := store.MakeDir(fs, dir); err != nil {
-		return err
-	}
-	return o.chownAll(fs, dir)
-}
-
-// chownAll passes a file, or a folder with its content, to the owner.
-func (o owner) chownAll(fs vfs.FS, path string) error {
-	if o.uid == os.Geteuid() {
-		return nil
-	}
-	var names []string
-	// Opening the lock file would release the lock, and a link may lead out of the directory.
-	if info, err := os.Lstat(path); err == nil && info.IsDir() {
-		names, _ = fs.List(path)
-	}
-	for _, name := range names {
-		if err := o.chownAll(fs, fs.PathJoin(path, name)); err != nil {
-			return err
-		}
-	}
-	return os.Lchown(path, o.uid, o.gid)
-}
-
-func userName(uid int) string {
-	if u, err := user.LookupId(strconv.Itoa(uid)); err == nil {
-		return u.Username
-	}
-	return strconv.Itoa(uid)
 }

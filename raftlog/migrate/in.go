@@ -1,5 +1,14 @@
 package migrate
 
+// This file migrates a log in Apache's layout into a data directory of YAKt, for `yakt migrate in` and `yakt restore`.
+// The caller takes two steps, and can add files of its own to the new directory between them:
+//
+//  1. In or Restore writes the new directory under its Unfinished name. It has the same batches as the old log, and
+//     then begins a much higher epoch, with the new node as the only voter.
+//  2. Finish seals the old directories, so that no controller starts on them, and gives the new one its name.
+//
+// draft.go writes the database, and move.go keeps the two sides from both starting.
+
 import (
 	"errors"
 	"fmt"
@@ -19,59 +28,103 @@ func (a *Apache) In(dir string, node int32, address string, progress func(offset
 	return a.Restore(dir, node, address, records.Restoration{Time: time.Now()}, progress)
 }
 
-// Restore is In with the records that begin the new epoch.
+// Restore is In with the time and the records with which the new epoch begins.
 func (a *Apache) Restore(
 	dir string, node int32, address string, r records.Restoration, progress func(offset int64),
 ) error {
-	epoch := r.Epoch(a.Epoch)
-	if err := store.CheckTerm(uint64(epoch), r.Time); err != nil {
-		return fmt.Errorf("the log has reached epoch %d, which is too high for %s; correct the clock of this machine",
-			a.Epoch, r.Time.Format(time.DateOnly))
-	}
-	r.LastEpoch = a.LastEpoch
-	if a.Complete {
-		r.Proven = a.Epoch
-	}
-	first, err := r.Batches(a.End, epoch, node)
+	newEpoch, err := a.beginningOfNewEpoch(node, r)
 	if err != nil {
 		return err
 	}
-	to := store.Takeover{Term: uint64(epoch), Then: first}
+
 	m := a.moveTo(dir)
 	if err := m.begin(); err != nil {
 		return err
 	}
-	return m.write(func(part string) (err error) {
-		d := a.draft
-		if d == nil {
-			d, err = a.newDraft(part, node, address, progress)
-		}
-		if err == nil {
-			err = d.finish(to, part)
-		}
+	return m.write(func(part string) error {
+		draft, err := a.adoptedOrNewDraft(part, node, address, progress)
 		if err != nil {
 			return err
 		}
-		return a.verifyWritten(part, to.Then)
+		if err := draft.finish(newEpoch, part); err != nil {
+			return err
+		}
+		return a.verifyWritten(part, newEpoch.Then)
 	})
+}
+
+// beginningOfNewEpoch returns the term and the batches with which a node continues this log. Draft.finish fills in the
+// other fields.
+func (a *Apache) beginningOfNewEpoch(node int32, r records.Restoration) (store.Takeover, error) {
+	// No node would start with a term that is too high for the time.
+	epoch := r.Epoch(a.Epoch)
+	if err := store.CheckTerm(uint64(epoch), r.Time); err != nil {
+		return store.Takeover{}, fmt.Errorf(
+			"the log has reached epoch %d, which is too high for %s; correct the clock of this machine",
+			a.Epoch, r.Time.Format(time.DateOnly))
+	}
+
+	// The new log records where the old one ended, and whether that is proven complete. From that, a controller can
+	// later tell whether a broker knows records that were lost.
+	r.LastEpoch = a.LastEpoch
+	if a.Complete {
+		r.Proven = a.Epoch
+	}
+
+	batches, err := r.Batches(a.End, epoch, node)
+	if err != nil {
+		return store.Takeover{}, err
+	}
+	return store.Takeover{Term: uint64(epoch), Then: batches}, nil
+}
+
+// adoptedOrNewDraft returns the draft that Adopt has completed. Without one, it copies the whole log to a new
+// one in dir.
+func (a *Apache) adoptedOrNewDraft(dir string, node int32, address string, progress func(int64)) (*Draft, error) {
+	if a.draft != nil {
+		return a.draft, nil
+	}
+	return a.newDraft(dir, node, address, progress)
+}
+
+// verifyWritten reads the new directory as a starting node does. It must have the same log, and then the
+// added batches. A node skips batches that do not count, such as those of an unfinished transaction, and its log
+// would then differ from the one that brokers know.
+func (a *Apache) verifyWritten(dir string, added []records.Batch) error {
+	written, err := offline.OpenFS(a.fs, dir)
+	if err != nil {
+		return err
+	}
+	defer written.Close()
+
+	last := added[len(added)-1]
+	endsWithLast := written.EndOffset() == last.EndOffset() && written.Epoch() == last.LeaderEpoch()
+	if endsWithLast && written.Dropped() == 0 {
+		return nil
+	}
+	return fmt.Errorf("the log has an unfinished metadata transaction at offset %d, or one that began while it "+
+		"was copied; repeat the command", written.EndOffset())
 }
 
 // Replaces makes a migration of this log also seal the directories of other controllers. The new
 // epoch is then above theirs too. The list may contain a itself.
 func (a *Apache) Replaces(all []*Apache) {
 	for _, other := range all {
-		if other != a {
-			a.otherDirs = append(a.otherDirs, other.root)
-			a.Epoch = max(a.Epoch, other.Epoch)
+		if other == a {
+			continue
 		}
+		a.otherDirs = append(a.otherDirs, other.root)
+		a.Epoch = max(a.Epoch, other.Epoch)
 	}
 }
 
+// moveTo returns the move that replaces this directory, and those of Replaces, by dir.
 func (a *Apache) moveTo(dir string) move {
-	if a.leaveUnchanged {
-		return move{a.fs, a.otherDirs, dir}
+	oldDirs := a.otherDirs
+	if !a.leaveUnchanged {
+		oldDirs = append([]string{a.root}, a.otherDirs...)
 	}
-	return move{a.fs, append([]string{a.root}, a.otherDirs...), dir}
+	return move{fs: a.fs, oldDirs: oldDirs, newDir: dir}
 }
 
 // Finish seals the old directories, and gives the one that In has written its name.
@@ -82,43 +135,33 @@ func (a *Apache) Finish(dir string) error { return a.moveTo(dir).finish() }
 // records that the old ones lack.
 func Undo(old []string, new string) error { return undo(vfs.Default, new, old...) }
 
-func undo(fs vfs.FS, new string, old ...string) (err error) {
-	for _, dir := range old {
-		lock, failed := lockDir(fs, dir)
-		if failed != nil {
-			return failed
+func undo(fs vfs.FS, newDir string, oldDirs ...string) (err error) {
+	// All old directories stay locked until this function returns.
+	for _, dir := range oldDirs {
+		lock, lockErr := lockDir(fs, dir)
+		if lockErr != nil {
+			return lockErr
 		}
 		defer func() { err = errors.Join(err, lock.Close()) }()
 	}
-	return move{fs, old, new}.undo(func() error { return checkNeverLed(fs, new) })
+
+	m := move{fs: fs, oldDirs: oldDirs, newDir: newDir}
+	return m.undo(func() error { return checkNeverLed(fs, newDir) })
 }
 
+// checkNeverLed returns an error if a node has run on a directory since In wrote it. As the only voter, the node
+// would have elected itself, and its vote would be in the database.
 func checkNeverLed(fs vfs.FS, dir string) error {
-	d, err := offline.OpenFS(fs, dir)
+	written, err := offline.OpenFS(fs, dir)
 	if err != nil {
 		return err
 	}
-	defer d.Close()
-	if !d.Unused() {
+	defer written.Close()
+
+	if !written.Unused() {
 		return fmt.Errorf("a node has started on %s since the migration; go back with `yakt migrate out`. "+
 			"If it continues the wrong log, see \"After a migration from the wrong directory\" in "+
 			"docs/recovery.md", dir)
 	}
 	return nil
-}
-
-// verifyWritten reads the new directory as a starting node does. It must have the same log, and then the
-// added batches.
-func (a *Apache) verifyWritten(dir string, added []records.Batch) error {
-	d, err := offline.OpenFS(a.fs, dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	last := added[len(added)-1]
-	if d.EndOffset() == last.EndOffset() && d.Dropped() == 0 && d.Epoch() == last.LeaderEpoch() {
-		return nil
-	}
-	return fmt.Errorf("the log has an unfinished metadata transaction at offset %d, or one that began while it "+
-		"was copied; repeat the command", d.EndOffset())
 }

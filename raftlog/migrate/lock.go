@@ -1,5 +1,9 @@
 package migrate
 
+// This file keeps other processes away from the directories of a migration. It takes the same lock as the controller
+// that would run there: raft/LOCK for YAKt, and .lock for Apache Kafka. So a directory is never sealed or replaced
+// under a running controller. A directory or backup that is yet to be written has a lock of its own, see Reserve.
+
 import (
 	"errors"
 	"fmt"
@@ -16,10 +20,7 @@ import (
 // Reserve calls write, while no other command can write a file or directory of this name. Otherwise
 // one command could remove the unfinished files of another, or complete its migration with them.
 func Reserve(path string, write func() error) error {
-	file := beside(absolute(path), workLock)
-	if info, err := os.Stat(path); err == nil && info.IsDir() { // its parent may not be writable
-		file = filepath.Join(absolute(path), workLock)
-	}
+	file := reservationFile(path)
 	return withDir(filepath.Dir(file), func() error {
 		lock, err := lockPath(vfs.Default, file)
 		if errors.Is(err, store.ErrInUse) {
@@ -28,34 +29,54 @@ func Reserve(path string, write func() error) error {
 		if err != nil {
 			return err
 		}
-		lock.keep = false // a killed command has left it
-		return errors.Join(write(), lock.Close())
+
+		// If the file existed already, a killed command has left it. So it is removed in any case.
+		lock.keepFile = false
+
+		err = write()
+		return errors.Join(err, lock.Close())
 	})
 }
 
-// withDir calls f while a directory exists. Afterwards it removes the new folders that are empty.
+// reservationFile returns the file that Reserve locks for a path. It is inside a directory that exists, because the
+// parent of that may not be writable. Otherwise it is beside the path.
+func reservationFile(path string) string {
+	info, err := os.Stat(path)
+	if err == nil && info.IsDir() {
+		return filepath.Join(absolute(path), workLock)
+	}
+	return beside(absolute(path), workLock)
+}
+
+// withDir calls f while a directory exists. It creates the missing folders of its path, and afterwards removes those
+// of them that are empty.
 func withDir(dir string, f func() error) error {
-	if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) || filepath.Dir(dir) == dir {
+	parent := filepath.Dir(dir)
+	_, err := os.Lstat(dir)
+	if !isMissing(err) || parent == dir {
 		return f()
 	}
-	return withDir(filepath.Dir(dir), func() error {
+
+	return withDir(parent, func() error {
 		if err := store.MakeDir(vfs.Default, dir); err != nil {
 			return err
 		}
-		defer os.Remove(dir)
+		defer os.Remove(dir) // This fails, as it should, if f has left something there.
 		return f()
 	})
 }
 
-// withLock calls f while no process of either side can use the directory.
+// withLock calls f with fs and dir, while no controller of either side can use the directory.
 func withLock(fs vfs.FS, dir string, f func(vfs.FS, string) error) error {
 	lock, err := lockDir(fs, dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f(fs, dir), lock.Close())
+	err = f(fs, dir)
+	return errors.Join(err, lock.Close())
 }
 
+// lockDir locks a directory of YAKt or of Apache Kafka. The error is store.ErrInUse if a process runs there.
 func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
 	if belongsToYakt(fs, dir) {
 		return store.Lock(fs, dir)
@@ -63,17 +84,21 @@ func lockDir(fs vfs.FS, dir string) (io.Closer, error) {
 	return lockApache(fs, dir)
 }
 
-// BelongsToYakt reports whether a directory has a database, and no segments. A mistaken start may
-// have left an empty database in a directory of Apache Kafka.
+// BelongsToYakt reports whether a directory has a database, and no segments. The database alone proves nothing: a
+// mistaken start may have left an empty one in a directory of Apache Kafka.
 func BelongsToYakt(dir string) bool { return belongsToYakt(vfs.Default, dir) }
 
 func belongsToYakt(fs vfs.FS, dir string) bool {
 	_, err := fs.Stat(fs.PathJoin(dir, store.DatabaseDir))
-	names, _ := fs.List(fs.PathJoin(dir, store.MetadataDir))
-	return err == nil && len(segmentsOf(names)) == 0
+	hasDatabase := err == nil
+
+	names, _ := fs.List(fs.PathJoin(dir, store.MetadataDir)) // A missing folder has no segments.
+	hasSegments := len(segmentsOf(names)) > 0
+
+	return hasDatabase && !hasSegments
 }
 
-// lockApache locks a directory of Apache Kafka.
+// lockApache locks a directory of Apache Kafka. The error is store.ErrInUse if a process runs there.
 func lockApache(fs vfs.FS, dir string) (io.Closer, error) {
 	lock, err := lockPath(fs, fs.PathJoin(dir, lockFile))
 	if errors.Is(err, store.ErrInUse) {
@@ -82,48 +107,57 @@ func lockApache(fs vfs.FS, dir string) (io.Closer, error) {
 	return lock, err
 }
 
-// fileLock is the lock of an empty file. Like Kafka, it removes the file afterwards.
+// fileLock is the lock of an empty file. Like Kafka, it removes the file afterwards. Its zero value locks nothing.
 type fileLock struct {
 	fs   vfs.FS
 	path string
-	lock io.Closer // nil: the file cannot be created, so no process holds it
-	keep bool      // the file existed before, and may have another owner
+	// lock is nil if the file neither exists nor can be created. No other process holds its lock then.
+	lock io.Closer
+	// keepFile says that Close leaves the file. It is set if the file existed before, and so may have another owner.
+	keepFile bool
 }
 
-// lockPath returns store.ErrInUse if another process holds the lock. It succeeds on a disk that is
-// read-only or full.
+// lockPath locks a file, and creates it if necessary. It returns store.ErrInUse if another process holds the lock. It
+// also succeeds on a disk that is read-only or full, so that the log there can still be read.
 func lockPath(fs vfs.FS, path string) (fileLock, error) {
 	if err := store.CheckLockFile(path); err != nil {
 		return fileLock{}, err
 	}
-	_, missing := fs.Stat(path)
+
+	_, statErr := fs.Stat(path)
+	existed := statErr == nil
 	lock, err := store.LockFile(fs, path)
 	if err == nil {
-		return fileLock{fs, path, lock, missing == nil}, nil
+		return fileLock{fs: fs, path: path, lock: lock, keepFile: existed}, nil
 	}
-	held := errors.Is(err, syscall.EAGAIN) // its holder may have removed the file since
-	if _, stillMissing := fs.Stat(path); errors.Is(stillMissing, os.ErrNotExist) && !held {
+
+	// If there is still no file, it could not be created, and nobody has locked it. But a lock that was held a moment
+	// ago must not pass for that, although its holder may have removed the file since.
+	wasHeld := errors.Is(err, syscall.EAGAIN)
+	_, statErr = fs.Stat(path)
+	if isMissing(statErr) && !wasHeld {
 		return fileLock{}, nil
 	}
-	if errors.As(err, new(*os.PathError)) {
+
+	if errors.As(err, new(*os.PathError)) { // The system has failed, which is no sign of another process.
 		return fileLock{}, fmt.Errorf("cannot take the lock: %w", err)
 	}
 	return fileLock{}, store.ErrInUse
 }
 
-// Close implements io.Closer.
+// Close removes the file, unless keepFile is set, and releases the lock.
 func (l fileLock) Close() error {
 	if l.lock == nil {
 		return nil
 	}
-	if !l.keep {
-		_ = l.fs.Remove(l.path) // an empty file does no harm
+	if !l.keepFile {
+		_ = l.fs.Remove(l.path) // If that fails, an empty file remains, which does no harm.
 	}
 	return l.lock.Close()
 }
 
-// checkLock returns an error if this user could not take a lock that is held now. Only lockPath may
-// open the file: closing any descriptor of it would release a lock of this process.
+// checkLock returns an error if this user could not take the lock of a file once that is free. It may be held now,
+// even by this process. So only lockPath may open the file: closing any descriptor of it would release that lock.
 func checkLock(path string) error {
 	lock, err := lockPath(vfs.Default, path)
 	if errors.Is(err, store.ErrInUse) {

@@ -1,5 +1,9 @@
 package migrate
 
+// This file switches from the directories of one side of a migration to a directory of the other side. If controllers
+// could start on both, the cluster would have two histories. So the old directories are sealed (seal.go) before the new
+// one gets its name (place.go), and an undo takes those steps in the opposite order.
+
 import (
 	"errors"
 	"fmt"
@@ -13,155 +17,187 @@ import (
 	"yakt/raftlog/store"
 )
 
-// A move is the part of a migration that switches directories. It replaces the directories old of
-// one side by the directory new of the other side:
+// A move is the part of a migration that switches directories, in either direction. It has three steps:
 //
-//  1. begin removes the rest of an interrupted attempt, and notes the name of new in old.
-//  2. The caller writes new under its Unfinished name.
-//  3. finish seals old, and then gives new its name (place.go).
+//  1. begin removes the rest of an interrupted attempt, and notes the name of the new directory in the old ones.
+//  2. write lets the caller write the new directory under its Unfinished name.
+//  3. finish seals the old directories, and then gives the new one its name.
 //
 // So at most one side can start. If the process ends within step 3, neither can. The next attempt
-// then gives old back and begins anew, because it may have other settings.
+// then unseals the old directories and begins anew, because it may have other settings.
 //
-// The caller has locked old.
+// The caller has locked the old directories.
 type move struct {
-	fs      vfs.FS
+	fs vfs.FS
+	// oldDirs has the directories that the move seals. It may be empty, as in a take-over, which seals them itself.
 	oldDirs []string
-	newDir  string
+	// newDir is the directory that continues their log.
+	newDir string
 }
 
-// forEach calls f for one directory after the other, until it fails.
-func forEach(dirs []string, f func(dir string) error) error {
-	for _, dir := range dirs {
-		if err := f(dir); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// moveState is the result of earlier attempts.
+// moveState is what earlier attempts have left on disk.
 type moveState struct {
-	sealed          []string // the old directories that are sealed for the new one
-	hasNew, hasPart bool
-	split           bool // a command ended while it moved the entries of the new one
+	// sealed has the old directories that are sealed for the new one.
+	sealed []string
+	// hasNew says that the new directory exists under its final name, and is not empty.
+	hasNew bool
+	// hasPart says that a directory exists under the Unfinished name.
+	hasPart bool
+	// split says that a command ended while it moved the entries of the new directory one by one. Some are then still
+	// in its folder .yakt-whole (see place.go).
+	split bool
 }
 
-// state returns a MovedError if an old directory is sealed for another move.
-func (m move) state() (s moveState, err error) {
+// state reads what earlier attempts have left. It returns a MovedError if an old directory is sealed for another move.
+func (m move) state() (moveState, error) {
+	var state moveState
 	if err := m.checkNames(); err != nil {
-		return s, err
+		return state, err
 	}
-	for _, old := range m.oldDirs {
-		to, isSealed, err := sealedFor(m.fs, old)
-		switch {
-		case err != nil:
-			return s, err
-		case isSealed && to != absolute(m.newDir):
-			return s, &MovedError{old, to}
-		case isSealed:
-			s.sealed = append(s.sealed, old)
+
+	for _, dir := range m.oldDirs {
+		movedTo, isSealed, err := sealedFor(m.fs, dir)
+		if err != nil {
+			return state, err
 		}
+		if !isSealed {
+			continue
+		}
+		if movedTo != absolute(m.newDir) {
+			return state, &MovedError{Dir: dir, To: movedTo}
+		}
+		state.sealed = append(state.sealed, dir)
 	}
-	names, err := listContent(m.fs, m.newDir)
+
+	inNew, err := listContent(m.fs, m.newDir)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	rest, err := listContent(m.fs, m.wholePath())
+	inWhole, err := listContent(m.fs, m.wholePath())
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.hasNew, s.split = len(names) > 0, len(rest) > 0
-	s.hasPart, err = store.Exists(m.fs, m.partPath())
-	return s, err
+	state.hasNew = len(inNew) > 0
+	state.split = len(inWhole) > 0
+	state.hasPart, err = store.Exists(m.fs, m.partPath())
+	return state, err
 }
 
-// checkNames refuses directories that overlap, because the move removes and renames some.
+// checkNames refuses directories that overlap, and a new one that is not named directly. The move removes and renames
+// directories, and would take others along.
 func (m move) checkNames() error {
-	if name := filepath.Base(m.newDir); name == "." || name == ".." {
+	name := filepath.Base(m.newDir)
+	if name == "." || name == ".." {
 		return fmt.Errorf("%q is not a valid directory name; choose another one", m.newDir)
 	}
 	if _, err := os.Readlink(absolute(m.newDir)); err == nil {
 		return fmt.Errorf("%s is a symbolic link; name the directory itself", m.newDir)
 	}
-	within := func(inner, outer string) bool {
-		path, err := filepath.Rel(resolved(outer), resolved(inner))
-		return err == nil && filepath.IsLocal(path)
-	}
-	for i, old := range m.oldDirs {
-		if isWorkName(filepath.Base(old)) { // an unpacked backup
+
+	for i, dir := range m.oldDirs {
+		// An unpacked backup is in a temporary folder, which may be inside the new directory.
+		if isWorkName(filepath.Base(dir)) {
 			continue
 		}
-		for _, other := range append([]string{m.newDir, m.partPath()}, m.oldDirs[:i]...) {
-			if within(old, other) || within(other, old) {
-				return fmt.Errorf("%s and %s overlap; name separate directories", old, other)
+
+		others := []string{m.newDir, m.partPath()}
+		others = append(others, m.oldDirs[:i]...)
+		for _, other := range others {
+			if isWithin(dir, other) || isWithin(other, dir) {
+				return fmt.Errorf("%s and %s overlap; name separate directories", dir, other)
 			}
 		}
 	}
 	return nil
 }
 
+// isWithin reports whether inner is the directory outer or lies in it, after symbolic links are resolved.
+func isWithin(inner, outer string) bool {
+	relative, err := filepath.Rel(resolved(outer), resolved(inner))
+	return err == nil && filepath.IsLocal(relative)
+}
+
 // CheckMove returns the error that would keep a migration from beginning. The old controllers may
 // still run.
 func CheckMove(old []string, new string) error {
-	_, err := move{vfs.Default, old, new}.check()
+	m := move{fs: vfs.Default, oldDirs: old, newDir: new}
+	_, err := m.check()
 	return err
 }
 
+// check returns what earlier attempts have left, and an error if the move may not begin anew after them.
 func (m move) check() (moveState, error) {
-	s, err := m.state()
-	switch {
-	case err != nil:
-		return s, err
-	case s.split:
-	case len(s.sealed) > 0 && (s.hasNew || !s.hasPart):
-		return s, &MovedError{s.sealed[0], absolute(m.newDir)}
-	case s.hasNew:
-		return s, fmt.Errorf("%s already exists and is not empty; choose another directory, or a new folder in it",
+	state, err := m.state()
+	if err != nil {
+		return state, err
+	}
+	if state.split {
+		return state, nil // withdrawSplit decides whether this attempt can be taken back.
+	}
+
+	// A seal may only be lifted if the new directory is known never to have had its name. One that is gone may have been
+	// moved elsewhere, and be in use.
+	stillUnfinished := state.hasPart && !state.hasNew
+	if len(state.sealed) > 0 && !stillUnfinished {
+		return state, &MovedError{Dir: state.sealed[0], To: absolute(m.newDir)}
+	}
+	if state.hasNew {
+		return state, fmt.Errorf("%s already exists and is not empty; choose another directory, or a new folder in it",
 			m.newDir)
 	}
-	return s, nil
+	return state, nil
 }
 
+// begin takes an interrupted attempt back, and notes the name of the new directory in the old ones.
 func (m move) begin() error {
-	s, err := m.check()
-	if err == nil && s.split {
-		err = m.withdrawSplit()
-	}
+	state, err := m.check()
 	if err != nil {
 		return err
+	}
+	if state.split {
+		if err := m.withdrawSplit(); err != nil {
+			return err
+		}
 	}
 	if err := m.rollBack(); err != nil {
 		return err
 	}
-	return forEach(m.oldDirs, func(old string) error { return writeMovedFile(m.fs, old, m.newDir) })
+
+	return forEach(m.oldDirs, func(dir string) error { return writeMovedFile(m.fs, dir, m.newDir) })
 }
 
-// withdrawSplit is withdraw after an interruption. Apache's controllers have a folder each, so one
-// may have started although the others are missing.
+// withdrawSplit gives a split directory its Unfinished name again, unless a controller has started on a part of it.
 func (m move) withdrawSplit() error {
+	// A directory of YAKt gets its meta.properties last. While that is still to move, no node can have started.
 	isYakt, err := store.Exists(m.fs, m.fs.PathJoin(m.wholePath(), store.MetaFile))
-	if err == nil && !isYakt {
-		if err = m.moveUp(); err == nil {
-			err = checkNeverStarted(m.fs, m.newDir)
-		}
-	}
 	if err != nil {
 		return err
+	}
+
+	// Apache's controllers have a folder each, so one may have started although the others are missing. The check for
+	// that needs all folders in their final place.
+	if !isYakt {
+		if err := m.moveUp(); err != nil {
+			return err
+		}
+		if err := checkNeverStarted(m.fs, m.newDir); err != nil {
+			return err
+		}
 	}
 	return m.withdraw()
 }
 
-// rollBack lets the old side start again, and removes the unfinished directory.
+// rollBack unseals the old directories, and removes the unfinished one. That goes last, because it is the evidence
+// from which a repeated command knows that it may lift the seals.
 func (m move) rollBack() error {
-	if err := forEach(m.oldDirs, func(old string) error { return unseal(m.fs, old) }); err != nil {
+	if err := forEach(m.oldDirs, func(dir string) error { return unseal(m.fs, dir) }); err != nil {
 		return err
 	}
 	return m.removePart()
 }
 
-// write calls f, which writes the new directory. After an error the disk may be full, so write
-// leaves no part of that directory.
+// write calls f, which writes the new directory at the path part. After an error the disk may be full, so write
+// leaves nothing of that directory.
 func (m move) write(f func(part string) error) error {
 	if err := f(m.partPath()); err != nil {
 		return errors.Join(err, m.removePart())
@@ -169,51 +205,82 @@ func (m move) write(f func(part string) error) error {
 	return nil
 }
 
+// finish seals the old directories, and then gives the new one its name.
 func (m move) finish() error {
-	if err := forEach(m.oldDirs, func(old string) error { return prepareSeal(m.fs, old) }); err != nil {
+	// All that needs disk space comes before the first seal. So after a full disk, the old side can still start.
+	if err := forEach(m.oldDirs, func(dir string) error { return prepareSeal(m.fs, dir) }); err != nil {
 		return errors.Join(err, m.removePart())
 	}
-	err := forEach(m.oldDirs, func(old string) error { return applySeal(m.fs, old) })
-	if err == nil {
-		err = m.publish()
-	}
-	if err != nil {
+
+	if err := m.sealAndPublish(); err != nil {
 		return fmt.Errorf("the migration is not complete; repeat the command, or add --undo: %w", err)
 	}
 	return nil
 }
 
-// undo gives old back and removes new, if checkUnused returns nil.
-func (m move) undo(checkUnused func() error) error {
-	s, err := m.state()
-	if err != nil {
+// sealAndPublish is the part of finish after whose failure neither side may be able to start.
+func (m move) sealAndPublish() error {
+	if err := forEach(m.oldDirs, func(dir string) error { return applySeal(m.fs, dir) }); err != nil {
 		return err
 	}
-	tried := slices.ContainsFunc(m.oldDirs, func(old string) bool { return triedMove(m.fs, old, m.newDir) })
-	switch {
-	case s.split:
-		err = m.withdrawSplit()
-	case len(s.sealed) > 0 && s.hasNew:
-		if err = checkUnused(); err == nil {
-			err = m.withdraw()
-		}
-	case s.hasPart:
-	case len(s.sealed) > 0:
-		err = fmt.Errorf("%s is gone; if no controller has ever run on it, run `yakt migrate seal DIR --undo` for %s",
-			m.newDir, strings.Join(s.sealed, ", "))
-	case s.hasNew || !tried:
-		err = fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.oldDirs, ", "), m.newDir)
-	}
-	if err != nil {
+	return m.publish()
+}
+
+// undo removes the new directory and unseals the old ones, after a finished or an interrupted move. If the new
+// directory has its name already, checkUnused must confirm that no controller has run on it.
+func (m move) undo(checkUnused func() error) error {
+	if err := m.withdrawForUndo(checkUnused); err != nil {
 		return err
 	}
 	return m.rollBack()
 }
 
+// withdrawForUndo makes sure that no controller has run on the new directory, and that none can start there any more.
+// If it returns nil, the old directories may be unsealed.
+func (m move) withdrawForUndo(checkUnused func() error) error {
+	state, err := m.state()
+	if err != nil {
+		return err
+	}
+	isSealed := len(state.sealed) > 0
+	hasBegun := slices.ContainsFunc(m.oldDirs, func(dir string) bool { return triedMove(m.fs, dir, m.newDir) })
+
+	switch {
+	case state.split:
+		return m.withdrawSplit()
+
+	case isSealed && state.hasNew:
+		// The move was finished.
+		if err := checkUnused(); err != nil {
+			return err
+		}
+		return m.withdraw()
+
+	case state.hasPart:
+		// The directory that this move has written has its Unfinished name, under which no controller starts.
+		return nil
+
+	case isSealed:
+		// The new directory may be in use in another place.
+		return fmt.Errorf("%s is gone; if no controller has ever run on it, run `yakt migrate seal DIR --undo` for %s",
+			m.newDir, strings.Join(state.sealed, ", "))
+
+	case state.hasNew || !hasBegun:
+		// Without a seal, nothing shows that the content of the new directory comes from this move.
+		return fmt.Errorf("%s was not migrated to %s, so there is nothing to undo", strings.Join(m.oldDirs, ", "), m.newDir)
+
+	default:
+		// The move has failed early, as on a full disk, and has left only the name of the new directory in the old ones.
+		return nil
+	}
+}
+
 // A MovedError means that another directory continues the log of Dir.
 type MovedError struct {
+	// Dir is the sealed directory.
 	Dir string
-	To  string // empty: not known, because the directory was sealed without a migration
+	// To is the directory that continues its log. It is empty if Dir was sealed without a migration.
+	To string
 }
 
 func (e *MovedError) Error() string {
@@ -223,25 +290,4 @@ func (e *MovedError) Error() string {
 	}
 	return fmt.Sprintf("%s was migrated to %s; a second copy would start another history of the cluster. "+
 		"If %s was never used, repeat that command with --undo", e.Dir, e.To, e.To)
-}
-
-// absolute returns the name that a sealed directory has for a new one.
-func absolute(dir string) string {
-	path, err := filepath.Abs(dir)
-	if err != nil { // the working directory is gone
-		return dir
-	}
-	return path
-}
-
-// resolved returns an absolute path without symbolic links. Its last parts need not exist.
-func resolved(path string) string {
-	path = absolute(path)
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		return target
-	}
-	if filepath.Dir(path) == path {
-		return path
-	}
-	return filepath.Join(resolved(filepath.Dir(path)), filepath.Base(path))
 }

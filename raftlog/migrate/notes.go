@@ -1,5 +1,8 @@
 package migrate
 
+// A note is a small JSON file in which a node or a command keeps some state for a later process, such as how far a
+// migration has got. This file reads and writes the frame that all notes share. docs/formats.md has their contents.
+
 import (
 	"encoding/json"
 	"fmt"
@@ -10,9 +13,14 @@ import (
 	"yakt/raftlog/store"
 )
 
-// noteVersion is the version of all notes. docs/formats.md has their fields.
-const noteVersion = 1
+const (
+	// noteVersion is the version of all notes.
+	noteVersion = 1
+	// maxNoteBytes limits how much of a note is read into memory.
+	maxNoteBytes = 1 << 20
+)
 
+// note is the whole file, with the caller's value as its content.
 type note struct {
 	Version int `json:"version"`
 	Content any `json:"content"`
@@ -22,14 +30,14 @@ type note struct {
 func WriteNote(path string, value any) error { return writeNote(vfs.Default, path, value) }
 
 func writeNote(fs vfs.FS, path string, value any) error {
-	text, err := json.Marshal(note{noteVersion, value})
+	text, err := json.Marshal(note{Version: noteVersion, Content: value})
 	if err != nil {
 		return err
 	}
 	return store.ReplaceFile(fs, path, string(text)+"\n")
 }
 
-// ReadNote reads a file of WriteNote into a pointer. Without the file, the error is os.ErrNotExist.
+// ReadNote reads a file of WriteNote into value, which is a pointer. Without the file, the error is os.ErrNotExist.
 func ReadNote(path string, value any) error { return readNote(vfs.Default, path, value) }
 
 func readNote(fs vfs.FS, path string, value any) error {
@@ -38,14 +46,20 @@ func readNote(fs vfs.FS, path string, value any) error {
 		return err
 	}
 	defer file.Close()
-	n := note{Content: value}
-	if err := json.NewDecoder(io.LimitReader(file, 1<<20)).Decode(&n); isIOError(err) {
-		return err
-	} else if err != nil {
+
+	// Since Content holds a pointer, the decoder fills the value behind it.
+	stored := note{Content: value}
+	decoder := json.NewDecoder(io.LimitReader(file, maxNoteBytes))
+	err = decoder.Decode(&stored)
+	if isIOError(err) {
+		return err // The note may be intact, so the operator must not be told to delete it.
+	}
+	if err != nil {
 		return fmt.Errorf("%s is damaged: %w; delete it", path, err)
 	}
-	if n.Version != noteVersion {
-		return fmt.Errorf("%s has version %d; use the release of YAKt that wrote it", path, n.Version)
+
+	if stored.Version != noteVersion {
+		return fmt.Errorf("%s has version %d; use the release of YAKt that wrote it", path, stored.Version)
 	}
 	return nil
 }

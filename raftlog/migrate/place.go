@@ -1,8 +1,18 @@
 package migrate
 
+// This file decides where a command keeps its unfinished files, and gives a new directory its name once it is
+// complete, so that no controller starts on a part of it.
+//
+// A new directory NEW usually appears by one rename, of NEW.yakt-part. An existing empty folder cannot be replaced that
+// way: it may be a mount point, or have a parent that this user cannot write. So a command works
+// inside it, and moves the finished entries up:
+//
+//	NEW/.yakt-part ─► NEW/.yakt-whole ─► NEW/raft … ─► NEW/meta.properties
+//
+// While .yakt-whole has entries, the directory is split between the two levels. No node starts on
+// it then, because meta.properties comes last.
+
 import (
-	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -11,74 +21,106 @@ import (
 	"yakt/raftlog/store"
 )
 
-// A new directory usually appears by one rename. An existing empty folder cannot be replaced that
-// way: it may be a mount point, or have a parent that this user cannot write. So a command works
-// inside it, and moves the finished entries up:
-//
-//	NEW/.yakt-part ─► NEW/.yakt-whole ─► NEW/raft … ─► NEW/meta.properties
-//
-// While .yakt-whole has entries, the directory is split between the two levels. No node starts on
-// it then, because meta.properties comes last.
+// These are the "work names": those of a command's temporary files and folders. Inside the new directory they stand
+// alone, and beside it they are a suffix of its name.
 const (
+	// workPrefix begins each work name.
 	workPrefix = ".yakt-"
-	workLock   = workPrefix + "lock"
-	workPart   = workPrefix + "part"
-	workWhole  = workPrefix + "whole"
-	workCopy   = workPrefix + "copy"
-	lostFound  = "lost+found"
+	// workLock is the file that Reserve locks.
+	workLock = workPrefix + "lock"
+	// workPart is the new directory or backup while it is being written.
+	workPart = workPrefix + "part"
+	// workWhole is the complete new directory while its entries move up.
+	workWhole = workPrefix + "whole"
+	// workCopy is a Copy of the log of a running quorum.
+	workCopy = workPrefix + "copy"
+	// workRestore has the unpacked files of a backup.
+	workRestore = workPrefix + "restore"
 )
+
+// lostFound is the folder that a file system can have at its top even when it is empty.
+const lostFound = "lost+found"
 
 // Unfinished returns the name of a new directory until it is complete.
 func Unfinished(dir string) string { return workPath(vfs.Default, dir, workPart) }
 
 // UnpackDir returns the directory for the files of a backup from which dir is written.
-func UnpackDir(dir string) string { return workPath(vfs.Default, dir, workPrefix+"restore") }
+func UnpackDir(dir string) string { return workPath(vfs.Default, dir, workRestore) }
 
-// workPath returns the place of a temporary folder for writing path: inside an empty directory or
-// one with such folders, and otherwise beside it.
-func workPath(fs vfs.FS, path, name string) string {
+// workPath returns the place of a temporary folder with a work name for writing path. It is inside path if that is an
+// empty directory, or one in which a command has begun to work. Otherwise it is beside path.
+func workPath(fs vfs.FS, path, workName string) string {
 	names, err := fs.List(path)
-	begun := slices.ContainsFunc(names, func(n string) bool { return isWorkName(n) && n != workLock })
-	if err == nil && (begun || !slices.ContainsFunc(names, isContent)) {
-		return fs.PathJoin(path, name)
+	if err != nil { // The path does not exist yet, or is no directory.
+		return beside(path, workName)
 	}
-	return beside(path, name)
+
+	// The lock shows no work, because Reserve puts it into any existing directory.
+	workHasBegun := slices.ContainsFunc(names, func(name string) bool { return isWorkName(name) && name != workLock })
+	isEmpty := !slices.ContainsFunc(names, isContent)
+	if workHasBegun || isEmpty {
+		return fs.PathJoin(path, workName)
+	}
+	return beside(path, workName)
 }
 
+// beside returns the path in the same parent directory whose name is that of path with a suffix.
 func beside(path, suffix string) string { return strings.TrimRight(path, "/\\") + suffix }
 
+// isWorkName reports whether a name is that of a command's temporary file or folder.
 func isWorkName(name string) bool { return strings.HasPrefix(name, workPrefix) }
-func isContent(name string) bool  { return !isWorkName(name) && name != lostFound }
 
-// listContent returns the names in a directory that keep it from being empty. It need not exist.
+// isContent reports whether an entry of this name keeps a directory from counting as empty.
+func isContent(name string) bool { return !isWorkName(name) && name != lostFound }
+
+// listContent returns the sorted names in a directory that keep it from being empty. It need not exist.
 func listContent(fs vfs.FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
-	if errors.Is(err, os.ErrNotExist) {
+	if isMissing(err) {
 		return nil, nil
 	}
+
 	slices.Sort(names)
-	return slices.DeleteFunc(names, func(name string) bool { return !isContent(name) }), err
+	names = slices.DeleteFunc(names, func(name string) bool { return !isContent(name) })
+	return names, err
 }
 
-// partPath also finds the rest of an attempt from before the new directory was created.
+// listIdentityLast is listContent with meta.properties at the end.
+func listIdentityLast(fs vfs.FS, dir string) ([]string, error) {
+	names, err := listContent(fs, dir)
+
+	position := slices.Index(names, store.MetaFile)
+	if position >= 0 {
+		names = slices.Delete(names, position, position+1)
+		names = append(names, store.MetaFile)
+	}
+	return names, err
+}
+
+// partPath returns the path of the new directory while it is unfinished. It also finds the rest of an attempt that lies
+// beside the new directory, although somebody has created that as an empty folder since.
 func (m move) partPath() string {
-	if _, err := m.fs.Stat(beside(m.newDir, workPart)); err == nil {
-		return beside(m.newDir, workPart)
+	besideNew := beside(m.newDir, workPart)
+	if _, err := m.fs.Stat(besideNew); err == nil {
+		return besideNew
 	}
 	return workPath(m.fs, m.newDir, workPart)
 }
 
-// removePart looks first, because a read-only parent also refuses to remove what it lacks.
+// wholePath returns the folder from which the entries of the complete new directory move up.
+func (m move) wholePath() string { return m.fs.PathJoin(m.newDir, workWhole) }
+
+// removePart removes the unfinished directory, if there is one. It looks first, because a read-only parent also
+// refuses to remove what it lacks.
 func (m move) removePart() error {
-	if found, err := store.Exists(m.fs, m.partPath()); !found {
+	found, err := store.Exists(m.fs, m.partPath())
+	if !found {
 		return err
 	}
 	return m.fs.RemoveAll(m.partPath())
 }
 
-func (m move) wholePath() string { return m.fs.PathJoin(m.newDir, workWhole) }
-
-// publish gives the unfinished directory its name.
+// publish gives the unfinished directory its name. Controllers can start on it afterwards.
 func (m move) publish() error {
 	exists, err := store.Exists(m.fs, m.newDir)
 	if err != nil {
@@ -87,7 +129,9 @@ func (m move) publish() error {
 	if !exists {
 		return renamePath(m.fs, m.partPath(), m.newDir)
 	}
-	if err := m.fs.RemoveAll(m.wholePath()); err != nil { // it is empty, see begin
+
+	// An earlier attempt may have left this folder. It is empty, because begin has withdrawn a split directory.
+	if err := m.fs.RemoveAll(m.wholePath()); err != nil {
 		return err
 	}
 	if err := renamePath(m.fs, m.partPath(), m.wholePath()); err != nil {
@@ -96,32 +140,46 @@ func (m move) publish() error {
 	return m.moveUp()
 }
 
-// moveUp completes a split directory.
+// moveUp moves all entries of wholePath into the new directory, meta.properties last, and removes that folder.
 func (m move) moveUp() error {
 	names, err := listIdentityLast(m.fs, m.wholePath())
-	if err == nil {
-		err = moveEach(m.fs, names, m.wholePath(), m.newDir)
-	}
 	if err != nil {
+		return err
+	}
+	if err := moveEach(m.fs, names, m.wholePath(), m.newDir); err != nil {
 		return err
 	}
 	return m.fs.Remove(m.wholePath())
 }
 
-// withdraw is the opposite of publish, also for a split directory.
+// withdraw is the opposite of publish: it gives the new directory its Unfinished name again, also if it is split.
 func (m move) withdraw() error {
 	if err := m.removePart(); err != nil {
 		return err
 	}
-	all, _ := m.fs.List(m.newDir) // the folders that are no content must stay where they are
-	if !slices.Contains(all, lostFound) && !slices.Contains(all, workCopy) && m.fs.Rename(m.newDir, beside(m.newDir, workPart)) == nil {
-		return store.SyncDir(m.fs, m.fs.PathDir(m.newDir))
+
+	// One rename is enough, unless the directory has a folder that is no content and must stay where it is.
+	names, _ := m.fs.List(m.newDir)
+	mustStayInPlace := slices.Contains(names, lostFound) || slices.Contains(names, workCopy)
+	if !mustStayInPlace {
+		err := m.fs.Rename(m.newDir, beside(m.newDir, workPart))
+		if err == nil {
+			return store.SyncDir(m.fs, m.fs.PathDir(m.newDir))
+		}
+		// The directory may be a mount point, or have a parent that this user cannot write.
 	}
+	return m.moveDown()
+}
+
+// moveDown moves the entries of the new directory into an unfinished one inside it, by way of wholePath.
+// meta.properties goes first, so that no node can start on the rest.
+func (m move) moveDown() error {
 	names, err := listIdentityLast(m.fs, m.newDir)
 	if err != nil {
 		return err
 	}
 	slices.Reverse(names)
+
 	if err := store.MakeDir(m.fs, m.wholePath()); err != nil {
 		return err
 	}
@@ -129,30 +187,4 @@ func (m move) withdraw() error {
 		return err
 	}
 	return renamePath(m.fs, m.wholePath(), m.fs.PathJoin(m.newDir, workPart))
-}
-
-// listIdentityLast is content with meta.properties at the end.
-func listIdentityLast(fs vfs.FS, dir string) ([]string, error) {
-	names, err := listContent(fs, dir)
-	if i := slices.Index(names, store.MetaFile); i >= 0 {
-		names = append(slices.Delete(names, i, i+1), store.MetaFile)
-	}
-	return names, err
-}
-
-func moveEach(fs vfs.FS, names []string, from, to string) error {
-	return forEach(names, func(name string) error {
-		return renamePath(fs, fs.PathJoin(from, name), fs.PathJoin(to, name))
-	})
-}
-
-// renamePath durably gives a file or directory another path.
-func renamePath(fs vfs.FS, from, to string) error {
-	if err := fs.Rename(from, to); err != nil {
-		return err
-	}
-	if err := store.SyncDir(fs, fs.PathDir(to)); err != nil || fs.PathDir(from) == fs.PathDir(to) {
-		return err
-	}
-	return store.SyncDir(fs, fs.PathDir(from))
 }

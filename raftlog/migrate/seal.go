@@ -1,24 +1,27 @@
 package migrate
 
+// This file seals a directory, so that no controller of Apache Kafka or YAKt starts on it once another directory
+// continues its log. Such a controller would begin a second history of the cluster. The log stays, and the seal can be
+// lifted again. A sealed directory has these files:
+//
+//	meta.properties.migrated  the original meta.properties; for YAKt, this file is the seal (see store.Sealed)
+//	meta.properties           the marker, which keeps Kafka out
+//	migrated.to               the path of the new directory, if it is known
+
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yakt/raftlog/store"
-	"yakt/records"
 )
 
-// movedFile is the file of a sealed directory with the name of the new one.
+// movedFile is the file with the path of the new directory. It only counts while its own directory is sealed.
 const movedFile = "migrated.to"
 
-// sealMarker is meta.properties in a sealed directory. Kafka takes a directory without that file for
+// sealMarker is the content of meta.properties in a sealed directory. Kafka takes a directory without that file for
 // empty, and containers format those before each start. It takes one with an unknown version for
 // unreadable, which it neither formats nor accepts for the metadata log.
 const sealMarker = "# Sealed by `yakt migrate`. The original is " + store.SealedFile + ".\nversion=99\n"
@@ -32,53 +35,68 @@ const sealMarkerPart = store.MetaFile + partSuffix
 // The error is store.ErrInUse if a process is running there.
 func Seal(dir string) error { return withLock(vfs.Default, dir, seal) }
 
+// seal is Seal for a directory that the caller has locked.
 func seal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
 	if err != nil {
 		return err
 	}
-	if text, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)); isSealed && text == sealMarker {
+	metaText, _ := readText(fs, fs.PathJoin(dir, store.MetaFile)) // A marker that cannot be read is written again.
+	if isSealed && metaText == sealMarker {
 		return nil
 	}
+
+	// An abandoned migration may have left the path of its new directory, which would count with this seal.
 	if !isSealed {
 		if err := removeMovedFile(fs, dir); err != nil {
 			return err
 		}
 	}
+
 	if err := prepareSeal(fs, dir); err != nil {
 		return err
 	}
 	return applySeal(fs, dir)
 }
 
-// prepareSeal is the part of a seal that needs disk space. It has no effect yet.
+// prepareSeal writes the marker under a temporary name, where it has no effect yet. That is the part of a seal that
+// needs disk space, so a full disk cannot leave half a seal.
 func prepareSeal(fs vfs.FS, dir string) error {
 	path := fs.PathJoin(dir, sealMarkerPart)
 	if err := writeText(fs, path, sealMarker); err != nil {
-		return errors.Join(fmt.Errorf("cannot seal %s: %w", dir, err), fs.RemoveAll(path))
+		sealErr := fmt.Errorf("cannot seal %s: %w", dir, err)
+		return errors.Join(sealErr, fs.RemoveAll(path))
 	}
 	return nil
 }
 
-// applySeal renames the original, so that unseal restores its owner and mode too.
+// applySeal puts the marker of prepareSeal in the place of meta.properties. It keeps the original by a rename, so that
+// unseal restores its owner and mode too.
 func applySeal(fs vfs.FS, dir string) error {
 	isSealed, err := store.Sealed(fs, dir)
-	if err == nil && !isSealed {
-		err = renameInDir(fs, dir, store.MetaFile, store.SealedFile)
-	}
 	if err != nil {
 		return err
+	}
+
+	// A sealed directory has the original under the other name already, and a second rename would overwrite it.
+	if !isSealed {
+		if err := renameInDir(fs, dir, store.MetaFile, store.SealedFile); err != nil {
+			return err
+		}
 	}
 	return renameInDir(fs, dir, sealMarkerPart, store.MetaFile)
 }
 
-// CheckSeal returns an error if this user could not seal a directory. Its process may still run.
+// CheckSeal returns an error if this user could not seal a directory of Apache Kafka. Its process may still run, so
+// the operator learns of the problem before the controllers have to stop.
 func CheckSeal(dir string) error {
 	fs := vfs.Default
 	if err := checkLock(fs.PathJoin(dir, lockFile)); err != nil {
 		return err
 	}
-	probe := fs.PathJoin(dir, movedFile+partSuffix) // Kafka ignores unknown files here
+
+	// A file is created and removed as a trial. Kafka ignores unknown files here.
+	probe := fs.PathJoin(dir, movedFile+partSuffix)
 	file, err := fs.Create(probe, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fmt.Errorf("cannot seal %s: %w", dir, err)
@@ -86,43 +104,37 @@ func CheckSeal(dir string) error {
 	return errors.Join(file.Close(), fs.Remove(probe))
 }
 
-// Unseal is the opposite of Seal.
+// Unseal is the opposite of Seal. It does not check whether another directory has continued the log.
 func Unseal(dir string) error { return withLock(vfs.Default, dir, unseal) }
 
+// unseal is Unseal for a directory that the caller has locked. It also removes the files of a seal that was only
+// prepared.
 func unseal(fs vfs.FS, dir string) error {
 	_, isSealed, err := sealedFor(fs, dir)
-	if err == nil && isSealed {
-		err = renameInDir(fs, dir, store.SealedFile, store.MetaFile)
-	}
 	if err != nil {
 		return err
+	}
+
+	// This one rename both restores the original and removes the marker.
+	if isSealed {
+		if err := renameInDir(fs, dir, store.SealedFile, store.MetaFile); err != nil {
+			return err
+		}
 	}
 	return errors.Join(fs.RemoveAll(fs.PathJoin(dir, sealMarkerPart)), removeMovedFile(fs, dir))
 }
 
-// removeMovedFile removes the name of a new directory, which only counts in a sealed one.
-func removeMovedFile(fs vfs.FS, dir string) error {
-	err := fs.Remove(fs.PathJoin(dir, movedFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return errors.Join(err, store.SyncDir(fs, dir))
-}
-
-// renameInDir durably gives a file of dir another name.
-func renameInDir(fs vfs.FS, dir, from, to string) error {
-	return renamePath(fs, fs.PathJoin(dir, from), fs.PathJoin(dir, to))
-}
-
-// ReadIdentity reads meta.properties, also of a sealed directory or a running process.
+// ReadIdentity reads meta.properties, also of a running process. In a sealed directory it reads the original.
 func ReadIdentity(dir string) (id store.Identity, isSealed bool, err error) {
 	return readIdentity(vfs.Default, dir)
 }
 
 func readIdentity(fs vfs.FS, dir string) (id store.Identity, isSealed bool, err error) {
-	if _, isSealed, err = sealedFor(fs, dir); err != nil {
-		return id, false, err
+	_, isSealed, err = sealedFor(fs, dir)
+	if err != nil {
+		return store.Identity{}, false, err
 	}
+
 	name := store.MetaFile
 	if isSealed {
 		name = store.SealedFile
@@ -137,102 +149,49 @@ func MovedTo(dir string) string {
 	return to
 }
 
-// sealedFor reports whether a directory is sealed, and for which new one.
+// sealedFor reports whether a directory is sealed, and for which new one. to is empty if the seal names none. It is an
+// error if the directory has neither a seal nor meta.properties.
 func sealedFor(fs vfs.FS, dir string) (to string, isSealed bool, err error) {
-	if isSealed, err = store.Sealed(fs, dir); err != nil {
+	isSealed, err = store.Sealed(fs, dir)
+	if err != nil {
 		return "", false, err
 	}
+
 	if !isSealed {
 		_, err := fs.Stat(fs.PathJoin(dir, store.MetaFile))
-		if errors.Is(err, os.ErrNotExist) {
-			err = fmt.Errorf("%s has no %s; name the log directory of a controller", dir, store.MetaFile)
+		if isMissing(err) {
+			return "", false, fmt.Errorf("%s has no %s; name the log directory of a controller", dir, store.MetaFile)
 		}
 		return "", false, err
 	}
+
 	text, err := readText(fs, fs.PathJoin(dir, movedFile))
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil
+	if isMissing(err) {
+		err = nil // The directory was sealed without a migration.
 	}
 	return strings.TrimSpace(text), true, err
 }
 
-// writeMovedFile writes the name of the new directory, which counts as soon as the old one is sealed.
-func writeMovedFile(fs vfs.FS, old, new string) error {
-	return writeText(fs, fs.PathJoin(old, movedFile), absolute(new)+"\n")
+// writeMovedFile writes the path of the new directory into the old one. It counts as soon as that is sealed.
+func writeMovedFile(fs vfs.FS, oldDir, newDir string) error {
+	return writeText(fs, fs.PathJoin(oldDir, movedFile), movedFileText(newDir))
 }
 
-// triedMove reports whether a move from old to new has begun. A full disk may have cut its note
-// short.
-func triedMove(fs vfs.FS, old, new string) bool {
-	text, err := readText(fs, fs.PathJoin(old, movedFile))
-	return err == nil && strings.HasPrefix(absolute(new)+"\n", text)
+// movedFileText returns the content of movedFile after a move to newDir.
+func movedFileText(newDir string) string { return absolute(newDir) + "\n" }
+
+// triedMove reports whether a move from oldDir to newDir has begun. A full disk may have cut movedFile short, so any
+// beginning of its text counts.
+func triedMove(fs vfs.FS, oldDir, newDir string) bool {
+	text, err := readText(fs, fs.PathJoin(oldDir, movedFile))
+	return err == nil && strings.HasPrefix(movedFileText(newDir), text)
 }
 
-// readText reads a small file.
-func readText(fs vfs.FS, path string) (string, error) {
-	file, err := fs.Open(path)
-	if err != nil {
-		return "", err
+// removeMovedFile durably removes the path of the new directory from the old one, if it is there.
+func removeMovedFile(fs vfs.FS, dir string) error {
+	err := fs.Remove(fs.PathJoin(dir, movedFile))
+	if isMissing(err) {
+		return nil
 	}
-	text, err := io.ReadAll(io.LimitReader(file, 64<<10))
-	return string(text), errors.Join(err, file.Close())
-}
-
-// writeText writes a small file durably.
-func writeText(fs vfs.FS, path, text string) error {
-	file, err := createFile(fs, path)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(text)
-	return cmp.Or(err, file.close(), store.SyncDir(fs, fs.PathDir(path)))
-}
-
-// In a take-over, each node seals its own directory, long before one of them continues its log. So
-// the seal is a step of its own, and writing the new directory never lifts it.
-
-// Seal seals this directory for the node whose data directory is dir.
-func (a *Apache) Seal(dir string) error {
-	if err := writeMovedFile(a.fs, a.root, dir); err != nil {
-		return err
-	}
-	if err := prepareSeal(a.fs, a.root); err != nil {
-		return err
-	}
-	return applySeal(a.fs, a.root)
-}
-
-// TakeOver is Restore for a sealed directory, under its own node id. The node then serves only after
-// a majority of Apache's voters have joined it.
-func (a *Apache) TakeOver(dir, address string, r records.Restoration) error {
-	return a.Continue(dir, a.Node, address, r, a.VoterIDs())
-}
-
-// Continue is Restore for a node that serves only after a majority of some members has joined it. The old
-// directory stays as it is.
-func (a *Apache) Continue(dir string, node int32, address string, r records.Restoration, members []int32) error {
-	a.leaveUnchanged = true
-	if err := a.Restore(dir, node, address, r, func(int64) {}); err != nil {
-		return err
-	}
-	part := a.moveTo(dir).partPath()
-	id, err := store.ReadIdentity(a.fs, part)
-	if err != nil {
-		return err
-	}
-	id.Listed = store.FormatIDs(slices.Sorted(slices.Values(members)))
-	return id.Write(a.fs, part)
-}
-
-// UnsealIf is Unseal, unless a check of the locked directory fails. It removes a note afterwards.
-func UnsealIf(dir string, check func() error, note string) error {
-	return withLock(vfs.Default, dir, func(fs vfs.FS, dir string) error {
-		if err := check(); err != nil {
-			return err
-		}
-		if err := unseal(fs, dir); err != nil {
-			return err
-		}
-		return errors.Join(fs.RemoveAll(fs.PathJoin(dir, note)), store.SyncDir(fs, dir))
-	})
+	return errors.Join(err, store.SyncDir(fs, dir))
 }

@@ -1,8 +1,8 @@
 package migrate
 
+// This file removes what a node leaves in its data directory if it never gets to join a quorum.
+
 import (
-	"errors"
-	"os"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -10,8 +10,12 @@ import (
 	"yakt/raftlog/store"
 )
 
-// databaseLock is the file in the database's folder that keeps a second process out.
-const databaseLock = "LOCK"
+const (
+	// databaseLock is the file in the database's folder that keeps a second process out.
+	databaseLock = "LOCK"
+	// unfinishedIdentity is the name of meta.properties while it is being written.
+	unfinishedIdentity = store.MetaFile + tmpSuffix
+)
 
 // ClearAbandonedJoin empties a data directory whose node was stopped while it waited to join a quorum.
 //
@@ -24,6 +28,7 @@ func ClearAbandonedJoin(dir string) error {
 		return nil
 	}
 
+	// The lock is only taken to find out whether a node still waits here.
 	lock, err := store.Lock(fs, dir)
 	if err != nil {
 		return err
@@ -34,24 +39,25 @@ func ClearAbandonedJoin(dir string) error {
 
 	// Remove refuses a folder that has content, so no log can be lost here.
 	database := fs.PathJoin(dir, store.DatabaseDir)
-	for _, path := range []string{fs.PathJoin(dir, unfinishedIdentity), fs.PathJoin(database, databaseLock), database} {
+	leftovers := []string{fs.PathJoin(dir, unfinishedIdentity), fs.PathJoin(database, databaseLock), database}
+	for _, path := range leftovers {
 		err := fs.Remove(path)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err != nil && !isMissing(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// unfinishedIdentity is the name of meta.properties while a node writes it.
-const unfinishedIdentity = store.MetaFile + ".tmp"
-
 // holdsOnlyAJoin reports whether a directory has a database folder without a database, and no other content.
 // It returns false for a directory that cannot be read; the check for an empty directory then reports the error.
 func holdsOnlyAJoin(fs vfs.FS, dir string) bool {
 	names, err := listContent(fs, dir)
+	if err != nil {
+		return false
+	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == unfinishedIdentity })
-	if err != nil || !slices.Equal(names, []string{store.DatabaseDir}) {
+	if !slices.Equal(names, []string{store.DatabaseDir}) {
 		return false
 	}
 

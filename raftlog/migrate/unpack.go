@@ -1,5 +1,9 @@
 package migrate
 
+// This file reads a backup, which backup.go writes: a tar archive with backup.json, the files of a metadata log in the
+// layout of Apache Kafka, and SHA256SUMS. The checksums come last, so unpacked files are only valid if the function
+// that has written them returns no error.
+
 import (
 	"archive/tar"
 	"bufio"
@@ -16,8 +20,17 @@ import (
 	"yakt/records"
 )
 
-// maxSumBytes limits the list of checksums, which is kept in memory.
-const maxSumBytes = 16 << 20
+const (
+	// maxSumBytes limits the list of checksums, which is kept in memory.
+	maxSumBytes = 16 << 20
+	// tarBlockBytes is the size of the blocks that a tar archive consists of.
+	tarBlockBytes = 512
+	// tarTrailerBytes is the size of the two empty blocks with which a tar archive ends.
+	tarTrailerBytes = 2 * tarBlockBytes
+)
+
+// A fileHandler gets one file of the log in a backup, with its path relative to the log directory.
+type fileHandler func(name string, content io.Reader) error
 
 // Unpack checks a backup and writes its files to a directory, which OpenApache reads. An old
 // directory of that name is removed. progress gets the bytes that have been read so far.
@@ -25,114 +38,151 @@ func Unpack(file, dir string, progress func(bytes int64)) (Backup, error) {
 	return unpack(vfs.Default, file, dir, progress)
 }
 
+func unpack(fs vfs.FS, file, dir string, progress func(int64)) (Backup, error) {
+	writeFile, err := prepareUnpackDir(fs, dir)
+	if err != nil {
+		return Backup{}, err
+	}
+	return readBackup(fs, file, progress, writeFile)
+}
+
 // UnpackStream is Unpack for a stream, which it reads to the end. name stands for it in errors.
 func UnpackStream(from io.Reader, name, dir string, progress func(bytes int64)) (Backup, error) {
 	counted := &Counter{Reader: from, Progress: progress}
-	buffered := bufio.NewReaderSize(counted, 64<<10)
-	b, err := unpackWith(vfs.Default, dir, func(take fileHandler) (Backup, error) {
-		return readArchive(buffered, name, take)
-	})
+	buffered := bufio.NewReaderSize(counted, bufferBytes)
+
+	writeFile, err := prepareUnpackDir(vfs.Default, dir)
 	if err != nil {
-		return b, err
-	}
-	const block = 512 // an archive ends with two empty ones
-	rest, err := io.Copy(io.Discard, buffered)
-	if err == nil && (rest < 2*block || counted.bytes%block != 0) {
-		err = damagedBackupError(name, io.EOF)
-	}
-	return b, err
-}
-
-func unpack(fs vfs.FS, file, dir string, progress func(int64)) (Backup, error) {
-	return unpackWith(fs, dir, func(take fileHandler) (Backup, error) { return readBackup(fs, file, progress, take) })
-}
-
-// fileHandler gets a file of the log in a backup.
-type fileHandler func(name string, from io.Reader) error
-
-func unpackWith(fs vfs.FS, dir string, read func(fileHandler) (Backup, error)) (Backup, error) {
-	if err := fs.RemoveAll(dir); err != nil {
 		return Backup{}, err
+	}
+	backup, err := readArchive(buffered, name, writeFile)
+	if err != nil {
+		return backup, err
+	}
+
+	// readArchive stops after the checksums. A stream that breaks off after them is refused too.
+	restBytes, err := io.Copy(io.Discard, buffered)
+	if err != nil {
+		return backup, err
+	}
+	hasTrailer := restBytes >= tarTrailerBytes
+	endsWithWholeBlock := counted.bytes%tarBlockBytes == 0
+	if !hasTrailer || !endsWithWholeBlock {
+		return backup, damagedBackupError(name, io.EOF)
+	}
+	return backup, nil
+}
+
+// prepareUnpackDir replaces dir by a directory with an empty folder for the log. It returns the handler that writes
+// the files of a backup there.
+func prepareUnpackDir(fs vfs.FS, dir string) (fileHandler, error) {
+	if err := fs.RemoveAll(dir); err != nil {
+		return nil, err
 	}
 	if err := store.MakeDir(fs, fs.PathJoin(dir, store.MetadataDir)); err != nil {
-		return Backup{}, err
+		return nil, err
 	}
-	return read(func(name string, from io.Reader) error { return writeFrom(fs, fs.PathJoin(dir, name), from) })
+
+	writeFile := func(name string, content io.Reader) error {
+		return writeFrom(fs, fs.PathJoin(dir, name), content)
+	}
+	return writeFile, nil
 }
 
-// readBackup passes each file of the log to take, and compares all checksums. It fails unless the
+// readBackup passes each file of the log in a backup file to handle, and compares all checksums. It fails unless the
 // file is a whole backup.
-func readBackup(fs vfs.FS, path string, progress func(int64), take fileHandler) (Backup, error) {
+func readBackup(fs vfs.FS, path string, progress func(int64), handle fileHandler) (Backup, error) {
 	file, err := fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
 		return Backup{}, err
 	}
 	defer file.Close()
-	return readArchive(bufio.NewReaderSize(&Counter{Reader: file, Progress: progress}, 64<<10), path, take)
+
+	counted := &Counter{Reader: file, Progress: progress}
+	return readArchive(bufio.NewReaderSize(counted, bufferBytes), path, handle)
 }
 
-func readArchive(from io.Reader, name string, take fileHandler) (_ Backup, err error) {
-	r := &backupReader{tar: tar.NewReader(from), take: take}
-	for !r.complete && err == nil {
-		err = r.next()
+// readArchive is readBackup for a reader. name stands for it in errors.
+func readArchive(from io.Reader, name string, handle fileHandler) (Backup, error) {
+	reader := &backupReader{tar: tar.NewReader(from), handle: handle}
+	for !reader.complete {
+		err := reader.readNextFile()
+		if isIOError(err) {
+			// The backup may be intact, so the operator must not be told to give it up.
+			return reader.backup, err
+		}
+		if err != nil {
+			return reader.backup, damagedBackupError(name, err)
+		}
 	}
-	if err == nil || isIOError(err) {
-		return r.backup, err
-	}
-	return r.backup, damagedBackupError(name, err)
+	return reader.backup, nil
 }
 
-func damagedBackupError(name string, err error) error {
-	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("its end is missing")
+// damagedBackupError returns the error for a backup that cannot be used. It puts an early end into plain words.
+func damagedBackupError(name string, cause error) error {
+	if cause == io.EOF || errors.Is(cause, io.ErrUnexpectedEOF) {
+		cause = errors.New("its end is missing")
 	}
-	return fmt.Errorf("%s is damaged: %w; use another backup", name, err)
+	return fmt.Errorf("%s is damaged: %w; use another backup", name, cause)
 }
 
 // backupReader reads the files of an archive in their order.
 type backupReader struct {
-	tar      *tar.Reader
-	take     fileHandler
-	backup   Backup
-	sums     string
-	complete bool // the checksums of all files are correct
+	tar *tar.Reader
+	// handle gets each file of the log.
+	handle fileHandler
+	// backup is the content of the first file.
+	backup Backup
+	// sums has a line with the checksum of each file that has been read, as SHA256SUMS must have it.
+	sums string
+	// complete says that SHA256SUMS has been read, and that the checksums of all files are correct.
+	complete bool
 }
 
-// next reads one file. The first one describes the backup, and the last one has the checksums.
-func (r *backupReader) next() error {
-	h, err := r.tar.Next()
+// readNextFile reads one file. The first one describes the backup, and the last one has the checksums.
+func (r *backupReader) readNextFile() error {
+	header, err := r.tar.Next()
 	if err != nil {
 		return err
 	}
-	sum := sha256.New()
-	from := io.TeeReader(r.tar, sum)
+	hash := sha256.New()
+	content := io.TeeReader(r.tar, hash)
+
+	isFirst := r.sums == ""
 	switch {
-	case r.sums == "" && h.Name == backupInfoFile:
-		err = r.readInfo(from)
-	case r.sums == "":
+	case isFirst && header.Name == backupInfoFile:
+		err = r.readInfo(content)
+	case isFirst:
 		return errors.New("it does not begin with " + backupInfoFile)
-	case h.Name == backupSumsFile:
-		return r.check()
-	case !isLogFileName(h.Name):
-		return fmt.Errorf("it has the unknown file %.40q", h.Name)
+	case header.Name == backupSumsFile:
+		return r.readAndCompareSums()
+	case !isLogFileName(header.Name):
+		return fmt.Errorf("it has the unknown file %.40q", header.Name)
 	default:
-		err = r.take(h.Name, from)
+		err = r.handle(header.Name, content)
 	}
-	if err == nil {
-		_, err = io.Copy(io.Discard, from) // the rest of the file
+	if err != nil {
+		return err
 	}
-	r.sums += sumLine(sum.Sum(nil), h.Name)
-	return err
+
+	// The checksum also needs the part of the file that has not been read yet.
+	if _, err := io.Copy(io.Discard, content); err != nil {
+		return err
+	}
+	r.sums += sumLine(hash.Sum(nil), header.Name)
+	return nil
 }
 
-func (r *backupReader) readInfo(from io.Reader) error {
-	text, err := io.ReadAll(io.LimitReader(from, 64<<10))
+// readInfo reads backup.json, and refuses an unknown version of the format.
+func (r *backupReader) readInfo(content io.Reader) error {
+	text, err := io.ReadAll(io.LimitReader(content, maxTextBytes))
 	if err != nil {
 		return err
 	}
 	if err := json.Unmarshal(text, &r.backup); err != nil {
 		return fmt.Errorf("%s: %w", backupInfoFile, err)
 	}
+
 	if r.backup.Version != backupVersion {
 		return fmt.Errorf("its format has version %d, and this program reads version %d",
 			r.backup.Version, backupVersion)
@@ -140,31 +190,38 @@ func (r *backupReader) readInfo(from io.Reader) error {
 	return nil
 }
 
-func (r *backupReader) check() error {
-	want, err := io.ReadAll(io.LimitReader(r.tar, maxSumBytes))
+// readAndCompareSums reads SHA256SUMS, and marks the backup as complete if that matches the files before it. The whole
+// text is compared, so a file that is missing, added or renamed shows too.
+func (r *backupReader) readAndCompareSums() error {
+	stored, err := io.ReadAll(io.LimitReader(r.tar, maxSumBytes))
 	if err != nil {
 		return err
 	}
-	if string(want) != r.sums {
+	if string(stored) != r.sums {
 		return errors.New("a checksum differs")
 	}
+
 	r.complete = true
 	return nil
 }
 
-// isLogFileName reports whether a backup can have a file of this name. No other name reaches the disk.
-func isLogFileName(name string) bool {
-	name, inside := strings.CutPrefix(name, store.MetadataDir+"/")
-	if !inside {
-		return name == store.MetaFile
+// isLogFileName reports whether a path in an archive is that of meta.properties, a checkpoint or a segment. No other
+// name reaches the disk, so an archive cannot write outside of the directory.
+func isLogFileName(path string) bool {
+	name, inLogFolder := strings.CutPrefix(path, store.MetadataDir+"/")
+	if !inLogFolder {
+		return path == store.MetaFile
 	}
+
 	_, isCheckpoint := records.ParseSnapshotFileName(name)
-	return isCheckpoint || len(segmentsOf([]string{name})) == 1
+	isSegment := len(segmentsOf([]string{name})) == 1
+	return isCheckpoint || isSegment
 }
 
-// Counter calls Progress with the number of bytes after each read.
+// Counter is a reader that reports its progress.
 type Counter struct {
 	io.Reader
+	// Progress gets the number of bytes that have been read so far, after each read.
 	Progress func(bytes int64)
 	bytes    int64
 }

@@ -1,0 +1,258 @@
+package migrate
+
+// This file has the steps on disk with which a stopped node hands its log back to an Apache controller. The type
+// HandBack describes the whole procedure. The steps are:
+//
+//  1. stage writes Apache's new files into a folder inside Apache's directory.
+//  2. sealDataDir makes sure that nothing starts on YAKt's files any more (see seal.go).
+//  3. install replaces Apache's old log by the staged files.
+//
+// Apache's controller can only start on the new files after the last rename, when YAKt's are sealed already. After a
+// crash or a failure, Finish runs again, so each step finds out what is left for it to do.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"yakt/raftlog/offline"
+	"yakt/raftlog/store"
+	"yakt/records"
+)
+
+// Finish lets Apache's controller start on its directory, and nothing on the data directory. The
+// node must have stopped. Finish can be repeated after any error.
+func (h *HandBack) Finish() error {
+	if h.Done {
+		return nil
+	}
+	if h.Combined {
+		// The note comes first here. Until it says Done, the log must still open, which a seal would prevent.
+		if err := h.noteDone(); err != nil {
+			return err
+		}
+		return h.sealDataDir()
+	}
+
+	kafkaUser, err := h.apacheOwner()
+	if err != nil {
+		return err
+	}
+	if err := kafkaUser.makeDir(h.fs, h.ApacheDir); err != nil {
+		return err
+	}
+
+	lock, err := lockApache(h.fs, h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	err = h.finishLocked(kafkaUser)
+	return errors.Join(err, lock.Close())
+}
+
+// finishLocked takes the steps of Finish while Apache's directory is locked.
+func (h *HandBack) finishLocked(kafkaUser owner) error {
+	if err := kafkaUser.chownLockFile(h.fs, h.ApacheDir); err != nil {
+		return err
+	}
+
+	if !h.Staged {
+		if err := h.stage(kafkaUser); err != nil {
+			return err
+		}
+	}
+	if err := h.sealDataDir(); err != nil {
+		return err
+	}
+	if err := h.install(); err != nil {
+		return err
+	}
+	return h.noteDone()
+}
+
+// noteDone sets Done, in the note and in h.
+func (h *HandBack) noteDone() error {
+	return h.updateNote(func(next *HandBack) { next.Done = true })
+}
+
+// stageDir returns the path of the folder with Apache's new files.
+func (h *HandBack) stageDir() string { return h.fs.PathJoin(h.ApacheDir, stageFolder) }
+
+// stage writes Apache's new files into stageDir, and notes that they are complete.
+func (h *HandBack) stage(kafkaUser owner) (err error) {
+	last := records.ParseHandBack(h.Entry)
+	existingEpoch, err := h.checkApacheDir()
+	if err != nil {
+		return err
+	}
+
+	// An interrupted attempt may have left a part of the files.
+	if err := errors.Join(h.fs.RemoveAll(h.stageDir()), store.SyncDir(h.fs, h.ApacheDir)); err != nil {
+		return err
+	}
+
+	// Apache's controller has joined its new quorum from this directory, and may have voted. New files would make it
+	// forget that. So nothing is staged, and install replaces nothing.
+	if existingEpoch >= last.Epoch {
+		return h.updateNote(func(next *HandBack) { next.Staged = true })
+	}
+
+	from, err := offline.OpenFS(h.fs, h.dataDir())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+
+	isWholeLog, err := h.writeStagedFiles(from, last, kafkaUser)
+	if err != nil {
+		// The disk may be full, so the files do not stay.
+		return errors.Join(err, h.fs.RemoveAll(h.stageDir()))
+	}
+	return h.updateNote(func(next *HandBack) {
+		next.Staged = true
+		next.Empty = !isWholeLog
+	})
+}
+
+// writeStagedFiles writes a whole directory of an Apache controller into stageDir. It reports whether the node has the
+// last entry. Only then does the log end with the batch that names the new voters, so a controller that may lack
+// committed records cannot stand for election.
+func (h *HandBack) writeStagedFiles(
+	from *offline.Directory, last *records.HandBack, kafkaUser owner,
+) (isWholeLog bool, err error) {
+	stageDir := h.stageDir()
+	logDir := h.fs.PathJoin(stageDir, store.MetadataDir)
+
+	batches, isWholeLog := last.Log(from.Batches(), from.HandBack())
+	if _, err := export(h.fs, from, batches, logDir, SegmentBytes, ignoreProgress); err != nil {
+		return false, err
+	}
+	if !isWholeLog {
+		if err := h.checkShortLog(from, logDir); err != nil {
+			return false, err
+		}
+	}
+
+	if err := writeQuorumState(h.fs, logDir, last.Epoch); err != nil {
+		return false, err
+	}
+	if err := h.apacheIdentity().Write(h.fs, stageDir); err != nil {
+		return false, err
+	}
+	return isWholeLog, kafkaUser.chownAll(h.fs, stageDir)
+}
+
+// checkShortLog checks the log that a node without the last entry has written to logDir. That log must name some
+// voters. Otherwise Apache's controller would take those in its properties, and stand for election with a short log.
+func (h *HandBack) checkShortLog(from *offline.Directory, logDir string) error {
+	written := &Apache{fs: h.fs, logDir: logDir}
+	err := written.scanLog()
+
+	// The scan also fails for a log without records. That gets the advice below, because it names no voters either.
+	hasRecords := from.EndOffset() > 0
+	if hasRecords && err != nil {
+		return err
+	}
+	if hasRecords && written.Voters != nil {
+		return nil
+	}
+	return fmt.Errorf("the log of this node ends before YAKt's quorum had formed. Once Apache's other controllers "+
+		"have a leader, empty %s, format it for this cluster, and start Apache's controller. If they get none, empty "+
+		"only %s, and start this node with --take-over", h.ApacheDir, h.dataDir())
+}
+
+// sealDataDir seals the data directory. If that is also Apache's, YAKt's files then move into its InnerFolder, which
+// makes room for Apache's.
+func (h *HandBack) sealDataDir() error {
+	if !h.InPlace {
+		return withLock(h.fs, h.noteDir, seal)
+	}
+
+	// Once install has moved Apache's log out of stageDir, the names in the directory are Apache's. A repeated call
+	// must leave them alone.
+	logIsStaged, err := store.Exists(h.fs, h.fs.PathJoin(h.ApacheDir, stageFolder, store.MetadataDir))
+	if !logIsStaged {
+		return err
+	}
+
+	// If the database has moved already, an earlier call has sealed the directory.
+	names, err := h.fs.List(h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(names, store.DatabaseDir) {
+		if err := withLock(h.fs, h.ApacheDir, seal); err != nil {
+			return err
+		}
+	}
+	return h.moveNodeFilesToInnerFolder()
+}
+
+// moveNodeFilesToInnerFolder moves the files of a sealed data directory into the folder with the note. The marker of
+// the seal stays where it is, and the folder gets one of its own, so nothing can start on either level.
+func (h *HandBack) moveNodeFilesToInnerFolder() error {
+	if err := writeText(h.fs, h.fs.PathJoin(h.noteDir, store.MetaFile), sealMarker); err != nil {
+		return err
+	}
+
+	names, err := h.fs.List(h.ApacheDir)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !isNodeFile(name) || name == store.MetaFile })
+
+	// In descending order, the database "raft" moves before its identity "meta.properties.migrated". As long as the
+	// database is there, a repeated sealDataDir seals again, and needs that file.
+	slices.Sort(names)
+	slices.Reverse(names)
+	return moveEach(h.fs, names, h.ApacheDir, h.noteDir)
+}
+
+// install moves the staged files up into Apache's directory, and removes stageDir.
+func (h *HandBack) install() error {
+	stageDir := h.stageDir()
+	staged, err := h.fs.List(stageDir)
+	if err != nil && !isMissing(err) {
+		return err
+	}
+
+	// meta.properties moves last. If it is gone, Apache's controller may have run on the directory already, and its
+	// log and its vote must stay.
+	if slices.Contains(staged, store.MetaFile) {
+		logIsStaged := slices.Contains(staged, store.MetadataDir)
+		if err := h.replaceLog(stageDir, logIsStaged); err != nil {
+			return err
+		}
+	}
+
+	// The staged files are also missing if the volume is not mounted. That must not count as a finished hand-back.
+	id, err := store.ReadIdentity(h.fs, h.ApacheDir)
+	isInstalled := err == nil && id.Cluster == h.Cluster && id.Node == h.Node
+	if !isInstalled {
+		return fmt.Errorf("%s lacks the files that this node has written there; mount its volume, "+
+			"or correct the properties", h.ApacheDir)
+	}
+	return errors.Join(h.fs.RemoveAll(stageDir), store.SyncDir(h.fs, h.ApacheDir))
+}
+
+// replaceLog removes Apache's old log with the files of its seal, and moves the staged files into their place.
+// logIsStaged is false if an interrupted call has moved the new log already, which then must not be removed.
+func (h *HandBack) replaceLog(stageDir string, logIsStaged bool) error {
+	// Until the new meta.properties replaces it in the last step, the marker keeps Apache from starting on the
+	// directory, and from formatting it.
+	if err := store.ReplaceFile(h.fs, h.fs.PathJoin(h.ApacheDir, store.MetaFile), sealMarker); err != nil {
+		return err
+	}
+
+	toRemove := []string{TakeOverNote, movedFile, store.SealedFile, sealMarkerPart}
+	toMove := []string{store.MetaFile}
+	if logIsStaged {
+		toRemove = append(toRemove, store.MetadataDir)
+		toMove = []string{store.MetadataDir, store.MetaFile}
+	}
+
+	if err := removeNames(h.fs, h.ApacheDir, toRemove); err != nil {
+		return err
+	}
+	return moveEach(h.fs, toMove, stageDir, h.ApacheDir)
+}
