@@ -1,4 +1,4 @@
-// Package snapshot keeps the snapshots of the metadata log as Kafka checkpoint files.
+// Package snapshot keeps the snapshots of the metadata log as Kafka checkpoint files (KIP-630).
 //
 // Each file has the bytes and the name that Kafka would give it. So brokers can fetch it as it is,
 // and Kafka's tools can open it. [Store] is raft's SnapshotStore on these files:
@@ -39,53 +39,77 @@ import (
 	"yakt/records"
 )
 
-// maxKept is the number of snapshots that Store keeps.
-const maxKept = 2
+const (
+	// maxKept is the number of snapshots that Store keeps. The older one is the reserve for a corrupt newer one.
+	maxKept = 2
+	// anyIndex lets Base consider all snapshots.
+	anyIndex = math.MaxUint64
+	// keepWholeLog is the index that protects all entries of the log from compaction.
+	keepWholeLog = 0
+)
 
+// castagnoli is the table for the checksums of the files.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A Store is raft's SnapshotStore. It is safe for use from any goroutine.
 //
-// The database has a row for each snapshot, keyed by file name. The row is written last:
+// The database has a row for each snapshot, keyed by file name. The row is written last, so that each row has a
+// complete file:
 //
 //	write <name>-<index>.checkpoint.part → sync → mode 0400 → rename → sync the directory → row
 //
 // A file without a row, which a crash can leave, and a file that does not match its row are set
-// aside.
+// aside: they are moved to another folder, see damage.go.
 type Store struct {
-	fs     vfs.FS
-	dir    string
-	log    *store.Store // the rows, and the log that the snapshots allow to compact
+	fs vfs.FS
+	// dir is the folder of the checkpoint files.
+	dir string
+	// log is the database. It has the rows, and the log that the snapshots allow to compact.
+	log    *store.Store
 	logger *slog.Logger
 
-	writing sync.Mutex // held while the set of snapshots changes on disk; locked before mu
+	// writing is held while the set of snapshots changes on disk. It is locked before mu.
+	writing sync.Mutex
 
-	mu      sync.Mutex     // never held during disk access
-	kept    []*trackedFile // by index, oldest first
-	removed []*trackedFile // not kept, but their files still exist
+	// mu protects the fields below. It is never held during disk access.
+	mu sync.Mutex
+	// kept has the snapshots that count, by the index of their last entries, oldest first.
+	kept []*trackedFile
+	// removed has the snapshots that are no longer kept, but whose files still exist.
+	removed []*trackedFile
 }
 
 // A Snapshot describes one checkpoint file.
 type Snapshot struct {
-	ID  records.SnapshotID
+	// ID is Kafka's name for the snapshot: the offset at which it ends, and the epoch of its last batch.
+	ID records.SnapshotID
+	// Row is what raft knows about it.
 	Row Row
 }
 
 // A Row is raft's metadata of a snapshot, as JSON in the database.
 type Row struct {
-	RaftVersion        raft.SnapshotVersion `json:"raftVersion"`
-	Index              uint64               `json:"index"` // of the last entry in the snapshot
-	Term               uint64               `json:"term"`  // of that entry
-	Configuration      raft.Configuration   `json:"configuration"`
-	ConfigurationIndex uint64               `json:"configurationIndex"`
-	Size               int64                `json:"size"`
-	CRC32C             uint32               `json:"crc32c"`
+	// RaftVersion is the version of raft's format for snapshots.
+	RaftVersion raft.SnapshotVersion `json:"raftVersion"`
+	// Index is the index of the last entry that the snapshot includes.
+	Index uint64 `json:"index"`
+	// Term is the term of that entry.
+	Term uint64 `json:"term"`
+	// Configuration has the members of the quorum at that entry.
+	Configuration raft.Configuration `json:"configuration"`
+	// ConfigurationIndex is the index of the entry that has set those members.
+	ConfigurationIndex uint64 `json:"configurationIndex"`
+	// Size is the length of the file in bytes.
+	Size int64 `json:"size"`
+	// CRC32C is the checksum of the whole file.
+	CRC32C uint32 `json:"crc32c"`
 }
 
-// A file is a snapshot with its number of readers. Store.mu protects both, because the row changes
+// A trackedFile is a snapshot with its number of readers. Store.mu protects both, because the row changes
 // when the same state is stored again at a later entry.
 type trackedFile struct {
 	Snapshot
+	// readers counts the Files that are open on it. The file is not deleted before they are closed.
 	readers int
 }
 
@@ -103,20 +127,25 @@ func Open(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) (*Store,
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := s.Base(math.MaxUint64); !ok {
+
+	// Files that were only moved away count as damaged. Without their rows, they would be of no use when they return.
+	_, logHasBase := s.Base(anyIndex)
+	if !logHasBase {
 		return s, nil
 	}
+
 	if err := store.MakeDir(fs, dir); err != nil {
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
-	for _, f := range damaged {
-		if err := s.quarantine(f); err != nil {
+	for _, file := range damaged {
+		if err := s.quarantine(file); err != nil {
 			return nil, err
 		}
 	}
-	if err := s.removeUnfinished(); err != nil {
+	if err := s.clearFilesWithoutRow(); err != nil {
 		return nil, err
 	}
+
 	s.protectLog()
 	return s, nil
 }
@@ -130,69 +159,89 @@ func OpenReadOnly(fs vfs.FS, dir string, log *store.Store, logger *slog.Logger) 
 	return s, nil
 }
 
-// load reads the rows and compares the files with them.
+// load reads the rows and compares the files with them. It keeps the intact snapshots, and returns those whose files
+// are missing or have changed.
 func (s *Store) load() (damaged []*trackedFile, err error) {
 	err = s.log.SnapshotRows(func(name string, row []byte) error {
-		id, ok := records.ParseSnapshotFileName(name)
-		if !ok {
-			return fmt.Errorf("the database has a row for %q, which is not the name of a snapshot", name)
+		stored, err := parseRow(name, row)
+		if err != nil {
+			return err
 		}
-		f := &trackedFile{Snapshot: Snapshot{ID: id}}
-		if err := json.Unmarshal(row, &f.Row); err != nil {
-			return fmt.Errorf("the row of snapshot %s is damaged: %w", name, err)
-		}
-		switch err := s.verify(f.Snapshot); {
+		file := &trackedFile{Snapshot: stored}
+
+		err = s.verify(stored)
+		switch {
 		case isDamage(err):
 			s.logger.Error("raftlog: ignoring a corrupt snapshot", "file", name, "err", err)
-			damaged = append(damaged, f)
+			damaged = append(damaged, file)
 		case err != nil:
-			return err
+			return err // A file that cannot be read now may be intact, so it is not given up.
 		default:
-			s.kept = append(s.kept, f)
+			s.kept = append(s.kept, file)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("raftlog: read the snapshots: %w", err)
 	}
+
 	slices.SortFunc(s.kept, func(a, b *trackedFile) int { return cmp.Compare(a.Row.Index, b.Row.Index) })
 	return damaged, nil
 }
 
-// removeUnfinished clears the directory of files without a row. A complete one may also be newer
-// than a database that was copied back.
-func (s *Store) removeUnfinished() error {
+// parseRow returns the snapshot that the database describes under a file name.
+func parseRow(name string, row []byte) (Snapshot, error) {
+	id, ok := records.ParseSnapshotFileName(name)
+	if !ok {
+		return Snapshot{}, fmt.Errorf("the database has a row for %q, which is not the name of a snapshot", name)
+	}
+
+	stored := Snapshot{ID: id}
+	if err := json.Unmarshal(row, &stored.Row); err != nil {
+		return Snapshot{}, fmt.Errorf("the row of snapshot %s is damaged: %w", name, err)
+	}
+	return stored, nil
+}
+
+// clearFilesWithoutRow deletes the unfinished files in the directory, and sets aside the complete ones without a row.
+func (s *Store) clearFilesWithoutRow() error {
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return fmt.Errorf("raftlog: list %s: %w", s.dir, err)
 	}
+
 	for _, name := range names {
-		if id, isSnapshot := records.ParseSnapshotFileName(name); isSnapshot && s.find(id) == nil {
+		// A complete file is not deleted, because it may be newer than a database that was copied back.
+		id, isComplete := records.ParseSnapshotFileName(name)
+		if isComplete && s.find(id) == nil {
 			s.setAside(name)
 		}
-		if !strings.HasSuffix(name, partSuffix) {
-			continue
+
+		if strings.HasSuffix(name, partSuffix) {
+			if err := s.fs.Remove(s.fs.PathJoin(s.dir, name)); err != nil {
+				return fmt.Errorf("raftlog: remove the unfinished snapshot %s: %w", name, err)
+			}
+			s.logger.Info("raftlog: removed an unfinished snapshot", "file", name)
 		}
-		if err := s.fs.Remove(s.fs.PathJoin(s.dir, name)); err != nil {
-			return fmt.Errorf("raftlog: remove the unfinished snapshot %s: %w", name, err)
-		}
-		s.logger.Info("raftlog: removed an unfinished snapshot", "file", name)
 	}
 	return nil
 }
 
-// protectLog tells the log where compaction must stop.
+// protectLog tells the log where compaction must stop. The entries from the older snapshot on stay, or all entries
+// while there is no older one. So the state can still be rebuilt if the newest file is corrupt.
 func (s *Store) protectLog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from := uint64(0) // keep the whole log
-	if len(s.kept) >= maxKept {
-		from = s.kept[0].Row.Index
+
+	if len(s.kept) < maxKept {
+		s.log.KeepFrom(keepWholeLog)
+		return
 	}
-	s.log.KeepFrom(from)
+	s.log.KeepFrom(s.kept[0].Row.Index)
 }
 
-// add makes f the newest snapshot and removes those beyond maxKept. The caller holds writing.
+// add stores the row of a snapshot whose file is complete. That makes it the newest one, and removes those beyond
+// maxKept. The caller holds writing.
 func (s *Store) add(added Snapshot) error {
 	row, err := json.Marshal(added.Row)
 	if err != nil {
@@ -201,53 +250,62 @@ func (s *Store) add(added Snapshot) error {
 	if err := s.log.StoreSnapshotRow(added.Row.Index, added.Row.Term, added.ID.FileName(), row); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	if same := s.find(added.ID); same != nil {
-		same.Row = added.Row
-	} else {
-		s.kept = append(s.kept, &trackedFile{Snapshot: added})
-	}
-	old := slices.Clone(s.kept[:max(0, len(s.kept)-maxKept)])
-	s.mu.Unlock()
-	for _, f := range old {
-		if err := s.remove(f); err != nil {
+
+	surplus := s.keep(added)
+	for _, file := range surplus {
+		if err := s.remove(file); err != nil {
 			return err
 		}
 	}
+
 	s.protectLog()
 	s.deleteUnreadFiles()
 	return nil
 }
 
-// remove deletes the row of f, and its file once nothing reads it. The caller is one of raft's
+// keep adds a snapshot to the kept ones, and returns the oldest of them if they are too many now.
+func (s *Store) keep(added Snapshot) (surplus []*trackedFile) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// Entries without records, such as a change of the members, leave the state and its id as they are.
+	sameState := s.find(added.ID)
+	if sameState != nil {
+		sameState.Row = added.Row
+	} else {
+		s.kept = append(s.kept, &trackedFile{Snapshot: added})
+	}
+
+	if len(s.kept) <= maxKept {
+		return nil
+	}
+	return slices.Clone(s.kept[:len(s.kept)-maxKept])
+}
+
+// forget takes a snapshot out of the kept ones. The caller holds mu.
+func (s *Store) forget(file *trackedFile) {
+	s.kept = slices.DeleteFunc(s.kept, func(kept *trackedFile) bool { return kept == file })
+}
+
+// remove deletes the row of a snapshot, and its file once nothing reads it. The caller is one of raft's
 // goroutines and holds writing.
-func (s *Store) remove(f *trackedFile) error {
-	if err := s.log.DeleteSnapshotRow(f.ID.FileName()); err != nil {
+func (s *Store) remove(file *trackedFile) error {
+	if err := s.log.DeleteSnapshotRow(file.ID.FileName()); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
-	s.kept = slices.DeleteFunc(s.kept, func(k *trackedFile) bool { return k == f })
-	s.removed = append(s.removed, f)
+	s.forget(file)
+	s.removed = append(s.removed, file)
 	s.mu.Unlock()
+
 	s.deleteUnreadFiles()
 	return nil
 }
 
 // deleteUnreadFiles deletes the files of removed snapshots without readers. The caller holds writing.
 func (s *Store) deleteUnreadFiles() {
-	var names []string
-	s.mu.Lock()
-	s.removed = slices.DeleteFunc(s.removed, func(f *trackedFile) bool {
-		if f.readers > 0 {
-			return false
-		}
-		if s.find(f.ID) == nil { // else the file belongs to a newer snapshot with the same name
-			names = append(names, f.ID.FileName())
-		}
-		return true
-	})
-	s.mu.Unlock()
-	for _, name := range names {
+	for _, name := range s.takeUnreadFiles() {
 		err := s.fs.Remove(s.fs.PathJoin(s.dir, name))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			s.logger.Warn("raftlog: cannot remove an old snapshot", "file", name, "err", err)
@@ -255,13 +313,34 @@ func (s *Store) deleteUnreadFiles() {
 	}
 }
 
+// takeUnreadFiles drops the removed snapshots that have no readers, and returns the names of the files to delete.
+func (s *Store) takeUnreadFiles() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	var stillRead []*trackedFile
+	for _, file := range s.removed {
+		switch {
+		case file.readers > 0:
+			stillRead = append(stillRead, file)
+		case s.find(file.ID) != nil:
+			// The file belongs to a newer snapshot with the same name by now.
+		default:
+			names = append(names, file.ID.FileName())
+		}
+	}
+	s.removed = stillRead
+	return names
+}
+
+// path returns the path of a snapshot's complete file.
 func (s *Store) path(id records.SnapshotID) string { return s.fs.PathJoin(s.dir, id.FileName()) }
 
 // find returns a kept snapshot, or nil. The caller holds mu, or opens the store.
 func (s *Store) find(id records.SnapshotID) *trackedFile {
-	for _, f := range s.kept {
-		if f.ID == id {
-			return f
+	for _, file := range s.kept {
+		if file.ID == id {
+			return file
 		}
 	}
 	return nil
@@ -270,21 +349,22 @@ func (s *Store) find(id records.SnapshotID) *trackedFile {
 // List implements raft.SnapshotStore. It returns the newest snapshot first.
 func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	var metas []*raft.SnapshotMeta
-	for _, c := range slices.Backward(s.All()) {
-		metas = append(metas, c.meta())
+	for _, kept := range slices.Backward(s.All()) {
+		metas = append(metas, kept.meta())
 	}
 	return metas, nil
 }
 
-func (c Snapshot) meta() *raft.SnapshotMeta {
+// meta describes a snapshot to raft. Its size is that of the stream, which has a preamble before the file.
+func (s Snapshot) meta() *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{
-		Version:            c.Row.RaftVersion,
-		ID:                 c.ID.FileName(),
-		Index:              c.Row.Index,
-		Term:               c.Row.Term,
-		Configuration:      c.Row.Configuration,
-		ConfigurationIndex: c.Row.ConfigurationIndex,
-		Size:               preambleLen + c.Row.Size,
+		Version:            s.Row.RaftVersion,
+		ID:                 s.ID.FileName(),
+		Index:              s.Row.Index,
+		Term:               s.Row.Term,
+		Configuration:      s.Row.Configuration,
+		ConfigurationIndex: s.Row.ConfigurationIndex,
+		Size:               preambleLen + s.Row.Size,
 	}
 }
 
@@ -292,9 +372,10 @@ func (c Snapshot) meta() *raft.SnapshotMeta {
 func (s *Store) All() []Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var all []Snapshot
-	for _, f := range s.kept {
-		all = append(all, f.Snapshot)
+	for _, file := range s.kept {
+		all = append(all, file.Snapshot)
 	}
 	return all
 }
@@ -303,8 +384,9 @@ func (s *Store) All() []Snapshot {
 func (s *Store) Newest() (newest Snapshot, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.kept) == 0 {
-		return newest, false
+		return Snapshot{}, false
 	}
 	return s.kept[len(s.kept)-1].Snapshot, true
 }
@@ -313,24 +395,28 @@ func (s *Store) Newest() (newest Snapshot, ok bool) {
 func (s *Store) WithID(id records.SnapshotID) (found Snapshot, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := s.find(id)
-	if f == nil {
-		return found, false
+
+	file := s.find(id)
+	if file == nil {
+		return Snapshot{}, false
 	}
-	return f.Snapshot, true
+	return file.Snapshot, true
 }
 
 // Base returns the oldest snapshot from which the log continues without a gap. It ignores snapshots
 // that end after the entry upTo. If the log has its first entry, Base returns the empty state. ok
 // is false if the log continues nothing.
 func (s *Store) Base(upTo uint64) (base Snapshot, ok bool) {
-	first, _ := s.log.FirstIndex()
-	if first <= 1 {
+	// raft's entries are numbered from 1, and an empty log has the first index 0.
+	firstIndex, _ := s.log.FirstIndex()
+	if firstIndex <= 1 {
 		return Snapshot{}, true
 	}
-	for _, c := range s.All() {
-		if c.Row.Index+1 >= first && c.Row.Index <= upTo {
-			return c, true
+
+	for _, kept := range s.All() {
+		reachesLog := kept.Row.Index+1 >= firstIndex
+		if reachesLog && kept.Row.Index <= upTo {
+			return kept, true
 		}
 	}
 	return Snapshot{}, false
