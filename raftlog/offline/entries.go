@@ -1,5 +1,9 @@
 package offline
 
+// This file reads raft's entries, and finds out which of them make up Kafka's metadata log. records.Sequence decides
+// that as on a running node. A batch "counts" if it is at the offset and in the term for which its leader planned it.
+// The batches of a metadata transaction (KIP-868) are "held back", and count only if the log has the transaction's end.
+
 import (
 	"errors"
 	"fmt"
@@ -15,21 +19,29 @@ type EntryKind string
 
 // The kinds of entries. Only batches have offsets.
 const (
-	KindBatch         EntryKind = "batch"
-	KindNoop          EntryKind = "no-op"
-	KindBarrier       EntryKind = "barrier"
+	// KindBatch is an entry with a Kafka record batch.
+	KindBatch EntryKind = "batch"
+	// KindNoop is the empty entry with which a leader begins its term, or one that stands for a snapshot.
+	KindNoop EntryKind = "no-op"
+	// KindBarrier is an empty entry with which a leader has waited until all earlier ones were applied.
+	KindBarrier EntryKind = "barrier"
+	// KindConfiguration is an entry that sets the members of the quorum.
 	KindConfiguration EntryKind = "configuration"
 )
 
 // An Entry is one entry of the raft log.
 type Entry struct {
-	Index   uint64
-	Term    int32
-	Kind    EntryKind
-	Offset  int64         // the end of the metadata log before this entry
-	Batch   records.Batch // of a KindBatch; valid until the next entry
-	Dropped error         // the reason if the batch does not count
-	Members []Member      // of a KindConfiguration
+	Index uint64
+	Term  int32
+	Kind  EntryKind
+	// Offset is the end of the metadata log before this entry.
+	Offset int64
+	// Batch is the batch in an entry of KindBatch. It is valid until the next entry.
+	Batch records.Batch
+	// Dropped is the reason why that batch does not count. It is nil if it does.
+	Dropped error
+	// Members has the members in an entry of KindConfiguration.
+	Members []Member
 }
 
 // Counts reports whether the entry is a batch of the metadata log.
@@ -42,12 +54,13 @@ var ErrIncomplete = fmt.Errorf("%w: its metadata transaction has no end", record
 func (d *Directory) Entries() iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		errStopped := errors.New("the caller has stopped")
-		err := d.scan(func(e Entry, _ int) error {
-			if !yield(e, nil) {
+		err := d.scan(func(entry Entry, _ int) error {
+			if !yield(entry, nil) {
 				return errStopped
 			}
 			return nil
 		})
+
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(Entry{}, err)
 		}
@@ -57,89 +70,113 @@ func (d *Directory) Entries() iter.Seq2[Entry, error] {
 // Batches yields the batches of the metadata log. An error ends the sequence.
 func (d *Directory) Batches() iter.Seq2[records.Batch, error] {
 	return func(yield func(records.Batch, error) bool) {
-		for e, err := range d.Entries() {
-			if (err != nil || e.Counts()) && !yield(e.Batch, err) {
+		for entry, err := range d.Entries() {
+			if err == nil && !entry.Counts() {
+				continue
+			}
+			if !yield(entry.Batch, err) {
 				return
 			}
 		}
 	}
 }
 
-// scan calls f with each entry after the base snapshot. Sequence.Next explains counts.
-func (d *Directory) scan(f func(e Entry, counts int) error) error {
-	sequence := records.Sequence{End: d.base.ID.EndOffset, Epoch: d.base.ID.Epoch}
-	first, _ := d.store.FirstIndex()
+// scan calls visit with each entry after the snapshot that the log continues. released is the number of batches that
+// count from that entry on: its own and those that were held back for it, or 0.
+func (d *Directory) scan(visit func(entry Entry, released int) error) error {
+	// The database may still have entries that the snapshot includes.
+	firstStored, _ := d.store.FirstIndex()
+	first := max(firstStored, d.base.Row.Index+1)
 	last, _ := d.store.LastIndex()
-	first = max(first, d.base.Row.Index+1)
+
+	sequence := records.Sequence{End: d.base.ID.EndOffset, Epoch: d.base.ID.Epoch}
 	return d.store.Scan(first, last, func(index, term uint64, kind raft.LogType, data []byte) error {
-		e := Entry{Index: index, Term: int32(term), Offset: sequence.End}
-		counts := 0
+		entry := Entry{Index: index, Term: int32(term), Offset: sequence.End}
+		released := 0
+
 		switch kind {
 		case raft.LogCommand:
-			e.Kind = KindBatch
-			e.Batch, counts, e.Dropped = sequence.NextBytes(data, e.Term)
-			if e.Dropped == nil {
-				e.Offset = e.Batch.BaseOffset() // the log does not end here yet if the batch is held back
+			entry.Kind = KindBatch
+			entry.Batch, released, entry.Dropped = sequence.NextIn(data, entry.Term)
+			if entry.Dropped == nil {
+				// The sequence's end does not include the batches before this one that it holds back.
+				entry.Offset = entry.Batch.BaseOffset()
 			}
 			if d.incomplete[index] {
-				e.Dropped = ErrIncomplete
+				entry.Dropped = ErrIncomplete
 			}
 		case raft.LogConfiguration:
-			e.Kind = KindConfiguration
-			e.Members = membersOf(raft.DecodeConfiguration(data))
+			entry.Kind = KindConfiguration
+			entry.Members = membersOf(raft.DecodeConfiguration(data))
 		case raft.LogBarrier:
-			e.Kind = KindBarrier
+			entry.Kind = KindBarrier
 		case raft.LogNoop:
-			e.Kind = KindNoop
+			entry.Kind = KindNoop
 		default:
 			return fmt.Errorf("raftlog: entry %d has type %d; this program does not write such entries", index, kind)
 		}
-		return f(e, counts)
+
+		return visit(entry, released)
 	})
 }
 
-// summarizeLog reads the log once to find incomplete transactions, and once more for the fields of d.
+// summarizeLog fills in the fields of the Directory that describe its log. It reads the log twice, because only later
+// entries show whether the batch of a transaction counts.
 func (d *Directory) summarizeLog() error {
-	if err := d.findIncomplete(); err != nil {
+	incomplete, err := d.findIncomplete()
+	if err != nil {
 		return err
 	}
+	d.incomplete = incomplete
+
 	d.logEnd = records.Sequence{End: d.base.ID.EndOffset, Epoch: d.base.ID.Epoch}
 	d.lastTerm = int32(d.base.Row.Term)
 	d.members = membersOf(d.base.Row.Configuration)
-	return d.scan(func(e Entry, _ int) error {
-		d.lastTerm = e.Term
-		switch {
-		case e.Kind == KindConfiguration:
-			d.members = e.Members
-		case e.Counts():
-			d.logEnd = records.Sequence{End: e.Batch.EndOffset(), Epoch: e.Term}
-			if e.Batch.LeaderChange() != nil {
-				d.epochStart = e.Batch.BaseOffset()
-			}
-		case errors.Is(e.Dropped, records.ErrHandBack):
-			d.handBack = records.ParseHandBack(e.Batch)
-		case e.Kind == KindBatch:
-			d.dropped++
-		}
+	return d.scan(func(entry Entry, _ int) error {
+		d.addToSummary(entry)
 		return nil
 	})
 }
 
-// findIncomplete finds the batches that were held back for the end of a transaction, and never
-// counted.
-func (d *Directory) findIncomplete() error {
+// addToSummary brings those fields up to the next entry.
+func (d *Directory) addToSummary(entry Entry) {
+	d.lastTerm = entry.Term
+
+	switch {
+	case entry.Kind == KindConfiguration:
+		d.members = entry.Members
+	case entry.Counts():
+		d.logEnd = records.Sequence{End: entry.Batch.EndOffset(), Epoch: entry.Term}
+		if entry.Batch.LeaderChange() != nil {
+			d.epochStart = entry.Batch.BaseOffset()
+		}
+	case errors.Is(entry.Dropped, records.ErrHandBack):
+		// The entry that hands the log back to Apache's controllers never counts, but it was not written in vain.
+		d.handBack = records.ParseHandBack(entry.Batch)
+	case entry.Kind == KindBatch:
+		d.dropped++
+	}
+}
+
+// findIncomplete returns the indexes of the batches that were held back for the end of a transaction, and never
+// counted. It runs before Directory.incomplete is set, so each such batch seems to count at first.
+func (d *Directory) findIncomplete() (map[uint64]bool, error) {
 	incomplete := map[uint64]bool{}
-	var held, counted []uint64
-	err := d.scan(func(e Entry, counts int) error {
-		if e.Counts() {
-			incomplete[e.Index] = true // until it counts
-			held, counted = records.Hold(held, e.Index, counts)
-			for _, index := range counted {
-				delete(incomplete, index)
-			}
+	var held []uint64
+
+	err := d.scan(func(entry Entry, released int) error {
+		if !entry.Counts() {
+			return nil
+		}
+
+		// Each batch is incomplete until the sequence releases it. Outside a transaction that is at once.
+		incomplete[entry.Index] = true
+		var complete []uint64
+		held, complete = records.Hold(held, entry.Index, released)
+		for _, index := range complete {
+			delete(incomplete, index)
 		}
 		return nil
 	})
-	d.incomplete = incomplete
-	return err
+	return incomplete, err
 }

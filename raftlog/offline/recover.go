@@ -1,5 +1,8 @@
 package offline
 
+// This file is behind `yakt quorum recover`, which lets one node go on after its quorum has lost the majority. See
+// docs/decisions/0007-recovery-changes-the-directory-id.md.
+
 import (
 	"crypto/rand"
 	"errors"
@@ -21,75 +24,104 @@ import (
 // Therefore the directory gets a new id. The others no longer know this node, and it neither votes
 // for them nor accepts their entries. Their brokers see a leader epoch that ended long ago.
 //
-// The others may have committed records that this log lacks. So the recovered log begins the epoch
-// of a restoration.
+// The others may have committed records that this log lacks. So the recovered log goes on as one that was restored
+// from a backup does: in a much later epoch, which begins with the batches of the Restoration.
 //
 // The recovery is one write to the database. Afterwards Recover changes meta.properties. If a crash
 // prevents that, the next start does it.
 func (d *Directory) Recover(r records.Restoration) error {
 	self := d.Self()
-	// The new directory id ends a verdict, so an operator can decide for the side that has lost.
-	if d.Alone() && d.Verdict() == "" {
-		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
+	if err := d.checkRecoverable(self); err != nil {
+		return err
 	}
-	if self.Addr == "" {
-		return fmt.Errorf("raftlog: by its own log, the node of %s is not a member of the quorum, so its log may be old. "+
-			"Use the directory of a member", d.dir)
-	}
-	if d.handBack != nil {
-		return fmt.Errorf("raftlog: the log in %s ends with a hand-back to Apache's controllers. If none of them "+
-			"is left, write new directories for them with `yakt migrate out DIR --to OUT`", d.dir)
-	}
+
 	term, err := d.termAfterRecovery(r)
 	if err != nil {
 		return err
 	}
 	r.LastEpoch = d.Epoch()
-	first, err := r.Batches(d.EndOffset(), int32(term), d.identity.Node)
+	firstBatches, err := r.Batches(d.EndOffset(), int32(term), d.identity.Node)
 	if err != nil {
 		return err
 	}
-	now := d.identity
-	now.Directory = records.RandomUUID(rand.Reader)
-	now.Listed = "" // it no longer waits for the other listed voters
-	id := raft.ServerID(records.ReplicaKey{ID: now.Node, DirectoryID: now.Directory}.String())
-	last, _ := d.store.LastIndex()
-	alone := store.Takeover{
-		Members: raft.Configuration{Servers: []raft.Server{{ID: id, Address: raft.ServerAddress(self.Addr)}}},
-		Index:   last + 1, Term: term, Then: first,
+
+	newIdentity := d.identity
+	newIdentity.Directory = records.RandomUUID(rand.Reader)
+	newIdentity.Listed = "" // The node no longer waits for the other voters with which it has started its quorum.
+
+	// The log gets a configuration with this node alone, under its new directory id, and then those batches.
+	newKey := records.ReplicaKey{ID: newIdentity.Node, DirectoryID: newIdentity.Directory}
+	onlyVoter := raft.Server{ID: raft.ServerID(newKey.String()), Address: raft.ServerAddress(self.Addr)}
+	lastIndex, _ := d.store.LastIndex()
+	newEntries := store.Takeover{
+		Members: raft.Configuration{Servers: []raft.Server{onlyVoter}},
+		Index:   lastIndex + 1,
+		Term:    term,
+		Then:    firstBatches,
 	}
 
+	// The database is open for reading only. The directory stays locked while it is opened again.
 	err = d.store.Close()
 	d.store = nil
 	if err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
-	return store.CatchPanic(func() error {
-		database := d.fs.PathJoin(d.dir, store.DatabaseDir)
-		s, err := store.Open(d.fs, database, d.lock, slog.New(slog.DiscardHandler), nil)
-		if err != nil {
-			return err
-		}
-		err = s.Recover(now, d.identity, alone)
-		if err == nil {
-			err = now.Write(d.fs, d.dir)
-		}
-		return errors.Join(err, s.Close())
-	})
+	return store.CatchPanic(func() error { return d.writeRecovery(newIdentity, newEntries) })
 }
 
-// termAfterRecovery returns the first term of the recovered quorum.
-func (d *Directory) termAfterRecovery(r records.Restoration) (uint64, error) {
-	term := d.store.Term()
-	// A forged vote may have raised the stored term without an election. No broker has seen it as a
-	// leader epoch, so the term of the last entry is enough.
-	if store.CheckTerm(term, r.Time) != nil {
-		term = uint64(d.lastTerm)
+// checkRecoverable returns an error if a recovery from this directory is needless, or would do harm.
+func (d *Directory) checkRecoverable(self Member) error {
+	// A node that was set aside from its quorum has a verdict, and does not lead even as the only voter. The new
+	// directory id ends that verdict, so an operator can decide for the side that has lost.
+	if d.Alone() && d.Verdict() == "" {
+		return fmt.Errorf("raftlog: the node of %s is the only voter already. Start it as usual", d.dir)
 	}
-	term = uint64(r.Epoch(int32(term)))
-	if err := store.CheckTerm(term, r.Time); err != nil {
+
+	isMember := self.Addr != ""
+	if !isMember {
+		return fmt.Errorf("raftlog: by its own log, the node of %s is not a member of the quorum, so its log may be old. "+
+			"Use the directory of a member", d.dir)
+	}
+
+	// Apache's controllers may be continuing this log already, and no batch after that entry would count.
+	if d.handBack != nil {
+		return fmt.Errorf("raftlog: the log in %s ends with a hand-back to Apache's controllers. If none of them "+
+			"is left, write new directories for them with `yakt migrate out DIR --to OUT`", d.dir)
+	}
+	return nil
+}
+
+// termAfterRecovery returns the first term of the recovered quorum. It is far beyond all epochs that brokers know.
+func (d *Directory) termAfterRecovery(r records.Restoration) (uint64, error) {
+	// CheckTerm refuses a term that no quorum can have reached by now. A forged vote may have raised the stored term so
+	// far without an election. No broker has seen it as a leader epoch, so the term of the last entry is enough.
+	oldTerm := d.store.Term()
+	isForged := store.CheckTerm(oldTerm, r.Time) != nil
+	if isForged {
+		oldTerm = uint64(d.lastTerm)
+	}
+
+	// A node would not start on a directory with such a term.
+	newTerm := uint64(r.Epoch(int32(oldTerm)))
+	if err := store.CheckTerm(newTerm, r.Time); err != nil {
 		return 0, fmt.Errorf("%w. The log in %s cannot continue; start a new cluster with an empty directory",
 			err, d.dir)
 	}
-	return term, nil
+	return newTerm, nil
+}
+
+// writeRecovery opens the database for writing, and stores the new entries and the new identity in one write. Then it
+// changes meta.properties.
+func (d *Directory) writeRecovery(newIdentity store.Identity, newEntries store.Takeover) error {
+	databaseDir := d.fs.PathJoin(d.dir, store.DatabaseDir)
+	database, err := store.Open(d.fs, databaseDir, d.lock, slog.New(slog.DiscardHandler), nil)
+	if err != nil {
+		return err
+	}
+
+	err = database.Recover(newIdentity, d.identity, newEntries)
+	if err == nil {
+		err = newIdentity.Write(d.fs, d.dir)
+	}
+	return errors.Join(err, database.Close())
 }
